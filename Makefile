@@ -83,7 +83,7 @@ CHAOS_FOR = 1m
 
 chaos: ## real servers under four kinds of faults, each for CHAOS_FOR; only a broken promise is a failure
 	$(GO) build -tags faults -o bin/pawl-faults ./cmd/pawl
-	for faults in $(CHAOS); do bin/pawl-faults chaos run --duration $(CHAOS_FOR) --nemesis $$faults --seed 1 --patience 15s --workload $(CHAOS_WORK) || [ $$? != 8 ] || exit 1; done
+	for faults in $(CHAOS); do bin/pawl-faults chaos run --duration $(CHAOS_FOR) --nemesis $$faults --seed 1 --patience 15s --memory 1s --workload $(CHAOS_WORK) || [ $$? != 8 ] || exit 1; done
 
 RELEASED = 897863e
 

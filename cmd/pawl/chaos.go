@@ -31,6 +31,7 @@ type chaosFlags struct {
 	nodes       int
 	duration    time.Duration
 	patience    time.Duration
+	memory      time.Duration
 	nemesis     []string
 	workload    []string
 	swarm       bool
@@ -91,6 +92,7 @@ when a fault was not seen at work, and 1 when it could not be done.`,
 	c.Flags().IntVar(&f.nodes, "nodes", f.nodes, "3 or 5 nodes")
 	c.Flags().DurationVar(&f.duration, "duration", f.duration, "how long the cluster is used and broken")
 	c.Flags().DurationVar(&f.patience, "patience", f.patience, "how long a client may wait while a majority of the nodes is whole")
+	c.Flags().DurationVar(&f.memory, "memory", 0, "how long executions stay in memory after their end, 1s to 24h; 0 for the usual")
 	c.Flags().StringSliceVar(&f.nemesis, "nemesis", f.nemesis, "what goes wrong, comma separated")
 	c.Flags().StringSliceVar(&f.workload, "workload", f.workload, "what clients do, comma separated, or none")
 	c.Flags().BoolVar(&f.swarm, "swarm", false, "draw some of --nemesis and --workload by the seed")
@@ -112,6 +114,9 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 	}
 	if f.patience <= 0 {
 		return nil, usagef("patience: %s is not above 0", f.patience)
+	}
+	if f.memory < 0 || f.memory > 24*time.Hour || f.memory%time.Second != 0 {
+		return nil, usagef("memory: %s is not a number of seconds up to a day", f.memory)
 	}
 	if slices.Equal(f.workload, []string{"none"}) {
 		f.workload = nil
@@ -203,7 +208,7 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 	net := nemesis.New()
 	defer net.Close()
 	talk := bare(cmd.ErrOrStderr())
-	r := &chaos.Run{Fleet: servers, Net: net, Duration: f.duration, Patience: f.patience, Faults: f.nemesis, Seed: f.seed}
+	r := &chaos.Run{Fleet: servers, Net: net, Duration: f.duration, Patience: f.patience, Stay: f.memory, Faults: f.nemesis, Seed: f.seed}
 	if slices.Contains(f.workload, ordersWorkload) {
 		ledger := filepath.Join(dir, "worker.ledger")
 		r.Orders = &orders.Run{
@@ -268,6 +273,9 @@ func (f *chaosFlags) command() string {
 	}
 	if f.patience != servedWithin {
 		out += fmt.Sprintf(" --patience %s", f.patience)
+	}
+	if f.memory != 0 {
+		out += fmt.Sprintf(" --memory %s", f.memory)
 	}
 	if len(f.definitions) > 0 {
 		out += " --definition " + quoted(strings.Join(f.definitions, ",")) + " --input " + quoted(f.input)

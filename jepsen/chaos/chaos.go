@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +20,8 @@ import (
 	"github.com/pawlhq/pawl/jepsen/nemesis"
 	"github.com/pawlhq/pawl/jepsen/orders"
 	"github.com/pawlhq/pawl/jepsen/workload"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 const (
@@ -38,11 +41,13 @@ type Run struct {
 	Duration time.Duration
 	// Patience is how long a client may wait while a majority of the nodes is whole.
 	Patience time.Duration
-	Faults   []string // kinds of them, see Kinds
-	Seed     uint64   // which fault comes when, and to whom
-	Orders   *orders.Run
-	Clients  *workload.Run // either may be nil
-	Worker   *Worker       // of the user's, if any
+	// Stay is how long executions stay in memory after their end; 0 for as long as is usual.
+	Stay    time.Duration
+	Faults  []string // kinds of them, see Kinds
+	Seed    uint64   // which fault comes when, and to whom
+	Orders  *orders.Run
+	Clients *workload.Run // either may be nil
+	Worker  *Worker       // of the user's, if any
 
 	answers atomic.Int64 // to all storms
 
@@ -105,10 +110,7 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	if err := r.omitWorkers(); err != nil {
 		return nil, err
 	}
-	if err := r.Fleet.Wire(r.Net); err != nil {
-		return nil, err
-	}
-	if err := r.Fleet.Start(ctx); err != nil {
+	if err := r.start(ctx); err != nil {
 		return nil, err
 	}
 	if r.Worker != nil {
@@ -168,6 +170,25 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	<-watched
 	e.Leaders, e.Faults, e.Seconds = r.leaders, r.struck, time.Since(e.Began).Seconds()
 	return e, err
+}
+
+// start brings the fleet up behind its wires.
+func (r *Run) start(ctx context.Context) error {
+	if err := r.Fleet.Wire(r.Net); err != nil {
+		return err
+	}
+	if err := r.Fleet.Start(ctx); err != nil || r.Stay == 0 {
+		return err
+	}
+	leader, err := r.Fleet.Leader(ctx)
+	if err != nil {
+		return err
+	}
+	retention := apiv1connect.NewRetentionServiceClient(http.DefaultClient, "http://"+leader.Client)
+	if _, err := retention.SetMemory(ctx, &apiv1.SetMemoryRequest{Seconds: int64(r.Stay / time.Second)}); err != nil {
+		return fmt.Errorf("set how long executions stay in memory: %w", err)
+	}
+	return nil
 }
 
 // omitWorkers leaves out faults of workers when none is a process of its own.
