@@ -3,6 +3,9 @@
 # needs. PAWL_OUTAGE_SECONDS=60 makes the outage that workers have to outlive a minute long.
 GO ?= go
 PYTHON ?= python3
+# What "pawl version" and reports name, also where Go is told not to ask git.
+COMMIT ?= $(shell git describe --always --dirty --abbrev=12 --exclude='*' 2>/dev/null)
+STAMP = -X main.commit=$(COMMIT)
 
 .PHONY: help demo dev build test race lint generate check-generate zones soak sim planted upgrade bench fuzz chaos conductor-go conductor-python conductor-js conductor-java \
   conductor-go-packages conductor-python-packages conductor-js-packages conductor-java-packages javac-21
@@ -11,13 +14,22 @@ help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 demo: ## three servers, a worker, 200 orders, and two leaders killed on the way
-	$(GO) run ./cmd/pawl demo
+	@echo "Building Pawl. The first time this takes some minutes; each package is named as it is compiled."
+	@echo "Then three servers and a worker run 200 orders, two leaders are killed, and every order is checked."
+	$(GO) build -v -ldflags='$(STAMP)' -o bin/pawl ./cmd/pawl
+	bin/pawl demo
 
 dev: ## a cluster in one process on 127.0.0.1:8080
 	$(GO) run ./cmd/pawl dev
 
 build: ## bin/pawl, a static binary
-	CGO_ENABLED=0 $(GO) build -trimpath -ldflags='-s -w' -o bin/pawl ./cmd/pawl
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags='-s -w $(STAMP)' -o bin/pawl ./cmd/pawl
+
+VERSION ?= $(shell git describe --tags --exact-match --dirty --match='v*' 2>/dev/null)
+
+.PHONY: dist
+dist: ## archives for Linux, macOS and Windows in dist/; VERSION=1.2.3 names them, TARGETS=linux/arm64 chooses
+	$(GO) run ./cmd/dist -go '$(GO)' -version '$(VERSION)' -commit '$(COMMIT)' $(TARGETS)
 
 # Packages whose goroutines share data: the others have nothing to show the race detector, which
 # makes tests take several times as long. What is long of itself is cut short under it, and so
@@ -82,7 +94,7 @@ CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedul
 CHAOS_FOR = 1m
 
 chaos: ## real servers under four kinds of faults, each for CHAOS_FOR; only a broken promise is a failure
-	$(GO) build -tags faults -o bin/pawl-faults ./cmd/pawl
+	$(GO) build -tags faults -ldflags='$(STAMP)' -o bin/pawl-faults ./cmd/pawl
 	for faults in $(CHAOS); do bin/pawl-faults chaos run --duration $(CHAOS_FOR) --nemesis $$faults --seed 1 --patience 15s --memory 1s --workload $(CHAOS_WORK) || [ $$? != 8 ] || exit 1; done
 
 RELEASED = 897863e

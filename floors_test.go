@@ -15,8 +15,8 @@ import (
 
 const module = "github.com/pawlhq/pawl/"
 
-// floor lists what a folder may import of this module besides its own children. A
-// folder that is missing here may not exist.
+// floor lists what a folder may import of this module besides its own children and platform,
+// which stands in for the standard library's syscall. A folder that is missing here may not exist.
 var floors = map[string][]string{
 	"proto":           nil,
 	"proto/gen":       nil,
@@ -52,6 +52,8 @@ var floors = map[string][]string{
 	"jepsen/behaviour": {"fsm", "fsm/def", "fsm/expr", "builtin", "builtin/broker"},
 
 	"cluster/archive": nil,
+	"cmd/dist":        nil,
+	"platform":        nil,
 
 	"sdk":             {"proto/gen"},
 	"sdk/sdktest":     {"sdk", "cmd/pawl/server", "cmd/pawl/ports", "builtin"},
@@ -74,7 +76,7 @@ var floors = map[string][]string{
 	"cmd/pawl/ports":  nil,
 	"cmd/pawl/server": {"charset", "meter", "fsm", "fsm/def", "cluster", "cluster/archive", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"cmd/pawl/server", "cluster/disk", "cluster/guard", "meter", "proto/gen"},
-	"cmd/pawl":        {"charset", "cmd/pawl/doctor", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm/def", "cluster/guard", "transport/document"},
+	"cmd/pawl":        {"charset", "cmd/pawl/doctor", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "cluster/guard", "transport/document"},
 }
 
 // testOnly lists what test files may import besides.
@@ -133,7 +135,7 @@ func TestFoldersImportLowerFloorsOnly(t *testing.T) {
 				continue
 			}
 			floor, known := floorOf(target)
-			allowed := known && (floor == own || slices.Contains(floors[own], floor))
+			allowed := known && (floor == own || floor == "platform" || slices.Contains(floors[own], floor))
 			if strings.HasSuffix(path, "_test.go") {
 				allowed = allowed || known && slices.Contains(testOnly, floor)
 			}

@@ -112,14 +112,22 @@ const seedFile = "seed"
 // returnsAtOnce bounds the leases that one entry gives back.
 const returnsAtOnce = 256
 
-// Plant makes the backup what a new cluster begins with, whose nodes are started with folders that
-// each have it. Its ids and leases differ from all that the old cluster made since, and what was
-// leased is given back: workers of the old cluster are refused. The folder has to be new or empty.
-func (b *Backup) Plant(dir string) error {
+// FitsInto refuses a folder that Plant would refuse, for not being new or empty.
+func (*Backup) FitsInto(dir string) error {
 	if entries, err := os.ReadDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	} else if len(entries) > 0 {
 		return fmt.Errorf("%s is not empty: give it an empty folder, or a new one", dir)
+	}
+	return nil
+}
+
+// Plant makes the backup what a new cluster begins with, whose nodes are started with folders that
+// each have it. Its ids and leases differ from all that the old cluster made since, and what was
+// leased is given back: workers of the old cluster are refused. The folder has to be new or empty.
+func (b *Backup) Plant(dir string) error {
+	if err := b.FitsInto(dir); err != nil {
+		return err
 	}
 	fsys, err := disk.Dir(dir)
 	if err != nil {

@@ -7,11 +7,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/platform"
 )
 
 // Folder is what the data folder of a node holds.
@@ -122,8 +122,8 @@ func unlocked(dir string) error {
 		return err
 	}
 	defer f.Close()
-	err = syscall.Flock(int(f.Fd()), syscall.LOCK_SH|syscall.LOCK_NB)
-	if errors.Is(err, syscall.EWOULDBLOCK) {
+	err = platform.LockShared(f)
+	if errors.Is(err, platform.ErrLocked) {
 		return fmt.Errorf("lock %s: %w", dir, disk.ErrLocked)
 	}
 	return err
@@ -140,16 +140,9 @@ func sizeOf(dir string) (n int64, err error) {
 			return nil
 		}
 		if err == nil {
-			n += occupied(info)
+			n += platform.Occupied(info)
 		}
 		return err
 	})
 	return n, err
-}
-
-func occupied(info fs.FileInfo) int64 {
-	if st, ok := info.Sys().(*syscall.Stat_t); ok {
-		return st.Blocks * 512
-	}
-	return info.Size()
 }

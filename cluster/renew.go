@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -39,11 +40,38 @@ func Renew(dir string, now time.Time) (Renewed, error) {
 	return r, errors.Join(err, lock.Close())
 }
 
+// WouldRenew answers as Renew would, and changes nothing.
+func WouldRenew(dir string, now time.Time) (Renewed, error) {
+	if _, err := os.Stat(dir); err != nil {
+		return Renewed{}, err
+	}
+	fsys, err := disk.Dir(dir)
+	if err != nil {
+		return Renewed{}, err
+	}
+	if err := unlocked(dir); err != nil {
+		return Renewed{}, fmt.Errorf("the node has to be stopped: %w", err)
+	}
+	r, _, err := planRenewal(fsys, now, func(former) error { return nil })
+	return r, err
+}
+
 // renew is Renew for who has the lock.
-func renew(fsys disk.FS, now time.Time) (r Renewed, err error) {
-	entries, err := fsys.ReadDir(".")
+func renew(fsys disk.FS, now time.Time) (Renewed, error) {
+	r, entries, err := planRenewal(fsys, now, func(was former) error {
+		return writeSealed(fsys, formerFile, formerMagic, formerVersion, was.encode())
+	})
 	if err != nil {
 		return r, err
+	}
+	return r, aside(fsys, entries, r.Kept)
+}
+
+// planRenewal finds what is to be put aside. It has note keep who the node was, unless an earlier
+// try has done so.
+func planRenewal(fsys disk.FS, now time.Time, note func(former) error) (r Renewed, entries []fs.DirEntry, err error) {
+	if entries, err = fsys.ReadDir("."); err != nil {
+		return r, nil, err
 	}
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
 		return e.Name() == "LOCK" || e.Name() == reserveFile || e.Name() == formerFile || strings.HasPrefix(e.Name(), asidePrefix)
@@ -51,17 +79,16 @@ func renew(fsys disk.FS, now time.Time) (r Renewed, err error) {
 	was, err := readFormer(fsys)
 	if err != nil || was.node.IsZero() && len(was.peers) == 0 {
 		if len(entries) == 0 {
-			return r, errors.New("the folder holds no node")
+			return r, nil, errors.New("the folder holds no node")
 		}
 		if was, err = leaving(fsys); err != nil {
-			return r, err
+			return r, nil, err
 		}
-		if err := writeSealed(fsys, formerFile, formerMagic, formerVersion, was.encode()); err != nil {
-			return r, err
+		if err := note(was); err != nil {
+			return r, nil, err
 		}
 	}
-	r = Renewed{Was: was.node, Proof: was.key != nil, Peers: was.peers, Kept: asidePrefix + now.UTC().Format("20060102T150405")}
-	return r, aside(fsys, entries, r.Kept)
+	return Renewed{Was: was.node, Proof: was.key != nil, Peers: was.peers, Kept: asidePrefix + now.UTC().Format("20060102T150405")}, entries, nil
 }
 
 // renewedBefore reports whether the folder has what was there before it was emptied.

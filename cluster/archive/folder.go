@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/pawlhq/pawl/platform"
 )
 
 // folder is a place on a disk, or on one that is mounted.
@@ -65,6 +67,9 @@ func (f *folder) there() error {
 }
 
 func (f *folder) Put(ctx context.Context, name string, r io.Reader) error {
+	if err := platform.NeedUnix("keeping backups in a folder"); err != nil {
+		return err
+	}
 	return f.call(ctx, func() error { return f.put(ctx, name, r) })
 }
 

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sys/unix"
+	"github.com/pawlhq/pawl/platform"
 )
 
 // FilePerm and FolderPerm are the rights of everything a node creates: its
@@ -40,6 +40,9 @@ type dir struct {
 // Dir opens a folder of the machine's file system, creating it for its owner
 // alone if it is missing. Names that would leave the folder are refused.
 func Dir(path string) (FS, error) {
+	if err := platform.NeedUnix("a data folder"); err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(path, FolderPerm); err != nil {
 		return nil, fmt.Errorf("create folder: %w", err)
 	}
@@ -87,12 +90,11 @@ func (d *dir) SyncDir(name string) (err error) {
 
 // Space says what room is left on the file system of the folder.
 func (d *dir) Space() (Space, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(d.path, &st); err != nil {
+	s, err := platform.SpaceOf(d.path)
+	if err != nil {
 		return Space{}, fmt.Errorf("ask for free space of %s: %w", d.path, err)
 	}
-	block := uint64(st.Bsize)
-	return Space{Free: st.Bavail * block, Total: st.Blocks * block, FreeInodes: st.Ffree}, nil
+	return Space(s), nil
 }
 
 // Lock takes an advisory lock on a file that also says which process has it.
@@ -101,7 +103,7 @@ func (d *dir) Lock(name string) (io.Closer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open lock: %w", err)
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := platform.Lock(f); err != nil {
 		holder := make([]byte, 20)
 		n, _ := f.ReadAt(holder, 0)
 		err = errors.Join(lockError(path.Join(d.path, name), strings.TrimSpace(string(holder[:n])), err), f.Close())
@@ -118,7 +120,7 @@ func (d *dir) Lock(name string) (io.Closer, error) {
 }
 
 func lockError(name, holder string, err error) error {
-	if !errors.Is(err, unix.EWOULDBLOCK) {
+	if !errors.Is(err, platform.ErrLocked) {
 		return fmt.Errorf("lock %s: %w", name, err)
 	}
 	if holder == "" {

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/pawlhq/pawl/cluster/disk"
+	"github.com/pawlhq/pawl/platform"
 )
 
 // Exit codes of a node. A supervisor may start it again, with backoff, on
@@ -122,7 +123,8 @@ func StartCode(err error) int {
 	switch {
 	case errors.As(err, &coded):
 		return coded.ExitCode()
-	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.ENAMETOOLONG), errors.Is(err, fs.ErrPermission), errors.As(err, &address):
+	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, syscall.ENAMETOOLONG), errors.Is(err, fs.ErrPermission), errors.As(err, &address),
+		errors.As(err, new(*platform.UnsupportedError)):
 		return ExitConfig
 	}
 	return Code(err)

@@ -7,10 +7,10 @@ import (
 	"os"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/pawlhq/pawl/meter"
+	"github.com/pawlhq/pawl/platform"
 )
 
 // Op names a kind of store call. It decides how long the call may take.
@@ -111,7 +111,7 @@ func New(o Options) *Guard {
 		o.Exit = func(code int, _ string) { os.Exit(code) }
 	}
 	if o.Kill == nil {
-		o.Kill = func() { _ = syscall.Kill(os.Getpid(), syscall.SIGKILL) }
+		o.Kill = func() { _ = platform.Kill(os.Getpid()) }
 	}
 	if o.Now == nil {
 		o.Now = time.Now

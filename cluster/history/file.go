@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"strings"
-	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -18,6 +17,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/platform"
 )
 
 const (
@@ -69,11 +69,19 @@ type row struct {
 func key(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
 
 // openFile opens or makes a file. What is written to one that does not last is not synced.
-func openFile(path string, first uint64, lasting bool, g *guard.Guard) (f *file, err error) {
+func openFile(path string, first uint64, lasting bool, g *guard.Guard) (*file, error) {
+	return openBy(os.OpenFile, path, first, lasting, g)
+}
+
+func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, first uint64, lasting bool, g *guard.Guard) (f *file, err error) {
+	mapped := 0
+	if platform.MapsBeyondEnd {
+		mapped = fileMapped
+	}
 	f = &file{path: path, first: first, guard: g}
 	defer f.rescue(&err, debug.SetPanicOnFault(true))
 	f.db, err = bbolt.Open(path, disk.FilePerm, &bbolt.Options{
-		Timeout: lockWait, FreelistType: bbolt.FreelistMapType, InitialMmapSize: fileMapped, NoSync: !lasting, NoGrowSync: !lasting,
+		Timeout: lockWait, FreelistType: bbolt.FreelistMapType, OpenFile: open, InitialMmapSize: mapped, NoSync: !lasting, NoGrowSync: !lasting,
 	})
 	if err != nil {
 		return nil, f.damage(err)
@@ -105,14 +113,16 @@ func lookAtFile(path string, first uint64, _ bool, g *guard.Guard) (f *file, err
 	return f, f.damage(err)
 }
 
-// openTemporary makes a file that is gone with the process: it has no name once it is open.
+// openTemporary makes a file that is gone with the process.
 func openTemporary(first uint64, g *guard.Guard) (*file, error) {
 	temp, err := os.CreateTemp("", "pawl-*"+suffix)
 	if err != nil {
 		return nil, err
 	}
-	f, err := openFile(temp.Name(), first, false, g)
-	return f, errors.Join(err, temp.Close(), os.Remove(temp.Name()))
+	if err := temp.Close(); err != nil {
+		return nil, errors.Join(err, os.Remove(temp.Name()))
+	}
+	return openBy(platform.OpenTemporary, temp.Name(), first, false, g)
 }
 
 // rescue turns a panic into damage: bbolt maps the file and follows what its pages say, so a bad
@@ -207,10 +217,7 @@ func (f *file) used() int64 {
 	if err != nil {
 		return 0
 	}
-	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-		return stat.Blocks * 512
-	}
-	return info.Size()
+	return platform.Occupied(info)
 }
 
 // putAside gives a damaged file a name under which nothing opens or overwrites it.

@@ -41,7 +41,7 @@ Nodes that are started with --backup keep a place up to date by themselves.`,
 			}
 			defer c.Close()
 			if args[0] == standardInput {
-				return fetchBackup(cmd.Context(), c, cmd.OutOrStdout())
+				return fetchBackup(cmd.Context(), c, bare(cmd.OutOrStdout()))
 			}
 			b, err := createBackup(cmd.Context(), c, args[0])
 			if err != nil {
@@ -222,6 +222,7 @@ func verifyPlace(cmd *cobra.Command, g *globals, name string) error {
 		return err
 	}
 	damaged := 0
+	var whole []backupContents
 	for _, l := range lines {
 		b, err := server.VerifyLine(cmd.Context(), place, l, func(damage error) {
 			damaged++
@@ -231,13 +232,30 @@ func verifyPlace(cmd *cobra.Command, g *globals, name string) error {
 			return err
 		}
 		if b != nil {
-			if err := contents(name, b).tell(cmd, g); err != nil {
-				return err
-			}
+			whole = append(whole, contents(name, b))
 		}
+	}
+	if err := tellPlace(cmd, g, whole); err != nil {
+		return err
 	}
 	if damaged > 0 {
 		return fmt.Errorf("%s: %d objects are damaged", place, damaged)
+	}
+	return nil
+}
+
+// tellPlace tells of the clusters in a place. The document is that of the newest, with a list of the others.
+func tellPlace(cmd *cobra.Command, g *globals, all []backupContents) error {
+	if g.json() && len(all) > 0 {
+		return printJSON(cmd, struct {
+			backupContents
+			Earlier []backupContents `json:"earlier"`
+		}{all[0], all[1:]})
+	}
+	for _, x := range all {
+		if err := x.tell(cmd, g); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -273,6 +291,9 @@ entry.`,
 			}
 			defer b.Close()              // of its temporary files
 			said := contents(args[0], b) // before it leaves the old cluster
+			if isDryRun(cmd) {
+				return r.rehearse(g, cmd, b)
+			}
 			if r.check {
 				dir, err := os.MkdirTemp("", "pawl-restore-")
 				if err != nil {
@@ -294,7 +315,18 @@ entry.`,
 	c.Flags().Uint64Var(&r.target.Index, "index", 0, "leave out what came after this index")
 	c.Flags().StringVar(&r.time, "time", "", "leave out what came after this time, such as 2026-12-01T11:59:00Z")
 	c.Flags().StringVar(&r.target.Cluster, "cluster", "", "id of the cluster, if a place has several; that which began last when empty")
-	return c
+	return withDryRun(c)
+}
+
+func (r *restoring) rehearse(g *globals, cmd *cobra.Command, b *server.Backup) error {
+	var effects []string
+	for _, dir := range r.data {
+		if err := b.FitsInto(dir); err != nil {
+			return err
+		}
+		effects = append(effects, fmt.Sprintf("put the backup of cluster %s at index %d into %s", b.Cluster, b.Index, dir))
+	}
+	return printDryRun(g, cmd, effects...)
 }
 
 // read gives the backup that a restore begins with.

@@ -238,7 +238,7 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 	if err != nil {
 		return fmt.Errorf("%w (logs are in %s)", err, dir)
 	}
-	e.Version, e.Command = version, command
+	e.Version, e.Command = fullVersion(), command
 	return tellEvidence(cmd, g, e, f.report, dir)
 }
 

@@ -75,7 +75,7 @@ func tellTried(cmd *cobra.Command, g *globals, tried []chaos.Tried) error {
 }
 
 func newChaosClean(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "clean", Short: "Remove what runs have left that were broken off",
 		Long: `End the servers and remove the folders of runs that are over, also of those that failed: their
 data and logs go. It goes by what each run has written down of its own processes, and ends
@@ -85,6 +85,9 @@ none that is another program by now.`,
 			dirs, err := filepath.Glob(filepath.Join(os.TempDir(), chaosFolder+"*"))
 			if err != nil {
 				return err
+			}
+			if isDryRun(cmd) {
+				return rehearseClean(g, cmd, dirs)
 			}
 			type removed struct {
 				Folder string `json:"folder"`
@@ -107,5 +110,17 @@ none that is another program by now.`,
 			}
 			return nil
 		},
+	})
+}
+
+func rehearseClean(g *globals, cmd *cobra.Command, dirs []string) error {
+	var effects []string
+	for _, dir := range dirs {
+		if pids, err := fleet.Orphans(dir); err != nil {
+			effects = append(effects, fmt.Sprintf("leave %s: %v", dir, err))
+		} else {
+			effects = append(effects, fmt.Sprintf("remove %s and end %s", dir, count(len(pids), "server")))
+		}
 	}
+	return printDryRun(g, cmd, effects...)
 }

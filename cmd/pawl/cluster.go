@@ -79,14 +79,14 @@ func role(m *apiv1.Member) string {
 }
 
 func newClusterTransfer(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "transfer [NODE]", Short: "Hand leadership to another node", Example: "  pawl cluster transfer", Args: wantArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.TransferLeadershipRequest{}
 			if len(args) == 1 {
 				req.To = args[0]
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Cluster().Transfer(ctx, req)
 				if err != nil {
 					return err
@@ -94,5 +94,5 @@ func newClusterTransfer(g *globals) *cobra.Command {
 				return done(g, cmd, res, "node "+res.LeaderId+" leads")
 			})
 		},
-	}
+	})
 }

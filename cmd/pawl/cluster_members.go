@@ -51,8 +51,9 @@ With --replaces, the node takes the place of one that is gone, or is to go. PAWL
 			if ttl <= 0 {
 				return usagef("ttl: must be above 0")
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Cluster().CreateToken(ctx, &apiv1.CreateTokenRequest{TtlSeconds: wholeSeconds(ttl)})
+			req := &apiv1.CreateTokenRequest{TtlSeconds: wholeSeconds(ttl)}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Cluster().CreateToken(ctx, req)
 				if err != nil {
 					return err
 				}
@@ -61,7 +62,7 @@ With --replaces, the node takes the place of one that is gone, or is to go. PAWL
 		},
 	}
 	c.Flags().DurationVar(&ttl, "ttl", time.Hour, "how long it can be used")
-	return c
+	return withDryRun(c)
 }
 
 func newClusterPromote(g *globals) *cobra.Command {

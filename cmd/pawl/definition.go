@@ -15,7 +15,7 @@ import (
 func newDefinition(g *globals) *cobra.Command {
 	return group("definition", "Workflow definitions, task types and what else is registered",
 		"  pawl definition apply order.json tasks.json", []string{"def"},
-		newDefinitionApply(g), newDefinitionGet(g), newDefinitionList(g), newDefinitionValidate(g), newDefinitionTest(g))
+		newDefinitionApply(g), newDefinitionGet(g), newDefinitionList(g), newDefinitionDelete(g), newDefinitionValidate(g), newDefinitionTest(g))
 }
 
 func newDefinitionGet(g *globals) *cobra.Command {
@@ -48,6 +48,41 @@ func newDefinitionGet(g *globals) *cobra.Command {
 	c.Flags().Int32Var(&number, "version", 0, "version, 0 for the latest")
 	c.Flags().BoolVar(&taskType, "task-type", false, "NAME is a task type")
 	return c
+}
+
+func newDefinitionDelete(g *globals) *cobra.Command {
+	var number int32
+	var taskType bool
+	c := &cobra.Command{
+		Use: "delete NAME", Short: "Remove a version of a definition, or a task type; executions under way go on",
+		Example: "  pawl definition delete order --version 1\n  pawl definition delete charge_card --task-type", Args: wantArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if number < 0 || taskType == (number > 0) {
+				return usagef("version: name the one to delete, from 1, or give --task-type without it")
+			}
+			if taskType {
+				req := &apiv1.DeleteTaskTypeRequest{Name: args[0]}
+				return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+					res, err := c.Definitions().DeleteTaskType(ctx, req)
+					if err != nil {
+						return err
+					}
+					return done(g, cmd, res, "deleted at "+res.Position)
+				})
+			}
+			req := &apiv1.DeleteDefinitionRequest{Name: args[0], Version: number}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Definitions().Delete(ctx, req)
+				if err != nil {
+					return err
+				}
+				return done(g, cmd, res, "deleted at "+res.Position)
+			})
+		},
+	}
+	c.Flags().Int32Var(&number, "version", 0, "the version")
+	c.Flags().BoolVar(&taskType, "task-type", false, "NAME is a task type")
+	return withDryRun(c)
 }
 
 func printSource(g *globals, cmd *cobra.Command, message any, source string) error {

@@ -55,7 +55,7 @@ can be given again.`,
 		},
 	}
 	c.Flags().BoolVar(&overwrite, "overwrite", false, "replace a version that is there with other contents")
-	return c
+	return withDryRun(c)
 }
 
 func nothingRegistered(found []finding) error {
@@ -131,11 +131,18 @@ func apply(g *globals, cmd *cobra.Command, c *pawl.Client, docs []doc, overwrite
 		return nothingRegistered(found)
 	}
 	warnOfSettings(cmd, docs)
+	if isDryRun(cmd) {
+		return rehearseApply(g, cmd, c, docs)
+	}
 	t := newTable(cmd.OutOrStdout(), "KIND", "NAME", "VERSION", "POSITION")
 	failed := g.registerAll(cmd.Context(), c, docs, overwrite, func(i int, position string) error {
 		d := docs[i]
+		r := registered{Name: d.name, Version: d.version, Kind: kindOf(d.shape).word, Position: position}
 		if g.json() {
-			return printJSON(cmd, registered{Name: d.name, Version: d.version, Kind: kindOf(d.shape).word, Position: position})
+			return printJSON(cmd, r)
+		}
+		if d.shape == def.ShapeWorkflow {
+			g.answer = r
 		}
 		t.row(kindOf(d.shape).word, d.name, strconv.Itoa(int(d.version)), position)
 		return nil

@@ -31,6 +31,9 @@ broken.`,
 			if data != "" {
 				return tellReport(cmd, g, doctor.Folder(data))
 			}
+			if g.unaddressed != nil {
+				return g.unaddressed
+			}
 			return tellReport(cmd, g, doctor.Cluster(cmd.Context(), strings.Split(g.address, ",")))
 		},
 	}

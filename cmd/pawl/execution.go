@@ -2,10 +2,13 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -19,7 +22,7 @@ import (
 func newExecution(g *globals) *cobra.Command {
 	return group("execution", "Runs of a definition",
 		"  pawl execution start order --input '{\"id\":1}' --wait\n  pawl execution retry --query 'status = FAILED'", []string{"workflow", "wf", "run"},
-		append(newVerbs(g), newExecutionStart(g), newExecutionGet(g), newExecutionList(g), newExecutionWhy(g), newExecutionWatch(g),
+		append(newVerbs(g), newExecutionStart(g), newExecutionGet(g), newExecutionHistory(g), newExecutionList(g), newExecutionWhy(g), newExecutionWatch(g),
 			newExecutionSignal(g), newExecutionMessage(g), newExecutionExport(g))...)
 }
 
@@ -38,20 +41,24 @@ func newExecutionStart(g *globals) *cobra.Command {
 		Example: "  pawl execution start order --input @order.json --key order-1 --wait",
 		Args:    wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error { return start(ctx, g, cmd, c, args[0], f) })
+			req, err := f.request(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error { return start(ctx, g, cmd, c, req, f) })
 		},
 	}
 	c.Flags().StringVarP(&f.input, "input", "i", "{}", "input: a JSON object, @FILE, or - for standard input")
 	c.Flags().Int32Var(&f.number, "version", 0, "version of the definition, 0 for the latest")
 	c.Flags().StringVar(&f.key, "key", "", "idempotency key: one execution of the definition has it")
-	c.Flags().StringVar(&f.strategy, "on-conflict", "FAIL", "when the key is taken: FAIL, RETURN_EXISTING or FAIL_ON_RUNNING")
+	c.Flags().StringVar(&f.strategy, "on-conflict", "FAIL", "when the key is taken: FAIL, RETURN_EXISTING, or FAIL_ON_RUNNING, which uses it again once its execution has ended")
 	c.Flags().StringVar(&f.correlation, "correlation", "", "correlation id")
 	c.Flags().Int32Var(&f.priority, "priority", 0, "0 to 99, higher first")
 	c.Flags().StringArrayVar(&f.domains, "domain", nil, "TYPE=DOMAIN: send tasks of a type to a domain's workers; repeatable")
 	c.Flags().BoolVar(&f.wait, "wait", false, "wait for the end, as long as --timeout allows")
 	c.Flags().StringSliceVar(&f.until, "wait-for", nil, "reference names of tasks: also wait for the first of them that ends")
 	c.Flags().StringVar(&f.requestID, "request-id", "", "makes the call repeatable: the same id gets the first answer")
-	return c
+	return withDryRun(c)
 }
 
 func (f startFlags) request(cmd *cobra.Command, name string) (*apiv1.StartExecutionRequest, error) {
@@ -59,7 +66,7 @@ func (f startFlags) request(cmd *cobra.Command, name string) (*apiv1.StartExecut
 	if err != nil {
 		return nil, err
 	}
-	strategy, ok := apiv1.StartExecutionRequest_Strategy_value[f.strategy]
+	strategy, ok := apiv1.StartExecutionRequest_Strategy_value[strings.ToUpper(f.strategy)]
 	if !ok {
 		return nil, usagef("on-conflict: %q is not known; FAIL, RETURN_EXISTING and FAIL_ON_RUNNING are", f.strategy)
 	}
@@ -77,11 +84,7 @@ func (f startFlags) request(cmd *cobra.Command, name string) (*apiv1.StartExecut
 	}, nil
 }
 
-func start(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, name string, f startFlags) error {
-	req, err := f.request(cmd, name)
-	if err != nil {
-		return err
-	}
+func start(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, req *apiv1.StartExecutionRequest, f startFlags) error {
 	if len(f.until) > 0 {
 		return startUntil(ctx, g, cmd, c, req, f)
 	}
@@ -90,24 +93,20 @@ func start(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, 
 		return err
 	}
 	if !f.wait {
-		if g.json() {
-			return printJSON(cmd, res)
-		}
-		_, err = fmt.Fprintln(cmd.OutOrStdout(), res.ExecutionId)
-		return err
+		return done(g, cmd, res, res.ExecutionId)
 	}
 	end, err := waitForEnd(ctx, c, res.ExecutionId, res.Position)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return &codedError{exitUnknown, fmt.Errorf("execution %s was started and had no end within %s", res.ExecutionId, g.timeout)}
+		return &answerError{&codedError{exitUnknown, fmt.Errorf("execution %s was started and had no end within %s", res.ExecutionId, g.timeout)}, res}
 	case err != nil:
-		return &codedError{exitUnknown, fmt.Errorf("execution %s was started, its end was not seen: %w", res.ExecutionId, err)}
+		return &answerError{&codedError{exitUnknown, fmt.Errorf("execution %s was started, its end was not seen: %w", res.ExecutionId, err)}, res}
 	}
 	if err := printExecution(g, cmd, end); err != nil {
 		return err
 	}
 	if end.Status != apiv1.Execution_COMPLETED {
-		return &codedError{exitExecution, errors.New(strings.TrimSuffix(fmt.Sprintf("execution %s is %s: %s", end.Id, end.Status, end.Reason), ": "))}
+		return &answerError{&codedError{exitExecution, errors.New(strings.TrimSuffix(fmt.Sprintf("execution %s is %s: %s", end.Id, end.Status, end.Reason), ": "))}, end}
 	}
 	return nil
 }
@@ -137,9 +136,9 @@ func startUntil(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Cli
 	case err != nil:
 		return err
 	case res.Reached == nil && !res.Ended:
-		return &codedError{exitUnknown, fmt.Errorf("execution %s was started, and none of %s has ended yet", res.ExecutionId, strings.Join(f.until, ", "))}
+		return &answerError{&codedError{exitUnknown, fmt.Errorf("execution %s was started, and none of %s has ended yet", res.ExecutionId, strings.Join(f.until, ", "))}, res}
 	case res.Ended && res.Execution.Status != apiv1.Execution_COMPLETED:
-		return &codedError{exitExecution, fmt.Errorf("execution %s is %s: %s", res.ExecutionId, res.Execution.Status, res.Execution.Reason)}
+		return &answerError{&codedError{exitExecution, fmt.Errorf("execution %s is %s: %s", res.ExecutionId, res.Execution.Status, res.Execution.Reason)}, res}
 	}
 	return nil
 }
@@ -170,20 +169,25 @@ func waitForEnd(ctx context.Context, c *pawl.Client, id, position string) (*apiv
 }
 
 func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution) error {
-	if g.json() {
+	if g.answer = e; g.json() {
 		return printJSON(cmd, e)
 	}
 	out := cmd.OutOrStdout()
 	fmt.Fprintf(out, "id          %s\ndefinition  %s %d\nstatus      %s\n", e.Id, e.Definition, e.Version, e.Status)
-	for _, line := range [][2]string{
+	printFields(out, [][2]string{
 		{"reason", e.Reason}, {"created", when(e.Created)}, {"ended", when(e.Ended)}, {"correlation", e.Correlation},
 		{"parent", e.ParentTaskId}, {"failed", strings.Join(e.FailedRefs, ", ")}, {"input", upright(e.Input)}, {"output", upright(e.Output)},
-	} {
+	})
+	return nil
+}
+
+// printFields prints names and values below each other, without those that are empty.
+func printFields(out io.Writer, fields [][2]string) {
+	for _, line := range fields {
 		if line[1] != "" {
 			fmt.Fprintf(out, "%-12s%s\n", line[0], below(12, line[1]))
 		}
 	}
-	return nil
 }
 
 // upright gives a payload of several lines, which a definition may have written, its own
@@ -198,11 +202,16 @@ func upright(payload string) string {
 
 func newExecutionGet(g *globals) *cobra.Command {
 	var tasks bool
+	var which oneExecution
 	c := &cobra.Command{
-		Use: "get ID", Short: "Show an execution", Example: "  pawl execution get 00000000-0000-8… --tasks", Args: wantArgs(1, 1),
+		Use: "get [ID]", Short: "Show an execution", Example: "  pawl execution get 00000000-0000-8… --tasks\n  pawl execution get --key order-1",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: args[0], Tasks: tasks})
+				id, err := which.id(ctx, c, args)
+				if err != nil {
+					return err
+				}
+				res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: tasks})
 				if err != nil {
 					return err
 				}
@@ -222,6 +231,7 @@ func newExecutionGet(g *globals) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&tasks, "tasks", false, "with its tasks")
+	which.flags(c)
 	return c
 }
 
@@ -248,7 +258,7 @@ since 1970, or -1h30m for so long ago.`,
 				req.Query = args[0]
 			}
 			if status != "" {
-				v, ok := apiv1.Execution_Status_value[status]
+				v, ok := apiv1.Execution_Status_value[strings.ToUpper(status)]
 				if !ok || v == 0 {
 					return usagef("status: %q is not known; RUNNING, PAUSED, COMPLETED, FAILED, TIMED_OUT and TERMINATED are", status)
 				}
@@ -258,6 +268,9 @@ since 1970, or -1h30m for so long ago.`,
 				res, err := c.Executions().List(ctx, req)
 				if err != nil {
 					return err
+				}
+				if g.answer = res; len(res.Executions) == 0 {
+					warnOfEmptyList(ctx, cmd, c, req)
 				}
 				return printExecutions(g, cmd, res, quiet, req.Count)
 			})
@@ -287,13 +300,35 @@ func printExecutions(g *globals, cmd *cobra.Command, res *apiv1.ListExecutionsRe
 	}
 	t := newTable(cmd.OutOrStdout(), "ID", "DEFINITION", "VERSION", "STATUS", "CREATED", "ENDED", "TASKS", "REASON")
 	for _, e := range res.Executions {
-		t.row(e.Id, e.Definition, strconv.Itoa(int(e.Version)), e.Status.String(), when(e.Created), when(e.Ended),
-			strconv.Itoa(int(e.TaskCount)), e.Reason)
+		row := t.wide
+		if e.Reason == "" {
+			row = t.row // which leaves no blanks at the end
+		}
+		row(e.Id, e.Definition, strconv.Itoa(int(e.Version)), e.Status.String(), when(e.Created), when(e.Ended),
+			strconv.Itoa(int(e.TaskCount)), cutLine(rootCause(e.Reason), maxCause))
 	}
 	if err := t.flush(); err != nil {
 		return err
 	}
 	return restOfList(cmd, count, res)
+}
+
+// maxCause is how much of a reason a list shows.
+const maxCause = 200
+
+// failedTask is how Conductor's words for a failure begin, which fill a column before they come to the reason.
+var failedTask = regexp.MustCompile(`Task [0-9a-f-]{36} failed with status: \w+ and reason: '`)
+
+// failedChild is what a parent puts before the reason of its child.
+var failedChild = regexp.MustCompile(`Sub workflow (.+?)\.\d+/[0-9a-f-]{36} failure reason: `)
+
+// rootCause gives what a worker has said, behind the names of the children that it came through.
+func rootCause(reason string) string {
+	cause := reason
+	for range failedTask.FindAllStringIndex(reason, -1) {
+		cause = strings.TrimSuffix(cause, "'")
+	}
+	return cmp.Or(failedChild.ReplaceAllString(failedTask.ReplaceAllString(cause, ""), "$1: "), reason)
 }
 
 func newExecutionSignal(g *globals) *cobra.Command {
@@ -309,12 +344,12 @@ func newExecutionSignal(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			v := apiv1.Task_Status(apiv1.Task_Status_value[status])
+			v := apiv1.Task_Status(apiv1.Task_Status_value[strings.ToUpper(status)])
 			if v != apiv1.Task_COMPLETED && v != apiv1.Task_FAILED && v != apiv1.Task_FAILED_WITH_TERMINAL_ERROR {
 				return usagef("status: %q is not known; COMPLETED, FAILED and FAILED_WITH_TERMINAL_ERROR are", status)
 			}
 			req.ExecutionId, req.Output, req.Status = args[0], text, v
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Executions().Signal(ctx, req)
 				if err != nil {
 					return err
@@ -328,7 +363,7 @@ func newExecutionSignal(g *globals) *cobra.Command {
 	c.Flags().StringVar(&req.Ref, "ref", "", "reference name of the WAIT that is meant; without it the first that is open")
 	c.Flags().StringVar(&req.Reason, "reason", "", "reason, when it does not succeed")
 	c.Flags().StringVar(&req.RequestId, "request-id", "", "makes the call repeatable")
-	return c
+	return withDryRun(c)
 }
 
 func newExecutionMessage(g *globals) *cobra.Command {
@@ -343,7 +378,7 @@ func newExecutionMessage(g *globals) *cobra.Command {
 				return err
 			}
 			req.ExecutionId, req.Body = args[0], text
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Executions().PushMessage(ctx, req)
 				if err != nil {
 					return err
@@ -354,12 +389,12 @@ func newExecutionMessage(g *globals) *cobra.Command {
 	}
 	c.Flags().StringVar(&body, "body", "{}", "the message: a JSON object, @FILE, or -")
 	c.Flags().StringVar(&req.RequestId, "request-id", "", "makes the call repeatable")
-	return c
+	return withDryRun(c)
 }
 
 // done prints the answer of a verb: the message as JSON, or one line.
 func done(g *globals, cmd *cobra.Command, message any, line string) error {
-	if g.json() {
+	if g.answer = message; g.json() {
 		return printJSON(cmd, message)
 	}
 	_, err := fmt.Fprintln(cmd.OutOrStdout(), line)

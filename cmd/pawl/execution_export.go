@@ -11,11 +11,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/platform"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -56,10 +56,17 @@ gets another line when it has ended again.`,
 				return err
 			}
 			defer x.lock.Close()
+			files, whole := []any{}, g.json() && !follow
 			x.wrote = func(file string, lines int) error {
-				return done(g, cmd, map[string]any{"file": file, "executions": lines}, file+": "+count(lines, "execution"))
+				one := map[string]any{"file": file, "executions": lines}
+				if whole {
+					files = append(files, one)
+					return nil
+				}
+				return done(g, cmd, one, file+": "+count(lines, "execution"))
 			}
-			return x.run(cmd.Context(), c, follow)
+			err = x.run(cmd.Context(), c, follow)
+			return errors.Join(err, printIf(whole, cmd, map[string]any{"files": files}))
 		},
 	}
 	c.Flags().BoolVar(&follow, "follow", false, "go on with what leaves memory later, until it is stopped")
@@ -93,6 +100,9 @@ type mark struct {
 
 // openExport takes a folder, and finishes what a stop has interrupted.
 func openExport(ctx context.Context, c *pawl.Client, dir string) (*export, error) {
+	if err := platform.NeedUnix("an export"); err != nil {
+		return nil, err
+	}
 	st, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
 	if err != nil {
 		return nil, err
@@ -104,7 +114,7 @@ func openExport(ctx context.Context, c *pawl.Client, dir string) (*export, error
 	if x.lock, err = os.Open(dir); err != nil {
 		return nil, err
 	}
-	if err := syscall.Flock(int(x.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+	if err := platform.Lock(x.lock); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: another export writes there", dir), x.lock.Close())
 	}
 	if err := x.resume(st.ClusterId); err != nil {

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -16,7 +18,7 @@ func newExecutionWatch(g *globals) *cobra.Command {
 		Use: "watch ID", Short: "Tell what changes in an execution, until it ends",
 		Long: `Tell what changes in an execution: first its state and that of its tasks, then each
 change as it comes, until it ends. There is no limit of time unless --timeout is given.
-The exit code is 7 if the execution ends without success.`,
+The exit code is 7 if the execution ends without success, and 130 after ^C.`,
 		Example: "  pawl execution watch 00000000-0000-8…\n  pawl execution watch 00000000-0000-8… -o json", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := g.connect(cmd.Context(), quiet)
@@ -55,6 +57,9 @@ func watch(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, 
 		if errors.Is(err, context.DeadlineExceeded) {
 			return &codedError{exitUnknown, fmt.Errorf("execution %s has not ended within %s", id, g.timeout)}
 		}
+		if errors.Is(ctx.Err(), context.Canceled) {
+			return errInterrupted
+		}
 		if err != nil {
 			return err
 		}
@@ -91,9 +96,12 @@ func printChange(g *globals, cmd *cobra.Command, c pawl.Change) error {
 	if c.Task == "" {
 		what, status = "execution", string(c.Status)
 	}
-	line := fmt.Sprintf("%-12s  %-22s  %-20s  %s", at, c.Kind, oneLine(what), status)
+	if status == apiv1.Task_STATUS_UNSPECIFIED.String() { // a change that leaves it as it is
+		status = ""
+	}
+	line := strings.TrimSpace(fmt.Sprintf("%-12s  %-22s  %-20s  %s", at, c.Kind, oneLine(what), status))
 	if c.Reason != "" {
-		line += "  " + oneLine(c.Reason)
+		line += "  " + cutLine(rootCause(c.Reason), maxCause)
 	}
 	_, err := fmt.Fprintln(cmd.OutOrStdout(), line)
 	return err

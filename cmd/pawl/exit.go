@@ -21,7 +21,12 @@ const (
 	exitUnreachable = 5
 	exitUnknown     = 6
 	exitExecution   = 7
+	// exitInterrupted is what shells give a command that ^C has ended.
+	exitInterrupted = 130
 )
+
+// errInterrupted ends a command without a message: who has interrupted it knows.
+var errInterrupted = &codedError{exitInterrupted, errors.New("interrupted")}
 
 // usageError is a mistake on the command line.
 type usageError struct{ err error }
@@ -107,6 +112,7 @@ type problem struct {
 	ExecutionID string    `json:"execution_id,omitempty"`
 	TaskID      string    `json:"task_id,omitempty"`
 	Problems    []finding `json:"problems,omitempty"`
+	Next        []string  `json:"nextCommands,omitempty"`
 }
 
 // finding is one thing wrong with a document.
@@ -161,6 +167,12 @@ func describe(err error) problem {
 // fail tells an error on standard error and gives the exit code.
 func fail(cmd *cobra.Command, err error, args []string) int {
 	out, p := cmd.ErrOrStderr(), describe(err)
+	if errors.Is(err, errInterrupted) {
+		return p.Exit
+	}
+	if failed, _, _ := cmd.Find(args); failed != nil {
+		p.Next = nextAfterError(failed, err, p)
+	}
 	if asksForJSON(cmd, args) {
 		line, encodeErr := plainJSON(p)
 		if encodeErr == nil {
@@ -176,6 +188,7 @@ func fail(cmd *cobra.Command, err error, args []string) int {
 	for _, x := range p.Problems {
 		fmt.Fprintln(out, "  "+below(4, x.text()))
 	}
+	printHints(cmd, p.Next)
 	return p.Exit
 }
 

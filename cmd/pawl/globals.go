@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -20,11 +22,17 @@ type globals struct {
 	address string
 	output  string
 	timeout time.Duration
+
+	// unaddressed is why there is no address. It stops only commands that need one.
+	unaddressed error
+	// answer is what a command has shown to a person, for the hints behind it.
+	answer any
 }
 
 func (g *globals) flags(root *cobra.Command) {
 	f := root.PersistentFlags()
-	f.StringVar(&g.address, "address", env("PAWL_ADDR", "127.0.0.1:8080"), "client addresses of the cluster, comma separated (PAWL_ADDR)")
+	f.StringVar(&g.address, "address", env("PAWL_ADDR", defaultAddress), "client addresses of the cluster, comma separated (PAWL_ADDR)")
+	f.String("context", os.Getenv("PAWL_CONTEXT"), "name of the cluster, as pawl context has it (PAWL_CONTEXT)")
 	f.StringVarP(&g.output, "output", "o", env("PAWL_OUTPUT", "table"), "output format: table or json (PAWL_OUTPUT)")
 	g.timeout = defaultTimeout
 	f.DurationVar(&g.timeout, "timeout", g.timeout, "how long a call may take (PAWL_TIMEOUT)")
@@ -42,7 +50,20 @@ func (g *globals) flags(root *cobra.Command) {
 		if g.timeout <= 0 {
 			return usagef("timeout: must be above 0")
 		}
+		if cmd.Name() == cobra.ShellCompRequestCmd { // its flags are still to be read
+			return nil
+		}
+		d, err := destinationOf(cmd)
+		g.address, g.unaddressed = d.Address, err
+		if s, ok := cmd.OutOrStdout().(*screen); ok {
+			s.colour = !g.json() && wantsColour(s)
+		}
 		return nil
+	}
+	root.PersistentPostRun = func(cmd *cobra.Command, _ []string) {
+		if !g.json() && flagText(cmd, "quiet") != "true" {
+			printHints(cmd, nextCommands(cmd, g.answer))
+		}
 	}
 }
 
@@ -81,6 +102,9 @@ func (g *globals) dial(ctx context.Context) (*pawl.Client, context.Context, cont
 
 // connect finds a node that answers. log is where the client tells of what goes wrong later.
 func (g *globals) connect(ctx context.Context, log pawl.Option) (*pawl.Client, error) {
+	if g.unaddressed != nil {
+		return nil, g.unaddressed
+	}
 	limit := min(g.timeout, connectLimit)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -98,7 +122,8 @@ func (g *globals) connect(ctx context.Context, log pawl.Option) (*pawl.Client, e
 	case !errors.As(err, &silent):
 		return nil, usagef("address: %w", err)
 	}
-	return nil, &codedError{exitUnreachable, fmt.Errorf("no node answers at %s: %w", g.address, err)}
+	why := strings.ReplaceAll(": "+silent.Message, ": "+context.DeadlineExceeded.Error(), "")
+	return nil, &codedError{exitUnreachable, &lateError{err, fmt.Sprintf("no node answers at %s within %s%s", g.address, limit, why)}}
 }
 
 // call runs f with a connected client.
@@ -133,6 +158,18 @@ type lateError struct {
 func (e *lateError) Error() string { return e.text }
 func (e *lateError) Unwrap() error { return e.cause }
 
+// synonyms are what other tools call our verbs. They go before verbs that are only spelt alike: who
+// types "stop" does not mean "skip".
+var synonyms = map[string][]string{
+	"get":       {"describe", "show", "status", "inspect", "info"},
+	"terminate": {"cancel", "stop", "kill", "abort"},
+	"delete":    {"rm", "remove"},
+	"start":     {"create", "run", "execute"},
+	"apply":     {"create", "put", "register", "add"},
+	"put":       {"create", "apply", "set", "add"},
+	"set":       {"create", "put", "add"},
+}
+
 // unknownCommand refuses what is no command, and names those that are like it.
 func unknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
@@ -140,7 +177,13 @@ func unknownCommand(cmd *cobra.Command, args []string) error {
 	}
 	cmd.SuggestionsMinimumDistance = 2 // edits
 	near := ""
-	if names := cmd.SuggestionsFor(args[0]); len(names) > 0 {
+	names := cmd.SuggestionsFor(args[0])
+	for _, c := range cmd.Commands() {
+		if slices.Contains(synonyms[c.Name()], args[0]) {
+			names = []string{c.Name()}
+		}
+	}
+	if len(names) > 0 {
 		near = "; did you mean " + strings.Join(names, " or ") + "?"
 	}
 	return usagef("%s has no command %q%s; see %s --help", cmd.CommandPath(), args[0], near, cmd.CommandPath())
@@ -172,7 +215,24 @@ func argCount(least, most int) string {
 
 // group makes a command that only holds others.
 func group(use, short, example string, aliases []string, children ...*cobra.Command) *cobra.Command {
-	c := &cobra.Command{Use: use, Short: short, Example: example, Aliases: aliases, Args: unknownCommand, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
+	c := &cobra.Command{Use: use, Short: short, Example: example, Aliases: aliases, Args: unknownCommand, RunE: showCommands}
 	c.AddCommand(children...)
 	return c
+}
+
+// showCommands is what a group does by itself: it gives help, or for programs a list of its commands.
+func showCommands(cmd *cobra.Command, _ []string) error {
+	if flagText(cmd, "output") != "json" {
+		return cmd.Help()
+	}
+	var all []map[string]any
+	for _, c := range cmd.Commands() {
+		if !c.IsAvailableCommand() {
+			continue
+		}
+		flags := map[string]string{}
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) { flags["--"+f.Name] = f.Usage })
+		all = append(all, map[string]any{"usage": cmd.CommandPath() + " " + c.Use, "summary": c.Short, "flags": flags})
+	}
+	return printJSON(cmd, map[string]any{"commands": all})
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -18,7 +19,7 @@ func newHandler(g *globals) *cobra.Command {
 }
 
 func newHandlerPut(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "put FILE...", Short: "Register event handlers, each in the place of one of its name",
 		Example: "  pawl handler put orders.json", Args: wantArgs(1, 1000),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -27,13 +28,18 @@ func newHandlerPut(g *globals) *cobra.Command {
 				return err
 			}
 			var found []finding
+			var requests []proto.Message
 			for _, d := range docs {
+				requests = append(requests, &apiv1.PutHandlerRequest{Source: string(d.source)})
 				if d.fault != "" {
 					found = append(found, finding{File: d.file, Path: d.at, Message: d.fault})
 				}
 			}
 			if len(found) > 0 {
 				return &findingsError{summary: "nothing was registered", code: exitRefused, findings: found}
+			}
+			if isDryRun(cmd) {
+				return g.rehearse(cmd, requests...)
 			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				for _, d := range docs {
@@ -48,7 +54,7 @@ func newHandlerPut(g *globals) *cobra.Command {
 				return nil
 			})
 		},
-	}
+	})
 }
 
 func newHandlerGet(g *globals) *cobra.Command {
@@ -90,18 +96,19 @@ func newHandlerList(g *globals) *cobra.Command {
 }
 
 func newHandlerDelete(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "delete NAME", Short: "Forget an event handler", Example: "  pawl handler delete orders", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Events().DeleteHandler(ctx, &apiv1.DeleteHandlerRequest{Name: args[0]})
+			req := &apiv1.DeleteHandlerRequest{Name: args[0]}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Events().DeleteHandler(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "deleted at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 func newHandlerPublish(g *globals) *cobra.Command {
@@ -115,7 +122,7 @@ func newHandlerPublish(g *globals) *cobra.Command {
 				return err
 			}
 			req.Event, req.Payload = args[0], payload
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Events().Publish(ctx, req)
 				if err != nil {
 					return err
@@ -128,7 +135,7 @@ func newHandlerPublish(g *globals) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&req.MessageId, "id", "", "of the message: one that is sent again acts no more")
-	return c
+	return withDryRun(c)
 }
 
 func newHandlerEvents(g *globals) *cobra.Command {
@@ -162,7 +169,7 @@ func newHandlerWebhook(g *globals) *cobra.Command {
 }
 
 func newWebhookPut(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "put FILE", Short: "Register a webhook, in the place of one of its name",
 		Example: "  pawl handler webhook put github.json", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -170,15 +177,16 @@ func newWebhookPut(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Events().PutWebhook(ctx, &apiv1.PutWebhookRequest{Source: source})
+			req := &apiv1.PutWebhookRequest{Source: source}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Events().PutWebhook(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, res.Name+" registered at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 func newWebhookList(g *globals) *cobra.Command {
@@ -201,16 +209,17 @@ func newWebhookList(g *globals) *cobra.Command {
 }
 
 func newWebhookDelete(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "delete NAME", Short: "Forget a webhook", Example: "  pawl handler webhook delete github", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Events().DeleteWebhook(ctx, &apiv1.DeleteWebhookRequest{Name: args[0]})
+			req := &apiv1.DeleteWebhookRequest{Name: args[0]}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Events().DeleteWebhook(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "deleted at "+res.Position)
 			})
 		},
-	}
+	})
 }

@@ -63,7 +63,7 @@ Exit code 1 says that something is refused, also when nothing was to be changed.
 	c.Flags().StringSliceVar(&f.names, "name", nil, "only documents of these names; * stands for any text")
 	c.Flags().BoolVar(&f.running, "running", false, "let new schedules run that run there")
 	c.Flags().BoolVarP(&f.yes, "yes", "y", false, "register what is new and changed without a question")
-	return c
+	return withDryRun(c)
 }
 
 func importConductor(g *globals, cmd *cobra.Command, f importFlags) error {
@@ -98,8 +98,8 @@ func importConductor(g *globals, cmd *cobra.Command, f importFlags) error {
 			return err
 		}
 	}
-	agreed := f.yes
-	if !agreed && p.changes() > 0 && !g.json() {
+	agreed := f.yes && !isDryRun(cmd)
+	if !agreed && !isDryRun(cmd) && p.changes() > 0 && !g.json() {
 		if agreed, err = askToImport(cmd, p.changes(), g.address); err != nil {
 			return err
 		}

@@ -17,7 +17,7 @@ func newIntegration(g *globals) *cobra.Command {
 }
 
 func newIntegrationPut(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "put FILE", Short: "Register an integration, or change the one of its name",
 		Long: `Register the integration of a file, JSON or YAML. Its passwords are best given as
 ${workflow.secrets.NAME}; what is written out is kept, but no call shows it again.`,
@@ -27,15 +27,16 @@ ${workflow.secrets.NAME}; what is written out is kept, but no call shows it agai
 			if err != nil {
 				return err
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Integrations().Put(ctx, &apiv1.PutIntegrationRequest{Source: source})
+			req := &apiv1.PutIntegrationRequest{Source: source}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Integrations().Put(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "set at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 func newIntegrationGet(g *globals) *cobra.Command {
@@ -73,18 +74,19 @@ func newIntegrationList(g *globals) *cobra.Command {
 }
 
 func newIntegrationDelete(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "delete NAME", Short: "Forget an integration", Example: "  pawl integration delete orders", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Integrations().Delete(ctx, &apiv1.DeleteIntegrationRequest{Name: args[0]})
+			req := &apiv1.DeleteIntegrationRequest{Name: args[0]}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Integrations().Delete(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "deleted at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 func newIntegrationCheck(g *globals) *cobra.Command {

@@ -16,7 +16,7 @@ func newListener(g *globals) *cobra.Command {
 }
 
 func newListenerPut(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "put FILE", Short: "Register a listener, or replace the one of its name",
 		Long: `Register a listener: an object with name and sink, which is kafka:INTEGRATION:TOPIC,
 nats:INTEGRATION:SUBJECT or webhook:INTEGRATION. It hears of executions whose definition has
@@ -27,15 +27,16 @@ workflowStatusListenerEnabled and, with tasks: true, of tasks.`,
 			if err != nil {
 				return err
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Listeners().Put(ctx, &apiv1.PutListenerRequest{Source: source})
+			req := &apiv1.PutListenerRequest{Source: source}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Listeners().Put(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "registered at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 func newListenerGet(g *globals) *cobra.Command {
@@ -78,33 +79,35 @@ name themselves are in the list, without a name, while something waits for them.
 }
 
 func newListenerDrop(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "drop SINK", Short: "Forget what a sink was not told until now", Example: "  pawl listener drop kafka:orders:changes", Args: wantArgs(1, 1),
 		Long: `Forget the changes that a sink was not told yet, as pawl listener list shows them: it is gone,
 or no longer cares. Its listener stays, and is told of what comes.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Listeners().Drop(ctx, &apiv1.DropNoticesRequest{Sink: args[0]})
+			req := &apiv1.DropNoticesRequest{Sink: args[0]}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Listeners().Drop(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "dropped "+strconv.Itoa(int(res.Dropped)))
 			})
 		},
-	}
+	})
 }
 
 func newListenerDelete(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "delete NAME", Short: "Remove a listener, with what it was not told yet", Example: "  pawl listener delete audit", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Listeners().Delete(ctx, &apiv1.DeleteListenerRequest{Name: args[0]})
+			req := &apiv1.DeleteListenerRequest{Name: args[0]}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Listeners().Delete(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "deleted at "+res.Position)
 			})
 		},
-	}
+	})
 }

@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
@@ -13,9 +12,6 @@ import (
 
 	"github.com/pawlhq/pawl/builtin"
 )
-
-// version is set at release.
-var version = "dev"
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -48,9 +44,9 @@ wrong cluster or identity, 70 to 74 for faults that its log names.`,
 		Example:       "  pawl dev\n  pawl definition apply order.json\n  pawl execution start order --input '{\"id\":1}' --wait",
 		SilenceUsage:  true,
 		SilenceErrors: true,
-		Version:       version,
+		Version:       fullVersion(),
 		Args:          unknownCommand,
-		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+		RunE:          showCommands,
 	}
 	root.SetOut(&screen{to: os.Stdout})
 	root.SetErr(&screen{to: os.Stderr})
@@ -61,6 +57,8 @@ wrong cluster or identity, 70 to 74 for faults that its log names.`,
 		newDefinition(g), newExecution(g), newTask(g), newWorker(g), newQueue(g), newSchedule(g), newHandler(g), newListener(g),
 		newIntegration(g), newSchema(g), newSecret(g), newEnv(g), newImport(g), newCluster(g), newNode(g), newRetention(g), newBackup(g), newDoctor(g), newVersion(g), newEvalWorker(),
 	)
+	root.AddCommand(newContext(g))
+	attachCompletion(g, root)
 	return root
 }
 
@@ -69,18 +67,5 @@ func newEvalWorker() *cobra.Command {
 	return &cobra.Command{
 		Use: builtin.ChildArgument, Short: "Evaluate scripts for a server, which starts this itself", Hidden: true, Args: noArgs,
 		Run: func(*cobra.Command, []string) { os.Exit(builtin.ServeChild(os.Stdin, os.Stdout)) },
-	}
-}
-
-func newVersion(g *globals) *cobra.Command {
-	return &cobra.Command{
-		Use: "version", Short: "Print the version", Example: "  pawl version -o json", Args: noArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if g.json() {
-				return printJSON(cmd, map[string]string{"version": version})
-			}
-			_, err := fmt.Fprintln(cmd.OutOrStdout(), version)
-			return err
-		},
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -31,6 +32,7 @@ func TestMain(m *testing.M) {
 		}
 	}
 	os.Setenv(asProgram, "1")
+	os.Setenv("PAWL_CONTEXT_FILE", filepath.Join(os.DevNull, "none")) // not the clusters of who runs the tests
 	os.Exit(m.Run())
 }
 

@@ -12,8 +12,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/pawlhq/pawl/platform"
 )
 
 const (
@@ -72,7 +73,7 @@ func tuneMemory() {
 		go tuneHeap()
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		if n := min(memory(os.DirFS("/")), addressSpace()); n < math.MaxInt64 {
+		if n := min(memory(os.DirFS("/")), platform.AddressSpace()); n < math.MaxInt64 {
 			debug.SetMemoryLimit(int64(float64(n) * memoryShare))
 		}
 	}
@@ -90,15 +91,6 @@ func memory(root fs.FS) int64 {
 		}
 	}
 	return least
-}
-
-// addressSpace is what "ulimit -v" leaves to the process, math.MaxInt64 when that is no bound.
-func addressSpace() int64 {
-	var l syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_AS, &l); err != nil || l.Cur > math.MaxInt64 {
-		return math.MaxInt64
-	}
-	return int64(l.Cur)
 }
 
 // hierarchy is one tree of control groups, as it is mounted here.

@@ -31,7 +31,11 @@ No token is needed while the folder still has the key of its node.`,
 			if data == "" {
 				return usagef("data: name the folder of the node")
 			}
-			r, err := server.Renew(data, time.Now())
+			renew := server.Renew
+			if isDryRun(cmd) {
+				renew = server.WouldRenew
+			}
+			r, err := renew(data, time.Now())
 			if err != nil {
 				return err
 			}
@@ -47,11 +51,14 @@ No token is needed while the folder still has the key of its node.`,
 			} else {
 				next += "; it looks for the others at " + strings.Join(r.Peers, ", ")
 			}
+			if isDryRun(cmd) {
+				return printDryRun(g, cmd, fmt.Sprintf("move what is in %s to %s; then %s", data, filepath.Join(data, r.Kept), next))
+			}
 			return done(g, cmd, r, fmt.Sprintf("%s is empty, and what was there is in %s\n%s", data, filepath.Join(data, r.Kept), next))
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "the node's folder")
-	return c
+	return withDryRun(c)
 }
 
 func newNodeRecover(g *globals) *cobra.Command {

@@ -16,7 +16,8 @@ import (
 )
 
 // printJSON prints one value as JSON, on one line. A message is printed as the API writes
-// it, with its empty fields, so that scripts find each name they ask for.
+// it, with its empty fields, so that scripts find each name they ask for, and with its payloads as
+// objects too. The commands that are useful next come last.
 func printJSON(cmd *cobra.Command, v any) error {
 	var line []byte
 	var err error
@@ -24,13 +25,17 @@ func printJSON(cmd *cobra.Command, v any) error {
 		line, err = protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(m)
 		var same bytes.Buffer // protojson varies its spaces from build to build
 		if err == nil && json.Compact(&same, line) == nil {
-			line = same.Bytes()
+			line, err = withObjects(m.ProtoReflect().Descriptor(), same.Bytes())
 		}
 	} else {
 		line, err = plainJSON(v)
 	}
 	if err != nil {
 		return err
+	}
+	if next := nextCommands(cmd, v); len(next) > 0 && line[0] == '{' {
+		list, _ := plainJSON(next) // texts have no faults
+		line = appendMember(line, "nextCommands", list)
 	}
 	_, err = fmt.Fprintln(cmd.OutOrStdout(), string(line))
 	return err
@@ -76,10 +81,12 @@ func (t *table) flush() error { return t.w.Flush() }
 // maxCell cuts long cells: a table never wraps.
 const maxCell = 80
 
-func oneLine(s string) string {
+func oneLine(s string) string { return cutLine(s, maxCell) }
+
+func cutLine(s string, most int) string {
 	s = inLine(s)
-	if r := []rune(s); len(r) > maxCell {
-		return string(r[:maxCell-1]) + "…"
+	if r := []rune(s); len(r) > most {
+		return string(r[:most-1]) + "…"
 	}
 	return s
 }

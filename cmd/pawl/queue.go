@@ -49,31 +49,33 @@ func limited(is bool, text string) string {
 }
 
 func newQueuePause(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "pause QUEUE", Short: "Stop the hand-out of a queue's tasks", Example: "  pawl queue pause charge_card", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Queues().Pause(ctx, &apiv1.PauseQueueRequest{Name: args[0]})
+			req := &apiv1.PauseQueueRequest{Name: args[0]}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Queues().Pause(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "paused at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 func newQueueResume(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "resume QUEUE", Short: "Let a queue's tasks be handed out again", Example: "  pawl queue resume charge_card", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Queues().Resume(ctx, &apiv1.ResumeQueueRequest{Name: args[0]})
+			req := &apiv1.ResumeQueueRequest{Name: args[0]}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Queues().Resume(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "resumed at "+res.Position)
 			})
 		},
-	}
+	})
 }

@@ -175,7 +175,7 @@ func newRetentionRemove(g *globals) *cobra.Command {
 }
 
 func newRetentionMemory(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "memory TIME", Short: "Say how long executions stay in memory after their end",
 		Long: `Say how long executions stay in memory after their end, from 1s to 24h; 0 is the usual 5m. There they
 are read and tried again without going to the disk. While more than 10,000 wait to leave, the oldest go after 5s.`,
@@ -185,15 +185,16 @@ are read and tried again without going to the disk. While more than 10,000 wait 
 			if err != nil || stay != 0 && (stay < time.Second || stay > 24*time.Hour) {
 				return usagef("memory: %q is not allowed; 1s to 24h are, and 0 for the usual 5m", args[0])
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Retention().SetMemory(ctx, &apiv1.SetMemoryRequest{Seconds: wholeSeconds(stay)})
+			req := &apiv1.SetMemoryRequest{Seconds: wholeSeconds(stay)}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Retention().SetMemory(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "set at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 // ages are the units of an age that are longer than those of time.ParseDuration.

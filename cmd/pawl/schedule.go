@@ -20,7 +20,7 @@ func newSchedule(g *globals) *cobra.Command {
 }
 
 func newSchedulePut(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "put FILE", Short: "Register a schedule, or replace the one of its name",
 		Example: "  pawl schedule put nightly.json", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -28,8 +28,9 @@ func newSchedulePut(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Schedules().Put(ctx, &apiv1.PutScheduleRequest{Source: source})
+			req := &apiv1.PutScheduleRequest{Source: source}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Schedules().Put(ctx, req)
 				if err != nil {
 					return err
 				}
@@ -37,7 +38,7 @@ func newSchedulePut(g *globals) *cobra.Command {
 				return done(g, cmd, res, "registered at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 // warnOfIdle tells people when a schedule that was just registered will start nothing.
@@ -117,18 +118,19 @@ func newScheduleList(g *globals) *cobra.Command {
 }
 
 func newScheduleDelete(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "delete NAME", Short: "Remove a schedule; what it has started goes on", Example: "  pawl schedule delete nightly", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Schedules().Delete(ctx, &apiv1.DeleteScheduleRequest{Name: args[0]})
+			req := &apiv1.DeleteScheduleRequest{Name: args[0]}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Schedules().Delete(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "deleted at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 func newSchedulePause(g *globals) *cobra.Command {
@@ -136,8 +138,9 @@ func newSchedulePause(g *globals) *cobra.Command {
 	c := &cobra.Command{
 		Use: "pause NAME", Short: "Keep a schedule from starting anything", Example: "  pawl schedule pause nightly --reason holidays", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Schedules().Pause(ctx, &apiv1.PauseScheduleRequest{Name: args[0], Reason: reason})
+			req := &apiv1.PauseScheduleRequest{Name: args[0], Reason: reason}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Schedules().Pause(ctx, req)
 				if err != nil {
 					return err
 				}
@@ -146,37 +149,39 @@ func newSchedulePause(g *globals) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&reason, "reason", "", "why, for those who look at it")
-	return c
+	return withDryRun(c)
 }
 
 func newScheduleResume(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "resume NAME", Short: "Let a paused schedule go on with its next time", Example: "  pawl schedule resume nightly", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Schedules().Resume(ctx, &apiv1.ResumeScheduleRequest{Name: args[0]})
+			req := &apiv1.ResumeScheduleRequest{Name: args[0]}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Schedules().Resume(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "resumed at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 func newScheduleRun(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "run NAME", Short: "Start now what a schedule starts", Example: "  pawl schedule run nightly", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Schedules().Run(ctx, &apiv1.RunScheduleRequest{Name: args[0]})
+			req := &apiv1.RunScheduleRequest{Name: args[0]}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Schedules().Run(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, res.ExecutionId)
 			})
 		},
-	}
+	})
 }
 
 func newScheduleNext(g *globals) *cobra.Command {

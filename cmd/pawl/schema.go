@@ -31,8 +31,9 @@ func newSchemaPut(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Schemas().Put(ctx, &apiv1.PutSchemaRequest{Source: source, NewVersion: newVersion})
+			req := &apiv1.PutSchemaRequest{Source: source, NewVersion: newVersion}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Schemas().Put(ctx, req)
 				if err != nil {
 					return err
 				}
@@ -41,7 +42,7 @@ func newSchemaPut(g *globals) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&newVersion, "new-version", false, "register it behind the highest version, whatever FILE says")
-	return c
+	return withDryRun(c)
 }
 
 func newSchemaGet(g *globals) *cobra.Command {
@@ -89,8 +90,9 @@ func newSchemaDelete(g *globals) *cobra.Command {
 	c := &cobra.Command{
 		Use: "delete NAME", Short: "Forget a schema", Example: "  pawl schema delete order --version 1", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Schemas().Delete(ctx, &apiv1.DeleteSchemaRequest{Name: args[0], Version: version})
+			req := &apiv1.DeleteSchemaRequest{Name: args[0], Version: version}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Schemas().Delete(ctx, req)
 				if err != nil {
 					return err
 				}
@@ -99,7 +101,7 @@ func newSchemaDelete(g *globals) *cobra.Command {
 		},
 	}
 	versionFlag(c, &version, "all")
-	return c
+	return withDryRun(c)
 }
 
 func newSchemaCheck(g *globals) *cobra.Command {

@@ -15,7 +15,7 @@ func newSecret(g *globals) *cobra.Command {
 }
 
 func newSecretPut(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "put NAME [VALUE]", Short: "Set a secret; without a value it is read from standard input",
 		Example: "  pawl secret put CARD_KEY < key.txt", Args: wantArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -23,15 +23,16 @@ func newSecretPut(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Settings().PutSecret(ctx, &apiv1.PutSecretRequest{Name: args[0], Value: value})
+			req := &apiv1.PutSecretRequest{Name: args[0], Value: value}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Settings().PutSecret(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "set at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 func newSecretList(g *globals) *cobra.Command {
@@ -57,18 +58,19 @@ func newSecretList(g *globals) *cobra.Command {
 }
 
 func newSecretDelete(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "delete NAME", Short: "Forget a secret", Example: "  pawl secret delete CARD_KEY", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Settings().DeleteSecret(ctx, &apiv1.DeleteSecretRequest{Name: args[0]})
+			req := &apiv1.DeleteSecretRequest{Name: args[0]}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Settings().DeleteSecret(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "deleted at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 func newEnv(g *globals) *cobra.Command {
@@ -77,7 +79,7 @@ func newEnv(g *globals) *cobra.Command {
 }
 
 func newEnvPut(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "put NAME [VALUE]", Short: "Set a variable; without a value it is read from standard input",
 		Example: "  pawl env put HOST example.org", Args: wantArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -85,15 +87,16 @@ func newEnvPut(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Settings().PutVariable(ctx, &apiv1.PutVariableRequest{Name: args[0], Value: value})
+			req := &apiv1.PutVariableRequest{Name: args[0], Value: value}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Settings().PutVariable(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "set at "+res.Position)
 			})
 		},
-	}
+	})
 }
 
 func newEnvList(g *globals) *cobra.Command {
@@ -119,16 +122,17 @@ func newEnvList(g *globals) *cobra.Command {
 }
 
 func newEnvDelete(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withDryRun(&cobra.Command{
 		Use: "delete NAME", Short: "Forget a variable", Example: "  pawl env delete HOST", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Settings().DeleteVariable(ctx, &apiv1.DeleteVariableRequest{Name: args[0]})
+			req := &apiv1.DeleteVariableRequest{Name: args[0]}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Settings().DeleteVariable(ctx, req)
 				if err != nil {
 					return err
 				}
 				return done(g, cmd, res, "deleted at "+res.Position)
 			})
 		},
-	}
+	})
 }

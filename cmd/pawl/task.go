@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -26,13 +27,21 @@ func newTaskGet(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if g.json() {
+				if g.answer = res.Task; g.json() {
 					return printJSON(cmd, res.Task)
 				}
 				k := res.Task
 				t := newTable(cmd.OutOrStdout(), "TASK", "REF", "TYPE", "STATUS", "RETRY", "LEASE", "WORKER", "REASON")
 				t.row(k.Id, k.Ref, k.Type, k.Status.String(), strconv.Itoa(int(k.Retry)), strconv.FormatUint(k.Lease, 10), k.Worker, k.Reason)
-				return t.flush()
+				if err := t.flush(); err != nil {
+					return err
+				}
+				fmt.Fprintln(cmd.OutOrStdout())
+				printFields(cmd.OutOrStdout(), [][2]string{
+					{"execution", k.ExecutionId}, {"child", k.ChildId}, {"scheduled", when(k.Scheduled)}, {"started", when(k.Started)}, {"ended", when(k.Ended)},
+					{"reason", k.Reason}, {"input", upright(k.Input)}, {"output", upright(k.Output)},
+				})
+				return nil
 			})
 		},
 	}
@@ -49,12 +58,12 @@ func newTaskPoll(g *globals) *cobra.Command {
 			}
 			// The wait is part of what was asked for, on top of the time of a call.
 			g.timeout += max(0, time.Duration(req.TimeoutMillis)*time.Millisecond)
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Tasks().Poll(ctx, req)
 				if err != nil {
 					return err
 				}
-				if g.json() {
+				if g.answer = res; g.json() {
 					return printJSON(cmd, res)
 				}
 				t := newTable(cmd.OutOrStdout(), "TASK", "LEASE", "TYPE", "REF", "RETRY", "INPUT")
@@ -70,7 +79,7 @@ func newTaskPoll(g *globals) *cobra.Command {
 	c.Flags().StringVar(&req.Worker, "worker", "cli", "name that the tasks show")
 	c.Flags().Int32Var(&req.Count, "count", 1, "at most this many, up to 100")
 	c.Flags().Int32Var(&req.TimeoutMillis, "wait-millis", 5000, "how long to wait for the first")
-	return c
+	return withDryRun(c)
 }
 
 func newTaskComplete(g *globals) *cobra.Command {
@@ -85,13 +94,14 @@ func newTaskComplete(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+			req := &apiv1.CompleteTaskRequest{
+				TaskId: args[0], Lease: lease, Output: text, Worker: "cli", RequestId: requestID}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
 				if lease == 0 {
 					return updateTask(ctx, g, cmd, c, &apiv1.UpdateTaskRequest{
 						TaskId: args[0], Status: apiv1.Task_COMPLETED, Output: text, Worker: "cli", RequestId: requestID})
 				}
-				res, err := c.Tasks().Complete(ctx, &apiv1.CompleteTaskRequest{
-					TaskId: args[0], Lease: lease, Output: text, Worker: "cli", RequestId: requestID})
+				res, err := c.Tasks().Complete(ctx, req)
 				if err != nil {
 					return err
 				}
@@ -102,7 +112,7 @@ func newTaskComplete(g *globals) *cobra.Command {
 	c.Flags().Uint64Var(&lease, "lease", 0, "lease that the poll gave")
 	c.Flags().StringVar(&output, "result", "{}", "output of the task: a JSON object, @FILE, or -")
 	c.Flags().StringVar(&requestID, "request-id", "", "makes the call repeatable")
-	return c
+	return withDryRun(c)
 }
 
 func newTaskFail(g *globals) *cobra.Command {
@@ -117,17 +127,14 @@ func newTaskFail(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+			req := &apiv1.FailTaskRequest{TaskId: args[0], Lease: lease, Reason: reason,
+				Terminal: terminal, Output: text, Worker: "cli", RequestId: requestID}
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
 				if lease == 0 {
-					status := apiv1.Task_FAILED
-					if terminal {
-						status = apiv1.Task_FAILED_WITH_TERMINAL_ERROR
-					}
 					return updateTask(ctx, g, cmd, c, &apiv1.UpdateTaskRequest{
-						TaskId: args[0], Status: status, Output: text, Reason: reason, Worker: "cli", RequestId: requestID})
+						TaskId: args[0], Status: failedStatus(terminal), Output: text, Reason: reason, Worker: "cli", RequestId: requestID})
 				}
-				res, err := c.Tasks().Fail(ctx, &apiv1.FailTaskRequest{TaskId: args[0], Lease: lease, Reason: reason,
-					Terminal: terminal, Output: text, Worker: "cli", RequestId: requestID})
+				res, err := c.Tasks().Fail(ctx, req)
 				if err != nil {
 					return err
 				}
@@ -140,7 +147,14 @@ func newTaskFail(g *globals) *cobra.Command {
 	c.Flags().BoolVar(&terminal, "terminal", false, "no further attempt")
 	c.Flags().StringVar(&output, "result", "{}", "output of the task: a JSON object, @FILE, or -")
 	c.Flags().StringVar(&requestID, "request-id", "", "makes the call repeatable")
-	return c
+	return withDryRun(c)
+}
+
+func failedStatus(terminal bool) apiv1.Task_Status {
+	if terminal {
+		return apiv1.Task_FAILED_WITH_TERMINAL_ERROR
+	}
+	return apiv1.Task_FAILED
 }
 
 func updateTask(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, req *apiv1.UpdateTaskRequest) error {

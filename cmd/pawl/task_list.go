@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -93,7 +94,7 @@ report on a task that has ended changes nothing.`,
 			if len(args) == 1 {
 				req.TaskId = args[0]
 			}
-			v, ok := apiv1.Task_Status_value[status]
+			v, ok := apiv1.Task_Status_value[strings.ToUpper(status)]
 			if status != "" && (!ok || v == 0) {
 				return usagef("status: %q is not known; COMPLETED, FAILED, FAILED_WITH_TERMINAL_ERROR and IN_PROGRESS are", status)
 			}
@@ -102,7 +103,7 @@ report on a task that has ended changes nothing.`,
 			if req.Output, err = payload(cmd, "result", output); err != nil {
 				return err
 			}
-			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error { return updateTask(ctx, g, cmd, c, req) })
+			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error { return updateTask(ctx, g, cmd, c, req) })
 		},
 	}
 	f := c.Flags()
@@ -115,5 +116,5 @@ report on a task that has ended changes nothing.`,
 	f.Int32Var(&req.CallbackSeconds, "callback-seconds", 0, "when a task that is in progress becomes ready again")
 	f.BoolVar(&req.ExtendLease, "extend-lease", false, "only start the response clock of the worker anew")
 	f.StringVar(&req.RequestId, "request-id", "", "makes the call repeatable")
-	return c
+	return withDryRun(c)
 }

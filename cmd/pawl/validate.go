@@ -165,7 +165,7 @@ func (d doc) overBounds() []def.Problem {
 // printChecks prints one line a document, and below it everything that is wrong,
 // uncut: it has to be read whole.
 func printChecks(g *globals, cmd *cobra.Command, out checks) error {
-	if g.json() {
+	if g.answer = out; g.json() {
 		return printJSON(cmd, out)
 	}
 	t := newTable(cmd.OutOrStdout(), "FILE", "KIND", "OK", "PROBLEMS")

@@ -267,7 +267,7 @@ func TestMistakesAreNamedAndNothingIsHalfDone(t *testing.T) {
 		{"no such execution to end", exitNotFound, nobody, []string{"execution", "terminate", nobody}},
 		{"no task id", exitRefused, "not the id of a task", []string{"task", "complete", "xyz"}},
 		{"signal status", exitUsage, "CANCELED", []string{"execution", "signal", nobody, "--status", "CANCELED"}},
-		{"list status", exitUsage, "RUNNING", []string{"execution", "list", "--status", "running"}},
+		{"list status", exitUsage, "RUNNING", []string{"execution", "list", "--status", "done"}},
 		{"list limit", exitRefused, "limit", []string{"execution", "list", "--limit", "5001"}},
 		{"query twice", exitUsage, "given twice", []string{"execution", "list", "a = b", "--query", "a = b"}},
 		{"time of a query", exitRefused, "or -1h30m for so long ago", []string{"execution", "list", "started > yesterday"}},

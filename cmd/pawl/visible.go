@@ -14,7 +14,8 @@ import (
 // same as in JSON, so that a document keeps its meaning. Line ends and tabs stay, and so do
 // the letters of all languages.
 type screen struct {
-	to io.Writer
+	to     io.Writer
+	colour bool // statuses get one; set before anything is written
 
 	mu   sync.Mutex
 	rest []byte // the beginning of a character whose end is still to come
@@ -30,6 +31,9 @@ func (s *screen) Write(p []byte) (int, error) {
 	}
 	var shown []byte
 	shown, s.rest = escape(text)
+	if s.colour {
+		shown = colourStatuses(shown)
+	}
 	if _, err := s.to.Write(shown); err != nil {
 		return 0, err
 	}

@@ -28,7 +28,7 @@ func newExecutionWhy(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if g.json() {
+				if g.answer = res; g.json() {
 					return printJSON(cmd, res)
 				}
 				return printWhy(cmd, res)

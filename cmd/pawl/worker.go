@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"os/exec"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/charset"
+	"github.com/pawlhq/pawl/platform"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/transport/document"
 )
@@ -49,7 +49,7 @@ PAWL_LEASE and PAWL_ATTEMPT in its environment. The worker runs until it is inte
 		},
 	}
 	c.Flags().StringArrayVar(&f.types, "type", nil, "task type; repeatable")
-	c.Flags().StringVar(&f.command, "exec", "", "command line, run by sh")
+	c.Flags().StringVar(&f.command, "exec", "", "command line, run by sh; on Windows by cmd.exe")
 	c.Flags().IntVar(&f.concurrency, "concurrency", 1, "tasks at a time, for each type")
 	c.Flags().StringVar(&f.name, "name", "", "name that the tasks show; the host and process when empty")
 	return c
@@ -74,7 +74,10 @@ func runWorker(cmd *cobra.Command, g *globals, f workerFlags) error {
 			return runCommand(ctx, f.command, t)
 		}, pawl.WithConcurrency(f.concurrency))
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "working on %s\n", strings.Join(f.types, ", "))
+	fmt.Fprintf(cmd.ErrOrStderr(), "working on %s for %s, %s of a type at a time; ^C ends it\n", strings.Join(f.types, ", "), g.address, count(f.concurrency, "task"))
+	if err := printIf(g.json(), cmd, map[string]any{"types": f.types, "address": g.address, "concurrency": f.concurrency}); err != nil {
+		return err
+	}
 	return w.Run(cmd.Context())
 }
 
@@ -82,7 +85,7 @@ func runWorker(cmd *cobra.Command, g *globals, f workerFlags) error {
 const maxStderr = 500
 
 func runCommand(ctx context.Context, line string, t *pawl.Task[json.RawMessage]) (json.RawMessage, error) {
-	c := exec.CommandContext(ctx, "sh", "-c", line)
+	c := platform.Shell(ctx, line)
 	c.Stdin = bytes.NewReader(t.Input)
 	c.Env = append(os.Environ(), "PAWL_TASK_ID="+t.ID, "PAWL_EXECUTION_ID="+t.Execution,
 		fmt.Sprintf("PAWL_LEASE=%d", t.Lease), fmt.Sprintf("PAWL_ATTEMPT=%d", t.Attempt))

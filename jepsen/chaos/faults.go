@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/server"
@@ -13,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/nemesis"
 	"github.com/pawlhq/pawl/jepsen/workload"
+	"github.com/pawlhq/pawl/platform"
 )
 
 // kind is a way in which a node can fail.
@@ -44,12 +44,12 @@ var processes = []kind{
 		return p.Start, nil
 	}},
 	{name: "pause", what: "frozen", many: true, do: func(_ *Run, p *fleet.Node) (func() error, error) {
-		p.Signal(syscall.SIGSTOP)
-		return func() error { p.Signal(syscall.SIGCONT); return nil }, nil
+		p.Signal(platform.Freeze)
+		return func() error { p.Signal(platform.Thaw); return nil }, nil
 	}},
 	{name: "zombie", what: "frozen, and going on where they were", worker: true, do: func(r *Run, _ *fleet.Node) (func() error, error) {
-		r.signalWorkers(syscall.SIGSTOP)
-		return func() error { r.signalWorkers(syscall.SIGCONT); return nil }, nil
+		r.signalWorkers(platform.Freeze)
+		return func() error { r.signalWorkers(platform.Thaw); return nil }, nil
 	}},
 	{name: "storm", what: "asked by 64 more clients, as fast as it answers", do: (*Run).storm},
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/workload"
+	"github.com/pawlhq/pawl/platform"
 )
 
 // Worker is a process of the user's that works on tasks. It is started again when it ends.
@@ -42,11 +42,11 @@ func (w *Worker) keep(ctx context.Context, f *fleet.Fleet) (stop func()) {
 }
 
 func (w *Worker) run(ctx context.Context, f *fleet.Fleet) {
-	c := exec.CommandContext(ctx, "sh", "-c", w.Command)
+	c := platform.Shell(ctx, w.Command)
 	c.Stdout, c.Stderr = w.Talk, w.Talk
 	c.Env = append(os.Environ(), "PAWL_ADDR="+strings.Join(f.Addresses(), ","), "CONDUCTOR_SERVER_URL=http://"+f.Nodes[0].Front+"/api")
-	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }
+	platform.OwnGroup(c)
+	c.Cancel = func() error { return platform.SignalGroup(c.Process.Pid, syscall.SIGKILL) }
 	if err := c.Start(); err != nil {
 		return // there is no shell; nothing will end, and the run says so
 	}
@@ -82,7 +82,7 @@ func (r *Run) workers() []int {
 
 func (r *Run) signalWorkers(s syscall.Signal) {
 	for _, group := range r.workers() {
-		_ = syscall.Kill(-group, s) // an error says that it has ended
+		_ = platform.SignalGroup(group, s) // an error says that it has ended
 	}
 }
 

@@ -17,13 +17,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/jepsen/nemesis"
+	"github.com/pawlhq/pawl/platform"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -38,6 +38,9 @@ type Fleet struct {
 
 // New reserves addresses for n nodes, whose folders will be in dir. Nothing runs yet.
 func New(dir string, n int, profile string) (*Fleet, error) {
+	if err := platform.NeedUnix("a cluster of server processes"); err != nil {
+		return nil, err
+	}
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -137,7 +140,7 @@ func (f *Fleet) Stop() {
 // terminal signals is for the caller alone.
 func (f *Fleet) Command(args ...string) *exec.Cmd {
 	c := exec.Command(f.Program, append(args, "--address", strings.Join(f.Addresses(), ","))...)
-	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	platform.OwnGroup(c)
 	return c
 }
 

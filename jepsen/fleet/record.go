@@ -8,7 +8,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
+
+	"github.com/pawlhq/pawl/platform"
 )
 
 // ownerFile, in the folder of a fleet, names the process that the fleet belongs to; beside the
@@ -30,32 +31,43 @@ var ErrRuns = errors.New("it belongs to a run that goes on")
 // Clean ends the servers of a fleet whose owner has gone, and removes its folder. It goes by
 // what the fleet has written down, and says how many servers it has ended.
 func Clean(dir string) (ended int, err error) {
+	pids, err := Orphans(dir)
+	if err != nil {
+		return 0, err
+	}
+	for i, pid := range pids {
+		if err := platform.Kill(pid); err != nil {
+			return i, err
+		}
+	}
+	return len(pids), os.RemoveAll(dir)
+}
+
+// Orphans gives the ids of the processes that Clean would end, or why it would refuse.
+func Orphans(dir string) (pids []int, err error) {
 	b, err := os.ReadFile(filepath.Join(dir, ownerFile))
 	if err != nil {
-		return 0, fmt.Errorf("it has no record of a run: %w", err)
+		return nil, fmt.Errorf("it has no record of a run: %w", err)
 	}
 	id, command, _ := strings.Cut(string(b), " ")
 	if pid, err := strconv.Atoi(id); err == nil && command != "" && commandLine(pid) == command {
-		return 0, ErrRuns
+		return nil, ErrRuns
 	}
 	records, err := filepath.Glob(filepath.Join(dir, "*"+pidSuffix))
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	for _, name := range records {
 		b, err := os.ReadFile(name)
 		if err != nil {
-			return ended, err
+			return nil, err
 		}
 		// A process of that id is the server only when it was started with the node's folder.
 		if pid, err := strconv.Atoi(string(b)); err == nil && strings.Contains(commandLine(pid), strings.TrimSuffix(name, pidSuffix)) {
-			if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
-				return ended, err
-			}
-			ended++
+			pids = append(pids, pid)
 		}
 	}
-	return ended, os.RemoveAll(dir)
+	return pids, nil
 }
 
 // Memory is the most memory that the process of a node has taken, in bytes; 0 where the system

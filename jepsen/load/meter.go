@@ -6,8 +6,9 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/pawlhq/pawl/platform"
 )
 
 // meter is what had been used up at one moment.
@@ -17,7 +18,7 @@ type meter struct {
 }
 
 func (b *Bench) meter() meter {
-	m := meter{flushes: diskFlushes(), others: ownCPU() + cpuOf(b.worker.Process.Pid)}
+	m := meter{flushes: diskFlushes(), others: platform.ProcessorTime() + cpuOf(b.worker.Process.Pid)}
 	for _, p := range b.Fleet.Nodes {
 		m.nodes += cpuOf(p.PID())
 	}
@@ -52,14 +53,6 @@ func cpuOf(pid int) time.Duration {
 	user, _ := strconv.ParseInt(fields[11], 10, 64)
 	system, _ := strconv.ParseInt(fields[12], 10, 64)
 	return time.Duration(user+system) * clockTick
-}
-
-func ownCPU() time.Duration {
-	var u syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 func residentOf(pid int) int64 {

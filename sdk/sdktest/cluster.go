@@ -8,13 +8,13 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/platform"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -131,7 +131,7 @@ func (c *Cluster) found(nodes int) error {
 			return nil
 		}
 		c.halt()
-		if !errors.Is(err, syscall.EADDRINUSE) {
+		if !errors.Is(err, platform.ErrAddressInUse) {
 			return err
 		}
 	}

@@ -7,7 +7,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"syscall"
+
+	"github.com/pawlhq/pawl/platform"
 )
 
 const (
@@ -37,7 +38,7 @@ func Free(n int) ([]string, error) {
 func listen() (l net.Listener, err error) {
 	for range tries {
 		l, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", first+rand.IntN(count)))
-		if !errors.Is(err, syscall.EADDRINUSE) {
+		if !errors.Is(err, platform.ErrAddressInUse) {
 			return l, err
 		}
 	}

@@ -1,0 +1,176 @@
+package main
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+const (
+	// completionLimit is how long the tab key waits for a cluster, unless --timeout is given.
+	completionLimit = time.Second
+	// maxOffers bounds the executions and tasks that are offered: the newest.
+	maxOffers = 50
+)
+
+// offers gives the values that may stand at a place, each with a description behind a tab or without.
+type offers func(q *completing) []string
+
+// completing is one press of the tab key.
+type completing struct {
+	cmd    *cobra.Command
+	args   []string
+	prefix string
+	limit  time.Duration
+}
+
+// attachCompletion lets the arguments and flags of a command, and of all below it, complete by what
+// they are called. A command that says by itself how they do is left alone.
+func attachCompletion(g *globals, c *cobra.Command) {
+	for _, child := range c.Commands() {
+		attachCompletion(g, child)
+	}
+	register := func(f *pflag.Flag) {
+		if f.NoOptDefVal != "" || slices.Contains(fileFlags, f.Name) {
+			return
+		}
+		_ = c.RegisterFlagCompletionFunc(f.Name, g.completer(flagOffers(c, f.Name))) // an error says that it has one
+	}
+	c.Flags().VisitAll(register)
+	c.PersistentFlags().VisitAll(register)
+	if c.ValidArgsFunction != nil || c.HasAvailableSubCommands() {
+		return
+	}
+	c.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		word := placeholder(cmd, len(args))
+		if slices.Contains([]string{"FILE", "DIR", "PLACE"}, word) || cmd.Name() == "sandbox" {
+			return nil, cobra.ShellCompDirectiveDefault
+		}
+		found, how := g.completer(argumentOffers(cmd, word))(cmd, args, prefix)
+		return slices.DeleteFunc(found, func(offer string) bool { return slices.Contains(args, strings.Split(offer, "\t")[0]) }), how
+	}
+}
+
+// fileFlags are left to the shell, which offers files.
+var fileFlags = []string{"backup", "config", "data", "exec", "file", "mocks", "profiles", "report", "secret-key-file"}
+
+// placeholder is what the usage line of a command calls an argument, such as ID; empty behind the last.
+func placeholder(cmd *cobra.Command, i int) string {
+	words := strings.Fields(cmd.Use)[1:]
+	if strings.Contains(cmd.Use, "...") {
+		i = min(i, len(words)-1)
+	}
+	if i >= len(words) {
+		return ""
+	}
+	word, _, _ := strings.Cut(strings.Trim(words[i], "[]."), "|")
+	return word
+}
+
+// pathOf is a command as it is typed behind "pawl", and nounOf that of its group.
+func pathOf(cmd *cobra.Command) string { return strings.TrimPrefix(cmd.CommandPath(), "pawl ") }
+func nounOf(cmd *cobra.Command) string { return strings.TrimSuffix(pathOf(cmd), " "+cmd.Name()) }
+
+// flagText is the value of a flag, empty when the command has none of that name.
+func flagText(cmd *cobra.Command, name string) string {
+	if f := cmd.Flag(name); f != nil {
+		return f.Value.String()
+	}
+	return ""
+}
+
+func argumentOffers(cmd *cobra.Command, word string) offers {
+	switch word {
+	case "ID":
+		return fromCluster(executionOffers)
+	case "TASK":
+		return fromCluster(taskOffers)
+	case "REF":
+		return fromCluster(refOffers)
+	case "NODE":
+		return fromCluster(nodeOffers)
+	case "QUEUE", "EVENT", "SINK":
+		return registryOffers(strings.ToLower(word))
+	case "NAME":
+		switch noun := nounOf(cmd); {
+		case noun == "context":
+			return contextOffers
+		case flagText(cmd, "task-type") == "true":
+			return registryOffers("task type")
+		case noun == "execution":
+			return registryOffers("definition")
+		default:
+			return registryOffers(noun)
+		}
+	}
+	return fixedOffers()
+}
+
+// flagOffers is nil for a flag that takes a file in this command.
+func flagOffers(cmd *cobra.Command, name string) offers {
+	switch pathOf(cmd) + " --" + name {
+	case "chaos run --definition", "chaos run --worker":
+		return nil
+	case "execution list --status":
+		return fixedOffers(executionStatuses...)
+	case "retention set --status", "retention remove --status":
+		return fixedOffers(executionStatuses[2:]...)
+	case "execution signal --status":
+		return fixedOffers("COMPLETED", "FAILED", "FAILED_WITH_TERMINAL_ERROR")
+	case "task update --status":
+		return fixedOffers("COMPLETED", "FAILED", "FAILED_WITH_TERMINAL_ERROR", "IN_PROGRESS")
+	case "execution rerun --from":
+		return fromCluster(taskOffers)
+	case "handler events --name":
+		return registryOffers("handler")
+	case "import conductor --only":
+		return fixedOffers(listingWords()...)
+	}
+	switch name {
+	case "output":
+		return fixedOffers("table", "json")
+	case "context":
+		return contextOffers
+	case "on-conflict":
+		return fixedOffers("FAIL", "RETURN_EXISTING", "FAIL_ON_RUNNING")
+	case "profile":
+		return fixedOffers("lan", "fast", "wan")
+	case "log-level":
+		return fixedOffers("debug", "info", "warn", "error")
+	case "nodes", "expect":
+		return fixedOffers("1", "3", "5")
+	case "definition", "queue", "event":
+		return registryOffers(name)
+	case "type":
+		return fromCluster(typeOffers)
+	case "execution":
+		return fromCluster(executionOffers)
+	case "ref", "wait-for":
+		return fromCluster(refOffers)
+	case "replaces":
+		return fromCluster(nodeOffers)
+	}
+	return fixedOffers()
+}
+
+func (g *globals) completer(source offers) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, prefix string) (found []string, _ cobra.ShellCompDirective) {
+		if source == nil {
+			return nil, cobra.ShellCompDirectiveDefault
+		}
+		q := &completing{cmd: cmd, args: args, prefix: prefix, limit: completionLimit}
+		if cmd.Flag("timeout").Changed {
+			q.limit = g.timeout
+		}
+		for _, offer := range source(q) {
+			// Others have chosen these names, and some shells expand what they are offered.
+			if name, _, _ := strings.Cut(offer, "\t"); strings.HasPrefix(name, prefix) && plainWord.MatchString(strings.ReplaceAll(name, " ", "_")) {
+				found = append(found, offer)
+			}
+		}
+		return found, cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveKeepOrder
+	}
+}

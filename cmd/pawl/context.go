@@ -1,0 +1,190 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// destination is the cluster that a command talks to, and what has chosen it.
+type destination struct {
+	Context string `json:"context"`
+	Address string `json:"address"`
+	From    string `json:"from"`
+}
+
+// destinationOf lets flags go before variables, and those before the file. PAWL_ADDR goes before
+// PAWL_CONTEXT, so that what runs in "pawl sandbox" stays there.
+func destinationOf(cmd *cobra.Command) (destination, error) {
+	address, name := cmd.Flag("address"), cmd.Flag("context")
+	variable, set := os.LookupEnv("PAWL_ADDR")
+	d := destination{Context: name.Value.String(), From: "PAWL_CONTEXT"}
+	switch {
+	case address.Changed && name.Changed:
+		return d, usagef("context: cannot be combined with --address")
+	case address.Changed:
+		return destination{Address: address.Value.String(), From: "--address"}, nil
+	case name.Changed:
+		d.From = "--context"
+	case set:
+		return destination{Address: variable, From: "PAWL_ADDR"}, nil
+	}
+	f, err := readContexts()
+	if err != nil {
+		return d, err
+	}
+	if d.Context == "" && !name.Changed {
+		d.Context, d.From = cmp.Or(f.Current, defaultContext), "the current context"
+	}
+	d.Address, err = f.address(d.Context)
+	return d, err
+}
+
+func newContext(g *globals) *cobra.Command {
+	c := group("context", "Names for the clusters that you work with",
+		"  pawl context set prod 10.0.0.1:8080,10.0.0.2:8080\n  pawl execution list --context prod\n  pawl context use prod", nil,
+		withDryRun(newContextSet(g)), withDryRun(newContextUse(g)), withDryRun(newContextDelete(g)), newContextList(g), newContextShow(g))
+	c.Long = `A context is a name for the addresses of a cluster. A command goes by the first of these that is
+given: --address or --context, PAWL_ADDR, PAWL_CONTEXT, the current context. The context "default" is
+always there, and is ` + defaultAddress + `.
+
+Contexts are kept in pawl/contexts.yaml of your configuration folder, or in PAWL_CONTEXT_FILE.`
+	return c
+}
+
+var (
+	contextName = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]{0,62}$`)
+	// nodeAddress is a host with a port, or with a scheme that has one.
+	nodeAddress = regexp.MustCompile(`^(https?://[^\s/@]+|[^\s/@]+:\d{1,5})/?$`)
+)
+
+func newContextSet(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use: "set NAME ADDRESSES", Short: "Give the addresses of a cluster a name; the current context stays",
+		Example: "  pawl context set prod 10.0.0.1:8080,10.0.0.2:8080,10.0.0.3:8080", Args: wantArgs(2, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !contextName.MatchString(args[0]) || args[0] == defaultContext {
+				return usagef("name: %q is not allowed; up to 63 letters, digits, dots, dashes and underscores are, other than %q", args[0], defaultContext)
+			}
+			for a := range strings.SplitSeq(args[1], ",") {
+				if !nodeAddress.MatchString(strings.TrimSpace(a)) {
+					return usagef("addresses: %q is not HOST:PORT, http://HOST:PORT or https://HOST:PORT", a)
+				}
+			}
+			f, err := readContexts()
+			if err != nil {
+				return err
+			}
+			if f.Contexts == nil {
+				f.Contexts = map[string]clusterContext{}
+			}
+			f.Contexts[args[0]] = clusterContext{Address: args[1]}
+			return saveContexts(g, cmd, f, "set context "+args[0]+" to "+args[1])
+		},
+	}
+}
+
+func newContextUse(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use: "use NAME", Short: "Make a context the current one", Example: "  pawl context use prod\n  pawl context use default", Args: wantArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f, err := contextsWith(args[0])
+			if err != nil {
+				return err
+			}
+			if d, _ := destinationOf(cmd); strings.HasPrefix(d.From, "PAWL_") {
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is set, and goes before the current context\n", d.From)
+			}
+			f.Current = args[0]
+			return saveContexts(g, cmd, f, "make "+args[0]+" the current context")
+		},
+	}
+}
+
+func newContextDelete(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use: "delete NAME", Short: "Forget a context; its cluster is not touched", Example: "  pawl context delete prod", Args: wantArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if args[0] == defaultContext {
+				return usagef("name: %q is always there", defaultContext)
+			}
+			f, err := contextsWith(args[0])
+			if err != nil {
+				return err
+			}
+			delete(f.Contexts, args[0])
+			if f.Current == args[0] {
+				f.Current = ""
+			}
+			return saveContexts(g, cmd, f, "delete context "+args[0])
+		},
+	}
+}
+
+func contextsWith(name string) (*contextFile, error) {
+	f, err := readContexts()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := f.address(name); err != nil {
+		return nil, &codedError{exitNotFound, err}
+	}
+	return f, nil
+}
+
+func saveContexts(g *globals, cmd *cobra.Command, f *contextFile, effect string) error {
+	if isDryRun(cmd) {
+		return printDryRun(g, cmd, effect)
+	}
+	if err := f.save(); err != nil {
+		return err
+	}
+	return printContexts(g, cmd, f)
+}
+
+func newContextList(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List contexts", Aliases: []string{"ls"}, Example: "  pawl context list", Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			f, err := readContexts()
+			if err != nil {
+				return err
+			}
+			return printContexts(g, cmd, f)
+		},
+	}
+}
+
+func printContexts(g *globals, cmd *cobra.Command, f *contextFile) error {
+	current := cmp.Or(f.Current, defaultContext)
+	var all []map[string]string
+	for _, name := range f.names() {
+		address, _ := f.address(name) // it has just named it
+		all = append(all, map[string]string{"name": name, "address": address})
+	}
+	if g.json() {
+		return printJSON(cmd, map[string]any{"contexts": all, "current": current, "file": f.path})
+	}
+	t := newTable(cmd.OutOrStdout(), "NAME", "CURRENT", "ADDRESS")
+	for _, c := range all {
+		t.wide(c["name"], yesNo(c["name"] == current), c["address"])
+	}
+	return t.flush()
+}
+
+func newContextShow(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use: "show", Short: "Say which cluster commands talk to, and why", Aliases: []string{"current"}, Example: "  pawl context show", Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			d, err := destinationOf(cmd)
+			if err != nil {
+				return err
+			}
+			return done(g, cmd, d, strings.TrimSpace(d.Address+", from "+d.From+" "+d.Context))
+		},
+	}
+}

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"os"
+	"testing"
+
+	"github.com/pawlhq/pawl/sdk/sdktest"
+)
+
+func TestContextsChooseTheCluster(t *testing.T) {
+	d := newDesk(t)
+	d.vars["other"] = sdktest.Start(t, 1).Address(0)
+	os.Unsetenv("PAWL_ADDR") // the desk puts it back
+	d.want(0, "context set full $node")
+	d.want(0, "context set empty $other")
+	d.want(0, "context show", defaultAddress)
+	d.want(0, "context use full")
+	d.want(0, "definition get order")
+	t.Setenv("PAWL_CONTEXT", "empty")
+	d.want(exitNotFound, "definition get order")
+	d.want(0, "context use full", "PAWL_CONTEXT is set")
+	t.Setenv("PAWL_ADDR", d.node)
+	d.want(0, "definition get order")
+	d.want(exitNotFound, "definition get order --context empty -o json", "pawl definition list --context empty")
+	d.want(exitUsage, "definition get order --context empty --address $node", "cannot be combined")
+	d.want(exitUsage, "definition get order --context ''", "is not known")
+	d.want(exitUsage, "doctor --context nope", "default, empty, full")
+	d.want(0, "context delete full -o json", `"current":"default"`)
+}
+
+func TestBrokenFileOfContextsStopsOnlyWhatNeedsIt(t *testing.T) {
+	d := newDesk(t)
+	t.Setenv("PAWL_CONTEXT_FILE", write(t, "broken.yaml", "curent: prod"))
+	d.want(0, "queue list")
+	d.want(0, "version --context prod")
+	d.want(exitUsage, "queue list --context prod", "broken.yaml", "curent")
+	d.want(exitUsage, "context set a $node", "broken.yaml")
+}

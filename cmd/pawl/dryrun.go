@@ -1,0 +1,111 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// withDryRun gives --dry-run to a command that asks isDryRun, or makes its change through change.
+func withDryRun(c *cobra.Command) *cobra.Command {
+	c.Flags().Bool("dry-run", false, "only say what would happen")
+	return c
+}
+
+func isDryRun(cmd *cobra.Command) bool { return flagText(cmd, "dry-run") == "true" }
+
+// printDryRun tells effects, each of which goes on from the word "would".
+func printDryRun(g *globals, cmd *cobra.Command, effects ...string) error {
+	if len(effects) == 0 {
+		effects = []string{"change nothing"}
+	}
+	return done(g, cmd, map[string]any{"dryRun": true, "would": effects}, "would "+strings.Join(effects, "\nwould "))
+}
+
+// change is call for an f that sends req. In a dry run f is not called: the cluster is only read, to
+// say what req would do or why it would be refused.
+func (g *globals) change(cmd *cobra.Command, req proto.Message, f func(ctx context.Context, c *pawl.Client) error) error {
+	if isDryRun(cmd) {
+		return g.rehearse(cmd, req)
+	}
+	return g.call(cmd, f)
+}
+
+func (g *globals) rehearse(cmd *cobra.Command, requests ...proto.Message) error {
+	return g.call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
+		effects := make([]string, len(requests))
+		for i, req := range requests {
+			if effects[i], err = effectOfRequest(ctx, c, req); err != nil {
+				return err
+			}
+		}
+		return printDryRun(g, cmd, effects...)
+	})
+}
+
+// effectOfRequest says what a request would do. The text means nothing beside an error.
+func effectOfRequest(ctx context.Context, c *pawl.Client, req proto.Message) (string, error) {
+	switch r := req.(type) {
+	case *apiv1.StartExecutionRequest:
+		return wouldStart(ctx, c, r)
+	case *apiv1.SignalExecutionRequest:
+		return wouldSignal(ctx, c, r)
+	case *apiv1.PushMessageRequest:
+		id, _, err := openWaits(ctx, c, r.ExecutionId, "")
+		return "give a message to execution " + r.ExecutionId, cmp.Or(err, wellFormed(&fsm.PushMessage{Exec: id, Message: []byte(r.Body)}))
+	case *apiv1.PollTasksRequest:
+		return wouldPoll(ctx, c, r)
+	case *apiv1.CompleteTaskRequest:
+		return wouldReport(ctx, c, r.Lease, &apiv1.UpdateTaskRequest{TaskId: r.TaskId, Status: apiv1.Task_COMPLETED, Output: r.Output})
+	case *apiv1.FailTaskRequest:
+		return wouldReport(ctx, c, r.Lease, &apiv1.UpdateTaskRequest{TaskId: r.TaskId, Status: failedStatus(r.Terminal), Output: r.Output, Reason: r.Reason})
+	case *apiv1.UpdateTaskRequest:
+		return wouldReport(ctx, c, 0, r)
+	case *apiv1.PauseQueueRequest:
+		return wouldSwitchQueue(ctx, c, r.Name, true)
+	case *apiv1.ResumeQueueRequest:
+		return wouldSwitchQueue(ctx, c, r.Name, false)
+	case *apiv1.PublishRequest:
+		return wouldPublish(ctx, c, r)
+	case *apiv1.DropNoticesRequest:
+		return wouldDrop(ctx, c, r.Sink)
+	case *apiv1.TransferLeadershipRequest:
+		return wouldTransfer(ctx, c, r.To)
+	case *apiv1.CreateTokenRequest:
+		return "make a token that lets one node join within " + ageText(r.TtlSeconds), nil
+	case *apiv1.SetMemoryRequest:
+		res, err := c.Retention().List(ctx, &apiv1.ListRetentionRequest{})
+		stay := "the usual time"
+		if r.Seconds > 0 {
+			stay = ageText(r.Seconds)
+		}
+		return "keep executions in memory for " + stay + " after their end; now it is " + ageText(res.GetMemorySeconds()), err
+	}
+	return effectOnRegistry(ctx, c, req)
+}
+
+// refusalf is an error as a cluster gives it, with a code of docs/codes.md.
+func refusalf(code, format string, args ...any) *pawl.Error {
+	return &pawl.Error{Code: code, Message: fmt.Sprintf(format, args...), Definite: true}
+}
+
+// wellFormed makes the checks of shape and size that a server begins with.
+func wellFormed(body fsm.Body) error {
+	err := fsm.Validate(&fsm.Command{Body: body})
+	var r *fsm.Rejection
+	if !errors.As(err, &r) {
+		return err
+	}
+	refusal := refusalf(string(r.Code), "%v", r)
+	refusal.Field = r.Field
+	return refusal
+}

@@ -1,0 +1,177 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// effectOnRegistry is effectOfRequest for what is registered under a name.
+func effectOnRegistry(ctx context.Context, c *pawl.Client, req proto.Message) (string, error) {
+	switch r := req.(type) {
+	case *apiv1.PutScheduleRequest:
+		return wouldPut(ctx, c, newDoc(def.ShapeSchedule, []byte(r.Source)))
+	case *apiv1.PutHandlerRequest:
+		return wouldPut(ctx, c, newDoc(def.ShapeEventHandler, []byte(r.Source)))
+	case *apiv1.PutIntegrationRequest:
+		return wouldPut(ctx, c, newDoc(def.ShapeIntegration, []byte(r.Source)))
+	case *apiv1.PutSchemaRequest:
+		return wouldPutSchema(ctx, c, r)
+	case *apiv1.PutListenerRequest:
+		x, problems := def.ParseListener([]byte(r.Source))
+		if x == nil {
+			return "", invalidDocument(problems)
+		}
+		return wouldSet(ctx, c, "listener", x.Name)
+	case *apiv1.PutWebhookRequest:
+		x, problems := def.ParseWebhook([]byte(r.Source))
+		if x == nil {
+			return "", invalidDocument(problems)
+		}
+		return wouldSet(ctx, c, "handler webhook", x.Name)
+	case *apiv1.PutSecretRequest:
+		return wouldSetValue(ctx, c, "secret", r.Name, r.Value)
+	case *apiv1.PutVariableRequest:
+		return wouldSetValue(ctx, c, "env", r.Name, r.Value)
+	case *apiv1.PauseScheduleRequest:
+		return wouldTouch(ctx, c, "pause", "schedule", r.Name)
+	case *apiv1.ResumeScheduleRequest:
+		return wouldTouch(ctx, c, "resume", "schedule", r.Name)
+	case *apiv1.RunScheduleRequest:
+		return wouldTouch(ctx, c, "start an execution by", "schedule", r.Name)
+	}
+	return effectOfDeletion(ctx, c, req)
+}
+
+func effectOfDeletion(ctx context.Context, c *pawl.Client, req proto.Message) (string, error) {
+	switch r := req.(type) {
+	case *apiv1.DeleteDefinitionRequest:
+		return wouldDeleteVersion(ctx, c, doc{shape: def.ShapeWorkflow, name: r.Name, version: r.Version})
+	case *apiv1.DeleteSchemaRequest:
+		if r.Version == 0 {
+			return wouldTouch(ctx, c, "delete all versions of", "schema", r.Name)
+		}
+		return wouldDeleteVersion(ctx, c, doc{shape: def.ShapeSchema, name: r.Name, version: r.Version})
+	case *apiv1.DeleteTaskTypeRequest:
+		return wouldTouch(ctx, c, "delete", "task type", r.Name)
+	case *apiv1.DeleteScheduleRequest:
+		return wouldTouch(ctx, c, "delete", "schedule", r.Name)
+	case *apiv1.DeleteHandlerRequest:
+		return wouldTouch(ctx, c, "delete", "handler", r.Name)
+	case *apiv1.DeleteWebhookRequest:
+		return wouldTouch(ctx, c, "delete", "handler webhook", r.Name)
+	case *apiv1.DeleteIntegrationRequest:
+		return wouldTouch(ctx, c, "delete", "integration", r.Name)
+	case *apiv1.DeleteSecretRequest:
+		return wouldTouch(ctx, c, "delete", "secret", r.Name)
+	case *apiv1.DeleteVariableRequest:
+		return wouldTouch(ctx, c, "delete", "env", r.Name)
+	case *apiv1.DeleteListenerRequest:
+		res, err := c.Listeners().Get(ctx, &apiv1.GetListenerRequest{Name: r.Name})
+		return "delete listener " + r.Name + ", which was not told " + count(int(res.GetListener().GetWaiting()), "change"), err
+	}
+	return "", fmt.Errorf("no dry run of %s", proto.MessageName(req))
+}
+
+// inSentence is what a kind of registeredNames is called in a sentence.
+var inSentence = strings.NewReplacer("handler webhook", "webhook", "handler", "event handler", "env", "variable").Replace
+
+func wouldTouch(ctx context.Context, c *pawl.Client, verb, noun, name string) (string, error) {
+	names, err := registeredNames(ctx, c, noun)
+	if err == nil && !slices.Contains(names, name) {
+		err = refusalf("not_found", "no %s of the name %s", inSentence(noun), name)
+	}
+	return verb + " " + inSentence(noun) + " " + name, err
+}
+
+func wouldSet(ctx context.Context, c *pawl.Client, noun, name string) (string, error) {
+	effect, err := wouldTouch(ctx, c, "replace", noun, name)
+	if errors.Is(err, pawl.ErrNotFound) {
+		return "register " + inSentence(noun) + " " + name, nil
+	}
+	return effect, err
+}
+
+// wouldSetValue checks a secret as a variable: before it is sealed, it has the same bounds.
+func wouldSetValue(ctx context.Context, c *pawl.Client, noun, name, value string) (string, error) {
+	if err := wellFormed(&fsm.PutVariable{Name: name, Value: value}); err != nil {
+		return "", err
+	}
+	return wouldSet(ctx, c, noun, name)
+}
+
+func wouldDeleteVersion(ctx context.Context, c *pawl.Client, d doc) (string, error) {
+	_, err := kindOf(d.shape).get(ctx, c, d)
+	return "delete " + d.title(), err
+}
+
+func wouldPutSchema(ctx context.Context, c *pawl.Client, r *apiv1.PutSchemaRequest) (string, error) {
+	d := newDoc(def.ShapeSchema, []byte(r.Source))
+	if r.NewVersion && d.name != "" {
+		res, err := c.Schemas().Get(ctx, &apiv1.GetSchemaRequest{Name: d.name})
+		if err != nil && !errors.Is(err, pawl.ErrNotFound) {
+			return "", err
+		}
+		d.version = res.GetSchema().GetVersion() + 1
+	}
+	return wouldPut(ctx, c, d)
+}
+
+func wouldPut(ctx context.Context, c *pawl.Client, d doc) (string, error) {
+	verdict, err := checkDocs(ctx, []doc{d}, onServer)
+	if err != nil {
+		return "", err
+	}
+	if found := verdict.findings(); len(found) > 0 {
+		return "", nothingRegistered(found)
+	}
+	return wouldRegister(ctx, c, d)
+}
+
+// wouldRegister compares a valid document with what is registered in its place.
+func wouldRegister(ctx context.Context, c *pawl.Client, d doc) (string, error) {
+	source, err := kindOf(d.shape).get(ctx, c, d)
+	switch {
+	case errors.Is(err, pawl.ErrNotFound):
+		return "register " + d.title(), nil
+	case err != nil, d.shape == def.ShapeIntegration: // its passwords are not shown, so it cannot be compared
+		return "replace " + d.title(), err
+	}
+	if differ := d.shape.Differences([]byte(source), d.source); len(differ) > 0 {
+		return "replace " + d.title() + ", which differs in " + strings.Join(differ, ", "), nil
+	}
+	return "leave " + d.title() + " as it is", nil
+}
+
+// rehearseApply is the dry run of documents that have passed all checks.
+func rehearseApply(g *globals, cmd *cobra.Command, c *pawl.Client, docs []doc) error {
+	effects := make([]string, len(docs))
+	for i, d := range docs {
+		err := g.once(cmd.Context(), func(ctx context.Context) (err error) {
+			effects[i], err = wouldRegister(ctx, c, d)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return printDryRun(g, cmd, effects...)
+}
+
+func invalidDocument(problems []def.Problem) error {
+	var found []finding
+	for _, p := range problems {
+		found = append(found, finding{Path: p.Path, Message: p.Message})
+	}
+	return nothingRegistered(found)
+}

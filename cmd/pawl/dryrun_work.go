@@ -1,0 +1,176 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+func wouldStart(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequest) (string, error) {
+	err := wellFormed(&fsm.StartExecution{Name: r.Name, Version: r.Version, Input: []byte(r.Input), Key: r.Key, Correlation: r.Correlation, Priority: r.Priority})
+	if err != nil {
+		return "", err
+	}
+	res, err := c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: r.Name, Version: r.Version})
+	effect := fmt.Sprintf("start an execution of %s version %d", r.Name, res.GetDefinition().GetVersion())
+	if err != nil || r.Key == "" {
+		return effect, err
+	}
+	holder, err := newestExecution(ctx, c, r.Name, keyIs(r.Key))
+	switch {
+	case holder == nil, r.Strategy == apiv1.StartExecutionRequest_FAIL_ON_RUNNING && holder.Status >= apiv1.Execution_COMPLETED:
+		return effect, err
+	case r.Strategy == apiv1.StartExecutionRequest_RETURN_EXISTING:
+		return "start nothing, and answer with execution " + holder.Id + ", which has the key", nil
+	}
+	refusal := refusalf("already_exists", "an execution with this idempotency key exists: %s", holder.Id)
+	refusal.ExecutionID = holder.Id
+	return "", refusal
+}
+
+// openWaits tells what an execution, or one of its steps, waits for, and refuses one that has ended.
+func openWaits(ctx context.Context, c *pawl.Client, execution, ref string) (fsm.ExecID, *apiv1.ExplainExecutionResponse, error) {
+	id, err := fsm.ParseExecID(execution)
+	if err != nil {
+		return id, nil, refusalf("malformed", "executionId: not the id of an execution")
+	}
+	res, err := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: execution, Ref: ref})
+	if res.GetStatus() >= apiv1.Execution_COMPLETED {
+		err = refusalf("conflict", "execution %s has ended: it is %s", execution, res.Status)
+	}
+	return id, res, err
+}
+
+func wouldSignal(ctx context.Context, c *pawl.Client, r *apiv1.SignalExecutionRequest) (string, error) {
+	id, res, err := openWaits(ctx, c, r.ExecutionId, "")
+	if err = cmp.Or(err, wellFormed(&fsm.Signal{Exec: id, Ref: r.Ref, Output: []byte(r.Output), Reason: r.Reason})); err != nil {
+		return "", err
+	}
+	// A signal looks into children only when the execution itself has no such task.
+	slices.SortStableFunc(res.Reasons, func(a, b *apiv1.WaitReason) int { return cmp.Compare(min(a.Depth, 1), min(b.Depth, 1)) })
+	for _, w := range res.Reasons {
+		named := r.Ref == "" || w.Ref == r.Ref || strings.HasPrefix(w.Ref, r.Ref+"__") // in a loop
+		if named && (w.Kind == fsm.WhySignal || w.Kind == fsm.WhyTimer) {
+			return fmt.Sprintf("end %s (task %s) as %s", w.Ref, w.TaskId, r.Status), nil
+		}
+	}
+	if res.More {
+		return "end the first task that waits for it, if there is one: too many are open to look at all", nil
+	}
+	return "", refusalf("nothing_waits", "no task of execution %s waits for this signal", r.ExecutionId)
+}
+
+// wouldReport is for a report with a lease, or with 0 for one from outside.
+func wouldReport(ctx context.Context, c *pawl.Client, lease uint64, r *apiv1.UpdateTaskRequest) (string, error) {
+	task := r.TaskId
+	if task == "" {
+		_, res, err := openWaits(ctx, c, r.ExecutionId, r.Ref)
+		if err = cmp.Or(err, checkRef(r.Ref)); err != nil {
+			return "", err
+		}
+		for _, w := range res.Reasons {
+			if w.Depth == 0 {
+				task = cmp.Or(w.TaskId, task)
+			}
+		}
+	}
+	res, err := c.Tasks().Get(ctx, &apiv1.GetTaskRequest{TaskId: task})
+	if err != nil {
+		return "", err
+	}
+	k := res.Task
+	id, err := fsm.ParseID(k.Id)
+	err = cmp.Or(err, wellFormed(&fsm.UpdateTask{Task: id, Status: fsm.TaskStatus(r.Status), Output: []byte(r.Output), Reason: r.Reason,
+		ExtendLease: r.ExtendLease, CallbackSeconds: r.CallbackSeconds}))
+	switch ended := k.Status >= apiv1.Task_COMPLETED; {
+	case err != nil:
+		return "", err
+	case ended && (lease == 0 || lease == k.DoneLease):
+		return fmt.Sprintf("change nothing: %s is %s", k.Ref, k.Status), nil
+	case lease != 0 && (ended || lease != k.Lease):
+		return "", refusalf("stale_lease", "lease: %d does not hold task %s, which is %s", lease, k.Id, k.Status)
+	case r.ExtendLease:
+		return "start the response clock of " + k.Ref + " anew", nil
+	}
+	return fmt.Sprintf("report %s (task %s), which is %s, as %s", k.Ref, k.Id, k.Status, r.Status), nil
+}
+
+func checkRef(ref string) error {
+	if ref == "" {
+		return refusalf("malformed", "ref: must not be empty")
+	}
+	return nil
+}
+
+func wouldPoll(ctx context.Context, c *pawl.Client, r *apiv1.PollTasksRequest) (string, error) {
+	res, err := c.Queues().List(ctx, &apiv1.ListQueuesRequest{})
+	ready := 0
+	for _, q := range res.GetQueues() {
+		if !q.Paused && slices.Contains(r.Types, q.Type) && q.Name == strings.TrimPrefix(r.Domain+":"+q.Type, ":") {
+			ready += int(q.Ready)
+		}
+	}
+	return fmt.Sprintf("lease up to %s, of %d ready", count(max(1, int(r.Count)), "task"), ready), err
+}
+
+func wouldSwitchQueue(ctx context.Context, c *pawl.Client, name string, pause bool) (string, error) {
+	res, err := c.Queues().Get(ctx, &apiv1.GetQueueRequest{Name: name})
+	verb, state := "resume", "not paused"
+	if pause {
+		verb, state = "pause", "paused"
+	}
+	if res.GetQueue().GetPaused() == pause {
+		return "change nothing: queue " + name + " is " + state, err
+	}
+	return fmt.Sprintf("%s queue %s, with %s ready", verb, name, count(int(res.GetQueue().GetReady()), "task")), err
+}
+
+func wouldPublish(ctx context.Context, c *pawl.Client, r *apiv1.PublishRequest) (string, error) {
+	if fault := fsm.BrokenMessage([]byte(r.Payload)); fault != "" {
+		return "", refusalf("malformed", "payload: %s", fault)
+	}
+	if err := wellFormed(&fsm.PublishEvent{Event: r.Event, ID: cmp.Or(r.MessageId, "new"), Payload: []byte(r.Payload)}); err != nil {
+		return "", err
+	}
+	res, err := c.Events().ListHandlers(ctx, &apiv1.ListHandlersRequest{Event: r.Event, ActiveOnly: true})
+	names := strings.Join(distinct(res.GetHandlers(), (*apiv1.EventHandler).GetName), ", ")
+	return "publish a message to " + r.Event + "; its active handlers: " + cmp.Or(names, "none"), err
+}
+
+func wouldDrop(ctx context.Context, c *pawl.Client, sink string) (string, error) {
+	res, err := c.Listeners().List(ctx, &apiv1.ListListenersRequest{})
+	waiting := 0
+	for _, l := range append(res.GetListeners(), res.GetSinks()...) {
+		if l.Sink == sink {
+			waiting = int(l.Waiting)
+		}
+	}
+	return "drop " + count(waiting, "change") + " that " + sink + " was not told", err
+}
+
+func wouldTransfer(ctx context.Context, c *pawl.Client, to string) (string, error) {
+	res, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
+	if err != nil {
+		return "", err
+	}
+	named := slices.DeleteFunc(res.Members, func(m *apiv1.Member) bool {
+		return to != m.ClientAddress && to != m.PeerAddress && !strings.HasPrefix(m.NodeId, strings.ToLower(to))
+	})
+	if to != "" && len(named) != 1 {
+		return "", refusalf("malformed", "to: %q names %d nodes", to, len(named))
+	}
+	if len(named) == 1 && named[0].Leader {
+		return "change nothing: node " + res.LeaderId + " leads", nil
+	}
+	able := slices.DeleteFunc(named, func(m *apiv1.Member) bool { return m.Leader || !m.Voter || !m.Alive })
+	if len(able) == 0 {
+		return "", refusalf("conflict", "to: only a voter that is in contact can take over")
+	}
+	return "hand leadership from " + res.LeaderId + " to " + strings.Join(distinct(able, (*apiv1.Member).GetNodeId), " or "), nil
+}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+func newExecutionHistory(g *globals) *cobra.Command {
+	var which oneExecution
+	c := &cobra.Command{
+		Use: "history [ID]", Short: "Show every attempt of an execution: when, for how long, and what came of it",
+		Example: "  pawl execution history 00000000-0000-8…\n  pawl execution history --key order-1",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				id, err := which.id(ctx, c, args)
+				if err != nil {
+					return err
+				}
+				res, err := withAllTasks(ctx, c, id)
+				if err != nil {
+					return err
+				}
+				if g.answer = res; g.json() {
+					return printJSON(cmd, res)
+				}
+				t := newTable(cmd.OutOrStdout(), "SCHEDULED", "REF", "RETRY", "STATUS", "WAITED", "RAN", "RESULT")
+				for _, k := range res.Tasks {
+					t.row(when(k.Scheduled), k.Ref, fmt.Sprint(k.Retry), k.Status.String(), timeBetween(k.Scheduled, k.Started),
+						timeBetween(k.Started, k.Ended), cmp.Or(k.Reason, k.Output, "-"))
+				}
+				return t.flush()
+			})
+		},
+	}
+	which.flags(c)
+	return c
+}
+
+// withAllTasks reads page after page, for as long as ctx allows.
+func withAllTasks(ctx context.Context, c *pawl.Client, id string) (*apiv1.GetExecutionResponse, error) {
+	req := &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true}
+	var tasks []*apiv1.Task
+	for {
+		res, err := c.Executions().Get(ctx, req)
+		if err != nil {
+			return nil, err
+		}
+		tasks = append(tasks, res.Tasks...)
+		if req.FirstSerial = res.NextSerial; res.NextSerial == 0 {
+			res.Tasks = tasks
+			return res, nil
+		}
+	}
+}
+
+func timeBetween(from, to *timestamppb.Timestamp) string {
+	if when(from) == "" || when(to) == "" {
+		return "-"
+	}
+	return to.AsTime().Sub(from.AsTime()).String()
+}

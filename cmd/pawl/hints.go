@@ -1,0 +1,264 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// maxHints bounds the commands that an answer suggests.
+const maxHints = 3
+
+// hints collects the commands that are useful behind one that has run. Each can be run as it stands.
+type hints struct {
+	cmd   *cobra.Command
+	lines []string
+}
+
+// plainWord is what a shell takes as it is.
+var plainWord = regexp.MustCompile(`^[\pL\pM\pN_./:,@+=-]+$`)
+
+// add suggests a command with arguments, for the cluster that the one before was told to use.
+func (h *hints) add(command string, args ...string) {
+	line := "pawl " + command
+	for _, name := range []string{"address", "context"} {
+		if f := h.cmd.Flag(name); f != nil && f.Changed && !strings.HasSuffix(command, "--help") && command != "dev" {
+			line += " --" + name + " " + shellWord(f.Value.String())
+		}
+	}
+	if slices.ContainsFunc(args, func(a string) bool { return len(a) > 1 && a[0] == '-' }) {
+		line += " --"
+	}
+	for _, a := range args {
+		line += " " + shellWord(a)
+	}
+	if len(h.lines) < maxHints && !slices.Contains(h.lines, line) {
+		h.lines = append(h.lines, line)
+	}
+}
+
+func shellWord(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return quoted(s)
+}
+
+// nextCommands goes by the answer of a command, which may be nil, and else by what was typed.
+func nextCommands(cmd *cobra.Command, answer any) []string {
+	h := &hints{cmd: cmd}
+	if isDryRun(cmd) {
+		h.forReal()
+	} else if h.ofAnswer(answer); len(h.lines) == 0 {
+		h.ofCommand()
+	}
+	return h.lines
+}
+
+// forReal suggests the command of a dry run without that flag, unless the line may hold a secret.
+func (h *hints) forReal() {
+	line := pathOf(h.cmd)
+	if line == "secret put" || line == "import conductor" {
+		return
+	}
+	h.cmd.Flags().Visit(func(f *pflag.Flag) {
+		if f.Name == "dry-run" || f.Name == "address" || f.Name == "context" {
+			return
+		}
+		values := []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+		for _, v := range values {
+			if line += " --" + f.Name; v == "" || v != f.NoOptDefVal {
+				line += "=" + shellWord(v)
+			}
+		}
+	})
+	h.add(line, h.cmd.Flags().Args()...)
+}
+
+func (h *hints) ofAnswer(answer any) {
+	switch a := answer.(type) {
+	case *apiv1.Execution:
+		h.ofExecution(a.GetId(), a.GetStatus(), a.GetFailedTaskId())
+	case interface{ GetExecution() *apiv1.Execution }:
+		h.ofAnswer(a.GetExecution())
+	case *apiv1.ListExecutionsResponse:
+		if len(a.Executions) > 0 {
+			h.add("execution get", a.Executions[0].Id)
+		}
+	case *apiv1.ExplainExecutionResponse:
+		h.ofWaiting(a)
+	case *apiv1.Task:
+		h.add("execution get", cmp.Or(a.ChildId, a.ExecutionId))
+	case *apiv1.PollTasksResponse:
+		if len(a.Tasks) > 0 {
+			h.add(fmt.Sprint("task complete --lease ", a.Tasks[0].Lease), a.Tasks[0].TaskId)
+			h.add(fmt.Sprint("task fail --lease ", a.Tasks[0].Lease), a.Tasks[0].TaskId)
+		}
+	case *apiv1.StartExecutionResponse:
+		h.ofExecution(a.ExecutionId, apiv1.Execution_RUNNING, "")
+	case *apiv1.RunScheduleResponse:
+		h.ofExecution(a.ExecutionId, apiv1.Execution_RUNNING, "")
+	case *apiv1.PublishResponse:
+		h.add("handler events --id " + shellWord(a.MessageId))
+	case checks:
+		if a.Rejected == 0 {
+			h.add("definition apply", h.cmd.Flags().Args()...)
+		}
+	case registered:
+		if a.Kind == "WORKFLOW" {
+			h.add("execution start", a.Name)
+		}
+	}
+}
+
+func (h *hints) ofExecution(id string, status apiv1.Execution_Status, failedTask string) {
+	if pathOf(h.cmd) == "definition test" { // its execution is in no cluster
+		if status == apiv1.Execution_COMPLETED {
+			h.add("definition apply", h.cmd.Flags().Args()...)
+		}
+		return
+	}
+	switch status {
+	case apiv1.Execution_RUNNING:
+		h.add("execution why", id)
+		h.add("execution watch", id)
+	case apiv1.Execution_PAUSED:
+		h.add("execution resume", id)
+	case apiv1.Execution_FAILED, apiv1.Execution_TIMED_OUT:
+		if failedTask != "" {
+			h.add("task get", failedTask)
+		}
+		h.add("execution retry", id)
+	case apiv1.Execution_COMPLETED, apiv1.Execution_TERMINATED:
+		if h.cmd.Name() != "history" {
+			h.add("execution history", id)
+		}
+	}
+}
+
+// ofWaiting suggests what ends the waits.
+func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
+	asked, _ := fsm.ParseID(h.cmd.Flags().Arg(0)) // the cluster has taken it
+	id := asked.Exec.String()
+	for _, r := range res.Reasons {
+		switch {
+		case r.Kind == fsm.WhyNoWorker, r.Kind == fsm.WhyBehind:
+			h.add("queue list")
+			h.add("worker run --help")
+		case r.Kind == fsm.WhyQueuePaused:
+			h.add("queue resume", r.Queue)
+		case r.Kind == fsm.WhySignal:
+			h.add("execution signal --ref "+shellWord(r.Ref), id)
+		case r.Kind == fsm.WhyPaused && r.Depth == 0:
+			h.add("execution resume", id)
+		case r.Kind == fsm.WhyEnded && r.Depth == 0:
+			h.add("execution get", id)
+		case r.TaskId != "":
+			h.add("task get", r.TaskId)
+		}
+	}
+}
+
+// ofCommand suggests how to undo a pause, and how to look at what a command has changed.
+func (h *hints) ofCommand() {
+	noun, verb, args := nounOf(h.cmd), h.cmd.Name(), h.cmd.Flags().Args()
+	of := ""
+	if len(args) == 1 && verb != "delete" {
+		of = placeholder(h.cmd, 0)
+	}
+	switch {
+	case noun == "cluster" && verb == "status":
+		h.add("doctor")
+	case h.cmd.Flag("dry-run") == nil, verb == "apply": // it has changed nothing, or tells of each document
+	case verb == "pause" && of != "":
+		h.add(noun+" resume", args[0])
+	case of == "ID":
+		h.add("execution get", args[0])
+	case of == "TASK":
+		h.add("task get", args[0])
+	case noun == "context" && verb == "set":
+		h.add("context use", args[0])
+	case noun == "context":
+		h.add("cluster status")
+	case noun == "cluster":
+		h.add("cluster members")
+	case noun == "import":
+		h.add("definition list")
+	default:
+		h.list()
+	}
+}
+
+// list suggests the list of the command's group, if that has one which needs no argument.
+func (h *hints) list() {
+	if !h.cmd.HasParent() {
+		return
+	}
+	if flagText(h.cmd, "task-type") == "true" {
+		h.add("definition list --task-types")
+		return
+	}
+	for _, c := range h.cmd.Parent().Commands() {
+		if c.Name() == "list" && c != h.cmd && c.ValidateArgs(nil) == nil {
+			h.add(pathOf(c))
+		}
+	}
+}
+
+// answerError is an error that comes with an answer, from which follows what to do next.
+type answerError struct {
+	error
+	answer any
+}
+
+func (e *answerError) Unwrap() error { return e.error }
+
+// nextAfterError suggests how to find out more about an error, or to get past it.
+func nextAfterError(cmd *cobra.Command, err error, p problem) []string {
+	h := &hints{cmd: cmd}
+	var with *answerError
+	switch {
+	case errors.As(err, &with):
+		h.ofAnswer(with.answer)
+	case p.Exit == exitUnreachable:
+		if flagText(cmd, "address") == defaultAddress {
+			h.add("dev")
+		}
+		h.add("context show")
+		h.add("doctor")
+	case p.Code == "no_definition":
+		h.add("definition list")
+	case p.Exit == exitNotFound:
+		h.list()
+	case p.ExecutionID != "":
+		h.add("execution get", p.ExecutionID)
+	case p.Exit == exitUsage, p.Code == "malformed", errors.As(err, new(*contentError)):
+		h.add(strings.TrimPrefix(cmd.CommandPath()+" --help", "pawl "))
+	case p.Code == "nothing_waits" && cmd.Flags().NArg() == 1:
+		h.add("execution why", cmd.Flags().Arg(0))
+	case placeholder(cmd, 0) == "ID" && cmd.Flags().NArg() == 1:
+		h.add("execution get", cmd.Flags().Arg(0))
+	case placeholder(cmd, 0) == "TASK" && cmd.Flags().NArg() == 1:
+		h.add("task get", cmd.Flags().Arg(0))
+	}
+	return h.lines
+}
+
+// printHints is for people: where standard error is no terminal, a script may be reading it.
+func printHints(cmd *cobra.Command, lines []string) {
+	if len(lines) > 0 && onTerminal(cmd.ErrOrStderr()) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "next: "+strings.Join(lines, "\n  or: "))
+	}
+}

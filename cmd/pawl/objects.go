@@ -1,0 +1,81 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// documentFields are the fields in which the API carries JSON as a text.
+var documentFields = []string{"input", "output", "variables", "source"}
+
+// withObjects takes the JSON of a message and puts, behind each text that holds a JSON object, the
+// object itself: outputObject behind output. Nothing is decoded into numbers, so digits and the order
+// of members stay as they are.
+func withObjects(of protoreflect.MessageDescriptor, text json.RawMessage) (json.RawMessage, error) {
+	if text[0] == '[' {
+		return eachWithObjects(of, text)
+	}
+	if text[0] != '{' { // a time
+		return text, nil
+	}
+	d, out := json.NewDecoder(bytes.NewReader(text)), []byte("{}")
+	if _, err := d.Token(); err != nil {
+		return nil, err
+	}
+	for d.More() {
+		var member json.RawMessage
+		token, err := d.Token()
+		if err = errors.Join(err, d.Decode(&member)); err != nil {
+			return nil, err
+		}
+		name, _ := token.(string)
+		if f := of.Fields().ByJSONName(name); f != nil && f.Message() != nil && !f.IsMap() {
+			if member, err = withObjects(f.Message(), member); err != nil {
+				return nil, err
+			}
+		}
+		out = appendMember(out, name, member)
+		if !slices.Contains(documentFields, name) {
+			continue
+		}
+		if object := objectIn(member); object != nil {
+			out = appendMember(out, name+"Object", object)
+		}
+	}
+	return out, nil
+}
+
+func eachWithObjects(of protoreflect.MessageDescriptor, list json.RawMessage) (json.RawMessage, error) {
+	var items []json.RawMessage
+	err := json.Unmarshal(list, &items)
+	for i := 0; i < len(items) && err == nil; i++ {
+		items[i], err = withObjects(of, items[i])
+	}
+	if err != nil {
+		return nil, err
+	}
+	return plainJSON(items)
+}
+
+// objectIn gives the object that a JSON string holds, nil when it holds something else.
+func objectIn(member json.RawMessage) []byte {
+	var text string
+	var object bytes.Buffer
+	if json.Unmarshal(member, &text) != nil || json.Compact(&object, []byte(text)) != nil || object.Bytes()[0] != '{' {
+		return nil
+	}
+	return object.Bytes()
+}
+
+// appendMember adds a member, whose name needs no escapes, at the end of a compact JSON object.
+func appendMember(object []byte, name string, value []byte) []byte {
+	if object = object[:len(object)-1]; len(object) > 1 {
+		object = append(object, ',')
+	}
+	return fmt.Appendf(object, `"%s":%s}`, name, value)
+}

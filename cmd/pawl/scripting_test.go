@@ -1,0 +1,293 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pawlhq/pawl/sdk/sdktest"
+)
+
+// inProcess runs a command in this process, and keeps its two outputs apart.
+func inProcess(ctx context.Context, args ...string) (r ran) {
+	var out, errs bytes.Buffer
+	cmd := newRoot()
+	cmd.SetIn(strings.NewReader(""))
+	cmd.SetOut(&screen{to: &out})
+	cmd.SetErr(&screen{to: &errs})
+	cmd.SetArgs(args)
+	if err := cmd.ExecuteContext(ctx); err != nil {
+		r.code = fail(cmd, err, args)
+	}
+	r.out, r.errs = out.String(), errs.String()
+	return r
+}
+
+// desk is a user with a cluster, a folder of documents and contexts of their own.
+type desk struct{ reader }
+
+var deskFiles = map[string]string{
+	"order.yaml":    "{name: order, version: 1, tasks: [{name: charge, taskReferenceName: pay}]}",
+	"charge.yaml":   "{name: charge, retryCount: 0}",
+	"parent.yaml":   "{name: parent, tasks: [{name: s, taskReferenceName: below, type: SUB_WORKFLOW, subWorkflowParam: {name: order}}]}",
+	"waits.yaml":    "{name: waits, tasks: [{name: a, taskReferenceName: a, type: WAIT}, {name: b, taskReferenceName: b, type: WAIT}, {name: c, taskReferenceName: c, type: WAIT}, {name: d, taskReferenceName: d, type: WAIT}]}",
+	"mocks.yaml":    "{pay: {ok: true}}",
+	"schedule.yaml": "{name: yearly, cronExpression: 0 0 0 1 1 *, startWorkflowRequest: {name: waits}}",
+	"schema.yaml":   "{name: any, version: 1, type: JSON, data: {type: object}}",
+	"handler.yaml":  "{name: web, event: 'shop:orders', active: true, actions: [{action: start_workflow, start_workflow: {name: waits}}]}",
+	"webhook.yaml":  "{name: hub, verifier: header, header: X-Key, secret: KEY}",
+	"hook.yaml":     "{name: hook, type: webhook, configuration: {url: 'http://NODE/livez'}}",
+	"listener.yaml": "{name: audit, sink: 'webhook:hook'}",
+}
+
+func newDesk(t *testing.T) *desk {
+	c := sdktest.Start(t, 1)
+	d := &desk{reader{t: t, cluster: c, node: c.Address(0), vars: map[string]string{"node": c.Address(0)}}}
+	t.Chdir(t.TempDir())
+	t.Setenv("PAWL_ADDR", d.node)
+	t.Setenv("PAWL_CONTEXT_FILE", "contexts.yaml")
+	for name, text := range deskFiles {
+		if err := os.WriteFile(name, []byte("---\n"+strings.ReplaceAll(text, "NODE", d.node)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d.want(0, "definition apply order.yaml charge.yaml parent.yaml waits.yaml")
+	return d
+}
+
+// want types a line, and wants an exit code and texts in what it prints.
+func (d *desk) want(code int, line string, texts ...string) ran {
+	d.t.Helper()
+	r := inProcess(d.t.Context(), d.words(line)...)
+	if r.code != code {
+		d.t.Fatalf("pawl %s: exit code %d, want %d\n%s%s", line, r.code, code, r.out, r.errs)
+	}
+	for _, text := range texts {
+		if text = os.Expand(text, func(name string) string { return d.vars[name] }); !strings.Contains(r.out+r.errs, text) {
+			d.t.Errorf("pawl %s: got\n%s%swant %q in it", line, r.out, r.errs, text)
+		}
+	}
+	return r
+}
+
+var firstValue = regexp.MustCompile(`"(executionId|taskId|lease)":"([^"]+)"`)
+
+// document wants one JSON document whose hints are commands, and keeps its ids as $executionId, $taskId and $lease.
+func (d *desk) document(line string) {
+	d.t.Helper()
+	out := d.want(0, line+" -o json").out
+	if !json.Valid([]byte(out)) {
+		d.t.Errorf("pawl %s: got %q, want one JSON document", line, out)
+	}
+	for _, m := range slices.Backward(firstValue.FindAllStringSubmatch(out, -1)) {
+		d.vars[m[1]] = m[2]
+	}
+	var answer struct{ NextCommands []string }
+	_ = json.Unmarshal([]byte(out), &answer) // a list has none
+	for _, next := range answer.NextCommands {
+		c, args, err := newRoot().Find(d.words(strings.ReplaceAll(next, "='", " '"))[1:])
+		c.InitDefaultHelpFlag()
+		if err = errors.Join(err, c.ParseFlags(args), c.ValidateArgs(c.Flags().Args())); err != nil {
+			d.t.Errorf("pawl %s suggests %s: %v", line, next, err)
+		}
+	}
+}
+
+// dryRun wants a dry run to add nothing to the log and to leave files alone. The cluster may still be
+// busy with the command before, so it has many tries; a change would add an entry in each.
+func (d *desk) dryRun(line string) {
+	d.t.Helper()
+	applied := func() string { return field(d.t, d.want(0, "cluster status -o json").out, "applied") }
+	files := func() string {
+		names, _ := filepath.Glob("*")
+		contexts, _ := os.ReadFile("contexts.yaml")
+		return fmt.Sprint(names, string(contexts))
+	}
+	had := files()
+	for range 20 {
+		before := applied()
+		if d.document(line + " --dry-run"); applied() == before && files() == had {
+			return
+		}
+	}
+	d.t.Errorf("pawl %s --dry-run changes something", line)
+}
+
+// tourOfCommands has every command in an order in which it succeeds. A ! marks those that change
+// something, and so need a dry run.
+const tourOfCommands = `version
+!context set here $node; !context use here; context list; context show; !context delete here
+definition validate order.yaml; definition test order.yaml --mocks mocks.yaml; !definition apply order.yaml; definition get order; definition list
+!execution start waits --key k; execution get --key k; execution history $executionId; execution list; execution why $executionId
+!execution message $executionId; !execution signal $executionId --ref a
+!execution pause --query def=waits; !execution resume --query def=waits; !execution decide --query def=waits
+!execution skip --query def=waits --ref d; !execution jump --query def=waits --ref c; !execution upgrade --query def=waits
+!execution set-variables --query def=waits --input '{"a":1}'; !execution reset-callbacks --query def=waits
+!execution terminate --query def=waits; !execution delete --query def=waits; execution export exported
+!execution start order; queue list; !queue pause charge; !queue resume charge
+!task poll --type charge; task get $taskId; task list; !task fail $taskId --lease $lease; !execution retry --query def=order
+!task poll --type charge; !task complete $taskId --lease $lease; !execution restart --query def=order
+!task update --execution $executionId --ref pay --status failed; !execution rerun --query def=order
+!schedule put schedule.yaml; schedule get yearly; schedule list; schedule next yearly; !schedule run yearly; schedule runs yearly
+!schedule pause yearly; !schedule resume yearly; !schedule delete yearly
+!schema put schema.yaml; !schema put schema.yaml --new-version; schema get any; schema list; schema check any mocks.yaml
+!schema delete any --version 2; !schema delete any
+!secret put KEY k; secret list; !env put HOST h; env list; !env delete HOST
+!handler put handler.yaml; handler get web; handler list; !handler publish shop:orders {}; handler events; !handler delete web
+!handler webhook put webhook.yaml; handler webhook list; !handler webhook delete hub; !secret delete KEY
+!integration put hook.yaml; integration get hook; integration list; integration check hook
+!listener put listener.yaml; listener get audit; listener list; !listener drop webhook:hook; !listener delete audit; !integration delete hook
+!retention set --age 9d; retention list; !retention remove; !retention memory 1m
+cluster status; cluster members; !cluster token; !cluster promote $node; !cluster transfer $node
+backup create b.pawl; backup verify b.pawl; !backup restore b.pawl --data restored; backup create $place; backup list $place; backup verify $place
+!import conductor --from http://$node/api --yes; !chaos clean
+!definition delete waits --version 1; !definition delete charge --task-type`
+
+// besideTheTour says why a command is not in it.
+var besideTheTour = map[string]string{
+	"server": "prints its log alone", "sandbox": "prints what its command does", "execution watch": "is a stream",
+	"dev": "startDev", "demo": "TestDemoLosesNothingWhileLeadersAreKilled", "doctor": "TestDoctorSaysWhatToMend",
+	"chaos run": "TestChaosBreaksACutAndAKilledNodeAndReports", "chaos check": "TestChaosBreaksACutAndAKilledNodeAndReports",
+	"bench": "takes minutes", "chaos doctor": "takes minutes",
+	"worker run":     "TestWorkerSaysWhatItServesAndWhatFailed",
+	"cluster demote": "TestCommandsForNodes", "cluster remove": "TestCommandsForNodes",
+	"node rebuild": "TestCommandsForNodes", "node recover": "TestCommandsForNodes",
+}
+
+// eachCommand visits a command and all that help shows below it.
+func eachCommand(c *cobra.Command, visit func(*cobra.Command)) {
+	visit(c)
+	for _, child := range c.Commands() {
+		if child.IsAvailableCommand() {
+			eachCommand(child, visit)
+		}
+	}
+}
+
+func TestEveryCommandPrintsOneDocumentAndChangesHaveADryRun(t *testing.T) {
+	d, root, seen := newDesk(t), newRoot(), map[*cobra.Command]bool{}
+	d.vars["place"] = t.TempDir()
+	t.Setenv("TMPDIR", t.TempDir()) // where chaos clean looks
+	for _, line := range regexp.MustCompile("; |\n").Split(tourOfCommands, -1) {
+		line, changes := strings.CutPrefix(line, "!")
+		c, _, _ := root.Find(d.words(line))
+		if seen[c] = true; changes || c.Flag("dry-run") != nil {
+			d.dryRun(line)
+		}
+		d.document(line)
+	}
+	eachCommand(root, func(c *cobra.Command) {
+		if c.HasAvailableSubCommands() {
+			d.document(strings.TrimPrefix(c.CommandPath(), "pawl"))
+		} else if !seen[c] && besideTheTour[pathOf(c)] == "" {
+			t.Errorf("%s is neither in tourOfCommands nor in besideTheTour", c.CommandPath())
+		}
+	})
+}
+
+func TestCommandsForNodes(t *testing.T) {
+	f, ctx := startFleet(t, 3)
+	n := f.Nodes[2]
+	d := &desk{reader{t: t, vars: map[string]string{"node": n.Peer, "data": n.Dir}}}
+	t.Setenv("PAWL_ADDR", strings.Join(f.Addresses(), ","))
+	for _, verb := range []string{"demote", "remove"} {
+		r := ran{code: exitRefused}
+		for r.code == exitRefused && ctx.Err() == nil { // until the nodes have heard of each other
+			r = inProcess(ctx, "cluster", verb, n.Peer, "--dry-run", "-o", "json")
+		}
+		if !json.Valid([]byte(r.out)) {
+			t.Errorf("%s: got %+v, want one JSON document", verb, r)
+		}
+	}
+	d.want(exitFailed, "node rebuild --data $data --dry-run", "has to be stopped")
+	f.Stop()
+	d.document("node recover --data $data")
+	before, _ := filepath.Glob(n.Dir + "/*")
+	d.want(0, "node rebuild --data $data --dry-run", "would move", "takes its place again")
+	if after, _ := filepath.Glob(n.Dir + "/*"); !slices.Equal(after, before) {
+		t.Errorf("the dry run has left %v, want %v", after, before)
+	}
+	d.document("node rebuild --data $data")
+}
+
+func TestDryRunIsRefusedAsTheCommandIs(t *testing.T) {
+	d := newDesk(t)
+	d.document("execution start order --key k")
+	d.document("task poll --type charge")
+	for code, lines := range map[int][]string{
+		exitNotFound: {"execution start nope", "queue pause nope", "schedule delete nope", "schedule run nope", "secret delete nope", "env delete nope",
+			"handler delete nope", "handler webhook delete nope", "listener delete nope", "integration delete nope", "schema delete nope",
+			"definition delete order --version 2", "definition delete nope --task-type", "context use nope",
+			"task update --execution $executionId --ref nope --status FAILED"},
+		exitRefused: {"execution start order --key k", "execution start order --input [1]", "execution start order --priority 100",
+			"execution signal $executionId", "execution signal xyz", "execution message $executionId --body [1]", "task complete $taskId --lease 1", "task update $taskId",
+			"task update --execution $executionId --status FAILED", "schedule put mocks.yaml", "listener put mocks.yaml", "handler put mocks.yaml",
+			"handler webhook put mocks.yaml", "schema put mocks.yaml", "integration put mocks.yaml", "env put '' v", "handler publish e {", "cluster transfer banana"},
+		exitUsage: {"definition delete order", "context set a nowhere", "context set default $node", "context delete default"},
+	} {
+		for _, line := range lines {
+			d.want(code, line+" --dry-run")
+			d.want(code, line)
+		}
+	}
+	d.want(0, "execution start order --key k --on-conflict return_existing --dry-run", "start nothing", "$executionId")
+	if r := d.want(0, "secret put KEY s3cret --dry-run -o json", "register secret KEY"); strings.Contains(r.out, "s3cret") {
+		t.Errorf("got %s, want no value of a secret", r.out)
+	}
+}
+
+func TestPayloadsAreObjectsBesideTheirTexts(t *testing.T) {
+	const payload = `{"z":12345678901234567890123,"a":1.10,"input":"{}","t":"<ö>"}`
+	d := newDesk(t)
+	d.document("execution start order --input '" + payload + "'")
+	d.document("task update --execution $executionId --ref pay --status COMPLETED --result '" + payload + "'")
+	var got struct {
+		Execution struct {
+			Input       string
+			InputObject json.RawMessage
+		}
+		Tasks []struct{ OutputObject json.RawMessage }
+	}
+	out := d.want(0, "execution get $executionId --tasks -o json").out
+	if err := json.Unmarshal([]byte(out), &got); err != nil || got.Execution.Input != payload ||
+		string(got.Execution.InputObject) != payload || string(got.Tasks[0].OutputObject) != payload {
+		t.Errorf("got %s, %v; want %s as a text and as objects", out, err, payload)
+	}
+	if out := d.want(0, "execution list -o json", `"input":""`).out; strings.Contains(out, "inputObject") {
+		t.Errorf("got %s, want no object where a list has no payload", out)
+	}
+	d.want(0, "task get $taskId", "output      "+payload)
+	d.want(0, "execution history $executionId", payload)
+}
+
+func TestAnswersAndErrorsNameTheNextCommand(t *testing.T) {
+	d := newDesk(t)
+	t.Setenv("PAWL_OUTPUT", "json")
+	d.document("execution start waits --key k")
+	d.want(0, "execution why $executionId --address $node", `["pawl execution signal --ref a --address $node $executionId"]`)
+	d.want(exitRefused, "execution start waits --key k", `["pawl execution get $executionId"]`)
+	d.want(exitRefused, "execution signal $executionId --ref c", `["pawl execution why $executionId"]`)
+	d.want(0, "execution pause $executionId", `["pawl execution resume $executionId"]`)
+	d.want(0, "env put --dry-run -- A '-a; b'", `["pawl env put -- A '-a; b'"]`)
+	d.want(exitNotFound, "execution start nope", `["pawl definition list"]`)
+	d.want(exitNotFound, "schedule get nope", `["pawl schedule list"]`)
+	d.want(exitUsage, "task get", `["pawl task get --help"]`)
+	if r := d.want(0, "execution start waits -o table"); r.errs != "" {
+		t.Errorf("got %q, want no hint where there is no terminal", r.errs)
+	}
+}
+
+func TestBackupOnStandardOutputIsWhole(t *testing.T) {
+	d := newDesk(t)
+	d.want(0, "backup verify "+write(t, "b.pawl", d.want(0, "backup create -").out))
+}

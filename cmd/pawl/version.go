@@ -1,0 +1,68 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// version and commit are set by the linker where make knows them, and else from what Go has
+// written into the binary.
+var version, commit = unversioned, ""
+
+// unversioned is the version of a build that has none.
+const unversioned = "dev"
+
+func init() {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		version, commit = identify(version, commit, info)
+	}
+}
+
+// pseudoVersion ends what Go calls a commit without a tag, such as v0.1.1-0.20261224100000-9964c18a2b3c.
+var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{12})$`)
+
+// identify fills in what the linker has left open. A module that was installed by a tag has no
+// record of its commit.
+func identify(version, commit string, info *debug.BuildInfo) (string, string) {
+	if number, ok := strings.CutPrefix(info.Main.Version, "v"); ok && version == unversioned {
+		version = number
+	}
+	found, dirty := "", ""
+	if m := pseudoVersion.FindStringSubmatch(info.Main.Version); m != nil {
+		found = m[1]
+	}
+	for _, s := range info.Settings {
+		switch {
+		case s.Key == "vcs.revision":
+			found = fmt.Sprintf("%.12s", s.Value)
+		case s.Key == "vcs.modified" && s.Value == "true":
+			dirty = "-dirty"
+		}
+	}
+	return version, cmp.Or(commit, found+dirty)
+}
+
+// fullVersion names this build for people and in reports.
+func fullVersion() string {
+	if commit == "" {
+		return version
+	}
+	return version + " (commit " + commit + ")"
+}
+
+func newVersion(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use: "version", Short: "Print the version and the commit", Example: "  pawl version -o json", Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return done(g, cmd, map[string]string{
+				"version": version, "commit": commit, "go": runtime.Version(), "platform": runtime.GOOS + "/" + runtime.GOARCH,
+			}, fullVersion())
+		},
+	}
+}
