@@ -53,8 +53,8 @@ func (o *outline) version() int32 {
 	return int32(v)
 }
 
-// Apply registers a document.
-func (d *definitions) Apply(ctx context.Context, req *apiv1.ApplyDefinitionRequest) (*apiv1.ApplyDefinitionResponse, error) {
+// put registers a definition or a task type.
+func (d *definitions) put(ctx context.Context, req *apiv1.ApplyDefinitionRequest) (*apiv1.ApplyDefinitionResponse, error) {
 	source, kind, o, err := read(req.Source)
 	if err != nil {
 		return nil, changeError(err)

@@ -70,8 +70,8 @@ func (c *clock) skip(d time.Duration) { c.ahead.Add(int64(d)) }
 // clusters numbers the clusters of this process.
 var clusters atomic.Int64
 
-// Start runs a cluster of 1, 3 or 5 nodes, counted from 0, and registers defs: JSON of
-// task types and workflow definitions. It returns when the cluster takes commands.
+// Start runs a cluster of 1, 3 or 5 nodes, counted from 0, and registers defs, each
+// as pawl.Client.Apply does. It returns when the cluster takes commands.
 //
 // The cluster stops at the end of the test. The test fails when a node had to end by
 // itself, when one leaves goroutines behind, and when a loss asked for by

@@ -1,0 +1,94 @@
+package transport
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// MaxApplied bounds the documents of one Apply: each takes a commit, all within one deadline.
+const MaxApplied = 500
+
+// applyOrder has the documents that can be registered; none needs one behind it.
+var applyOrder = []def.Shape{def.ShapeSchema, def.ShapeIntegration, def.ShapeTaskType, def.ShapeWorkflow, def.ShapeEventHandler, def.ShapeSchedule}
+
+// Apply registers a document, or a list of them one by one. The answer is that for the last.
+func (d *definitions) Apply(ctx context.Context, req *apiv1.ApplyDefinitionRequest) (resp *apiv1.ApplyDefinitionResponse, err error) {
+	source, err := sourceOf(req.Source)
+	if err != nil {
+		return nil, changeError(err)
+	}
+	list := def.Split(source)
+	if len(list) == 1 && len(list[0]) == len(source) {
+		return d.register(ctx, def.Sniff(source), req)
+	}
+	byShape, err := sortDocuments(list)
+	if err != nil {
+		return nil, changeError(err)
+	}
+	id := req.RequestId
+	for _, shape := range applyOrder {
+		for _, doc := range byShape[shape] {
+			if id != "" { // each change needs an id of its own, and the same when the call is repeated
+				id = fmt.Sprintf("%x", sha256.Sum224([]byte(id)))
+			}
+			resp, err = d.register(ctx, shape, &apiv1.ApplyDefinitionRequest{Source: doc, Overwrite: req.Overwrite, RequestId: id})
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return resp, nil
+}
+
+// sortDocuments gives the documents of a list by their shape, or what is wrong with the first
+// that is malformed.
+func sortDocuments(list [][]byte) (map[def.Shape][]string, error) {
+	if len(list) == 0 || len(list) > MaxApplied {
+		return nil, badField("source", fmt.Sprintf("a list of %d documents; 1 to %d are allowed", len(list), MaxApplied))
+	}
+	byShape := map[def.Shape][]string{}
+	for i, doc := range list {
+		shape := def.Sniff(doc)
+		if doc[0] != '{' || !slices.Contains(applyOrder, shape) {
+			return nil, badField("source", fmt.Sprintf("[%d] is no definition, task type, schema, integration, event handler or schedule", i))
+		}
+		if problems := shape.Problems(doc); len(problems) > 0 {
+			for j, p := range problems {
+				problems[j].Path = strings.TrimSuffix(fmt.Sprintf("[%d].%s", i, p.Path), ".")
+			}
+			return nil, fsm.Invalid(problems)
+		}
+		byShape[shape] = append(byShape[shape], string(doc))
+	}
+	return byShape, nil
+}
+
+// register gives one document to the service of its kind.
+func (d *definitions) register(ctx context.Context, shape def.Shape, req *apiv1.ApplyDefinitionRequest) (*apiv1.ApplyDefinitionResponse, error) {
+	var done interface{ GetPosition() string }
+	var err error
+	switch shape {
+	case def.ShapeSchema:
+		done, err = (&schemas{d.s}).Put(ctx, &apiv1.PutSchemaRequest{Source: req.Source, RequestId: req.RequestId})
+	case def.ShapeIntegration:
+		done, err = (&integrations{d.s}).Put(ctx, &apiv1.PutIntegrationRequest{Source: req.Source, RequestId: req.RequestId})
+	case def.ShapeEventHandler:
+		done, err = (&handlers{d.s}).PutHandler(ctx, &apiv1.PutHandlerRequest{Source: req.Source, RequestId: req.RequestId})
+	case def.ShapeSchedule:
+		done, err = (&schedules{d.s}).Put(ctx, &apiv1.PutScheduleRequest{Source: req.Source, RequestId: req.RequestId})
+	default:
+		return d.put(ctx, req)
+	}
+	if err != nil {
+		return nil, err
+	}
+	_, _, o, _ := read(req.Source) // what was registered can be read
+	return &apiv1.ApplyDefinitionResponse{Name: o.Name, Position: done.GetPosition()}, nil
+}
