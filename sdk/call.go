@@ -5,9 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
-	"log/slog"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -35,10 +33,6 @@ const (
 	// pauseFirst and pauseMost bound the pauses between tries.
 	pauseFirst = 5 * time.Millisecond
 	pauseMost  = time.Second
-	// complainAfter is how long a call looks for a node in silence, and complainEvery how
-	// often it is said after that.
-	complainAfter = time.Second
-	complainEvery = 30 * time.Second
 )
 
 // leaderHeader names the client address of the leading node in every answer.
@@ -65,11 +59,9 @@ func (r *router) Do(req *http.Request) (*http.Response, error) {
 // caller is the interceptor around every call: it picks the node, repeats what may be
 // repeated and learns who leads.
 type caller struct {
-	nodes *nodes
-	look  apiv1connect.ClusterServiceClient // sends to the node that its context names
-	log   *slog.Logger
-
-	complaint atomic.Int64 // when it was last logged that no node serves, in Unix nanoseconds
+	nodes  *nodes
+	look   apiv1connect.ClusterServiceClient // sends to the node that its context names
+	outage *outageLog
 }
 
 // traits says how a call may be treated.
@@ -161,7 +153,7 @@ func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			if !e.passes() || !e.Definite && !t.repeatable {
 				return nil, e
 			}
-			c.complain(began, e)
+			c.outage.complain(began, e)
 			if errors.Is(e, ErrUnavailable) && c.nodes.spare() {
 				e.RetryAfter = 0 // that is for those who ask the same node
 			}
@@ -179,6 +171,7 @@ func (c *caller) try(ctx context.Context, limit time.Duration, t *traits, next c
 	defer cancel()
 	resp, err := next(once, req)
 	if err == nil {
+		c.outage.answered(n)
 		leader := resp.Header().Get(leaderHeader)
 		if st, ok := resp.Any().(*apiv1.ClusterStatusResponse); ok {
 			c.nodes.told(n, leader, st.Members)
@@ -212,19 +205,6 @@ func (c *caller) ask(n *node) {
 		return
 	}
 	c.nodes.told(n, "", st.Members)
-}
-
-// complain says now and then that a call which began some time ago finds nobody to serve it:
-// most often the cluster was not started, or the address is wrong.
-func (c *caller) complain(began time.Time, e *Error) {
-	now := time.Now()
-	last := c.complaint.Load()
-	if !errors.Is(e, ErrUnavailable) || now.Sub(began) < complainAfter || last != 0 && now.Sub(time.Unix(0, last)) < complainEvery {
-		return
-	}
-	if c.complaint.CompareAndSwap(last, now.UnixNano()) {
-		c.log.Warn("no node of the cluster serves; still trying", "addresses", c.nodes.String(), "err", e)
-	}
 }
 
 // note classifies err and remembers what it tells about n. own says that the caller
@@ -288,6 +268,7 @@ func (s *stream) Receive(message any) error {
 	case err == nil:
 		if !s.heard {
 			s.heard = true
+			s.caller.outage.answered(s.node)
 			s.caller.nodes.heard(s.node, s.ResponseHeader().Get(leaderHeader))
 		}
 		if m, ok := message.(interface{ GetGoElsewhere() *apiv1.GoElsewhere }); ok && m.GetGoElsewhere() != nil {

@@ -37,6 +37,7 @@ type Client struct {
 	nodes     *nodes
 	transport *http.Transport
 	log       *slog.Logger
+	outage    *outageLog
 
 	definitions  apiv1connect.DefinitionServiceClient
 	executions   apiv1connect.ExecutionServiceClient
@@ -117,7 +118,7 @@ func newClient(opts []Option) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{nodes: ns, log: o.log, transport: newTransport(ns, &o)}
+	c := &Client{nodes: ns, log: o.log, outage: &outageLog{log: o.log, nodes: ns}, transport: newTransport(ns, &o)}
 	c.connect()
 	return c, nil
 }
@@ -147,7 +148,7 @@ func (c *Client) connect() {
 	via := &router{client: &http.Client{Transport: c.transport}}
 	look := apiv1connect.NewClusterServiceClient(via, base)
 	opts := connect.WithClientOptions(
-		connect.WithInterceptors(&caller{nodes: c.nodes, look: look, log: c.log}),
+		connect.WithInterceptors(&caller{nodes: c.nodes, look: look, outage: c.outage}),
 		connect.WithReadMaxBytes(maxMessage),
 	)
 	c.definitions = apiv1connect.NewDefinitionServiceClient(via, base, opts)
@@ -216,9 +217,14 @@ func (c *Client) Integrations() apiv1connect.IntegrationServiceClient { return c
 // Cluster gives the raw service; see Definitions.
 func (c *Client) Cluster() apiv1connect.ClusterServiceClient { return c.cluster }
 
-// Apply registers one JSON document: a workflow definition when it has tasks, a task
-// type otherwise. Registering the same document again is a success; another document
-// of the same name and version is ErrAlreadyExists.
+// Apply registers what a file for "pawl definition apply" holds: a document in JSON or YAML,
+// or a list of them. Each is a workflow definition, a task type, a schema, an integration, an
+// event handler or a schedule. Registering the same again is a success; another definition
+// of the same name and version is ErrAlreadyExists, and the error says where they differ.
+// Documents of the other kinds replace those of their name.
+//
+// Nothing is registered of a list with a malformed document. One that the cluster refuses for
+// another reason leaves those registered that went before it.
 func (c *Client) Apply(ctx context.Context, source []byte) error {
 	_, err := c.definitions.Apply(ctx, &apiv1.ApplyDefinitionRequest{Source: string(source)})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -62,8 +63,7 @@ func (j *job) guarded(ctx context.Context) (output string, err error) {
 			return
 		}
 		if v := recover(); v != nil {
-			stack := debug.Stack()
-			err = fmt.Errorf("panic: %v\n%s", v, stack[:min(len(stack), maxStack)])
+			err = fmt.Errorf("panic: %v\n%s", v, panicSite())
 			return
 		}
 		err = errors.New("handler left its goroutine")
@@ -71,6 +71,17 @@ func (j *job) guarded(ctx context.Context) (output string, err error) {
 	output, err = j.handler.run(ctx, j.task)
 	returned = true
 	return output, err
+}
+
+// panicSite gives the top of the stack of a goroutine that panics, without the frames of the
+// recovery, which would take all the room.
+func panicSite() string {
+	stack := string(debug.Stack())
+	if _, below, ok := strings.Cut(stack, "\npanic("); ok {
+		lines := strings.SplitN(below, "\n", 3) // a frame has two
+		stack = lines[len(lines)-1]
+	}
+	return stack[:min(len(stack), maxStack)]
 }
 
 func failed(err error, terminal bool) *apiv1.Report_Fail {

@@ -297,8 +297,7 @@ func (l *lane) begin(t *apiv1.LeasedTask) {
 	go func() {
 		body := j.execute(ctx)
 		if f := body.GetFail(); f != nil {
-			l.worker.client.log.Warn("task failed", "type", t.Type, "execution", t.ExecutionId, "task", t.TaskId,
-				"attempt", t.Retry+1, "again", !f.Terminal, "err", f.Reason)
+			j.handler.log.failed(t, f)
 		}
 		l.finish(j, body)
 		cancel(nil)
@@ -371,6 +370,16 @@ func (l *lane) answered(res *apiv1.ReportResult) (c Completion, tell bool) {
 	return r.completion(outcome, res.Position), true
 }
 
+// tell passes the answer to a report on: to the hook, and to the log when work was in vain.
+func (l *lane) tell(c Completion, refusal *apiv1.ErrorDetail) {
+	if c.Verdict == VerdictCompleted && c.Outcome != Acknowledged {
+		l.handlers[c.Type].log.warn("result of a task not taken", "execution", c.Execution, "task", c.Task, "attempt", c.Attempt, "err", refusal.GetMessage())
+	}
+	if hook := l.worker.options.hook; hook != nil {
+		hook(c)
+	}
+}
+
 // laterLocked sends a report again after a pause. Its lease makes that safe.
 func (l *lane) laterLocked(r *report, atLeast time.Duration) {
 	r.sent = false
@@ -436,8 +445,8 @@ func (s *workStream) receive() error {
 			return err
 		}
 		for _, res := range msg.Results {
-			if c, tell := l.answered(res); tell && l.worker.options.hook != nil {
-				l.worker.options.hook(c)
+			if c, tell := l.answered(res); tell {
+				l.tell(c, res.Error)
 			}
 		}
 		for _, t := range msg.Tasks {

@@ -38,6 +38,7 @@ func (e *Execution[Out]) Watch(ctx context.Context) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		w := &watching{client: e.client, id: e.ID, at: e.At, tasks: make(map[string]apiv1.Task_Status), yield: yield}
 		pause := backoff{first: reconnectFirst, most: reconnectMost}
+		lost := time.Now()
 		for {
 			heard, err := w.follow(ctx)
 			if w.over {
@@ -45,6 +46,10 @@ func (e *Execution[Out]) Watch(ctx context.Context) iter.Seq2[Change, error] {
 			}
 			if heard {
 				pause.reset()
+				lost = time.Now()
+			}
+			if ctx.Err() == nil {
+				e.client.outage.complain(lost, err)
 			}
 			var broken *Error
 			if err == nil || errors.As(err, &broken) && broken.passes() {

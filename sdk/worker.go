@@ -56,6 +56,7 @@ type workerOptions struct {
 type handler struct {
 	name        string
 	concurrency int // 0: shares that of the worker
+	log         taskLog
 	// run gives the output of a task as a JSON object.
 	run func(ctx context.Context, t *apiv1.LeasedTask) (string, error)
 }
@@ -218,6 +219,7 @@ func (w *Worker) add(h *handler) {
 	if w.handlers[h.name] != nil {
 		panic("pawl: two handlers for task type " + h.name)
 	}
+	h.log.log, h.log.taskType = w.client.log, h.name
 	w.handlers[h.name] = h
 }
 
@@ -247,6 +249,9 @@ func (w *Worker) Run(ctx context.Context) error {
 		})
 	}
 	all.Wait()
+	for _, h := range w.handlers {
+		h.log.flush()
+	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("run worker: %w", err)
 	}
