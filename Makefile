@@ -158,3 +158,35 @@ conductor-java-packages: $(CLIENTS)/java/target/ready
 $(CLIENTS)/java/target/ready: $(CLIENTS)/java/pom.xml
 	JAVA_HOME=$(JAVA_21) mvn -B -ntp -q -f $(CLIENTS)/java test -DskipTests
 	touch $@
+
+.PHONY: quickstarts quickstart-python quickstart-typescript quickstart-python-packages quickstart-typescript-packages
+
+QUICK = examples/quickstart
+# TYPE_PAGES types what pages of docs/quickstart say. That of Go is part of make test.
+TYPE_PAGES = PATH="$(CURDIR)/$(CLIENTS)/python/.venv/bin:$$PATH" $(GO) test -vet=off -count=1 -run QuickStartsRun ./cmd/pawl $(REWRITE) -quickstarts
+
+quickstarts: quickstart-python quickstart-typescript ## the quick starts that need more than Go
+
+# Conductor's SDK for Python declares no types.
+quickstart-python: quickstart-python-packages ## those in Python, checked by mypy; needs Python 3.10 with venv
+	cd $(QUICK) && .venv/bin/mypy --strict python && .venv/bin/mypy --strict --ignore-missing-imports conductor-python
+	$(TYPE_PAGES) 'python conductor-python'
+
+quickstart-python-packages: conductor-python-packages $(QUICK)/.venv/ready
+$(QUICK)/.venv/ready: $(QUICK)/requirements.txt
+	$(PYTHON) -m venv --clear $(@D)
+	$(@D)/bin/pip install --quiet --disable-pip-version-check --no-compile -r $<
+	touch $@
+
+quickstart-typescript: quickstart-typescript-packages ## those in TypeScript, checked by tsc; needs Node 20 with npm
+	$(TYPE_PAGES) 'typescript conductor-typescript'
+
+quickstart-typescript-packages: conductor-js-packages $(QUICK)/typescript/node_modules/ready $(QUICK)/conductor-typescript/node_modules
+$(QUICK)/typescript/node_modules/ready: $(QUICK)/typescript/package-lock.json
+	npm --prefix $(QUICK)/typescript ci
+	touch $@
+
+# What this one needs, the other two have installed.
+$(QUICK)/conductor-typescript/node_modules:
+	mkdir $@
+	ln -s ../../typescript/node_modules/.bin ../../typescript/node_modules/@types ../../../../$(CLIENTS)/js/node_modules/@io-orkes $@

@@ -55,6 +55,9 @@ var floors = map[string][]string{
 	"cmd/dist":        nil,
 	"platform":        nil,
 
+	"docs":     nil,
+	"examples": {"sdk"},
+
 	"sdk":             {"proto/gen"},
 	"sdk/sdktest":     {"sdk", "cmd/pawl/server", "cmd/pawl/ports", "builtin"},
 	"examples/order":  {"sdk"},
@@ -76,11 +79,11 @@ var floors = map[string][]string{
 	"cmd/pawl/ports":  nil,
 	"cmd/pawl/server": {"charset", "meter", "fsm", "fsm/def", "cluster", "cluster/archive", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"cmd/pawl/server", "cluster/disk", "cluster/guard", "meter", "proto/gen"},
-	"cmd/pawl":        {"charset", "cmd/pawl/doctor", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "cluster/guard", "transport/document"},
+	"cmd/pawl":        {"charset", "docs", "cmd/pawl/doctor", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "cluster/guard", "transport/document"},
 }
 
 // testOnly lists what test files may import besides.
-var testOnly = []string{"jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports"}
+var testOnly = []string{"jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports"}
 
 // sourceFiles walks the Go files of the module that people write.
 func sourceFiles(t *testing.T, visit func(path string, file *ast.File, set *token.FileSet)) {

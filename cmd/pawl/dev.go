@@ -104,7 +104,7 @@ func runAll(ctx context.Context, cancel func(), cfgs []server.Config, log *slog.
 	for i, c := range cfgs {
 		running.Go(func() {
 			defer cancel()
-			n, err := server.Open(ctx, c, server.Options{Log: log.With("node", i+1), Version: version, Quick: true})
+			n, err := server.Open(ctx, c, server.Options{Log: log.With("node", i+1), Version: version, Quick: true, Manual: builtInManual})
 			if err != nil {
 				if !errors.Is(err, context.Canceled) {
 					errs[i] = err

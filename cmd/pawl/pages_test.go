@@ -104,7 +104,7 @@ func (r *reader) follow(page string) string {
 			}
 		}
 		if info == "console" {
-			parts[i] = info + r.converse("\n"+text)
+			parts[i] = info + converse(r.t, r.enter, "\n"+text)
 		}
 	}
 	return strings.Join(parts, "\n```")[1:]
@@ -112,18 +112,18 @@ func (r *reader) follow(page string) string {
 
 // converse types the commands and compares what is shown below them; a command with
 // nothing below it has to succeed.
-func (r *reader) converse(text string) string {
+func converse(t *testing.T, enter func(line string) (out string, ok bool), text string) string {
 	const prompt = "\n$ "
 	commands := strings.Split(text, prompt)
 	for i, command := range commands[1:] {
 		line, shown, _ := strings.Cut(command, "\n")
-		switch got, ok := r.enter(line); {
+		switch got, ok := enter(line); {
 		case shown == "" && !ok:
-			r.t.Errorf("$ %s\n%s", line, got)
+			t.Errorf("$ %s\n%s", line, got)
 		case shown != "" && settled(got) != settled(shown) && *rewrite:
 			commands[i+1] = line + "\n" + got
 		case shown != "" && settled(got) != settled(shown):
-			r.t.Errorf("$ %s\n%s\nthe page shows\n%s", line, got, shown)
+			t.Errorf("$ %s\n%s\nthe page shows\n%s", line, got, shown)
 		}
 	}
 	return strings.Join(commands, prompt)

@@ -47,6 +47,9 @@ type Options struct {
 	// builtin.ServeChild, and its arguments. This program with builtin.ChildArgument
 	// when empty.
 	Evaluator []string
+	// Manual is served at /docs. The program brings it, so that a change to a page compiles
+	// neither this package again nor the tests that run nodes.
+	Manual http.Handler
 }
 
 // Memory is what Options.FS may be: a data folder that takes no disk, and that a node
@@ -135,6 +138,9 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 		return nil, errors.Join(err, ln.Close())
 	}
 	n.starting = starting
+	if opts.Manual != nil {
+		n.api.Mount("GET /docs/", opts.Manual)
+	}
 	return n, nil
 }
 

@@ -1,0 +1,182 @@
+//go:build unix
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+var quickStarts = flag.String("quickstarts", "go", "the quick starts to run, separated by spaces; make quickstarts installs what the others need")
+
+const clone = "../.."
+
+func TestQuickStartsRun(t *testing.T) {
+	for name := range strings.FieldsSeq(*quickStarts) {
+		t.Run(name, func(t *testing.T) { typePage(t, "quickstart/"+name, "examples/quickstart/"+name) })
+	}
+}
+
+func TestExamplesRun(t *testing.T) {
+	for _, name := range pagesIn(t, "examples") {
+		t.Run(name, func(t *testing.T) { typePage(t, "examples/"+name, "examples/"+name) })
+	}
+}
+
+func TestPagesRunInATerminal(t *testing.T) {
+	for _, name := range []string{"first-hour", "workflow-language", "search", "events", "schedules", "workers", "testing", "errors"} {
+		t.Run(name, func(t *testing.T) { typePage(t, name, "") })
+	}
+}
+
+func TestPagesShowTheFilesOfTheirExamples(t *testing.T) {
+	for pages, sources := range map[string]string{"examples": "examples", "quickstart": "examples/quickstart"} {
+		for _, name := range pagesIn(t, pages) {
+			eachBlock(t, pages+"/"+name, func(_, file, shown string) string {
+				if file == "" {
+					return shown
+				}
+				source, err := os.ReadFile(filepath.Join(clone, sources, name, file))
+				if err != nil || string(source) != shown+"\n" && !*rewrite {
+					t.Fatalf("docs/%s/%s.md does not show %s as it is (%v); -rewrite copies it", pages, name, file, err)
+				}
+				return strings.TrimSuffix(string(source), "\n")
+			})
+		}
+	}
+}
+
+func pagesIn(t *testing.T, folder string) []string {
+	names, err := filepath.Glob(filepath.Join(clone, "docs", folder, "*.md"))
+	if err != nil || len(names) == 0 {
+		t.Fatalf("%s: %d pages, %v", folder, len(names), err)
+	}
+	for i, path := range names {
+		names[i] = strings.TrimSuffix(filepath.Base(path), ".md")
+	}
+	return names
+}
+
+// eachBlock visits the fenced blocks of a page. With -rewrite they become what visit gives.
+func eachBlock(t *testing.T, name string, visit func(language, file, text string) string) {
+	path := filepath.Join(clone, "docs", name+".md")
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	parts := strings.Split(string(page), "\n```")
+	for i := 1; i < len(parts); i += 2 { // every second part is inside a fence
+		info, text, _ := strings.Cut(parts[i], "\n")
+		language, file, _ := strings.Cut(info, " ")
+		parts[i] = info + "\n" + visit(language, file, text)
+	}
+	if now := strings.Join(parts, "\n```"); *rewrite && now != string(page) {
+		if err := os.WriteFile(path, []byte(now), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// typePage types the commands of a page into a shell, beside a pawl dev of its own: in a folder
+// of the clone, or without one in an empty folder where it saves the files that the page shows.
+func typePage(t *testing.T, name, folder string) {
+	t.Parallel()
+	dir := filepath.Join(clone, folder)
+	if folder == "" {
+		dir = t.TempDir()
+	}
+	l := newLearner(t, dir)
+	eachBlock(t, name, func(language, file, text string) string {
+		if file != "" && folder == "" {
+			if err := os.WriteFile(filepath.Join(dir, file), []byte(text+"\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if language != "console" || t.Failed() { // what follows may wait for what has failed
+			return text
+		}
+		return converse(t, l.enter, "\n"+text)[1:]
+	})
+}
+
+// pageLimit bounds all commands of a page, which may have the server to compile.
+const pageLimit = 8 * time.Minute
+
+// learner runs each line in a shell of its own, so that what each prints can be compared, and
+// keeps variables from one to the next.
+type learner struct {
+	t         *testing.T
+	ctx       context.Context
+	abort     context.CancelFunc
+	dir, node string
+	env       []string
+}
+
+func newLearner(t *testing.T, dir string) *learner {
+	bin := t.TempDir()
+	if err := os.Symlink(program(t), filepath.Join(bin, "pawl")); err != nil {
+		t.Fatal(err)
+	}
+	_, addrs := startDev(t, "--nodes", "1")
+	ctx, abort := context.WithTimeout(t.Context(), pageLimit)
+	t.Cleanup(abort)
+	return &learner{t: t, ctx: ctx, abort: abort, dir: dir, node: addrs[0],
+		env: append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "PAWL_ADDR="+addrs[0], "PAWL_TIMEOUT="+pageLimit.String(),
+			"GOFLAGS="+os.Getenv("GOFLAGS")+" -vet=off")} // else go test would analyse the whole server
+}
+
+// enter types one line and gives what it prints.
+func (l *learner) enter(line string) (out string, ok bool) {
+	line = strings.ReplaceAll(line, firstNode, l.node)
+	if pair, found := strings.CutPrefix(line, "export "); found {
+		l.env = append(l.env, pair)
+		return "", true
+	}
+	if strings.HasPrefix(line, "curl ") { // tests need no curl
+		return post(l.ctx, new(reader).words(line)[1:])
+	}
+	if command, found := strings.CutSuffix(line, " &"); found {
+		l.beside(command)
+		return "", true
+	}
+	if m := assignment.FindStringSubmatch(line); m != nil {
+		var errs bytes.Buffer
+		sh := l.shell(m[2])
+		sh.Stderr = &errs
+		value, err := sh.Output()
+		l.env = append(l.env, m[1]+"="+strings.TrimSpace(string(value)))
+		return errs.String(), err == nil
+	}
+	printed, err := l.shell(line).CombinedOutput()
+	return strings.ReplaceAll(strings.TrimRight(string(printed), "\n"), l.node, firstNode), err == nil
+}
+
+// beside runs a worker until the end of the test.
+func (l *learner) beside(line string) {
+	sh, ended := l.shell(line), make(chan struct{})
+	l.t.Cleanup(func() { <-ended })
+	go func() {
+		defer close(ended)
+		if out, err := sh.CombinedOutput(); l.t.Context().Err() == nil {
+			l.t.Errorf("$ %s &\nhas ended: %v\n%s", line, err, out)
+			l.abort()
+		}
+	}()
+}
+
+// shell gives a command that ends together with all that it has started.
+func (l *learner) shell(line string) *exec.Cmd {
+	sh := exec.CommandContext(l.ctx, "sh", "-c", line)
+	sh.Dir, sh.Env, sh.WaitDelay = l.dir, l.env, runLimit
+	sh.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	sh.Cancel = func() error { return syscall.Kill(-sh.Process.Pid, syscall.SIGTERM) }
+	return sh
+}

@@ -1,0 +1,162 @@
+// Package manual serves a folder of Markdown pages as a site below /docs/. Its README.md is the
+// table of contents, from which the navigation is made. The site has no script and loads
+// nothing from other hosts.
+package manual
+
+import (
+	"bytes"
+	"crypto/sha256"
+	_ "embed" // layout and style
+	"fmt"
+	"html/template"
+	"io/fs"
+	"net/http"
+	"path"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	root   = "/docs/"
+	index  = "README.md" // the page of a folder
+	policy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+)
+
+var (
+	//go:embed layout.html
+	layout string
+	//go:embed style.css
+	style []byte
+)
+
+// Manual is the handler of all that is below /docs/. It is safe for concurrent use.
+type Manual struct {
+	files fs.FS
+	site  func() (site, error)
+}
+
+// site has the HTML of pages by their address, and under notFound what answers for any other.
+type site map[string][]byte
+
+const notFound = ""
+
+// New gives the manual of these files. They are rendered when the first is asked for, so that
+// no start waits for it.
+func New(files fs.FS) *Manual {
+	return &Manual{files: files, site: sync.OnceValues(func() (site, error) { return build(files) })}
+}
+
+// ServeHTTP answers with a page, a picture or the style sheet.
+func (m *Manual) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Content-Security-Policy", policy)
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Referrer-Policy", "same-origin")
+	w.Header().Set("Cache-Control", "no-cache") // the node may have been upgraded
+	pages, err := m.site()
+	if err != nil {
+		http.Error(w, "render the manual: "+err.Error(), http.StatusInternalServerError)
+		return
+	}
+	name := strings.TrimPrefix(r.URL.Path, root)
+	if page := pages[root+name]; page != nil {
+		send(w, r, "page.html", page)
+		return
+	}
+	if asset := m.asset(name); asset != nil {
+		send(w, r, name, asset)
+		return
+	}
+	// Messages name pages by their files, and people type a slash more or less.
+	for _, meant := range []string{address(strings.TrimSuffix(name, "/")), root + name + "/"} {
+		if pages[meant] != nil {
+			http.Redirect(w, r, meant, http.StatusFound)
+			return
+		}
+	}
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(http.StatusNotFound)
+	_, _ = w.Write(pages[notFound]) // the reader has gone
+}
+
+// asset gives the style sheet or a picture, nil for any other name.
+func (m *Manual) asset(name string) []byte {
+	if name == "style.css" {
+		return style
+	}
+	if !strings.HasPrefix(name, "images/") {
+		return nil
+	}
+	picture, err := fs.ReadFile(m.files, name)
+	if err != nil {
+		return nil
+	}
+	return picture
+}
+
+func send(w http.ResponseWriter, r *http.Request, name string, content []byte) {
+	w.Header().Set("ETag", fmt.Sprintf(`"%x"`, sha256.Sum224(content)))
+	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(content))
+}
+
+// address is where a file is served.
+func address(name string) string {
+	if path.Base(name) == index {
+		return root + strings.TrimSuffix(name, index)
+	}
+	return root + strings.TrimSuffix(name, ".md")
+}
+
+// build renders every page into the layout.
+func build(files fs.FS) (site, error) {
+	frame, err := template.New("").Parse(layout)
+	if err != nil {
+		return nil, err
+	}
+	pages, err := readPages(files)
+	if err != nil {
+		return nil, err
+	}
+	if pages[root] == nil {
+		return nil, fmt.Errorf("there is no %s", index)
+	}
+	pages[notFound] = &page{Title: "No such page", Body: `<h1>No such page</h1><p>The <a href="/docs/">contents</a> list all pages.</p>`}
+	s := site{}
+	for at, p := range pages {
+		folder, _ := path.Split(at)
+		var b bytes.Buffer
+		if err := frame.Execute(&b, map[string]any{"Page": p, "Address": at, "Folder": folder, "Contents": pages[root].Sections}); err != nil {
+			return nil, fmt.Errorf("%s: %w", at, err)
+		}
+		s[at] = b.Bytes()
+	}
+	return s, nil
+}
+
+// readPages gives all pages by their address. A folder without a page of its own gets a list
+// of those that it holds.
+func readPages(files fs.FS) (map[string]*page, error) {
+	pages, lists := map[string]*page{}, map[string]string{}
+	err := fs.WalkDir(files, ".", func(name string, _ fs.DirEntry, err error) error {
+		if err != nil || path.Ext(name) != ".md" {
+			return err
+		}
+		source, err := fs.ReadFile(files, name)
+		if err != nil {
+			return err
+		}
+		p, err := render(name, source)
+		if err != nil {
+			return err
+		}
+		pages[address(name)] = p
+		lists[path.Dir(name)] += fmt.Sprintf("- [%s](%s)\n", p.Title, path.Base(name))
+		return nil
+	})
+	for folder, list := range lists {
+		if name := path.Join(folder, index); err == nil && folder != "." && pages[address(name)] == nil {
+			pages[address(name)], err = render(name, []byte("# "+strings.ToUpper(folder[:1])+folder[1:]+"\n\n"+list))
+		}
+	}
+	return pages, err
+}

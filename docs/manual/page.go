@@ -1,0 +1,190 @@
+package manual
+
+import (
+	"fmt"
+	"html"
+	"html/template"
+	"net/url"
+	"path"
+	"strings"
+	"unicode"
+
+	"github.com/yuin/goldmark"
+	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	east "github.com/yuin/goldmark/extension/ast"
+	"github.com/yuin/goldmark/renderer"
+	"github.com/yuin/goldmark/text"
+	"github.com/yuin/goldmark/util"
+)
+
+// page is a rendered file.
+type page struct {
+	Title    string
+	Body     template.HTML
+	Sections []section
+
+	folder  string         // that its links start from
+	anchors map[string]int // how many headings wanted each
+}
+
+// section is a heading of the second level, and the links that items of lists below it begin with.
+type section struct {
+	Title, Anchor string
+	Links         []link
+}
+
+type link struct{ Title, Address string }
+
+// render makes HTML of a page. HTML within the page is left out.
+func render(name string, source []byte) (*page, error) {
+	p := &page{folder: path.Dir(name), anchors: map[string]int{}}
+	md := goldmark.New(
+		// The policy allows no style attributes.
+		goldmark.WithExtensions(extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))),
+		goldmark.WithRendererOptions(renderer.WithNodeRenderers(util.Prioritized(p, 0))))
+	doc := md.Parser().Parse(text.NewReader(source))
+	for _, l := range descendants[*ast.Link](doc) {
+		p.relink(l)
+	}
+	for _, picture := range descendants[*ast.Image](doc) {
+		picture.Destination, _ = p.resolve(picture.Destination)
+	}
+	for _, table := range descendants[*east.Table](doc) {
+		table.SetAttributeString("tabindex", "0") // a wide one scrolls, by the keyboard too
+	}
+	p.outline(doc, source)
+	var body strings.Builder
+	if err := md.Renderer().Render(&body, source, doc); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	p.Body = template.HTML(body.String())
+	return p, nil
+}
+
+// relink makes a link to a file one to its page. Of a link to a file outside of the manual,
+// which a node does not have, the text stays.
+func (p *page) relink(l *ast.Link) {
+	var served bool
+	if l.Destination, served = p.resolve(l.Destination); served {
+		return
+	}
+	parent := l.Parent()
+	for l.HasChildren() {
+		parent.InsertBefore(parent, l, l.FirstChild())
+	}
+	parent.RemoveChild(parent, l)
+}
+
+func (p *page) resolve(target []byte) (at []byte, served bool) {
+	u, err := url.Parse(string(target))
+	if err != nil || u.IsAbs() || u.Path == "" || path.IsAbs(u.Path) {
+		return target, true
+	}
+	name := path.Join(p.folder, u.Path)
+	if path.Ext(name) == "" {
+		name = path.Join(name, index)
+	}
+	u.Path = address(name)
+	return []byte(u.String()), !strings.HasPrefix(name, "..")
+}
+
+// outline finds the title and the sections, and makes each heading a link to itself.
+func (p *page) outline(doc ast.Node, source []byte) {
+	for n := doc.FirstChild(); n != nil; n = n.NextSibling() {
+		switch n := n.(type) {
+		case *ast.Heading:
+			title := plain(n, source)
+			anchor := p.anchor(title)
+			n.SetAttributeString("id", anchor)
+			if n.Level == 1 {
+				p.Title = title
+				continue
+			}
+			if n.Level == 2 {
+				p.Sections = append(p.Sections, section{Title: title, Anchor: anchor})
+			}
+			self := ast.NewLink()
+			self.Destination, self.Title = []byte("#"+anchor), []byte("Link to this section")
+			self.SetAttributeString("class", "anchor")
+			n.AppendChild(n, self)
+		case *ast.List:
+			for _, l := range descendants[*ast.Link](n) {
+				if l.PreviousSibling() == nil && len(p.Sections) > 0 {
+					s := &p.Sections[len(p.Sections)-1]
+					s.Links = append(s.Links, link{plain(l, source), string(l.Destination)})
+				}
+			}
+		}
+	}
+}
+
+// anchor names a heading as GitHub does, so that one link works here and there.
+func (p *page) anchor(title string) string {
+	name := strings.Map(func(r rune) rune {
+		switch {
+		case r == ' ':
+			return '-'
+		case r == '-', r == '_', unicode.IsLetter(r), unicode.IsDigit(r):
+			return unicode.ToLower(r)
+		}
+		return -1
+	}, title)
+	p.anchors[name]++
+	if before := p.anchors[name] - 1; before > 0 {
+		return fmt.Sprintf("%s-%d", name, before)
+	}
+	return name
+}
+
+// RegisterFuncs takes the rendering of code over.
+func (*page) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
+	r.Register(ast.KindFencedCodeBlock, renderCode)
+}
+
+// renderCode shows the name of a file above its text, and tells commands from what they print.
+func renderCode(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
+	if !entering {
+		_, err := w.WriteString("</code></pre></figure>\n") // it keeps the first error
+		return ast.WalkContinue, err
+	}
+	var language, file string
+	if info := n.(*ast.FencedCodeBlock).Info; info != nil {
+		language, file, _ = strings.Cut(string(info.Value(source)), " ")
+	}
+	fmt.Fprint(w, "<figure>")
+	if strings.Contains(file, ".") {
+		fmt.Fprintf(w, "<figcaption>%s</figcaption>", html.EscapeString(file))
+	}
+	fmt.Fprint(w, `<pre tabindex="0"><code>`)
+	for line := range strings.Lines(html.EscapeString(string(n.Lines().Value(source)))) {
+		switch command, typed := strings.CutPrefix(line, "$ "); {
+		case language != "console":
+			fmt.Fprint(w, line)
+		case typed:
+			fmt.Fprintf(w, "<kbd>%s</kbd>", command)
+		default:
+			fmt.Fprintf(w, "<samp>%s</samp>", line)
+		}
+	}
+	return ast.WalkContinue, nil
+}
+
+// plain is the text of a node without its marks.
+func plain(n ast.Node, source []byte) string {
+	var b strings.Builder
+	for _, t := range descendants[*ast.Text](n) {
+		b.Write(t.Value(source))
+	}
+	return b.String()
+}
+
+func descendants[T ast.Node](n ast.Node) (found []T) {
+	for child := n.FirstChild(); child != nil; child = child.NextSibling() {
+		if x, ok := child.(T); ok {
+			found = append(found, x)
+		}
+		found = append(found, descendants[T](child)...)
+	}
+	return found
+}
