@@ -26,6 +26,9 @@ const (
 	// settled is how long before a planned time it stays what it is: a correction takes its
 	// way through the log meanwhile.
 	settled = 5 * time.Second
+	// maxMissed bounds the times of one schedule that are counted after an outage, and missedAtOnce
+	// those that are worked out in one go.
+	maxMissed, missedAtOnce = 10_000, 100
 )
 
 // Planner is the duty that tells schedules their next times, by the newest zone data that
@@ -104,7 +107,30 @@ func plan(ctx context.Context, p Proposer, v fsm.View, u fsm.Unplanned) error {
 	if v.Version() < fsm.Version2 {
 		news = nil // which other nodes could not read
 	}
-	return ask(ctx, p, &fsm.PlanSchedule{Name: u.Schedule.Name, Revision: u.Revision, Times: times, Last: len(times) < u.Room, Zones: news})
+	c := &fsm.PlanSchedule{Name: u.Schedule.Name, Revision: u.Revision, Times: times, Last: len(times) < u.Room, Zones: news}
+	if v.Version() >= fsm.Version4 {
+		if c.Missed, err = missed(v, u); err != nil {
+			return fmt.Errorf("schedule %s: %w", u.Schedule.Name, err)
+		}
+	}
+	return ask(ctx, p, c)
+}
+
+// missed counts the times that have passed before a schedule was told of them.
+func missed(v fsm.View, u fsm.Unplanned) (m fsm.Missed, err error) {
+	for after, n := u.Planned, 1; after < u.After && m.Count < maxMissed; after, n = m.Last, missedAtOnce {
+		times, err := Upcoming(v, u.Schedule, after, n)
+		if err != nil || len(times) == 0 {
+			return m, err
+		}
+		for _, o := range times {
+			if o.At > u.After {
+				return m, nil
+			}
+			m = fsm.Missed{Count: m.Count + 1, Last: o.At}
+		}
+	}
+	return m, nil
 }
 
 // correctAll tells schedules their times anew where those are others by now, and says how many

@@ -152,3 +152,20 @@ func TestLeadersPlanByTheNewestRules(t *testing.T) {
 		t.Errorf("a preview: got %v, %v, want 23:00", times, err)
 	}
 }
+
+func TestTimesOfALongOutageAreCountedAsMissed(t *testing.T) {
+	const hour = 3_600_000
+	d := &direct{s: fsm.New(1)}
+	if _, err := d.Propose(t.Context(), &fsm.Command{Body: &fsm.PutSchedule{Source: []byte(`{"name":"s","cronExpression":"@hourly","startWorkflowRequest":{"name":"w"}}`)}}); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		if err := Planner(d).Do(t.Context(), d.view()); err != nil {
+			t.Fatal(err)
+		}
+		d.s.Apply(d.s.Index()+1, &fsm.Entry{Time: 250*hour + 1, Work: fsm.MaxWork})
+	}
+	if x, _ := d.view().Schedule("s"); x.Missed != (fsm.Missed{Count: 249, Last: 250 * hour}) || len(x.Runs) != 1 {
+		t.Errorf("got %v and %d runs, want all of 250 times but one", x.Missed, len(x.Runs))
+	}
+}

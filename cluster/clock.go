@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"log/slog"
+	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -71,6 +72,18 @@ func (c *Clock) Now() fsm.Millis {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return max(c.readLocked(c.now()), c.last, c.state)
+}
+
+// Present is cluster time for readers. A follower counts from when it applied the last entry, which
+// after its start in an idle cluster may be an old one: it then goes by the clocks that it hears of.
+func (c *Clock) Present() fsm.Millis {
+	at := c.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.leading {
+		return at
+	}
+	return max(at, c.agreedLocked(c.now(), slices.Collect(maps.Keys(c.samples))))
 }
 
 func (c *Clock) readLocked(now time.Time) fsm.Millis {

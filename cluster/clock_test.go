@@ -77,3 +77,13 @@ func TestAJumpOfTheClocksIsRefusedAfterAnIdleMinute(t *testing.T) {
 		t.Errorf("time went %d ms ahead with the clocks", off)
 	}
 }
+
+func TestFollowerThatAppliedAnOldEntryKnowsThePresent(t *testing.T) {
+	now := func() time.Time { return time.UnixMilli(9_000_000) }
+	c := newClock(now, now, 0, nil)
+	for applied, want := range map[fsm.Millis]fsm.Millis{1000: 9_000_000, 9_500_000: 9_500_000} {
+		if c.applied(applied); c.Present() != want {
+			t.Errorf("after an entry of %d: got %d, want %d", applied, c.Present(), want)
+		}
+	}
+}

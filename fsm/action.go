@@ -70,7 +70,7 @@ func (s *State) perform(d *delivery, a *def.Action, body []byte) ([]byte, *Rejec
 	if rej := c.validate(); rej != nil {
 		return nil, rej
 	}
-	res, rej := c.do(s)
+	res, rej := s.doTraced(c, "")
 	return noted("workflowId", res.Exec.String()), rej
 }
 

@@ -76,7 +76,7 @@ func (s *State) step(c *Command) Result {
 			return rej
 		}
 		var rej *Rejection
-		if res, rej = s.taken(c.Body).do(s); rej != nil {
+		if res, rej = s.doTraced(s.taken(c.Body), c.Reason); rej != nil {
 			return rej
 		}
 		s.remember(c, res)

@@ -10,7 +10,7 @@ const MaxBulk = 1000
 type Bulk struct {
 	Verb   BulkVerb
 	IDs    []ExecID // 1 to MaxBulk
-	Reason string   // BulkTerminate, BulkTerminateDelete
+	Reason string   // of each Intervention, and that of TerminateExecution
 	// Latest is that of RestartExecution, TriggerFailureWorkflow that of
 	// TerminateExecution, Force that of DeleteExecution.
 	Latest, TriggerFailureWorkflow, Force bool
@@ -101,7 +101,7 @@ func (c *Bulk) do(s *State) (Result, *Rejection) {
 }
 
 func (s *State) bulkOne(c *Bulk, id ExecID) *Rejection {
-	_, rej := c.one(id).do(s)
+	_, rej := s.doTraced(c.one(id), c.Reason)
 	if rej == nil && c.Verb == BulkTerminateDelete {
 		_, rej = (&DeleteExecution{Exec: id}).do(s)
 	}

@@ -75,7 +75,8 @@ func everyCommand() []*Command {
 		out = append(out, &Command{RequestID: RequestID{15: byte(i)}, Principal: "me", Body: b})
 	}
 	out[len(out)-1].Outside = Outside{At: 8, Holder: id, Left: 9}
-	return out
+	return append(out, &Command{Body: &AssignTask{Task: task, Assignee: "a"}, Reason: "r"}, &Command{Body: &EscalateTask{Task: task}},
+		&Command{Body: &PlanSchedule{Name: "s", Last: true, Missed: Missed{Count: 2, Last: 5}}})
 }
 
 // golden compares lines with a file of testdata; -rewrite writes it.

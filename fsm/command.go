@@ -33,6 +33,9 @@ type Command struct {
 	Proof Proof
 	// Outside says likewise what was found outside of State.
 	Outside Outside
+	// Reason is kept in the Intervention of a Body that has no reason of its own. Like the two
+	// before, it may differ when a request is repeated. Programs before Version4 cannot read it.
+	Reason string
 	// malformed is set by Decode for a command of a known kind whose bytes are wrong:
 	// it is refused at its index, the same on every node.
 	malformed error
@@ -139,6 +142,8 @@ var commands = [...]func() Body{
 	78: empty[RecallExecution],
 	79: empty[SetRetention],
 	80: empty[CutRetention],
+	81: empty[AssignTask],
+	82: empty[EscalateTask],
 }
 
 func empty[T any, B interface {

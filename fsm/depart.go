@@ -156,7 +156,7 @@ func (s *State) depart(e *execution) {
 // unwieldy says whether some record is too large for a command to bring it back. Such an execution
 // stays until it is to be kept no more.
 func (r *remains) unwieldy() bool {
-	return len(r.exec.input.raw)+len(r.exec.output.raw)+len(r.exec.variables.raw) >= maxRecalled ||
+	return len(r.exec.input.raw)+len(r.exec.output.raw)+len(r.exec.variables.raw)+len(r.exec.trace.bytes()) >= maxRecalled ||
 		slices.ContainsFunc(r.tasks, func(t *task) bool { return len(t.input.raw)+len(t.output.raw) >= maxRecalled })
 }
 

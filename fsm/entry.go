@@ -102,6 +102,7 @@ func (c *Command) fields(f *store.Codec) {
 	store.Num(f, 7, &c.Outside.At)
 	execID(f, 8, &c.Outside.Holder)
 	store.Num(f, 9, &c.Outside.Left)
+	store.Str(f, 10, &c.Reason)
 }
 
 // kindField tells the kind of the body, and makes one of it.

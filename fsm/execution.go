@@ -64,6 +64,7 @@ type execution struct {
 	begun, turn Millis
 	// parts is how many it has of the parts in which it comes back, while it does.
 	parts uint32
+	trace *trace
 }
 
 // sweep is background work on an execution that other verbs wait for. Stored.
@@ -145,4 +146,5 @@ func (e *execution) Fields(f *store.Codec) {
 	store.Num(f, 55, &e.parts)
 	store.Signed(f, 56, &e.begun)
 	store.Signed(f, 57, &e.turn)
+	store.Optional(f, 58, &e.trace, (*trace).fields)
 }

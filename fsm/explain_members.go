@@ -104,7 +104,10 @@ func (x *explainer) forked(e *execution, t *task) {
 			r.Names = append(r.Names, m.Ref(i))
 		}
 	}
-	r.Text = join("it waits for ", list.text, ", ", itoa(int64(r.Count)), " of ", itoa(int64(m.Len())), " in all")
+	if list.text != "" { // else all that were looked at have settled
+		list.text = join(list.text, ", ")
+	}
+	r.Text = join("it waits for ", list.text, itoa(int64(r.Count)), " of ", itoa(int64(m.Len())), " in all")
 	x.add(r)
 }
 

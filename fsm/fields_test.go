@@ -113,3 +113,10 @@ func fill(v reflect.Value, name string) []leaf {
 	}
 	return []leaf{{name, v}}
 }
+
+// Go allocates 576 bytes for what is a little larger, and there are millions of records.
+func TestTaskFitsItsSizeClass(t *testing.T) {
+	if got := unsafe.Sizeof(task{}); got > 512 {
+		t.Errorf("got %d bytes, want at most 512", got)
+	}
+}

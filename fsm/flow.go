@@ -212,11 +212,12 @@ func (s *State) endTask(r *run, t *task, status TaskStatus, reason string) *task
 }
 
 // cut shortens a reason to what is stored.
-func cut(reason string) string {
-	if len(reason) <= MaxReason {
+func cut(reason string) string { return cutAt(reason, MaxReason) }
+
+func cutAt(reason string, n int) string {
+	if len(reason) <= n {
 		return reason
 	}
-	n := MaxReason
 	for n > 0 && reason[n]&0xc0 == 0x80 { // not inside a character
 		n--
 	}

@@ -47,6 +47,8 @@ type ExecutionInfo struct {
 type TaskInfo struct {
 	ID              TaskID
 	Ref             string // with iteration suffix
+	Step            string // without it
+	Within          uint32 // serial of the dynamic fork that it is a member of, else of its loop
 	Name            string // task definition name
 	Type            string // as Conductor shows it: the name for SIMPLE, FORK for a fork
 	Kind            string // type of the step in the definition

@@ -47,6 +47,7 @@ type Unplanned struct {
 	Schedule *def.Schedule
 	Revision uint64
 	After    Millis // the times asked for come after it
+	Planned  Millis // times after this one, up to After, are passed over
 	Room     int    // how many are asked for
 }
 
@@ -63,7 +64,7 @@ func (v View) Unplanned() iter.Seq[Unplanned] {
 }
 
 func (x *schedule) unplanned(now Millis) Unplanned {
-	u := Unplanned{Schedule: x.parsed, Revision: x.revision, After: x.planned, Room: MaxPlanned - len(x.next)}
+	u := Unplanned{Schedule: x.parsed, Revision: x.revision, After: x.planned, Planned: x.planned, Room: MaxPlanned - len(x.next)}
 	if x.parsed.Catchup != def.CatchupAll { // what an outage took is not made up for
 		u.After = max(u.After, now)
 	}
@@ -119,6 +120,7 @@ func (c *PlanSchedule) do(s *State) (Result, *Rejection) {
 	} else if c.After > 0 {
 		x.planned = c.After
 	}
+	s.miss(x, c.Missed)
 	s.learnZones(c.Zones)
 	s.armSchedule(x)
 	return Result{}, nil
@@ -198,12 +200,15 @@ func (s *State) fireSchedule(name string) {
 		come++
 	}
 	if come > 0 {
-		o := x.next[0]
+		o, passed := x.next[0], x.next[1:come]
 		switch x.parsed.Catchup {
 		case def.CatchupAll:
-			come = 1
+			come, passed = 1, nil
 		case def.CatchupLatest:
-			o = x.next[come-1]
+			o, passed = x.next[come-1], x.next[:come-1]
+		}
+		for _, p := range passed {
+			s.miss(x, Missed{Count: 1, Last: p.At})
 		}
 		x.next = x.next[come:]
 		x = s.meet(x, o)
@@ -236,7 +241,14 @@ func (s *State) meet(x *schedule, o Occurrence) *schedule {
 	return s.startScheduled(x, o)
 }
 
+func (s *State) miss(x *schedule, m Missed) {
+	if s.since(Version4) {
+		x.missed = Missed{Count: x.missed.Count + m.Count, Last: max(x.missed.Last, m.Last)}
+	}
+}
+
 func (s *State) skipRun(x *schedule, o Occurrence) {
+	s.miss(x, Missed{Count: 1, Last: o.At})
 	r := s.newScheduleRun(x, o)
 	r.State, r.Reason = RunSkipped, join("The run before has not ended: ", x.last.String())
 	s.noteRun(x, r)

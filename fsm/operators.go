@@ -44,6 +44,8 @@ func (s *State) execute(r *run, t *task) {
 		}
 	case def.ExclusiveJoin:
 		r.joins = addSorted(r.joins, t.id.Serial)
+	case def.Human:
+		s.armHuman(t)
 	case def.Yield:
 		s.block(r, t)
 	case def.AwaitWebhook:

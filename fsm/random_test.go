@@ -411,6 +411,7 @@ func (c *chaos) command() *Command {
 	}
 	if c.r.IntN(5) == 0 {
 		cmd.RequestID = RequestID{1: byte(c.r.IntN(12)), 15: 1}
+		cmd.Reason = "why"
 	}
 	return c.prove(cmd)
 }
@@ -484,7 +485,9 @@ func (c *chaos) verb() Body {
 	if c.r.IntN(2) == 0 {
 		return c.verbs()
 	}
-	switch c.r.IntN(24) {
+	switch c.r.IntN(28) {
+	case 24, 25, 26, 27:
+		return c.assignment()
 	case 14, 15:
 		return c.setting()
 	case 20, 21, 22:

@@ -48,6 +48,14 @@ type PlanSchedule struct {
 	After Millis
 	// Zones are the rules behind Times, where they are newer than what State has.
 	Zones []ZoneRules
+	// Missed are the times that an Unplanned passes over. Programs before Version4 cannot read it.
+	Missed Missed
+}
+
+// Missed counts times of a schedule that its policies have passed over.
+type Missed struct {
+	Count uint64
+	Last  Millis // the newest of them
 }
 
 // RunSchedule starts what a schedule starts, now, whatever its times and policies say. It
@@ -72,6 +80,8 @@ func (c *PlanSchedule) fields(f *store.Codec) {
 	f.Flag(4, &c.Last)
 	store.Signed(f, 5, &c.After)
 	store.List(f, 6, &c.Zones, (*ZoneRules).fields)
+	store.Num(f, 7, &c.Missed.Count)
+	store.Signed(f, 8, &c.Missed.Last)
 }
 
 func (o *Occurrence) fields(f *store.Codec) {
@@ -121,6 +131,7 @@ type schedule struct {
 	buffered         Occurrence // waits for the end of last, At is 0 when none does
 	last             ExecID     // started by the last time that came
 	runs             []ScheduleRun
+	missed           Missed
 }
 
 func (x *schedule) Key() string { return x.parsed.Name }
@@ -141,6 +152,8 @@ func (x *schedule) Fields(f *store.Codec) {
 	}
 	execID(f, 13, &x.last)
 	store.List(f, 14, &x.runs, (*ScheduleRun).fields)
+	store.Num(f, 15, &x.missed.Count)
+	store.Signed(f, 16, &x.missed.Last)
 	if f.Reading() {
 		if x.parsed, _ = def.ParseSchedule(x.source.raw); x.parsed == nil {
 			f.Fail(ErrCorrupt)
@@ -251,11 +264,12 @@ type ScheduleInfo struct {
 	Next     []Occurrence  // the times that are planned; more may come
 	Buffered bool          // a run waits for the end of the one before
 	Runs     []ScheduleRun // the last ones, newest first
+	Missed   Missed
 }
 
 func (x *schedule) info() ScheduleInfo {
 	i := ScheduleInfo{Name: x.parsed.Name, Created: x.created, Updated: x.updated, Source: x.source.raw, Parsed: x.parsed,
-		Paused: x.paused, Reason: x.reason, Next: x.next, Buffered: x.buffered.At != 0}
+		Paused: x.paused, Reason: x.reason, Next: x.next, Buffered: x.buffered.At != 0, Missed: x.missed}
 	for n := len(x.runs) - 1; n >= 0; n-- {
 		i.Runs = append(i.Runs, x.runs[n])
 	}

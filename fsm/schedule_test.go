@@ -295,3 +295,19 @@ func TestFaultInAScheduleFailsItsRunOnly(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestSchedulesCountWhatTheirPoliciesPassOver(t *testing.T) {
+	for policy, want := range map[string]Missed{
+		`"ALL"`: {}, `"LATEST"`: {2, 2_000_002}, `"ONCE"`: {2, 2_000_003}, `"ALL","overlapPolicy":"SKIP"`: {2, 2_000_003},
+		`"ALL","overlapPolicy":"BUFFER_ONE"`: {1, 2_000_003},
+	} {
+		w := newTwin(t)
+		w.define(twoSteps)
+		w.must(&PutSchedule{Source: []byte(`{"name":"s","cronExpression":"@daily","startWorkflowRequest":{"name":"two"},"catchupPolicy":` + policy + `}`)})
+		w.must(&PlanSchedule{Name: "s", Revision: 1, Times: []Occurrence{{At: 2_000_001}, {At: 2_000_002}, {At: 2_000_003}}})
+		w.tick(2_000_000)
+		if x, _ := w.a.View().Schedule("s"); x.Missed != want {
+			t.Errorf("%s: got %v, want %v", policy, x.Missed, want)
+		}
+	}
+}

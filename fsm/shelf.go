@@ -50,7 +50,7 @@ func (v View) fork() *State {
 	of := v.s()
 	s := &State{
 		scalars: of.scalars, log: of.log.View(), out: &Applied{},
-		planIDs: map[Digest]planID{},
+		planIDs: map[Digest]planID{}, publishedIDs: map[Digest]uint64{},
 	}
 	s.tables = of.tables.fork(s.log)
 	return s

@@ -17,6 +17,7 @@ type task struct {
 	iteration uint32 // 0 outside loops
 	loop      uint32 // serial of the enclosing DO_WHILE record, 0 in the root scope
 	seq       uint32 // ascends with the serial
+	member    uint32 // member of a dynamic fork: its place there, from 1
 
 	// The attempts at a step in one iteration are a chain: each names the one before it in
 	// retriedOf, which has retried set, and has a higher retry.
@@ -63,16 +64,16 @@ type task struct {
 	doneIndex     uint64
 
 	// What only some kinds of steps use.
-	member uint32    // member of a dynamic fork: its place there, from 1
-	join   joinState // JOIN
-	fork   uint32    // JOIN: serial of the dynamic fork whose members it waits for
+	join joinState // JOIN
+	fork uint32    // JOIN: serial of the dynamic fork whose members it waits for
 	// FORK: heads made so far, 0 once all are; members made so far of a dynamic fork.
 	done uint32
 	// FORK of a dynamic fork: how many members, and the numbers reserved for the first of
 	// them; the JOIN's follow the last's. 0: members get the next numbers.
 	width, first, firstSeq uint32
-	loops                  loopState // DO_WHILE
-	child                  ExecID    // SUB_WORKFLOW
+	loops                  loopState   // DO_WHILE
+	child                  ExecID      // SUB_WORKFLOW
+	assigned               *assignment // HUMAN: as the last verb left it, nil before one
 
 	// opened is the type under which the record stands in openTasks, empty when it does
 	// not. It is derived, and changed by noteOpen only.
@@ -131,17 +132,7 @@ func (t *task) Key() TaskID { return t.id }
 func (t *task) open() bool { return !t.status.Terminal() }
 
 func (t *task) Fields(f *store.Codec) {
-	taskID(f, 1, &t.id)
-	store.Num(f, 2, &t.node.fragment)
-	store.Num(f, 3, &t.node.node)
-	store.Str(f, 4, &t.ref)
-	store.Num(f, 5, &t.iteration)
-	store.Num(f, 6, &t.loop)
-	store.Num(f, 7, &t.seq)
-	store.Num(f, 8, &t.retry)
-	store.Num(f, 9, &t.retriedOf)
-	store.Num(f, 10, &t.status)
-	f.Flag(11, &t.retried)
+	t.head(f)
 	f.Flag(12, &t.passedOn)
 	f.Flag(13, &t.settled)
 	f.Flag(14, &t.unfenced)
@@ -176,6 +167,28 @@ func (t *task) Fields(f *store.Codec) {
 	t.structure(f)
 }
 
+// head is the fields that say which attempt at which step it is, and how it stands.
+func (t *task) head(f *store.Codec) {
+	taskID(f, 1, &t.id)
+	store.Num(f, 2, &t.node.fragment)
+	store.Num(f, 3, &t.node.node)
+	store.Str(f, 4, &t.ref)
+	store.Num(f, 5, &t.iteration)
+	store.Num(f, 6, &t.loop)
+	store.Num(f, 7, &t.seq)
+	store.Num(f, 8, &t.retry)
+	store.Num(f, 9, &t.retriedOf)
+	store.Num(f, 10, &t.status)
+	f.Flag(11, &t.retried)
+}
+
+// outline reads no more than the head and the place in a fork.
+func (t *task) outline(f *store.Codec) {
+	t.head(f)
+	f.SkipTo(60)
+	store.Num(f, 60, &t.member)
+}
+
 // structure is the fields of steps that hold others.
 func (t *task) structure(f *store.Codec) {
 	store.Num(f, 41, &t.join.pending)
@@ -206,6 +219,9 @@ func (t *task) structure(f *store.Codec) {
 	store.Num(f, 63, &t.first)
 	store.Num(f, 64, &t.firstSeq)
 	store.Num(f, 80, &t.lane)
+	if t.assigned != nil || f.Has(81) {
+		store.Optional(f, 81, &t.assigned, (*assignment).fields)
+	}
 }
 
 // addSorted puts a serial into an ascending list without repeats.

@@ -25,7 +25,7 @@ func (s *State) terminateMore(e *execution, t *task, i item) (again bool) {
 	}
 	end := func(id ExecID) {
 		s.ask(func() *Rejection {
-			_, rej := (&TerminateExecution{Exec: id, Reason: reason, TriggerFailureWorkflow: rescue}).do(s)
+			_, rej := s.doTraced(&TerminateExecution{Exec: id, Reason: reason, TriggerFailureWorkflow: rescue}, "")
 			return rej
 		})
 	}

@@ -32,8 +32,9 @@ const (
 	dueAttempt
 	duePoll
 	dueResponse
-	dueReady // a delay or a wait is over
-	dueLease // a worker of the server is lost
+	dueReady  // a delay or a wait is over
+	dueLease  // a worker of the server is lost
+	dueAnswer // the last assignment of a HUMAN task is over
 )
 
 // deadlines lists the limits that hold for a record where it is, in the order in which
@@ -71,6 +72,8 @@ func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [4]deadl
 	case placeDelayed, placeWaiting:
 		if t.ready > 0 && (t.place == placeDelayed || n.Kind == def.Wait) {
 			add(t.ready, dueReady)
+		} else if t.ready > 0 && n.Kind == def.Human {
+			add(t.ready, dueAnswer)
 		}
 	}
 	return list, count
@@ -286,7 +289,7 @@ func (s *State) timeOut(e *execution, t *task, n *def.Node, what deadlineKind) {
 	reason := s.timeOutReason(t, n, tt, what)
 	t = s.endTask(r, t, TaskStatusTimedOut, reason)
 	s.emitTask(TaskTimedOut, t)
-	ends := what != dueResponse && what != dueLease && tt.TimeoutPolicy == def.TimeOutWorkflow
+	ends := what != dueResponse && what != dueLease && what != dueAnswer && tt.TimeoutPolicy == def.TimeOutWorkflow
 	s.timeOutBelow(r.e, t, reason, ends)
 	if ends {
 		r.e.failedTask = t.id.Serial
@@ -322,6 +325,8 @@ func (s *State) timeOutReason(t *task, n *def.Node, tt *def.TaskType, what deadl
 	case duePoll:
 		return join("Task poll timed out after ", itoa(int64(s.now-t.scheduled)/1000-t.startDelay), " seconds. Poll timeout configured as ",
 			itoa(tt.PollTimeout), " seconds. Timeout policy configured to ", policy)
+	case dueAnswer:
+		return "nobody answered before the time of its last assignment was over"
 	case dueLease:
 		return join("the nodes that worked on it were lost, ", itoa(maxTries), " times in a row")
 	}

@@ -25,7 +25,7 @@ func (c *Command) check(size int) *Rejection {
 	if size > MaxCommandBytes {
 		return reject(TooLarge, "the request takes ", itoa(int64(size)), " bytes; at most ", itoa(MaxCommandBytes), " are allowed")
 	}
-	return first(checkName("principal", c.Principal, false), c.Proof.validate(), c.Body.validate())
+	return first(checkName("principal", c.Principal, false), checkText("reason", c.Reason), c.Proof.validate(), c.Body.validate())
 }
 
 // first gives the first rejection of a list of checks.

@@ -88,6 +88,9 @@ type stepKey struct {
 
 func (s *State) verifyExecution(e *execution) error {
 	name := join("execution ", e.id.String(), ": ")
+	if err := s.verifyTrace(e); err != nil {
+		return broken(name, err.Error())
+	}
 	c := recounted{loops: map[uint32]uint32{}, byStep: map[stepKey]uint32{}}
 	var prior *task
 	for id, t := range s.tasks.From(TaskID{Exec: e.id}) {
@@ -199,6 +202,9 @@ func (s *State) verifyPlace(e *execution, t *task, n *def.Node) error {
 			return err
 		}
 	}
+	if t.assigned != nil && (t.open() && n.Kind != def.Human || !s.since(Version4)) {
+		return broken(id, ": is assigned and cannot be")
+	}
 	if t.due.at == 0 {
 		if t.place == placeDelayed && e.status != Paused && !e.status.Terminal() {
 			return broken(id, ": is delayed and has no timer")
@@ -215,7 +221,7 @@ func (s *State) verifyPlace(e *execution, t *task, n *def.Node) error {
 	for _, d := range list[:count] {
 		if t.due.at > d.at {
 			// Types are read live, so a limit may have become shorter since.
-			if _, registered := s.taskTypes.Get(n.Name); !registered && n.Embedded == nil || d.what == dueReady {
+			if _, registered := s.taskTypes.Get(n.Name); !registered && n.Embedded == nil || d.what == dueReady || d.what == dueAnswer {
 				return broken(id, ": timer is later than its limit")
 			}
 		}

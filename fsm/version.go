@@ -13,9 +13,10 @@ const (
 	Version1 Version = 1 + iota // commit 897863e, whose States do not name it
 	Version2
 	Version3 // executions leave State some time after their end
+	Version4 // interventions are kept, HUMAN tasks are assigned, schedules count what they miss
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version3
+	Newest = Version4
 )
 
 // since reports whether State is at v or above, so that what came with v holds.

@@ -183,7 +183,7 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 		Executed: t.passedOn, Scheduled: t.scheduled, Started: t.start, Ended: t.end, Updated: t.updated,
 		Reason: t.reason, Worker: t.worker, Lease: t.lease,
 		DoneLease: t.doneLease, Unfenced: t.unfenced, Child: t.child, Polls: t.polls, StartDelay: t.startDelay,
-		CallbackSeconds: t.callback, Due: t.due.at,
+		CallbackSeconds: t.callback, Due: t.due.at, Step: t.ref, Within: v.s().within(e, t),
 	}
 	if evaluates(n.Kind) { // leases of internal jobs are hidden from clients
 		i.Lease, i.DoneLease = 0, 0

@@ -50,6 +50,7 @@ type Client struct {
 	listeners    apiv1connect.ListenerServiceClient
 	schemas      apiv1connect.SchemaServiceClient
 	schedules    apiv1connect.ScheduleServiceClient
+	humans       apiv1connect.HumanServiceClient
 	integrations apiv1connect.IntegrationServiceClient
 	cluster      apiv1connect.ClusterServiceClient
 }
@@ -162,6 +163,7 @@ func (c *Client) connect() {
 	c.listeners = apiv1connect.NewListenerServiceClient(via, base, opts)
 	c.schemas = apiv1connect.NewSchemaServiceClient(via, base, opts)
 	c.schedules = apiv1connect.NewScheduleServiceClient(via, base, opts)
+	c.humans = apiv1connect.NewHumanServiceClient(via, base, opts)
 	c.integrations = apiv1connect.NewIntegrationServiceClient(via, base, opts)
 	c.cluster = apiv1connect.NewClusterServiceClient(via, base, opts)
 }
@@ -210,6 +212,9 @@ func (c *Client) Schemas() apiv1connect.SchemaServiceClient { return c.schemas }
 
 // Schedules gives the raw service; see Definitions.
 func (c *Client) Schedules() apiv1connect.ScheduleServiceClient { return c.schedules }
+
+// Humans gives the raw service for tasks that wait for a person; see Definitions.
+func (c *Client) Humans() apiv1connect.HumanServiceClient { return c.humans }
 
 // Integrations gives the raw service for connections to the outside; see Definitions.
 func (c *Client) Integrations() apiv1connect.IntegrationServiceClient { return c.integrations }

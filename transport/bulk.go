@@ -20,8 +20,12 @@ func (x *executions) Bulk(ctx context.Context, req *apiv1.BulkExecutionsRequest)
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.propose(ctx, byConnect, &fsm.Command{RequestID: id, Body: body})
-	if err != nil {
+	var out fsm.Outcome
+	if req.DryRun {
+		if out, err = x.s.dryRun(ctx, body); err != nil {
+			return nil, err
+		}
+	} else if out, err = x.s.propose(ctx, byConnect, &fsm.Command{RequestID: id, Body: body}); err != nil {
 		err = x.s.noted(clientFields(err))
 		if len(out.Result.Items) == 0 {
 			return nil, changeError(err)

@@ -163,6 +163,8 @@ func task(t *fsm.TaskInfo) *apiv1.Task {
 		StartDelaySeconds: t.StartDelay,
 		CallbackSeconds:   t.CallbackSeconds,
 		Due:               instant(t.Due),
+		Within:            t.Within,
+		Step:              t.Step,
 	}
 }
 

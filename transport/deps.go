@@ -203,6 +203,8 @@ type Deps struct {
 	// Evaluate does a job of the server's own, such as a script, for test calls. Without it
 	// they do not go beyond a step that needs one.
 	Evaluate func(ctx context.Context, l fsm.Leased) (fsm.Body, error)
+	// Now is cluster time. It may be nil: time then stands still between entries.
+	Now func() fsm.Millis
 	// After is time.After, or what a test has in its place: changes that the machine is
 	// busy for wait by it.
 	After func(time.Duration) <-chan time.Time

@@ -13,11 +13,63 @@ import (
 // change proposes body and gives the machine's answer. Its errors are ready for the
 // client; a rejection is one.
 func (s *Server) change(ctx context.Context, requestID string, body fsm.Body) (fsm.Outcome, error) {
+	return s.changeFor(ctx, requestID, "", body)
+}
+
+// reasoned is the request of a verb that leaves an intervention.
+type reasoned interface {
+	GetRequestId() string
+	GetReason() string
+}
+
+// intervene is change with the reason of a request. While some nodes could not read one, no
+// intervention is kept, and the verb is done without it.
+func (s *Server) intervene(ctx context.Context, req reasoned, body fsm.Body) (fsm.Outcome, error) {
+	reason := req.GetReason()
+	if reason != "" {
+		known, err := s.knows(ctx, fsm.Version4)
+		if err != nil {
+			return fsm.Outcome{}, err
+		}
+		if !known {
+			reason = ""
+		}
+	}
+	return s.changeFor(ctx, req.GetRequestId(), reason, body)
+}
+
+// knows reports whether State has reached a version. Its errors are ready for the client.
+func (s *Server) knows(ctx context.Context, version fsm.Version) (bool, error) {
+	if v, _ := s.deps.Views.Stale(); v.Index() > 0 && v.Version() >= version {
+		return true, nil
+	}
+	v, err := s.view(ctx, nil)
+	return err == nil && v.Version() >= version, err
+}
+
+// dryRun is change that changes nothing, for what fsm.DryRun takes.
+func (s *Server) dryRun(ctx context.Context, body fsm.Body) (fsm.Outcome, error) {
+	if err := fsm.Validate(&fsm.Command{Body: body}); err != nil {
+		return fsm.Outcome{}, changeError(clientFields(err))
+	}
+	v, err := s.view(ctx, nil)
+	if err != nil {
+		return fsm.Outcome{}, err
+	}
+	res, err := fsm.DryRun(v, s.past(ctx, v), body)
+	out, err := refused(fsm.Outcome{Position: position(v), Result: res}, err)
+	if err != nil {
+		return out, readError(s.noted(clientFields(err)))
+	}
+	return out, nil
+}
+
+func (s *Server) changeFor(ctx context.Context, requestID, reason string, body fsm.Body) (fsm.Outcome, error) {
 	id, err := RequestID(requestID)
 	if err != nil {
 		return fsm.Outcome{}, changeError(err)
 	}
-	out, err := s.propose(ctx, byConnect, &fsm.Command{RequestID: id, Body: body})
+	out, err := s.propose(ctx, byConnect, &fsm.Command{RequestID: id, Body: body, Reason: reason})
 	if err != nil {
 		return out, changeError(s.noted(clientFields(err)))
 	}
@@ -129,6 +181,14 @@ func (s *Server) view(ctx context.Context, r *apiv1.Read) (fsm.View, error) {
 		return v, readError(s.noted(err))
 	}
 	return v, nil
+}
+
+// clusterTime is the time now, which goes on after the last entry of v.
+func (s *Server) clusterTime(v fsm.View) fsm.Millis {
+	if s.deps.Now == nil {
+		return v.Time()
+	}
+	return max(v.Time(), s.deps.Now())
 }
 
 // past is where to look for what v does not show any more.

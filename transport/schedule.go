@@ -72,7 +72,7 @@ func (x *schedules) Get(ctx context.Context, req *apiv1.GetScheduleRequest) (*ap
 
 func schedule(x *fsm.ScheduleInfo) *apiv1.Schedule {
 	out := &apiv1.Schedule{Name: x.Name, Source: text(x.Source), Created: instant(x.Created), Updated: instant(x.Updated),
-		Paused: x.Paused, PausedReason: validText(x.Reason)}
+		Paused: x.Paused, PausedReason: validText(x.Reason), Missed: int64(x.Missed.Count), LastMissed: instant(x.Missed.Last)}
 	if len(x.Next) > 0 {
 		out.NextRun = instant(x.Next[0].At)
 	}

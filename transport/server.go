@@ -130,6 +130,7 @@ func (s *Server) routes() {
 	s.mux.Handle(apiv1connect.NewSchemaServiceHandler(&schemas{s}, unary))
 	s.mux.Handle(apiv1connect.NewScheduleServiceHandler(&schedules{s}, unary))
 	s.mux.Handle(apiv1connect.NewIntegrationServiceHandler(&integrations{s}, unary))
+	s.mux.Handle(apiv1connect.NewHumanServiceHandler(&humans{s}, unary))
 	s.mux.Handle(apiv1connect.NewRetentionServiceHandler(&retention{s}, unary))
 	s.mux.Handle(grpchealth.NewHandler(health{s}))
 	for _, path := range []string{"/webhooks/{name}", "/webhook/{name}", "/api/webhook/{name}"} { // ours, and Conductor's

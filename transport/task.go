@@ -40,6 +40,30 @@ func (t *tasks) Get(ctx context.Context, req *apiv1.GetTaskRequest) (*apiv1.GetT
 	return &apiv1.GetTaskResponse{Task: task(&info), Position: position(v).String()}, nil
 }
 
+// Logs gives what was logged about a task.
+func (t *tasks) Logs(ctx context.Context, req *apiv1.TaskLogsRequest) (*apiv1.TaskLogsResponse, error) {
+	id, err := taskID("taskId", req.TaskId)
+	if err != nil {
+		return nil, readError(err)
+	}
+	v, err := t.s.viewOf(ctx, req.Read, id.Exec)
+	if err != nil {
+		return nil, err
+	}
+	if _, ok := v.Step(id); !ok {
+		return nil, readError(notFound("task", req.TaskId))
+	}
+	resp := &apiv1.TaskLogsResponse{Position: position(v).String()}
+	for l := range v.Logs(id) {
+		line := &apiv1.LogLine{Text: l.Text}
+		if at := instant(l.At); at.IsValid() { // its writer may have counted in another unit
+			line.Time = at
+		}
+		resp.Lines = append(resp.Lines, line)
+	}
+	return resp, nil
+}
+
 // Complete finishes a leased task with success.
 func (t *tasks) Complete(ctx context.Context, req *apiv1.CompleteTaskRequest) (*apiv1.CompleteTaskResponse, error) {
 	id, err := taskID("taskId", req.TaskId)

@@ -45,7 +45,7 @@ func (x *executions) Pause(ctx context.Context, req *apiv1.PauseExecutionRequest
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.change(ctx, req.RequestId, &fsm.PauseExecution{Exec: id})
+	out, err := x.s.intervene(ctx, req, &fsm.PauseExecution{Exec: id})
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +58,7 @@ func (x *executions) Resume(ctx context.Context, req *apiv1.ResumeExecutionReque
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.change(ctx, req.RequestId, &fsm.ResumeExecution{Exec: id})
+	out, err := x.s.intervene(ctx, req, &fsm.ResumeExecution{Exec: id})
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (x *executions) Restart(ctx context.Context, req *apiv1.RestartExecutionReq
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.change(ctx, req.RequestId, &fsm.RestartExecution{Exec: id, Latest: req.Latest})
+	out, err := x.s.intervene(ctx, req, &fsm.RestartExecution{Exec: id, Latest: req.Latest})
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (x *executions) Retry(ctx context.Context, req *apiv1.RetryExecutionRequest
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.change(ctx, req.RequestId, &fsm.RetryExecution{Exec: id, ResumeSubworkflows: req.ResumeSubworkflows})
+	out, err := x.s.intervene(ctx, req, &fsm.RetryExecution{Exec: id, ResumeSubworkflows: req.ResumeSubworkflows})
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,12 @@ func (x *executions) Rerun(ctx context.Context, req *apiv1.RerunExecutionRequest
 			return nil, changeError(err)
 		}
 	}
-	out, err := x.s.change(ctx, req.RequestId, body)
+	var out fsm.Outcome
+	if req.DryRun {
+		out, err = x.s.dryRun(ctx, body)
+	} else {
+		out, err = x.s.intervene(ctx, req, body)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -133,7 +138,7 @@ func (x *executions) Skip(ctx context.Context, req *apiv1.SkipExecutionRequest) 
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.change(ctx, req.RequestId, &fsm.SkipTask{
+	out, err := x.s.intervene(ctx, req, &fsm.SkipTask{
 		Exec: id, Ref: req.Ref, Input: payload(req.Input), Output: payload(req.Output),
 	})
 	if err != nil {
@@ -148,7 +153,7 @@ func (x *executions) Jump(ctx context.Context, req *apiv1.JumpExecutionRequest) 
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.change(ctx, req.RequestId, &fsm.JumpTo{Exec: id, Ref: req.Ref, Input: payload(req.Input)})
+	out, err := x.s.intervene(ctx, req, &fsm.JumpTo{Exec: id, Ref: req.Ref, Input: payload(req.Input)})
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +168,7 @@ func (x *executions) Upgrade(ctx context.Context, req *apiv1.UpgradeExecutionReq
 	}
 	body := &fsm.UpgradeExecution{Exec: id, Version: req.Version, Output: payload(req.Output), Input: payload(req.Input)}
 	if req.DryRun {
-		v, err := x.s.view(ctx, nil)
+		v, err := x.s.viewOf(ctx, nil, id)
 		if err != nil {
 			return nil, err
 		}
@@ -173,7 +178,7 @@ func (x *executions) Upgrade(ctx context.Context, req *apiv1.UpgradeExecutionReq
 		}
 		return &apiv1.UpgradeExecutionResponse{Version: u.Version, Skipped: u.Skipped, Position: position(v).String()}, nil
 	}
-	out, err := x.s.change(ctx, req.RequestId, body)
+	out, err := x.s.intervene(ctx, req, body)
 	if err != nil {
 		return nil, err
 	}
@@ -186,7 +191,7 @@ func (x *executions) SetVariables(ctx context.Context, req *apiv1.SetExecutionVa
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.change(ctx, req.RequestId, &fsm.SetVariables{
+	out, err := x.s.intervene(ctx, req, &fsm.SetVariables{
 		Exec: id, Variables: payload(req.Variables), Append: req.Append,
 	})
 	if err != nil {
@@ -201,7 +206,7 @@ func (x *executions) ResetCallbacks(ctx context.Context, req *apiv1.ResetExecuti
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.change(ctx, req.RequestId, &fsm.ResetCallbacks{Exec: id})
+	out, err := x.s.intervene(ctx, req, &fsm.ResetCallbacks{Exec: id})
 	if err != nil {
 		return nil, err
 	}

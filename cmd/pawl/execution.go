@@ -23,7 +23,7 @@ func newExecution(g *globals) *cobra.Command {
 	return group("execution", "Runs of a definition",
 		"  pawl execution start order --input '{\"id\":1}' --wait\n  pawl execution retry --query 'status = FAILED'", []string{"workflow", "wf", "run"},
 		append(newVerbs(g), newExecutionStart(g), newExecutionGet(g), newExecutionHistory(g), newExecutionList(g), newExecutionWhy(g), newExecutionWatch(g),
-			newExecutionSignal(g), newExecutionMessage(g), newExecutionExport(g))...)
+			newExecutionTrace(g), newExecutionSignal(g), newExecutionMessage(g), newExecutionExport(g))...)
 }
 
 type startFlags struct {
@@ -361,7 +361,7 @@ func newExecutionSignal(g *globals) *cobra.Command {
 	c.Flags().StringVar(&output, "payload", "{}", "output of the WAIT: a JSON object, @FILE, or -")
 	c.Flags().StringVar(&status, "status", "COMPLETED", "how the WAIT ends")
 	c.Flags().StringVar(&req.Ref, "ref", "", "reference name of the WAIT that is meant; without it the first that is open")
-	c.Flags().StringVar(&req.Reason, "reason", "", "reason, when it does not succeed")
+	c.Flags().StringVar(&req.Reason, "reason", "", reasonUsage)
 	c.Flags().StringVar(&req.RequestId, "request-id", "", "makes the call repeatable")
 	return withDryRun(c)
 }

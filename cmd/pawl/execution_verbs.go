@@ -3,12 +3,14 @@ package main
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -30,7 +32,6 @@ type steering struct {
 	apiv1.BulkExecutionsRequest
 	task, taskInput string // rerun of one
 	query           string
-	dryRun          bool
 }
 
 // steer asks for a verb on one execution.
@@ -47,14 +48,19 @@ type verb struct {
 	oldest bool
 	flags  func(f *pflag.FlagSet, s *steering)
 	one    steer
-	// tries says that it can tell of one execution what it would do, without doing it.
+	// tries says that its call for one execution has a dry run; the others use that of Bulk.
 	tries bool
+	// traceless says that it leaves no intervention, and so takes no reason.
+	traceless bool
 }
+
+const reasonUsage = `why; "pawl execution trace" shows it`
 
 // bulkLong is what the help of every verb says of many ids.
 const bulkLong = `
 With several ids, or with --query, each execution is judged for itself: a line tells what
-became of it, and the exit code is 1 if one was refused.`
+became of it, and the exit code is 1 if one was refused. --dry-run with --query lists the
+ids that are selected, and tells on standard error which would be refused.`
 
 func (v verb) command(g *globals) *cobra.Command {
 	s := &steering{}
@@ -69,10 +75,6 @@ func (v verb) command(g *globals) *cobra.Command {
 				return usagef("%s takes at least one id, or --query; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 			case len(args) > 0 && s.query != "":
 				return usagef("query: cannot be combined with ids")
-			case s.dryRun && s.query == "" && !v.tries:
-				return usagef("dry-run: needs --query")
-			case s.dryRun && len(args) > 1:
-				return usagef("dry-run: takes one id, or --query")
 			case s.task != "" && (len(args) != 1 || s.query != ""):
 				return usagef("from: a task belongs to one execution; give one id")
 			case s.taskInput != "" && s.task == "":
@@ -82,7 +84,7 @@ func (v verb) command(g *globals) *cobra.Command {
 				return err
 			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				if len(args) == 1 {
+				if len(args) == 1 && (!s.DryRun || v.tries) {
 					return v.steerOne(ctx, g, cmd, c, args[0], s)
 				}
 				return v.steerMany(ctx, g, cmd, c, args, s)
@@ -93,11 +95,10 @@ func (v verb) command(g *globals) *cobra.Command {
 		v.flags(c.Flags(), s)
 	}
 	c.Flags().StringVar(&s.query, "query", "", "the executions that this query selects, instead of ids")
-	dryRun := "with --query: only list their ids"
-	if v.tries {
-		dryRun += "; with one id: only say what would happen"
+	if !v.traceless {
+		c.Flags().StringVar(&s.Reason, "reason", "", reasonUsage)
 	}
-	c.Flags().BoolVar(&s.dryRun, "dry-run", false, dryRun)
+	c.Flags().BoolVar(&s.DryRun, "dry-run", false, "change nothing, and say what would be done or refused")
 	c.Flags().StringVar(&s.RequestId, "request-id", "", "makes the call repeatable: the same id gets the first answer")
 	return c
 }
@@ -120,8 +121,11 @@ func (v verb) steerOne(ctx context.Context, g *globals, cmd *cobra.Command, c *p
 	if err != nil {
 		return err
 	}
-	if s.dryRun {
-		return done(g, cmd, res, wouldUpgrade(res.(*apiv1.UpgradeExecutionResponse)))
+	if up, ok := res.(*apiv1.UpgradeExecutionResponse); ok && s.DryRun {
+		return done(g, cmd, res, wouldUpgrade(up))
+	}
+	if s.DryRun {
+		return done(g, cmd, res, v.would())
 	}
 	return done(g, cmd, res, v.done+" at "+res.(interface{ GetPosition() string }).GetPosition())
 }
@@ -144,12 +148,17 @@ func (v verb) steerMany(ctx context.Context, g *globals, cmd *cobra.Command, c *
 			fmt.Fprintln(cmd.ErrOrStderr(), "the query selects no execution")
 		}
 	}
-	if s.dryRun {
-		return printIDs(g, cmd, ids)
-	}
 	res, failed := bulk(ctx, c, ids, s)
-	if failed != nil && len(res.Results) == 0 {
+	outcome := "were not " + v.done
+	switch {
+	case failed != nil && (len(res.Results) == 0 || s.DryRun):
 		return failed
+	case s.DryRun && s.query != "":
+		return v.printSelected(g, cmd, ids, res)
+	case s.DryRun && len(ids) == 1 && res.Results[0].Error != nil: // with the exit code of the verb itself
+		return refusalf(res.Results[0].Error.Code, "%s", res.Results[0].Error.Message)
+	case s.DryRun:
+		v.done, outcome = v.would(), "would be refused"
 	}
 	refused, err := v.printResults(g, cmd, res)
 	switch {
@@ -158,7 +167,7 @@ func (v verb) steerMany(ctx context.Context, g *globals, cmd *cobra.Command, c *
 	case failed != nil:
 		return fmt.Errorf("%d of %d executions were not asked, or not surely: %w", len(ids)-len(res.Results), len(ids), failed)
 	case refused > 0:
-		return &codedError{exitFailed, fmt.Errorf("%d of %d executions were not %s", refused, len(ids), v.done)}
+		return &codedError{exitFailed, fmt.Errorf("%d of %d executions %s", refused, len(ids), outcome)}
 	}
 	return nil
 }
@@ -220,6 +229,38 @@ func selected(ctx context.Context, c *pawl.Client, query string, oldest bool) ([
 	return ids, nil
 }
 
+// printSelected tells of a dry run with a query. Scripts read the ids, so these stand alone in
+// the output, and a refusal is no failure.
+func (v verb) printSelected(g *globals, cmd *cobra.Command, ids []string, res *apiv1.BulkExecutionsResponse) error {
+	if g.json() {
+		results := make([]json.RawMessage, len(res.Results))
+		for i, r := range res.Results {
+			var err error
+			if results[i], err = (protojson.MarshalOptions{EmitDefaultValues: true}).Marshal(r); err != nil {
+				return err
+			}
+		}
+		return printJSON(cmd, map[string]any{"executionIds": append([]string{}, ids...), "results": results})
+	}
+	if err := printIDs(g, cmd, ids); err != nil {
+		return err
+	}
+	would := len(ids)
+	for _, r := range res.Results {
+		if r.Error != nil {
+			would--
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s would be refused: %s: %s\n", r.ExecutionId, r.Error.Code, inLine(r.Error.Message))
+		}
+	}
+	if len(ids) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "%d of %d executions %s\n", would, len(ids), v.would())
+	}
+	return nil
+}
+
+// would is what a dry run says of an execution that is not refused.
+func (v verb) would() string { return "would be " + strings.Replace(v.done, "reran", "rerun", 1) }
+
 func printIDs(g *globals, cmd *cobra.Command, ids []string) error {
 	if g.json() {
 		return printJSON(cmd, map[string][]string{"executionIds": append([]string{}, ids...)})
@@ -250,18 +291,18 @@ func verbsOfFlow() []verb {
 		example: "  pawl execution pause 00000000-0000-8…\n  pawl execution pause --query 'workflowType = order AND status = RUNNING'",
 		done:    "paused", kind: apiv1.BulkExecutionsRequest_PAUSE,
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.Pause(ctx, &apiv1.PauseExecutionRequest{ExecutionId: id, RequestId: s.RequestId})
+			return x.Pause(ctx, &apiv1.PauseExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
 		name: "resume", short: "Let paused executions go on", example: "  pawl execution resume 00000000-0000-8…",
 		done: "resumed", kind: apiv1.BulkExecutionsRequest_RESUME,
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.Resume(ctx, &apiv1.ResumeExecutionRequest{ExecutionId: id, RequestId: s.RequestId})
+			return x.Resume(ctx, &apiv1.ResumeExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
 		name: "decide", short: "Let executions go on as far as they can", long: "They do so by themselves; it never has to be asked.",
 		example: "  pawl execution decide 00000000-0000-8…",
-		done:    "decided", kind: apiv1.BulkExecutionsRequest_DECIDE,
+		done:    "decided", kind: apiv1.BulkExecutionsRequest_DECIDE, traceless: true,
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Decide(ctx, &apiv1.DecideExecutionRequest{ExecutionId: id, RequestId: s.RequestId})
 		},
@@ -270,7 +311,6 @@ func verbsOfFlow() []verb {
 		example: "  pawl execution terminate 00000000-0000-8… --reason 'ordered twice'\n  pawl execution terminate --query 'correlationId = batch7' --dry-run",
 		done:    "terminated", kind: apiv1.BulkExecutionsRequest_TERMINATE, oldest: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
-			f.StringVar(&s.Reason, "reason", "", "shown as the reason")
 			f.BoolVar(&s.TriggerFailureWorkflow, "failure-workflow", false, "start the definition's failure workflow, as a failure would")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
@@ -291,7 +331,7 @@ func verbsOfSteps() []verb {
 			f.StringVar(&s.Output, "result", "", "output that it shows: a JSON object, @FILE, or -")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.Skip(ctx, &apiv1.SkipExecutionRequest{ExecutionId: id, Ref: s.Ref, Input: s.Input, Output: s.Output, RequestId: s.RequestId})
+			return x.Skip(ctx, &apiv1.SkipExecutionRequest{ExecutionId: id, Ref: s.Ref, Input: s.Input, Output: s.Output, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
 		name: "jump", short: "Let executions go on at a step that they have not come to",
@@ -303,7 +343,7 @@ func verbsOfSteps() []verb {
 			inputFlag(f, s, "input of the step instead of the definition's")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.Jump(ctx, &apiv1.JumpExecutionRequest{ExecutionId: id, Ref: s.Ref, Input: s.Input, RequestId: s.RequestId})
+			return x.Jump(ctx, &apiv1.JumpExecutionRequest{ExecutionId: id, Ref: s.Ref, Input: s.Input, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
 		name: "upgrade", short: "Let executions go on by another version of their definition",
@@ -319,7 +359,7 @@ func verbsOfSteps() []verb {
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Upgrade(ctx, &apiv1.UpgradeExecutionRequest{ExecutionId: id, Version: s.Version, Output: s.Output, Input: s.Input,
-				DryRun: s.dryRun, RequestId: s.RequestId})
+				DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
 		name: "set-variables", short: "Write variables of executions that have not ended",
@@ -330,13 +370,13 @@ func verbsOfSteps() []verb {
 			f.BoolVar(&s.Append, "append", false, "add to variables that are lists")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.SetVariables(ctx, &apiv1.SetExecutionVariablesRequest{ExecutionId: id, Variables: s.Input, Append: s.Append, RequestId: s.RequestId})
+			return x.SetVariables(ctx, &apiv1.SetExecutionVariablesRequest{ExecutionId: id, Variables: s.Input, Append: s.Append, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
 		name: "reset-callbacks", short: "Make tasks ready that were handed back for later", example: "  pawl execution reset-callbacks 00000000-0000-8…",
 		done: "reset", kind: apiv1.BulkExecutionsRequest_RESET_CALLBACKS,
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.ResetCallbacks(ctx, &apiv1.ResetExecutionCallbacksRequest{ExecutionId: id, RequestId: s.RequestId})
+			return x.ResetCallbacks(ctx, &apiv1.ResetExecutionCallbacksRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}}
 }
@@ -351,23 +391,23 @@ func verbsOfEnded() []verb {
 			f.BoolVar(&s.Latest, "latest", false, "with the newest version of the definition instead of the one they have")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.Restart(ctx, &apiv1.RestartExecutionRequest{ExecutionId: id, Latest: s.Latest, RequestId: s.RequestId})
+			return x.Restart(ctx, &apiv1.RestartExecutionRequest{ExecutionId: id, Latest: s.Latest, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
 		name: "retry", short: "Give the failed steps of executions that have ended a further attempt",
-		example: "  pawl execution retry 00000000-0000-8…\n  pawl execution retry --query 'status = FAILED AND workflowType = order'",
+		example: "  pawl execution retry 00000000-0000-8… --reason 'the bank is back'\n  pawl execution retry --query 'status = FAILED AND workflowType = order'",
 		done:    "retried", kind: apiv1.BulkExecutionsRequest_RETRY,
 		flags: func(f *pflag.FlagSet, s *steering) {
 			f.BoolVar(&s.ResumeSubworkflows, "resume-children", false, "go on inside children that failed instead of starting new ones")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: id, ResumeSubworkflows: s.ResumeSubworkflows, RequestId: s.RequestId})
+			return x.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: id, ResumeSubworkflows: s.ResumeSubworkflows, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
 		name: "rerun", short: "Run executions that have ended again, from a task or from the first step",
 		long:    "What came after the task goes. The task may be one of an execution below.",
 		example: "  pawl execution rerun 00000000-0000-8… --from 00000000-0000-8… --task-input '{\"n\":2}'",
-		done:    "reran", kind: apiv1.BulkExecutionsRequest_RERUN,
+		done:    "reran", kind: apiv1.BulkExecutionsRequest_RERUN, tries: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
 			f.StringVar(&s.task, "from", "", "id of the task to begin at; the first step when it is not given")
 			f.StringVar(&s.taskInput, "task-input", "", "another input of that task: a JSON object, @FILE, or -")
@@ -376,11 +416,11 @@ func verbsOfEnded() []verb {
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Rerun(ctx, &apiv1.RerunExecutionRequest{ExecutionId: id, TaskId: s.task, TaskInput: s.taskInput,
-				WorkflowInput: s.Input, Correlation: s.Correlation, RequestId: s.RequestId})
+				WorkflowInput: s.Input, Correlation: s.Correlation, DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
 		name: "delete", short: "Remove executions that have ended, with all their tasks", example: "  pawl execution delete 00000000-0000-8…",
-		done: "deleted", kind: apiv1.BulkExecutionsRequest_DELETE, oldest: true,
+		done: "deleted", kind: apiv1.BulkExecutionsRequest_DELETE, traceless: true, oldest: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
 			f.BoolVar(&s.Force, "force", false, "also those that have not ended: they are terminated first")
 		},

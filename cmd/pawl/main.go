@@ -54,7 +54,7 @@ wrong cluster or identity, 70 to 74 for faults that its log names.`,
 	g.flags(root)
 	root.AddCommand(
 		newDev(g), newServer(), newDemo(g), newSandbox(), newChaos(g), newBench(g),
-		newDefinition(g), newExecution(g), newTask(g), newWorker(g), newQueue(g), newSchedule(g), newHandler(g), newListener(g),
+		newDefinition(g), newExecution(g), newTask(g), newHuman(g), newWorker(g), newQueue(g), newSchedule(g), newHandler(g), newListener(g),
 		newIntegration(g), newSchema(g), newSecret(g), newEnv(g), newImport(g), newCluster(g), newNode(g), newRetention(g), newBackup(g), newDoctor(g), newVersion(g), newEvalWorker(),
 	)
 	root.AddCommand(newContext(g))

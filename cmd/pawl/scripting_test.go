@@ -41,6 +41,7 @@ var deskFiles = map[string]string{
 	"charge.yaml":   "{name: charge, retryCount: 0}",
 	"parent.yaml":   "{name: parent, tasks: [{name: s, taskReferenceName: below, type: SUB_WORKFLOW, subWorkflowParam: {name: order}}]}",
 	"waits.yaml":    "{name: waits, tasks: [{name: a, taskReferenceName: a, type: WAIT}, {name: b, taskReferenceName: b, type: WAIT}, {name: c, taskReferenceName: c, type: WAIT}, {name: d, taskReferenceName: d, type: WAIT}]}",
+	"asks.yaml":     "{name: asks, tasks: [{name: h, taskReferenceName: h, type: HUMAN, inputParameters: {__humanTaskDefinition: {assignments: [{}, {assignee: {user: bob}}]}}}]}",
 	"mocks.yaml":    "{pay: {ok: true}}",
 	"schedule.yaml": "{name: yearly, cronExpression: 0 0 0 1 1 *, startWorkflowRequest: {name: waits}}",
 	"schema.yaml":   "{name: any, version: 1, type: JSON, data: {type: object}}",
@@ -135,9 +136,11 @@ definition validate order.yaml; definition test order.yaml --mocks mocks.yaml; !
 !execution set-variables --query def=waits --input '{"a":1}'; !execution reset-callbacks --query def=waits
 !execution terminate --query def=waits; !execution delete --query def=waits; execution export exported
 !execution start order; queue list; !queue pause charge; !queue resume charge
-!task poll --type charge; task get $taskId; task list; !task fail $taskId --lease $lease; !execution retry --query def=order
+!task poll --type charge; task get $taskId; task logs $taskId; task list; !task fail $taskId --lease $lease; !execution retry --query def=order
 !task poll --type charge; !task complete $taskId --lease $lease; !execution restart --query def=order
 !task update --execution $executionId --ref pay --status failed; !execution rerun --query def=order
+!definition apply asks.yaml; !execution start asks; human list
+!human assign $executionId ann --ref h; !human escalate $executionId --ref h; execution trace $executionId
 !schedule put schedule.yaml; schedule get yearly; schedule list; schedule next yearly; !schedule run yearly; schedule runs yearly
 !schedule pause yearly; !schedule resume yearly; !schedule delete yearly
 !schema put schema.yaml; !schema put schema.yaml --new-version; schema get any; schema list; schema check any mocks.yaml

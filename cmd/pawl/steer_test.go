@@ -154,7 +154,7 @@ func TestVerbsOnManyExecutionsTellWhatBecameOfEach(t *testing.T) {
 		}
 	}
 	found := []string{"--query", "correlationId = batch AND status = RUNNING"}
-	if out := s.want(0, append([]string{"execution", "terminate", "--dry-run"}, found...)...).out; strings.Count(out, ids[0])+strings.Count(out, ids[1]) != 2 {
+	if out := s.want(0, append([]string{"execution", "terminate", "--dry-run"}, found...)...).out; !strings.Contains(out, ids[0]+`","`+ids[1]) || results(t, out) != "done done" {
 		t.Errorf("the dry run tells %s, want both ids", out)
 	}
 	plain := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}

@@ -97,6 +97,13 @@ func (f *Codec) next() {
 	f.tag = tag
 }
 
+// SkipTo passes over the fields before a tag, for Skim.
+func (f *Codec) SkipTo(tag int) {
+	for f.tag != 0 && f.tag < tag {
+		f.next()
+	}
+}
+
 func (f *Codec) uvarint() uint64 {
 	v, n := binary.Uvarint(f.b)
 	if n <= 0 {

@@ -1,6 +1,9 @@
 package store
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"iter"
+)
 
 // A record as a struct takes several times the room of what is stored of it. Most of a large table
 // are records that wait for days, so those that nobody has changed for a while are packed: the
@@ -55,6 +58,25 @@ func (r *Records[K, R, P]) of(c cell[P]) P {
 		*r.Local(p) = string(c.packed.local())
 	}
 	return p
+}
+
+// Skim is From for who needs a few fields of many records. Of a packed record only those are read
+// that some names, and it is good only until the next.
+func (r *Records[K, R, P]) Skim(from K, some func(P, *Codec)) iter.Seq2[K, P] {
+	return func(yield func(K, P) bool) {
+		var read R
+		var f Codec
+		for k, c := range r.rows.From(from) {
+			p := c.live
+			if c.packed != nil {
+				p, read, f = &read, *new(R), Read(c.packed.row())
+				some(p, &f)
+			}
+			if !yield(k, p) {
+				return
+			}
+		}
+	}
 }
 
 // lap is a walk over a table that packs its records.

@@ -3,7 +3,7 @@ package conductor
 // missing are whole parts of Conductor's API, by their first segment, that there is nothing
 // behind, and what to use instead.
 var missing = map[string]string{
-	"human":         "There are no forms or assignments: a HUMAN task ends by POST /api/tasks/{workflowId}/{taskRefName}/{status}",
+	"human":         "Forms and assignments are served by pawl.api.v1.HumanService: a HUMAN task ends by POST /api/tasks/{workflowId}/{taskRefName}/{status}",
 	"users":         noAccess,
 	"groups":        noAccess,
 	"applications":  noAccess,

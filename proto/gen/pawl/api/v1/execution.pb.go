@@ -1820,9 +1820,11 @@ func (x *PushMessageResponse) GetPosition() string {
 }
 
 type PauseExecutionRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	RequestId     string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	RequestId   string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Kept in its Intervention.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1867,6 +1869,13 @@ func (x *PauseExecutionRequest) GetExecutionId() string {
 func (x *PauseExecutionRequest) GetRequestId() string {
 	if x != nil {
 		return x.RequestId
+	}
+	return ""
+}
+
+func (x *PauseExecutionRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
 	}
 	return ""
 }
@@ -1916,9 +1925,11 @@ func (x *PauseExecutionResponse) GetPosition() string {
 }
 
 type ResumeExecutionRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	RequestId     string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	RequestId   string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Kept in its Intervention.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1963,6 +1974,13 @@ func (x *ResumeExecutionRequest) GetExecutionId() string {
 func (x *ResumeExecutionRequest) GetRequestId() string {
 	if x != nil {
 		return x.RequestId
+	}
+	return ""
+}
+
+func (x *ResumeExecutionRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
 	}
 	return ""
 }
@@ -2128,8 +2146,10 @@ type RestartExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	// Take the newest version of the definition instead of the one it has.
-	Latest        bool   `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"`
-	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Latest    bool   `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Kept in its Intervention.
+	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2185,6 +2205,13 @@ func (x *RestartExecutionRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *RestartExecutionRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type RestartExecutionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
@@ -2235,8 +2262,10 @@ type RetryExecutionRequest struct {
 	// Go on inside children that failed instead of starting new ones.
 	ResumeSubworkflows bool   `protobuf:"varint,2,opt,name=resume_subworkflows,json=resumeSubworkflows,proto3" json:"resume_subworkflows,omitempty"`
 	RequestId          string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	// Kept in its Intervention.
+	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RetryExecutionRequest) Reset() {
@@ -2286,6 +2315,13 @@ func (x *RetryExecutionRequest) GetResumeSubworkflows() bool {
 func (x *RetryExecutionRequest) GetRequestId() string {
 	if x != nil {
 		return x.RequestId
+	}
+	return ""
+}
+
+func (x *RetryExecutionRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
 	}
 	return ""
 }
@@ -2343,8 +2379,12 @@ type RerunExecutionRequest struct {
 	TaskInput     string `protobuf:"bytes,3,opt,name=task_input,json=taskInput,proto3" json:"task_input,omitempty"`
 	WorkflowInput string `protobuf:"bytes,4,opt,name=workflow_input,json=workflowInput,proto3" json:"workflow_input,omitempty"`
 	// Empty keeps what there was.
-	Correlation   string `protobuf:"bytes,5,opt,name=correlation,proto3" json:"correlation,omitempty"`
-	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Correlation string `protobuf:"bytes,5,opt,name=correlation,proto3" json:"correlation,omitempty"`
+	RequestId   string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Kept in its Intervention.
+	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Change nothing, and answer as the call would be answered.
+	DryRun        bool `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2421,6 +2461,20 @@ func (x *RerunExecutionRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *RerunExecutionRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *RerunExecutionRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 type RerunExecutionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
@@ -2471,9 +2525,11 @@ type SkipExecutionRequest struct {
 	// Reference name of the step.
 	Ref string `protobuf:"bytes,2,opt,name=ref,proto3" json:"ref,omitempty"`
 	// JSON objects: what the skipped task shows.
-	Input         string `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
-	Output        string `protobuf:"bytes,4,opt,name=output,proto3" json:"output,omitempty"`
-	RequestId     string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Input     string `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
+	Output    string `protobuf:"bytes,4,opt,name=output,proto3" json:"output,omitempty"`
+	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Kept in its Intervention.
+	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2543,6 +2599,13 @@ func (x *SkipExecutionRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *SkipExecutionRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type SkipExecutionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The task that was made for the step.
@@ -2602,8 +2665,10 @@ type JumpExecutionRequest struct {
 	// Reference name of the step.
 	Ref string `protobuf:"bytes,2,opt,name=ref,proto3" json:"ref,omitempty"`
 	// JSON object: the step's input; empty takes the definition's.
-	Input         string `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
-	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Input     string `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
+	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Kept in its Intervention.
+	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2666,6 +2731,13 @@ func (x *JumpExecutionRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *JumpExecutionRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type JumpExecutionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
@@ -2720,8 +2792,10 @@ type UpgradeExecutionRequest struct {
 	// JSON object: the execution's input; empty keeps what it has.
 	Input string `protobuf:"bytes,4,opt,name=input,proto3" json:"input,omitempty"`
 	// Only say what would happen.
-	DryRun        bool   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	DryRun    bool   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Kept in its Intervention.
+	Reason        string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2798,6 +2872,13 @@ func (x *UpgradeExecutionRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *UpgradeExecutionRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type UpgradeExecutionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By which the execution goes on.
@@ -2866,8 +2947,10 @@ type SetExecutionVariablesRequest struct {
 	// JSON object.
 	Variables string `protobuf:"bytes,2,opt,name=variables,proto3" json:"variables,omitempty"`
 	// Add to variables that are lists instead of replacing them.
-	Append        bool   `protobuf:"varint,3,opt,name=append,proto3" json:"append,omitempty"`
-	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Append    bool   `protobuf:"varint,3,opt,name=append,proto3" json:"append,omitempty"`
+	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Kept in its Intervention.
+	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2930,6 +3013,13 @@ func (x *SetExecutionVariablesRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *SetExecutionVariablesRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type SetExecutionVariablesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
@@ -2975,9 +3065,11 @@ func (x *SetExecutionVariablesResponse) GetPosition() string {
 }
 
 type ResetExecutionCallbacksRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	RequestId     string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	RequestId   string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Kept in its Intervention.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3022,6 +3114,13 @@ func (x *ResetExecutionCallbacksRequest) GetExecutionId() string {
 func (x *ResetExecutionCallbacksRequest) GetRequestId() string {
 	if x != nil {
 		return x.RequestId
+	}
+	return ""
+}
+
+func (x *ResetExecutionCallbacksRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
 	}
 	return ""
 }
@@ -3276,9 +3375,10 @@ type BulkExecutionsRequest struct {
 	Verb  BulkExecutionsRequest_Verb `protobuf:"varint,1,opt,name=verb,proto3,enum=pawl.api.v1.BulkExecutionsRequest_Verb" json:"verb,omitempty"`
 	// 1 to 1,000.
 	ExecutionIds []string `protobuf:"bytes,2,rep,name=execution_ids,json=executionIds,proto3" json:"execution_ids,omitempty"`
+	// Kept in the Intervention of each; with TERMINATE also the reason of its end.
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// TERMINATE, TERMINATE_DELETE.
-	Reason                 string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	TriggerFailureWorkflow bool   `protobuf:"varint,4,opt,name=trigger_failure_workflow,json=triggerFailureWorkflow,proto3" json:"trigger_failure_workflow,omitempty"`
+	TriggerFailureWorkflow bool `protobuf:"varint,4,opt,name=trigger_failure_workflow,json=triggerFailureWorkflow,proto3" json:"trigger_failure_workflow,omitempty"`
 	// RESTART.
 	Latest bool `protobuf:"varint,5,opt,name=latest,proto3" json:"latest,omitempty"`
 	// RETRY.
@@ -3298,7 +3398,9 @@ type BulkExecutionsRequest struct {
 	Correlation string `protobuf:"bytes,12,opt,name=correlation,proto3" json:"correlation,omitempty"`
 	RequestId   string `protobuf:"bytes,13,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// UPGRADE.
-	Version       int32 `protobuf:"varint,14,opt,name=version,proto3" json:"version,omitempty"`
+	Version int32 `protobuf:"varint,14,opt,name=version,proto3" json:"version,omitempty"`
+	// Change nothing, and answer as the call would be answered.
+	DryRun        bool `protobuf:"varint,15,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3429,6 +3531,13 @@ func (x *BulkExecutionsRequest) GetVersion() int32 {
 		return x.Version
 	}
 	return 0
+}
+
+func (x *BulkExecutionsRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
 }
 
 type BulkExecutionsResponse struct {
@@ -3810,6 +3919,325 @@ func (x *WaitReason) GetNames() []string {
 	return nil
 }
 
+type InspectExecutionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	Read          *Read                  `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InspectExecutionRequest) Reset() {
+	*x = InspectExecutionRequest{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InspectExecutionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InspectExecutionRequest) ProtoMessage() {}
+
+func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InspectExecutionRequest.ProtoReflect.Descriptor instead.
+func (*InspectExecutionRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *InspectExecutionRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *InspectExecutionRequest) GetRead() *Read {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+type InspectExecutionResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// With payloads.
+	Execution *Execution `protobuf:"bytes,1,opt,name=execution,proto3" json:"execution,omitempty"`
+	Position  string     `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	// Cluster time when the answer was made.
+	Now *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=now,proto3" json:"now,omitempty"`
+	// The definition that it runs by, as JSON, whatever is registered under its name now.
+	Definition string `protobuf:"bytes,4,opt,name=definition,proto3" json:"definition,omitempty"`
+	// By serial, without payloads, at most 5,000. Of a dynamic fork the first 20 members and up to
+	// 20 further ones that failed; of a loop the newest 20 iterations.
+	Tasks []*Task `protobuf:"bytes,5,rep,name=tasks,proto3" json:"tasks,omitempty"`
+	// One for each dynamic fork among the tasks, and for each loop of which some are left out.
+	Folds []*Fold `protobuf:"bytes,6,rep,name=folds,proto3" json:"folds,omitempty"`
+	// The tasks were cut at 5,000, or there are more than the 250,000 that are counted.
+	More bool `protobuf:"varint,7,opt,name=more,proto3" json:"more,omitempty"`
+	// As of Explain, for the execution and the tasks that are given.
+	Reasons []*WaitReason `protobuf:"bytes,8,rep,name=reasons,proto3" json:"reasons,omitempty"`
+	// The newest 100, oldest first.
+	Interventions []*Intervention `protobuf:"bytes,9,rep,name=interventions,proto3" json:"interventions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *InspectExecutionResponse) Reset() {
+	*x = InspectExecutionResponse{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *InspectExecutionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*InspectExecutionResponse) ProtoMessage() {}
+
+func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use InspectExecutionResponse.ProtoReflect.Descriptor instead.
+func (*InspectExecutionResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *InspectExecutionResponse) GetExecution() *Execution {
+	if x != nil {
+		return x.Execution
+	}
+	return nil
+}
+
+func (x *InspectExecutionResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
+func (x *InspectExecutionResponse) GetNow() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Now
+	}
+	return nil
+}
+
+func (x *InspectExecutionResponse) GetDefinition() string {
+	if x != nil {
+		return x.Definition
+	}
+	return ""
+}
+
+func (x *InspectExecutionResponse) GetTasks() []*Task {
+	if x != nil {
+		return x.Tasks
+	}
+	return nil
+}
+
+func (x *InspectExecutionResponse) GetFolds() []*Fold {
+	if x != nil {
+		return x.Folds
+	}
+	return nil
+}
+
+func (x *InspectExecutionResponse) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *InspectExecutionResponse) GetReasons() []*WaitReason {
+	if x != nil {
+		return x.Reasons
+	}
+	return nil
+}
+
+func (x *InspectExecutionResponse) GetInterventions() []*Intervention {
+	if x != nil {
+		return x.Interventions
+	}
+	return nil
+}
+
+// Fold sums up the tasks of a dynamic fork or a loop.
+type Fold struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of the FORK or DO_WHILE task.
+	Serial uint32 `protobuf:"varint,1,opt,name=serial,proto3" json:"serial,omitempty"`
+	// By the name of a Task.Status: the newest attempts of all members of the fork, or all tasks
+	// of the iterations of the loop.
+	Counts map[string]int32 `protobuf:"bytes,2,rep,name=counts,proto3" json:"counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// How many tasks in it are left out.
+	Hidden        int32 `protobuf:"varint,3,opt,name=hidden,proto3" json:"hidden,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fold) Reset() {
+	*x = Fold{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fold) ProtoMessage() {}
+
+func (x *Fold) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fold.ProtoReflect.Descriptor instead.
+func (*Fold) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
+}
+
+func (x *Fold) GetSerial() uint32 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *Fold) GetCounts() map[string]int32 {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+func (x *Fold) GetHidden() int32 {
+	if x != nil {
+		return x.Hidden
+	}
+	return 0
+}
+
+// Intervention is a verb that was done to an execution from outside. It stays through restarts
+// and reruns, for as long as the execution is kept.
+type Intervention struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A stable word: pause, resume, terminate, restart, retry, rerun, skip, jump, upgrade,
+	// set_variables, reset_callbacks, assign, escalate; signal, when it has a reason; update, when it
+	// ends a task or has a reason, unless it replaces the output of a task that a worker has polled:
+	// that is how the workers of Conductor report.
+	Verb string `protobuf:"bytes,1,opt,name=verb,proto3" json:"verb,omitempty"`
+	// Cut at 1 KiB.
+	Reason string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Time   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
+	// Reference name of the step, when it was done to one.
+	Ref string `protobuf:"bytes,4,opt,name=ref,proto3" json:"ref,omitempty"`
+	// assign: who was given the task.
+	Assignee      string `protobuf:"bytes,5,opt,name=assignee,proto3" json:"assignee,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Intervention) Reset() {
+	*x = Intervention{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Intervention) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Intervention) ProtoMessage() {}
+
+func (x *Intervention) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Intervention.ProtoReflect.Descriptor instead.
+func (*Intervention) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *Intervention) GetVerb() string {
+	if x != nil {
+		return x.Verb
+	}
+	return ""
+}
+
+func (x *Intervention) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Intervention) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *Intervention) GetRef() string {
+	if x != nil {
+		return x.Ref
+	}
+	return ""
+}
+
+func (x *Intervention) GetAssignee() string {
+	if x != nil {
+		return x.Assignee
+	}
+	return ""
+}
+
 type SessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 1,000 starts and waits in one message. The server reads no further while
@@ -3822,7 +4250,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3834,7 +4262,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3847,7 +4275,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SessionRequest) GetStarts() []*SessionStart {
@@ -3877,7 +4305,7 @@ type SessionStart struct {
 
 func (x *SessionStart) Reset() {
 	*x = SessionStart{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3889,7 +4317,7 @@ func (x *SessionStart) String() string {
 func (*SessionStart) ProtoMessage() {}
 
 func (x *SessionStart) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3902,7 +4330,7 @@ func (x *SessionStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStart.ProtoReflect.Descriptor instead.
 func (*SessionStart) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *SessionStart) GetCall() uint64 {
@@ -3936,7 +4364,7 @@ type SessionWait struct {
 
 func (x *SessionWait) Reset() {
 	*x = SessionWait{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3948,7 +4376,7 @@ func (x *SessionWait) String() string {
 func (*SessionWait) ProtoMessage() {}
 
 func (x *SessionWait) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3961,7 +4389,7 @@ func (x *SessionWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionWait.ProtoReflect.Descriptor instead.
 func (*SessionWait) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SessionWait) GetCall() uint64 {
@@ -3989,7 +4417,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4001,7 +4429,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4014,7 +4442,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SessionResponse) GetStarted() []*SessionStarted {
@@ -4053,7 +4481,7 @@ type SessionStarted struct {
 
 func (x *SessionStarted) Reset() {
 	*x = SessionStarted{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4065,7 +4493,7 @@ func (x *SessionStarted) String() string {
 func (*SessionStarted) ProtoMessage() {}
 
 func (x *SessionStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4078,7 +4506,7 @@ func (x *SessionStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStarted.ProtoReflect.Descriptor instead.
 func (*SessionStarted) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SessionStarted) GetCall() uint64 {
@@ -4133,7 +4561,7 @@ type SessionEnded struct {
 
 func (x *SessionEnded) Reset() {
 	*x = SessionEnded{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4145,7 +4573,7 @@ func (x *SessionEnded) String() string {
 func (*SessionEnded) ProtoMessage() {}
 
 func (x *SessionEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4158,7 +4586,7 @@ func (x *SessionEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionEnded.ProtoReflect.Descriptor instead.
 func (*SessionEnded) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SessionEnded) GetCall() uint64 {
@@ -4220,7 +4648,7 @@ type ExportExecutionsRequest struct {
 
 func (x *ExportExecutionsRequest) Reset() {
 	*x = ExportExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4232,7 +4660,7 @@ func (x *ExportExecutionsRequest) String() string {
 func (*ExportExecutionsRequest) ProtoMessage() {}
 
 func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4245,7 +4673,7 @@ func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ExportExecutionsRequest) GetBehind() string {
@@ -4270,7 +4698,7 @@ type ExportExecutionsResponse struct {
 
 func (x *ExportExecutionsResponse) Reset() {
 	*x = ExportExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4282,7 +4710,7 @@ func (x *ExportExecutionsResponse) String() string {
 func (*ExportExecutionsResponse) ProtoMessage() {}
 
 func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4295,7 +4723,7 @@ func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ExportExecutionsResponse) GetData() []byte {
@@ -4494,17 +4922,19 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x13PushMessageResponse\x12\x1d\n" +
 	"\n" +
 	"message_id\x18\x01 \x01(\tR\tmessageId\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"Y\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"q\n" +
 	"\x15PauseExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"4\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"4\n" +
 	"\x16PauseExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"Z\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"r\n" +
 	"\x16ResumeExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"5\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"5\n" +
 	"\x17ResumeExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\"\xaf\x01\n" +
 	"\x19TerminateExecutionRequest\x12!\n" +
@@ -4514,21 +4944,23 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x128\n" +
 	"\x18trigger_failure_workflow\x18\x04 \x01(\bR\x16triggerFailureWorkflow\"8\n" +
 	"\x1aTerminateExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"s\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\x8b\x01\n" +
 	"\x17RestartExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
 	"\x06latest\x18\x02 \x01(\bR\x06latest\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"6\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"6\n" +
 	"\x18RestartExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\x8a\x01\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\xa2\x01\n" +
 	"\x15RetryExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12/\n" +
 	"\x13resume_subworkflows\x18\x02 \x01(\bR\x12resumeSubworkflows\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"4\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"4\n" +
 	"\x16RetryExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\xda\x01\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\x8b\x02\n" +
 	"\x15RerunExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -4537,27 +4969,31 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x0eworkflow_input\x18\x04 \x01(\tR\rworkflowInput\x12 \n" +
 	"\vcorrelation\x18\x05 \x01(\tR\vcorrelation\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x06 \x01(\tR\trequestId\"4\n" +
+	"request_id\x18\x06 \x01(\tR\trequestId\x12\x16\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\x12\x17\n" +
+	"\adry_run\x18\b \x01(\bR\x06dryRun\"4\n" +
 	"\x16RerunExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\x98\x01\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\xb0\x01\n" +
 	"\x14SkipExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12\x14\n" +
 	"\x05input\x18\x03 \x01(\tR\x05input\x12\x16\n" +
 	"\x06output\x18\x04 \x01(\tR\x06output\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x05 \x01(\tR\trequestId\"L\n" +
+	"request_id\x18\x05 \x01(\tR\trequestId\x12\x16\n" +
+	"\x06reason\x18\x06 \x01(\tR\x06reason\"L\n" +
 	"\x15SkipExecutionResponse\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\x80\x01\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\x98\x01\n" +
 	"\x14JumpExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12\x14\n" +
 	"\x05input\x18\x03 \x01(\tR\x05input\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId\"3\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"3\n" +
 	"\x15JumpExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\xbc\x01\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\xd4\x01\n" +
 	"\x17UpgradeExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x16\n" +
@@ -4565,23 +5001,26 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05input\x18\x04 \x01(\tR\x05input\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x06 \x01(\tR\trequestId\"j\n" +
+	"request_id\x18\x06 \x01(\tR\trequestId\x12\x16\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\"j\n" +
 	"\x18UpgradeExecutionResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x05R\aversion\x12\x18\n" +
 	"\askipped\x18\x02 \x03(\tR\askipped\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"\x96\x01\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\"\xae\x01\n" +
 	"\x1cSetExecutionVariablesRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1c\n" +
 	"\tvariables\x18\x02 \x01(\tR\tvariables\x12\x16\n" +
 	"\x06append\x18\x03 \x01(\bR\x06append\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId\";\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\";\n" +
 	"\x1dSetExecutionVariablesResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"b\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"z\n" +
 	"\x1eResetExecutionCallbacksRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"=\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"=\n" +
 	"\x1fResetExecutionCallbacksResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\"Z\n" +
 	"\x16DecideExecutionRequest\x12!\n" +
@@ -4596,7 +5035,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\"5\n" +
 	"\x17DeleteExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\xbc\x05\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\xd5\x05\n" +
 	"\x15BulkExecutionsRequest\x12;\n" +
 	"\x04verb\x18\x01 \x01(\x0e2'.pawl.api.v1.BulkExecutionsRequest.VerbR\x04verb\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x16\n" +
@@ -4613,7 +5052,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\vcorrelation\x18\f \x01(\tR\vcorrelation\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\r \x01(\tR\trequestId\x12\x18\n" +
-	"\aversion\x18\x0e \x01(\x05R\aversion\"\xdc\x01\n" +
+	"\aversion\x18\x0e \x01(\x05R\aversion\x12\x17\n" +
+	"\adry_run\x18\x0f \x01(\bR\x06dryRun\"\xdc\x01\n" +
 	"\x04Verb\x12\x14\n" +
 	"\x10VERB_UNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05PAUSE\x10\x01\x12\n" +
@@ -4663,7 +5103,35 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\ttask_type\x18\t \x01(\tR\btaskType\x12\x0e\n" +
 	"\x02of\x18\n" +
 	" \x03(\tR\x02of\x12\x14\n" +
-	"\x05names\x18\v \x03(\tR\x05names\"s\n" +
+	"\x05names\x18\v \x03(\tR\x05names\"c\n" +
+	"\x17InspectExecutionRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12%\n" +
+	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\x94\x03\n" +
+	"\x18InspectExecutionResponse\x124\n" +
+	"\texecution\x18\x01 \x01(\v2\x16.pawl.api.v1.ExecutionR\texecution\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\x12,\n" +
+	"\x03now\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\x12\x1e\n" +
+	"\n" +
+	"definition\x18\x04 \x01(\tR\n" +
+	"definition\x12'\n" +
+	"\x05tasks\x18\x05 \x03(\v2\x11.pawl.api.v1.TaskR\x05tasks\x12'\n" +
+	"\x05folds\x18\x06 \x03(\v2\x11.pawl.api.v1.FoldR\x05folds\x12\x12\n" +
+	"\x04more\x18\a \x01(\bR\x04more\x121\n" +
+	"\areasons\x18\b \x03(\v2\x17.pawl.api.v1.WaitReasonR\areasons\x12?\n" +
+	"\rinterventions\x18\t \x03(\v2\x19.pawl.api.v1.InterventionR\rinterventions\"\xa8\x01\n" +
+	"\x04Fold\x12\x16\n" +
+	"\x06serial\x18\x01 \x01(\rR\x06serial\x125\n" +
+	"\x06counts\x18\x02 \x03(\v2\x1d.pawl.api.v1.Fold.CountsEntryR\x06counts\x12\x16\n" +
+	"\x06hidden\x18\x03 \x01(\x05R\x06hidden\x1a9\n" +
+	"\vCountsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"\x98\x01\n" +
+	"\fIntervention\x12\x12\n" +
+	"\x04verb\x18\x01 \x01(\tR\x04verb\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12.\n" +
+	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x10\n" +
+	"\x03ref\x18\x04 \x01(\tR\x03ref\x12\x1a\n" +
+	"\bassignee\x18\x05 \x01(\tR\bassignee\"s\n" +
 	"\x0eSessionRequest\x121\n" +
 	"\x06starts\x18\x01 \x03(\v2\x19.pawl.api.v1.SessionStartR\x06starts\x12.\n" +
 	"\x05waits\x18\x02 \x03(\v2\x18.pawl.api.v1.SessionWaitR\x05waits\"p\n" +
@@ -4697,7 +5165,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x18ExportExecutionsResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12.\n" +
-	"\x04left\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04left2\xf5\x10\n" +
+	"\x04left\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04left2\xd2\x11\n" +
 	"\x10ExecutionService\x12P\n" +
 	"\x05Start\x12\".pawl.api.v1.StartExecutionRequest\x1a#.pawl.api.v1.StartExecutionResponse\x12O\n" +
 	"\x03Get\x12 .pawl.api.v1.GetExecutionRequest\x1a!.pawl.api.v1.GetExecutionResponse\"\x03\x90\x02\x01\x12T\n" +
@@ -4722,7 +5190,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06Decide\x12#.pawl.api.v1.DecideExecutionRequest\x1a$.pawl.api.v1.DecideExecutionResponse\x12S\n" +
 	"\x06Delete\x12#.pawl.api.v1.DeleteExecutionRequest\x1a$.pawl.api.v1.DeleteExecutionResponse\x12O\n" +
 	"\x04Bulk\x12\".pawl.api.v1.BulkExecutionsRequest\x1a#.pawl.api.v1.BulkExecutionsResponse\x12[\n" +
-	"\aExplain\x12$.pawl.api.v1.ExplainExecutionRequest\x1a%.pawl.api.v1.ExplainExecutionResponse\"\x03\x90\x02\x01\x12H\n" +
+	"\aExplain\x12$.pawl.api.v1.ExplainExecutionRequest\x1a%.pawl.api.v1.ExplainExecutionResponse\"\x03\x90\x02\x01\x12[\n" +
+	"\aInspect\x12$.pawl.api.v1.InspectExecutionRequest\x1a%.pawl.api.v1.InspectExecutionResponse\"\x03\x90\x02\x01\x12H\n" +
 	"\aSession\x12\x1b.pawl.api.v1.SessionRequest\x1a\x1c.pawl.api.v1.SessionResponse(\x010\x01B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
 var (
@@ -4738,7 +5207,7 @@ func file_pawl_api_v1_execution_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_execution_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(Execution_Status)(0),                   // 0: pawl.api.v1.Execution.Status
 	(StartExecutionRequest_Strategy)(0),     // 1: pawl.api.v1.StartExecutionRequest.Strategy
@@ -4793,120 +5262,136 @@ var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(*ExplainExecutionRequest)(nil),         // 50: pawl.api.v1.ExplainExecutionRequest
 	(*ExplainExecutionResponse)(nil),        // 51: pawl.api.v1.ExplainExecutionResponse
 	(*WaitReason)(nil),                      // 52: pawl.api.v1.WaitReason
-	(*SessionRequest)(nil),                  // 53: pawl.api.v1.SessionRequest
-	(*SessionStart)(nil),                    // 54: pawl.api.v1.SessionStart
-	(*SessionWait)(nil),                     // 55: pawl.api.v1.SessionWait
-	(*SessionResponse)(nil),                 // 56: pawl.api.v1.SessionResponse
-	(*SessionStarted)(nil),                  // 57: pawl.api.v1.SessionStarted
-	(*SessionEnded)(nil),                    // 58: pawl.api.v1.SessionEnded
-	(*ExportExecutionsRequest)(nil),         // 59: pawl.api.v1.ExportExecutionsRequest
-	(*ExportExecutionsResponse)(nil),        // 60: pawl.api.v1.ExportExecutionsResponse
-	nil,                                     // 61: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	(*timestamppb.Timestamp)(nil),           // 62: google.protobuf.Timestamp
-	(*Read)(nil),                            // 63: pawl.api.v1.Read
-	(*Task)(nil),                            // 64: pawl.api.v1.Task
-	(*GoElsewhere)(nil),                     // 65: pawl.api.v1.GoElsewhere
-	(Task_Status)(0),                        // 66: pawl.api.v1.Task.Status
-	(*ErrorDetail)(nil),                     // 67: pawl.api.v1.ErrorDetail
+	(*InspectExecutionRequest)(nil),         // 53: pawl.api.v1.InspectExecutionRequest
+	(*InspectExecutionResponse)(nil),        // 54: pawl.api.v1.InspectExecutionResponse
+	(*Fold)(nil),                            // 55: pawl.api.v1.Fold
+	(*Intervention)(nil),                    // 56: pawl.api.v1.Intervention
+	(*SessionRequest)(nil),                  // 57: pawl.api.v1.SessionRequest
+	(*SessionStart)(nil),                    // 58: pawl.api.v1.SessionStart
+	(*SessionWait)(nil),                     // 59: pawl.api.v1.SessionWait
+	(*SessionResponse)(nil),                 // 60: pawl.api.v1.SessionResponse
+	(*SessionStarted)(nil),                  // 61: pawl.api.v1.SessionStarted
+	(*SessionEnded)(nil),                    // 62: pawl.api.v1.SessionEnded
+	(*ExportExecutionsRequest)(nil),         // 63: pawl.api.v1.ExportExecutionsRequest
+	(*ExportExecutionsResponse)(nil),        // 64: pawl.api.v1.ExportExecutionsResponse
+	nil,                                     // 65: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	nil,                                     // 66: pawl.api.v1.Fold.CountsEntry
+	(*timestamppb.Timestamp)(nil),           // 67: google.protobuf.Timestamp
+	(*Read)(nil),                            // 68: pawl.api.v1.Read
+	(*Task)(nil),                            // 69: pawl.api.v1.Task
+	(*GoElsewhere)(nil),                     // 70: pawl.api.v1.GoElsewhere
+	(Task_Status)(0),                        // 71: pawl.api.v1.Task.Status
+	(*ErrorDetail)(nil),                     // 72: pawl.api.v1.ErrorDetail
 }
 var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
-	62, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
-	62, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
-	62, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
+	67, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
+	67, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
+	67, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
 	1,  // 4: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
-	61, // 5: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	63, // 6: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
+	65, // 5: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	68, // 6: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
 	3,  // 7: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	64, // 8: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	69, // 8: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
 	0,  // 9: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
-	63, // 10: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
+	68, // 10: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
 	3,  // 11: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
 	3,  // 12: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	64, // 13: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
+	69, // 13: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
 	4,  // 14: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
 	3,  // 15: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
-	64, // 16: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
+	69, // 16: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
 	3,  // 17: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	64, // 18: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	69, // 18: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
 	16, // 19: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
-	65, // 20: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	62, // 21: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
+	70, // 20: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	67, // 21: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
 	0,  // 22: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
-	66, // 23: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
-	66, // 24: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
+	71, // 23: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
+	71, // 24: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
 	2,  // 25: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
 	49, // 26: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
-	67, // 27: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
-	63, // 28: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
+	72, // 27: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
+	68, // 28: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
 	0,  // 29: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
 	52, // 30: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	62, // 31: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
-	54, // 32: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	55, // 33: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
-	4,  // 34: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	57, // 35: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	58, // 36: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	65, // 37: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	67, // 38: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
-	0,  // 39: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	67, // 40: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	62, // 41: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
-	4,  // 42: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
-	6,  // 43: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
-	8,  // 44: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
-	12, // 45: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
-	10, // 46: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	59, // 47: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
-	14, // 48: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
-	17, // 49: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
-	19, // 50: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
-	21, // 51: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
-	23, // 52: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
-	25, // 53: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
-	27, // 54: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
-	29, // 55: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
-	31, // 56: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
-	33, // 57: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
-	35, // 58: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
-	37, // 59: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
-	39, // 60: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
-	41, // 61: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
-	43, // 62: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
-	45, // 63: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	47, // 64: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	50, // 65: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	53, // 66: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	5,  // 67: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	7,  // 68: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	9,  // 69: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	13, // 70: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	11, // 71: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	60, // 72: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	15, // 73: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	18, // 74: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	20, // 75: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	22, // 76: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	24, // 77: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	26, // 78: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	28, // 79: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	30, // 80: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	32, // 81: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	34, // 82: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	36, // 83: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	38, // 84: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	40, // 85: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	42, // 86: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	44, // 87: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	46, // 88: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	48, // 89: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	51, // 90: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	56, // 91: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	67, // [67:92] is the sub-list for method output_type
-	42, // [42:67] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	67, // 31: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
+	68, // 32: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 33: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	67, // 34: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	69, // 35: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	55, // 36: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	52, // 37: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	56, // 38: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	66, // 39: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	67, // 40: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	58, // 41: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	59, // 42: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	4,  // 43: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
+	61, // 44: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	62, // 45: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	70, // 46: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	72, // 47: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	0,  // 48: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
+	72, // 49: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	67, // 50: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	4,  // 51: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
+	6,  // 52: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
+	8,  // 53: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
+	12, // 54: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
+	10, // 55: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
+	63, // 56: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	14, // 57: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
+	17, // 58: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
+	19, // 59: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
+	21, // 60: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
+	23, // 61: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
+	25, // 62: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
+	27, // 63: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
+	29, // 64: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
+	31, // 65: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
+	33, // 66: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
+	35, // 67: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
+	37, // 68: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
+	39, // 69: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
+	41, // 70: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
+	43, // 71: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
+	45, // 72: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
+	47, // 73: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	50, // 74: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	53, // 75: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	57, // 76: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	5,  // 77: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	7,  // 78: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	9,  // 79: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	13, // 80: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	11, // 81: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	64, // 82: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	15, // 83: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	18, // 84: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	20, // 85: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	22, // 86: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	24, // 87: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	26, // 88: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	28, // 89: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	30, // 90: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	32, // 91: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	34, // 92: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	36, // 93: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	38, // 94: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	40, // 95: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	42, // 96: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	44, // 97: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	46, // 98: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	48, // 99: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	51, // 100: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	54, // 101: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	60, // 102: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	77, // [77:103] is the sub-list for method output_type
+	51, // [51:77] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_execution_proto_init() }
@@ -4922,7 +5407,7 @@ func file_pawl_api_v1_execution_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_execution_proto_rawDesc), len(file_pawl_api_v1_execution_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   59,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

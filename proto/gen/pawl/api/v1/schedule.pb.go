@@ -85,7 +85,11 @@ type Schedule struct {
 	Paused       bool                   `protobuf:"varint,5,opt,name=paused,proto3" json:"paused,omitempty"`
 	PausedReason string                 `protobuf:"bytes,6,opt,name=paused_reason,json=pausedReason,proto3" json:"paused_reason,omitempty"`
 	// The next time that is planned: absent while it is paused, and when no more comes.
-	NextRun       *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=next_run,json=nextRun,proto3" json:"next_run,omitempty"`
+	NextRun *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=next_run,json=nextRun,proto3" json:"next_run,omitempty"`
+	// How many of its times started nothing, as the catch-up or the overlap policy passed them over,
+	// and the newest of them. Of one outage about 10,000 are counted at most.
+	Missed        int64                  `protobuf:"varint,8,opt,name=missed,proto3" json:"missed,omitempty"`
+	LastMissed    *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=last_missed,json=lastMissed,proto3" json:"last_missed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -165,6 +169,20 @@ func (x *Schedule) GetPausedReason() string {
 func (x *Schedule) GetNextRun() *timestamppb.Timestamp {
 	if x != nil {
 		return x.NextRun
+	}
+	return nil
+}
+
+func (x *Schedule) GetMissed() int64 {
+	if x != nil {
+		return x.Missed
+	}
+	return 0
+}
+
+func (x *Schedule) GetLastMissed() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastMissed
 	}
 	return nil
 }
@@ -1291,7 +1309,7 @@ var File_pawl_api_v1_schedule_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_schedule_proto_rawDesc = "" +
 	"\n" +
-	"\x1apawl/api/v1/schedule.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\x96\x02\n" +
+	"\x1apawl/api/v1/schedule.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xeb\x02\n" +
 	"\bSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x124\n" +
@@ -1299,7 +1317,10 @@ const file_pawl_api_v1_schedule_proto_rawDesc = "" +
 	"\aupdated\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aupdated\x12\x16\n" +
 	"\x06paused\x18\x05 \x01(\bR\x06paused\x12#\n" +
 	"\rpaused_reason\x18\x06 \x01(\tR\fpausedReason\x125\n" +
-	"\bnext_run\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\anextRun\"K\n" +
+	"\bnext_run\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\anextRun\x12\x16\n" +
+	"\x06missed\x18\b \x01(\x03R\x06missed\x12;\n" +
+	"\vlast_missed\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"lastMissed\"K\n" +
 	"\x12PutScheduleRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1d\n" +
 	"\n" +
@@ -1434,42 +1455,43 @@ var file_pawl_api_v1_schedule_proto_depIdxs = []int32{
 	22, // 0: pawl.api.v1.Schedule.created:type_name -> google.protobuf.Timestamp
 	22, // 1: pawl.api.v1.Schedule.updated:type_name -> google.protobuf.Timestamp
 	22, // 2: pawl.api.v1.Schedule.next_run:type_name -> google.protobuf.Timestamp
-	23, // 3: pawl.api.v1.GetScheduleRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 4: pawl.api.v1.GetScheduleResponse.schedule:type_name -> pawl.api.v1.Schedule
-	23, // 5: pawl.api.v1.ListSchedulesRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 6: pawl.api.v1.ListSchedulesResponse.schedules:type_name -> pawl.api.v1.Schedule
-	22, // 7: pawl.api.v1.NextRunsRequest.after:type_name -> google.protobuf.Timestamp
-	23, // 8: pawl.api.v1.NextRunsRequest.read:type_name -> pawl.api.v1.Read
-	18, // 9: pawl.api.v1.NextRunsResponse.runs:type_name -> pawl.api.v1.NextRun
-	22, // 10: pawl.api.v1.NextRun.time:type_name -> google.protobuf.Timestamp
-	23, // 11: pawl.api.v1.ListRunsRequest.read:type_name -> pawl.api.v1.Read
-	21, // 12: pawl.api.v1.ListRunsResponse.runs:type_name -> pawl.api.v1.ScheduleRun
-	22, // 13: pawl.api.v1.ScheduleRun.scheduled:type_name -> google.protobuf.Timestamp
-	22, // 14: pawl.api.v1.ScheduleRun.executed:type_name -> google.protobuf.Timestamp
-	0,  // 15: pawl.api.v1.ScheduleRun.state:type_name -> pawl.api.v1.ScheduleRun.State
-	2,  // 16: pawl.api.v1.ScheduleService.Put:input_type -> pawl.api.v1.PutScheduleRequest
-	4,  // 17: pawl.api.v1.ScheduleService.Get:input_type -> pawl.api.v1.GetScheduleRequest
-	6,  // 18: pawl.api.v1.ScheduleService.List:input_type -> pawl.api.v1.ListSchedulesRequest
-	8,  // 19: pawl.api.v1.ScheduleService.Delete:input_type -> pawl.api.v1.DeleteScheduleRequest
-	10, // 20: pawl.api.v1.ScheduleService.Pause:input_type -> pawl.api.v1.PauseScheduleRequest
-	12, // 21: pawl.api.v1.ScheduleService.Resume:input_type -> pawl.api.v1.ResumeScheduleRequest
-	14, // 22: pawl.api.v1.ScheduleService.Run:input_type -> pawl.api.v1.RunScheduleRequest
-	16, // 23: pawl.api.v1.ScheduleService.Next:input_type -> pawl.api.v1.NextRunsRequest
-	19, // 24: pawl.api.v1.ScheduleService.Runs:input_type -> pawl.api.v1.ListRunsRequest
-	3,  // 25: pawl.api.v1.ScheduleService.Put:output_type -> pawl.api.v1.PutScheduleResponse
-	5,  // 26: pawl.api.v1.ScheduleService.Get:output_type -> pawl.api.v1.GetScheduleResponse
-	7,  // 27: pawl.api.v1.ScheduleService.List:output_type -> pawl.api.v1.ListSchedulesResponse
-	9,  // 28: pawl.api.v1.ScheduleService.Delete:output_type -> pawl.api.v1.DeleteScheduleResponse
-	11, // 29: pawl.api.v1.ScheduleService.Pause:output_type -> pawl.api.v1.PauseScheduleResponse
-	13, // 30: pawl.api.v1.ScheduleService.Resume:output_type -> pawl.api.v1.ResumeScheduleResponse
-	15, // 31: pawl.api.v1.ScheduleService.Run:output_type -> pawl.api.v1.RunScheduleResponse
-	17, // 32: pawl.api.v1.ScheduleService.Next:output_type -> pawl.api.v1.NextRunsResponse
-	20, // 33: pawl.api.v1.ScheduleService.Runs:output_type -> pawl.api.v1.ListRunsResponse
-	25, // [25:34] is the sub-list for method output_type
-	16, // [16:25] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	22, // 3: pawl.api.v1.Schedule.last_missed:type_name -> google.protobuf.Timestamp
+	23, // 4: pawl.api.v1.GetScheduleRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 5: pawl.api.v1.GetScheduleResponse.schedule:type_name -> pawl.api.v1.Schedule
+	23, // 6: pawl.api.v1.ListSchedulesRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 7: pawl.api.v1.ListSchedulesResponse.schedules:type_name -> pawl.api.v1.Schedule
+	22, // 8: pawl.api.v1.NextRunsRequest.after:type_name -> google.protobuf.Timestamp
+	23, // 9: pawl.api.v1.NextRunsRequest.read:type_name -> pawl.api.v1.Read
+	18, // 10: pawl.api.v1.NextRunsResponse.runs:type_name -> pawl.api.v1.NextRun
+	22, // 11: pawl.api.v1.NextRun.time:type_name -> google.protobuf.Timestamp
+	23, // 12: pawl.api.v1.ListRunsRequest.read:type_name -> pawl.api.v1.Read
+	21, // 13: pawl.api.v1.ListRunsResponse.runs:type_name -> pawl.api.v1.ScheduleRun
+	22, // 14: pawl.api.v1.ScheduleRun.scheduled:type_name -> google.protobuf.Timestamp
+	22, // 15: pawl.api.v1.ScheduleRun.executed:type_name -> google.protobuf.Timestamp
+	0,  // 16: pawl.api.v1.ScheduleRun.state:type_name -> pawl.api.v1.ScheduleRun.State
+	2,  // 17: pawl.api.v1.ScheduleService.Put:input_type -> pawl.api.v1.PutScheduleRequest
+	4,  // 18: pawl.api.v1.ScheduleService.Get:input_type -> pawl.api.v1.GetScheduleRequest
+	6,  // 19: pawl.api.v1.ScheduleService.List:input_type -> pawl.api.v1.ListSchedulesRequest
+	8,  // 20: pawl.api.v1.ScheduleService.Delete:input_type -> pawl.api.v1.DeleteScheduleRequest
+	10, // 21: pawl.api.v1.ScheduleService.Pause:input_type -> pawl.api.v1.PauseScheduleRequest
+	12, // 22: pawl.api.v1.ScheduleService.Resume:input_type -> pawl.api.v1.ResumeScheduleRequest
+	14, // 23: pawl.api.v1.ScheduleService.Run:input_type -> pawl.api.v1.RunScheduleRequest
+	16, // 24: pawl.api.v1.ScheduleService.Next:input_type -> pawl.api.v1.NextRunsRequest
+	19, // 25: pawl.api.v1.ScheduleService.Runs:input_type -> pawl.api.v1.ListRunsRequest
+	3,  // 26: pawl.api.v1.ScheduleService.Put:output_type -> pawl.api.v1.PutScheduleResponse
+	5,  // 27: pawl.api.v1.ScheduleService.Get:output_type -> pawl.api.v1.GetScheduleResponse
+	7,  // 28: pawl.api.v1.ScheduleService.List:output_type -> pawl.api.v1.ListSchedulesResponse
+	9,  // 29: pawl.api.v1.ScheduleService.Delete:output_type -> pawl.api.v1.DeleteScheduleResponse
+	11, // 30: pawl.api.v1.ScheduleService.Pause:output_type -> pawl.api.v1.PauseScheduleResponse
+	13, // 31: pawl.api.v1.ScheduleService.Resume:output_type -> pawl.api.v1.ResumeScheduleResponse
+	15, // 32: pawl.api.v1.ScheduleService.Run:output_type -> pawl.api.v1.RunScheduleResponse
+	17, // 33: pawl.api.v1.ScheduleService.Next:output_type -> pawl.api.v1.NextRunsResponse
+	20, // 34: pawl.api.v1.ScheduleService.Runs:output_type -> pawl.api.v1.ListRunsResponse
+	26, // [26:35] is the sub-list for method output_type
+	17, // [17:26] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_schedule_proto_init() }

@@ -140,7 +140,12 @@ type Task struct {
 	StartDelaySeconds int64  `protobuf:"varint,29,opt,name=start_delay_seconds,json=startDelaySeconds,proto3" json:"start_delay_seconds,omitempty"`
 	CallbackSeconds   int64  `protobuf:"varint,30,opt,name=callback_seconds,json=callbackSeconds,proto3" json:"callback_seconds,omitempty"`
 	// When its timer fires, if it has one.
-	Due           *timestamppb.Timestamp `protobuf:"bytes,31,opt,name=due,proto3" json:"due,omitempty"`
+	Due *timestamppb.Timestamp `protobuf:"bytes,31,opt,name=due,proto3" json:"due,omitempty"`
+	// Serial of the dynamic FORK task of which it is a member, else of the DO_WHILE task around it;
+	// 0 when there is neither.
+	Within uint32 `protobuf:"varint,32,opt,name=within,proto3" json:"within,omitempty"`
+	// ref without the suffix of its iteration.
+	Step          string `protobuf:"bytes,33,opt,name=step,proto3" json:"step,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -390,6 +395,20 @@ func (x *Task) GetDue() *timestamppb.Timestamp {
 		return x.Due
 	}
 	return nil
+}
+
+func (x *Task) GetWithin() uint32 {
+	if x != nil {
+		return x.Within
+	}
+	return 0
+}
+
+func (x *Task) GetStep() string {
+	if x != nil {
+		return x.Step
+	}
+	return ""
 }
 
 // LeasedTask is a task with the right to finish it.
@@ -661,6 +680,164 @@ func (x *GetTaskResponse) GetPosition() string {
 	return ""
 }
 
+type TaskLogsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TaskId        string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	Read          *Read                  `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskLogsRequest) Reset() {
+	*x = TaskLogsRequest{}
+	mi := &file_pawl_api_v1_task_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskLogsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskLogsRequest) ProtoMessage() {}
+
+func (x *TaskLogsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_task_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskLogsRequest.ProtoReflect.Descriptor instead.
+func (*TaskLogsRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *TaskLogsRequest) GetTaskId() string {
+	if x != nil {
+		return x.TaskId
+	}
+	return ""
+}
+
+func (x *TaskLogsRequest) GetRead() *Read {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+type TaskLogsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lines         []*LogLine             `protobuf:"bytes,1,rep,name=lines,proto3" json:"lines,omitempty"`
+	Position      string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TaskLogsResponse) Reset() {
+	*x = TaskLogsResponse{}
+	mi := &file_pawl_api_v1_task_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TaskLogsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TaskLogsResponse) ProtoMessage() {}
+
+func (x *TaskLogsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_task_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TaskLogsResponse.ProtoReflect.Descriptor instead.
+func (*TaskLogsResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *TaskLogsResponse) GetLines() []*LogLine {
+	if x != nil {
+		return x.Lines
+	}
+	return nil
+}
+
+func (x *TaskLogsResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
+// LogLine is a line that somebody wrote about a task.
+type LogLine struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As its writer says; absent when that is no date.
+	Time          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
+	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogLine) Reset() {
+	*x = LogLine{}
+	mi := &file_pawl_api_v1_task_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogLine) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogLine) ProtoMessage() {}
+
+func (x *LogLine) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_task_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogLine.ProtoReflect.Descriptor instead.
+func (*LogLine) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *LogLine) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *LogLine) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
 type ListTasksRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Conditions in Conductor's query language, such as
@@ -685,7 +862,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -697,7 +874,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -710,7 +887,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListTasksRequest) GetQuery() string {
@@ -778,7 +955,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -790,7 +967,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -803,7 +980,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListTasksResponse) GetTasks() []*FoundTask {
@@ -854,7 +1031,7 @@ type FoundTask struct {
 
 func (x *FoundTask) Reset() {
 	*x = FoundTask{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +1043,7 @@ func (x *FoundTask) String() string {
 func (*FoundTask) ProtoMessage() {}
 
 func (x *FoundTask) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +1056,7 @@ func (x *FoundTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundTask.ProtoReflect.Descriptor instead.
 func (*FoundTask) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FoundTask) GetTask() *Task {
@@ -924,7 +1101,7 @@ type CompleteTaskRequest struct {
 
 func (x *CompleteTaskRequest) Reset() {
 	*x = CompleteTaskRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -936,7 +1113,7 @@ func (x *CompleteTaskRequest) String() string {
 func (*CompleteTaskRequest) ProtoMessage() {}
 
 func (x *CompleteTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -949,7 +1126,7 @@ func (x *CompleteTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteTaskRequest.ProtoReflect.Descriptor instead.
 func (*CompleteTaskRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CompleteTaskRequest) GetTaskId() string {
@@ -996,7 +1173,7 @@ type CompleteTaskResponse struct {
 
 func (x *CompleteTaskResponse) Reset() {
 	*x = CompleteTaskResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1008,7 +1185,7 @@ func (x *CompleteTaskResponse) String() string {
 func (*CompleteTaskResponse) ProtoMessage() {}
 
 func (x *CompleteTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1021,7 +1198,7 @@ func (x *CompleteTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteTaskResponse.ProtoReflect.Descriptor instead.
 func (*CompleteTaskResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CompleteTaskResponse) GetPosition() string {
@@ -1048,7 +1225,7 @@ type FailTaskRequest struct {
 
 func (x *FailTaskRequest) Reset() {
 	*x = FailTaskRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1237,7 @@ func (x *FailTaskRequest) String() string {
 func (*FailTaskRequest) ProtoMessage() {}
 
 func (x *FailTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1250,7 @@ func (x *FailTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailTaskRequest.ProtoReflect.Descriptor instead.
 func (*FailTaskRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FailTaskRequest) GetTaskId() string {
@@ -1134,7 +1311,7 @@ type FailTaskResponse struct {
 
 func (x *FailTaskResponse) Reset() {
 	*x = FailTaskResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1146,7 +1323,7 @@ func (x *FailTaskResponse) String() string {
 func (*FailTaskResponse) ProtoMessage() {}
 
 func (x *FailTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1159,7 +1336,7 @@ func (x *FailTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailTaskResponse.ProtoReflect.Descriptor instead.
 func (*FailTaskResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FailTaskResponse) GetPosition() string {
@@ -1194,7 +1371,7 @@ type UpdateTaskRequest struct {
 
 func (x *UpdateTaskRequest) Reset() {
 	*x = UpdateTaskRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1206,7 +1383,7 @@ func (x *UpdateTaskRequest) String() string {
 func (*UpdateTaskRequest) ProtoMessage() {}
 
 func (x *UpdateTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1219,7 +1396,7 @@ func (x *UpdateTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskRequest.ProtoReflect.Descriptor instead.
 func (*UpdateTaskRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *UpdateTaskRequest) GetTaskId() string {
@@ -1311,7 +1488,7 @@ type UpdateTaskResponse struct {
 
 func (x *UpdateTaskResponse) Reset() {
 	*x = UpdateTaskResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1323,7 +1500,7 @@ func (x *UpdateTaskResponse) String() string {
 func (*UpdateTaskResponse) ProtoMessage() {}
 
 func (x *UpdateTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1336,7 +1513,7 @@ func (x *UpdateTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskResponse.ProtoReflect.Descriptor instead.
 func (*UpdateTaskResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *UpdateTaskResponse) GetTaskId() string {
@@ -1371,7 +1548,7 @@ type ExtendTaskRequest struct {
 
 func (x *ExtendTaskRequest) Reset() {
 	*x = ExtendTaskRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1383,7 +1560,7 @@ func (x *ExtendTaskRequest) String() string {
 func (*ExtendTaskRequest) ProtoMessage() {}
 
 func (x *ExtendTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1396,7 +1573,7 @@ func (x *ExtendTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendTaskRequest.ProtoReflect.Descriptor instead.
 func (*ExtendTaskRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ExtendTaskRequest) GetTaskId() string {
@@ -1429,7 +1606,7 @@ type ExtendTaskResponse struct {
 
 func (x *ExtendTaskResponse) Reset() {
 	*x = ExtendTaskResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1618,7 @@ func (x *ExtendTaskResponse) String() string {
 func (*ExtendTaskResponse) ProtoMessage() {}
 
 func (x *ExtendTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1631,7 @@ func (x *ExtendTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendTaskResponse.ProtoReflect.Descriptor instead.
 func (*ExtendTaskResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ExtendTaskResponse) GetPosition() string {
@@ -1482,7 +1659,7 @@ type PollTasksRequest struct {
 
 func (x *PollTasksRequest) Reset() {
 	*x = PollTasksRequest{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1494,7 +1671,7 @@ func (x *PollTasksRequest) String() string {
 func (*PollTasksRequest) ProtoMessage() {}
 
 func (x *PollTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1507,7 +1684,7 @@ func (x *PollTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollTasksRequest.ProtoReflect.Descriptor instead.
 func (*PollTasksRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PollTasksRequest) GetWorker() string {
@@ -1554,7 +1731,7 @@ type PollTasksResponse struct {
 
 func (x *PollTasksResponse) Reset() {
 	*x = PollTasksResponse{}
-	mi := &file_pawl_api_v1_task_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1566,7 +1743,7 @@ func (x *PollTasksResponse) String() string {
 func (*PollTasksResponse) ProtoMessage() {}
 
 func (x *PollTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_task_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_task_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1579,7 +1756,7 @@ func (x *PollTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PollTasksResponse.ProtoReflect.Descriptor instead.
 func (*PollTasksResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_task_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PollTasksResponse) GetTasks() []*LeasedTask {
@@ -1593,7 +1770,7 @@ var File_pawl_api_v1_task_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\n" +
-	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\x86\t\n" +
+	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xb2\t\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fexecution_id\x18\x02 \x01(\tR\vexecutionId\x12\x16\n" +
@@ -1628,7 +1805,9 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x05polls\x18\x1c \x01(\rR\x05polls\x12.\n" +
 	"\x13start_delay_seconds\x18\x1d \x01(\x03R\x11startDelaySeconds\x12)\n" +
 	"\x10callback_seconds\x18\x1e \x01(\x03R\x0fcallbackSeconds\x12,\n" +
-	"\x03due\x18\x1f \x01(\v2\x1a.google.protobuf.TimestampR\x03due\"\xc0\x01\n" +
+	"\x03due\x18\x1f \x01(\v2\x1a.google.protobuf.TimestampR\x03due\x12\x16\n" +
+	"\x06within\x18  \x01(\rR\x06within\x12\x12\n" +
+	"\x04step\x18! \x01(\tR\x04step\"\xc0\x01\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSCHEDULED\x10\x01\x12\x0f\n" +
@@ -1669,7 +1848,16 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"T\n" +
 	"\x0fGetTaskResponse\x12%\n" +
 	"\x04task\x18\x01 \x01(\v2\x11.pawl.api.v1.TaskR\x04task\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\xbb\x01\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"Q\n" +
+	"\x0fTaskLogsRequest\x12\x17\n" +
+	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12%\n" +
+	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"Z\n" +
+	"\x10TaskLogsResponse\x12*\n" +
+	"\x05lines\x18\x01 \x03(\v2\x14.pawl.api.v1.LogLineR\x05lines\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"M\n" +
+	"\aLogLine\x12.\n" +
+	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\xbb\x01\n" +
 	"\x10ListTasksRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x12\n" +
@@ -1743,10 +1931,11 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x05count\x18\x04 \x01(\x05R\x05count\x12%\n" +
 	"\x0etimeout_millis\x18\x05 \x01(\x05R\rtimeoutMillis\"B\n" +
 	"\x11PollTasksResponse\x12-\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x17.pawl.api.v1.LeasedTaskR\x05tasks2\x93\x04\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x17.pawl.api.v1.LeasedTaskR\x05tasks2\xdd\x04\n" +
 	"\vTaskService\x12E\n" +
 	"\x03Get\x12\x1b.pawl.api.v1.GetTaskRequest\x1a\x1c.pawl.api.v1.GetTaskResponse\"\x03\x90\x02\x01\x12J\n" +
-	"\x04List\x12\x1d.pawl.api.v1.ListTasksRequest\x1a\x1e.pawl.api.v1.ListTasksResponse\"\x03\x90\x02\x01\x12O\n" +
+	"\x04List\x12\x1d.pawl.api.v1.ListTasksRequest\x1a\x1e.pawl.api.v1.ListTasksResponse\"\x03\x90\x02\x01\x12H\n" +
+	"\x04Logs\x12\x1c.pawl.api.v1.TaskLogsRequest\x1a\x1d.pawl.api.v1.TaskLogsResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\bComplete\x12 .pawl.api.v1.CompleteTaskRequest\x1a!.pawl.api.v1.CompleteTaskResponse\x12C\n" +
 	"\x04Fail\x12\x1c.pawl.api.v1.FailTaskRequest\x1a\x1d.pawl.api.v1.FailTaskResponse\x12I\n" +
 	"\x06Update\x12\x1e.pawl.api.v1.UpdateTaskRequest\x1a\x1f.pawl.api.v1.UpdateTaskResponse\x12I\n" +
@@ -1766,65 +1955,73 @@ func file_pawl_api_v1_task_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_task_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pawl_api_v1_task_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_pawl_api_v1_task_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_pawl_api_v1_task_proto_goTypes = []any{
 	(Task_Status)(0),              // 0: pawl.api.v1.Task.Status
 	(*Task)(nil),                  // 1: pawl.api.v1.Task
 	(*LeasedTask)(nil),            // 2: pawl.api.v1.LeasedTask
 	(*GetTaskRequest)(nil),        // 3: pawl.api.v1.GetTaskRequest
 	(*GetTaskResponse)(nil),       // 4: pawl.api.v1.GetTaskResponse
-	(*ListTasksRequest)(nil),      // 5: pawl.api.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),     // 6: pawl.api.v1.ListTasksResponse
-	(*FoundTask)(nil),             // 7: pawl.api.v1.FoundTask
-	(*CompleteTaskRequest)(nil),   // 8: pawl.api.v1.CompleteTaskRequest
-	(*CompleteTaskResponse)(nil),  // 9: pawl.api.v1.CompleteTaskResponse
-	(*FailTaskRequest)(nil),       // 10: pawl.api.v1.FailTaskRequest
-	(*FailTaskResponse)(nil),      // 11: pawl.api.v1.FailTaskResponse
-	(*UpdateTaskRequest)(nil),     // 12: pawl.api.v1.UpdateTaskRequest
-	(*UpdateTaskResponse)(nil),    // 13: pawl.api.v1.UpdateTaskResponse
-	(*ExtendTaskRequest)(nil),     // 14: pawl.api.v1.ExtendTaskRequest
-	(*ExtendTaskResponse)(nil),    // 15: pawl.api.v1.ExtendTaskResponse
-	(*PollTasksRequest)(nil),      // 16: pawl.api.v1.PollTasksRequest
-	(*PollTasksResponse)(nil),     // 17: pawl.api.v1.PollTasksResponse
-	nil,                           // 18: pawl.api.v1.LeasedTask.RuntimeMetadataEntry
-	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp
-	(*Read)(nil),                  // 20: pawl.api.v1.Read
+	(*TaskLogsRequest)(nil),       // 5: pawl.api.v1.TaskLogsRequest
+	(*TaskLogsResponse)(nil),      // 6: pawl.api.v1.TaskLogsResponse
+	(*LogLine)(nil),               // 7: pawl.api.v1.LogLine
+	(*ListTasksRequest)(nil),      // 8: pawl.api.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),     // 9: pawl.api.v1.ListTasksResponse
+	(*FoundTask)(nil),             // 10: pawl.api.v1.FoundTask
+	(*CompleteTaskRequest)(nil),   // 11: pawl.api.v1.CompleteTaskRequest
+	(*CompleteTaskResponse)(nil),  // 12: pawl.api.v1.CompleteTaskResponse
+	(*FailTaskRequest)(nil),       // 13: pawl.api.v1.FailTaskRequest
+	(*FailTaskResponse)(nil),      // 14: pawl.api.v1.FailTaskResponse
+	(*UpdateTaskRequest)(nil),     // 15: pawl.api.v1.UpdateTaskRequest
+	(*UpdateTaskResponse)(nil),    // 16: pawl.api.v1.UpdateTaskResponse
+	(*ExtendTaskRequest)(nil),     // 17: pawl.api.v1.ExtendTaskRequest
+	(*ExtendTaskResponse)(nil),    // 18: pawl.api.v1.ExtendTaskResponse
+	(*PollTasksRequest)(nil),      // 19: pawl.api.v1.PollTasksRequest
+	(*PollTasksResponse)(nil),     // 20: pawl.api.v1.PollTasksResponse
+	nil,                           // 21: pawl.api.v1.LeasedTask.RuntimeMetadataEntry
+	(*timestamppb.Timestamp)(nil), // 22: google.protobuf.Timestamp
+	(*Read)(nil),                  // 23: pawl.api.v1.Read
 }
 var file_pawl_api_v1_task_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Task.status:type_name -> pawl.api.v1.Task.Status
-	19, // 1: pawl.api.v1.Task.scheduled:type_name -> google.protobuf.Timestamp
-	19, // 2: pawl.api.v1.Task.started:type_name -> google.protobuf.Timestamp
-	19, // 3: pawl.api.v1.Task.ended:type_name -> google.protobuf.Timestamp
-	19, // 4: pawl.api.v1.Task.updated:type_name -> google.protobuf.Timestamp
-	19, // 5: pawl.api.v1.Task.due:type_name -> google.protobuf.Timestamp
-	19, // 6: pawl.api.v1.LeasedTask.scheduled:type_name -> google.protobuf.Timestamp
-	18, // 7: pawl.api.v1.LeasedTask.runtime_metadata:type_name -> pawl.api.v1.LeasedTask.RuntimeMetadataEntry
-	20, // 8: pawl.api.v1.GetTaskRequest.read:type_name -> pawl.api.v1.Read
+	22, // 1: pawl.api.v1.Task.scheduled:type_name -> google.protobuf.Timestamp
+	22, // 2: pawl.api.v1.Task.started:type_name -> google.protobuf.Timestamp
+	22, // 3: pawl.api.v1.Task.ended:type_name -> google.protobuf.Timestamp
+	22, // 4: pawl.api.v1.Task.updated:type_name -> google.protobuf.Timestamp
+	22, // 5: pawl.api.v1.Task.due:type_name -> google.protobuf.Timestamp
+	22, // 6: pawl.api.v1.LeasedTask.scheduled:type_name -> google.protobuf.Timestamp
+	21, // 7: pawl.api.v1.LeasedTask.runtime_metadata:type_name -> pawl.api.v1.LeasedTask.RuntimeMetadataEntry
+	23, // 8: pawl.api.v1.GetTaskRequest.read:type_name -> pawl.api.v1.Read
 	1,  // 9: pawl.api.v1.GetTaskResponse.task:type_name -> pawl.api.v1.Task
-	20, // 10: pawl.api.v1.ListTasksRequest.read:type_name -> pawl.api.v1.Read
-	7,  // 11: pawl.api.v1.ListTasksResponse.tasks:type_name -> pawl.api.v1.FoundTask
-	1,  // 12: pawl.api.v1.FoundTask.task:type_name -> pawl.api.v1.Task
-	0,  // 13: pawl.api.v1.UpdateTaskRequest.status:type_name -> pawl.api.v1.Task.Status
-	2,  // 14: pawl.api.v1.PollTasksResponse.tasks:type_name -> pawl.api.v1.LeasedTask
-	3,  // 15: pawl.api.v1.TaskService.Get:input_type -> pawl.api.v1.GetTaskRequest
-	5,  // 16: pawl.api.v1.TaskService.List:input_type -> pawl.api.v1.ListTasksRequest
-	8,  // 17: pawl.api.v1.TaskService.Complete:input_type -> pawl.api.v1.CompleteTaskRequest
-	10, // 18: pawl.api.v1.TaskService.Fail:input_type -> pawl.api.v1.FailTaskRequest
-	12, // 19: pawl.api.v1.TaskService.Update:input_type -> pawl.api.v1.UpdateTaskRequest
-	14, // 20: pawl.api.v1.TaskService.Extend:input_type -> pawl.api.v1.ExtendTaskRequest
-	16, // 21: pawl.api.v1.TaskService.Poll:input_type -> pawl.api.v1.PollTasksRequest
-	4,  // 22: pawl.api.v1.TaskService.Get:output_type -> pawl.api.v1.GetTaskResponse
-	6,  // 23: pawl.api.v1.TaskService.List:output_type -> pawl.api.v1.ListTasksResponse
-	9,  // 24: pawl.api.v1.TaskService.Complete:output_type -> pawl.api.v1.CompleteTaskResponse
-	11, // 25: pawl.api.v1.TaskService.Fail:output_type -> pawl.api.v1.FailTaskResponse
-	13, // 26: pawl.api.v1.TaskService.Update:output_type -> pawl.api.v1.UpdateTaskResponse
-	15, // 27: pawl.api.v1.TaskService.Extend:output_type -> pawl.api.v1.ExtendTaskResponse
-	17, // 28: pawl.api.v1.TaskService.Poll:output_type -> pawl.api.v1.PollTasksResponse
-	22, // [22:29] is the sub-list for method output_type
-	15, // [15:22] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	23, // 10: pawl.api.v1.TaskLogsRequest.read:type_name -> pawl.api.v1.Read
+	7,  // 11: pawl.api.v1.TaskLogsResponse.lines:type_name -> pawl.api.v1.LogLine
+	22, // 12: pawl.api.v1.LogLine.time:type_name -> google.protobuf.Timestamp
+	23, // 13: pawl.api.v1.ListTasksRequest.read:type_name -> pawl.api.v1.Read
+	10, // 14: pawl.api.v1.ListTasksResponse.tasks:type_name -> pawl.api.v1.FoundTask
+	1,  // 15: pawl.api.v1.FoundTask.task:type_name -> pawl.api.v1.Task
+	0,  // 16: pawl.api.v1.UpdateTaskRequest.status:type_name -> pawl.api.v1.Task.Status
+	2,  // 17: pawl.api.v1.PollTasksResponse.tasks:type_name -> pawl.api.v1.LeasedTask
+	3,  // 18: pawl.api.v1.TaskService.Get:input_type -> pawl.api.v1.GetTaskRequest
+	8,  // 19: pawl.api.v1.TaskService.List:input_type -> pawl.api.v1.ListTasksRequest
+	5,  // 20: pawl.api.v1.TaskService.Logs:input_type -> pawl.api.v1.TaskLogsRequest
+	11, // 21: pawl.api.v1.TaskService.Complete:input_type -> pawl.api.v1.CompleteTaskRequest
+	13, // 22: pawl.api.v1.TaskService.Fail:input_type -> pawl.api.v1.FailTaskRequest
+	15, // 23: pawl.api.v1.TaskService.Update:input_type -> pawl.api.v1.UpdateTaskRequest
+	17, // 24: pawl.api.v1.TaskService.Extend:input_type -> pawl.api.v1.ExtendTaskRequest
+	19, // 25: pawl.api.v1.TaskService.Poll:input_type -> pawl.api.v1.PollTasksRequest
+	4,  // 26: pawl.api.v1.TaskService.Get:output_type -> pawl.api.v1.GetTaskResponse
+	9,  // 27: pawl.api.v1.TaskService.List:output_type -> pawl.api.v1.ListTasksResponse
+	6,  // 28: pawl.api.v1.TaskService.Logs:output_type -> pawl.api.v1.TaskLogsResponse
+	12, // 29: pawl.api.v1.TaskService.Complete:output_type -> pawl.api.v1.CompleteTaskResponse
+	14, // 30: pawl.api.v1.TaskService.Fail:output_type -> pawl.api.v1.FailTaskResponse
+	16, // 31: pawl.api.v1.TaskService.Update:output_type -> pawl.api.v1.UpdateTaskResponse
+	18, // 32: pawl.api.v1.TaskService.Extend:output_type -> pawl.api.v1.ExtendTaskResponse
+	20, // 33: pawl.api.v1.TaskService.Poll:output_type -> pawl.api.v1.PollTasksResponse
+	26, // [26:34] is the sub-list for method output_type
+	18, // [18:26] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_task_proto_init() }
@@ -1839,7 +2036,7 @@ func file_pawl_api_v1_task_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_task_proto_rawDesc), len(file_pawl_api_v1_task_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   18,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -89,6 +89,9 @@ const (
 	// ExecutionServiceExplainProcedure is the fully-qualified name of the ExecutionService's Explain
 	// RPC.
 	ExecutionServiceExplainProcedure = "/pawl.api.v1.ExecutionService/Explain"
+	// ExecutionServiceInspectProcedure is the fully-qualified name of the ExecutionService's Inspect
+	// RPC.
+	ExecutionServiceInspectProcedure = "/pawl.api.v1.ExecutionService/Inspect"
 	// ExecutionServiceSessionProcedure is the fully-qualified name of the ExecutionService's Session
 	// RPC.
 	ExecutionServiceSessionProcedure = "/pawl.api.v1.ExecutionService/Session"
@@ -177,6 +180,9 @@ type ExecutionServiceClient interface {
 	// Explain says what an execution and each of its open tasks wait for, and what the
 	// executions below wait for. It is exact at the position of the answer.
 	Explain(context.Context, *v1.ExplainExecutionRequest) (*v1.ExplainExecutionResponse, error)
+	// Inspect gives what it takes to show an execution, all as of one position. Wide forks and
+	// long loops are folded.
+	Inspect(context.Context, *v1.InspectExecutionRequest) (*v1.InspectExecutionResponse, error)
 	// Session starts executions and waits for their ends in batches, for busy clients.
 	// Answers come as they arise, not in the order of the calls; each carries the number
 	// of its call. When the client has no more calls it closes its side, and the server
@@ -343,6 +349,13 @@ func NewExecutionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		inspect: connect.NewClient[v1.InspectExecutionRequest, v1.InspectExecutionResponse](
+			httpClient,
+			baseURL+ExecutionServiceInspectProcedure,
+			connect.WithSchema(executionServiceMethods.ByName("Inspect")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		session: connect.NewClient[v1.SessionRequest, v1.SessionResponse](
 			httpClient,
 			baseURL+ExecutionServiceSessionProcedure,
@@ -378,6 +391,7 @@ type executionServiceClient struct {
 	delete         *connect.Client[v1.DeleteExecutionRequest, v1.DeleteExecutionResponse]
 	bulk           *connect.Client[v1.BulkExecutionsRequest, v1.BulkExecutionsResponse]
 	explain        *connect.Client[v1.ExplainExecutionRequest, v1.ExplainExecutionResponse]
+	inspect        *connect.Client[v1.InspectExecutionRequest, v1.InspectExecutionResponse]
 	session        *connect.Client[v1.SessionRequest, v1.SessionResponse]
 }
 
@@ -589,6 +603,15 @@ func (c *executionServiceClient) Explain(ctx context.Context, req *v1.ExplainExe
 	return nil, err
 }
 
+// Inspect calls pawl.api.v1.ExecutionService.Inspect.
+func (c *executionServiceClient) Inspect(ctx context.Context, req *v1.InspectExecutionRequest) (*v1.InspectExecutionResponse, error) {
+	response, err := c.inspect.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // Session calls pawl.api.v1.ExecutionService.Session.
 func (c *executionServiceClient) Session(ctx context.Context) (*connect.BidiStreamForClientSimple[v1.SessionRequest, v1.SessionResponse], error) {
 	return c.session.CallBidiStreamSimple(ctx)
@@ -677,6 +700,9 @@ type ExecutionServiceHandler interface {
 	// Explain says what an execution and each of its open tasks wait for, and what the
 	// executions below wait for. It is exact at the position of the answer.
 	Explain(context.Context, *v1.ExplainExecutionRequest) (*v1.ExplainExecutionResponse, error)
+	// Inspect gives what it takes to show an execution, all as of one position. Wide forks and
+	// long loops are folded.
+	Inspect(context.Context, *v1.InspectExecutionRequest) (*v1.InspectExecutionResponse, error)
 	// Session starts executions and waits for their ends in batches, for busy clients.
 	// Answers come as they arise, not in the order of the calls; each carries the number
 	// of its call. When the client has no more calls it closes its side, and the server
@@ -839,6 +865,13 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	executionServiceInspectHandler := connect.NewUnaryHandlerSimple(
+		ExecutionServiceInspectProcedure,
+		svc.Inspect,
+		connect.WithSchema(executionServiceMethods.ByName("Inspect")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	executionServiceSessionHandler := connect.NewBidiStreamHandler(
 		ExecutionServiceSessionProcedure,
 		svc.Session,
@@ -895,6 +928,8 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 			executionServiceBulkHandler.ServeHTTP(w, r)
 		case ExecutionServiceExplainProcedure:
 			executionServiceExplainHandler.ServeHTTP(w, r)
+		case ExecutionServiceInspectProcedure:
+			executionServiceInspectHandler.ServeHTTP(w, r)
 		case ExecutionServiceSessionProcedure:
 			executionServiceSessionHandler.ServeHTTP(w, r)
 		default:
@@ -1000,6 +1035,10 @@ func (UnimplementedExecutionServiceHandler) Bulk(context.Context, *v1.BulkExecut
 
 func (UnimplementedExecutionServiceHandler) Explain(context.Context, *v1.ExplainExecutionRequest) (*v1.ExplainExecutionResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Explain is not implemented"))
+}
+
+func (UnimplementedExecutionServiceHandler) Inspect(context.Context, *v1.InspectExecutionRequest) (*v1.InspectExecutionResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Inspect is not implemented"))
 }
 
 func (UnimplementedExecutionServiceHandler) Session(context.Context, *connect.BidiStream[v1.SessionRequest, v1.SessionResponse]) error {

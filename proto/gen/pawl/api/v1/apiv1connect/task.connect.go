@@ -37,6 +37,8 @@ const (
 	TaskServiceGetProcedure = "/pawl.api.v1.TaskService/Get"
 	// TaskServiceListProcedure is the fully-qualified name of the TaskService's List RPC.
 	TaskServiceListProcedure = "/pawl.api.v1.TaskService/List"
+	// TaskServiceLogsProcedure is the fully-qualified name of the TaskService's Logs RPC.
+	TaskServiceLogsProcedure = "/pawl.api.v1.TaskService/Logs"
 	// TaskServiceCompleteProcedure is the fully-qualified name of the TaskService's Complete RPC.
 	TaskServiceCompleteProcedure = "/pawl.api.v1.TaskService/Complete"
 	// TaskServiceFailProcedure is the fully-qualified name of the TaskService's Fail RPC.
@@ -56,6 +58,8 @@ type TaskServiceClient interface {
 	// List gives the tasks that a query selects, every attempt being one, without
 	// payloads. A wrong query is refused (malformed) with the place where it is wrong.
 	List(context.Context, *v1.ListTasksRequest) (*v1.ListTasksResponse, error)
+	// Logs gives what was logged about a task: the newest 1,000 lines, oldest first.
+	Logs(context.Context, *v1.TaskLogsRequest) (*v1.TaskLogsResponse, error)
 	// Complete finishes a leased task with success. Repeated with the same lease it gets
 	// the first answer. Errors: stale_lease when another lease is newer or the task has
 	// ended otherwise; too_large for an output that will never be taken, which fails the task
@@ -100,6 +104,13 @@ func NewTaskServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		logs: connect.NewClient[v1.TaskLogsRequest, v1.TaskLogsResponse](
+			httpClient,
+			baseURL+TaskServiceLogsProcedure,
+			connect.WithSchema(taskServiceMethods.ByName("Logs")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		complete: connect.NewClient[v1.CompleteTaskRequest, v1.CompleteTaskResponse](
 			httpClient,
 			baseURL+TaskServiceCompleteProcedure,
@@ -137,6 +148,7 @@ func NewTaskServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 type taskServiceClient struct {
 	get      *connect.Client[v1.GetTaskRequest, v1.GetTaskResponse]
 	list     *connect.Client[v1.ListTasksRequest, v1.ListTasksResponse]
+	logs     *connect.Client[v1.TaskLogsRequest, v1.TaskLogsResponse]
 	complete *connect.Client[v1.CompleteTaskRequest, v1.CompleteTaskResponse]
 	fail     *connect.Client[v1.FailTaskRequest, v1.FailTaskResponse]
 	update   *connect.Client[v1.UpdateTaskRequest, v1.UpdateTaskResponse]
@@ -156,6 +168,15 @@ func (c *taskServiceClient) Get(ctx context.Context, req *v1.GetTaskRequest) (*v
 // List calls pawl.api.v1.TaskService.List.
 func (c *taskServiceClient) List(ctx context.Context, req *v1.ListTasksRequest) (*v1.ListTasksResponse, error) {
 	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Logs calls pawl.api.v1.TaskService.Logs.
+func (c *taskServiceClient) Logs(ctx context.Context, req *v1.TaskLogsRequest) (*v1.TaskLogsResponse, error) {
+	response, err := c.logs.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -214,6 +235,8 @@ type TaskServiceHandler interface {
 	// List gives the tasks that a query selects, every attempt being one, without
 	// payloads. A wrong query is refused (malformed) with the place where it is wrong.
 	List(context.Context, *v1.ListTasksRequest) (*v1.ListTasksResponse, error)
+	// Logs gives what was logged about a task: the newest 1,000 lines, oldest first.
+	Logs(context.Context, *v1.TaskLogsRequest) (*v1.TaskLogsResponse, error)
 	// Complete finishes a leased task with success. Repeated with the same lease it gets
 	// the first answer. Errors: stale_lease when another lease is newer or the task has
 	// ended otherwise; too_large for an output that will never be taken, which fails the task
@@ -254,6 +277,13 @@ func NewTaskServiceHandler(svc TaskServiceHandler, opts ...connect.HandlerOption
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	taskServiceLogsHandler := connect.NewUnaryHandlerSimple(
+		TaskServiceLogsProcedure,
+		svc.Logs,
+		connect.WithSchema(taskServiceMethods.ByName("Logs")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	taskServiceCompleteHandler := connect.NewUnaryHandlerSimple(
 		TaskServiceCompleteProcedure,
 		svc.Complete,
@@ -290,6 +320,8 @@ func NewTaskServiceHandler(svc TaskServiceHandler, opts ...connect.HandlerOption
 			taskServiceGetHandler.ServeHTTP(w, r)
 		case TaskServiceListProcedure:
 			taskServiceListHandler.ServeHTTP(w, r)
+		case TaskServiceLogsProcedure:
+			taskServiceLogsHandler.ServeHTTP(w, r)
 		case TaskServiceCompleteProcedure:
 			taskServiceCompleteHandler.ServeHTTP(w, r)
 		case TaskServiceFailProcedure:
@@ -315,6 +347,10 @@ func (UnimplementedTaskServiceHandler) Get(context.Context, *v1.GetTaskRequest) 
 
 func (UnimplementedTaskServiceHandler) List(context.Context, *v1.ListTasksRequest) (*v1.ListTasksResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.TaskService.List is not implemented"))
+}
+
+func (UnimplementedTaskServiceHandler) Logs(context.Context, *v1.TaskLogsRequest) (*v1.TaskLogsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.TaskService.Logs is not implemented"))
 }
 
 func (UnimplementedTaskServiceHandler) Complete(context.Context, *v1.CompleteTaskRequest) (*v1.CompleteTaskResponse, error) {

@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// traced is an intervention as it is printed.
+type traced struct {
+	Verb     string `json:"verb"`
+	Reason   string `json:"reason"`
+	Time     string `json:"time"`
+	Ref      string `json:"ref"`
+	Assignee string `json:"assignee"`
+}
+
+func newExecutionTrace(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use: "trace ID", Short: "Show what was done to an execution from outside, and why",
+		Long: "Show the pauses, retries, skips and other interventions in an execution with their reasons:\n" +
+			"the newest 100, oldest first.",
+		Example: "  pawl execution trace 00000000-0000-8…", Args: wantArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Executions().Inspect(ctx, &apiv1.InspectExecutionRequest{ExecutionId: args[0]})
+				if err != nil {
+					return err
+				}
+				list := []traced{}
+				for _, i := range res.Interventions {
+					list = append(list, traced{Verb: i.Verb, Reason: i.Reason, Time: when(i.Time), Ref: i.Ref, Assignee: i.Assignee})
+				}
+				if g.json() {
+					return printJSON(cmd, map[string]any{"interventions": list, "position": res.Position})
+				}
+				return printTrace(cmd, list)
+			})
+		},
+	}
+}
+
+func printTrace(cmd *cobra.Command, list []traced) error {
+	if len(list) == 0 {
+		_, err := fmt.Fprintln(cmd.ErrOrStderr(), "the execution has no interventions")
+		return err
+	}
+	t := newTable(cmd.OutOrStdout(), "TIME", "VERB", "REF", "REASON")
+	for _, i := range list {
+		if i.Assignee != "" {
+			i.Verb += " to " + i.Assignee
+		}
+		t.wide(i.Time, i.Verb, i.Ref, i.Reason)
+	}
+	return t.flush()
+}

@@ -1,0 +1,167 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+func newHuman(g *globals) *cobra.Command {
+	return group("human", "Tasks that wait for a person",
+		"  pawl human list --assignee ada\n  pawl task update TASK --status COMPLETED --result '{\"granted\":true}'", nil,
+		newHumanList(g), newHumanAssign(g), newHumanEscalate(g))
+}
+
+func newHumanList(g *globals) *cobra.Command {
+	req := &apiv1.ListHumanTasksRequest{}
+	c := &cobra.Command{
+		Use: "list", Short: "List the HUMAN tasks that wait for an answer", Aliases: []string{"ls"},
+		Long: "List the HUMAN tasks that wait for an answer, which \"pawl task update\" gives.\n" +
+			"With -o json each has its input and the schema of its answer.",
+		Example: "  pawl human list --assignee ada", Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Humans().List(ctx, req)
+				if err != nil {
+					return err
+				}
+				if g.json() {
+					return printJSON(cmd, res)
+				}
+				return printHumanTasks(cmd, res)
+			})
+		},
+	}
+	c.Flags().StringVar(&req.Assignee, "assignee", "", "only the tasks that this person has")
+	c.Flags().Int32Var(&req.Limit, "limit", 100, "at most this many, up to 1000")
+	c.Flags().StringVar(&req.Cursor, "cursor", "", "go on where the page before ended")
+	return c
+}
+
+func printHumanTasks(cmd *cobra.Command, res *apiv1.ListHumanTasksResponse) error {
+	t := newTable(cmd.OutOrStdout(), "TASK", "DEFINITION", "ASSIGNEE", "DUE", "NEXT", "TITLE")
+	for _, h := range res.Tasks {
+		due := when(h.Due)
+		if h.Overdue {
+			due = "overdue"
+		}
+		t.row(h.Task.Id, h.Definition, h.Assignee, due, h.NextAssignee, h.Title)
+		for _, p := range h.Problems {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: task %s: %s: %s\n", h.Task.Id, p.Path, p.Message)
+		}
+	}
+	if err := t.flush(); err != nil || res.Next == "" {
+		return err
+	}
+	_, err := fmt.Fprintf(cmd.ErrOrStderr(), "more with --cursor %s\n", res.Next)
+	return err
+}
+
+func newHumanAssign(g *globals) *cobra.Command {
+	req := &apiv1.AssignHumanTaskRequest{}
+	var ref string
+	c := &cobra.Command{
+		Use: "assign TASK ASSIGNEE", Short: "Give a task to somebody else",
+		Long:    "Give a task to somebody else, or with '' to nobody. The time of its assignment begins anew.",
+		Example: "  pawl human assign 00000000-0000-8… grace --reason 'Ada is away'", Args: wantArgs(2, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			req.Assignee = args[1]
+			return g.call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
+				if req.TaskId, err = taskOfStep(ctx, c, args[0], ref); err != nil {
+					return err
+				}
+				if isDryRun(cmd) {
+					if _, err := waitingHumanTask(ctx, c, req.TaskId); err != nil {
+						return err
+					}
+					return printDryRun(g, cmd, "assign task "+req.TaskId+" to "+cmp.Or(inLine(req.Assignee), "nobody"))
+				}
+				res, err := c.Humans().Assign(ctx, req)
+				if err != nil {
+					return err
+				}
+				return done(g, cmd, res, "assigned to "+cmp.Or(inLine(req.Assignee), "nobody")+" at "+res.Position)
+			})
+		},
+	}
+	c.Flags().StringVar(&ref, "ref", "", stepUsage)
+	c.Flags().StringVar(&req.Reason, "reason", "", reasonUsage)
+	c.Flags().StringVar(&req.RequestId, "request-id", "", "makes the call repeatable")
+	return withDryRun(c)
+}
+
+func newHumanEscalate(g *globals) *cobra.Command {
+	req := &apiv1.EscalateHumanTaskRequest{}
+	var ref string
+	c := &cobra.Command{
+		Use: "escalate TASK", Short: "Pass a task on to its next assignment now",
+		Example: "  pawl human escalate 00000000-0000-8… --reason 'above my limit'", Args: wantArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return g.call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
+				if req.TaskId, err = taskOfStep(ctx, c, args[0], ref); err != nil {
+					return err
+				}
+				if isDryRun(cmd) {
+					return wouldEscalate(ctx, g, cmd, c, req.TaskId)
+				}
+				res, err := c.Humans().Escalate(ctx, req)
+				if err != nil {
+					return err
+				}
+				return done(g, cmd, res, "escalated to "+cmp.Or(inLine(res.Assignee), "nobody")+" at "+res.Position)
+			})
+		},
+	}
+	c.Flags().StringVar(&ref, "ref", "", stepUsage)
+	c.Flags().StringVar(&req.Reason, "reason", "", reasonUsage)
+	c.Flags().StringVar(&req.RequestId, "request-id", "", "makes the call repeatable")
+	return withDryRun(c)
+}
+
+func wouldEscalate(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, id string) error {
+	h, err := waitingHumanTask(ctx, c, id)
+	if err != nil {
+		return err
+	}
+	if h.NextAssignee == "" && h.Escalates == nil {
+		return refusalf("conflict", "task %s has no further assignment: assign it to somebody instead", id)
+	}
+	return printDryRun(g, cmd, "escalate task "+id+" to "+cmp.Or(inLine(h.NextAssignee), "nobody"))
+}
+
+// waitingHumanTask finds a task for a dry run. A cursor is the id of the task that its page begins with.
+func waitingHumanTask(ctx context.Context, c *pawl.Client, id string) (*apiv1.HumanTask, error) {
+	got, err := c.Tasks().Get(ctx, &apiv1.GetTaskRequest{TaskId: id})
+	if err != nil {
+		return nil, err
+	}
+	page, err := c.Humans().List(ctx, &apiv1.ListHumanTasksRequest{Cursor: id, Limit: 1})
+	if err != nil {
+		return nil, err
+	}
+	if len(page.Tasks) == 0 || page.Tasks[0].Task.Id != got.Task.Id {
+		return nil, refusalf("conflict", "task %s is %s and %s: only a HUMAN task that is IN_PROGRESS has an assignee", id, got.Task.Kind, got.Task.Status)
+	}
+	return page.Tasks[0], nil
+}
+
+const stepUsage = "reference name of the step; TASK is then the id of its execution"
+
+// taskOfStep gives the id of the newest task of a step in an execution; without a step, id itself.
+func taskOfStep(ctx context.Context, c *pawl.Client, id, ref string) (string, error) {
+	if ref == "" {
+		return id, nil
+	}
+	res, err := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: id, Ref: ref})
+	for _, r := range res.GetReasons() {
+		if r.Ref != "" { // those before it are of the execution as a whole
+			return r.TaskId, nil
+		}
+	}
+	return id, err
+}

@@ -1,0 +1,100 @@
+package def
+
+import (
+	"strconv"
+
+	"github.com/pawlhq/pawl/fsm/expr"
+)
+
+const (
+	// HumanKey is the member of a HUMAN task's input that says how it is shown, and to whom.
+	HumanKey = "__humanTaskDefinition"
+	// MaxAssignments bounds the assignments of one task.
+	MaxAssignments = 100
+	// maxSLAMinutes is ten years: the times of all assignments together still end at a date.
+	maxSLAMinutes = 10 * 365 * 24 * 60
+)
+
+// HumanTask is what the input of a HUMAN task says of it.
+type HumanTask struct {
+	Title       string
+	Form        []byte // JSON object with the name and version of a schema; nil for none
+	Assignments []Assignment
+	Terminates  bool // it times out with the last assignment
+	// Problems tell what was left aside. They fail nothing: the task can be answered all the same.
+	Problems []Problem
+}
+
+// Assignment says who has a task, and for how long.
+type Assignment struct {
+	User   string
+	Millis int64 // 0: for good
+}
+
+// ReadHumanTask reads the input of a HUMAN task, a JSON object whose expressions are evaluated.
+func ReadHumanTask(input []byte) HumanTask {
+	var h HumanTask
+	all := h.member(input, "", HumanKey, expr.Map, "an object")
+	const at = HumanKey + "."
+	h.Title = h.text(all, at, "displayName")
+	h.Form = h.member(all, at, "userFormTemplate", expr.Map, "an object with name and version")
+	for a := range expr.Elements(h.member(all, at, "assignments", expr.Array, "a list")) {
+		if len(h.Assignments) == MaxAssignments {
+			h.wrong(at+"assignments", "at most "+strconv.Itoa(MaxAssignments)+" entries long")
+			break
+		}
+		h.Assignments = append(h.Assignments, h.assignment(a, at+"assignments["+strconv.Itoa(len(h.Assignments))+"]"))
+	}
+	switch h.text(all, at, "assignmentCompletionStrategy") {
+	case "", "LEAVE_OPEN":
+	case "TERMINATE":
+		h.Terminates = true
+	default:
+		h.wrong(at+"assignmentCompletionStrategy", "LEAVE_OPEN or TERMINATE")
+	}
+	return h
+}
+
+func (h *HumanTask) assignment(v []byte, at string) (a Assignment) {
+	if expr.KindOf(v) != expr.Map {
+		h.wrong(at, "an object with assignee and slaMinutes")
+		return a
+	}
+	a.User = h.text(h.member(v, at+".", "assignee", expr.Map, "an object with user"), at+".assignee.", "user")
+	sla, ok := expr.Get(v, "slaMinutes")
+	if !ok || expr.KindOf(sla) == expr.Null {
+		return a
+	}
+	text, quoted := expr.Unquote(sla)
+	if !quoted {
+		text = string(sla)
+	}
+	switch minutes, err := strconv.ParseFloat(text, 64); {
+	case err == nil && minutes > 0 && minutes <= maxSLAMinutes:
+		a.Millis = max(1, int64(minutes*60_000))
+	case err != nil || minutes != 0:
+		h.wrong(at+".slaMinutes", "a number from 0 to "+strconv.Itoa(maxSLAMinutes))
+	}
+	return a
+}
+
+// member gives a member of an object if it is of a kind, else nil.
+func (h *HumanTask) member(object []byte, at, key string, kind expr.Kind, allowed string) []byte {
+	v, ok := expr.Get(object, key)
+	if ok && expr.KindOf(v) == kind {
+		return v
+	}
+	if ok && expr.KindOf(v) != expr.Null {
+		h.wrong(at+key, allowed)
+	}
+	return nil
+}
+
+func (h *HumanTask) text(object []byte, at, key string) string {
+	text, _ := expr.Unquote(h.member(object, at, key, expr.String, "a text"))
+	return text
+}
+
+func (h *HumanTask) wrong(path, allowed string) {
+	h.Problems = append(h.Problems, Problem{Path: path, Message: "must be " + allowed})
+}

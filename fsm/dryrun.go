@@ -1,0 +1,80 @@
+package fsm
+
+const (
+	// maxDryRelatives bounds the executions that a dry run reads besides those that it is asked for.
+	maxDryRelatives = 1000
+	// maxDryRounds bounds how often it sweeps and asks again for what was busy, as a server would.
+	maxDryRounds = 16
+)
+
+// DryRun gives the answer that a valid Bulk or RerunExecution would get as of a View. It does the
+// verb to a copy, so the refusals are those of the verb itself. The error is of past, which may be nil.
+func DryRun(v View, past Past, b Body) (Result, error) {
+	x := v.Shelf()
+	switch c := b.(type) {
+	case *Bulk:
+		if err := x.layFamilies(past, c.IDs); err != nil {
+			return Result{}, err
+		}
+		return x.tryBulk(*c), nil
+	case *RerunExecution:
+		if err := x.layFamilies(past, []ExecID{c.Exec, c.Task.Exec}); err != nil {
+			return Result{}, err
+		}
+		return x.try(c), nil
+	}
+	panic("fsm: a command that has no dry run")
+}
+
+// layFamilies lays on the shelf what would come back for a verb.
+func (x *Shelf) layFamilies(past Past, ids []ExecID) error {
+	ids = ids[:len(ids):len(ids)]
+	seen := map[ExecID]bool{{}: true}
+	for n := 0; past != nil && n < min(len(ids), MaxBulk+maxDryRelatives); n++ {
+		e, here := x.s.find(ids[n])
+		if seen[ids[n]] || here && !e.status.Terminal() {
+			continue
+		}
+		seen[ids[n]] = true
+		if !here {
+			k, err := past.Kept(ids[n])
+			if k != nil && err == nil {
+				err = x.Lay(k)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		ids = append(ids, x.Relatives(ids[n])...)
+	}
+	return nil
+}
+
+// try does a command as the next entry would, without timers and leases.
+func (x *Shelf) try(b Body) Result {
+	x.s.begin(x.s.index+1, &Entry{Work: MaxWork})
+	x.s.scratch.steps = MaxSteps
+	return x.s.step(&Command{Body: b})
+}
+
+func (x *Shelf) tryBulk(c Bulk) Result {
+	res := x.try(&c)
+	for range maxDryRounds {
+		var busy []int
+		c.IDs = nil
+		for i, item := range res.Items {
+			if item.Rejection != nil && item.Rejection.Code == Busy {
+				busy, c.IDs = append(busy, i), append(c.IDs, item.Exec)
+			}
+		}
+		if busy == nil {
+			break
+		}
+		x.s.runSoon()
+		x.s.runAgenda()
+		for i, item := range x.try(&c).Items {
+			res.Items[busy[i]] = item
+		}
+	}
+	return res
+}

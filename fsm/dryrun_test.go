@@ -1,0 +1,52 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
+
+// A dry run that wrote to what it shares with State would set the twins apart, or fail Verify.
+func TestDryRunsForetellVerbsAndChangeNothing(t *testing.T) {
+	for i := range seed.Runs(t, 10) {
+		c := newChaos(t, seed.Of(t)+i, &coverage{done: map[string]int{}, refused: map[Code]int{}})
+		c.setUp()
+		for range 100 {
+			c.step()
+			id, v := c.exec(), c.a.View()
+			c.inspect(id)
+			b := &Bulk{Verb: BulkVerb(1 + c.r.IntN(int(bulkEnd)-1)), IDs: []ExecID{id, c.exec(), id}, Ref: c.stepOf(id), Input: []byte(`{"v":1}`)}
+			dry, _ := DryRun(v, nil, b)
+			if err := v.Verify(); err != nil {
+				t.Fatal(err)
+			}
+			if c.r.IntN(3) > 0 {
+				continue
+			}
+			e := &Entry{Commands: []*Command{{Body: b}}}
+			out := c.apply(e)
+			c.note(e, out)
+			for n, item := range out.Results[0].Items {
+				got, want := dry.Items[n].Rejection, item.Rejection
+				if want == nil && got != nil || want != nil && want.Code != Busy && (got == nil || got.Message != want.Message) {
+					t.Fatalf("run %d, verb %d: got %v, want %v", i, b.Verb, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestDryRunReadsWhatHasLeftAndWaitsForSweeps(t *testing.T) {
+	w, past := leavers(t)
+	w.define(twoSteps)
+	id := w.start("two", `{}`)
+	w.must(&TerminateExecution{Exec: id})
+	w.tick(100 * MinStay)
+	res, err := DryRun(w.a.View(), past, &Bulk{Verb: BulkRetry, IDs: []ExecID{id, id}})
+	if err != nil || past.kept[id] == nil {
+		t.Fatalf("it has not left, or cannot be read: %v", err)
+	}
+	if a, b := res.Items[0].Rejection, res.Items[1].Rejection; a != nil || b == nil || b.Code != Conflict {
+		t.Errorf("got %v and %v, want it retried, and then running", a, b)
+	}
+}

@@ -1,0 +1,137 @@
+package fsm
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+const fanSteps = `{"name":"f","taskReferenceName":"f","type":"FORK_JOIN_DYNAMIC","inputParameters":{"forkTaskName":"a","forkTaskInputs":"${workflow.input.list}"}},
+ {"name":"j","taskReferenceName":"j","type":"JOIN"}`
+
+// checkInspection wants each task given, or hidden in one of the outermost folds.
+func checkInspection(t testing.TB, v View, id ExecID) Inspection {
+	t.Helper()
+	in, _ := v.Inspect(id)
+	n := len(in.Tasks)
+	for _, f := range in.Folds {
+		if x, _ := v.s().findTask(TaskID{Exec: id, Serial: f.Serial}); x.loop == 0 && x.node.fragment == 0 {
+			n += int(f.Hidden)
+		}
+	}
+	if n != in.Execution.Tasks {
+		t.Fatalf("%d tasks are given or hidden, want %d", n, in.Execution.Tasks)
+	}
+	return in
+}
+
+// inspect wants the same of both machines, one of which has its records packed.
+func (w *twin) inspect(id ExecID) Inspection {
+	w.t.Helper()
+	a, b := checkInspection(w.t, w.a.View(), id), checkInspection(w.t, w.b.View(), id)
+	if !reflect.DeepEqual(a, b) {
+		w.t.Fatalf("packed: got %+v, want %+v", b, a)
+	}
+	return a
+}
+
+func TestWideForkIsFoldedToItsFirstMembersAndFailures(t *testing.T) {
+	w := newTwin(t)
+	w.taskType(`{"name":"a","retryCount":1,"retryDelaySeconds":0}`)
+	w.define(`{"name":"w","version":1,"schemaVersion":2,"tasks":[` + fanSteps + `]}`)
+	id := w.start("w", `{"list":[1`+strings.Repeat(",1", 99)+`]}`)
+	fail := func(serial uint32) {
+		w.must(&UpdateTask{Task: TaskID{Exec: id, Serial: serial}, Status: TaskStatusFailed})
+	}
+	fail(50) // and is tried again as 103
+	w.must(&PauseExecution{Exec: id})
+	fail(103)
+	in := w.inspect(id)
+	if f := in.Folds[0]; len(in.Tasks) != 24 || f.Serial != 1 || f.Counts[TaskStatusScheduled] != 99 || f.Counts[TaskStatusFailed] != 1 {
+		t.Fatalf("got %d tasks and %+v, want fork, join, 20 members and both attempts of one", len(in.Tasks), f)
+	}
+	if x := in.Tasks[21]; x.ID.Serial != 50 || x.Within != 1 || x.Input != nil || in.Tasks[22].Within != 0 {
+		t.Errorf("got %+v, want the first attempt, within the fork and without payloads", x)
+	}
+	explained := map[uint32]bool{}
+	for _, r := range in.Reasons {
+		explained[r.Task.Serial] = true
+	}
+	if len(explained) != 22 || !explained[0] || !explained[102] {
+		t.Errorf("explained are %v, want the execution, 20 members and the join", explained)
+	}
+	for i := range uint32(30) {
+		fail(60 + i)
+	}
+	if in = w.inspect(id); len(in.Tasks) != 42 || in.Folds[0].Counts[TaskStatusFailed] != 31 {
+		t.Errorf("got %d tasks and %+v, want 20 of 31 failures", len(in.Tasks), in.Folds)
+	}
+}
+
+func TestStepsInsideMembersAreFoldedWithThem(t *testing.T) {
+	w := newTwin(t)
+	var members, inputs []string
+	for i := range 25 {
+		inputs = append(inputs, fmt.Sprintf(`"s%d":{"v":1}`, i))
+		members = append(members, fmt.Sprintf(`{"name":"s","taskReferenceName":"s%d","type":"SWITCH","evaluatorType":"value-param","expression":"v",
+ "inputParameters":{"v":1},"decisionCases":{"1":[{"name":"w","taskReferenceName":"w%[1]d","type":"WAIT"}]}}`, i))
+	}
+	w.define(`{"name":"w","version":1,"schemaVersion":2,"tasks":[{"name":"f","taskReferenceName":"f","type":"FORK_JOIN_DYNAMIC","dynamicForkTasksParam":"t",
+ "dynamicForkTasksInputParamName":"i","inputParameters":{"t":[` + strings.Join(members, ",") + `],"i":{` + strings.Join(inputs, ",") + `}}},{"name":"j","taskReferenceName":"j","type":"JOIN"}]}`)
+	id := w.start("w", `{}`)
+	if in := w.inspect(id); len(in.Tasks) != 42 || in.Folds[0].Hidden != 10 {
+		t.Errorf("got %d tasks and %+v (%s), want 20 members with a step in each", len(in.Tasks), in.Folds, in.Execution.Reason)
+	}
+}
+
+func TestLongLoopIsFoldedToItsNewestIterations(t *testing.T) {
+	w := newTwin(t)
+	w.define(`{"name":"w","version":1,"schemaVersion":2,"tasks":[{"name":"l","taskReferenceName":"l","type":"DO_WHILE","loopCondition":"true","loopOver":[` + fanSteps + `]}]}`)
+	id := w.start("w", `{"list":[1]}`)
+	for range 24 {
+		w.complete(w.mustPoll("a"), `{}`)
+	}
+	in := w.inspect(id)
+	if f := in.Folds[0]; len(in.Folds) != 21 || f.Hidden != 15 || f.Counts[TaskStatusCompleted] != 73 {
+		t.Errorf("got %+v, want the loop without 5 iterations, and 20 forks", in.Folds)
+	}
+	if f := in.Tasks[1]; f.Ref != "f__6" || f.Step != "f" || f.Within != 1 || in.Tasks[2].Within != f.ID.Serial {
+		t.Errorf("got %+v, want the fork of iteration 6 and its member", in.Tasks[1:3])
+	}
+}
+
+func TestInspectionIsBounded(t *testing.T) {
+	s, index, now := New(1), uint64(1), Millis(1000)
+	id, _ := wideFork(s, &index, &now, MaxInspected+500, 0)
+	e, _ := s.find(id)
+	f := folder{s: s, e: e, groups: map[uint32]*group{}}
+	f.walk(100)
+	if got := f.groups[1].Counts[TaskStatusScheduled]; !f.more || got != 99+MaxInspected-1 || len(f.shown) != 22 {
+		t.Errorf("counted %d, gave %d, more %v; want the oldest and the newest", got, len(f.shown), f.more)
+	}
+	f = folder{s: s, e: e}
+	for x := range s.View().recordsOf(e, 2) { // without their fork nothing folds them
+		f.take(x)
+	}
+	if !f.more || len(f.shown) != MaxInspected {
+		t.Errorf("gave %d, more %v; want %d and more", len(f.shown), f.more, MaxInspected)
+	}
+}
+
+// BenchmarkInspect looks at a fork of 100,000 whose records are fresh, and packed.
+func BenchmarkInspect(b *testing.B) {
+	s, index, now := New(1), uint64(1), Millis(1000)
+	id, _ := wideFork(s, &index, &now, 100_000, 0)
+	packed, err := Load(copyTables(s.View()), s.Digest())
+	if err != nil {
+		b.Fatal(err)
+	}
+	for name, v := range map[string]View{"fresh": s.View(), "packed": packed.View()} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				checkInspection(b, v, id)
+			}
+		})
+	}
+}

@@ -1,0 +1,157 @@
+package fsm
+
+import "github.com/pawlhq/pawl/fsm/store"
+
+// Bounds of what is kept of interventions.
+const (
+	// MaxInterventions bounds those of one execution; the oldest go first.
+	MaxInterventions = 100
+	// MaxInterventionReason is where the reason of one is cut, in bytes.
+	MaxInterventionReason = 1 << 10
+)
+
+// Intervention is a verb that was done to an execution from outside. Stored, with the words of
+// its verbs, which are also part of the API.
+type Intervention struct {
+	Verb     string
+	Reason   string
+	At       Millis
+	Ref      string // of the step, if it was done to one
+	Assignee string // who was given a task by assign
+}
+
+func (i *Intervention) fields(f *store.Codec) {
+	store.Str(f, 1, &i.Verb)
+	store.Str(f, 2, &i.Reason)
+	store.Signed(f, 3, &i.At)
+	store.Str(f, 4, &i.Ref)
+	store.Str(f, 5, &i.Assignee)
+}
+
+// trace is the interventions of an execution, nil for none. It never changes. They are encoded as
+// one payload, so that a change of the execution does not hash them again.
+type trace struct{ encoded Data }
+
+func (t *trace) fields(f *store.Codec) { data(f, 1, &t.encoded) }
+
+func (t *trace) bytes() []byte {
+	if t == nil {
+		return nil
+	}
+	return t.encoded.raw
+}
+
+func (t *trace) list() (list []Intervention) {
+	f := store.Read(t.bytes())
+	store.List(&f, 1, &list, (*Intervention).fields)
+	return list
+}
+
+func (t *trace) with(i Intervention) *trace {
+	list := append(t.list(), i)
+	list = list[max(0, len(list)-MaxInterventions):]
+	var f store.Codec
+	store.List(&f, 1, &list, (*Intervention).fields)
+	return &trace{raw(f.Written())}
+}
+
+// doTraced does a command, and keeps it in the trace of its execution if it is an intervention.
+// One that reaches a task of an execution below is kept there too.
+func (s *State) doTraced(b Body, reason string) (Result, *Rejection) {
+	i := Intervention{Reason: reason, At: s.now}
+	asked, t := s.describe(b, &i)
+	if i.Verb == "" || !s.since(Version4) {
+		return b.do(s)
+	}
+	reached := asked
+	if t != nil { // which may be gone afterwards
+		i.Ref, reached = visibleRef(s, t), t.id.Exec
+	}
+	res, rej := b.do(s)
+	if rej != nil || res.Repeated || res.Ignored {
+		return res, rej
+	}
+	i.Reason, i.Ref = cutAt(i.Reason, MaxInterventionReason), cut(i.Ref)
+	s.intervened(reached, i)
+	if asked != reached {
+		s.intervened(asked, i)
+	}
+	return res, nil
+}
+
+// describe fills in what a command says of itself, no verb if it is no intervention. It gives the
+// execution and the record that the command names; either may be missing.
+func (s *State) describe(b Body, i *Intervention) (id ExecID, t *task) {
+	switch c := b.(type) {
+	case *PauseExecution:
+		i.Verb, id = "pause", c.Exec
+	case *ResumeExecution:
+		i.Verb, id = "resume", c.Exec
+	case *TerminateExecution:
+		i.Verb, i.Reason, id = "terminate", c.Reason, c.Exec
+	case *RestartExecution:
+		i.Verb, id = "restart", c.Exec
+	case *RetryExecution:
+		i.Verb, id = "retry", c.Exec
+	case *RerunExecution:
+		i.Verb, id = "rerun", c.Exec
+		t, _ = s.findTask(c.Task)
+	case *SkipTask:
+		i.Verb, i.Ref, id = "skip", c.Ref, c.Exec
+	case *JumpTo:
+		i.Verb, i.Ref, id = "jump", c.Ref, c.Exec
+	case *UpgradeExecution:
+		i.Verb, id = "upgrade", c.Exec
+	case *SetVariables:
+		i.Verb, id = "set_variables", c.Exec
+	case *ResetCallbacks:
+		i.Verb, id = "reset_callbacks", c.Exec
+	case *AssignTask:
+		i.Verb, i.Assignee = "assign", c.Assignee
+		t, _ = s.findTask(c.Task)
+	case *EscalateTask:
+		i.Verb = "escalate"
+		t, _ = s.findTask(c.Task)
+	case *Signal:
+		if c.Reason != "" { // else it is the everyday work of a program
+			i.Verb, i.Reason, id = "signal", c.Reason, c.Exec
+			t, _ = s.signaled(c)
+		}
+	case *UpdateTask:
+		if t, _ = s.taskToUpdate(c); t != nil && c.intervenes(t) {
+			i.Verb, i.Reason = "update", c.Reason
+		}
+	}
+	return id, t
+}
+
+// intervenes tells an update from progress, and from the reports of Conductor's workers, which have
+// no lease either: they replace the output of a task that was polled.
+func (c *UpdateTask) intervenes(t *task) bool {
+	if c.ExtendLease || c.Replace && t.polls > 0 {
+		return false
+	}
+	return c.Status != TaskStatusInProgress || c.Reason != ""
+}
+
+func (s *State) intervened(id ExecID, i Intervention) {
+	if e, ok := s.find(id); ok {
+		e = s.executions.Mut(e)
+		e.trace = e.trace.with(i)
+		s.spend(len(e.trace.bytes()) / payloadUnit)
+	}
+}
+
+// verifyTrace checks that a trace is within its bounds and in the order of time.
+func (s *State) verifyTrace(e *execution) error {
+	list := e.trace.list()
+	if e.trace != nil && (len(list) == 0 || len(list) > MaxInterventions || !s.since(Version4)) {
+		return broken("has a trace that is empty, too long, or of a later version")
+	}
+	for n, i := range list {
+		if i.Verb == "" || len(i.Reason) > MaxInterventionReason || n > 0 && i.At < list[n-1].At {
+			return broken("has an intervention without a verb, with too long a reason, or out of order")
+		}
+	}
+	return nil
+}

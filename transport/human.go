@@ -1,0 +1,93 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"strconv"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// humans serves HumanService.
+type humans struct{ s *Server }
+
+// List gives a page of the HUMAN tasks that wait.
+func (x *humans) List(ctx context.Context, req *apiv1.ListHumanTasksRequest) (*apiv1.ListHumanTasksResponse, error) {
+	q := fsm.HumanQuery{Assignee: req.Assignee, Limit: cmp.Or(int(req.Limit), fsm.DefaultPage)}
+	if q.Limit < 0 || q.Limit > fsm.MaxPage {
+		return nil, readError(badField("limit", "must be 0 to "+strconv.Itoa(fsm.MaxPage)))
+	}
+	if req.Cursor != "" {
+		var err error
+		if q.From, err = fsm.ParseID(req.Cursor); err != nil {
+			return nil, readError(badField("cursor", "must be the next of a page before"))
+		}
+	}
+	v, err := x.s.view(ctx, req.Read)
+	if err != nil {
+		return nil, err
+	}
+	q.Now = x.s.clusterTime(v)
+	page, next := v.HumanTasks(q)
+	resp := &apiv1.ListHumanTasksResponse{Next: taskIDText(next), Position: position(v).String()}
+	for i := range page {
+		resp.Tasks = append(resp.Tasks, humanTask(&page[i]))
+	}
+	return resp, nil
+}
+
+// Assign gives a task to somebody else.
+func (x *humans) Assign(ctx context.Context, req *apiv1.AssignHumanTaskRequest) (*apiv1.AssignHumanTaskResponse, error) {
+	id, err := x.target(ctx, req.TaskId)
+	if err != nil {
+		return nil, err
+	}
+	out, err := x.s.intervene(ctx, req, &fsm.AssignTask{Task: id, Assignee: req.Assignee})
+	if err != nil {
+		return nil, err
+	}
+	return &apiv1.AssignHumanTaskResponse{Position: out.Position.String()}, nil
+}
+
+// Escalate passes a task on to its next assignment.
+func (x *humans) Escalate(ctx context.Context, req *apiv1.EscalateHumanTaskRequest) (*apiv1.EscalateHumanTaskResponse, error) {
+	id, err := x.target(ctx, req.TaskId)
+	if err != nil {
+		return nil, err
+	}
+	out, err := x.s.intervene(ctx, req, &fsm.EscalateTask{Task: id})
+	if err != nil {
+		return nil, err
+	}
+	resp := &apiv1.EscalateHumanTaskResponse{Position: out.Position.String()}
+	if v, err := x.s.deps.Views.AtLeast(ctx, out.Position); err == nil { // it is done, so no error may follow
+		h, _ := v.HumanTask(id, v.Time())
+		resp.Assignee = validText(h.Assignee)
+	}
+	return resp, nil
+}
+
+// target reads the id of a task, in a cluster whose nodes all know the commands for it.
+func (x *humans) target(ctx context.Context, text string) (fsm.TaskID, error) {
+	id, err := taskID("taskId", text)
+	if err != nil {
+		return id, changeError(err)
+	}
+	known, err := x.s.knows(ctx, fsm.Version4)
+	if err == nil && !known {
+		err = changeError(&fsm.Rejection{Code: fsm.Conflict, Message: "tasks cannot be assigned until all nodes of the cluster have come up with this version: upgrade the others"})
+	}
+	return id, err
+}
+
+func humanTask(h *fsm.HumanTask) *apiv1.HumanTask {
+	m := &apiv1.HumanTask{
+		Task: task(&h.Task), Definition: h.Definition, Title: validText(h.Title), Assignee: validText(h.Assignee),
+		Escalates: instant(h.Escalates), NextAssignee: validText(h.Next), Overdue: h.Overdue, Schema: text(h.Schema), Due: instant(h.Due),
+	}
+	for _, p := range h.Problems {
+		m.Problems = append(m.Problems, &apiv1.Problem{Path: p.Path, Message: p.Message})
+	}
+	return m
+}

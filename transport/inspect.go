@@ -1,0 +1,53 @@
+package transport
+
+import (
+	"context"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// Inspect gives what it takes to show an execution.
+func (x *executions) Inspect(ctx context.Context, req *apiv1.InspectExecutionRequest) (*apiv1.InspectExecutionResponse, error) {
+	id, err := execID("executionId", req.ExecutionId)
+	if err != nil {
+		return nil, readError(err)
+	}
+	v, err := x.s.viewOf(ctx, req.Read, id)
+	if err != nil {
+		return nil, err
+	}
+	in, ok := v.Inspect(id)
+	if !ok {
+		return nil, readError(notFound("execution", req.ExecutionId))
+	}
+	resp := &apiv1.InspectExecutionResponse{
+		Execution: execution(&in.Execution), Definition: text(in.Execution.Source), More: in.More,
+		Position: position(v).String(), Now: instant(x.s.clusterTime(v)),
+	}
+	for i := range in.Tasks {
+		resp.Tasks = append(resp.Tasks, task(&in.Tasks[i]))
+	}
+	for i := range in.Folds {
+		resp.Folds = append(resp.Folds, fold(&in.Folds[i]))
+	}
+	for i := range in.Reasons {
+		resp.Reasons = append(resp.Reasons, waitReason(&in.Reasons[i]))
+	}
+	for _, i := range in.Interventions {
+		resp.Interventions = append(resp.Interventions, &apiv1.Intervention{
+			Verb: i.Verb, Reason: validText(i.Reason), Time: instant(i.At), Ref: validText(i.Ref), Assignee: i.Assignee,
+		})
+	}
+	return resp, nil
+}
+
+func fold(f *fsm.Fold) *apiv1.Fold {
+	m := &apiv1.Fold{Serial: f.Serial, Hidden: f.Hidden, Counts: map[string]int32{}}
+	for status, n := range f.Counts {
+		if n > 0 {
+			m.Counts[apiv1.Task_Status(status).String()] = n
+		}
+	}
+	return m
+}
