@@ -22,7 +22,7 @@ import (
 func newExecution(g *globals) *cobra.Command {
 	return group("execution", "Runs of a definition",
 		"  pawl execution start order --input '{\"id\":1}' --wait\n  pawl execution retry --query 'status = FAILED'", []string{"workflow", "wf", "run"},
-		append(newVerbs(g), newExecutionStart(g), newExecutionGet(g), newExecutionHistory(g), newExecutionList(g), newExecutionWhy(g), newExecutionWatch(g),
+		append(guardVerbs(g, newVerbs(g)), newExecutionStart(g), newExecutionGet(g), newExecutionHistory(g), newExecutionList(g), newExecutionWhy(g), newExecutionWatch(g),
 			newExecutionTrace(g), newExecutionSignal(g), newExecutionMessage(g), newExecutionExport(g))...)
 }
 

@@ -100,6 +100,7 @@ func (h *hints) ofAnswer(answer any) {
 	case *apiv1.ExplainExecutionResponse:
 		h.ofWaiting(a)
 	case *apiv1.Task:
+		h.add("task logs", a.Id)
 		h.add("execution get", cmp.Or(a.ChildId, a.ExecutionId))
 	case *apiv1.PollTasksResponse:
 		if len(a.Tasks) > 0 {
@@ -161,6 +162,9 @@ func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 			h.add("queue resume", r.Queue)
 		case r.Kind == fsm.WhySignal:
 			h.add("execution signal --ref "+shellWord(r.Ref), id)
+		case r.Kind == fsm.WhyUpdate:
+			h.add("task get", r.TaskId)
+			h.add("task update --help")
 		case r.Kind == fsm.WhyPaused && r.Depth == 0:
 			h.add("execution resume", id)
 		case r.Kind == fsm.WhyEnded && r.Depth == 0:
@@ -181,7 +185,13 @@ func (h *hints) ofCommand() {
 	switch {
 	case noun == "cluster" && verb == "status":
 		h.add("doctor")
+	case verb == "trace" && of == "ID":
+		h.add("execution history", args[0])
+	case verb == "logs" && of == "TASK":
+		h.add("task get", args[0])
 	case h.cmd.Flag("dry-run") == nil, verb == "apply": // it has changed nothing, or tells of each document
+	case noun == "human":
+		h.list()
 	case verb == "pause" && of != "":
 		h.add(noun+" resume", args[0])
 	case of == "ID":
@@ -250,7 +260,7 @@ func nextAfterError(cmd *cobra.Command, err error, p problem) []string {
 		h.add("execution why", cmd.Flags().Arg(0))
 	case placeholder(cmd, 0) == "ID" && cmd.Flags().NArg() == 1:
 		h.add("execution get", cmd.Flags().Arg(0))
-	case placeholder(cmd, 0) == "TASK" && cmd.Flags().NArg() == 1:
+	case placeholder(cmd, 0) == "TASK" && cmd.Flags().NArg() == 1 && flagText(cmd, "ref") == "":
 		h.add("task get", cmd.Flags().Arg(0))
 	}
 	return h.lines

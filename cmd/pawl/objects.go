@@ -11,7 +11,7 @@ import (
 )
 
 // documentFields are the fields in which the API carries JSON as a text.
-var documentFields = []string{"input", "output", "variables", "source"}
+var documentFields = []string{"input", "output", "variables", "source", "schema"}
 
 // withObjects takes the JSON of a message and puts, behind each text that holds a JSON object, the
 // object itself: outputObject behind output. Nothing is decoded into numbers, so digits and the order

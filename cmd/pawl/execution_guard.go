@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// guardVerbs has the commands that steer executions look at the cluster first, where going ahead
+// could do more than the user expects.
+func guardVerbs(g *globals, verbs []*cobra.Command) []*cobra.Command {
+	for _, c := range verbs {
+		goAhead := c.RunE
+		c.RunE = func(cmd *cobra.Command, ids []string) error {
+			mistaken := (len(ids) == 0) == (flagText(cmd, "query") == "") // which the verb tells
+			if mistaken || !isDryRun(cmd) && cmd.Name() != "terminate" {
+				return goAhead(cmd, ids)
+			}
+			answered := false
+			err := g.call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
+				if cmd.Name() == "terminate" {
+					warnOfLostReasons(ctx, cmd, c, ids)
+				}
+				if isDryRun(cmd) {
+					answered, err = dryRunOnOlderNodes(ctx, g, cmd, c)
+				}
+				return err
+			})
+			if err != nil || answered {
+				return err
+			}
+			return goAhead(cmd, ids)
+		}
+	}
+	return verbs
+}
+
+// dryRunOnOlderNodes answers for a cluster that may have a node of before Version4: that would skip
+// the field dry_run, which it does not know, and make the change.
+func dryRunOnOlderNodes(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client) (answered bool, _ error) {
+	if cmd.Name() == "upgrade" && cmd.Flags().NArg() == 1 { // its own call has always had the field
+		return false, nil
+	}
+	const knows = uint32(fsm.Version4)
+	st, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
+	if err != nil || st.StateVersion >= knows || len(st.Members) == 1 && st.NewestVersion >= knows {
+		return false, err
+	}
+	if cmd.Flags().NArg() > 0 {
+		return true, refusalf("conflict", "dry-run: needs --query until all nodes are upgraded")
+	}
+	ids, err := selected(ctx, c, flagText(cmd, "query"), cmd.Name() == "terminate" || cmd.Name() == "delete")
+	if err != nil {
+		return true, err
+	}
+	fmt.Fprintln(cmd.ErrOrStderr(), "warning: which of these would be refused is not known until all nodes are upgraded")
+	return true, printIDs(g, cmd, ids)
+}
+
+// warnWithin is how long a warning may hold up what it warns of.
+const warnWithin = 5 * time.Second
+
+// warnOfLostReasons tells that terminate, as in Conductor, also takes executions that have failed. Of
+// many ids it looks at the first maxIDs/4, which fit into a query.
+func warnOfLostReasons(ctx context.Context, cmd *cobra.Command, c *pawl.Client, ids []string) {
+	ctx, cancel := context.WithTimeout(ctx, warnWithin)
+	defer cancel()
+	which := flagText(cmd, "query")
+	if len(ids) > 0 {
+		which = "workflowId IN (" + strings.Join(distinct(ids[:min(len(ids), maxIDs/4)], queryLiteral), ",") + ")"
+	}
+	// A warning is no reason to fail.
+	res, _ := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: "(" + which + ") AND status IN (FAILED, TIMED_OUT)", Limit: 1})
+	for _, e := range res.GetExecutions() {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: terminate replaces the status and reason of executions that have failed, such as %s: %s\n",
+			e.Id, cutLine(rootCause(e.Reason), maxCause))
+	}
+}

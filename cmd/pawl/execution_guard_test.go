@@ -1,0 +1,56 @@
+package main
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+)
+
+// halfUpgraded tells of a cluster that still has an older node.
+type halfUpgraded struct {
+	apiv1connect.UnimplementedClusterServiceHandler
+}
+
+func (halfUpgraded) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv1.ClusterStatusResponse, error) {
+	return &apiv1.ClusterStatusResponse{StateVersion: uint32(fsm.Version3), NewestVersion: uint32(fsm.Newest), Members: []*apiv1.Member{{}, {}, {}}}, nil
+}
+
+// onlyLists fails every other call.
+type onlyLists struct {
+	apiv1connect.UnimplementedExecutionServiceHandler
+}
+
+func (onlyLists) List(context.Context, *apiv1.ListExecutionsRequest) (*apiv1.ListExecutionsResponse, error) {
+	return &apiv1.ListExecutionsResponse{Executions: []*apiv1.Execution{{Id: "found"}}}, nil
+}
+
+func TestDryRunIsNotSentToNodesThatWouldCarryItOut(t *testing.T) {
+	mux := http.NewServeMux()
+	mux.Handle(apiv1connect.NewClusterServiceHandler(halfUpgraded{}))
+	mux.Handle(apiv1connect.NewExecutionServiceHandler(onlyLists{}))
+	s := httptest.NewUnstartedServer(mux)
+	s.Config.Protocols = new(http.Protocols)
+	s.Config.Protocols.SetUnencryptedHTTP2(true)
+	s.Start()
+	defer s.Close()
+	t.Setenv("PAWL_ADDR", s.URL)
+	d := &desk{reader{t: t}}
+	d.want(0, "execution delete --query def=order --dry-run", "found\n")
+	d.want(exitRefused, "execution rerun found --dry-run", "until all nodes are upgraded")
+}
+
+func TestTerminateWarnsOfTheFailureThatItReplaces(t *testing.T) {
+	d := newDesk(t)
+	d.document("execution start order")
+	if r := d.want(0, "execution terminate $executionId --dry-run"); r.errs != "" {
+		t.Errorf("got %q, want no warning for one that runs", r.errs)
+	}
+	d.want(0, "task update --execution $executionId --ref pay --status FAILED --reason declined")
+	d.want(0, "execution terminate --query def=order --dry-run", "$executionId: declined")
+	d.want(0, "execution terminate $executionId", "$executionId: declined")
+}
