@@ -13,12 +13,16 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/snap"
 	"github.com/pawlhq/pawl/fsm"
 )
 
 const (
 	// healthEvery is how often a node tells the others how it is.
 	healthEvery = time.Second
+	// appliedEvery is how often it tells how far it is, while that moves: what is a second old
+	// looks like lag.
+	appliedEvery = 100 * time.Millisecond
 	// aliveFor is how long a node counts as alive after it was heard.
 	aliveFor = 3 * healthEvery
 	// transferHold is how long a hand-over waits for what is under way to drain.
@@ -42,6 +46,7 @@ type Members struct {
 	suggest  func(id fsm.NodeID, addr string) // to the address book
 	cluster  string
 	space    *Space
+	snaps    *snap.Store
 
 	config atomic.Pointer[[]raft.Server] // as last asked of raft
 
@@ -61,9 +66,16 @@ type health struct {
 	ClientAddr string
 	PeerAddr   string
 	Version    string
-	Room       Room      // none from nodes before it was told
-	Met        []meeting // the other members that it has links with
+	Room       Room         // none from nodes before it was told
+	Met        []meeting    // the other members that it has links with
+	Snapshot   SnapshotMark // none from nodes before it was told
 	at         time.Time
+}
+
+// SnapshotMark names the newest snapshot of a node. What is not known is 0.
+type SnapshotMark struct {
+	Index   uint64
+	Written fsm.Millis
 }
 
 // meeting is where a node was met. Who has lost it learns so where to look.
@@ -96,6 +108,7 @@ type MemberStatus struct {
 	Applied    uint64 // 0 when unknown
 	Lag        uint64 // entries behind this node's commit index
 	Room       Room
+	Snapshot   SnapshotMark
 	Role       fsm.Role // what it is to be
 	Waits      string   // why it is not yet that, as the rest of a sentence
 }
@@ -178,11 +191,21 @@ func (m *Members) room(id fsm.NodeID) Room {
 func (m *Members) Run(ctx context.Context) error {
 	tick := time.NewTicker(healthEvery)
 	defer tick.Stop()
+	often := time.NewTicker(appliedEvery)
+	defer often.Stop()
+	m.tell(m.others()...)
+	m.keep()
+	var told uint64
 	for {
-		m.tell(m.others()...)
-		m.keep()
 		select {
 		case <-tick.C:
+			m.tell(m.others()...)
+			m.keep()
+		case <-often.C:
+			if applied := m.replica.Applied(); applied != told {
+				told = applied
+				m.tellApplied(applied)
+			}
 		case <-ctx.Done():
 			return nil
 		}
@@ -194,6 +217,7 @@ func (m *Members) tell(others ...fsm.NodeID) {
 	b, err := pack(health{
 		Wall: m.clock.wall().UnixMilli(), Applied: m.replica.Applied(),
 		ClientAddr: m.ownClientAddr(), PeerAddr: m.peerAddr(), Version: m.version, Room: m.space.Room(), Met: m.met(),
+		Snapshot: m.snapshot(),
 	})
 	if err != nil {
 		m.log.Error("health not told", "err", err)
@@ -205,6 +229,32 @@ func (m *Members) tell(others ...fsm.NodeID) {
 			m.log.Debug("health not told", "peer", id, "err", err)
 		}
 	}
+}
+
+func (m *Members) tellApplied(index uint64) {
+	var w out
+	w.num(index)
+	for _, id := range m.others() {
+		_ = m.links.Cast(id, peer.Applied, w.b) // the next health has it too
+	}
+}
+
+// hearApplied takes how far another node is, on the goroutine of the link.
+func (m *Members) hearApplied(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
+	r := in{b: b}
+	index := r.num()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if h, ok := m.heard[from]; ok && r.err == nil {
+		h.Applied = index
+		m.heard[from] = h
+	}
+	return nil, r.err
+}
+
+func (m *Members) snapshot() SnapshotMark {
+	index, written := m.snaps.Newest()
+	return SnapshotMark{Index: index, Written: fsm.Millis(max(0, written.UnixMilli()))}
 }
 
 // met lists the members that this node has links with.
@@ -277,6 +327,7 @@ func (m *Members) Status() Status {
 	servers := m.servers()
 	wanted := m.shape(slices.Collect(m.replica.View().Members()), servers, nil)
 	wanted.ahead()
+	own := m.snapshot()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
@@ -289,11 +340,11 @@ func (m *Members) Status() Status {
 		e := MemberStatus{
 			ID: id, ClientAddr: k.ClientAddr, PeerAddr: k.PeerAddr, Version: h.Version, Voter: v.Suffrage == raft.Voter,
 			Leader: id == leader, Self: id == m.self, Alive: !h.at.IsZero() && now.Sub(h.at) < aliveFor, Applied: h.Applied,
-			Room: h.Room, Role: wanted.member(id).Role, Waits: wanted.waits[id],
+			Room: h.Room, Snapshot: h.Snapshot, Role: wanted.member(id).Role, Waits: wanted.waits[id],
 		}
 		if e.Self {
 			e.ClientAddr, e.PeerAddr, e.Version = m.ownClientAddr(), m.peerAddr(), m.version
-			e.Alive, e.Applied, e.Room = true, s.Applied, m.space.Room()
+			e.Alive, e.Applied, e.Room, e.Snapshot = true, s.Applied, m.space.Room(), own
 		}
 		if e.Applied < s.Committed {
 			e.Lag = s.Committed - e.Applied

@@ -39,6 +39,7 @@ type Parts struct {
 	Space      *Space
 	Digests    *Digests
 	History    *History
+	Activity   *Activity
 	Guard      *guard.Guard
 	Net        *peer.Net
 	Raft       *raft.Raft
@@ -329,7 +330,7 @@ func (p *Parts) build(ids *identities) error {
 	p.Members = &Members{
 		self: id.Node, cfg: p.cfg, links: p.Net, log: log, lead: p.Leadership, replica: p.Replica, proposer: p.Proposer, clock: p.Clock,
 		version: p.deps.Version, peerAddr: p.peerAddr, suggest: p.Net.Book().Suggest, cluster: p.Cluster, known: map[fsm.NodeID]Member{}, heard: map[fsm.NodeID]health{}, store: ids,
-		changed: make(chan struct{}, 1),
+		changed: make(chan struct{}, 1), snaps: p.stores.snaps,
 	}
 	for _, m := range members {
 		p.Members.known[m.ID] = m
@@ -345,6 +346,7 @@ func (p *Parts) build(ids *identities) error {
 	p.Space = &Space{cfg: p.cfg, members: p.Members, logs: p.stores.log, snaps: p.stores.snaps, log: log}
 	p.Members.space, p.Proposer.refuses = p.Space, p.Space.Refuses
 	p.Digests = &Digests{self: id.Node, cfg: p.cfg, links: p.Net, members: p.Members, log: log, exit: p.deps.Exit, heard: map[fsm.NodeID]*marks{}}
+	p.Activity = &Activity{self: id.Node, links: p.Net, members: p.Members, lead: p.Leadership, tally: &p.Proposer.tally, log: log, missed: make(chan struct{}, 1)}
 	p.join()
 	if err := p.start(id, members); err != nil {
 		return err

@@ -27,7 +27,7 @@ func (h *History) Past(ctx context.Context, v fsm.View) fsm.Past {
 			return k, nil
 		},
 		scan: func(q fsm.PastQuery) iter.Seq2[*fsm.Kept, error] {
-			all := h.Scan(ctx, history.Scan{At: at, Any: q.Any, From: q.From, To: q.To, Oldest: q.Oldest,
+			all := h.Scan(ctx, history.Scan{At: at, Any: q.Any, From: q.From, To: q.To, Oldest: q.Oldest, LeftFrom: q.LeftFrom,
 				Behind: history.Key{Created: q.BehindAt, Exec: q.Behind}})
 			return func(yield func(*fsm.Kept, error) bool) {
 				for k, err := range all {

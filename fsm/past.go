@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/pawlhq/pawl/fsm/search"
+import (
+	"github.com/pawlhq/pawl/fsm/query"
+	"github.com/pawlhq/pawl/fsm/search"
+)
 
 // Past is where executions are that have left State, as of the index of one View.
 type Past interface {
@@ -57,6 +60,8 @@ type PastQuery struct {
 	Any [][]uint64
 	// From and To bound when an execution was created, both included.
 	From, To Millis
+	// LeftFrom is when it left State at the earliest.
+	LeftFrom Millis
 	// Behind is the execution behind which to begin, zero for the beginning; BehindAt is when it
 	// was created.
 	Behind   ExecID
@@ -96,6 +101,11 @@ func (v View) timeline(spans []span, q PastQuery, past Past) *timeline {
 func pastQuery(s *search.Search, behind timeKey, oldest bool) PastQuery {
 	q := PastQuery{Any: s.Needs(), Behind: behind.exec, BehindAt: behind.created, Oldest: oldest}
 	q.From, q.To = startTimes(s.Condition())
+	for _, c := range partsOf(s.Condition()) { // nothing leaves before it has ended
+		if c.Field == search.End && (c.Op == query.Greater || c.Op == query.GreaterOrEqual) && c.Values[0].Whole {
+			q.LeftFrom = max(q.LeftFrom, Millis(c.Values[0].Num))
+		}
+	}
 	return q
 }
 

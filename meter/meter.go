@@ -98,6 +98,39 @@ func (h *Histogram) Observe(took time.Duration) {
 	h.nanos.Add(int64(took))
 }
 
+// Counts is what a Histogram has counted, by bucket.
+type Counts [len(bounds) + 1]uint64
+
+// Since gives what was counted after mark, and moves mark to now.
+func (h *Histogram) Since(mark *Counts) (c Counts) {
+	for i := range c {
+		now := h.counts[i].Load()
+		c[i], mark[i] = now-mark[i], now
+	}
+	return c
+}
+
+// Quantile estimates the time that a share of them, above 0 and up to 1, stayed within, as if those
+// of a bucket were spread evenly. It is 0 when there are none.
+func (c Counts) Quantile(share float64) time.Duration {
+	var rank, low float64
+	for _, n := range c {
+		rank += float64(n)
+	}
+	if rank *= share; rank == 0 {
+		return 0
+	}
+	for i, high := range bounds {
+		n := float64(c[i])
+		if rank <= n {
+			low += (high - low) * rank / n
+			break
+		}
+		rank, low = rank-n, high
+	}
+	return time.Duration(low * float64(time.Second))
+}
+
 // samples are figures as the client library collects them.
 type samples []Sample
 

@@ -78,6 +78,7 @@ func (h *host) giveLocked(l fsm.Leased) {
 	delete(h.slots, n)
 	delete(st.open, n)
 	h.held.add(st, l, h.clock.Now())
+	st.handed.add(time.Now())
 	if !st.once {
 		h.out.drop = append(h.out.drop, n)
 		st.pump.push(l)

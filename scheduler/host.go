@@ -36,6 +36,7 @@ type host struct {
 	slots      map[uint64]*stream // ungranted
 	bytes      int                // of all streams
 	domains    map[fsm.Queue]*domain
+	pollers    map[pollerKey]*poller
 	out        outbox
 	in         inbox
 	held       held
@@ -49,7 +50,8 @@ type stream struct {
 	number uint64 // see fsm.SlotSpec
 	queues []fsm.Queue
 	once   bool
-	bytes  int // see specBytes
+	bytes  int    // see specBytes
+	handed *speed // polls of one worker and queue share it
 
 	told    bool // the leader of this term knows it
 	unsent  []uint64
@@ -78,6 +80,7 @@ func newHost(node fsm.NodeID, boot uint32, clock Clock, b *books) *host {
 		streams: map[fsm.StreamID]*stream{},
 		slots:   map[uint64]*stream{},
 		domains: map[fsm.Queue]*domain{},
+		pollers: map[pollerKey]*poller{},
 		in:      inbox{late: map[uint64]fsm.Leased{}},
 		held:    newHeld(),
 	}
@@ -145,6 +148,7 @@ func (h *host) park(ctx context.Context, sp fsm.SlotSpec) (*stream, error) {
 	h.streams[st.id] = st
 	st.bytes = specBytes(&sp)
 	h.bytes += st.bytes
+	st.handed = h.seeLocked(st)
 	h.joinDomainsLocked(st)
 	h.openLocked(st, sp.Credit)
 	h.queueLocked(st)
@@ -270,6 +274,7 @@ func (h *host) finishLocked(st *stream) {
 	}
 	h.held.orphan(st)
 	if st.pump == nil {
+		h.seeLocked(st)
 		close(st.sink)
 		return
 	}
@@ -301,8 +306,9 @@ func (h *host) pollDomainLocked(q fsm.Queue, d *domain, now time.Time) {
 }
 
 // refreshLocked keeps the queues of domains active while streams serve them, and
-// forgets those that nobody has served for long.
+// forgets those that nobody has served for long, as it does workers that poll no more.
 func (h *host) refreshLocked(now time.Time) {
+	h.forgetPollersLocked(now)
 	for q, d := range h.domains {
 		if d.streams > 0 {
 			h.pollDomainLocked(q, d, now)

@@ -53,7 +53,6 @@ func (n *network) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 // unimplemented, but for Status.
 type fakeNode struct {
 	apiv1connect.UnimplementedExecutionServiceHandler
-	apiv1connect.UnimplementedWorkerServiceHandler
 	apiv1connect.UnimplementedClusterServiceHandler
 
 	addr   string
@@ -226,6 +225,10 @@ type workHandler struct{ *fakeNode }
 
 func (f workHandler) Work(ctx context.Context, conn *connect.BidiStream[apiv1.WorkRequest, apiv1.WorkResponse]) error {
 	return f.work(ctx, conn)
+}
+
+func (f workHandler) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*apiv1.ListWorkersResponse, error) {
+	return apiv1connect.UnimplementedWorkerServiceHandler{}.List(ctx, req)
 }
 
 type clusterHandler struct{ *fakeNode }

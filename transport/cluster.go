@@ -56,6 +56,8 @@ func (c *cluster) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv1.C
 			Warnings:      m.Warnings,
 			Role:          apiv1.MemberRole(m.Role),
 			Waits:         m.Waits,
+			SnapshotIndex: m.SnapshotIndex,
+			SnapshotTime:  instant(m.SnapshotTime),
 		})
 	}
 	return resp, nil

@@ -102,6 +102,35 @@ type Member struct {
 	Warnings []string
 	Role     fsm.Role // what it is to be
 	Waits    string   // why it is not yet that, as the rest of a sentence
+	// SnapshotIndex and SnapshotTime are of its newest snapshot, 0 when unknown.
+	SnapshotIndex uint64
+	SnapshotTime  fsm.Millis
+}
+
+// Overview knows what goes on at all nodes and is no part of State. It is called by many goroutines
+// at once.
+type Overview interface {
+	// Activity gives what the cluster did lately, oldest first, without asking others.
+	Activity() []Sample
+	// Workers asks every node for its own, and names those that did not answer soon.
+	Workers(ctx context.Context) (all []Worker, unreached []string)
+}
+
+// Sample is what the cluster did in the seconds before End. Rates are by the second.
+type Sample struct {
+	End                                      fsm.Millis
+	Started, Completed, Failed, Tasks        float64
+	CommitP50, CommitP99, QueueP50, QueueP99 time.Duration
+}
+
+// Worker is all streams and polls of one name at one node.
+type Worker struct {
+	Name, Node string
+	Queues     []fsm.Queue
+	Polls      bool          // it has no stream
+	Free       int           // slots
+	Rate       float64       // tasks a second that it was handed lately
+	Silent     time.Duration // since its last poll ended; 0 while a stream or poll is open
 }
 
 // Events is a cursor over the entries that this node applies.
@@ -175,6 +204,7 @@ type Deps struct {
 	Views    Views
 	Parking  Parking
 	Cluster  Cluster
+	Overview Overview
 	Scripts  Scripts
 	Secrets  Secrets
 	Schemas  Schemas

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"time"
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -34,7 +35,32 @@ func (x *executions) List(ctx context.Context, req *apiv1.ListExecutionsRequest)
 	for i := range page.Items {
 		resp.Executions = append(resp.Executions, execution(&page.Items[i]))
 	}
+	if req.Tally {
+		if resp.Statuses, resp.StatusesPartial, err = x.s.tally(ctx, v, q); err != nil {
+			return nil, readError(err)
+		}
+	}
 	return resp, nil
+}
+
+// countWithin bounds how long a count reads executions from the disk: pages ask again and again.
+const countWithin = time.Second
+
+// tally counts what a query selects, by the names of statuses.
+func (s *Server) tally(ctx context.Context, v fsm.View, q fsm.Query) (statuses map[string]int64, partial bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, countWithin)
+	defer cancel()
+	q.Past = s.past(ctx, v)
+	t, err := v.Tally(q)
+	late := ctx.Err() != nil
+	if err != nil && !late {
+		return nil, false, err
+	}
+	statuses = map[string]int64{}
+	for status := fsm.Running; status <= fsm.Terminated; status++ {
+		statuses[status.String()] = int64(t.Of[status])
+	}
+	return statuses, t.Partial || late, nil
 }
 
 // List gives a page of the tasks that are asked for.

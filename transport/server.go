@@ -72,6 +72,7 @@ type Server struct {
 	clients    atomic.Int64 // connections
 	uploads    *budget
 	reclaimer  *reclaimer
+	failures   *failures
 }
 
 // New gives a server that is ready to serve. It starts nothing.
@@ -84,6 +85,7 @@ func New(d Deps) *Server {
 		s.deps.After = time.After
 	}
 	s.reclaimer = newReclaimer(&s.deps)
+	s.failures = &failures{turn: make(chan struct{}, 1)}
 	streams := map[string]bool{
 		apiv1connect.WorkerServiceWorkProcedure:       true,
 		apiv1connect.ExecutionServiceSessionProcedure: true,

@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"iter"
 	"math"
+	"slices"
 
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -21,6 +22,8 @@ type Scan struct {
 	From, To fsm.Millis // created within, both included; a To of 0 is no end
 	Behind   Key        // begin behind it, unless zero
 	Oldest   bool       // oldest first; otherwise newest first, and of one time the higher id first
+	// LeftFrom is when they left State at the earliest. Nodes of older programs leave it aside.
+	LeftFrom fsm.Millis
 }
 
 // Scan gives executions in the order of time. When some may be missing it gives a *HoleError for
@@ -88,7 +91,7 @@ func (w *walk) begin() {
 		}
 	}
 	for _, b := range now.blocks {
-		if b.number == 0 || b.span.From >= w.At || b.newest < w.From || b.oldest > w.To {
+		if b.number == 0 || b.span.From >= w.At || b.newest < w.From || b.oldest > w.To || !slices.ContainsFunc(b.tallies, w.recent) {
 			continue
 		}
 		first := Key{b.newest, fsm.ExecID{Hi: math.MaxUint64, Lo: math.MaxUint64}}
@@ -103,13 +106,16 @@ func (w *walk) begin() {
 	heap.Init(w)
 }
 
+// recent reports whether some of a tally left late enough.
+func (w *walk) recent(t tally) bool { return t.last.Millis() >= w.LeftFrom }
+
 // before reports whether a comes before b in the order that is wanted.
 func (w *walk) before(a, b Key) bool { return (a.Compare(b) < 0) == w.Oldest && a != b }
 
 // wants reports whether a scan is to give an execution. It is as in Store.shown, but for the index.
 func (w *walk) wants(r *record) bool {
 	return r.Created >= w.From && r.Created <= w.To && (w.Behind.IsZero() || w.before(w.Behind, Key{r.Created, r.Exec})) &&
-		meets(w.Any, r.has) && w.store.shown(r, w.At)
+		r.LeftAt.Millis() >= w.LeftFrom && meets(w.Any, r.has) && w.store.shown(r, w.At)
 }
 
 // open puts what a block has in its places, unless its filter says that nothing is wanted.

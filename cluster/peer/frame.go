@@ -35,6 +35,10 @@ const (
 	Leases                     // leased tasks, to the node that has their slots
 	History                    // ended executions, for a node that lacks some
 	Committed                  // a Commit, from the leader
+	Applied                    // how far a node has applied the log
+	Pulse                      // what a leader has counted just now
+	Pulses                     // asks what leaders have counted lately
+	Workers                    // asks who works at a node
 )
 
 // What nodes say before they are members of one cluster.

@@ -77,6 +77,7 @@ type Store struct {
 type file struct {
 	term, index uint64
 	state       state
+	written     time.Time          // zero when the file system does not tell
 	meta        *raft.SnapshotMeta // once it is good
 	notes       []byte             // once it is good
 }
@@ -133,6 +134,9 @@ func (s *Store) scan() error {
 	}
 	for _, e := range entries {
 		if f, ok := parseName(e.Name()); ok {
+			if info, err := e.Info(); err == nil {
+				f.written = info.ModTime()
+			}
 			s.files = append(s.files, f)
 		}
 	}
@@ -298,6 +302,19 @@ func (s *Store) List() ([]*raft.SnapshotMeta, error) {
 	return out, nil
 }
 
+// Newest gives the index of the newest snapshot that is known to be good and when it was written,
+// zeros when there is none. It reads nothing.
+func (s *Store) Newest() (index uint64, written time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, f := range s.files {
+		if f.state == good {
+			return f.index, f.written
+		}
+	}
+	return 0, time.Time{}
+}
+
 // Open returns a snapshot and its stream. The stream stays readable when the
 // snapshot is replaced or removed meanwhile. An error while reading that is a
 // *guard.Damaged has made List forget the snapshot.
@@ -360,6 +377,7 @@ func (s *Store) find(id string) (*file, error) {
 // publish takes in a snapshot that is in place and removes what it makes
 // superfluous: good ones beyond keep, and damaged ones older than those.
 func (s *Store) publish(f *file) error {
+	f.written = s.opts.Now()
 	s.mu.Lock()
 	s.files = slices.DeleteFunc(s.files, func(old *file) bool { return old.id() == f.id() })
 	s.files = append(s.files, f)

@@ -6,25 +6,26 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/builtin"
+	"github.com/pawlhq/pawl/cmd/pawl/local"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/cmd/pawl/shop"
 )
 
 type devFlags struct {
 	listen, data, profile, logLevel, allow, hosts string
 	nodes                                         int
+	example                                       bool
 }
 
 func newDev(g *globals) *cobra.Command {
@@ -33,12 +34,20 @@ func newDev(g *globals) *cobra.Command {
 		Use: "dev", Short: "Run a cluster in one process, for development",
 		Long: `Run a cluster of real nodes in this process, on loopback only. Without --data it keeps
 everything in memory and forgets it at the end. The first node has the address of --listen,
-the others the ports above it.`,
-		Example: "  pawl dev\n  pawl dev --data ./pawl-data --nodes 1", Args: noArgs,
+the others the ports above it. Each serves the console at / and the manual at /docs.
+
+On a terminal an example is at work: a shop with a worker of its own, whose names all begin
+with example_. Some orders fail until they are retried, and large ones wait for approval.
+When the output goes to a program or a file, or is JSON, there is none without --example.
+
+The console can kill the leader, and so can POST /dev/kill-leader. The node comes back with
+its data after 5 seconds; the first address answers all the while.`,
+		Example: "  pawl dev\n  pawl dev --example=false\n  pawl dev --data ./pawl-data --nodes 1", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return dev(cmd, g, f) },
 	}
-	c.Flags().StringVar(&f.listen, "listen", env("PAWL_LISTEN", "127.0.0.1:8080"), "address of the first node (PAWL_LISTEN)")
+	c.Flags().StringVar(&f.listen, "listen", env("PAWL_LISTEN", defaultAddress), "address of the first node (PAWL_LISTEN)")
 	c.Flags().StringVar(&f.data, "data", os.Getenv("PAWL_DATA"), "folder to keep the data in; memory when empty (PAWL_DATA)")
+	c.Flags().BoolVar(&f.example, "example", false, "have an example shop at work (default true on a terminal, unless the output is JSON)")
 	c.Flags().IntVar(&f.nodes, "nodes", 3, "1, 3 or 5 nodes")
 	c.Flags().StringVar(&f.profile, "profile", env("PAWL_PROFILE", "fast"), "lan, fast or wan: how soon a silent leader is noticed (PAWL_PROFILE)")
 	c.Flags().StringVar(&f.logLevel, "log-level", env("PAWL_LOG_LEVEL", devLogLevel), "debug, info, warn or error (PAWL_LOG_LEVEL)")
@@ -48,7 +57,7 @@ the others the ports above it.`,
 }
 
 // devLogLevel is the default: what heals is told, but not while all nodes start or end
-// together.
+// together, or one was killed on purpose.
 const devLogLevel = "warn"
 
 // calmHandler keeps warnings back while it is calm: nodes that all start, or all end, at
@@ -79,60 +88,52 @@ func dev(cmd *cobra.Command, g *globals, f devFlags) error {
 	if err != nil {
 		return err
 	}
+	if !cmd.Flags().Changed("example") { // programs expect an empty cluster
+		f.example = !g.json() && onTerminal(cmd.OutOrStdout())
+	}
 	began := time.Now()
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
+	var nodes *local.Cluster
 	var ready atomic.Bool
 	if f.logLevel == devLogLevel {
-		log = slog.New(calmHandler{log.Handler(), func() bool { return !ready.Load() || ctx.Err() != nil }})
+		log = slog.New(calmHandler{log.Handler(), func() bool { return !ready.Load() || ctx.Err() != nil || !nodes.Whole() }})
 	}
-	nodes, wait := runAll(ctx, cancel, cfgs, log)
-	if err := waitReady(ctx, cfgs, nodes); err == nil {
+	if nodes, err = local.Listen(cfgs, server.Options{Log: log, Version: version, Quick: true, Manual: builtInManual}); err != nil {
+		return err
+	}
+	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // the example gives its tasks back first
+	ended := make(chan error, 1)
+	go func() {
+		defer cancel()
+		ended <- nodes.Run(running)
+	}()
+	if nodes.Ready(ctx) {
 		ready.Store(true)
-		tellDev(cmd, g, f, nodes(), time.Since(began))
+		took := time.Since(began)
+		err = useDev(ctx, f, nodes.Addresses(), func() { tellDev(cmd, g, f, nodes.Addresses(), took) })
 	}
-	return wait()
+	if ctx.Err() != nil {
+		err = nil // it was cut short, which is no fault of the example
+	}
+	cancel()
+	stop()
+	return errors.Join(err, <-ended)
 }
 
-// runAll opens and runs the nodes. Those that found a cluster wait for one another, so
-// each runs as soon as it is open. When one ends, the others are asked to.
-func runAll(ctx context.Context, cancel func(), cfgs []server.Config, log *slog.Logger) (nodes func() []*server.Node, wait func() error) {
-	var mu sync.Mutex
-	open := make([]*server.Node, len(cfgs))
-	var running sync.WaitGroup
-	errs := make([]error, len(cfgs))
-	for i, c := range cfgs {
-		running.Go(func() {
-			defer cancel()
-			n, err := server.Open(ctx, c, server.Options{Log: log.With("node", i+1), Version: version, Quick: true, Manual: builtInManual})
-			if err != nil {
-				if !errors.Is(err, context.Canceled) {
-					errs[i] = err
-				}
-				return
-			}
-			mu.Lock()
-			open[i] = n
-			mu.Unlock()
-			errs[i] = n.Run(ctx)
-		})
+// useDev has the example at work, if it is wanted, until ctx ends. It calls tell once all is there.
+func useDev(ctx context.Context, f devFlags, addrs []string, tell func()) error {
+	if !f.example {
+		tell()
+		<-ctx.Done()
+		return nil
 	}
-	nodes = func() []*server.Node {
-		mu.Lock()
-		defer mu.Unlock()
-		var out []*server.Node
-		for _, n := range open {
-			if n != nil {
-				out = append(out, n)
-			}
-		}
-		return out
+	s, err := shop.Open(ctx, addrs)
+	if err != nil {
+		return fmt.Errorf("%w; --example=false starts without it", err)
 	}
-	wait = func() error {
-		running.Wait()
-		return errors.Join(errs...)
-	}
-	return nodes, wait
+	tell()
+	return s.Run(ctx)
 }
 
 const maxPort = 65535
@@ -230,42 +231,40 @@ func devKey(f devFlags) (string, error) {
 	return key, os.WriteFile(name, []byte(key+"\n"), 0o600)
 }
 
-// waitReady waits until every node serves.
-func waitReady(ctx context.Context, cfgs []server.Config, nodes func() []*server.Node) error {
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		ready := 0
-		for _, n := range nodes() {
-			if server.Ready(ctx, n.Addr()) {
-				ready++
-			}
-		}
-		if ready == len(cfgs) {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
-	}
-}
+// What to type next, with the example and without.
+const (
+	nextInShop = `An example shop is at work (--example=false leaves it out). Some orders fail:
+find out why and repair one, in the console or in another terminal.
+  pawl execution list --status FAILED
+  pawl execution retry ID
+  pawl top
+`
+	nextAlone = `Next, in another terminal:
+  pawl definition apply FILE
+  pawl execution start NAME
+  pawl top
+`
+)
 
-func tellDev(cmd *cobra.Command, g *globals, f devFlags, nodes []*server.Node, took time.Duration) {
-	var addrs []string
-	for _, n := range nodes {
-		addrs = append(addrs, n.Addr())
-	}
+func tellDev(cmd *cobra.Command, g *globals, f devFlags, addrs []string, took time.Duration) {
+	console := "http://" + addrs[0] + "/"
 	if g.json() {
-		_ = printJSON(cmd, map[string]any{"addresses": addrs, "ready_ms": took.Milliseconds()}) // a closed pipe ends nothing
+		_ = printJSON(cmd, map[string]any{ // a closed pipe ends nothing
+			"addresses": addrs, "ready_ms": took.Milliseconds(), "console": console, "manual": console + "docs", "example": f.example})
 		return
 	}
-	where := "in memory"
+	where, end, next := "memory", "^C ends it and forgets everything; --data FOLDER keeps it.", nextAlone
 	if f.data != "" {
-		where = "in " + f.data
+		where, end = f.data, "^C ends it."
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%d nodes ready in %s, data %s\n  PAWL_ADDR=%s\n", len(nodes), took.Round(time.Millisecond), where, strings.Join(addrs, ","))
-	fmt.Fprintf(cmd.OutOrStdout(), "next: pawl definition apply FILE, or pawl cluster status; ^C ends it\n")
-	http.DefaultClient.CloseIdleConnections()
+	if f.example {
+		next = nextInShop
+	} else if !cmd.Flags().Changed("example") {
+		next += "With --example a small shop is at work, so that there is something to see.\n"
+	}
+	if !strings.HasPrefix(g.address+",", addrs[0]+",") { // by themselves commands would look elsewhere
+		next = strings.ReplaceAll(next, "  pawl ", "  pawl --address "+addrs[0]+" ")
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "%s ready in %s, data in %s\n  PAWL_ADDR=%s\n  console  %s\n  manual   %sdocs\n\n%s\n%s\n",
+		count(len(addrs), "node"), took.Round(time.Millisecond), where, strings.Join(addrs, ","), console, console, next, end)
 }

@@ -53,7 +53,7 @@ wrong cluster or identity, 70 to 74 for faults that its log names.`,
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{err} })
 	g.flags(root)
 	root.AddCommand(
-		newDev(g), newServer(), newDemo(g), newSandbox(), newChaos(g), newBench(g),
+		newDev(g), newServer(), newDemo(g), newSandbox(), newChaos(g), newBench(g), newTop(g),
 		newDefinition(g), newExecution(g), newTask(g), newHuman(g), newWorker(g), newQueue(g), newSchedule(g), newHandler(g), newListener(g),
 		newIntegration(g), newSchema(g), newSecret(g), newEnv(g), newImport(g), newCluster(g), newNode(g), newRetention(g), newBackup(g), newDoctor(g), newVersion(g), newEvalWorker(),
 	)

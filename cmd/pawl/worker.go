@@ -19,7 +19,7 @@ import (
 )
 
 func newWorker(g *globals) *cobra.Command {
-	return group("worker", "Workers", "  pawl worker run --type resize --exec ./resize.sh", nil, newWorkerRun(g))
+	return group("worker", "Workers", "  pawl worker run --type resize --exec ./resize.sh", nil, newWorkerList(g), newWorkerRun(g))
 }
 
 type workerFlags struct {

@@ -132,6 +132,12 @@ func parseSort(text string, fields []Named) ([]order, error) {
 // that satisfy it.
 func (s *Search) Condition() *Condition { return &s.f.condition }
 
+// HasText reports whether the query asks more of a record than its Condition.
+func (s *Search) HasText() bool { return !s.f.free.all() }
+
+// Selects tests one record outside of Run, and tells how many records that counts as.
+func (s *Search) Selects(x Subject) (selected bool, cost int) { return s.f.holds(x), s.cost(x) }
+
 // From says where to begin: behind a position, unless it is zero, and with the oldest record
 // or the newest.
 func (s *Search) From() (behind Position, oldest bool) { return s.from.scan, s.oldest }
@@ -153,7 +159,7 @@ func (s *Search) Run(rows int, source iter.Seq2[Position, Subject]) {
 			break
 		}
 		s.scanned = at
-		s.charge(x)
+		s.budget -= s.cost(x)
 		if !s.f.holds(x) {
 			continue
 		}
@@ -198,12 +204,12 @@ func (s *Search) full() bool { return len(s.hits) == s.q.Limit }
 // counting says whether to go on behind a full page.
 func (s *Search) counting() bool { return s.q.Count && s.Total < 0 && s.q.After == "" }
 
-// charge takes what looking at a record costs.
-func (s *Search) charge(x Subject) {
-	s.budget--
+// cost is what looking at a record takes of a budget.
+func (s *Search) cost(x Subject) int {
 	if s.f.reads() {
-		s.budget -= x.Size() / SizeUnit
+		return 1 + x.Size()/SizeUnit
 	}
+	return 1
 }
 
 func (s *Search) hitOf(at Position, x Subject) hit {

@@ -50,6 +50,9 @@ type Options struct {
 	// Manual is served at /docs. The program brings it, so that a change to a page compiles
 	// neither this package again nor the tests that run nodes.
 	Manual http.Handler
+	// Listener brings the connections of clients in the place of Config.Listen. None is taken from
+	// it before Run, which closes it at its end.
+	Listener net.Listener
 }
 
 // Memory is what Options.FS may be: a data folder that takes no disk, and that a node
@@ -80,8 +83,8 @@ type Node struct {
 	calls  *http.Client // of steps
 	api    *transport.Server
 	ln     net.Listener
-	// starting answers on ln until Run serves there.
-	starting *transport.Starting
+	// started ends what answers on ln until Run serves there.
+	started  func()
 	finder   *finder
 	archiver *cluster.Archiver // keeps backups; nil when no place for them is named
 	killed   chan struct{}     // closed by Kill
@@ -121,26 +124,29 @@ var (
 // the node belongs to a cluster; a node that founds one waits for the others it
 // expects, until ctx ends. An error with a method ExitCode says how the process is to end.
 func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
-	ln, err := net.Listen("tcp", cfg.Listen)
-	if err != nil {
-		return nil, fmt.Errorf("listen for clients: %w", err)
-	}
 	var waits atomic.Value
 	waits.Store("opening the data folder")
 	what := func() string { return waits.Load().(string) }
-	starting := transport.AnswerStarting(ln.(*net.TCPListener), opts.Version, opts.Log, what)
+	ln, started := opts.Listener, func() {}
+	if ln == nil {
+		var err error
+		if ln, err = net.Listen("tcp", cfg.Listen); err != nil {
+			return nil, fmt.Errorf("listen for clients: %w", err)
+		}
+		started = transport.AnswerStarting(ln.(*net.TCPListener), opts.Version, opts.Log, what).Close
+	}
 	telling, told := context.WithCancel(ctx)
 	defer told()
 	go tellProgress(telling, opts.Log, what)
 	n, err := open(ctx, cfg, opts, ln, func(what string) { waits.Store(what) })
 	if err != nil {
-		starting.Close()
+		started()
 		return nil, errors.Join(err, ln.Close())
 	}
-	n.starting = starting
 	if opts.Manual != nil {
 		n.api.Mount("GET /docs/", opts.Manual)
 	}
+	n.started = started
 	return n, nil
 }
 
@@ -205,7 +211,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 		n.told.Duty())
 	n.archiver = archiver(n.parts, place, cfg)
 	n.api = transport.New(transport.Deps{
-		Proposer: checker, Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts),
+		Proposer: checker, Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
 		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.broker, Log: opts.Log, Version: opts.Version, Hosts: hosts,
 		Events:   func() (transport.Events, error) { return n.parts.Journal.Now(), nil },
 		Evaluate: n.pool.Answer, Upcoming: builtin.Upcoming, Now: n.parts.Clock.Present,
@@ -321,6 +327,15 @@ func (n *Node) Addr() string { return n.ln.Addr().String() }
 // ID is the node's.
 func (n *Node) ID() fsm.NodeID { return n.parts.Node }
 
+// Name is what people know the node by.
+func (n *Node) Name() string { return nameOf(n.parts.Node) }
+
+// Mount serves further paths behind the guards of the API. It is called before Run.
+func (n *Node) Mount(pattern string, h http.Handler) { n.api.Mount(pattern, h) }
+
+// CaughtUp reports whether the node knows a leader and has applied what is committed.
+func (n *Node) CaughtUp() bool { return cluster.Ready(n.parts) == nil }
+
 // Leads reports whether the node leads and its term is open.
 func (n *Node) Leads() bool {
 	_, open := n.parts.Leadership.Current()
@@ -371,7 +386,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	serving, stopServing := context.WithCancel(ctx)
 	defer stopServing()
-	n.starting.Close()
+	n.started()
 	served := make(chan error, 1)
 	go func() { served <- n.api.Serve(serving, n.ln) }()
 	var work sync.WaitGroup
@@ -461,6 +476,7 @@ func (m *members) Status() transport.ClusterStatus {
 			ID: x.ID, ClientAddr: x.ClientAddr, PeerAddr: x.PeerAddr, Version: x.Version, Voter: x.Voter,
 			Leader: x.Leader, Self: x.Self, Alive: x.Alive, Applied: x.Applied,
 			DiskFree: x.Room.Free, DiskTotal: x.Room.Total, Warnings: x.Room.Warnings(), Role: x.Role, Waits: x.Waits,
+			Name: nameOf(x.ID), SnapshotIndex: x.Snapshot.Index, SnapshotTime: x.Snapshot.Written,
 		})
 	}
 	return out

@@ -83,7 +83,8 @@ type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32 hexadecimal digits.
 	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	Name   string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The beginning of its id, by which people and calls may name it.
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// Takes part in elections.
 	Voter  bool `protobuf:"varint,3,opt,name=voter,proto3" json:"voter,omitempty"`
 	Leader bool `protobuf:"varint,4,opt,name=leader,proto3" json:"leader,omitempty"`
@@ -94,7 +95,7 @@ type Member struct {
 	PeerAddress   string `protobuf:"bytes,7,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
 	// It was heard of lately.
 	Alive bool `protobuf:"varint,8,opt,name=alive,proto3" json:"alive,omitempty"`
-	// Index that it has applied, 0 when unknown.
+	// Index that it has applied, 0 when unknown. Nodes tell it ten times a second.
 	Applied uint64 `protobuf:"varint,9,opt,name=applied,proto3" json:"applied,omitempty"`
 	// Version of its program.
 	Version string `protobuf:"bytes,10,opt,name=version,proto3" json:"version,omitempty"`
@@ -106,7 +107,11 @@ type Member struct {
 	// What it is to be.
 	Role MemberRole `protobuf:"varint,14,opt,name=role,proto3,enum=pawl.api.v1.MemberRole" json:"role,omitempty"`
 	// Why it is not yet that, as the rest of a sentence; empty when it is.
-	Waits         string `protobuf:"bytes,15,opt,name=waits,proto3" json:"waits,omitempty"`
+	Waits string `protobuf:"bytes,15,opt,name=waits,proto3" json:"waits,omitempty"`
+	// Index of its newest snapshot, and when that was written; absent when there is none, or it is
+	// not known.
+	SnapshotIndex uint64                 `protobuf:"varint,16,opt,name=snapshot_index,json=snapshotIndex,proto3" json:"snapshot_index,omitempty"`
+	SnapshotTime  *timestamppb.Timestamp `protobuf:"bytes,17,opt,name=snapshot_time,json=snapshotTime,proto3" json:"snapshot_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -244,6 +249,20 @@ func (x *Member) GetWaits() string {
 		return x.Waits
 	}
 	return ""
+}
+
+func (x *Member) GetSnapshotIndex() uint64 {
+	if x != nil {
+		return x.SnapshotIndex
+	}
+	return 0
+}
+
+func (x *Member) GetSnapshotTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.SnapshotTime
+	}
+	return nil
 }
 
 type ClusterStatusRequest struct {
@@ -493,6 +512,301 @@ func (x *History) GetDamages() uint64 {
 	return 0
 }
 
+type ActivityRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivityRequest) Reset() {
+	*x = ActivityRequest{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivityRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivityRequest) ProtoMessage() {}
+
+func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
+func (*ActivityRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{4}
+}
+
+type ActivityResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One for every 2 seconds of the last 5 minutes, oldest first.
+	Samples []*ActivitySample `protobuf:"bytes,1,rep,name=samples,proto3" json:"samples,omitempty"`
+	// Definitions of executions that ended as FAILED or TIMED_OUT in the last hour, and still are:
+	// those with most first, at most 10.
+	Failing []*FailingDefinition `protobuf:"bytes,2,rep,name=failing,proto3" json:"failing,omitempty"`
+	// That failing is of.
+	Position string `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	// The query that lists these executions, of all definitions.
+	FailingQuery string `protobuf:"bytes,4,opt,name=failing_query,json=failingQuery,proto3" json:"failing_query,omitempty"`
+	// Counting them ended at its budget: there are at least so many.
+	FailingPartial bool `protobuf:"varint,5,opt,name=failing_partial,json=failingPartial,proto3" json:"failing_partial,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ActivityResponse) Reset() {
+	*x = ActivityResponse{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivityResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivityResponse) ProtoMessage() {}
+
+func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivityResponse.ProtoReflect.Descriptor instead.
+func (*ActivityResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ActivityResponse) GetSamples() []*ActivitySample {
+	if x != nil {
+		return x.Samples
+	}
+	return nil
+}
+
+func (x *ActivityResponse) GetFailing() []*FailingDefinition {
+	if x != nil {
+		return x.Failing
+	}
+	return nil
+}
+
+func (x *ActivityResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
+func (x *ActivityResponse) GetFailingQuery() string {
+	if x != nil {
+		return x.FailingQuery
+	}
+	return ""
+}
+
+func (x *ActivityResponse) GetFailingPartial() bool {
+	if x != nil {
+		return x.FailingPartial
+	}
+	return false
+}
+
+// ActivitySample is what the cluster did in 2 seconds.
+type ActivitySample struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When they were over.
+	Time *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
+	// Executions a second; failed includes those that timed out.
+	Started   float64 `protobuf:"fixed64,2,opt,name=started,proto3" json:"started,omitempty"`
+	Completed float64 `protobuf:"fixed64,3,opt,name=completed,proto3" json:"completed,omitempty"`
+	Failed    float64 `protobuf:"fixed64,4,opt,name=failed,proto3" json:"failed,omitempty"`
+	// Tasks that ended, a second.
+	Tasks float64 `protobuf:"fixed64,5,opt,name=tasks,proto3" json:"tasks,omitempty"`
+	// From when the leader proposed an entry until it had applied it. Like the next two they are
+	// estimated from a histogram, and 0 when nothing was measured.
+	CommitP50Millis float64 `protobuf:"fixed64,6,opt,name=commit_p50_millis,json=commitP50Millis,proto3" json:"commit_p50_millis,omitempty"`
+	CommitP99Millis float64 `protobuf:"fixed64,7,opt,name=commit_p99_millis,json=commitP99Millis,proto3" json:"commit_p99_millis,omitempty"`
+	// From when a task was ready until it was leased.
+	QueueP50Millis float64 `protobuf:"fixed64,8,opt,name=queue_p50_millis,json=queueP50Millis,proto3" json:"queue_p50_millis,omitempty"`
+	QueueP99Millis float64 `protobuf:"fixed64,9,opt,name=queue_p99_millis,json=queueP99Millis,proto3" json:"queue_p99_millis,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *ActivitySample) Reset() {
+	*x = ActivitySample{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivitySample) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivitySample) ProtoMessage() {}
+
+func (x *ActivitySample) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivitySample.ProtoReflect.Descriptor instead.
+func (*ActivitySample) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ActivitySample) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *ActivitySample) GetStarted() float64 {
+	if x != nil {
+		return x.Started
+	}
+	return 0
+}
+
+func (x *ActivitySample) GetCompleted() float64 {
+	if x != nil {
+		return x.Completed
+	}
+	return 0
+}
+
+func (x *ActivitySample) GetFailed() float64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *ActivitySample) GetTasks() float64 {
+	if x != nil {
+		return x.Tasks
+	}
+	return 0
+}
+
+func (x *ActivitySample) GetCommitP50Millis() float64 {
+	if x != nil {
+		return x.CommitP50Millis
+	}
+	return 0
+}
+
+func (x *ActivitySample) GetCommitP99Millis() float64 {
+	if x != nil {
+		return x.CommitP99Millis
+	}
+	return 0
+}
+
+func (x *ActivitySample) GetQueueP50Millis() float64 {
+	if x != nil {
+		return x.QueueP50Millis
+	}
+	return 0
+}
+
+func (x *ActivitySample) GetQueueP99Millis() float64 {
+	if x != nil {
+		return x.QueueP99Millis
+	}
+	return 0
+}
+
+// FailingDefinition is a definition whose executions fail.
+type FailingDefinition struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Failed int64                  `protobuf:"varint,2,opt,name=failed,proto3" json:"failed,omitempty"`
+	// Of the one that ended last.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FailingDefinition) Reset() {
+	*x = FailingDefinition{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FailingDefinition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FailingDefinition) ProtoMessage() {}
+
+func (x *FailingDefinition) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FailingDefinition.ProtoReflect.Descriptor instead.
+func (*FailingDefinition) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *FailingDefinition) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *FailingDefinition) GetFailed() int64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *FailingDefinition) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type TransferLeadershipRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An id, the beginning of one, or an address; empty: the most up-to-date voter.
@@ -503,7 +817,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -515,7 +829,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -528,7 +842,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TransferLeadershipRequest) GetTo() string {
@@ -547,7 +861,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +873,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +886,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TransferLeadershipResponse) GetLeaderId() string {
@@ -592,7 +906,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -604,7 +918,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -617,7 +931,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CreateTokenRequest) GetTtlSeconds() int64 {
@@ -636,7 +950,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -648,7 +962,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -661,7 +975,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -686,7 +1000,7 @@ type ChangeMemberRequest struct {
 
 func (x *ChangeMemberRequest) Reset() {
 	*x = ChangeMemberRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -698,7 +1012,7 @@ func (x *ChangeMemberRequest) String() string {
 func (*ChangeMemberRequest) ProtoMessage() {}
 
 func (x *ChangeMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -711,7 +1025,7 @@ func (x *ChangeMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMemberRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMemberRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChangeMemberRequest) GetNode() string {
@@ -754,7 +1068,7 @@ type ChangeMemberResponse struct {
 
 func (x *ChangeMemberResponse) Reset() {
 	*x = ChangeMemberResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -766,7 +1080,7 @@ func (x *ChangeMemberResponse) String() string {
 func (*ChangeMemberResponse) ProtoMessage() {}
 
 func (x *ChangeMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -779,7 +1093,7 @@ func (x *ChangeMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMemberResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMemberResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChangeMemberResponse) GetSteps() []string {
@@ -805,7 +1119,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +1131,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +1144,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *BackupRequest) GetRead() *Read {
@@ -850,7 +1164,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -862,7 +1176,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -875,7 +1189,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -889,7 +1203,7 @@ var File_pawl_api_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x19pawl/api/v1/cluster.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xa6\x03\n" +
+	"\x19pawl/api/v1/cluster.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\x8e\x04\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -907,7 +1221,9 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"disk_total\x18\f \x01(\x04R\tdiskTotal\x12\x1a\n" +
 	"\bwarnings\x18\r \x03(\tR\bwarnings\x12+\n" +
 	"\x04role\x18\x0e \x01(\x0e2\x17.pawl.api.v1.MemberRoleR\x04role\x12\x14\n" +
-	"\x05waits\x18\x0f \x01(\tR\x05waits\"\x16\n" +
+	"\x05waits\x18\x0f \x01(\tR\x05waits\x12%\n" +
+	"\x0esnapshot_index\x18\x10 \x01(\x04R\rsnapshotIndex\x12?\n" +
+	"\rsnapshot_time\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\fsnapshotTime\"\x16\n" +
 	"\x14ClusterStatusRequest\"\xfe\x02\n" +
 	"\x15ClusterStatusResponse\x12\x1d\n" +
 	"\n" +
@@ -929,7 +1245,28 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x122\n" +
 	"\x06oldest\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06oldest\x12\x18\n" +
 	"\amissing\x18\x04 \x01(\x04R\amissing\x12\x18\n" +
-	"\adamages\x18\x05 \x01(\x04R\adamages\"+\n" +
+	"\adamages\x18\x05 \x01(\x04R\adamages\"\x11\n" +
+	"\x0fActivityRequest\"\xed\x01\n" +
+	"\x10ActivityResponse\x125\n" +
+	"\asamples\x18\x01 \x03(\v2\x1b.pawl.api.v1.ActivitySampleR\asamples\x128\n" +
+	"\afailing\x18\x02 \x03(\v2\x1e.pawl.api.v1.FailingDefinitionR\afailing\x12\x1a\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\x12#\n" +
+	"\rfailing_query\x18\x04 \x01(\tR\ffailingQuery\x12'\n" +
+	"\x0ffailing_partial\x18\x05 \x01(\bR\x0efailingPartial\"\xd2\x02\n" +
+	"\x0eActivitySample\x12.\n" +
+	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
+	"\astarted\x18\x02 \x01(\x01R\astarted\x12\x1c\n" +
+	"\tcompleted\x18\x03 \x01(\x01R\tcompleted\x12\x16\n" +
+	"\x06failed\x18\x04 \x01(\x01R\x06failed\x12\x14\n" +
+	"\x05tasks\x18\x05 \x01(\x01R\x05tasks\x12*\n" +
+	"\x11commit_p50_millis\x18\x06 \x01(\x01R\x0fcommitP50Millis\x12*\n" +
+	"\x11commit_p99_millis\x18\a \x01(\x01R\x0fcommitP99Millis\x12(\n" +
+	"\x10queue_p50_millis\x18\b \x01(\x01R\x0equeueP50Millis\x12(\n" +
+	"\x10queue_p99_millis\x18\t \x01(\x01R\x0equeueP99Millis\"W\n" +
+	"\x11FailingDefinition\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06failed\x18\x02 \x01(\x03R\x06failed\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"+\n" +
 	"\x19TransferLeadershipRequest\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\tR\x02to\"9\n" +
 	"\x1aTransferLeadershipResponse\x12\x1b\n" +
@@ -956,9 +1293,10 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11MEMBER_ROLE_VOTER\x10\x01\x12\x17\n" +
 	"\x13MEMBER_ROLE_STANDBY\x10\x02\x12\x17\n" +
-	"\x13MEMBER_ROLE_REMOVED\x10\x032\xaf\x03\n" +
+	"\x13MEMBER_ROLE_REMOVED\x10\x032\xfd\x03\n" +
 	"\x0eClusterService\x12T\n" +
-	"\x06Status\x12!.pawl.api.v1.ClusterStatusRequest\x1a\".pawl.api.v1.ClusterStatusResponse\"\x03\x90\x02\x01\x12[\n" +
+	"\x06Status\x12!.pawl.api.v1.ClusterStatusRequest\x1a\".pawl.api.v1.ClusterStatusResponse\"\x03\x90\x02\x01\x12L\n" +
+	"\bActivity\x12\x1c.pawl.api.v1.ActivityRequest\x1a\x1d.pawl.api.v1.ActivityResponse\"\x03\x90\x02\x01\x12[\n" +
 	"\bTransfer\x12&.pawl.api.v1.TransferLeadershipRequest\x1a'.pawl.api.v1.TransferLeadershipResponse\x12P\n" +
 	"\vCreateToken\x12\x1f.pawl.api.v1.CreateTokenRequest\x1a .pawl.api.v1.CreateTokenResponse\x12S\n" +
 	"\fChangeMember\x12 .pawl.api.v1.ChangeMemberRequest\x1a!.pawl.api.v1.ChangeMemberResponse\x12C\n" +
@@ -977,46 +1315,56 @@ func file_pawl_api_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pawl_api_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_pawl_api_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_pawl_api_v1_cluster_proto_goTypes = []any{
 	(MemberRole)(0),                    // 0: pawl.api.v1.MemberRole
 	(*Member)(nil),                     // 1: pawl.api.v1.Member
 	(*ClusterStatusRequest)(nil),       // 2: pawl.api.v1.ClusterStatusRequest
 	(*ClusterStatusResponse)(nil),      // 3: pawl.api.v1.ClusterStatusResponse
 	(*History)(nil),                    // 4: pawl.api.v1.History
-	(*TransferLeadershipRequest)(nil),  // 5: pawl.api.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 6: pawl.api.v1.TransferLeadershipResponse
-	(*CreateTokenRequest)(nil),         // 7: pawl.api.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),        // 8: pawl.api.v1.CreateTokenResponse
-	(*ChangeMemberRequest)(nil),        // 9: pawl.api.v1.ChangeMemberRequest
-	(*ChangeMemberResponse)(nil),       // 10: pawl.api.v1.ChangeMemberResponse
-	(*BackupRequest)(nil),              // 11: pawl.api.v1.BackupRequest
-	(*BackupResponse)(nil),             // 12: pawl.api.v1.BackupResponse
-	(*timestamppb.Timestamp)(nil),      // 13: google.protobuf.Timestamp
-	(*Read)(nil),                       // 14: pawl.api.v1.Read
+	(*ActivityRequest)(nil),            // 5: pawl.api.v1.ActivityRequest
+	(*ActivityResponse)(nil),           // 6: pawl.api.v1.ActivityResponse
+	(*ActivitySample)(nil),             // 7: pawl.api.v1.ActivitySample
+	(*FailingDefinition)(nil),          // 8: pawl.api.v1.FailingDefinition
+	(*TransferLeadershipRequest)(nil),  // 9: pawl.api.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 10: pawl.api.v1.TransferLeadershipResponse
+	(*CreateTokenRequest)(nil),         // 11: pawl.api.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),        // 12: pawl.api.v1.CreateTokenResponse
+	(*ChangeMemberRequest)(nil),        // 13: pawl.api.v1.ChangeMemberRequest
+	(*ChangeMemberResponse)(nil),       // 14: pawl.api.v1.ChangeMemberResponse
+	(*BackupRequest)(nil),              // 15: pawl.api.v1.BackupRequest
+	(*BackupResponse)(nil),             // 16: pawl.api.v1.BackupResponse
+	(*timestamppb.Timestamp)(nil),      // 17: google.protobuf.Timestamp
+	(*Read)(nil),                       // 18: pawl.api.v1.Read
 }
 var file_pawl_api_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Member.role:type_name -> pawl.api.v1.MemberRole
-	1,  // 1: pawl.api.v1.ClusterStatusResponse.members:type_name -> pawl.api.v1.Member
-	4,  // 2: pawl.api.v1.ClusterStatusResponse.history:type_name -> pawl.api.v1.History
-	13, // 3: pawl.api.v1.History.oldest:type_name -> google.protobuf.Timestamp
-	0,  // 4: pawl.api.v1.ChangeMemberRequest.role:type_name -> pawl.api.v1.MemberRole
-	14, // 5: pawl.api.v1.BackupRequest.read:type_name -> pawl.api.v1.Read
-	2,  // 6: pawl.api.v1.ClusterService.Status:input_type -> pawl.api.v1.ClusterStatusRequest
-	5,  // 7: pawl.api.v1.ClusterService.Transfer:input_type -> pawl.api.v1.TransferLeadershipRequest
-	7,  // 8: pawl.api.v1.ClusterService.CreateToken:input_type -> pawl.api.v1.CreateTokenRequest
-	9,  // 9: pawl.api.v1.ClusterService.ChangeMember:input_type -> pawl.api.v1.ChangeMemberRequest
-	11, // 10: pawl.api.v1.ClusterService.Backup:input_type -> pawl.api.v1.BackupRequest
-	3,  // 11: pawl.api.v1.ClusterService.Status:output_type -> pawl.api.v1.ClusterStatusResponse
-	6,  // 12: pawl.api.v1.ClusterService.Transfer:output_type -> pawl.api.v1.TransferLeadershipResponse
-	8,  // 13: pawl.api.v1.ClusterService.CreateToken:output_type -> pawl.api.v1.CreateTokenResponse
-	10, // 14: pawl.api.v1.ClusterService.ChangeMember:output_type -> pawl.api.v1.ChangeMemberResponse
-	12, // 15: pawl.api.v1.ClusterService.Backup:output_type -> pawl.api.v1.BackupResponse
-	11, // [11:16] is the sub-list for method output_type
-	6,  // [6:11] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	17, // 1: pawl.api.v1.Member.snapshot_time:type_name -> google.protobuf.Timestamp
+	1,  // 2: pawl.api.v1.ClusterStatusResponse.members:type_name -> pawl.api.v1.Member
+	4,  // 3: pawl.api.v1.ClusterStatusResponse.history:type_name -> pawl.api.v1.History
+	17, // 4: pawl.api.v1.History.oldest:type_name -> google.protobuf.Timestamp
+	7,  // 5: pawl.api.v1.ActivityResponse.samples:type_name -> pawl.api.v1.ActivitySample
+	8,  // 6: pawl.api.v1.ActivityResponse.failing:type_name -> pawl.api.v1.FailingDefinition
+	17, // 7: pawl.api.v1.ActivitySample.time:type_name -> google.protobuf.Timestamp
+	0,  // 8: pawl.api.v1.ChangeMemberRequest.role:type_name -> pawl.api.v1.MemberRole
+	18, // 9: pawl.api.v1.BackupRequest.read:type_name -> pawl.api.v1.Read
+	2,  // 10: pawl.api.v1.ClusterService.Status:input_type -> pawl.api.v1.ClusterStatusRequest
+	5,  // 11: pawl.api.v1.ClusterService.Activity:input_type -> pawl.api.v1.ActivityRequest
+	9,  // 12: pawl.api.v1.ClusterService.Transfer:input_type -> pawl.api.v1.TransferLeadershipRequest
+	11, // 13: pawl.api.v1.ClusterService.CreateToken:input_type -> pawl.api.v1.CreateTokenRequest
+	13, // 14: pawl.api.v1.ClusterService.ChangeMember:input_type -> pawl.api.v1.ChangeMemberRequest
+	15, // 15: pawl.api.v1.ClusterService.Backup:input_type -> pawl.api.v1.BackupRequest
+	3,  // 16: pawl.api.v1.ClusterService.Status:output_type -> pawl.api.v1.ClusterStatusResponse
+	6,  // 17: pawl.api.v1.ClusterService.Activity:output_type -> pawl.api.v1.ActivityResponse
+	10, // 18: pawl.api.v1.ClusterService.Transfer:output_type -> pawl.api.v1.TransferLeadershipResponse
+	12, // 19: pawl.api.v1.ClusterService.CreateToken:output_type -> pawl.api.v1.CreateTokenResponse
+	14, // 20: pawl.api.v1.ClusterService.ChangeMember:output_type -> pawl.api.v1.ChangeMemberResponse
+	16, // 21: pawl.api.v1.ClusterService.Backup:output_type -> pawl.api.v1.BackupResponse
+	16, // [16:22] is the sub-list for method output_type
+	10, // [10:16] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_cluster_proto_init() }
@@ -1031,7 +1379,7 @@ func file_pawl_api_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_cluster_proto_rawDesc), len(file_pawl_api_v1_cluster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   12,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -782,7 +782,9 @@ type ListExecutionsRequest struct {
 	// field:ASC or field:DESC, several separated by |; newest first when empty.
 	Sort string `protobuf:"bytes,9,opt,name=sort,proto3" json:"sort,omitempty"`
 	// Count what is selected also where that takes a scan.
-	Count         bool `protobuf:"varint,10,opt,name=count,proto3" json:"count,omitempty"`
+	Count bool `protobuf:"varint,10,opt,name=count,proto3" json:"count,omitempty"`
+	// Count what is selected by status too.
+	Tally         bool `protobuf:"varint,11,opt,name=tally,proto3" json:"tally,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -887,6 +889,13 @@ func (x *ListExecutionsRequest) GetCount() bool {
 	return false
 }
 
+func (x *ListExecutionsRequest) GetTally() bool {
+	if x != nil {
+		return x.Tally
+	}
+	return false
+}
+
 type ListExecutionsResponse struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Executions []*Execution           `protobuf:"bytes,1,rep,name=executions,proto3" json:"executions,omitempty"`
@@ -896,9 +905,15 @@ type ListExecutionsResponse struct {
 	Total    int64  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
 	Position string `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
 	// The search ended at its budget and the page may be short for it; next goes on.
-	Partial       bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Partial bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
+	// With tally: how many the request selects by the name of their status, leaving aside its
+	// fields status and cursor. They are of the same position as the executions. Definitions and
+	// statuses are answered from counters; other conditions take a scan.
+	Statuses map[string]int64 `protobuf:"bytes,6,rep,name=statuses,proto3" json:"statuses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// That scan ended at its budget: there are at least so many.
+	StatusesPartial bool `protobuf:"varint,7,opt,name=statuses_partial,json=statusesPartial,proto3" json:"statuses_partial,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ListExecutionsResponse) Reset() {
@@ -962,6 +977,20 @@ func (x *ListExecutionsResponse) GetPosition() string {
 func (x *ListExecutionsResponse) GetPartial() bool {
 	if x != nil {
 		return x.Partial
+	}
+	return false
+}
+
+func (x *ListExecutionsResponse) GetStatuses() map[string]int64 {
+	if x != nil {
+		return x.Statuses
+	}
+	return nil
+}
+
+func (x *ListExecutionsResponse) GetStatusesPartial() bool {
+	if x != nil {
+		return x.StatusesPartial
 	}
 	return false
 }
@@ -4829,7 +4858,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05tasks\x18\x02 \x03(\v2\x11.pawl.api.v1.TaskR\x05tasks\x12\x1f\n" +
 	"\vnext_serial\x18\x03 \x01(\rR\n" +
 	"nextSerial\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\tR\bposition\"\xb9\x02\n" +
+	"\bposition\x18\x04 \x01(\tR\bposition\"\xcf\x02\n" +
 	"\x15ListExecutionsRequest\x12\x1e\n" +
 	"\n" +
 	"definition\x18\x01 \x01(\tR\n" +
@@ -4843,7 +4872,8 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x04text\x18\b \x01(\tR\x04text\x12\x12\n" +
 	"\x04sort\x18\t \x01(\tR\x04sort\x12\x14\n" +
 	"\x05count\x18\n" +
-	" \x01(\bR\x05count\"\xb0\x01\n" +
+	" \x01(\bR\x05count\x12\x14\n" +
+	"\x05tally\x18\v \x01(\bR\x05tally\"\xe7\x02\n" +
 	"\x16ListExecutionsResponse\x126\n" +
 	"\n" +
 	"executions\x18\x01 \x03(\v2\x16.pawl.api.v1.ExecutionR\n" +
@@ -4851,7 +4881,12 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12\x14\n" +
 	"\x05total\x18\x03 \x01(\x03R\x05total\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\tR\bposition\x12\x18\n" +
-	"\apartial\x18\x05 \x01(\bR\apartial\"\x9a\x01\n" +
+	"\apartial\x18\x05 \x01(\bR\apartial\x12M\n" +
+	"\bstatuses\x18\x06 \x03(\v21.pawl.api.v1.ListExecutionsResponse.StatusesEntryR\bstatuses\x12)\n" +
+	"\x10statuses_partial\x18\a \x01(\bR\x0fstatusesPartial\x1a;\n" +
+	"\rStatusesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x9a\x01\n" +
 	"\x14WaitExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12%\n" +
 	"\x0etimeout_millis\x18\x02 \x01(\x05R\rtimeoutMillis\x12\x19\n" +
@@ -5207,7 +5242,7 @@ func file_pawl_api_v1_execution_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_execution_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
+var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
 var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(Execution_Status)(0),                   // 0: pawl.api.v1.Execution.Status
 	(StartExecutionRequest_Strategy)(0),     // 1: pawl.api.v1.StartExecutionRequest.Strategy
@@ -5275,123 +5310,125 @@ var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(*ExportExecutionsRequest)(nil),         // 63: pawl.api.v1.ExportExecutionsRequest
 	(*ExportExecutionsResponse)(nil),        // 64: pawl.api.v1.ExportExecutionsResponse
 	nil,                                     // 65: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	nil,                                     // 66: pawl.api.v1.Fold.CountsEntry
-	(*timestamppb.Timestamp)(nil),           // 67: google.protobuf.Timestamp
-	(*Read)(nil),                            // 68: pawl.api.v1.Read
-	(*Task)(nil),                            // 69: pawl.api.v1.Task
-	(*GoElsewhere)(nil),                     // 70: pawl.api.v1.GoElsewhere
-	(Task_Status)(0),                        // 71: pawl.api.v1.Task.Status
-	(*ErrorDetail)(nil),                     // 72: pawl.api.v1.ErrorDetail
+	nil,                                     // 66: pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	nil,                                     // 67: pawl.api.v1.Fold.CountsEntry
+	(*timestamppb.Timestamp)(nil),           // 68: google.protobuf.Timestamp
+	(*Read)(nil),                            // 69: pawl.api.v1.Read
+	(*Task)(nil),                            // 70: pawl.api.v1.Task
+	(*GoElsewhere)(nil),                     // 71: pawl.api.v1.GoElsewhere
+	(Task_Status)(0),                        // 72: pawl.api.v1.Task.Status
+	(*ErrorDetail)(nil),                     // 73: pawl.api.v1.ErrorDetail
 }
 var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
-	67, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
-	67, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
-	67, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
+	68, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
+	68, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
+	68, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
 	1,  // 4: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
 	65, // 5: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	68, // 6: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
+	69, // 6: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
 	3,  // 7: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	69, // 8: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	70, // 8: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
 	0,  // 9: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
-	68, // 10: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
+	69, // 10: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
 	3,  // 11: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
-	3,  // 12: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	69, // 13: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
-	4,  // 14: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
-	3,  // 15: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
-	69, // 16: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
-	3,  // 17: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	69, // 18: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	16, // 19: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
-	70, // 20: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	67, // 21: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
-	0,  // 22: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
-	71, // 23: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
-	71, // 24: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
-	2,  // 25: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
-	49, // 26: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
-	72, // 27: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
-	68, // 28: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
-	0,  // 29: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
-	52, // 30: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	67, // 31: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
-	68, // 32: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 33: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	67, // 34: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
-	69, // 35: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	55, // 36: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
-	52, // 37: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	56, // 38: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
-	66, // 39: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
-	67, // 40: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
-	58, // 41: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	59, // 42: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
-	4,  // 43: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	61, // 44: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	62, // 45: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	70, // 46: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	72, // 47: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
-	0,  // 48: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	72, // 49: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	67, // 50: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
-	4,  // 51: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
-	6,  // 52: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
-	8,  // 53: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
-	12, // 54: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
-	10, // 55: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	63, // 56: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
-	14, // 57: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
-	17, // 58: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
-	19, // 59: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
-	21, // 60: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
-	23, // 61: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
-	25, // 62: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
-	27, // 63: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
-	29, // 64: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
-	31, // 65: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
-	33, // 66: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
-	35, // 67: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
-	37, // 68: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
-	39, // 69: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
-	41, // 70: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
-	43, // 71: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
-	45, // 72: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	47, // 73: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	50, // 74: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	53, // 75: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
-	57, // 76: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	5,  // 77: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	7,  // 78: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	9,  // 79: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	13, // 80: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	11, // 81: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	64, // 82: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	15, // 83: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	18, // 84: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	20, // 85: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	22, // 86: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	24, // 87: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	26, // 88: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	28, // 89: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	30, // 90: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	32, // 91: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	34, // 92: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	36, // 93: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	38, // 94: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	40, // 95: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	42, // 96: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	44, // 97: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	46, // 98: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	48, // 99: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	51, // 100: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	54, // 101: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
-	60, // 102: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	77, // [77:103] is the sub-list for method output_type
-	51, // [51:77] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	66, // 12: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	3,  // 13: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	70, // 14: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
+	4,  // 15: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
+	3,  // 16: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
+	70, // 17: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
+	3,  // 18: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	70, // 19: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	16, // 20: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
+	71, // 21: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	68, // 22: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
+	0,  // 23: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
+	72, // 24: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
+	72, // 25: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
+	2,  // 26: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
+	49, // 27: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
+	73, // 28: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
+	69, // 29: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
+	0,  // 30: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
+	52, // 31: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	68, // 32: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
+	69, // 33: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 34: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	68, // 35: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	70, // 36: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	55, // 37: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	52, // 38: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	56, // 39: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	67, // 40: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	68, // 41: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	58, // 42: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	59, // 43: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	4,  // 44: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
+	61, // 45: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	62, // 46: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	71, // 47: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	73, // 48: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	0,  // 49: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
+	73, // 50: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	68, // 51: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	4,  // 52: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
+	6,  // 53: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
+	8,  // 54: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
+	12, // 55: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
+	10, // 56: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
+	63, // 57: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	14, // 58: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
+	17, // 59: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
+	19, // 60: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
+	21, // 61: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
+	23, // 62: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
+	25, // 63: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
+	27, // 64: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
+	29, // 65: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
+	31, // 66: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
+	33, // 67: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
+	35, // 68: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
+	37, // 69: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
+	39, // 70: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
+	41, // 71: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
+	43, // 72: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
+	45, // 73: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
+	47, // 74: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	50, // 75: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	53, // 76: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	57, // 77: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	5,  // 78: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	7,  // 79: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	9,  // 80: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	13, // 81: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	11, // 82: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	64, // 83: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	15, // 84: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	18, // 85: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	20, // 86: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	22, // 87: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	24, // 88: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	26, // 89: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	28, // 90: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	30, // 91: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	32, // 92: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	34, // 93: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	36, // 94: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	38, // 95: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	40, // 96: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	42, // 97: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	44, // 98: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	46, // 99: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	48, // 100: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	51, // 101: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	54, // 102: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	60, // 103: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	78, // [78:104] is the sub-list for method output_type
+	52, // [52:78] is the sub-list for method input_type
+	52, // [52:52] is the sub-list for extension type_name
+	52, // [52:52] is the sub-list for extension extendee
+	0,  // [0:52] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_execution_proto_init() }
@@ -5407,7 +5444,7 @@ func file_pawl_api_v1_execution_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_execution_proto_rawDesc), len(file_pawl_api_v1_execution_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   64,
+			NumMessages:   65,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -9,6 +9,7 @@ package apiv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -20,6 +21,202 @@ const (
 	// Verify that runtime/protoimpl is sufficiently up-to-date.
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
+
+type ListWorkersRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWorkersRequest) Reset() {
+	*x = ListWorkersRequest{}
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWorkersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWorkersRequest) ProtoMessage() {}
+
+func (x *ListWorkersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWorkersRequest.ProtoReflect.Descriptor instead.
+func (*ListWorkersRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{0}
+}
+
+type ListWorkersResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Workers []*Worker              `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"`
+	// Names of the nodes that did not tell of theirs.
+	Unreached     []string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWorkersResponse) Reset() {
+	*x = ListWorkersResponse{}
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWorkersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWorkersResponse) ProtoMessage() {}
+
+func (x *ListWorkersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWorkersResponse.ProtoReflect.Descriptor instead.
+func (*ListWorkersResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ListWorkersResponse) GetWorkers() []*Worker {
+	if x != nil {
+		return x.Workers
+	}
+	return nil
+}
+
+func (x *ListWorkersResponse) GetUnreached() []string {
+	if x != nil {
+		return x.Unreached
+	}
+	return nil
+}
+
+// Worker is all streams and polls of one name.
+type Worker struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Name of the node that saw it last.
+	Node   string   `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Queues []string `protobuf:"bytes,3,rep,name=queues,proto3" json:"queues,omitempty"`
+	// It asks by polls, not over a stream.
+	Polls bool `protobuf:"varint,4,opt,name=polls,proto3" json:"polls,omitempty"`
+	// Slots that wait for a task.
+	Free int32 `protobuf:"varint,5,opt,name=free,proto3" json:"free,omitempty"`
+	// Tasks that it has.
+	Leased int32 `protobuf:"varint,6,opt,name=leased,proto3" json:"leased,omitempty"`
+	// Tasks a second that it was handed in the last 10 seconds.
+	Rate float64 `protobuf:"fixed64,7,opt,name=rate,proto3" json:"rate,omitempty"`
+	// When a stream or poll of it was last open.
+	Seen          *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=seen,proto3" json:"seen,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Worker) Reset() {
+	*x = Worker{}
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Worker) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Worker) ProtoMessage() {}
+
+func (x *Worker) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Worker.ProtoReflect.Descriptor instead.
+func (*Worker) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Worker) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Worker) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Worker) GetQueues() []string {
+	if x != nil {
+		return x.Queues
+	}
+	return nil
+}
+
+func (x *Worker) GetPolls() bool {
+	if x != nil {
+		return x.Polls
+	}
+	return false
+}
+
+func (x *Worker) GetFree() int32 {
+	if x != nil {
+		return x.Free
+	}
+	return 0
+}
+
+func (x *Worker) GetLeased() int32 {
+	if x != nil {
+		return x.Leased
+	}
+	return 0
+}
+
+func (x *Worker) GetRate() float64 {
+	if x != nil {
+		return x.Rate
+	}
+	return 0
+}
+
+func (x *Worker) GetSeen() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
 
 type WorkRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -36,7 +233,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[0]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -48,7 +245,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[0]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -61,7 +258,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{0}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *WorkRequest) GetHello() *Hello {
@@ -111,7 +308,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -123,7 +320,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -136,7 +333,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{1}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Hello) GetWorker() string {
@@ -185,7 +382,7 @@ type HeldLease struct {
 
 func (x *HeldLease) Reset() {
 	*x = HeldLease{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -197,7 +394,7 @@ func (x *HeldLease) String() string {
 func (*HeldLease) ProtoMessage() {}
 
 func (x *HeldLease) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -210,7 +407,7 @@ func (x *HeldLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldLease.ProtoReflect.Descriptor instead.
 func (*HeldLease) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *HeldLease) GetCall() uint64 {
@@ -255,7 +452,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -267,7 +464,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -280,7 +477,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Report) GetCall() uint64 {
@@ -401,7 +598,7 @@ type CompleteReport struct {
 
 func (x *CompleteReport) Reset() {
 	*x = CompleteReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -413,7 +610,7 @@ func (x *CompleteReport) String() string {
 func (*CompleteReport) ProtoMessage() {}
 
 func (x *CompleteReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -426,7 +623,7 @@ func (x *CompleteReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteReport.ProtoReflect.Descriptor instead.
 func (*CompleteReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CompleteReport) GetOutput() string {
@@ -449,7 +646,7 @@ type FailReport struct {
 
 func (x *FailReport) Reset() {
 	*x = FailReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -461,7 +658,7 @@ func (x *FailReport) String() string {
 func (*FailReport) ProtoMessage() {}
 
 func (x *FailReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -474,7 +671,7 @@ func (x *FailReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailReport.ProtoReflect.Descriptor instead.
 func (*FailReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FailReport) GetReason() string {
@@ -510,7 +707,7 @@ type ProgressReport struct {
 
 func (x *ProgressReport) Reset() {
 	*x = ProgressReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -522,7 +719,7 @@ func (x *ProgressReport) String() string {
 func (*ProgressReport) ProtoMessage() {}
 
 func (x *ProgressReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -535,7 +732,7 @@ func (x *ProgressReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProgressReport.ProtoReflect.Descriptor instead.
 func (*ProgressReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ProgressReport) GetOutput() string {
@@ -561,7 +758,7 @@ type ExtendReport struct {
 
 func (x *ExtendReport) Reset() {
 	*x = ExtendReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -573,7 +770,7 @@ func (x *ExtendReport) String() string {
 func (*ExtendReport) ProtoMessage() {}
 
 func (x *ExtendReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -586,7 +783,7 @@ func (x *ExtendReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendReport.ProtoReflect.Descriptor instead.
 func (*ExtendReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{10}
 }
 
 // ReturnReport gives back a task that was not begun; it becomes ready at its old place.
@@ -598,7 +795,7 @@ type ReturnReport struct {
 
 func (x *ReturnReport) Reset() {
 	*x = ReturnReport{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -610,7 +807,7 @@ func (x *ReturnReport) String() string {
 func (*ReturnReport) ProtoMessage() {}
 
 func (x *ReturnReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -623,7 +820,7 @@ func (x *ReturnReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnReport.ProtoReflect.Descriptor instead.
 func (*ReturnReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{11}
 }
 
 type WorkResponse struct {
@@ -638,7 +835,7 @@ type WorkResponse struct {
 
 func (x *WorkResponse) Reset() {
 	*x = WorkResponse{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -650,7 +847,7 @@ func (x *WorkResponse) String() string {
 func (*WorkResponse) ProtoMessage() {}
 
 func (x *WorkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -663,7 +860,7 @@ func (x *WorkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkResponse.ProtoReflect.Descriptor instead.
 func (*WorkResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WorkResponse) GetTasks() []*LeasedTask {
@@ -700,7 +897,7 @@ type ReportResult struct {
 
 func (x *ReportResult) Reset() {
 	*x = ReportResult{}
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -712,7 +909,7 @@ func (x *ReportResult) String() string {
 func (*ReportResult) ProtoMessage() {}
 
 func (x *ReportResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_worker_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_worker_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -725,7 +922,7 @@ func (x *ReportResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportResult.ProtoReflect.Descriptor instead.
 func (*ReportResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReportResult) GetCall() uint64 {
@@ -753,7 +950,20 @@ var File_pawl_api_v1_worker_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\n" +
-	"\x18pawl/api/v1/worker.proto\x12\vpawl.api.v1\x1a\x18pawl/api/v1/common.proto\x1a\x16pawl/api/v1/task.proto\"~\n" +
+	"\x18pawl/api/v1/worker.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x16pawl/api/v1/task.proto\"\x14\n" +
+	"\x12ListWorkersRequest\"b\n" +
+	"\x13ListWorkersResponse\x12-\n" +
+	"\aworkers\x18\x01 \x03(\v2\x13.pawl.api.v1.WorkerR\aworkers\x12\x1c\n" +
+	"\tunreached\x18\x02 \x03(\tR\tunreached\"\xce\x01\n" +
+	"\x06Worker\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
+	"\x06queues\x18\x03 \x03(\tR\x06queues\x12\x14\n" +
+	"\x05polls\x18\x04 \x01(\bR\x05polls\x12\x12\n" +
+	"\x04free\x18\x05 \x01(\x05R\x04free\x12\x16\n" +
+	"\x06leased\x18\x06 \x01(\x05R\x06leased\x12\x12\n" +
+	"\x04rate\x18\a \x01(\x01R\x04rate\x12.\n" +
+	"\x04seen\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\x04seen\"~\n" +
 	"\vWorkRequest\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.pawl.api.v1.HelloR\x05hello\x12\x16\n" +
 	"\x06credit\x18\x02 \x01(\x05R\x06credit\x12-\n" +
@@ -797,9 +1007,10 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\fReportResult\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\x04R\x04call\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12.\n" +
-	"\x05error\x18\x03 \x01(\v2\x18.pawl.api.v1.ErrorDetailR\x05error2P\n" +
+	"\x05error\x18\x03 \x01(\v2\x18.pawl.api.v1.ErrorDetailR\x05error2\xa0\x01\n" +
 	"\rWorkerService\x12?\n" +
-	"\x04Work\x12\x18.pawl.api.v1.WorkRequest\x1a\x19.pawl.api.v1.WorkResponse(\x010\x01B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
+	"\x04Work\x12\x18.pawl.api.v1.WorkRequest\x1a\x19.pawl.api.v1.WorkResponse(\x010\x01\x12N\n" +
+	"\x04List\x12\x1f.pawl.api.v1.ListWorkersRequest\x1a .pawl.api.v1.ListWorkersResponse\"\x03\x90\x02\x01B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
 var (
 	file_pawl_api_v1_worker_proto_rawDescOnce sync.Once
@@ -813,43 +1024,51 @@ func file_pawl_api_v1_worker_proto_rawDescGZIP() []byte {
 	return file_pawl_api_v1_worker_proto_rawDescData
 }
 
-var file_pawl_api_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_pawl_api_v1_worker_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_pawl_api_v1_worker_proto_goTypes = []any{
-	(*WorkRequest)(nil),    // 0: pawl.api.v1.WorkRequest
-	(*Hello)(nil),          // 1: pawl.api.v1.Hello
-	(*HeldLease)(nil),      // 2: pawl.api.v1.HeldLease
-	(*Report)(nil),         // 3: pawl.api.v1.Report
-	(*CompleteReport)(nil), // 4: pawl.api.v1.CompleteReport
-	(*FailReport)(nil),     // 5: pawl.api.v1.FailReport
-	(*ProgressReport)(nil), // 6: pawl.api.v1.ProgressReport
-	(*ExtendReport)(nil),   // 7: pawl.api.v1.ExtendReport
-	(*ReturnReport)(nil),   // 8: pawl.api.v1.ReturnReport
-	(*WorkResponse)(nil),   // 9: pawl.api.v1.WorkResponse
-	(*ReportResult)(nil),   // 10: pawl.api.v1.ReportResult
-	(*LeasedTask)(nil),     // 11: pawl.api.v1.LeasedTask
-	(*GoElsewhere)(nil),    // 12: pawl.api.v1.GoElsewhere
-	(*ErrorDetail)(nil),    // 13: pawl.api.v1.ErrorDetail
+	(*ListWorkersRequest)(nil),    // 0: pawl.api.v1.ListWorkersRequest
+	(*ListWorkersResponse)(nil),   // 1: pawl.api.v1.ListWorkersResponse
+	(*Worker)(nil),                // 2: pawl.api.v1.Worker
+	(*WorkRequest)(nil),           // 3: pawl.api.v1.WorkRequest
+	(*Hello)(nil),                 // 4: pawl.api.v1.Hello
+	(*HeldLease)(nil),             // 5: pawl.api.v1.HeldLease
+	(*Report)(nil),                // 6: pawl.api.v1.Report
+	(*CompleteReport)(nil),        // 7: pawl.api.v1.CompleteReport
+	(*FailReport)(nil),            // 8: pawl.api.v1.FailReport
+	(*ProgressReport)(nil),        // 9: pawl.api.v1.ProgressReport
+	(*ExtendReport)(nil),          // 10: pawl.api.v1.ExtendReport
+	(*ReturnReport)(nil),          // 11: pawl.api.v1.ReturnReport
+	(*WorkResponse)(nil),          // 12: pawl.api.v1.WorkResponse
+	(*ReportResult)(nil),          // 13: pawl.api.v1.ReportResult
+	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
+	(*LeasedTask)(nil),            // 15: pawl.api.v1.LeasedTask
+	(*GoElsewhere)(nil),           // 16: pawl.api.v1.GoElsewhere
+	(*ErrorDetail)(nil),           // 17: pawl.api.v1.ErrorDetail
 }
 var file_pawl_api_v1_worker_proto_depIdxs = []int32{
-	1,  // 0: pawl.api.v1.WorkRequest.hello:type_name -> pawl.api.v1.Hello
-	3,  // 1: pawl.api.v1.WorkRequest.reports:type_name -> pawl.api.v1.Report
-	2,  // 2: pawl.api.v1.Hello.held:type_name -> pawl.api.v1.HeldLease
-	4,  // 3: pawl.api.v1.Report.complete:type_name -> pawl.api.v1.CompleteReport
-	5,  // 4: pawl.api.v1.Report.fail:type_name -> pawl.api.v1.FailReport
-	6,  // 5: pawl.api.v1.Report.progress:type_name -> pawl.api.v1.ProgressReport
-	7,  // 6: pawl.api.v1.Report.extend:type_name -> pawl.api.v1.ExtendReport
-	8,  // 7: pawl.api.v1.Report.return:type_name -> pawl.api.v1.ReturnReport
-	11, // 8: pawl.api.v1.WorkResponse.tasks:type_name -> pawl.api.v1.LeasedTask
-	10, // 9: pawl.api.v1.WorkResponse.results:type_name -> pawl.api.v1.ReportResult
-	12, // 10: pawl.api.v1.WorkResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	13, // 11: pawl.api.v1.ReportResult.error:type_name -> pawl.api.v1.ErrorDetail
-	0,  // 12: pawl.api.v1.WorkerService.Work:input_type -> pawl.api.v1.WorkRequest
-	9,  // 13: pawl.api.v1.WorkerService.Work:output_type -> pawl.api.v1.WorkResponse
-	13, // [13:14] is the sub-list for method output_type
-	12, // [12:13] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	2,  // 0: pawl.api.v1.ListWorkersResponse.workers:type_name -> pawl.api.v1.Worker
+	14, // 1: pawl.api.v1.Worker.seen:type_name -> google.protobuf.Timestamp
+	4,  // 2: pawl.api.v1.WorkRequest.hello:type_name -> pawl.api.v1.Hello
+	6,  // 3: pawl.api.v1.WorkRequest.reports:type_name -> pawl.api.v1.Report
+	5,  // 4: pawl.api.v1.Hello.held:type_name -> pawl.api.v1.HeldLease
+	7,  // 5: pawl.api.v1.Report.complete:type_name -> pawl.api.v1.CompleteReport
+	8,  // 6: pawl.api.v1.Report.fail:type_name -> pawl.api.v1.FailReport
+	9,  // 7: pawl.api.v1.Report.progress:type_name -> pawl.api.v1.ProgressReport
+	10, // 8: pawl.api.v1.Report.extend:type_name -> pawl.api.v1.ExtendReport
+	11, // 9: pawl.api.v1.Report.return:type_name -> pawl.api.v1.ReturnReport
+	15, // 10: pawl.api.v1.WorkResponse.tasks:type_name -> pawl.api.v1.LeasedTask
+	13, // 11: pawl.api.v1.WorkResponse.results:type_name -> pawl.api.v1.ReportResult
+	16, // 12: pawl.api.v1.WorkResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	17, // 13: pawl.api.v1.ReportResult.error:type_name -> pawl.api.v1.ErrorDetail
+	3,  // 14: pawl.api.v1.WorkerService.Work:input_type -> pawl.api.v1.WorkRequest
+	0,  // 15: pawl.api.v1.WorkerService.List:input_type -> pawl.api.v1.ListWorkersRequest
+	12, // 16: pawl.api.v1.WorkerService.Work:output_type -> pawl.api.v1.WorkResponse
+	1,  // 17: pawl.api.v1.WorkerService.List:output_type -> pawl.api.v1.ListWorkersResponse
+	16, // [16:18] is the sub-list for method output_type
+	14, // [14:16] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_worker_proto_init() }
@@ -859,7 +1078,7 @@ func file_pawl_api_v1_worker_proto_init() {
 	}
 	file_pawl_api_v1_common_proto_init()
 	file_pawl_api_v1_task_proto_init()
-	file_pawl_api_v1_worker_proto_msgTypes[3].OneofWrappers = []any{
+	file_pawl_api_v1_worker_proto_msgTypes[6].OneofWrappers = []any{
 		(*Report_Complete)(nil),
 		(*Report_Fail)(nil),
 		(*Report_Progress)(nil),
@@ -872,7 +1091,7 @@ func file_pawl_api_v1_worker_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_worker_proto_rawDesc), len(file_pawl_api_v1_worker_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

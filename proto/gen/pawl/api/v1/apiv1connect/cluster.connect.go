@@ -35,6 +35,8 @@ const (
 const (
 	// ClusterServiceStatusProcedure is the fully-qualified name of the ClusterService's Status RPC.
 	ClusterServiceStatusProcedure = "/pawl.api.v1.ClusterService/Status"
+	// ClusterServiceActivityProcedure is the fully-qualified name of the ClusterService's Activity RPC.
+	ClusterServiceActivityProcedure = "/pawl.api.v1.ClusterService/Activity"
 	// ClusterServiceTransferProcedure is the fully-qualified name of the ClusterService's Transfer RPC.
 	ClusterServiceTransferProcedure = "/pawl.api.v1.ClusterService/Transfer"
 	// ClusterServiceCreateTokenProcedure is the fully-qualified name of the ClusterService's
@@ -51,6 +53,9 @@ const (
 type ClusterServiceClient interface {
 	// Status gives what the node that is asked knows; it needs no leader.
 	Status(context.Context, *v1.ClusterStatusRequest) (*v1.ClusterStatusResponse, error)
+	// Activity gives what the whole cluster did lately, as far as the node that is asked knows; it
+	// needs no leader.
+	Activity(context.Context, *v1.ActivityRequest) (*v1.ActivityResponse, error)
 	// Transfer hands leadership to a member. It answers when the member leads; without a
 	// target the most up-to-date voter is taken.
 	Transfer(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error)
@@ -80,6 +85,13 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceStatusProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("Status")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		activity: connect.NewClient[v1.ActivityRequest, v1.ActivityResponse](
+			httpClient,
+			baseURL+ClusterServiceActivityProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("Activity")),
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
@@ -113,6 +125,7 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 // clusterServiceClient implements ClusterServiceClient.
 type clusterServiceClient struct {
 	status       *connect.Client[v1.ClusterStatusRequest, v1.ClusterStatusResponse]
+	activity     *connect.Client[v1.ActivityRequest, v1.ActivityResponse]
 	transfer     *connect.Client[v1.TransferLeadershipRequest, v1.TransferLeadershipResponse]
 	createToken  *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
 	changeMember *connect.Client[v1.ChangeMemberRequest, v1.ChangeMemberResponse]
@@ -122,6 +135,15 @@ type clusterServiceClient struct {
 // Status calls pawl.api.v1.ClusterService.Status.
 func (c *clusterServiceClient) Status(ctx context.Context, req *v1.ClusterStatusRequest) (*v1.ClusterStatusResponse, error) {
 	response, err := c.status.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Activity calls pawl.api.v1.ClusterService.Activity.
+func (c *clusterServiceClient) Activity(ctx context.Context, req *v1.ActivityRequest) (*v1.ActivityResponse, error) {
+	response, err := c.activity.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -164,6 +186,9 @@ func (c *clusterServiceClient) Backup(ctx context.Context, req *v1.BackupRequest
 type ClusterServiceHandler interface {
 	// Status gives what the node that is asked knows; it needs no leader.
 	Status(context.Context, *v1.ClusterStatusRequest) (*v1.ClusterStatusResponse, error)
+	// Activity gives what the whole cluster did lately, as far as the node that is asked knows; it
+	// needs no leader.
+	Activity(context.Context, *v1.ActivityRequest) (*v1.ActivityResponse, error)
 	// Transfer hands leadership to a member. It answers when the member leads; without a
 	// target the most up-to-date voter is taken.
 	Transfer(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error)
@@ -189,6 +214,13 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceStatusProcedure,
 		svc.Status,
 		connect.WithSchema(clusterServiceMethods.ByName("Status")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceActivityHandler := connect.NewUnaryHandlerSimple(
+		ClusterServiceActivityProcedure,
+		svc.Activity,
+		connect.WithSchema(clusterServiceMethods.ByName("Activity")),
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -220,6 +252,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		switch r.URL.Path {
 		case ClusterServiceStatusProcedure:
 			clusterServiceStatusHandler.ServeHTTP(w, r)
+		case ClusterServiceActivityProcedure:
+			clusterServiceActivityHandler.ServeHTTP(w, r)
 		case ClusterServiceTransferProcedure:
 			clusterServiceTransferHandler.ServeHTTP(w, r)
 		case ClusterServiceCreateTokenProcedure:
@@ -239,6 +273,10 @@ type UnimplementedClusterServiceHandler struct{}
 
 func (UnimplementedClusterServiceHandler) Status(context.Context, *v1.ClusterStatusRequest) (*v1.ClusterStatusResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ClusterService.Status is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) Activity(context.Context, *v1.ActivityRequest) (*v1.ActivityResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ClusterService.Activity is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) Transfer(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error) {

@@ -35,6 +35,8 @@ const (
 const (
 	// WorkerServiceWorkProcedure is the fully-qualified name of the WorkerService's Work RPC.
 	WorkerServiceWorkProcedure = "/pawl.api.v1.WorkerService/Work"
+	// WorkerServiceListProcedure is the fully-qualified name of the WorkerService's List RPC.
+	WorkerServiceListProcedure = "/pawl.api.v1.WorkerService/List"
 )
 
 // WorkerServiceClient is a client for the pawl.api.v1.WorkerService service.
@@ -54,6 +56,10 @@ type WorkerServiceClient interface {
 	//
 	// A message has at most 4 MiB.
 	Work(context.Context) (*connect.BidiStreamForClientSimple[v1.WorkRequest, v1.WorkResponse], error)
+	// List gives the workers of the whole cluster by name, but for those of the server itself; it
+	// needs no leader. One that polls is there for 30 seconds after its last poll, and for 10 minutes
+	// while it has a task. Each node tells of at most 2,000, those that it saw last.
+	List(context.Context, *v1.ListWorkersRequest) (*v1.ListWorkersResponse, error)
 }
 
 // NewWorkerServiceClient constructs a client for the pawl.api.v1.WorkerService service. By default,
@@ -73,17 +79,34 @@ func NewWorkerServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(workerServiceMethods.ByName("Work")),
 			connect.WithClientOptions(opts...),
 		),
+		list: connect.NewClient[v1.ListWorkersRequest, v1.ListWorkersResponse](
+			httpClient,
+			baseURL+WorkerServiceListProcedure,
+			connect.WithSchema(workerServiceMethods.ByName("List")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // workerServiceClient implements WorkerServiceClient.
 type workerServiceClient struct {
 	work *connect.Client[v1.WorkRequest, v1.WorkResponse]
+	list *connect.Client[v1.ListWorkersRequest, v1.ListWorkersResponse]
 }
 
 // Work calls pawl.api.v1.WorkerService.Work.
 func (c *workerServiceClient) Work(ctx context.Context) (*connect.BidiStreamForClientSimple[v1.WorkRequest, v1.WorkResponse], error) {
 	return c.work.CallBidiStreamSimple(ctx)
+}
+
+// List calls pawl.api.v1.WorkerService.List.
+func (c *workerServiceClient) List(ctx context.Context, req *v1.ListWorkersRequest) (*v1.ListWorkersResponse, error) {
+	response, err := c.list.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
 }
 
 // WorkerServiceHandler is an implementation of the pawl.api.v1.WorkerService service.
@@ -103,6 +126,10 @@ type WorkerServiceHandler interface {
 	//
 	// A message has at most 4 MiB.
 	Work(context.Context, *connect.BidiStream[v1.WorkRequest, v1.WorkResponse]) error
+	// List gives the workers of the whole cluster by name, but for those of the server itself; it
+	// needs no leader. One that polls is there for 30 seconds after its last poll, and for 10 minutes
+	// while it has a task. Each node tells of at most 2,000, those that it saw last.
+	List(context.Context, *v1.ListWorkersRequest) (*v1.ListWorkersResponse, error)
 }
 
 // NewWorkerServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -118,10 +145,19 @@ func NewWorkerServiceHandler(svc WorkerServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(workerServiceMethods.ByName("Work")),
 		connect.WithHandlerOptions(opts...),
 	)
+	workerServiceListHandler := connect.NewUnaryHandlerSimple(
+		WorkerServiceListProcedure,
+		svc.List,
+		connect.WithSchema(workerServiceMethods.ByName("List")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/pawl.api.v1.WorkerService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case WorkerServiceWorkProcedure:
 			workerServiceWorkHandler.ServeHTTP(w, r)
+		case WorkerServiceListProcedure:
+			workerServiceListHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -133,4 +169,8 @@ type UnimplementedWorkerServiceHandler struct{}
 
 func (UnimplementedWorkerServiceHandler) Work(context.Context, *connect.BidiStream[v1.WorkRequest, v1.WorkResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.WorkerService.Work is not implemented"))
+}
+
+func (UnimplementedWorkerServiceHandler) List(context.Context, *v1.ListWorkersRequest) (*v1.ListWorkersResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.WorkerService.List is not implemented"))
 }

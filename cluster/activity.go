@@ -1,0 +1,212 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/meter"
+)
+
+const (
+	// sampleEvery is the time that a Sample is of, and samplesShown how many are shown: five minutes.
+	sampleEvery  = 2 * time.Second
+	samplesShown = 150
+	sampleStep   = fsm.Millis(sampleEvery / time.Millisecond)
+	// maxPulses leaves room for times in which two nodes led.
+	maxPulses = 2 * samplesShown
+	// pulseGrace is how late a pulse may be before its time is shown as one in which nothing was done.
+	pulseGrace = time.Second
+)
+
+// Activity knows what the cluster did lately. A node reads the tally of the entries that it proposed
+// every sampleEvery, and tells the others: so all show the same, a log that is applied again counts
+// for nothing, and what was counted outlives its leader. Samples may be called from any goroutine.
+type Activity struct {
+	self    fsm.NodeID
+	links   links
+	members *Members
+	lead    *Leadership
+	tally   *tally
+	log     *slog.Logger
+	missed  chan struct{} // capacity 1: there is a gap before the newest pulse
+
+	// How far run has read the tally.
+	events           [len(tally{}.events)]int64
+	commit, dispatch meter.Counts
+
+	mu     sync.Mutex
+	pulses []pulse
+	newest fsm.Millis // end of the one that was taken last
+	came   time.Time  // when that was heard of
+}
+
+// Sample is what the cluster did in sampleEvery. Rates are by the second.
+type Sample struct {
+	End                                      fsm.Millis
+	Started, Completed, Failed, Tasks        float64
+	CommitP50, CommitP99, QueueP50, QueueP99 time.Duration
+}
+
+// pulse is the part that one node has in a Sample.
+type pulse struct {
+	Node   fsm.NodeID
+	Sample Sample
+}
+
+// Samples gives the newest ones, oldest first and without a gap. They end by the clock of the node
+// that told last, which need not agree with the one here.
+func (a *Activity) Samples() []Sample {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.pulses) == 0 {
+		return nil
+	}
+	last := a.newest + sampleStep*fsm.Millis(max(0, time.Since(a.came)-pulseGrace)/sampleEvery)
+	first := last
+	for _, p := range a.pulses {
+		first = max(min(first, p.Sample.End), last-(samplesShown-1)*sampleStep)
+	}
+	var all []Sample
+	for end := first; end <= last; end += sampleStep {
+		all = append(all, Sample{End: end})
+	}
+	for _, p := range a.pulses {
+		if end := p.Sample.End; end >= first && end <= last {
+			all[(end-first)/sampleStep].add(p.Sample)
+		}
+	}
+	return all
+}
+
+// add takes in the part of one node. Of the times of two leaders the longer ones count.
+func (s *Sample) add(o Sample) {
+	s.Started, s.Completed, s.Failed, s.Tasks = s.Started+o.Started, s.Completed+o.Completed, s.Failed+o.Failed, s.Tasks+o.Tasks
+	s.CommitP50, s.CommitP99 = max(s.CommitP50, o.CommitP50), max(s.CommitP99, o.CommitP99)
+	s.QueueP50, s.QueueP99 = max(s.QueueP50, o.QueueP50), max(s.QueueP99, o.QueueP99)
+}
+
+// run takes pulses until ctx ends.
+func (a *Activity) run(ctx context.Context) {
+	var end time.Time
+	for {
+		next := time.Now().Truncate(sampleEvery).Add(sampleEvery)
+		if next.Equal(end) { // the timer was a little ahead of the clock
+			next = next.Add(sampleEvery)
+		}
+		end = next
+		select {
+		case <-time.After(time.Until(end)):
+		case <-ctx.Done():
+			return
+		}
+		s := a.read()
+		if _, leads := a.lead.Current(); leads || s != (Sample{}) {
+			s.End = fsm.Millis(end.UnixMilli())
+			a.note(pulse{a.self, s})
+			a.tell(pulse{a.self, s})
+		}
+	}
+}
+
+// read gives what the tally has counted since the last time.
+func (a *Activity) read() Sample {
+	rate := func(kinds ...fsm.EventKind) (sum float64) {
+		for _, k := range kinds {
+			now := a.tally.events[k].Load()
+			sum, a.events[k] = sum+float64(now-a.events[k]), now
+		}
+		return sum / sampleEvery.Seconds()
+	}
+	commit, dispatch := a.tally.commit.Since(&a.commit), a.tally.dispatch.Since(&a.dispatch)
+	return Sample{
+		Started: rate(fsm.ExecutionStarted), Completed: rate(fsm.ExecutionCompleted), Failed: rate(fsm.ExecutionFailed, fsm.ExecutionTimedOut),
+		Tasks:     rate(fsm.TaskCompleted, fsm.TaskCompletedWithErrors, fsm.TaskFailed, fsm.TaskTimedOut, fsm.TaskCanceled, fsm.TaskSkipped),
+		CommitP50: commit.Quantile(0.5), CommitP99: commit.Quantile(0.99), QueueP50: dispatch.Quantile(0.5), QueueP99: dispatch.Quantile(0.99),
+	}
+}
+
+// tell sends a new pulse to the others. One that misses it gets it by recall.
+func (a *Activity) tell(p pulse) {
+	b, err := pack(p)
+	if err != nil {
+		a.log.Error("activity not told", "err", err)
+		return
+	}
+	for _, id := range a.members.others() {
+		if err := a.links.Cast(id, peer.Pulse, b); err != nil {
+			a.log.Debug("activity not told", "peer", id, "err", err)
+		}
+	}
+}
+
+// hear takes a new pulse of another node, on the goroutine of the link.
+func (a *Activity) hear(_ context.Context, _ fsm.NodeID, b []byte) ([]byte, error) {
+	var p pulse
+	if err := unpack(b, &p); err != nil {
+		return nil, err
+	}
+	a.note(p)
+	return nil, nil
+}
+
+// note keeps a pulse that was taken just now.
+func (a *Activity) note(p pulse) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if p.Sample.End-a.newest > sampleStep {
+		poke(a.missed)
+	}
+	a.newest, a.came = p.Sample.End, time.Now()
+	a.keepLocked(p)
+}
+
+// keepLocked takes in pulses, each once. Those make room that are furthest from the newest: a clock
+// may have been ahead.
+func (a *Activity) keepLocked(pulses ...pulse) {
+	far := func(p pulse) fsm.Millis { return max(p.Sample.End-a.newest, a.newest-p.Sample.End) }
+	a.pulses = append(a.pulses, pulses...)
+	slices.SortFunc(a.pulses, func(p, q pulse) int {
+		return cmp.Or(cmp.Compare(far(p), far(q)), cmp.Compare(p.Sample.End, q.Sample.End), bytes.Compare(p.Node[:], q.Node[:]))
+	})
+	a.pulses = slices.Compact(a.pulses)
+	a.pulses = a.pulses[:min(len(a.pulses), maxPulses)]
+}
+
+// recall asks the others for their pulses whenever some were missed here, until ctx ends.
+func (a *Activity) recall(ctx context.Context) {
+	for {
+		select {
+		case <-a.missed:
+		case <-ctx.Done():
+			return
+		}
+		for _, id := range a.members.others() {
+			var pulses []pulse
+			b, err := a.links.Call(ctx, id, peer.Pulses, nil)
+			if err == nil {
+				err = unpack(b, &pulses)
+			}
+			if err != nil {
+				a.log.Debug("activity not recalled", "peer", id, "err", err)
+				continue
+			}
+			a.mu.Lock()
+			a.keepLocked(pulses...)
+			a.mu.Unlock()
+		}
+	}
+}
+
+// serve gives another node all pulses.
+func (a *Activity) serve(context.Context, fsm.NodeID, []byte) ([]byte, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return pack(a.pulses)
+}

@@ -1,0 +1,105 @@
+package shop
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"time"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+const (
+	firstOrder = 1001
+	// Of so many orders the first has a card that is declined, and the second is a large one.
+	declinedEvery = 40
+	largeEvery    = 10
+	// maxLarge bounds the orders that wait for a person, and maxOpen all that run: customers stay away
+	// while a queue is paused.
+	maxLarge = 3
+	maxOpen  = 30
+	// Orders are created by one of these.
+	retail    = "example_retail"
+	wholesale = "example_wholesale"
+	// declinedCard is over its limit at the first attempt.
+	declinedCard = "ending in 0051"
+)
+
+// values are the input or output of an execution or a task.
+type values = map[string]any
+
+var (
+	orders    = pawl.Definition[values, values]{Name: "example_order"}
+	customers = []string{"ada", "bruno", "chiara", "dmitri", "emeka", "farah", "goran", "hana"}
+)
+
+// order places an order every second or two until ctx ends.
+func (s *Shop) order(ctx context.Context) {
+	for {
+		// A cluster that takes none now, or whose example somebody has deleted, loses a customer.
+		_ = s.place(ctx)
+		if spend(ctx, time.Second, 2*time.Second) != nil {
+			return
+		}
+	}
+}
+
+// place starts the next order if there is room. All that it has to know is in the cluster.
+func (s *Shop) place(ctx context.Context) error {
+	open, err := s.find(ctx, "status = RUNNING", maxOpen)
+	if err != nil || len(open) == maxOpen {
+		return err
+	}
+	n, err := s.next(ctx)
+	if err != nil {
+		return err
+	}
+	by, in := retail, values{"order": n, "customer": oneOf(customers) + "@example.com", "item": oneOf(goods).name,
+		"quantity": 1 + rand.IntN(3), "card": fmt.Sprint("ending in ", 1000+rand.IntN(9000))}
+	switch nth := n - firstOrder; {
+	case nth%declinedEvery == 0:
+		in["card"] = declinedCard
+	case nth%largeEvery == 1:
+		large, err := s.find(ctx, "status IN (RUNNING, PAUSED) AND createdBy = "+wholesale, maxLarge)
+		if err != nil {
+			return err
+		}
+		if len(large) < maxLarge {
+			by, in["quantity"] = wholesale, 60+10*rand.IntN(10)
+		}
+	}
+	_, err = orders.Start(ctx, s.client, in, pawl.WithCorrelation(fmt.Sprint("order-", n)), pawl.WithCreatedBy(by))
+	return err
+}
+
+// next gives the number after that of the newest order.
+func (s *Shop) next(ctx context.Context) (int, error) {
+	newest, err := s.find(ctx, "createdBy IN ("+retail+", "+wholesale+")", maxOpen)
+	n := firstOrder
+	for _, e := range newest { // one that was restarted stands before newer ones
+		if had, err := strconv.Atoi(strings.TrimPrefix(e.Correlation, "order-")); err == nil {
+			n = max(n, had+1)
+		}
+	}
+	return n, err
+}
+
+func (s *Shop) find(ctx context.Context, query string, most int32) ([]*apiv1.Execution, error) {
+	page, err := s.client.Executions().List(ctx, &apiv1.ListExecutionsRequest{Definition: orders.Name, Query: query, Limit: most})
+	return page.GetExecutions(), err
+}
+
+func oneOf[T any](all []T) T { return all[rand.IntN(len(all))] }
+
+// spend lets some time pass, unless ctx ends.
+func spend(ctx context.Context, least, most time.Duration) error {
+	select {
+	case <-time.After(least + rand.N(most-least)):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

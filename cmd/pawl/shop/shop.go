@@ -1,0 +1,97 @@
+// Package shop is the example that "pawl dev" has at work: customers order, a worker serves them, and
+// now and then something needs a person. It is a client like any other, and all that it registers has
+// a name that begins with example_.
+package shop
+
+import (
+	"context"
+	_ "embed" // the documents
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+//go:embed shop.json
+var source []byte
+
+// documents are all that the shop registers.
+type documents struct {
+	TaskTypes, Workflows             []json.RawMessage
+	Schema, Handler, Schedule, Order json.RawMessage
+}
+
+// kept bounds the ended executions of each definition: those of about an hour.
+const kept = 2_500
+
+// Shop is the example on one cluster.
+type Shop struct {
+	client *pawl.Client
+	rest   string // address of the REST API, which takes the logs of tasks
+}
+
+// Open registers the example. A cluster that has it keeps it as it is, with what people have changed.
+func Open(ctx context.Context, addresses []string) (*Shop, error) {
+	c, err := pawl.Dial(ctx, pawl.WithAddresses(addresses...), pawl.WithLogger(slog.New(slog.DiscardHandler)))
+	if err != nil {
+		return nil, err
+	}
+	s := &Shop{client: c, rest: "http://" + addresses[0] + "/api"}
+	if _, err = c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: orders.Name}); errors.Is(err, pawl.ErrNotFound) {
+		err = s.register(ctx)
+	}
+	if err != nil {
+		c.Close()
+		return nil, fmt.Errorf("register the example: %w", err)
+	}
+	return s, nil
+}
+
+// Run places orders and works on them until ctx ends. It is called once.
+func (s *Shop) Run(ctx context.Context) error {
+	defer s.client.Close()
+	var ordering sync.WaitGroup
+	defer ordering.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ordering.Go(func() { s.order(ctx) })
+	return s.worker().Run(ctx)
+}
+
+// register ends with the definition of orders, which so stands for all.
+func (s *Shop) register(ctx context.Context) error {
+	var d documents
+	if err := json.Unmarshal(source, &d); err != nil {
+		return err
+	}
+	c := s.client
+	for _, document := range slices.Concat(d.TaskTypes, d.Workflows) {
+		if err := c.Apply(ctx, document); err != nil && !errors.Is(err, pawl.ErrAlreadyExists) {
+			return err
+		}
+	}
+	for _, workflow := range append(d.Workflows, d.Order) {
+		var named struct{ Name string }
+		if err := json.Unmarshal(workflow, &named); err != nil {
+			return err
+		}
+		if _, err := c.Retention().Set(ctx, &apiv1.SetRetentionRequest{Rule: &apiv1.RetentionRule{Definition: named.Name, Number: kept}}); err != nil {
+			return err
+		}
+	}
+	if _, err := c.Schemas().Put(ctx, &apiv1.PutSchemaRequest{Source: string(d.Schema)}); err != nil {
+		return err
+	}
+	if _, err := c.Events().PutHandler(ctx, &apiv1.PutHandlerRequest{Source: string(d.Handler)}); err != nil {
+		return err
+	}
+	if _, err := c.Schedules().Put(ctx, &apiv1.PutScheduleRequest{Source: string(d.Schedule)}); err != nil {
+		return err
+	}
+	return c.Apply(ctx, d.Order)
+}

@@ -1,0 +1,154 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+const (
+	// topEvery is the pause between two looks at the cluster, and topWithin bounds one: enough to
+	// leave a silent node for another.
+	topEvery  = time.Second
+	topWithin = 5 * time.Second
+	// topResize is how often the size of the terminal is read; not every system has a signal for it.
+	topResize = 200 * time.Millisecond
+	// topEnter takes the second screen of a terminal, without a cursor and without wrapping lines, and
+	// topLeave gives all that back.
+	topEnter = "\x1b[?1049h\x1b[?25l\x1b[?7l"
+	topLeave = "\x1b[?7h\x1b[?25h\x1b[?1049l"
+)
+
+func newTop(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use: "top", Short: "Watch activity, nodes, queues and workers",
+		Long: `Show what the cluster does, anew every second, until q or ^C. The busiest queues and workers
+come first. It needs no leader, and goes on with another node when one dies. Into a pipe or
+a file it prints everything once; with -o json as one document, which has cluster, activity,
+queues and workers.`,
+		Example: "  pawl top\n  pawl top -o json | jq '.activity.samples[-1]'", Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				f, err := takeFrame(ctx, c)
+				if err != nil {
+					return err
+				}
+				if g.json() {
+					return f.printJSON(cmd)
+				}
+				if out := cmd.OutOrStdout(); onTerminal(out) && os.Getenv("TERM") != "dumb" {
+					return liveTop(cmd.Context(), c, bare(out).(*os.File), f)
+				}
+				_, err = fmt.Fprintln(cmd.OutOrStdout(), strings.Join(f.lines(math.MaxInt, math.MaxInt), "\n"))
+				return err
+			})
+		},
+	}
+}
+
+// takeFrame asks only for what a node can tell without a leader.
+func takeFrame(ctx context.Context, c *pawl.Client) (f topFrame, err error) {
+	if f.cluster, err = c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{}); err != nil {
+		return f, err
+	}
+	if f.activity, err = c.Cluster().Activity(ctx, &apiv1.ActivityRequest{}); err != nil {
+		return f, err
+	}
+	if f.queues, err = c.Queues().List(ctx, &apiv1.ListQueuesRequest{Read: &apiv1.Read{Consistency: apiv1.Read_STALE}}); err != nil {
+		return f, err
+	}
+	f.workers, err = c.Workers().List(ctx, &apiv1.ListWorkersRequest{})
+	f.taken = time.Now()
+	return f, err
+}
+
+func (f topFrame) printJSON(cmd *cobra.Command) (err error) {
+	all := map[string]json.RawMessage{}
+	for name, m := range map[string]proto.Message{"cluster": f.cluster, "activity": f.activity, "queues": f.queues, "workers": f.workers} {
+		if all[name], err = (protojson.MarshalOptions{EmitDefaultValues: true}).Marshal(m); err != nil {
+			return err
+		}
+	}
+	return printJSON(cmd, all)
+}
+
+// liveTop draws frames, beginning with f, until ctx ends or a key says so.
+func liveTop(ctx context.Context, c *pawl.Client, tty *os.File, f topFrame) error {
+	var taking sync.WaitGroup
+	defer taking.Wait()
+	ctx, quit := context.WithCancel(ctx)
+	defer quit()
+	keys := int(os.Stdin.Fd())
+	if was, err := term.MakeRaw(keys); err == nil { // else there are no keys, and ^C is a signal
+		defer func() { _ = term.Restore(keys, was) }() // it fails for a terminal that is gone
+		go awaitQuit(os.Stdin, quit)                   // a read cannot be called off: it ends with the process
+	}
+	fmt.Fprint(tty, topEnter)
+	defer fmt.Fprint(tty, topLeave)
+	frames, first := make(chan topFrame), f
+	taking.Go(func() { takeFrames(ctx, c, first, frames) })
+	for drawn := ""; ; {
+		width, height, err := term.GetSize(int(tty.Fd()))
+		if err != nil || width == 0 || height == 0 {
+			width, height = 80, 24
+		}
+		if text := f.drawing(width, height); text != drawn {
+			if _, err := tty.WriteString(text); err != nil {
+				return err
+			}
+			drawn = text
+		}
+		select {
+		case f = <-frames:
+		case <-time.After(topResize):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// takeFrames sends the frames after f until ctx ends. Without an answer it is the last one, with why.
+func takeFrames(ctx context.Context, c *pawl.Client, f topFrame, frames chan<- topFrame) {
+	for {
+		select {
+		case <-time.After(topEvery):
+		case <-ctx.Done():
+			return
+		}
+		one, cancel := context.WithTimeout(ctx, topWithin)
+		next, err := takeFrame(one, c)
+		cancel()
+		if f.trouble = err; err == nil {
+			f = next
+		}
+		select {
+		case frames <- f:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// awaitQuit calls quit at q, ^C or ^D, or when the terminal is gone.
+func awaitQuit(keys io.Reader, quit func()) {
+	defer quit()
+	for key := make([]byte, 1); !strings.ContainsAny(string(key), "qQ\x03\x04"); {
+		if _, err := keys.Read(key); err != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,139 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/query"
+	"github.com/pawlhq/pawl/fsm/search"
+)
+
+const (
+	// tallyBudget bounds the records that a count looks at. It is less than a search has: counts are
+	// asked for again and again.
+	tallyBudget = 50_000
+	// keptCost is how many records one counts as that has left State: it is decoded with all its tasks.
+	keptCost = 10
+)
+
+// Tally is how many executions a query selects.
+type Tally struct {
+	Of      [Terminated + 1]int // by Status
+	Partial bool                // the budget was reached: there are at least so many
+}
+
+// Tally counts what a query selects, leaving aside its Status, its order and its page. Errors are
+// those of Search; with one of Past it gives what was counted until then.
+func (v View) Tally(q Query) (Tally, error) {
+	s, err := v.counting(q)
+	if err != nil {
+		return Tally{}, err
+	}
+	var t Tally
+	spans, past := v.plan(s.Condition(), false).spans, q.Past
+	if t.fromCounters(s, func(c *search.Condition) (int, bool) { a := v.plan(c, false); return a.rows, a.exact }) {
+		spans = nil
+	}
+	if past != nil && t.fromCounters(s, func(c *search.Condition) (int, bool) { return countPast(q.Past, c) }) {
+		past = nil
+	}
+	t.Partial, err = v.eachSelected(s, spans, past, func(x executionSubject) { t.Of[x.e.status]++ })
+	return t, err
+}
+
+// fromCounters adds what count knows of each status, and reports whether it knew all; else it adds nothing.
+func (t *Tally) fromCounters(s *search.Search, count func(*search.Condition) (int, bool)) bool {
+	if s.HasText() {
+		return false
+	}
+	of := t.Of
+	for status := Running; status <= Terminated; status++ {
+		c, possible := ofOneStatus(s.Condition(), status)
+		if !possible {
+			continue
+		}
+		n, known := count(&c)
+		if !known {
+			return false
+		}
+		of[status] += n
+	}
+	t.Of = of
+	return true
+}
+
+// ofOneStatus narrows a condition to a status, in the form that indexes answer: it names a status once.
+func ofOneStatus(c *search.Condition, status Status) (one search.Condition, possible bool) {
+	name := search.Literal{Value: query.Value{Text: status.String(), Parts: []string{status.String()}}}
+	parts := []search.Condition{{Op: query.Equal, Field: search.Status, Kind: search.OfText, Values: []search.Literal{name}}}
+	for _, part := range partsOf(c) {
+		switch allowed, listed := statusesOf(&part); {
+		case part.Field != search.Status || !listed:
+			parts = append(parts, part)
+		case !slices.Contains(allowed, status):
+			return one, false
+		}
+	}
+	return search.Condition{Op: query.And, Kids: parts}, true
+}
+
+// DefinitionTally is how many executions of one definition a query selects.
+type DefinitionTally struct {
+	Name   string
+	Count  int
+	Ended  Millis // of the one that ended last
+	Reason string // of the same
+}
+
+// TallyDefinitions is Tally by definition, those with most first. It always takes a scan.
+func (v View) TallyDefinitions(q Query) (all []DefinitionTally, partial bool, err error) {
+	s, err := v.counting(q)
+	if err != nil {
+		return nil, false, err
+	}
+	places := map[string]int{}
+	partial, err = v.eachSelected(s, v.plan(s.Condition(), false).spans, q.Past, func(x executionSubject) {
+		name := x.v.s().planOf(x.e).Name
+		if _, ok := places[name]; !ok {
+			places[name] = len(all)
+			all = append(all, DefinitionTally{Name: name})
+		}
+		d := &all[places[name]]
+		if d.Count++; x.e.endTime > d.Ended {
+			d.Ended, d.Reason = x.e.endTime, x.v.summary(x.e).Reason
+		}
+	})
+	slices.SortFunc(all, func(a, b DefinitionTally) int {
+		return cmp.Or(cmp.Compare(b.Count, a.Count), strings.Compare(a.Name, b.Name))
+	})
+	return all, partial, err
+}
+
+// counting reads what of a query matters to a count.
+func (v View) counting(q Query) (*search.Search, error) {
+	q = Query{Definition: q.Definition, Correlation: q.Correlation, Where: q.Where, Text: q.Text}
+	s, err := search.New(q.plain(), search.Executions, int64(v.Time()), true)
+	return s, wrongQuery(err)
+}
+
+// eachSelected visits what a search selects of spans and of past, newest first, within tallyBudget.
+func (v View) eachSelected(s *search.Search, spans []span, past Past, visit func(executionSubject)) (partial bool, err error) {
+	l := v.timeline(spans, pastQuery(s, timeKey{}, false), past)
+	defer l.close()
+	for budget := tallyBudget; ; {
+		outside := l.kept
+		_, e, ok := l.take()
+		if !ok || budget <= 0 {
+			return ok, l.failed
+		}
+		x := executionSubject{v: l.view(), e: e}
+		selected, cost := s.Selects(x)
+		if outside != nil && outside.Exec == e.id {
+			cost = max(cost, keptCost+len(outside.Body)/search.SizeUnit)
+		}
+		if budget -= cost; selected {
+			visit(x)
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+const (
+	// pollerShown is how long after its last poll a worker without a task is listed.
+	pollerShown = 30 * time.Second
+	// maxLeasesCounted bounds the walk over leases: as many as the slots of a node.
+	maxLeasesCounted = 65_536
+)
+
+// List gives the workers of all nodes. One that asks at several, as behind a load balancer, is one.
+func (w *workers) List(ctx context.Context, _ *apiv1.ListWorkersRequest) (*apiv1.ListWorkersResponse, error) {
+	all, unreached := w.s.deps.Overview.Workers(ctx)
+	slices.SortFunc(all, func(a, b Worker) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Silent, b.Silent), strings.Compare(a.Node, b.Node))
+	})
+	resp, leases, now := &apiv1.ListWorkersResponse{Unreached: unreached}, w.leases(), time.Now()
+	var m *apiv1.Worker
+	for _, x := range all {
+		if x.Silent > pollerShown && leases[x.Name] == 0 {
+			continue
+		}
+		if name := validText(x.Name); m == nil || m.Name != name {
+			m = &apiv1.Worker{Name: name, Node: x.Node, Polls: x.Polls, Leased: leases[x.Name], Seen: timestamppb.New(now.Add(-x.Silent))}
+			resp.Workers = append(resp.Workers, m)
+		}
+		for _, q := range x.Queues {
+			m.Queues = append(m.Queues, validText(string(q)))
+		}
+		slices.Sort(m.Queues)
+		m.Queues, m.Free, m.Rate = slices.Compact(m.Queues), m.Free+int32(x.Free), m.Rate+x.Rate
+	}
+	return resp, nil
+}
+
+// leases counts by worker what State has: a lease outlives its stream, and the node that gave it.
+func (w *workers) leases() map[string]int32 {
+	v, _ := w.s.deps.Views.Stale()
+	held, n := map[string]int32{}, 0
+	for l := range v.HeldElsewhere(fsm.NodeID{}, 0) {
+		if n++; n > maxLeasesCounted {
+			break
+		}
+		held[l.Worker]++
+	}
+	return held
+}
