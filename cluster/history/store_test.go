@@ -164,6 +164,13 @@ func (m *model) check(t testing.TB, s *Store, at uint64, expired Expired) {
 
 func (m *model) checkScans(t testing.TB, s *Store, at uint64, order []*fsm.Kept, keep func([]*fsm.Kept) []*fsm.Kept) {
 	t.Helper()
+	if len(order)%8 == 1 { // now and then: it takes two more scans
+		from, whole := order[len(order)/2].LeftAt.Millis(), all(t, s, Scan{At: at})
+		want := keep(slices.DeleteFunc(whole, func(k *fsm.Kept) bool { return k.LeftAt.Millis() < from }))
+		if got := keep(all(t, s, Scan{At: at, LeftFrom: from})); !same(got, want) {
+			t.Fatalf("at %d, left from %d: got %d executions, want %d", at, from, len(got), len(want))
+		}
+	}
 	if len(order) == 0 {
 		return
 	}
