@@ -15,10 +15,13 @@ func onTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// wantsColour reports whether a person reads w on a terminal that knows colours. Of the consoles of
+// wantsColour reports whether a person reads w on a terminal that knows colours.
+func wantsColour(w io.Writer) bool { return knowsEscapes(w) && os.Getenv("NO_COLOR") == "" }
+
+// knowsEscapes reports whether w is a terminal that obeys escape sequences. Of the consoles of
 // Windows only Windows Terminal does so without being asked.
-func wantsColour(w io.Writer) bool {
-	return onTerminal(w) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" &&
+func knowsEscapes(w io.Writer) bool {
+	return onTerminal(w) && os.Getenv("TERM") != "dumb" &&
 		(runtime.GOOS != "windows" || os.Getenv("WT_SESSION") != "")
 }
 

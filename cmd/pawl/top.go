@@ -50,7 +50,7 @@ queues and workers.`,
 				if g.json() {
 					return f.printJSON(cmd)
 				}
-				if out := cmd.OutOrStdout(); onTerminal(out) && os.Getenv("TERM") != "dumb" {
+				if out := cmd.OutOrStdout(); knowsEscapes(out) {
 					return liveTop(cmd.Context(), c, bare(out).(*os.File), f)
 				}
 				_, err = fmt.Fprintln(cmd.OutOrStdout(), strings.Join(f.lines(math.MaxInt, math.MaxInt), "\n"))
