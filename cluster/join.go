@@ -114,16 +114,14 @@ func (f *founder) apply(ctx context.Context, addr string) (elsewhere string, err
 	if err := f.net.Await(ctx, h.From); err != nil {
 		return "", err
 	}
-	b, err := pack(f.application())
-	if err != nil {
-		return "", err
-	}
-	if b, err = f.net.Call(ctx, h.From, peer.Join, b); err != nil {
-		return "", err
-	}
 	var a admission
-	if err := unpack(b, &a); err != nil {
-		return "", err
+	for _, application := range f.applications() {
+		if a, err = f.submit(ctx, h.From, application); err != nil {
+			return "", err
+		}
+		if a.Reason == "" {
+			break
+		}
 	}
 	switch {
 	case a.Reason != "":
@@ -138,13 +136,33 @@ func (f *founder) apply(ctx context.Context, addr string) (elsewhere string, err
 	return "", nil
 }
 
-func (f *founder) application() application {
-	a := application{
-		Member: f.self(), Token: f.cfg.Token, Replaces: f.cfg.Replaces, Standby: f.cfg.Standby, TakeOver: f.cfg.TakeOver.Milliseconds(),
+func (f *founder) submit(ctx context.Context, to fsm.NodeID, x application) (a admission, err error) {
+	b, err := pack(x)
+	if err != nil {
+		return a, err
 	}
-	if f.former.key != nil && a.Token == "" {
-		a.Replaces = f.former.node.String()
-		a.Was = proof{Key: f.former.key.Public().(ed25519.PublicKey), Signature: ed25519.Sign(f.former.key, claim(f.former.node, a.Member.ID))}
+	if b, err = f.net.Call(ctx, to, peer.Join, b); err != nil {
+		return a, err
 	}
-	return a
+	err = unpack(b, &a)
+	return a, err
+}
+
+// applications are the ways in that the node has, in the order in which it tries them. The proof
+// of who it was comes first: a node that once joined by a token mostly still has that in its
+// settings, used up.
+func (f *founder) applications() []application {
+	var all []application
+	a := application{Member: f.self(), Standby: f.cfg.Standby, TakeOver: f.cfg.TakeOver.Milliseconds()}
+	if key := f.former.key; key != nil {
+		proven := a
+		proven.Replaces = f.former.node.String()
+		proven.Was = proof{Key: key.Public().(ed25519.PublicKey), Signature: ed25519.Sign(key, claim(f.former.node, a.Member.ID))}
+		all = append(all, proven)
+	}
+	if f.cfg.Token != "" {
+		a.Token, a.Replaces = f.cfg.Token, f.cfg.Replaces
+		all = append(all, a)
+	}
+	return all
 }

@@ -53,6 +53,27 @@ func TestDamagedNodeIsMadeNewFromTheOthers(t *testing.T) {
 	})
 }
 
+func TestNodeThatJoinedByATokenIsMadeNewWithTheSameSettings(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer func() { c.stopAll() }()
+		token, lost := c.token(), c.others(c.leader())[0]
+		was := lost.p.Node
+		lost.stop()
+		c.leave(lost)
+		n := c.join("a", withToken(token), replacing(was))
+		placed := func() bool { return len(c.leader().p.Members.servers()) == 3 && strings.HasPrefix(c.voting(), "a ") }
+		c.until(20*time.Second, "node in the place of the lost one", placed)
+		n.stop()
+		if _, err := renew(n.fs, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		n.restart()
+		c.until(20*time.Second, "new node in its place", placed)
+		c.agree()
+	})
+}
+
 func TestOnlyNodeOfAClusterIsNotEmptied(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1)
