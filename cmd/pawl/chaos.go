@@ -236,7 +236,7 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 	<-watched
 	servers.Stop() // before their folder goes
 	if err != nil {
-		return fmt.Errorf("%w (logs are in %s)", err, dir)
+		return &codedError{exitFailed, fmt.Errorf("%w (logs are in %s)", err, dir)}
 	}
 	e.Version, e.Command = fullVersion(), command
 	return tellEvidence(cmd, g, e, f.report, dir)
