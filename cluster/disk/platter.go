@@ -2,7 +2,9 @@ package disk
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -154,17 +156,40 @@ func (p *platter) load(fsys FS, folder string, nextNode *int) error {
 			}
 			continue
 		}
-		data, err := ReadFile(fsys, name)
+		content, err := readSparse(fsys, name)
 		if err != nil {
 			return err
 		}
 		*nextNode++
-		content := &sparse{}
-		content.writeAt(data, 0)
 		p.nodes[*nextNode] = &platterNode{synced: content}
 		p.live[name], p.names[name] = *nextNode, *nextNode
 	}
 	return nil
+}
+
+// readSparse reads a file and takes no memory for its zeros: most of a log is room made ahead.
+func readSparse(fsys FS, name string) (_ *sparse, err error) {
+	f, err := fsys.Open(name, readOnly, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	const piece = 64 << 10
+	content, data, zeros := &sparse{}, make([]byte, piece), make([]byte, piece)
+	for {
+		n, err := f.ReadAt(data, content.size)
+		if bytes.Equal(data[:n], zeros[:n]) {
+			content.grow(content.size + int64(n))
+		} else {
+			content.writeAt(data[:n], content.size)
+		}
+		if errors.Is(err, io.EOF) {
+			return content, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
 }
 
 // do takes in one step.
