@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"connectrpc.com/connect"
@@ -55,9 +56,19 @@ func (s *Seen) task(id string) (SeenTask, bool) {
 // tell counts as missing.
 const backWithin = 30 * time.Second
 
-// Read reads executions back from one node, which follows no leader for it. Position is one
+// Read reads executions back from each of the nodes, and follows no leader for it. Position is one
 // of the cluster's after the last acknowledgement.
-func Read(ctx context.Context, node, position string, executions []string) []Seen {
+func Read(ctx context.Context, nodes []string, position string, executions []string) []Seen {
+	seen := make([][]Seen, len(nodes))
+	var reading sync.WaitGroup
+	for i, node := range nodes {
+		reading.Go(func() { seen[i] = readNode(ctx, node, position, executions) })
+	}
+	reading.Wait()
+	return slices.Concat(seen...)
+}
+
+func readNode(ctx context.Context, node, position string, executions []string) []Seen {
 	c := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+node)
 	out := make([]Seen, 0, len(executions))
 	late := time.Now().Add(backWithin)

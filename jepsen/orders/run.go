@@ -86,9 +86,7 @@ func (r *Run) judge(ctx context.Context) (*judge.Verdict, error) {
 		return nil, err
 	}
 	r.Evidence = &judge.Evidence{Wanted: r.Executions, Started: r.started, Acks: r.acks, Notes: notes}
-	for _, node := range r.Fleet.Addresses() {
-		r.Evidence.Seen = append(r.Evidence.Seen, judge.Read(ctx, node, st.Position, r.started)...)
-	}
+	r.Evidence.Seen = judge.Read(ctx, r.Fleet.Addresses(), st.Position, r.started)
 	v := r.Evidence.Judge()
 	v.LeaderKills = r.count.Killed
 	return v, nil

@@ -146,9 +146,7 @@ func (l *load) judge(t *testing.T, ctx context.Context, limit time.Duration) {
 	}
 	e.Wanted = len(e.Started)
 	position := status(t, ctx, l.fleet.Nodes[0]).Position
-	for _, node := range l.fleet.Addresses() {
-		e.Seen = append(e.Seen, judge.Read(ctx, node, position, e.Started)...)
-	}
+	e.Seen = judge.Read(ctx, l.fleet.Addresses(), position, e.Started)
 	v := e.Judge()
 	if !v.Good() || v.Completed == 0 {
 		t.Errorf("%d lost, %d done twice, %d completed:\n%s", v.Lost, v.CompletedTwice, v.Completed, strings.Join(v.Faults, "\n"))

@@ -268,9 +268,7 @@ func (r *Run) readBack(ctx context.Context, c *pawl.Client, h *History) error {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
-	for _, node := range r.Addresses {
-		h.Seen = append(h.Seen, judge.Read(ctx, node, st.Position, ids)...)
-	}
+	h.Seen = judge.Read(ctx, r.Addresses, st.Position, ids)
 	return ctx.Err()
 }
 
