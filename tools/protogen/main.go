@@ -1,5 +1,5 @@
-// Command protogen generates the Go code of the public API from the schemas in
-// proto/api. It needs no protoc and no network: the compiler is a library, and the
+// Command protogen generates the Go code of the public API, and the console's types, from the
+// schemas in proto/api. It needs no protoc and no network: the compiler is a library, and the
 // plugins are tools of this module. It runs in the folder of this module.
 //
 //	go -C tools run ./protogen           write proto/gen
@@ -95,7 +95,7 @@ func generate(ctx context.Context) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	files := make(map[string][]byte)
+	files := map[string][]byte{consoleTypes: typescript(req)}
 	for _, p := range plugins {
 		req.Parameter = proto.String(p[1])
 		if err := plugin(ctx, p[0], req, files); err != nil {
@@ -169,7 +169,7 @@ func plugin(ctx context.Context, name string, req *pluginpb.CodeGeneratorRequest
 	return nil
 }
 
-// generated reads what is below output now.
+// generated reads what was generated before.
 func generated() (map[string][]byte, error) {
 	files := make(map[string][]byte)
 	root := os.DirFS(filepath.FromSlash(output))
@@ -180,6 +180,9 @@ func generated() (map[string][]byte, error) {
 		files[name], err = fs.ReadFile(root, name)
 		return err
 	})
+	if err == nil {
+		files[consoleTypes], err = os.ReadFile(filepath.FromSlash(path.Join(output, consoleTypes)))
+	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}

@@ -1,0 +1,70 @@
+// Pages stay live by reading again. Each read is linearizable and none is cached, so nothing that is
+// shown later is older than what was shown before.
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
+import { Store } from '../store'
+import { call, CallError } from './call'
+import type { Calls } from './types'
+
+export interface Live<T> {
+  /** The last answer. It stays while the cluster cannot give a newer one. */
+  data?: T
+  error?: Error
+}
+
+const changes = new Store(0)
+
+/** Has everything on the page read again now. */
+export const refresh = (): void => changes.set(changes.value + 1)
+
+document.addEventListener('visibilitychange', () => document.hidden || refresh())
+
+/** For what is read only when its key changes. */
+export const once = Infinity
+
+/** A costly read rests this many times as long as it took, so that an open page is no load. */
+const restFactor = 4
+
+/** Calls load now, when key changes, and every so many milliseconds while the page is visible. */
+export function useLive<T>(load: () => Promise<T>, key: unknown, every = 1000): Live<T> {
+  const id = JSON.stringify(key)
+  const [state, setState] = useState<Live<T> & { id?: string }>({})
+  useLayoutEffect(() => {
+    let timer = 0
+    let newest = 0
+    async function read() {
+      clearTimeout(timer)
+      const [turn, began] = [++newest, performance.now()]
+      const { data, error }: Live<T> = await load().then(
+        (data) => ({ data }),
+        (error) => ({ error }),
+      )
+      if (turn !== newest) return
+      const passing = error instanceof CallError && !error.final
+      setState((old) => ({ id, error, data: passing && old.id === id ? old.data : data }))
+      const rest = passing ? 1000 : Math.max(error ? 5000 : 0, every, restFactor * (performance.now() - began))
+      if (rest !== once) timer = window.setTimeout(() => document.hidden || read(), rest)
+    }
+    read()
+    const unwatch = changes.watch(() => every === once || read())
+    return () => {
+      newest++
+      clearTimeout(timer)
+      unwatch()
+    }
+  }, [id])
+  return state.id === id ? state : {}
+}
+
+export function useCall<C extends keyof Calls>(name: C, request: Calls[C][0] = {}, every?: number): Live<Calls[C][1]> {
+  return useLive(() => call(name, request), [name, request], every)
+}
+
+/** Follows a value once typing has paused. */
+export function useSettled<T>(value: T): T {
+  const [settled, setSettled] = useState(value)
+  useEffect(() => {
+    const timer = setTimeout(() => setSettled(value), 250)
+    return () => clearTimeout(timer)
+  }, [value])
+  return settled
+}

@@ -1,0 +1,129 @@
+import { useMemo } from 'preact/hooks'
+import { go, here, href, useParams } from '../address'
+import { call } from '../api/call'
+import { useCall } from '../api/live'
+import type { Definition } from '../api/types'
+import { Graph } from '../graph/graph'
+import { flatten, stepsOf } from '../graph/steps'
+import { asList, asText, fieldsOf, objectOf, pretty } from '../json'
+import { executionsWhere } from '../search/links'
+import { type Action, ActionButton } from '../ui/action'
+import { Card, Page } from '../ui/page'
+import { deleteAction } from '../ui/registry'
+import { command, Json } from '../ui/text'
+import { Difference } from './difference'
+
+export function DefinitionPage({ name }: { name: string }) {
+  const params = useParams()
+  const live = useCall('Definition.Get', { name, version: Number(params.version ?? 0) }, 3000)
+  const versions = (useCall('Definition.List', {}, 3000).data?.definitions ?? [])
+    .filter((d) => d.name === name)
+    .map((d) => String(d.version ?? 0))
+  const { definition } = live.data ?? {}
+  const { version = 0, source = '' } = definition ?? {}
+  const remove = deleteAction(
+    `${name} version ${version}`,
+    'Definition.Delete',
+    'This version cannot be started any more. Executions that run by it go on.',
+    (requestId) => call('Definition.Delete', { name, version, requestId }).then(() => go('/definitions')),
+  )
+  const choice = (label: string, param: string, value: string, options: string[]) => (
+    <label>
+      {label}{' '}
+      <select value={value} onChange={(event) => go(here({ [param]: event.currentTarget.value }))}>
+        {options.map((option) => (
+          <option value={option}>{option || 'none'}</option>
+        ))}
+      </select>
+    </label>
+  )
+  return (
+    <Page
+      title={name}
+      parent={['Definitions', '/definitions']}
+      live={live}
+      actions={
+        definition && (
+          <>
+            <ActionButton action={start(definition)} />
+            <a class="button" href={href(['editor'], { name, version })}>
+              Edit
+            </a>
+            <a class="button" href={executionsWhere({ workflowType: name, version })}>
+              Executions
+            </a>
+            <ActionButton action={remove} />
+          </>
+        )
+      }
+    >
+      {definition && (
+        <>
+          <div class="actions">
+            {versions.length > 0 && choice('Version', 'version', String(version), versions)}
+            {versions.length > 1 && choice('Compare with', 'compare', params.compare ?? '', ['', ...versions])}
+            <span class="muted">{asText(fieldsOf(source).description)}</span>
+          </div>
+          {params.compare ? (
+            <Difference name={name} from={Number(params.compare)} to={definition} />
+          ) : (
+            <Steps source={source} />
+          )}
+        </>
+      )}
+    </Page>
+  )
+}
+
+function Steps({ source }: { source: string }) {
+  const params = useParams()
+  const steps = useMemo(() => stepsOf(source), [source])
+  const selected = params.step ? flatten(steps).find(({ ref }) => ref === params.step) : undefined
+  return (
+    <div class="split">
+      <Card>
+        <Graph
+          steps={steps}
+          startAt={params.step}
+          mark={(step) => ({ href: here({ step: step === selected ? '' : step.ref }), selected: step === selected })}
+        />
+      </Card>
+      <Card>
+        <div class="stack tall">
+          {selected ? (
+            <Json title={`Step ${selected.ref}`} text={JSON.stringify(selected.own)} />
+          ) : (
+            <Json title="Definition" text={source} />
+          )}
+        </div>
+      </Card>
+    </div>
+  )
+}
+
+/** An input with the names that a definition declares or reads, to be filled in. */
+export function blankInput(source = ''): string {
+  const read = Array.from(source.matchAll(/\$\{workflow\.input\.(\w+)/g), (match) => match[1])
+  return pretty(
+    objectOf(
+      [...new Set([...asList(fieldsOf(source).inputParameters).map(asText), ...read])].map((name) => [name, '""']),
+    ),
+  )
+}
+
+function start({ name, version, source }: Definition): Action {
+  return {
+    label: 'Start',
+    subject: name,
+    look: 'primary',
+    operation: 'Execution.Start',
+    says: `A new execution of version ${version} begins at once.`,
+    fields: {
+      input: { label: 'Input', kind: 'code', initial: blankInput(source) },
+      key: { label: 'Key', hint: 'Optional. A second start with the same key is refused.' },
+    },
+    command: ({ input, key }) => command('execution start', [name], { version: String(version ?? ''), input, key }),
+    run: async ({ input, key }, requestId) =>
+      go(href(['executions', (await call('Execution.Start', { name, version, input, key, requestId })).executionId])),
+  }
+}

@@ -1,0 +1,103 @@
+import { go, href, useParams } from '../address'
+import { call } from '../api/call'
+import { useCall } from '../api/live'
+import type { CheckSchemaResponse } from '../api/types'
+import { ActionButton, Button, useAttempt } from '../ui/action'
+import { Form, useFields } from '../ui/form'
+import { Card, Empty, Page } from '../ui/page'
+import { deleteAction, putAction } from '../ui/registry'
+import { Failure, Problems } from '../ui/status'
+import { Table } from '../ui/table'
+import { Json, Time } from '../ui/text'
+import { DefinitionTabs } from './list'
+
+const put = (label: string, initial: string | object) =>
+  putAction(label, 'Schema.Put', 'It replaces the schema of the same name and version.', initial, (request) =>
+    call('Schema.Put', request),
+  )
+
+const create = put('New schema', {
+  name: 'person',
+  version: 1,
+  type: 'JSON',
+  data: { type: 'object', required: ['name'] },
+})
+
+export function SchemasPage() {
+  const live = useCall('Schema.List', {}, 3000)
+  return (
+    <Page title="Schemas" live={live} actions={<ActionButton action={create} />}>
+      <DefinitionTabs current="Schemas" />
+      {live.data && (
+        <Card>
+          <Table
+            rows={live.data.schemas}
+            id={(s) => `${s.name} ${s.version}`}
+            empty={
+              <Empty command="pawl schema put FILE">
+                No schema is registered. They check payloads, and make the forms of human tasks.
+              </Empty>
+            }
+            columns={[
+              ['Name', (s) => <a href={href(['schemas', s.name], { version: s.version })}>{s.name}</a>],
+              ['Version', (s) => s.version],
+              ['Type', (s) => s.type],
+              ['Changed', (s) => <Time of={s.updated ?? s.created} />],
+            ]}
+          />
+        </Card>
+      )}
+    </Page>
+  )
+}
+
+export function SchemaPage({ name }: { name: string }) {
+  const live = useCall('Schema.Get', { name, version: Number(useParams().version ?? 0) }, 3000)
+  const { source, version } = live.data?.schema ?? {}
+  const {
+    values: { document },
+    inputs,
+  } = useFields({ document: { label: 'Payload', kind: 'code', initial: '{}' } })
+  const { data, error, attempt } = useAttempt<CheckSchemaResponse>()
+  const remove = deleteAction(
+    `${name} version ${version}`,
+    'Schema.Delete',
+    'Definitions that name it check nothing from then on.',
+    (requestId) => call('Schema.Delete', { name, version, requestId }).then(() => go('/schemas')),
+  )
+  return (
+    <Page
+      title={name}
+      parent={['Schemas', '/schemas']}
+      live={live}
+      actions={
+        source && (
+          <>
+            <ActionButton action={put('Edit', source)} />
+            <ActionButton action={remove} />
+          </>
+        )
+      }
+    >
+      {source && (
+        <div class="halves">
+          <Card>
+            <div class="stack tall">
+              <Json title="Schema" text={source} />
+            </div>
+          </Card>
+          <Card title="Try it">
+            <Form onSubmit={() => attempt(() => call('Schema.Check', { name, version, document }))}>
+              {inputs}
+              <div class="actions">
+                <Button operation="Schema.Check">Check</Button>
+              </div>
+              <Failure error={error} />
+              {data && <Problems of={data.problems} />}
+            </Form>
+          </Card>
+        </div>
+      )}
+    </Page>
+  )
+}

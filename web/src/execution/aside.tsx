@@ -1,0 +1,109 @@
+// What stands beside the steps of an execution.
+import { go, here, useParams } from '../address'
+import { words } from '../format'
+import { flatten, type Step } from '../graph/steps'
+import { executionOf, executionsWhere, taskHref } from '../search/links'
+import { ActionButton } from '../ui/action'
+import { Icon } from '../ui/icon'
+import { Card } from '../ui/page'
+import { StatusIcon } from '../ui/status'
+import { ExecutionLink, Json, Time } from '../ui/text'
+import type { Inspected } from './rows'
+import { TaskDetail } from './task'
+import { skip } from './verbs'
+
+/** The task or step that the address selects; without one, the data of the execution. */
+export function Selection({ run, nested, steps }: { run: Inspected; nested: Map<string, Inspected>; steps: Step[] }) {
+  const params = useParams()
+  const { execution = {} } = run
+  const close = (
+    <a class="button plain" href={here({ task: '', step: '' })} aria-label="Close" data-replace>
+      <Icon name="close" />
+    </a>
+  )
+  const id = params.task ?? (params.step && run.tasks?.findLast((task) => task.step === params.step)?.id)
+  if (id) {
+    const owner = nested.get(executionOf(id)) ?? run
+    return (
+      <Card title={owner.tasks?.find((task) => task.id === id)?.ref ?? 'Task'} actions={close}>
+        <TaskDetail id={id} run={owner} onAttempt={(task) => go(here({ task }), true)} />
+      </Card>
+    )
+  }
+  const step = params.step && flatten(steps).find(({ ref }) => ref === params.step)
+  if (step) {
+    return (
+      <Card title={step.ref} actions={close}>
+        <div class="stack">
+          <p>The execution has not come to this step.</p>
+          {execution.status === 'RUNNING' && (
+            <div class="actions">
+              <ActionButton action={skip(execution.id!, step.ref)} />
+            </div>
+          )}
+          <Json title="Definition" text={JSON.stringify(step.own)} />
+        </div>
+      </Card>
+    )
+  }
+  return (
+    <Card title="Data">
+      <div class="stack">
+        <Json title="Input" text={execution.input} />
+        <Json title="Output" text={execution.output} />
+        {(execution.variables ?? '{}') !== '{}' && <Json title="Variables" text={execution.variables} />}
+      </div>
+    </Card>
+  )
+}
+
+/** The others are in the list that the card links to. */
+const childrenShown = 8
+
+export function Family({ run: { execution = {}, tasks = [] } }: { run: Inspected }) {
+  const starters = tasks.filter((task) => task.childId)
+  if (!execution.parentTaskId && !starters.length) return null
+  return (
+    <Card
+      title="Family"
+      actions={starters.length > 0 && <a href={executionsWhere({ parentWorkflowId: execution.id })}>All children</a>}
+    >
+      <ul>
+        {execution.parentTaskId && (
+          <li class="entry">
+            <a href={taskHref(execution.parentTaskId)}>Parent</a>
+            <span class="remark" />
+            <ExecutionLink id={executionOf(execution.parentTaskId)} />
+          </li>
+        )}
+        {starters.slice(0, childrenShown).map((task) => (
+          <li class="entry">
+            <StatusIcon of={task.status} />
+            <span class="remark">{task.ref}</span>
+            <ExecutionLink id={task.childId} />
+          </li>
+        ))}
+      </ul>
+    </Card>
+  )
+}
+
+export function Trace({ run: { interventions } }: { run: Inspected }) {
+  if (!interventions) return null
+  return (
+    <Card title="Trace">
+      <ul>
+        {interventions.toReversed().map(({ verb, ref, assignee, reason, time }) => (
+          <li class="entry">
+            <strong>
+              {words(verb)} {ref}
+              {assignee && ` to ${assignee}`}
+            </strong>
+            <span class="remark">{reason}</span>
+            <Time of={time} />
+          </li>
+        ))}
+      </ul>
+    </Card>
+  )
+}

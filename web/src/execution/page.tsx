@@ -1,0 +1,157 @@
+import { useMemo, useState } from 'preact/hooks'
+import { here, href, useParams } from '../address'
+import { call, CallError } from '../api/call'
+import { refresh, useLive } from '../api/live'
+import { cause, count, duration, millis, sum } from '../format'
+import { stepsOf } from '../graph/steps'
+import { executionsWhere, tasksWhere } from '../search/links'
+import { ActionButton } from '../ui/action'
+import { Card, Facts, Page, Tabs } from '../ui/page'
+import { Notice, Status } from '../ui/status'
+import { command, Copy, Time } from '../ui/text'
+import { Family, Selection, Trace } from './aside'
+import { History } from './history'
+import { Progress } from './progress'
+import { hasFailed, type Inspected, type Row, rowsOf } from './rows'
+import { executionActions } from './verbs'
+import { Waterfall } from './waterfall'
+import { Why } from './why'
+
+/** So many children are read unasked. */
+const firstChildren = 4
+
+/** Reads an execution, its first children, and those that somebody has opened. */
+async function read(executionId: string, opened: Set<string>) {
+  const run = await call('Execution.Inspect', { executionId })
+  const first = (run.tasks ?? [])
+    .flatMap((task) => (task.childId && !task.retried ? [task.childId] : []))
+    .slice(0, firstChildren)
+  const nested = new Map<string, Inspected>()
+  await Promise.all(
+    [...new Set([...first, ...opened])].map(async (id) => {
+      try {
+        nested.set(id, await call('Execution.Inspect', { executionId: id, read: { atLeast: run.position } }))
+      } catch (error) {
+        if (!(error instanceof CallError && error.final)) throw error // a child may have been deleted
+      }
+    }),
+  )
+  return { run, nested, position: run.position }
+}
+
+export function ExecutionPage({ id }: { id: string }) {
+  const { view = 'waterfall', task, step } = useParams()
+  const [opened] = useState(new Set<string>())
+  const [collapsed, setCollapsed] = useState(new Set<string>())
+  const live = useLive(() => read(id, opened), id)
+  const steps = useMemo(() => stepsOf(live.data?.run.definition), [live.data?.run.definition])
+  const rows = useMemo(
+    () => (live.data ? rowsOf(live.data.run, live.data.nested, collapsed) : []),
+    [live.data, collapsed],
+  )
+  const parent: [string, string] = ['Executions', '/executions']
+  if (!live.data) return <Page title="Execution" parent={parent} live={live} />
+
+  function toggle({ id, expanded, task: { childId } }: Row) {
+    const next = new Set(collapsed)
+    next[expanded ? 'add' : 'delete'](id)
+    setCollapsed(next)
+    if (!childId) return
+    opened[expanded ? 'delete' : 'add'](childId)
+    refresh()
+  }
+  const { run, nested } = live.data
+  const hidden = sum(run.folds?.map((fold) => fold.hidden) ?? [])
+  return (
+    <Page
+      title={run.execution?.definition ?? ''}
+      parent={parent}
+      live={live}
+      badge={<Status of={run.execution?.status} />}
+      actions={executionActions(run).map((action) => (
+        <ActionButton key={action.label} action={action} />
+      ))}
+    >
+      <Summary run={run} />
+      <div class="split">
+        <div class="column">
+          <Card>
+            <Tabs
+              label="Views"
+              current={view}
+              tabs={{
+                Waterfall: here({ view: '' }),
+                Graph: here({ view: 'graph' }),
+                History: here({ view: 'history' }),
+              }}
+            />
+            {view === 'graph' ? (
+              <Progress steps={steps} run={run} selection={{ task, step }} />
+            ) : view === 'history' ? (
+              <History run={run} />
+            ) : (
+              <Waterfall rows={rows} now={millis(run.now)} selected={task} onToggle={toggle} />
+            )}
+            {(run.more || hidden > 0) && (
+              <footer>
+                <span class="muted">
+                  {count(run.tasks?.length)} of {count(run.execution?.taskCount)} tasks are shown one by one.
+                </span>
+                <a href={tasksWhere({ workflowId: id })}>Search all of them</a>
+              </footer>
+            )}
+          </Card>
+          <Trace run={run} />
+        </div>
+        <div class="column">
+          <Selection run={run} nested={nested} steps={steps} />
+          <Family run={run} />
+        </div>
+      </div>
+    </Page>
+  )
+}
+
+function Summary({ run }: { run: Inspected }) {
+  const { execution = {} } = run
+  const { id = '', definition, version, created, ended, correlation, reason, failedTaskId } = execution
+  const failed = run.tasks?.find((task) => task.id === failedTaskId)
+  return (
+    <>
+      <div class="summary">
+        <Facts
+          of={{
+            Id: (
+              <>
+                <span class="mono">{id}</span>
+                <Copy text={id} label="Copy the id" />
+              </>
+            ),
+            Definition: <a href={href(['definitions', definition], { version })}>version {version ?? 0}</a>,
+            Started: <Time of={created} />,
+            [ended ? 'Took' : 'So far']: duration(millis(ended ?? run.now) - millis(created)),
+            Key: execution.key,
+            Correlation: correlation && <a href={executionsWhere({ correlationId: correlation })}>{correlation}</a>,
+            Priority: execution.priority,
+          }}
+        />
+        <Copy named label="Copy as command" text={command('execution get', [id], { tasks: true })} />
+      </div>
+      {ended && reason && (
+        <Notice tone={hasFailed(execution) ? 'bad' : 'quiet'}>
+          {failed && (
+            <strong>
+              Step{' '}
+              <a href={here({ task: failed.id })} data-replace>
+                {failed.ref}
+              </a>{' '}
+              failed{failed.retry ? ` ${failed.retry + 1} times` : ''}:{' '}
+            </strong>
+          )}
+          {cause(reason)}
+        </Notice>
+      )}
+      {!ended && <Why reasons={run.reasons} />}
+    </>
+  )
+}

@@ -1,0 +1,109 @@
+import { href } from '../address'
+import { call } from '../api/call'
+import { useLive } from '../api/live'
+import type { Fold, Task } from '../api/types'
+import { count, duration, millis, words } from '../format'
+import { tasksWhere } from '../search/links'
+import { ActionButton } from '../ui/action'
+import { Facts, Loaded } from '../ui/page'
+import { Notice, Status, StatusIcon } from '../ui/status'
+import { Copy, ExecutionLink, Json, Time } from '../ui/text'
+import { attemptsOf, hasFailed, type Inspected, isOpen, onlyWaits, timesOf } from './rows'
+import { taskActions } from './verbs'
+import { Why } from './why'
+
+/** Reads what Inspect leaves out. The task may be one that it has folded away. */
+async function readTask(taskId: string) {
+  const [{ task = {} }, { lines = [] }] = await Promise.all([
+    call('Task.Get', { taskId }),
+    call('Task.Logs', { taskId }),
+  ])
+  return { task, lines, reasons: isOpen(task) ? (await call('Execution.Explain', { id: taskId })).reasons : [] }
+}
+
+export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected; onAttempt: (id: string) => void }) {
+  const attempts = attemptsOf(run.tasks).find((chain) => chain.some((task) => task.id === id)) ?? []
+  const listed = attempts.find((task) => task.id === id)
+  const live = useLive(() => readTask(id), [id, listed?.status], listed && !isOpen(listed) ? 10_000 : 1000)
+  return (
+    <div class="stack">
+      {attempts.length > 1 && (
+        <div class="actions">
+          {attempts.map((task, i) => (
+            <button aria-pressed={task.id === id} onClick={() => onAttempt(task.id!)}>
+              <StatusIcon of={task.status} />
+              Attempt {i + 1}
+            </button>
+          ))}
+        </div>
+      )}
+      <Loaded live={live}>
+        {({ task, lines, reasons }) => (
+          <>
+            {task.reason && <Notice tone={hasFailed(task) ? 'bad' : 'quiet'}>{task.reason}</Notice>}
+            <Why reasons={reasons} />
+            <TaskFacts
+              task={task}
+              now={millis(run.now)}
+              fold={listed && run.folds?.find(({ serial }) => serial === task.serial)}
+            />
+            <div class="actions">
+              {task.kind === 'HUMAN' && isOpen(task) && (
+                <a class="button primary" href={href(['inbox'], { task: id })}>
+                  Answer
+                </a>
+              )}
+              {taskActions(run.execution ?? {}, task).map((action) => (
+                <ActionButton key={action.label} action={action} />
+              ))}
+            </div>
+            <Json title="Input" text={task.input} />
+            <Json title="Output" text={task.output} />
+            <div class="json">
+              <div class="caption">Logs</div>
+              <pre tabIndex={0}>
+                {lines
+                  .map(({ time, text }) => `${new Date(millis(time)).toLocaleTimeString('en-GB')}  ${text ?? ''}`)
+                  .join('\n') || 'None.'}
+              </pre>
+            </div>
+          </>
+        )}
+      </Loaded>
+    </div>
+  )
+}
+
+function TaskFacts({ task, now, fold }: { task: Task; now: number; fold?: Fold }) {
+  const [made, begun, end] = timesOf(task, now)
+  return (
+    <Facts
+      of={{
+        Status: <Status of={task.status} />,
+        Kind: words(task.kind),
+        Queue: task.queue && <a href={href(['queues', task.queue])}>{task.queue}</a>,
+        Worker: task.worker,
+        Lease: task.lease ?? task.doneLease,
+        Scheduled: <Time of={task.scheduled} />,
+        'In the queue': task.queue && duration(begun - made),
+        [onlyWaits(task) ? 'Waited' : 'Ran']: task.started && duration(end - begun),
+        Child: task.childId && <ExecutionLink id={task.childId} />,
+        'Within it':
+          fold &&
+          Object.entries(fold.counts ?? {}).map(([status, n]) => (
+            <p>
+              <a href={tasksWhere({ workflowId: task.executionId, status })}>
+                {count(n)} <Status of={status} />
+              </a>
+            </p>
+          )),
+        Id: (
+          <>
+            <span class="mono">…{task.id?.slice(-8)}</span>
+            <Copy text={task.id!} label="Copy the id of the task" />
+          </>
+        ),
+      }}
+    />
+  )
+}

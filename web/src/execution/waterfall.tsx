@@ -1,0 +1,221 @@
+import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
+import { here } from '../address'
+import type { Task } from '../api/types'
+import { count, duration, sum } from '../format'
+import { Icon } from '../ui/icon'
+import { look, StatusIcon, statusWords } from '../ui/status'
+import { useViewport } from '../ui/viewport'
+import { hasFailed, isOpen, onlyWaits, type Row, timesOf, took } from './rows'
+import { idleSpans, type Scale, scaleOf, type Span } from './scale'
+
+const rowHeight = 32
+/** Rows that are drawn beyond the view on either side. */
+const overscan = 10
+/** The brush shows no more lines than this. */
+const brushLines = 100
+
+interface WaterfallProps {
+  rows: Row[]
+  now: number
+  selected?: string
+  onToggle: (row: Row) => void
+}
+
+export function Waterfall({ rows, now, selected, onToggle }: WaterfallProps) {
+  const view = useViewport()
+  const [zoom, setZoom] = useState<Span>()
+  const [folding, setFolding] = useState(true)
+  const { whole, idle } = useMemo(() => extent(rows, now), [rows, now])
+  const scale = scaleOf(zoom ?? whole, folding ? idle : [])
+  useLayoutEffect(() => {
+    const first = rows.findIndex(({ task }) => (selected ? task.id === selected : hasFailed(task) || isOpen(task)))
+    view.ref.current!.scrollTop = (first - overscan) * rowHeight
+  }, [])
+  const first = Math.max(0, Math.floor(view.top / rowHeight) - overscan)
+  const drawn = rows.slice(first, first + Math.ceil(view.height / rowHeight) + 2 * overscan)
+  return (
+    <div class="waterfall">
+      <div class="line head">
+        <label>
+          <input type="checkbox" checked={folding} onChange={() => setFolding(!folding)} /> Fold idle time
+        </label>
+        <Brush rows={rows} now={now} scale={scaleOf(whole, folding ? idle : [])} zoom={zoom} onZoom={setZoom} />
+        {zoom && <button onClick={() => setZoom(undefined)}>Reset</button>}
+      </div>
+      <div class="line axis">
+        <span>Step</span>
+        <div class="track">
+          {[0, 0.25, 0.5, 0.75, 1].map((place) => (
+            <span style={{ left: percent(place) }}>{duration(scale.time(place) - whole[0])}</span>
+          ))}
+        </div>
+        <span class="took">Took</span>
+      </div>
+      <div class="rows" ref={view.ref}>
+        <div style={{ height: `${rows.length * rowHeight}px`, paddingTop: `${first * rowHeight}px` }}>
+          {drawn.map((row) => (
+            <div
+              key={row.id}
+              class={`line ${row.attempts.some(({ id }) => id === selected) ? 'selected' : ''}`}
+              data-row
+            >
+              <Label row={row} onToggle={onToggle} />
+              <div class="track">
+                {scale.folds.slice(0, brushLines).map((fold) => (
+                  <i class="fold" style={stretch(scale, fold)} title={`${duration(fold[1] - fold[0])} idle, folded`} />
+                ))}
+                {row.attempts.map((task) => (
+                  <Bar task={task} now={now} scale={scale} numbered={row.attempts.length > 1} />
+                ))}
+              </div>
+              <span class="took">{duration(took(row.attempts, now))}</span>
+            </div>
+          ))}
+        </div>
+      </div>
+      <p class="key">
+        <span>
+          <i class="queued" /> in the queue
+        </span>
+        <span>
+          <i class="ran" /> running
+        </span>
+        <span>
+          <i class="ran waits" /> waiting
+        </span>
+        <span>
+          <i class="ran bad" /> failed
+        </span>
+        <span>
+          <i class="fold" /> idle, folded
+        </span>
+      </p>
+    </div>
+  )
+}
+
+function extent(rows: Row[], now: number): { whole: Span; idle: Span[] } {
+  const busy = rows
+    .flatMap((row) => row.attempts)
+    .flatMap((task): Span[] => {
+      const [made, begun, end] = timesOf(task, now)
+      return [
+        [made, made],
+        [onlyWaits(task) ? end : begun, end],
+      ]
+    })
+  const whole = busy.reduce<Span>(
+    ([from, to], [start, end]) => [Math.min(from, start), Math.max(to, end)],
+    busy[0] ?? [now, now],
+  )
+  return { whole, idle: idleSpans(whole, busy) }
+}
+
+const percent = (share: number): string => `${100 * share}%`
+
+const stretch = (scale: Scale, [from, to]: Span) => ({
+  left: percent(scale.at(from)),
+  width: percent(scale.at(to) - scale.at(from)),
+})
+
+function Label({ row, onToggle }: { row: Row; onToggle: (row: Row) => void }) {
+  const { task, attempts, fold } = row
+  return (
+    <span class="label" style={{ paddingLeft: `${Math.min(row.depth, 6) * 14 + (row.expandable ? 0 : 24)}px` }}>
+      {row.expandable && (
+        <button
+          class="plain"
+          aria-label={`Steps within ${task.ref}`}
+          aria-expanded={row.expanded}
+          onClick={() => onToggle(row)}
+        >
+          <Icon name={row.expanded ? 'down' : 'right'} />
+        </button>
+      )}
+      <StatusIcon of={task.status} />
+      <a href={here({ task: task.id, step: '' })} title={task.ref} data-replace>
+        {task.ref}
+      </a>
+      {attempts.length > 1 && <small title="Attempts">×{attempts.length}</small>}
+      {fold && (
+        <small title={`${count(fold.hidden)} are not listed`}>
+          {count(sum(Object.values(fold.counts ?? {})))} tasks
+        </small>
+      )}
+    </span>
+  )
+}
+
+function Bar({ task, now, scale, numbered }: { task: Task; now: number; scale: Scale; numbered: boolean }) {
+  const [made, begun, end] = timesOf(task, now)
+  if (end < scale.time(0) || made > Math.ceil(scale.time(1))) return null
+  const attempt = (task.retry ?? 0) + 1
+  const title = `Attempt ${attempt}: ${statusWords(task.status)}; ${duration(begun - made)} in the queue, ${duration(end - begun)} ${onlyWaits(task) ? 'waiting' : 'running'}`
+  return (
+    <a href={here({ task: task.id, step: '' })} title={title} tabIndex={-1} aria-hidden="true" data-replace>
+      <i class="queued" style={stretch(scale, [made, begun])} />
+      {task.status !== 'SCHEDULED' && (
+        <i class={`ran ${look(task.status)[0]} ${onlyWaits(task) ? 'waits' : ''}`} style={stretch(scale, [begun, end])}>
+          {numbered && attempt}
+        </i>
+      )}
+    </a>
+  )
+}
+
+interface BrushProps {
+  rows: Row[]
+  now: number
+  scale: Scale
+  zoom?: Span
+  onZoom: (zoom?: Span) => void
+}
+
+/** By how much of the shown width a key moves its left and its right end. */
+const brushKeys: Partial<Record<string, [number, number]>> = {
+  '+': [0.25, -0.25],
+  '-': [-0.5, 0.5],
+  ArrowLeft: [-0.2, -0.2],
+  ArrowRight: [0.2, 0.2],
+}
+
+/** The whole execution in small. Dragging over a part of it zooms in on that. */
+function Brush({ rows, now, scale, zoom, onZoom }: BrushProps) {
+  const [anchor, setAnchor] = useState<number>()
+  const select = (a: number, b: number) =>
+    onZoom(a === b ? undefined : [scale.time(Math.min(a, b)), scale.time(Math.max(a, b))])
+  function placeOf(event: PointerEvent): number {
+    const strip = event.currentTarget as Element
+    const { left, width } = strip.getBoundingClientRect()
+    strip.setPointerCapture(event.pointerId)
+    return (event.clientX - left) / width
+  }
+  function press(event: KeyboardEvent) {
+    const move = brushKeys[event.key]
+    const [a, b] = zoom?.map(scale.at) ?? [0, 1]
+    if (move) select(a + move[0] * (b - a), b + move[1] * (b - a))
+  }
+  const lines = rows
+    .filter((_, i) => i % Math.ceil(rows.length / brushLines) === 0)
+    .map(
+      ({ attempts, task }, i, all) =>
+        `M${100 * scale.at(timesOf(attempts[0], now)[0])} ${(100 * (i + 1)) / (all.length + 1)}H${100 * scale.at(timesOf(task, now)[2])}`,
+    )
+  return (
+    <div
+      class="brush"
+      role="group"
+      tabIndex={0}
+      title="Drag to zoom, or press +, - and the arrow keys"
+      onKeyDown={press}
+      onPointerDown={(event) => setAnchor(placeOf(event))}
+      onPointerMove={(event) => anchor !== undefined && select(anchor, placeOf(event))}
+      onLostPointerCapture={() => setAnchor(undefined)}
+    >
+      <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
+        <path d={lines.join('')} />
+      </svg>
+      {zoom && <i style={stretch(scale, zoom)} />}
+    </div>
+  )
+}

@@ -1,0 +1,50 @@
+import { href } from '../address'
+import type { WaitReason } from '../api/types'
+import { count } from '../format'
+import { taskHref } from '../search/links'
+import { Notice } from '../ui/status'
+import { Time } from '../ui/text'
+
+/** So many reasons stand above an execution; each open task has its own beside it. */
+const most = 6
+
+/** Kinds of reasons that do not pass by themselves, or not soon. */
+const troubles = new Set(['no_worker', 'queue_paused', 'paused', 'fault', 'stuck', 'never'])
+
+export function Why({ reasons = [] }: { reasons?: WaitReason[] }) {
+  if (!reasons.length) return null
+  const troubled = (reason: WaitReason) => Number(troubles.has(reason.kind ?? ''))
+  return (
+    <Notice tone={reasons.some(troubled) ? 'warn' : 'active'}>
+      <strong>Why it waits</strong>
+      <ul>
+        {reasons
+          .toSorted((a, b) => troubled(b) - troubled(a))
+          .slice(0, most)
+          .map(({ taskId, ref, text, until, queue, kind }) => (
+            <li>
+              {ref && (
+                <>
+                  <a href={taskHref(taskId)}>{ref}</a>:{' '}
+                </>
+              )}
+              {text}
+              {until && (
+                <>
+                  {' '}
+                  (<Time of={until} />)
+                </>
+              )}
+              {queue && kind !== 'leased' && (
+                <>
+                  {' '}
+                  · <a href={href(['queues', queue])}>see the queue</a>
+                </>
+              )}
+            </li>
+          ))}
+        {reasons.length > most && <li>and {count(reasons.length - most)} more: select a step for its own reason</li>}
+      </ul>
+    </Notice>
+  )
+}

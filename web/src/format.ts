@@ -1,0 +1,55 @@
+// Numbers, times and names as people read them. The API leaves zero values out, so all take undefined.
+
+const numbers = new Intl.NumberFormat('en', { maximumFractionDigits: 1 })
+
+export const count = (n: number | string = 0): string => numbers.format(Number(n))
+
+export const plural = (n: number, noun: string): string => `${count(n)} ${noun}${n === 1 ? '' : 's'}`
+
+export const sum = (values: (number | string | undefined)[]): number =>
+  values.reduce<number>((total, value) => total + Number(value ?? 0), 0)
+
+/** Milliseconds since 1970; 0 for no time. */
+export const millis = (time?: string): number => (time ? Date.parse(time) : 0)
+
+export function duration(ms = 0): string {
+  const two = (n: number, per: number, large: string, small: string) =>
+    `${Math.floor(n / per)} ${large}` + (n % per ? ` ${n % per} ${small}` : '')
+  if (ms < 10) return `${count(Math.max(ms, 0))} ms`
+  if (ms < 999.5) return `${Math.round(ms)} ms`
+  if (ms < 60_000) return `${count(ms / 1000)} s`
+  if (ms < 3_600_000) return two(Math.floor(ms / 1000), 60, 'min', 's')
+  if (ms < 86_400_000) return two(Math.floor(ms / 60_000), 60, 'h', 'min')
+  return two(Math.floor(ms / 3_600_000), 24, 'd', 'h')
+}
+
+/** How far a time is from now: "3 min ago", "in 2 h 10 min". */
+export function relative(time: number): string {
+  const away = Math.abs(Date.now() - time)
+  if (away < 1000) return 'now'
+  const text = duration(away - (away % (away < 60_000 ? 1000 : 60_000)))
+  return time < Date.now() ? `${text} ago` : `in ${text}`
+}
+
+export function bytes(size: number | string = 0): string {
+  const power = Math.min(4, Math.floor(Math.log2(Number(size) || 1) / 10))
+  return `${count(Number(size) / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`
+}
+
+/** A constant of the API in words: TIMED_OUT is "Timed out". */
+export const words = (name = ''): string =>
+  name.slice(0, 1).toUpperCase() + name.slice(1).toLowerCase().replaceAll('_', ' ')
+
+/** The part of an id that tells executions apart. */
+export const shortId = (id = ''): string => id.replace(/^[0-]{1,9}/, '').replace(/(-8000){0,2}-0{12}$/, '')
+
+/** The index of the log that a position stands for. */
+export const indexOf = (position: string): number => parseInt(position.slice(-12), 16)
+
+/** Why an execution failed, without the sentence that Conductor puts around the reason of its task. */
+export const cause = (reason = ''): string =>
+  /^Task \S+ failed with status: \w+ and reason: '(.+)'$/s.exec(reason)?.[1] ?? reason
+
+/** A word for the shell. */
+export const shellWord = (word: string): string =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`

@@ -1,0 +1,12 @@
+import { render } from 'preact'
+import { followLinks } from './address'
+import { listenToKeys } from './keys'
+import { Shell } from './shell'
+import './style/base.css'
+import './style/frame.css'
+import './style/parts.css'
+import './style/views.css'
+
+followLinks()
+listenToKeys()
+render(<Shell />, document.getElementById('console')!)

@@ -1,0 +1,172 @@
+import { href } from '../address'
+import { type Live, useCall } from '../api/live'
+import type { ActivityResponse, ActivitySample } from '../api/types'
+import { cause, count, duration, millis, sum, words } from '../format'
+import { literal } from '../search/complete'
+import { Chart, type Series } from '../ui/chart'
+import { Card, Empty, Loaded, Page } from '../ui/page'
+import { StatusIcon, type Tone } from '../ui/status'
+import { Table } from '../ui/table'
+import { Health } from './cluster'
+import { DevPanel } from './dev'
+import { Oldest, QueueState, queueTasks, useQueues } from './queues'
+
+export function HomePage() {
+  const live = useCall('Execution.List', { limit: 1, tally: true })
+  const cluster = useCall('Cluster.Status').data
+  const activity = useCall('Cluster.Activity', {}, 2000)
+  const statuses = live.data?.statuses ?? {}
+  return (
+    <Page title="Home" live={live}>
+      <div class="tiles">
+        <a class="card tile wide" href="/cluster">
+          <span>Cluster {cluster && <Health cluster={cluster} />}</span>
+          <strong>
+            {cluster ? `${cluster.members?.filter((m) => m.alive).length} of ${cluster.members?.length} up` : '–'}{' '}
+            <small>{cluster?.members?.filter((m) => m.leader).map((m) => `${m.name} leads`)}</small>
+          </strong>
+        </a>
+        {['RUNNING', 'COMPLETED', 'FAILED', 'TIMED_OUT'].map((status) => (
+          <a class="card tile" href={href(['executions'], { status })}>
+            <span>
+              <span aria-hidden="true">
+                <StatusIcon of={status} />
+              </span>
+              {words(status)}
+            </span>
+            <strong>
+              {live.data?.statusesPartial && '≥ '}
+              {live.data ? count(statuses[status]) : '–'}
+            </strong>
+          </a>
+        ))}
+      </div>
+      {live.data && !sum(Object.values(statuses)) && (
+        <Card>
+          <Empty>
+            Nothing has run yet. <a href="/editor">Write a workflow</a> and try it here, or follow{' '}
+            <a href="/docs/first-hour">the first hour</a>.
+          </Empty>
+        </Card>
+      )}
+      <div class="halves">
+        <Rates samples={activity.data?.samples} />
+        <Latency samples={activity.data?.samples} />
+      </div>
+      <div class="halves">
+        <Failing activity={activity} />
+        <Backlog />
+      </div>
+      <DevPanel />
+    </Page>
+  )
+}
+
+function series(
+  samples: ActivitySample[],
+  name: string,
+  field: Exclude<keyof ActivitySample, 'time'>,
+  tone: Tone,
+  href: string,
+): Series {
+  return { name, tone, href, values: samples.map((sample) => sample[field] ?? 0) }
+}
+
+function Rates({ samples = [] }: { samples?: ActivitySample[] }) {
+  const list = (query: string) => href(['executions'], { query })
+  return (
+    <Card title="Executions a second">
+      <Chart
+        times={samples.map(({ time }) => millis(time))}
+        format={count}
+        series={[
+          series(samples, 'Started', 'started', 'active', list('startTime > -5m')),
+          series(samples, 'Completed', 'completed', 'good', list('status = COMPLETED AND endTime > -5m')),
+          series(samples, 'Failed', 'failed', 'bad', list('status IN (FAILED, TIMED_OUT) AND endTime > -5m')),
+        ]}
+      />
+    </Card>
+  )
+}
+
+function Latency({ samples = [] }: { samples?: ActivitySample[] }) {
+  return (
+    <Card title="Latency">
+      <Chart
+        times={samples.map(({ time }) => millis(time))}
+        format={duration}
+        series={[
+          series(samples, 'Commit p50', 'commitP50Millis', 'active', '/cluster'),
+          series(samples, 'Commit p99', 'commitP99Millis', 'quiet', '/cluster'),
+          series(
+            samples,
+            'Queue p99',
+            'queueP99Millis',
+            'warn',
+            href(['tasks'], { query: 'scheduledTime > -5m', sort: 'queueWaitTime:DESC' }),
+          ),
+        ]}
+      />
+    </Card>
+  )
+}
+
+function Failing({ activity }: { activity: Live<ActivityResponse> }) {
+  return (
+    <Card title="Failed in the last hour">
+      <Loaded live={activity}>
+        {({ failing, failingQuery, failingPartial }) => {
+          const list = (name = '') =>
+            href(['executions'], { query: `workflowType = ${literal(name)} AND ${failingQuery}` })
+          return (
+            <Table
+              rows={failing}
+              id={(f) => f.name}
+              empty={<Empty>Nothing has failed.</Empty>}
+              columns={[
+                ['Definition', (f) => <a href={list(f.name)}>{f.name}</a>],
+                [
+                  'Failed',
+                  (f) => (
+                    <a href={list(f.name)}>
+                      {failingPartial && '≥ '}
+                      {count(f.failed)}
+                    </a>
+                  ),
+                  'number',
+                ],
+                ['Newest reason', (f) => cause(f.reason).slice(0, 200), 'prose'],
+              ]}
+            />
+          )
+        }}
+      </Loaded>
+    </Card>
+  )
+}
+
+/** The home page has the queues whose tasks have waited longest. */
+const queuesShown = 6
+
+function Backlog() {
+  const since = (oldest?: string) => millis(oldest) || Number.MAX_SAFE_INTEGER
+  return (
+    <Card title="Oldest task by queue" actions={<a href="/queues">All queues</a>}>
+      <Loaded live={useQueues()}>
+        {({ queues }) => (
+          <Table
+            rows={queues.toSorted((a, b) => since(a.oldest) - since(b.oldest)).slice(0, queuesShown)}
+            id={(q) => q.name}
+            empty={<Empty>No task has been queued yet.</Empty>}
+            columns={[
+              ['Queue', (q) => <a href={href(['queues', q.name])}>{q.name}</a>],
+              ['State', (q) => <QueueState queue={q} />],
+              ['Ready', (q) => <a href={queueTasks(q, 'SCHEDULED')}>{count(q.ready)}</a>, 'number'],
+              ['Oldest', (q) => <Oldest queue={q} />, 'number'],
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  )
+}

@@ -1,0 +1,155 @@
+import { useMemo } from 'preact/hooks'
+import { go, here, useParams } from '../address'
+import { call } from '../api/call'
+import { useCall } from '../api/live'
+import type { HumanTask } from '../api/types'
+import { shortId } from '../format'
+import { members } from '../json'
+import { taskHref } from '../search/links'
+import { type Action, ActionButton, Button, reasonField, useAttempt } from '../ui/action'
+import { Form, useFields } from '../ui/form'
+import { Card, Empty, Facts, Page } from '../ui/page'
+import { Badge, Failure, Problems } from '../ui/status'
+import { Pager, Table } from '../ui/table'
+import { Time } from '../ui/text'
+import { answerForm } from './answer'
+
+export function InboxPage() {
+  const { assignee, cursor, task } = useParams()
+  const live = useCall('Human.List', { assignee, cursor })
+  const selected = live.data?.tasks?.find((human) => human.task?.id === task)
+  const filter = (
+    <input
+      key={assignee}
+      type="search"
+      aria-label="Assigned to"
+      placeholder="Assigned to"
+      defaultValue={assignee}
+      onChange={(event) => go(here({ assignee: event.currentTarget.value, cursor: '' }))}
+    />
+  )
+  return (
+    <Page title="Human tasks" live={live} actions={filter}>
+      {live.data && (
+        <div class={task ? 'split' : undefined}>
+          <Card>
+            <Table
+              rows={live.data.tasks}
+              id={(h) => h.task?.id}
+              empty={
+                <Empty>
+                  Nothing waits for {assignee ?? 'a person'}. Steps of the kind <a href="/docs/tasks/human">HUMAN</a>{' '}
+                  show here.
+                </Empty>
+              }
+              columns={[
+                [
+                  'Task',
+                  (h) => (
+                    <a href={here({ task: h.task?.id })} aria-current={h === selected}>
+                      {h.title} <span class="mono muted">{shortId(h.task?.executionId)}</span>
+                    </a>
+                  ),
+                ],
+                ['Assigned to', (h) => h.assignee ?? 'nobody'],
+                ['Since', (h) => <Time of={h.task?.scheduled} />],
+                [
+                  'Escalation',
+                  (h) =>
+                    h.overdue ? (
+                      <Badge tone="bad" icon="clock">
+                        Overdue
+                      </Badge>
+                    ) : (
+                      h.due && (
+                        <>
+                          {h.nextAssignee ? `to ${h.nextAssignee}` : 'due'} <Time of={h.due} />
+                        </>
+                      )
+                    ),
+                ],
+              ]}
+            />
+            <Pager next={live.data.next} />
+          </Card>
+          {selected ? (
+            <Answer key={task} human={selected} />
+          ) : (
+            task && (
+              <Card>
+                <Empty>
+                  This task is not among those that wait. <a href={taskHref(task)}>See its execution</a>.
+                </Empty>
+              </Card>
+            )
+          )}
+        </div>
+      )}
+    </Page>
+  )
+}
+
+function Answer({ human }: { human: HumanTask }) {
+  const { id: taskId, input = '{}' } = human.task ?? {}
+  const form = useMemo(() => answerForm(human.schema), [human.schema])
+  const { values, inputs, requestId } = useFields(form.fields)
+  const { busy, error, attempt } = useAttempt()
+  async function submit() {
+    const { ignored } = await call('Task.Update', {
+      taskId,
+      status: 'COMPLETED',
+      output: form.answer(values),
+      requestId,
+    })
+    if (ignored) throw new Error('The task has ended meanwhile; your answer was not taken.')
+    go(here({ task: '' }))
+  }
+  const question = members(input)
+    .filter(([name]) => !name.startsWith('__'))
+    .map(([name, json]) => [name, json[0] === '"' ? JSON.parse(json) : json])
+  return (
+    <Card
+      title={human.title}
+      actions={
+        <>
+          <ActionButton action={assign(human)} />
+          {human.nextAssignee && <ActionButton action={escalate(human)} />}
+        </>
+      }
+    >
+      <Form onSubmit={() => attempt(submit)}>
+        <Facts of={{ Execution: <a href={taskHref(taskId)}>{human.definition}</a>, ...Object.fromEntries(question) }} />
+        {human.problems && <Problems of={human.problems} />}
+        {inputs}
+        <Failure error={error} />
+        <div class="actions">
+          <Button operation="Task.Update" look="primary" disabled={busy}>
+            Send the answer
+          </Button>
+        </div>
+      </Form>
+    </Card>
+  )
+}
+
+function assign({ task, title }: HumanTask): Action {
+  return {
+    label: 'Assign',
+    subject: title,
+    operation: 'Human.Assign',
+    says: 'The task is listed under this name from now on.',
+    fields: { assignee: { label: 'Assignee', hint: 'Empty for nobody.' }, reason: reasonField },
+    run: ({ assignee, reason }, requestId) => call('Human.Assign', { taskId: task?.id, assignee, reason, requestId }),
+  }
+}
+
+function escalate({ task, title, nextAssignee }: HumanTask): Action {
+  return {
+    label: 'Escalate',
+    subject: title,
+    operation: 'Human.Escalate',
+    says: `The task goes to ${nextAssignee} now.`,
+    fields: { reason: reasonField },
+    run: ({ reason }, requestId) => call('Human.Escalate', { taskId: task?.id, reason, requestId }),
+  }
+}

@@ -1,0 +1,198 @@
+import { href } from '../address'
+import { call } from '../api/call'
+import { useLive } from '../api/live'
+import type { Queue, TaskStatus, Worker } from '../api/types'
+import { count, duration, millis, sum } from '../format'
+import { query, taskHref, tasksWhere } from '../search/links'
+import { type Action, ActionButton } from '../ui/action'
+import { Card, Empty, Loaded, Page } from '../ui/page'
+import { Badge, Notice } from '../ui/status'
+import { Table } from '../ui/table'
+import { command, Time } from '../ui/text'
+
+type Served = Queue & { servers: Worker[] }
+
+/** All queues, each with the workers that ask for it. */
+export function useQueues() {
+  return useLive(async () => {
+    const [{ queues = [], position }, { workers = [], unreached }] = await Promise.all([
+      call('Queue.List'),
+      call('Worker.List'),
+    ])
+    const served = queues
+      .filter(({ name }) => !name?.startsWith('$'))
+      .map((queue): Served => ({ ...queue, servers: workers.filter((worker) => worker.queues?.includes(queue.name!)) }))
+    return { queues: served, workers, unreached, position }
+  }, null)
+}
+
+const conditions = ({ name = '', type = '' }: Queue, status: TaskStatus) => ({
+  taskType: type,
+  domain: name === type ? undefined : name.slice(0, -type.length - 1),
+  status,
+})
+
+export const queueTasks = (queue: Queue, status: TaskStatus): string => tasksWhere(conditions(queue, status))
+
+export function QueueState({ queue: { paused, ready, leased, permits, servers } }: { queue: Served }) {
+  if (paused)
+    return (
+      <Badge tone="warn" icon="paused">
+        Paused
+      </Badge>
+    )
+  if (ready && !permits) return <Badge tone="warn">At its limit</Badge>
+  if (ready && !leased && !servers.length) return <Badge tone="bad">No worker</Badge>
+  return ready || leased ? (
+    <Badge tone="active">Working</Badge>
+  ) : (
+    <Badge tone="quiet" icon="done">
+      Idle
+    </Badge>
+  )
+}
+
+export function Oldest({ queue }: { queue: Queue }) {
+  return queue.oldest ? (
+    <a href={href(['queues', queue.name])}>{duration(Date.now() - millis(queue.oldest))}</a>
+  ) : (
+    <>–</>
+  )
+}
+
+/** All queues and workers, or one queue with its workers and who waits in it. */
+export function QueuesPage({ name }: { name?: string }) {
+  const live = useQueues()
+  const queues = live.data?.queues.filter((queue) => !name || queue.name === name)
+  return (
+    <Page title={name || 'Queues and workers'} parent={name ? ['Queues', '/queues'] : undefined} live={live}>
+      {live.data?.unreached && (
+        <Notice tone="warn">Workers of {live.data.unreached.join(', ')} are missing: no answer from there.</Notice>
+      )}
+      {live.data && (
+        <>
+          <Card>
+            <Table
+              rows={queues}
+              id={(q) => q.name}
+              empty={<Empty>A queue appears with its first task.</Empty>}
+              columns={[
+                ['Queue', (q) => <a href={href(['queues', q.name])}>{q.name}</a>],
+                ['State', (q) => <QueueState queue={q} />],
+                ['Ready', (q) => <a href={queueTasks(q, 'SCHEDULED')}>{count(q.ready)}</a>, 'number'],
+                ['Delayed', (q) => count(q.delayed), 'number'],
+                ['Running', (q) => <a href={queueTasks(q, 'IN_PROGRESS')}>{count(q.leased)}</a>, 'number'],
+                ['Oldest', (q) => <Oldest queue={q} />, 'number'],
+                ['Workers', (q) => count(q.servers.length), 'number'],
+                ['Free slots', (q) => count(sum(q.servers.map((worker) => worker.free))), 'number'],
+                [
+                  'Limits',
+                  (q) =>
+                    q.concurrency || q.rate ? (
+                      <a href={href(['task-types', q.type])}>
+                        {[q.concurrency && `${q.concurrency} at once`, q.rate && `${q.rate} in ${q.rateSeconds} s`]
+                          .filter(Boolean)
+                          .join(', ')}
+                      </a>
+                    ) : (
+                      '–'
+                    ),
+                ],
+                ['Actions', (q) => <ActionButton action={toggle(q)} />, 'controls'],
+              ]}
+            />
+          </Card>
+          {name && queues?.[0] && <HeldUp queue={queues[0]} />}
+          <Card title="Workers">
+            <Table
+              rows={live.data.workers.filter((w) => !name || w.queues?.includes(name))}
+              id={(w) => `${w.name} ${w.node} ${w.polls}`}
+              empty={
+                <Empty
+                  command={command('worker run', [], {
+                    type: queues?.length === 1 ? queues[0].type : 'TYPE',
+                    exec: 'COMMAND',
+                  })}
+                >
+                  No worker asks for tasks.
+                </Empty>
+              }
+              columns={[
+                ['Worker', (w) => w.name],
+                ['Asks', (w) => `${w.node} by ${w.polls ? 'polls' : 'stream'}`],
+                ['Running', (w) => count(w.leased), 'number'],
+                ['Free slots', (w) => count(w.free), 'number'],
+                ['Tasks a second', (w) => count(w.rate), 'number'],
+                ['Seen', (w) => <Time of={w.seen} />, 'number'],
+                ['Queues', (w) => w.queues?.join(', '), 'prose'],
+              ]}
+            />
+          </Card>
+        </>
+      )}
+    </Page>
+  )
+}
+
+/** So many of the tasks in a queue are explained. */
+const explained = 10
+
+function HeldUp({ queue }: { queue: Queue }) {
+  const live = useLive(
+    async () => {
+      const { tasks = [], position } = await call('Task.List', {
+        query: query(conditions(queue, 'SCHEDULED')),
+        sort: 'scheduledTime:ASC',
+        limit: explained,
+      })
+      return Promise.all(
+        tasks.map(async ({ task = {}, definition }) => ({
+          ...task,
+          definition,
+          why: (await call('Execution.Explain', { id: task.id, read: { atLeast: position } })).reasons,
+        })),
+      )
+    },
+    queue.name,
+    2000,
+  )
+  return (
+    <Card title="Who waits longest, and why" actions={<a href={queueTasks(queue, 'SCHEDULED')}>All that wait</a>}>
+      <Loaded live={live}>
+        {(tasks) => (
+          <Table
+            rows={tasks}
+            id={(t) => t.id}
+            empty={<Empty>Nobody waits.</Empty>}
+            columns={[
+              [
+                'Step',
+                (t) => (
+                  <a href={taskHref(t.id)}>
+                    {t.definition} / {t.ref}
+                  </a>
+                ),
+              ],
+              ['Since', (t) => <Time of={t.scheduled} />],
+              ['Why', (t) => t.why?.map(({ text }) => text).join('; '), 'prose'],
+            ]}
+          />
+        )}
+      </Loaded>
+    </Card>
+  )
+}
+
+function toggle({ name, paused, ready }: Queue): Action {
+  const label = paused ? 'Resume' : 'Pause'
+  return {
+    label,
+    subject: `queue ${name}`,
+    operation: `Queue.${label}`,
+    says: paused
+      ? `Its tasks are handed out again; ready now: ${count(ready)}.`
+      : 'No task of it is handed out until it is resumed. Those that workers have may finish.',
+    command: () => command(`queue ${label.toLowerCase()}`, [name]),
+    run: (_, requestId) => call(`Queue.${label}`, { name, requestId }),
+  }
+}

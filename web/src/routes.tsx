@@ -1,0 +1,97 @@
+// Which page an address stands for. web.go lists the same sections.
+import type { ComponentChildren } from 'preact'
+import { href } from './address'
+import { EditorPage } from './definition/editor'
+import { DefinitionsPage } from './definition/list'
+import { DefinitionPage } from './definition/page'
+import { SchemaPage, SchemasPage } from './definition/schemas'
+import { TaskTypePage, TaskTypesPage } from './definition/task-types'
+import { ExecutionPage } from './execution/page'
+import { ClusterPage } from './pages/cluster'
+import { EventsPage, HandlerPage } from './pages/events'
+import { HomePage } from './pages/home'
+import { InboxPage } from './pages/inbox'
+import { IntegrationsPage } from './pages/integrations'
+import { QueuesPage } from './pages/queues'
+import { SchedulePage, SchedulesPage } from './pages/schedules'
+import { SecretsPage } from './pages/secrets'
+import { ExecutionsPage } from './search/executions'
+import { TasksPage } from './search/tasks'
+import type { IconName } from './ui/icon'
+
+interface MenuEntry {
+  name: string
+  icon: IconName
+  /** Leads there after g. */
+  key: string
+  /** The entry links to the first. */
+  sections: string[]
+}
+
+export const menu: MenuEntry[] = [
+  { name: 'Home', icon: 'home', key: 'h', sections: [''] },
+  { name: 'Executions', icon: 'bars', key: 'e', sections: ['executions', 'tasks'] },
+  { name: 'Definitions', icon: 'graph', key: 'd', sections: ['definitions', 'task-types', 'schemas', 'editor'] },
+  { name: 'Queues', icon: 'layers', key: 'q', sections: ['queues'] },
+  { name: 'Human tasks', icon: 'person', key: 't', sections: ['inbox'] },
+  { name: 'Schedules', icon: 'clock', key: 's', sections: ['schedules'] },
+  { name: 'Events', icon: 'bolt', key: 'v', sections: ['events'] },
+  { name: 'Integrations', icon: 'plug', key: 'i', sections: ['integrations'] },
+  { name: 'Secrets', icon: 'lock', key: 'x', sections: ['secrets'] },
+  { name: 'Cluster', icon: 'servers', key: 'c', sections: ['cluster'] },
+]
+
+export function pageAt([section, name]: string[]): ComponentChildren {
+  switch (section) {
+    case 'executions':
+      return name ? <ExecutionPage id={name} /> : <ExecutionsPage />
+    case 'tasks':
+      return <TasksPage />
+    case 'definitions':
+      return name ? <DefinitionPage name={name} /> : <DefinitionsPage />
+    case 'task-types':
+      return name ? <TaskTypePage name={name} /> : <TaskTypesPage />
+    case 'schemas':
+      return name ? <SchemaPage name={name} /> : <SchemasPage />
+    case 'editor':
+      return <EditorPage />
+    case 'queues':
+      return <QueuesPage name={name} />
+    case 'schedules':
+      return name ? <SchedulePage name={name} /> : <SchedulesPage />
+    case 'events':
+      return name ? <HandlerPage name={name} /> : <EventsPage />
+    case 'inbox':
+      return <InboxPage />
+    case 'integrations':
+      return <IntegrationsPage />
+    case 'secrets':
+      return <SecretsPage />
+    case 'cluster':
+      return <ClusterPage />
+    default:
+      return <HomePage />
+  }
+}
+
+/** Our address for one of Conductor's interface, which its SDKs print. */
+export function fromConductor([section, first, second]: string[]): string | undefined {
+  switch (section) {
+    case 'execution':
+      return href(['executions', first], { task: second })
+    case 'search':
+      return '/tasks'
+    case 'workflowDef':
+    case 'workflowDefs':
+      return href(['definitions', first], { version: second })
+    case 'taskDef':
+    case 'taskDefs':
+      return href(['task-types', first])
+    case 'taskQueue':
+      return href(['queues', first])
+    case 'eventHandlerDef':
+      return href(['events', first])
+    case 'scheduler':
+      return href(['schedules', second])
+  }
+}

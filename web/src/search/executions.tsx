@@ -1,0 +1,127 @@
+import { useLayoutEffect, useState } from 'preact/hooks'
+import { here, href, useParams } from '../address'
+import { useCall } from '../api/live'
+import type { ExecutionStatus, ListExecutionsResponse } from '../api/types'
+import { cause, count, duration, millis, shortId, sum, words } from '../format'
+import { Card, Empty, Page, Tabs } from '../ui/page'
+import { Status, StatusIcon } from '../ui/status'
+import { Pager, Table } from '../ui/table'
+import { Time } from '../ui/text'
+import { SearchBox } from './box'
+import { BulkButtons } from './bulk'
+import { executionFields, executionStatuses } from './complete'
+import { SavedQueries } from './saved'
+import { useSteady } from './steady'
+
+export const pageSize = 50
+
+export const SearchTabs = ({ current }: { current: string }) => (
+  <Tabs label="Lists" current={current} tabs={{ Executions: '/executions', Tasks: '/tasks' }} />
+)
+
+export function ExecutionsPage() {
+  const { query, text, status, sort, cursor } = useParams()
+  const filter = { query, text, sort, status: status as ExecutionStatus | undefined }
+  const [live, aim] = useSteady(useCall('Execution.List', { ...filter, cursor, limit: pageSize, tally: true }))
+  const [selected, setSelected] = useState<string[] | 'all'>([])
+  useLayoutEffect(() => setSelected([]), [query, text, status])
+  const all = selected === 'all'
+  const ids = all ? (live.data?.executions ?? []).map(({ id }) => id!) : selected
+  const toggle = (id: string) => setSelected(ids.includes(id) ? ids.filter((other) => other !== id) : [...ids, id])
+  return (
+    <Page title="Executions" live={live} actions={<SavedQueries />}>
+      <SearchTabs current="Executions" />
+      <SearchBox fields={executionFields} example="workflowType = order AND startTime > -1h, or an id" />
+      {live.data && (
+        <>
+          <Counts list={live.data} current={status} />
+          <Card>
+            <header>
+              <label>
+                <input type="checkbox" checked={all} onChange={() => setSelected(all ? [] : 'all')} /> Select all that
+                match
+              </label>
+              {ids.length > 0 && (
+                <div class="actions">
+                  {!all && <span class="muted">{ids.length} selected</span>}
+                  <BulkButtons targets={all ? filter : ids} onDone={() => setSelected([])} />
+                </div>
+              )}
+            </header>
+            <div onPointerMove={aim}>
+              <Table
+                rows={live.data.executions}
+                id={(e) => e.id}
+                empty={
+                  query || text || status ? (
+                    <Empty>No execution matches.</Empty>
+                  ) : (
+                    <Empty command="pawl execution start NAME">Nothing has run yet.</Empty>
+                  )
+                }
+                columns={[
+                  [
+                    'Select',
+                    ({ id = '' }) => (
+                      <input
+                        type="checkbox"
+                        aria-label={`Select ${shortId(id)}`}
+                        checked={ids.includes(id)}
+                        onChange={() => toggle(id)}
+                      />
+                    ),
+                    'controls',
+                  ],
+                  [
+                    'Execution',
+                    (e) => (
+                      <a href={href(['executions', e.id])}>
+                        {e.definition} <span class="mono muted">{shortId(e.id)}</span>
+                      </a>
+                    ),
+                  ],
+                  ['Status', (e) => <Status of={e.status} />],
+                  ['Key', (e) => e.key ?? e.correlation],
+                  ['Started', (e) => <Time of={e.created} />, 'number'],
+                  ['Took', (e) => e.ended && duration(millis(e.ended) - millis(e.created)), 'number'],
+                  ['Reason', (e) => cause(e.reason).slice(0, 200), 'prose'],
+                ]}
+              />
+            </div>
+            <Pager next={live.data.next} partial={live.data.partial} />
+          </Card>
+        </>
+      )}
+    </Page>
+  )
+}
+
+function Counts({
+  list: { statuses = {}, statusesPartial },
+  current,
+}: {
+  list: ListExecutionsResponse
+  current?: string
+}) {
+  const number = (n?: number | string) => (
+    <strong>
+      {statusesPartial && '≥ '}
+      {count(n)}
+    </strong>
+  )
+  return (
+    <nav class="actions" aria-label="Statuses">
+      <a class="button" href={here({ status: '', cursor: '' })} aria-current={!current}>
+        All {number(sum(Object.values(statuses)))}
+      </a>
+      {executionStatuses.map((status) => (
+        <a class="button" href={here({ status, cursor: '' })} aria-current={status === current}>
+          <span aria-hidden="true">
+            <StatusIcon of={status} />
+          </span>
+          {words(status)} {number(statuses[status])}
+        </a>
+      ))}
+    </nav>
+  )
+}

@@ -1,0 +1,19 @@
+// Addresses of the lists behind numbers.
+import { href } from '../address'
+import { literal } from './complete'
+
+type Conditions = Record<string, string | number | undefined>
+
+export const query = (conditions: Conditions): string =>
+  Object.entries(conditions)
+    .flatMap(([field, value]) => (value === undefined ? [] : [`${field} = ${literal(String(value))}`]))
+    .join(' AND ')
+
+export const executionsWhere = (conditions: Conditions): string => href(['executions'], { query: query(conditions) })
+
+export const tasksWhere = (conditions: Conditions): string => href(['tasks'], { query: query(conditions) })
+
+/** The id of a task is that of its execution with a serial in the last eight digits. */
+export const executionOf = (taskId: string): string => taskId.slice(0, -8) + '00000000'
+
+export const taskHref = (task = ''): string => href(['executions', executionOf(task)], { task })

@@ -1,0 +1,107 @@
+// Every change goes the same way: a button, a dialog that says what will happen, and then the call.
+import type { ComponentChildren } from 'preact'
+import { useState } from 'preact/hooks'
+import { type Operation, readOnly, refusal } from '../api/access'
+import { once, refresh, useLive, useSettled } from '../api/live'
+import { useStore } from '../store'
+import { closeDialog, openDialog } from './dialog'
+import { type Field, Form, useFields, type Values } from './form'
+import { Loaded } from './page'
+import { Failure } from './status'
+import { Copy } from './text'
+
+export interface Action {
+  label: string
+  /** What is acted on; it follows the label in the title of the dialog. */
+  subject?: string
+  operation: Operation
+  look?: 'primary' | 'danger'
+  /** What will happen. */
+  says: string
+  fields?: Record<string, Field>
+  /** Asks the server what would happen. The action cannot be confirmed while this fails. */
+  preview?: (values: Values) => Promise<ComponentChildren>
+  command?: (values: Values) => string
+  run: (values: Values, requestId: string) => Promise<unknown>
+}
+
+export const reasonField: Field = { label: 'Reason', hint: 'Kept in the trace of the execution.' }
+
+interface ButtonProps {
+  operation: Operation
+  look?: string
+  disabled?: boolean
+  /** Without one the button submits its form. */
+  onClick?: () => void
+  children: ComponentChildren
+}
+
+/** A button that works only while the page may do the operation. */
+export function Button({ operation, look, disabled, onClick, children }: ButtonProps) {
+  useStore(readOnly)
+  const refused = refusal(operation)
+  return (
+    <button
+      type={onClick ? 'button' : 'submit'}
+      class={look}
+      disabled={disabled || !!refused}
+      title={refused}
+      onClick={onClick}
+    >
+      {children}
+    </button>
+  )
+}
+
+export function ActionButton({ action, disabled }: { action: Action; disabled?: boolean }) {
+  const ask = () => openDialog(`${action.label} ${action.subject ?? ''}`.trim(), <Confirmation action={action} />)
+  return (
+    <Button operation={action.operation} look={action.look} disabled={disabled} onClick={ask}>
+      {action.label}
+    </Button>
+  )
+}
+
+/** Runs what a person asked for, and keeps its outcome to be shown in that place. */
+export function useAttempt<T>() {
+  const [state, setState] = useState<{ busy?: boolean; data?: T; error?: Error }>({})
+  async function attempt(work: () => Promise<T>) {
+    setState({ busy: true })
+    try {
+      setState({ data: await work() })
+    } catch (error) {
+      setState({ error: error as Error })
+    }
+    refresh()
+  }
+  return { ...state, attempt }
+}
+
+function Confirmation({ action }: { action: Action }) {
+  const { values, inputs, requestId } = useFields(action.fields)
+  const settled = useSettled(values)
+  const preview = useLive(
+    async () => (await action.preview?.(settled)) ?? null,
+    action.preview ? { ...settled, reason: '' } : null,
+    once,
+  )
+  const { busy, error, attempt } = useAttempt()
+  return (
+    <Form onSubmit={() => attempt(() => action.run(values, requestId).then(closeDialog))}>
+      <p>{action.says}</p>
+      {inputs}
+      {action.preview && <Loaded live={preview}>{(outcome) => outcome}</Loaded>}
+      <Failure error={error} />
+      <footer>
+        {action.command && <Copy named label="Copy as command" text={action.command(values)} />}
+        <Button
+          operation={action.operation}
+          look={`primary ${action.look ?? ''}`}
+          disabled={busy || preview.data === undefined}
+        >
+          {action.label}
+        </Button>
+      </footer>
+    </Form>
+  )
+}

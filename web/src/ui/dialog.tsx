@@ -1,0 +1,34 @@
+// One dialog is open at a time. It belongs to the console, not to the button that opened it: a live
+// page may take that away while somebody types.
+import type { ComponentChildren } from 'preact'
+import { useLayoutEffect, useRef } from 'preact/hooks'
+import { address } from '../address'
+import { Store, useStore } from '../store'
+import { Icon } from './icon'
+
+const open = new Store<{ title: string; content: ComponentChildren } | undefined>(undefined)
+
+export const openDialog = (title: string, content: ComponentChildren): void => open.set({ title, content })
+
+export const closeDialog = (): void => open.set(undefined)
+
+address.watch(closeDialog)
+
+export function Dialog() {
+  const dialog = useStore(open)
+  const element = useRef<HTMLDialogElement>(null)
+  useLayoutEffect(() => (dialog ? element.current?.showModal() : element.current?.close()), [dialog])
+  return (
+    <dialog ref={element} aria-label={dialog?.title} onClose={() => element.current?.open || closeDialog()}>
+      {dialog && (
+        <>
+          <h2>{dialog.title}</h2>
+          {dialog.content}
+          <button class="plain close" aria-label="Close" onClick={closeDialog}>
+            <Icon name="close" />
+          </button>
+        </>
+      )}
+    </dialog>
+  )
+}

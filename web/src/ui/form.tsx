@@ -1,0 +1,93 @@
+import type { ComponentChildren } from 'preact'
+import { useMemo, useState } from 'preact/hooks'
+import { newRequestId } from '../api/call'
+
+export interface Field {
+  label: string
+  kind?: 'code' | 'checkbox' | 'password' | 'number'
+  options?: string[]
+  initial?: string
+  hint?: string
+  required?: boolean
+  /** Attributes by which the browser checks the value, such as min. */
+  bounds?: Record<string, string>
+}
+
+/** What was entered, by the name of its field. A checkbox has 'true' or nothing. */
+export type Values = Record<string, string>
+
+export function Form({ onSubmit, children }: { onSubmit: () => void; children: ComponentChildren }) {
+  const submit = (event: Event) => {
+    event.preventDefault()
+    onSubmit()
+  }
+  return (
+    <form class="stack" onSubmit={submit}>
+      {children}
+    </form>
+  )
+}
+
+const noFields: Record<string, Field> = {}
+
+/** The values of some fields, their inputs, and a request id that stays while the values do. */
+export function useFields(fields = noFields) {
+  const [entered, setEntered] = useState<Values>({})
+  const values = useMemo(
+    () => ({
+      ...Object.fromEntries(
+        Object.entries(fields).map(([name, field]) => [name, field.initial ?? field.options?.[0] ?? '']),
+      ),
+      ...entered,
+    }),
+    [fields, entered],
+  )
+  const inputs = Object.entries(fields).map(([name, field]) => (
+    <Input
+      key={name}
+      field={field}
+      value={values[name]}
+      onChange={(value) => setEntered((old) => ({ ...old, [name]: value }))}
+    />
+  ))
+  return { values, inputs, requestId: useMemo(newRequestId, [entered]) }
+}
+
+function Input({ field, value, onChange }: { field: Field; value: string; onChange: (value: string) => void }) {
+  const { label, kind, options, hint, required } = field
+  const common = {
+    ...field.bounds,
+    value,
+    required,
+    onInput: (event: Event) => onChange((event.target as HTMLInputElement).value),
+  }
+  function control() {
+    if (options)
+      return (
+        <select {...common}>
+          {options.map((option) => (
+            <option value={option}>{option}</option>
+          ))}
+        </select>
+      )
+    switch (kind) {
+      case 'checkbox':
+        return <input type="checkbox" checked={!!value} onChange={() => onChange(value ? '' : 'true')} />
+      case 'code':
+        return <textarea {...common} rows={Math.min(16, value.split('\n').length + 2)} spellcheck={false} />
+      case 'number':
+        return <input {...common} type="number" />
+      case 'password':
+        return <input {...common} type="password" autocomplete="off" />
+      default:
+        return <input {...common} type="text" autocomplete="off" />
+    }
+  }
+  return (
+    <label class={`field ${kind ?? ''}`}>
+      <span>{label}</span>
+      {control()}
+      {hint && <small>{hint}</small>}
+    </label>
+  )
+}

@@ -1,0 +1,88 @@
+import type { ComponentChildren } from 'preact'
+import type { Problem } from '../api/types'
+import { words } from '../format'
+import { Icon, type IconName } from './icon'
+
+export type Tone = 'good' | 'bad' | 'warn' | 'active' | 'quiet'
+
+/** Each status has a shape as well as a colour. */
+const looks: Record<string, [Tone, IconName]> = {
+  RUNNING: ['active', 'running'],
+  IN_PROGRESS: ['active', 'running'],
+  SCHEDULED: ['warn', 'queued'],
+  PAUSED: ['warn', 'paused'],
+  COMPLETED: ['good', 'done'],
+  EXECUTED: ['good', 'done'],
+  COMPLETED_WITH_ERRORS: ['warn', 'warning'],
+  FAILED: ['bad', 'failed'],
+  FAILED_WITH_TERMINAL_ERROR: ['bad', 'failed'],
+  TIMED_OUT: ['bad', 'clock'],
+  SKIPPED: ['quiet', 'skipped'],
+}
+
+const toneIcons: Record<Tone, IconName> = {
+  good: 'done',
+  bad: 'failed',
+  warn: 'warning',
+  active: 'running',
+  quiet: 'stopped',
+}
+
+export const look = (status = ''): [Tone, IconName] => looks[status] ?? ['quiet', 'stopped']
+
+export const statusWords = (status?: string): string =>
+  status === 'FAILED_WITH_TERMINAL_ERROR' ? 'Failed for good' : words(status)
+
+export function Badge({ tone, icon, children }: { tone: Tone; icon?: IconName; children: ComponentChildren }) {
+  return (
+    <span class={`badge ${tone}`}>
+      <Icon name={icon ?? toneIcons[tone]} />
+      {children}
+    </span>
+  )
+}
+
+export function Status({ of }: { of?: string }) {
+  const [tone, icon] = look(of)
+  return (
+    <Badge tone={tone} icon={icon}>
+      {statusWords(of)}
+    </Badge>
+  )
+}
+
+export function StatusIcon({ of }: { of?: string }) {
+  const [tone, icon] = look(of)
+  return (
+    <span class={`mark ${tone}`} role="img" aria-label={statusWords(of)} title={statusWords(of)}>
+      <Icon name={icon} />
+    </span>
+  )
+}
+
+export function Notice({ tone, children }: { tone: Tone; children: ComponentChildren }) {
+  return (
+    <div class={`notice ${tone}`} role={tone === 'bad' ? 'alert' : undefined}>
+      <Icon name={toneIcons[tone]} />
+      <div>{children}</div>
+    </div>
+  )
+}
+
+export const Failure = ({ error }: { error?: Error }) => (error ? <Notice tone="bad">{error.message}</Notice> : null)
+
+/** What the server finds wrong with a document, or that it finds nothing. */
+export function Problems({ of }: { of?: Problem[] }) {
+  if (!of) return <Notice tone="good">Valid.</Notice>
+  return (
+    <Notice tone="bad">
+      <ul>
+        {of.map(({ path, message }) => (
+          <li>
+            <code>{path}</code> {message}
+          </li>
+        ))}
+      </ul>
+    </Notice>
+  )
+}

@@ -1,0 +1,67 @@
+import axe from 'axe-core'
+import { act, badge, button, card, expect, link, row, test } from './rig'
+import { open, tour } from './tour'
+
+test.use({ flags: '--example' })
+
+test('every page meets WCAG AA, light on a desk and dark on a phone', async ({ page, pawl }) => {
+  test.slow()
+  await page.addInitScript(axe.source)
+  for (const [name, path] of Object.entries(await tour(pawl))) {
+    await open(page, path)
+    for (const [colorScheme, width] of [
+      ['dark', 360],
+      ['light', 1360],
+    ] as const) {
+      await page.emulateMedia({ colorScheme })
+      await page.setViewportSize({ width, height: 860 })
+      const found = await page.evaluate(async () => {
+        const checker = (window as unknown as { axe: typeof axe }).axe
+        const { violations } = await checker.run(
+          { exclude: ['tr:nth-child(n + 6)'] },
+          { runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa'], preload: false, resultTypes: ['violations'] },
+        )
+        const found = violations.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`)
+        return document.documentElement.scrollWidth > innerWidth ? [...found, 'wider than the window'] : found
+      })
+      expect.soft(found, `${name}, ${colorScheme}`).toEqual([])
+    }
+  }
+})
+
+test('each number at home leads to a list', async ({ page }) => {
+  await open(page, '/')
+  const paths = await page
+    .locator('.tile, .legend a, tr:first-child .number a')
+    .evaluateAll((links) => links.map((a) => a.getAttribute('href')!))
+  expect(paths.length).toBeGreaterThan(10)
+  for (const path of new Set(paths)) {
+    await open(page, path)
+    await expect(page.locator('table, .empty').first()).toBeVisible()
+  }
+})
+
+test('a newcomer gets from the first page to a repaired order', async ({ page }) => {
+  await page.goto('/')
+  await link(card(page, 'Failed in the last hour'), 'example_order').click()
+  await expect(page.locator('h1')).toHaveText('Executions')
+  await row(page, 'example_order').first().getByRole('link').click()
+  await expect(page.getByRole('alert')).toContainText(/^Step \w+ failed/)
+  await act(page, 'Retry')
+  await expect(badge(page)).toHaveText('Completed', { timeout: 60_000 })
+  await link(page, 'Manual').click()
+  await expect(page).toHaveURL('/docs/')
+})
+
+test('work goes on when the leader is killed, also if it served the page', async ({ page, expected }) => {
+  expected.push(/Failed to load resource/)
+  await open(page, '/cluster')
+  for (const node of [row(page, 'Follower').filter({ hasNotText: 'this page' }), row(page, 'this page')])
+    await act(node, 'Hand over')
+  await expect(row(page, 'this page')).toContainText('Leader')
+  await button(page, 'Kill the leader').click()
+  await expect(card(page, 'Break it')).toContainText('is dead')
+  await expect(card(page, 'Break it')).toContainText(/leads.*was killed: [1-9]/)
+  await expect(button(page, 'Kill the leader')).toBeEnabled()
+  await expect(row(page, 'Follower')).toHaveCount(2)
+})

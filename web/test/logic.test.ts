@@ -1,0 +1,118 @@
+// What needs no browser.
+import { expect, test } from '@playwright/test'
+import { idleSpans, scaleOf } from '../src/execution/scale'
+import { cause, duration, shortId } from '../src/format'
+import { layout, overlaps } from '../src/graph/layout'
+import { flatten, stepsOf } from '../src/graph/steps'
+import { members, pretty } from '../src/json'
+import { answerForm } from '../src/pages/answer'
+import { complete, executionFields } from '../src/search/complete'
+
+test('payloads are indented and taken apart without losing a digit', () => {
+  const value = { a: [1, { 'b"{': 'x,]\\' }, []], c: {}, d: null }
+  expect(pretty(JSON.stringify(value))).toBe(JSON.stringify(value, null, 2))
+  expect(members('{"n": 12345678901234567890, "l": [1.10, {"a": ":"}], "e": {}}')).toEqual([
+    ['n', '12345678901234567890'],
+    ['l', '[1.10,{"a":":"}]'],
+    ['e', '{}'],
+  ])
+  expect(members('[ ]')).toEqual([])
+})
+
+test('durations, ids and reasons are short', () => {
+  expect([0.44, 999.7, 61_000, 7_200_000, 90_000_000].map(duration)).toEqual([
+    '0.4 ms',
+    '1 s',
+    '1 min 1 s',
+    '2 h',
+    '1 d 1 h',
+  ])
+  expect(
+    [
+      '00000000-001c-8000-8000-000000000000',
+      '00000010-8000-8001-8000-000000000000',
+      '00000010-8000-8000-8000-000000000000',
+    ].map(shortId),
+  ).toEqual(['001c', '10-8000-8001', '10-8000'])
+  expect(cause("Task 1 failed with status: FAILED and reason: 'it's down'")).toBe("it's down")
+})
+
+test('completion offers what can come next', () => {
+  const options = (text: string) => complete(text, executionFields(['order', "Ada's flow"])).options
+  expect(options('stat')).toEqual(['status'])
+  expect(options('(status=fa')).toEqual(['FAILED'])
+  expect(options('status IN (FAILED, tim')).toEqual(['TIMED_OUT'])
+  expect(options('status IN (FAILED ')).toEqual([',', ')'])
+  expect(options("correlationId = 'a and b' ")).toEqual(['AND', 'OR'])
+  expect(options('version = 1 and workflowType = ')).toEqual(['order', "'Ada\\'s flow'"])
+  expect(options('constructor = ')).toEqual([])
+})
+
+test('a wait of days leaves the width to the work around it', () => {
+  const days = 3 * 86_400_000
+  const idle = idleSpans(
+    [0, days + 100],
+    [
+      [days, days + 100],
+      [0, 40],
+      [50, 100],
+    ],
+  )
+  expect(idle).toEqual([[100, days]])
+  const scale = scaleOf([0, days + 100], idle)
+  expect([-5, 100, days, 2 * days].map((time) => scale.at(time).toFixed(2))).toEqual(['0.00', '0.45', '0.55', '1.00'])
+  expect(scale.time(scale.at(days + 30))).toBeCloseTo(days + 30)
+  expect(scaleOf([1000, 3000], idle).at(2000)).toBe(0.5)
+  expect(scaleOf([7, 7], []).at(7)).toBe(0)
+})
+
+test('every step of a random definition is drawn, and none over another', () => {
+  let seed = 1
+  const below = (n: number) => (seed = (seed * 48271) % 2147483647) % n
+  const sequence = (depth: number): object[] =>
+    Array.from({ length: below(4) }, () => {
+      const inner = () => sequence(depth - 1)
+      switch (below(depth ? 5 : 2)) {
+        case 1:
+          return { type: 'FORK_JOIN_DYNAMIC' }
+        case 2:
+          return { type: 'FORK_JOIN', forkTasks: Array.from({ length: below(4) }, inner) }
+        case 3:
+          return { type: 'SWITCH', decisionCases: { a: inner() }, defaultCase: inner() }
+        case 4:
+          return { type: 'DO_WHILE', loopOver: inner() }
+        default:
+          return {}
+      }
+    })
+  for (let run = 0; run < 200; run++) {
+    const steps = stepsOf(JSON.stringify({ tasks: sequence(3) }))
+    const { nodes, width, height } = layout(steps)
+    expect(nodes.length).toBe(flatten(steps).length)
+    expect(
+      nodes.filter(
+        (a) =>
+          a.x < 0 || a.x + a.width > width || a.y + a.height > height || nodes.some((b) => a !== b && overlaps(a, b)),
+      ),
+    ).toEqual([])
+  }
+  expect(layout(stepsOf('{"tasks": [null, 3, {"type": "SWITCH", "decisionCases": 1}]}')).nodes.length).toBe(3)
+})
+
+test('an answer has the types of its schema', () => {
+  const form = answerForm(
+    JSON.stringify({
+      properties: {
+        a: { type: 'number' },
+        b: { type: 'integer' },
+        c: { enum: [1, 'x'] },
+        d: { type: 'boolean' },
+        e: { type: 'string' },
+        f: { type: 'array' },
+      },
+    }),
+  )
+  const values = { a: '-.5', b: '009007199254740993', c: '1', d: '', e: '', f: '[1]' }
+  expect(form.answer(values)).toBe('{"a":-0.5,"b":9007199254740993,"c":1,"d":false,"f":[1]}')
+  expect(() => form.answer({ ...values, f: '[' })).toThrow('f: not JSON')
+})

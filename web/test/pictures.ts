@@ -1,0 +1,58 @@
+// Takes the pictures of docs/console.md and prints its figures. All pages go to test-results, to be looked at.
+import { copyFileSync, existsSync } from 'node:fs'
+import { startLong, startWide } from './large'
+import { expect, test } from './rig'
+import { open, tour } from './tour'
+
+test.use({ flags: '--example' })
+
+test('pictures', async ({ page, pawl }) => {
+  const pages = await tour(pawl)
+  await expect
+    .poll(async () => (await pawl.call('Cluster.Activity')).samples?.length ?? 0, { timeout: 90_000 })
+    .toBeGreaterThan(22)
+  for (const [suffix, colorScheme, width] of [
+    ['', 'light', 1360],
+    ['-dark', 'dark', 1360],
+    ['-phone', 'light', 380],
+  ] as const) {
+    await page.emulateMedia({ colorScheme })
+    await page.setViewportSize({ width, height: 860 })
+    for (const [name, address] of Object.entries(pages)) {
+      const [path, published] = ['test-results/pages', '../docs/images'].map(
+        (folder) => `${folder}/${name}${suffix}.png`,
+      )
+      await open(page, address)
+      await page.screenshot({ path })
+      if (existsSync(published)) copyFileSync(path, published)
+    }
+  }
+})
+
+test('figures', async ({ browser, pawl }) => {
+  /** From the request for a page, with nothing cached, to the first frame that has an element. */
+  async function measure(what: string, path: string, selector: string) {
+    const times: number[] = []
+    for (let i = 0; i < 9; i++) {
+      const page = await browser.newPage()
+      await page.goto(`${pawl.urls[0]}/livez`) // starts the process of the tab
+      await page.addInitScript((selector) => {
+        const shown = new Promise((resolve) => {
+          const look = () =>
+            document.querySelector(selector) ? resolve(performance.now()) : requestAnimationFrame(look)
+          look()
+        })
+        Object.assign(window, { shown })
+      }, selector)
+      await page.goto(pawl.urls[0] + path)
+      times.push(Math.round(await page.evaluate('shown')))
+      await page.close()
+    }
+    times.sort((a, b) => a - b)
+    console.log(`${what}: ${times[4]} ms in the middle, ${times[0]} to ${times[8]}`)
+  }
+  await measure('home takes clicks', '/', '.tile')
+  await measure('home has its numbers', '/', '.as-of')
+  await measure('graph of 2,000 steps', `/executions/${await startLong(pawl)}?view=graph`, '.node')
+  await measure('fork of 100,000', `/executions/${await startWide(pawl)}`, '[data-row]')
+})

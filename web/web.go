@@ -1,0 +1,94 @@
+// Package web serves the console: a page that knows the cluster by the public API alone. Its
+// sources are in src; dist is built from them by make console, and committed, so that building
+// Pawl needs no Node.
+package web
+
+import (
+	"bytes"
+	"compress/gzip"
+	"crypto/sha256"
+	"embed"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+)
+
+//go:embed dist
+var dist embed.FS
+
+// policy lets the page run its own script and call its own node, and nothing else. With no trusted
+// types, no text can become markup, whatever the script does.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
+
+// sections are the first parts of the addresses that src/routes.tsx knows. Other paths stay not
+// found, as programs with a wrong URL expect.
+var sections = []string{
+	"executions", "tasks", "definitions", "task-types", "schemas", "editor", "queues", "schedules",
+	"events", "inbox", "integrations", "secrets", "cluster",
+	// Of Conductor's own interface.
+	"execution", "search", "workflowDef", "workflowDefs", "taskDef", "taskDefs", "taskQueue",
+	"eventHandlerDef", "scheduler",
+}
+
+// Mount hands each path of the console, with its handler, to a function like http.ServeMux.Handle.
+func Mount(handle func(pattern string, h http.Handler)) {
+	page := file("index.html", "text/html")
+	handle("GET /{$}", page)
+	for _, section := range sections {
+		handle("GET /"+section, page)
+		handle("GET /"+section+"/", page)
+	}
+	for name, mediaType := range map[string]string{
+		"assets/console.js": "text/javascript", "assets/console.css": "text/css",
+		"assets/licenses.txt": "text/plain", "icon.svg": "image/svg+xml",
+	} {
+		handle("GET /"+name, file(name, mediaType))
+	}
+	// The page asks which nodes it may kill. None, unless pawl dev mounts "GET /dev/state", which
+	// is the more specific pattern.
+	handle("/dev/state", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"nodes":[]}`)
+	}))
+}
+
+// file serves a file of dist, which is compressed when it is first asked for.
+func file(name, mediaType string) http.HandlerFunc {
+	content := sync.OnceValue(func() encoded { return encode(name) })
+	return func(w http.ResponseWriter, r *http.Request) {
+		c, h := content(), w.Header()
+		h.Set("Content-Type", mediaType+"; charset=utf-8")
+		h.Set("Content-Security-Policy", policy)
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Referrer-Policy", "same-origin")
+		h.Set("Cache-Control", "no-cache")
+		h.Set("Vary", "Accept-Encoding")
+		h.Set("ETag", c.tag)
+		body := c.plain
+		if strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {
+			h.Set("Content-Encoding", "gzip")
+			body = c.gzipped
+		}
+		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(body))
+	}
+}
+
+type encoded struct {
+	plain, gzipped []byte
+	tag            string
+}
+
+func encode(name string) encoded {
+	plain, err := dist.ReadFile("dist/" + name)
+	if err != nil {
+		panic(err) // the names are constants
+	}
+	var b bytes.Buffer
+	z := gzip.NewWriter(&b)
+	_, _ = z.Write(plain) // a buffer takes everything
+	_ = z.Close()
+	return encoded{plain, b.Bytes(), fmt.Sprintf(`W/"%.8x"`, sha256.Sum256(plain))}
+}
