@@ -73,6 +73,11 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 	}
 	if a.Token != "" {
 		c.Token = sha256.Sum256([]byte(a.Token))
+	} else { // a node that was made new is what it was, whatever it once joined as
+		old, _ := p.Replica.View().Member(replaces)
+		if c.Member.Role, c.Member.TakeOver = old.Role, old.TakeOver; old.Role == fsm.Standby {
+			c.Member.Replaces = fsm.NodeID{}
+		}
 	}
 	command := &fsm.Command{Body: c}
 	if err := fsm.Validate(command); err != nil {
@@ -84,6 +89,11 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 	}
 	if o.Result.Rejection != nil {
 		return pack(admission{Reason: o.Result.Rejection.Message})
+	}
+	if c.Member.Replaces != replaces { // a standby has no vote to hand on, so it goes at once
+		if err := p.Members.decide(ctx, &fsm.Command{Body: &fsm.ChangeMember{ID: replaces, Role: fsm.Removed}}); err != nil {
+			return nil, err
+		}
 	}
 	poke(p.Members.changed)
 	id := p.Members.store.id

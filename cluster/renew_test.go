@@ -74,6 +74,23 @@ func TestNodeThatJoinedByATokenIsMadeNewWithTheSameSettings(t *testing.T) {
 	})
 }
 
+func TestStandbyIsMadeNewAsAStandby(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer func() { c.stopAll() }()
+		n := c.join("a", withToken(c.token()), func(c *Config) { c.Standby = true })
+		c.until(20*time.Second, "standby", func() bool { return Ready(n.p) == nil })
+		n.stop()
+		if _, err := renew(n.fs, time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		n.restart()
+		c.until(20*time.Second, "new standby in its place", func() bool {
+			return Ready(n.p) == nil && len(c.leader().p.Members.servers()) == 4 && c.voting() == "n0 n1 n2"
+		})
+	})
+}
+
 func TestOnlyNodeOfAClusterIsNotEmptied(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1)
