@@ -72,6 +72,27 @@ zones: ## the zone data in the binary, TZDATA=2027.1 for a newer one; needs Pyth
 	  $(PYTHON) -m pip download --quiet --disable-pip-version-check --no-deps --only-binary :all: --dest $$d tzdata==$(TZDATA) && \
 	  $(GO) run ./cmd/zonegen $$d/*.whl
 
+.PHONY: console console-test console-pictures console-packages program
+
+console: console-packages ## check the console's sources, and build web/dist from them; needs Node 20 with npm
+	npm --prefix web run check
+	npm --prefix web run build
+
+console-test: console-packages program ## the console in a browser, against real nodes; needs Chromium too, or CHROMIUM=PATH
+	npm --prefix web test
+
+console-pictures: console-packages program ## the pictures in docs/images, and how fast pages come; needs the same
+	npm --prefix web run pictures
+
+console-packages: web/node_modules/ready
+web/node_modules/ready: web/package-lock.json
+	npm --prefix web ci
+	touch $@
+
+# bin/pawl from the packages that tests have compiled already.
+program:
+	$(GO) build -o bin/pawl ./cmd/pawl
+
 SOAK = PAWL_SEED=new $(GO) test -count=1 -failfast -timeout 1h
 
 soak: ## random tests with new seeds, up to the first failure, which says how to repeat it

@@ -56,6 +56,7 @@ var floors = map[string][]string{
 	"platform":        nil,
 
 	"docs":     nil,
+	"web":      nil,
 	"examples": {"sdk"},
 
 	"sdk":             {"proto/gen"},
@@ -81,7 +82,7 @@ var floors = map[string][]string{
 	"cmd/pawl/ports":  nil,
 	"cmd/pawl/server": {"charset", "meter", "fsm", "fsm/def", "cluster", "cluster/archive", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"cmd/pawl/server", "cluster/disk", "cluster/guard", "meter", "proto/gen"},
-	"cmd/pawl":        {"charset", "docs", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "cluster/guard", "transport/document"},
+	"cmd/pawl":        {"charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "cluster/guard", "transport/document"},
 }
 
 // testOnly lists what test files may import besides.

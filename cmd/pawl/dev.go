@@ -99,7 +99,7 @@ func dev(cmd *cobra.Command, g *globals, f devFlags) error {
 	if f.logLevel == devLogLevel {
 		log = slog.New(calmHandler{log.Handler(), func() bool { return !ready.Load() || ctx.Err() != nil || !nodes.Whole() }})
 	}
-	if nodes, err = local.Listen(cfgs, server.Options{Log: log, Version: version, Quick: true, Manual: builtInManual}); err != nil {
+	if nodes, err = local.Listen(cfgs, server.Options{Log: log, Version: version, Quick: true, Site: mountSite}); err != nil {
 		return err
 	}
 	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // the example gives its tasks back first

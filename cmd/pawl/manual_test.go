@@ -19,11 +19,11 @@ import (
 	"github.com/pawlhq/pawl/transport"
 )
 
-func TestEveryNodeServesTheManual(t *testing.T) {
+func TestEveryNodeServesTheConsoleAndTheManual(t *testing.T) {
 	_, dev := startDev(t)
 	servers, _ := startFleet(t, 1)
 	for _, node := range slices.Concat(dev, servers.Addresses()) {
-		for path, want := range map[string]string{"/docs": ">Manual</h1>", "/docs/tasks/wait": ">WAIT</h1>"} {
+		for path, want := range map[string]string{"/": `id="console"`, "/docs": ">Manual</h1>", "/docs/tasks/wait": ">WAIT</h1>"} {
 			res, err := http.Get("http://" + node + path)
 			if err != nil {
 				t.Fatal(err)

@@ -108,7 +108,7 @@ func serve(ctx context.Context, cmd *cobra.Command, cfg server.Config) error {
 		log.Warn("no --data: this node keeps all work in memory and forgets it when its process ends; give it a folder to keep it")
 	}
 	tuneMemory()
-	opts := server.Options{Log: log, Version: version, Manual: builtInManual}
+	opts := server.Options{Log: log, Version: version, Site: mountSite}
 	if err := breakable(cfg, &opts); err != nil {
 		return err
 	}

@@ -47,9 +47,9 @@ type Options struct {
 	// builtin.ServeChild, and its arguments. This program with builtin.ChildArgument
 	// when empty.
 	Evaluator []string
-	// Manual is served at /docs. The program brings it, so that a change to a page compiles
+	// Site mounts what browsers get. The program brings it, so that a change to a page compiles
 	// neither this package again nor the tests that run nodes.
-	Manual http.Handler
+	Site func(handle func(pattern string, h http.Handler))
 	// Listener brings the connections of clients in the place of Config.Listen. None is taken from
 	// it before Run, which closes it at its end.
 	Listener net.Listener
@@ -143,8 +143,8 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 		started()
 		return nil, errors.Join(err, ln.Close())
 	}
-	if opts.Manual != nil {
-		n.api.Mount("GET /docs/", opts.Manual)
+	if opts.Site != nil {
+		opts.Site(n.api.Mount)
 	}
 	n.started = started
 	return n, nil

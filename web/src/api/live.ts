@@ -22,7 +22,7 @@ document.addEventListener('visibilitychange', () => document.hidden || refresh()
 export const once = Infinity
 
 /** A costly read rests this many times as long as it took, so that an open page is no load. */
-const restFactor = 4
+const restFactor = 9
 
 /** Calls load now, when key changes, and every so many milliseconds while the page is visible. */
 export function useLive<T>(load: () => Promise<T>, key: unknown, every = 1000): Live<T> {

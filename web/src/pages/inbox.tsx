@@ -8,7 +8,7 @@ import { members } from '../json'
 import { taskHref } from '../search/links'
 import { type Action, ActionButton, Button, reasonField, useAttempt } from '../ui/action'
 import { Form, useFields } from '../ui/form'
-import { Card, Empty, Facts, Page } from '../ui/page'
+import { Card, Empty, Facts, Loaded, Page } from '../ui/page'
 import { Badge, Failure, Problems } from '../ui/status'
 import { Pager, Table } from '../ui/table'
 import { Time } from '../ui/text'
@@ -17,7 +17,6 @@ import { answerForm } from './answer'
 export function InboxPage() {
   const { assignee, cursor, task } = useParams()
   const live = useCall('Human.List', { assignee, cursor })
-  const selected = live.data?.tasks?.find((human) => human.task?.id === task)
   const filter = (
     <input
       key={assignee}
@@ -46,7 +45,7 @@ export function InboxPage() {
                 [
                   'Task',
                   (h) => (
-                    <a href={here({ task: h.task?.id })} aria-current={h === selected}>
+                    <a href={here({ task: h.task?.id })} aria-current={h.task?.id === task}>
                       {h.title} <span class="mono muted">{shortId(h.task?.executionId)}</span>
                     </a>
                   ),
@@ -72,20 +71,29 @@ export function InboxPage() {
             />
             <Pager next={live.data.next} />
           </Card>
-          {selected ? (
-            <Answer key={task} human={selected} />
-          ) : (
-            task && (
-              <Card>
-                <Empty>
-                  This task is not among those that wait. <a href={taskHref(task)}>See its execution</a>.
-                </Empty>
-              </Card>
-            )
-          )}
+          {task && <Selected key={task} id={task} />}
         </div>
       )}
     </Page>
+  )
+}
+
+/** The task may be on any page of the list. */
+function Selected({ id }: { id: string }) {
+  return (
+    <Loaded live={useCall('Human.List', { cursor: id, limit: 1 })}>
+      {({ tasks }) =>
+        tasks?.[0].task?.id === id ? (
+          <Answer human={tasks[0]} />
+        ) : (
+          <Card>
+            <Empty>
+              This task waits no more. <a href={taskHref(id)}>See its execution</a>.
+            </Empty>
+          </Card>
+        )
+      }
+    </Loaded>
   )
 }
 

@@ -64,6 +64,8 @@ type DefinitionServiceClient interface {
 	// type otherwise. A task type replaces the one of the same name. A definition of a
 	// version that exists is refused (already_exists) unless overwrite is set or the
 	// document is the same. Executions keep the definition they were started with.
+	// Schemas, integrations, event handlers and schedules are taken too, and so is a list of
+	// documents: one by one, and the answer is that for the last.
 	// Errors: invalid_definition with problems, already_exists, too_large.
 	Apply(context.Context, *v1.ApplyDefinitionRequest) (*v1.ApplyDefinitionResponse, error)
 	// Validate checks a document as Apply would, and registers nothing. A document with
@@ -262,6 +264,8 @@ type DefinitionServiceHandler interface {
 	// type otherwise. A task type replaces the one of the same name. A definition of a
 	// version that exists is refused (already_exists) unless overwrite is set or the
 	// document is the same. Executions keep the definition they were started with.
+	// Schemas, integrations, event handlers and schedules are taken too, and so is a list of
+	// documents: one by one, and the answer is that for the last.
 	// Errors: invalid_definition with problems, already_exists, too_large.
 	Apply(context.Context, *v1.ApplyDefinitionRequest) (*v1.ApplyDefinitionResponse, error)
 	// Validate checks a document as Apply would, and registers nothing. A document with

@@ -1,0 +1,15 @@
+package main
+
+import (
+	"net/http"
+
+	"github.com/pawlhq/pawl/docs"
+	"github.com/pawlhq/pawl/docs/manual"
+	"github.com/pawlhq/pawl/web"
+)
+
+// mountSite gives a node what it serves to browsers: the console and the manual.
+func mountSite(handle func(pattern string, h http.Handler)) {
+	web.Mount(handle)
+	handle("GET /docs/", manual.New(docs.Files))
+}

@@ -1,0 +1,362 @@
+// Code generated from proto/api by make generate. DO NOT EDIT.
+
+export interface Calls {
+  'Cluster.Status': [ClusterStatusRequest, ClusterStatusResponse]
+  'Cluster.Activity': [ActivityRequest, ActivityResponse]
+  'Cluster.Transfer': [TransferLeadershipRequest, TransferLeadershipResponse]
+  'Cluster.CreateToken': [CreateTokenRequest, CreateTokenResponse]
+  'Cluster.ChangeMember': [ChangeMemberRequest, ChangeMemberResponse]
+  'Task.Get': [GetTaskRequest, GetTaskResponse]
+  'Task.List': [ListTasksRequest, ListTasksResponse]
+  'Task.Logs': [TaskLogsRequest, TaskLogsResponse]
+  'Task.Complete': [CompleteTaskRequest, CompleteTaskResponse]
+  'Task.Fail': [FailTaskRequest, FailTaskResponse]
+  'Task.Update': [UpdateTaskRequest, UpdateTaskResponse]
+  'Task.Extend': [ExtendTaskRequest, ExtendTaskResponse]
+  'Task.Poll': [PollTasksRequest, PollTasksResponse]
+  'Execution.Start': [StartExecutionRequest, StartExecutionResponse]
+  'Execution.Get': [GetExecutionRequest, GetExecutionResponse]
+  'Execution.List': [ListExecutionsRequest, ListExecutionsResponse]
+  'Execution.StartAndWait': [StartAndWaitRequest, StartAndWaitResponse]
+  'Execution.Wait': [WaitExecutionRequest, WaitExecutionResponse]
+  'Execution.Signal': [SignalExecutionRequest, SignalExecutionResponse]
+  'Execution.PushMessage': [PushMessageRequest, PushMessageResponse]
+  'Execution.Pause': [PauseExecutionRequest, PauseExecutionResponse]
+  'Execution.Resume': [ResumeExecutionRequest, ResumeExecutionResponse]
+  'Execution.Terminate': [TerminateExecutionRequest, TerminateExecutionResponse]
+  'Execution.Restart': [RestartExecutionRequest, RestartExecutionResponse]
+  'Execution.Retry': [RetryExecutionRequest, RetryExecutionResponse]
+  'Execution.Rerun': [RerunExecutionRequest, RerunExecutionResponse]
+  'Execution.Skip': [SkipExecutionRequest, SkipExecutionResponse]
+  'Execution.Jump': [JumpExecutionRequest, JumpExecutionResponse]
+  'Execution.Upgrade': [UpgradeExecutionRequest, UpgradeExecutionResponse]
+  'Execution.SetVariables': [SetExecutionVariablesRequest, SetExecutionVariablesResponse]
+  'Execution.ResetCallbacks': [ResetExecutionCallbacksRequest, ResetExecutionCallbacksResponse]
+  'Execution.Decide': [DecideExecutionRequest, DecideExecutionResponse]
+  'Execution.Delete': [DeleteExecutionRequest, DeleteExecutionResponse]
+  'Execution.Bulk': [BulkExecutionsRequest, BulkExecutionsResponse]
+  'Execution.Explain': [ExplainExecutionRequest, ExplainExecutionResponse]
+  'Execution.Inspect': [InspectExecutionRequest, InspectExecutionResponse]
+  'Definition.Apply': [ApplyDefinitionRequest, ApplyDefinitionResponse]
+  'Definition.Validate': [ValidateDefinitionRequest, ValidateDefinitionResponse]
+  'Definition.Test': [TestDefinitionRequest, TestDefinitionResponse]
+  'Definition.Get': [GetDefinitionRequest, GetDefinitionResponse]
+  'Definition.List': [ListDefinitionsRequest, ListDefinitionsResponse]
+  'Definition.Delete': [DeleteDefinitionRequest, DeleteDefinitionResponse]
+  'Definition.GetTaskType': [GetTaskTypeRequest, GetTaskTypeResponse]
+  'Definition.ListTaskTypes': [ListTaskTypesRequest, ListTaskTypesResponse]
+  'Definition.DeleteTaskType': [DeleteTaskTypeRequest, DeleteTaskTypeResponse]
+  'Event.PutHandler': [PutHandlerRequest, PutHandlerResponse]
+  'Event.GetHandler': [GetHandlerRequest, GetHandlerResponse]
+  'Event.ListHandlers': [ListHandlersRequest, ListHandlersResponse]
+  'Event.DeleteHandler': [DeleteHandlerRequest, DeleteHandlerResponse]
+  'Event.Publish': [PublishRequest, PublishResponse]
+  'Event.ListHandled': [ListHandledRequest, ListHandledResponse]
+  'Event.PutWebhook': [PutWebhookRequest, PutWebhookResponse]
+  'Event.ListWebhooks': [ListWebhooksRequest, ListWebhooksResponse]
+  'Event.DeleteWebhook': [DeleteWebhookRequest, DeleteWebhookResponse]
+  'Human.List': [ListHumanTasksRequest, ListHumanTasksResponse]
+  'Human.Assign': [AssignHumanTaskRequest, AssignHumanTaskResponse]
+  'Human.Escalate': [EscalateHumanTaskRequest, EscalateHumanTaskResponse]
+  'Integration.Put': [PutIntegrationRequest, PutIntegrationResponse]
+  'Integration.Get': [GetIntegrationRequest, GetIntegrationResponse]
+  'Integration.List': [ListIntegrationsRequest, ListIntegrationsResponse]
+  'Integration.Delete': [DeleteIntegrationRequest, DeleteIntegrationResponse]
+  'Integration.Check': [CheckIntegrationRequest, CheckIntegrationResponse]
+  'Listener.Put': [PutListenerRequest, PutListenerResponse]
+  'Listener.Get': [GetListenerRequest, GetListenerResponse]
+  'Listener.List': [ListListenersRequest, ListListenersResponse]
+  'Listener.Delete': [DeleteListenerRequest, DeleteListenerResponse]
+  'Listener.Drop': [DropNoticesRequest, DropNoticesResponse]
+  'Queue.List': [ListQueuesRequest, ListQueuesResponse]
+  'Queue.Get': [GetQueueRequest, GetQueueResponse]
+  'Queue.Pause': [PauseQueueRequest, PauseQueueResponse]
+  'Queue.Resume': [ResumeQueueRequest, ResumeQueueResponse]
+  'Retention.List': [ListRetentionRequest, ListRetentionResponse]
+  'Retention.Set': [SetRetentionRequest, SetRetentionResponse]
+  'Retention.Remove': [RemoveRetentionRequest, RemoveRetentionResponse]
+  'Retention.SetMemory': [SetMemoryRequest, SetMemoryResponse]
+  'Schedule.Put': [PutScheduleRequest, PutScheduleResponse]
+  'Schedule.Get': [GetScheduleRequest, GetScheduleResponse]
+  'Schedule.List': [ListSchedulesRequest, ListSchedulesResponse]
+  'Schedule.Delete': [DeleteScheduleRequest, DeleteScheduleResponse]
+  'Schedule.Pause': [PauseScheduleRequest, PauseScheduleResponse]
+  'Schedule.Resume': [ResumeScheduleRequest, ResumeScheduleResponse]
+  'Schedule.Run': [RunScheduleRequest, RunScheduleResponse]
+  'Schedule.Next': [NextRunsRequest, NextRunsResponse]
+  'Schedule.Runs': [ListRunsRequest, ListRunsResponse]
+  'Schema.Put': [PutSchemaRequest, PutSchemaResponse]
+  'Schema.Get': [GetSchemaRequest, GetSchemaResponse]
+  'Schema.List': [ListSchemasRequest, ListSchemasResponse]
+  'Schema.Delete': [DeleteSchemaRequest, DeleteSchemaResponse]
+  'Schema.Check': [CheckSchemaRequest, CheckSchemaResponse]
+  'Setting.PutSecret': [PutSecretRequest, PutSecretResponse]
+  'Setting.ListSecrets': [ListSecretsRequest, ListSecretsResponse]
+  'Setting.DeleteSecret': [DeleteSecretRequest, DeleteSecretResponse]
+  'Setting.PutVariable': [PutVariableRequest, PutVariableResponse]
+  'Setting.ListVariables': [ListVariablesRequest, ListVariablesResponse]
+  'Setting.DeleteVariable': [DeleteVariableRequest, DeleteVariableResponse]
+  'Worker.List': [ListWorkersRequest, ListWorkersResponse]
+}
+export interface Read { consistency?: ReadConsistency; atLeast?: string; }
+export type ReadConsistency = 'LINEARIZABLE' | 'STALE'
+export interface ErrorDetail { code?: string; field?: string; problems?: Problem[]; executionId?: string; taskId?: string; gotLease?: string; wantLease?: string; retryAfterMillis?: string; leaderAddress?: string; definite?: boolean; message?: string; }
+export interface Problem { path?: string; message?: string; }
+export interface GoElsewhere { reason?: string; leaderAddress?: string; }
+export type MemberRole = 'MEMBER_ROLE_UNSPECIFIED' | 'MEMBER_ROLE_VOTER' | 'MEMBER_ROLE_STANDBY' | 'MEMBER_ROLE_REMOVED'
+export interface Member { nodeId?: string; name?: string; voter?: boolean; leader?: boolean; self?: boolean; clientAddress?: string; peerAddress?: string; alive?: boolean; applied?: string; version?: string; diskFree?: string; diskTotal?: string; warnings?: string[]; role?: MemberRole; waits?: string; snapshotIndex?: string; snapshotTime?: string; }
+export interface ClusterStatusRequest { }
+export interface ClusterStatusResponse { clusterId?: string; leaderId?: string; term?: string; members?: Member[]; applied?: string; committed?: string; position?: string; digest?: string; stateVersion?: number; newestVersion?: number; history?: History; }
+export interface History { executions?: string; bytes?: string; oldest?: string; missing?: string; damages?: string; }
+export interface ActivityRequest { }
+export interface ActivityResponse { samples?: ActivitySample[]; failing?: FailingDefinition[]; position?: string; failingQuery?: string; failingPartial?: boolean; }
+export interface ActivitySample { time?: string; started?: number; completed?: number; failed?: number; tasks?: number; commitP50Millis?: number; commitP99Millis?: number; queueP50Millis?: number; queueP99Millis?: number; }
+export interface FailingDefinition { name?: string; failed?: string; reason?: string; }
+export interface TransferLeadershipRequest { to?: string; }
+export interface TransferLeadershipResponse { leaderId?: string; }
+export interface CreateTokenRequest { ttlSeconds?: string; }
+export interface CreateTokenResponse { token?: string; }
+export interface ChangeMemberRequest { node?: string; role?: MemberRole; takeOverSeconds?: string; dryRun?: boolean; }
+export interface ChangeMemberResponse { steps?: string[]; waits?: string; }
+export interface BackupRequest { read?: Read; }
+export interface BackupResponse { data?: string; }
+export interface Task { id?: string; executionId?: string; serial?: number; ref?: string; name?: string; type?: string; kind?: string; status?: TaskStatus; seq?: number; retry?: number; iteration?: number; retriedOf?: string; retried?: boolean; executed?: boolean; scheduled?: string; started?: string; ended?: string; updated?: string; input?: string; output?: string; reason?: string; worker?: string; lease?: string; doneLease?: string; unfenced?: boolean; queue?: string; childId?: string; polls?: number; startDelaySeconds?: string; callbackSeconds?: string; due?: string; within?: number; step?: string; }
+export type TaskStatus = 'STATUS_UNSPECIFIED' | 'SCHEDULED' | 'IN_PROGRESS' | 'COMPLETED' | 'COMPLETED_WITH_ERRORS' | 'SKIPPED' | 'FAILED' | 'FAILED_WITH_TERMINAL_ERROR' | 'TIMED_OUT' | 'CANCELED'
+export interface LeasedTask { taskId?: string; executionId?: string; lease?: string; queue?: string; type?: string; ref?: string; definition?: string; retry?: number; iteration?: number; priority?: number; correlation?: string; input?: string; scheduled?: string; responseMillis?: string; runtimeMetadata?: Record<string, string>; }
+export interface GetTaskRequest { taskId?: string; read?: Read; }
+export interface GetTaskResponse { task?: Task; position?: string; }
+export interface TaskLogsRequest { taskId?: string; read?: Read; }
+export interface TaskLogsResponse { lines?: LogLine[]; position?: string; }
+export interface LogLine { time?: string; text?: string; }
+export interface ListTasksRequest { query?: string; text?: string; sort?: string; cursor?: string; limit?: number; count?: boolean; read?: Read; }
+export interface ListTasksResponse { tasks?: FoundTask[]; next?: string; total?: string; position?: string; partial?: boolean; }
+export interface FoundTask { task?: Task; definition?: string; correlation?: string; priority?: number; }
+export interface CompleteTaskRequest { taskId?: string; lease?: string; output?: string; worker?: string; requestId?: string; }
+export interface CompleteTaskResponse { position?: string; }
+export interface FailTaskRequest { taskId?: string; lease?: string; reason?: string; terminal?: boolean; output?: string; worker?: string; requestId?: string; }
+export interface FailTaskResponse { position?: string; }
+export interface UpdateTaskRequest { taskId?: string; executionId?: string; ref?: string; status?: TaskStatus; output?: string; reason?: string; worker?: string; requestId?: string; replace?: boolean; extendLease?: boolean; callbackSeconds?: number; }
+export interface UpdateTaskResponse { taskId?: string; position?: string; ignored?: boolean; }
+export interface ExtendTaskRequest { taskId?: string; lease?: string; requestId?: string; }
+export interface ExtendTaskResponse { position?: string; }
+export interface PollTasksRequest { worker?: string; types?: string[]; domain?: string; count?: number; timeoutMillis?: number; }
+export interface PollTasksResponse { tasks?: LeasedTask[]; }
+export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; }
+export type ExecutionStatus = 'STATUS_UNSPECIFIED' | 'RUNNING' | 'PAUSED' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'TERMINATED'
+export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; }
+export type StartExecutionRequestStrategy = 'FAIL' | 'RETURN_EXISTING' | 'FAIL_ON_RUNNING'
+export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; }
+export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; }
+export interface GetExecutionResponse { execution?: Execution; tasks?: Task[]; nextSerial?: number; position?: string; }
+export interface ListExecutionsRequest { definition?: string; status?: ExecutionStatus; correlation?: string; cursor?: string; limit?: number; read?: Read; query?: string; text?: string; sort?: string; count?: boolean; tally?: boolean; }
+export interface ListExecutionsResponse { executions?: Execution[]; next?: string; total?: string; position?: string; partial?: boolean; statuses?: Record<string, string>; statusesPartial?: boolean; }
+export interface WaitExecutionRequest { executionId?: string; timeoutMillis?: number; atLeast?: string; untilRefs?: string[]; }
+export interface WaitExecutionResponse { ended?: boolean; execution?: Execution; position?: string; reached?: Task; }
+export interface StartAndWaitRequest { start?: StartExecutionRequest; timeoutMillis?: number; untilRefs?: string[]; requestId?: string; }
+export interface StartAndWaitResponse { executionId?: string; existing?: boolean; ended?: boolean; execution?: Execution; reached?: Task; position?: string; }
+export interface WatchExecutionRequest { executionId?: string; atLeast?: string; }
+export interface WatchExecutionResponse { execution?: Execution; tasks?: Task[]; more?: boolean; changes?: ExecutionChange[]; position?: string; gap?: boolean; ended?: boolean; goElsewhere?: GoElsewhere; }
+export interface ExecutionChange { kind?: string; time?: string; status?: ExecutionStatus; taskId?: string; ref?: string; taskStatus?: TaskStatus; retry?: number; retries?: boolean; delayMillis?: string; queue?: string; reason?: string; }
+export interface SignalExecutionRequest { executionId?: string; ref?: string; status?: TaskStatus; output?: string; reason?: string; requestId?: string; }
+export interface SignalExecutionResponse { taskId?: string; position?: string; }
+export interface PushMessageRequest { executionId?: string; body?: string; requestId?: string; }
+export interface PushMessageResponse { messageId?: string; position?: string; }
+export interface PauseExecutionRequest { executionId?: string; requestId?: string; reason?: string; }
+export interface PauseExecutionResponse { position?: string; }
+export interface ResumeExecutionRequest { executionId?: string; requestId?: string; reason?: string; }
+export interface ResumeExecutionResponse { position?: string; }
+export interface TerminateExecutionRequest { executionId?: string; reason?: string; requestId?: string; triggerFailureWorkflow?: boolean; }
+export interface TerminateExecutionResponse { position?: string; }
+export interface RestartExecutionRequest { executionId?: string; latest?: boolean; requestId?: string; reason?: string; }
+export interface RestartExecutionResponse { position?: string; }
+export interface RetryExecutionRequest { executionId?: string; resumeSubworkflows?: boolean; requestId?: string; reason?: string; }
+export interface RetryExecutionResponse { position?: string; }
+export interface RerunExecutionRequest { executionId?: string; taskId?: string; taskInput?: string; workflowInput?: string; correlation?: string; requestId?: string; reason?: string; dryRun?: boolean; }
+export interface RerunExecutionResponse { position?: string; }
+export interface SkipExecutionRequest { executionId?: string; ref?: string; input?: string; output?: string; requestId?: string; reason?: string; }
+export interface SkipExecutionResponse { taskId?: string; position?: string; }
+export interface JumpExecutionRequest { executionId?: string; ref?: string; input?: string; requestId?: string; reason?: string; }
+export interface JumpExecutionResponse { position?: string; }
+export interface UpgradeExecutionRequest { executionId?: string; version?: number; output?: string; input?: string; dryRun?: boolean; requestId?: string; reason?: string; }
+export interface UpgradeExecutionResponse { version?: number; skipped?: string[]; position?: string; }
+export interface SetExecutionVariablesRequest { executionId?: string; variables?: string; append?: boolean; requestId?: string; reason?: string; }
+export interface SetExecutionVariablesResponse { position?: string; }
+export interface ResetExecutionCallbacksRequest { executionId?: string; requestId?: string; reason?: string; }
+export interface ResetExecutionCallbacksResponse { position?: string; }
+export interface DecideExecutionRequest { executionId?: string; requestId?: string; }
+export interface DecideExecutionResponse { position?: string; }
+export interface DeleteExecutionRequest { executionId?: string; force?: boolean; requestId?: string; }
+export interface DeleteExecutionResponse { position?: string; }
+export interface BulkExecutionsRequest { verb?: BulkExecutionsRequestVerb; executionIds?: string[]; reason?: string; triggerFailureWorkflow?: boolean; latest?: boolean; resumeSubworkflows?: boolean; force?: boolean; ref?: string; input?: string; output?: string; append?: boolean; correlation?: string; requestId?: string; version?: number; dryRun?: boolean; }
+export type BulkExecutionsRequestVerb = 'VERB_UNSPECIFIED' | 'PAUSE' | 'RESUME' | 'RESTART' | 'RETRY' | 'TERMINATE' | 'DELETE' | 'TERMINATE_DELETE' | 'RERUN' | 'SKIP' | 'JUMP' | 'SET_VARIABLES' | 'RESET_CALLBACKS' | 'DECIDE' | 'UPGRADE'
+export interface BulkExecutionsResponse { results?: BulkResult[]; position?: string; }
+export interface BulkResult { executionId?: string; error?: ErrorDetail; }
+export interface ExplainExecutionRequest { id?: string; read?: Read; ref?: string; }
+export interface ExplainExecutionResponse { status?: ExecutionStatus; reasons?: WaitReason[]; position?: string; more?: boolean; }
+export interface WaitReason { taskId?: string; ref?: string; kind?: string; text?: string; depth?: number; until?: string; count?: string; queue?: string; taskType?: string; of?: string[]; names?: string[]; }
+export interface InspectExecutionRequest { executionId?: string; read?: Read; }
+export interface InspectExecutionResponse { execution?: Execution; position?: string; now?: string; definition?: string; tasks?: Task[]; folds?: Fold[]; more?: boolean; reasons?: WaitReason[]; interventions?: Intervention[]; }
+export interface Fold { serial?: number; counts?: Record<string, number>; hidden?: number; }
+export interface Intervention { verb?: string; reason?: string; time?: string; ref?: string; assignee?: string; }
+export interface SessionRequest { starts?: SessionStart[]; waits?: SessionWait[]; }
+export interface SessionStart { call?: string; start?: StartExecutionRequest; wait?: boolean; }
+export interface SessionWait { call?: string; executionId?: string; }
+export interface SessionResponse { started?: SessionStarted[]; ended?: SessionEnded[]; goElsewhere?: GoElsewhere; }
+export interface SessionStarted { call?: string; executionId?: string; position?: string; existing?: boolean; error?: ErrorDetail; }
+export interface SessionEnded { call?: string; executionId?: string; status?: ExecutionStatus; output?: string; reason?: string; position?: string; error?: ErrorDetail; }
+export interface ExportExecutionsRequest { behind?: string; }
+export interface ExportExecutionsResponse { data?: string; next?: string; left?: string; }
+export type DefinitionKind = 'DEFINITION_KIND_UNSPECIFIED' | 'WORKFLOW' | 'TASK_TYPE'
+export interface Definition { name?: string; version?: number; created?: string; updated?: string; source?: string; }
+export interface TaskType { name?: string; created?: string; updated?: string; source?: string; }
+export interface ApplyDefinitionRequest { source?: string; overwrite?: boolean; requestId?: string; }
+export interface ApplyDefinitionResponse { name?: string; version?: number; kind?: DefinitionKind; position?: string; }
+export interface ValidateDefinitionRequest { source?: string; }
+export interface ValidateDefinitionResponse { problems?: Problem[]; kind?: DefinitionKind; name?: string; version?: number; }
+export interface TestDefinitionRequest { sources?: string[]; start?: StartExecutionRequest; mocks?: TestMocks; read?: Read; }
+export interface TestMocks { tasks?: Record<string, TestAttempts>; children?: Record<string, TestMocks>; }
+export interface TestAttempts { attempts?: TestAttempt[]; }
+export interface TestAttempt { status?: TaskStatus; output?: string; reason?: string; queueMillis?: string; workMillis?: string; }
+export interface TestDefinitionResponse { execution?: Execution; tasks?: Task[]; waiting?: Task[]; cut?: boolean; }
+export interface GetDefinitionRequest { name?: string; version?: number; read?: Read; }
+export interface GetDefinitionResponse { definition?: Definition; position?: string; }
+export interface ListDefinitionsRequest { read?: Read; }
+export interface ListDefinitionsResponse { definitions?: Definition[]; position?: string; }
+export interface DeleteDefinitionRequest { name?: string; version?: number; requestId?: string; }
+export interface DeleteDefinitionResponse { position?: string; }
+export interface GetTaskTypeRequest { name?: string; read?: Read; }
+export interface GetTaskTypeResponse { taskType?: TaskType; position?: string; }
+export interface ListTaskTypesRequest { read?: Read; }
+export interface ListTaskTypesResponse { taskTypes?: TaskType[]; position?: string; }
+export interface DeleteTaskTypeRequest { name?: string; requestId?: string; }
+export interface DeleteTaskTypeResponse { position?: string; }
+export type PutMode = 'PUT_ALWAYS' | 'PUT_NEW' | 'PUT_REPLACE'
+export interface EventHandler { name?: string; event?: string; active?: boolean; source?: string; created?: string; updated?: string; }
+export interface PutHandlerRequest { source?: string; mode?: PutMode; requestId?: string; }
+export interface PutHandlerResponse { name?: string; position?: string; }
+export interface GetHandlerRequest { name?: string; read?: Read; }
+export interface GetHandlerResponse { handler?: EventHandler; position?: string; }
+export interface ListHandlersRequest { event?: string; activeOnly?: boolean; read?: Read; }
+export interface ListHandlersResponse { handlers?: EventHandler[]; position?: string; }
+export interface DeleteHandlerRequest { name?: string; requestId?: string; }
+export interface DeleteHandlerResponse { position?: string; }
+export interface PublishRequest { event?: string; messageId?: string; payload?: string; }
+export interface PublishResponse { messageId?: string; repeated?: boolean; position?: string; }
+export interface HandledEvent { id?: string; messageId?: string; name?: string; event?: string; created?: string; status?: HandledEventStatus; action?: string; output?: string; }
+export type HandledEventStatus = 'UNKNOWN' | 'IN_PROGRESS' | 'COMPLETED' | 'FAILED' | 'SKIPPED'
+export interface ListHandledRequest { event?: string; name?: string; messageId?: string; limit?: number; read?: Read; }
+export interface ListHandledResponse { handled?: HandledEvent[]; position?: string; }
+export interface Webhook { name?: string; source?: string; created?: string; updated?: string; }
+export interface PutWebhookRequest { source?: string; requestId?: string; }
+export interface PutWebhookResponse { name?: string; position?: string; }
+export interface ListWebhooksRequest { read?: Read; }
+export interface ListWebhooksResponse { webhooks?: Webhook[]; position?: string; }
+export interface DeleteWebhookRequest { name?: string; requestId?: string; }
+export interface DeleteWebhookResponse { position?: string; }
+export interface HumanTask { task?: Task; definition?: string; title?: string; assignee?: string; escalates?: string; nextAssignee?: string; overdue?: boolean; schema?: string; due?: string; problems?: Problem[]; }
+export interface ListHumanTasksRequest { assignee?: string; limit?: number; cursor?: string; read?: Read; }
+export interface ListHumanTasksResponse { tasks?: HumanTask[]; next?: string; position?: string; }
+export interface AssignHumanTaskRequest { taskId?: string; assignee?: string; reason?: string; requestId?: string; }
+export interface AssignHumanTaskResponse { position?: string; }
+export interface EscalateHumanTaskRequest { taskId?: string; reason?: string; requestId?: string; }
+export interface EscalateHumanTaskResponse { assignee?: string; position?: string; }
+export interface Integration { name?: string; type?: string; enabled?: boolean; source?: string; created?: string; updated?: string; }
+export interface PutIntegrationRequest { source?: string; requestId?: string; }
+export interface PutIntegrationResponse { position?: string; }
+export interface GetIntegrationRequest { name?: string; read?: Read; }
+export interface GetIntegrationResponse { integration?: Integration; position?: string; }
+export interface ListIntegrationsRequest { read?: Read; }
+export interface ListIntegrationsResponse { integrations?: Integration[]; position?: string; }
+export interface DeleteIntegrationRequest { name?: string; requestId?: string; }
+export interface DeleteIntegrationResponse { position?: string; }
+export interface CheckIntegrationRequest { name?: string; }
+export interface CheckIntegrationResponse { problem?: string; }
+export interface Listener { name?: string; sink?: string; active?: boolean; created?: string; updated?: string; source?: string; waiting?: number; oldest?: string; lost?: number; }
+export interface PutListenerRequest { source?: string; requestId?: string; }
+export interface PutListenerResponse { position?: string; }
+export interface GetListenerRequest { name?: string; read?: Read; }
+export interface GetListenerResponse { listener?: Listener; position?: string; }
+export interface ListListenersRequest { read?: Read; }
+export interface ListListenersResponse { listeners?: Listener[]; position?: string; sinks?: Listener[]; }
+export interface DropNoticesRequest { sink?: string; }
+export interface DropNoticesResponse { position?: string; dropped?: number; }
+export interface DeleteListenerRequest { name?: string; requestId?: string; }
+export interface DeleteListenerResponse { position?: string; }
+export interface Queue { name?: string; type?: string; ready?: number; delayed?: number; leased?: number; paused?: boolean; oldest?: string; concurrency?: number; rate?: number; rateSeconds?: number; permits?: number; }
+export interface ListQueuesRequest { read?: Read; }
+export interface ListQueuesResponse { queues?: Queue[]; position?: string; }
+export interface GetQueueRequest { name?: string; read?: Read; }
+export interface GetQueueResponse { queue?: Queue; position?: string; }
+export interface PauseQueueRequest { name?: string; requestId?: string; }
+export interface PauseQueueResponse { position?: string; }
+export interface ResumeQueueRequest { name?: string; requestId?: string; }
+export interface ResumeQueueResponse { position?: string; }
+export interface RetentionRule { definition?: string; status?: ExecutionStatus; ageSeconds?: string; number?: string; bytes?: string; }
+export interface ListRetentionRequest { read?: Read; }
+export interface ListRetentionResponse { rules?: RetentionRule[]; memorySeconds?: string; position?: string; }
+export interface SetRetentionRequest { rule?: RetentionRule; dryRun?: boolean; requestId?: string; }
+export interface SetRetentionResponse { executions?: string; bytes?: string; position?: string; }
+export interface RemoveRetentionRequest { definition?: string; status?: ExecutionStatus; dryRun?: boolean; requestId?: string; }
+export interface RemoveRetentionResponse { executions?: string; bytes?: string; position?: string; }
+export interface SetMemoryRequest { seconds?: string; requestId?: string; }
+export interface SetMemoryResponse { position?: string; }
+export interface Schedule { name?: string; source?: string; created?: string; updated?: string; paused?: boolean; pausedReason?: string; nextRun?: string; missed?: string; lastMissed?: string; }
+export interface PutScheduleRequest { source?: string; requestId?: string; }
+export interface PutScheduleResponse { position?: string; }
+export interface GetScheduleRequest { name?: string; read?: Read; }
+export interface GetScheduleResponse { schedule?: Schedule; position?: string; }
+export interface ListSchedulesRequest { read?: Read; limit?: number; cursor?: string; }
+export interface ListSchedulesResponse { schedules?: Schedule[]; next?: string; position?: string; }
+export interface DeleteScheduleRequest { name?: string; requestId?: string; }
+export interface DeleteScheduleResponse { position?: string; }
+export interface PauseScheduleRequest { name?: string; reason?: string; requestId?: string; }
+export interface PauseScheduleResponse { position?: string; }
+export interface ResumeScheduleRequest { name?: string; requestId?: string; }
+export interface ResumeScheduleResponse { position?: string; }
+export interface RunScheduleRequest { name?: string; requestId?: string; }
+export interface RunScheduleResponse { executionId?: string; position?: string; }
+export interface NextRunsRequest { name?: string; source?: string; count?: number; after?: string; read?: Read; }
+export interface NextRunsResponse { runs?: NextRun[]; }
+export interface NextRun { time?: string; cronExpression?: string; zoneId?: string; }
+export interface ListRunsRequest { name?: string; read?: Read; }
+export interface ListRunsResponse { runs?: ScheduleRun[]; position?: string; }
+export interface ScheduleRun { id?: string; scheduled?: string; executed?: string; state?: ScheduleRunState; executionId?: string; reason?: string; cron?: string; manual?: boolean; }
+export type ScheduleRunState = 'STATE_UNSPECIFIED' | 'EXECUTED' | 'FAILED' | 'SKIPPED'
+export interface Schema { name?: string; version?: number; type?: string; source?: string; created?: string; updated?: string; }
+export interface PutSchemaRequest { source?: string; newVersion?: boolean; requestId?: string; }
+export interface PutSchemaResponse { name?: string; version?: number; position?: string; }
+export interface GetSchemaRequest { name?: string; version?: number; read?: Read; }
+export interface GetSchemaResponse { schema?: Schema; position?: string; }
+export interface ListSchemasRequest { read?: Read; }
+export interface ListSchemasResponse { schemas?: Schema[]; position?: string; }
+export interface DeleteSchemaRequest { name?: string; version?: number; requestId?: string; }
+export interface DeleteSchemaResponse { position?: string; }
+export interface CheckSchemaRequest { name?: string; version?: number; document?: string; read?: Read; }
+export interface CheckSchemaResponse { problems?: Problem[]; }
+export interface Setting { name?: string; value?: string; created?: string; updated?: string; }
+export interface PutSecretRequest { name?: string; value?: string; requestId?: string; }
+export interface PutSecretResponse { position?: string; }
+export interface ListSecretsRequest { read?: Read; }
+export interface ListSecretsResponse { secrets?: Setting[]; position?: string; }
+export interface DeleteSecretRequest { name?: string; requestId?: string; }
+export interface DeleteSecretResponse { position?: string; }
+export interface PutVariableRequest { name?: string; value?: string; requestId?: string; }
+export interface PutVariableResponse { position?: string; }
+export interface ListVariablesRequest { read?: Read; }
+export interface ListVariablesResponse { variables?: Setting[]; position?: string; }
+export interface DeleteVariableRequest { name?: string; requestId?: string; }
+export interface DeleteVariableResponse { position?: string; }
+export interface ListWorkersRequest { }
+export interface ListWorkersResponse { workers?: Worker[]; unreached?: string[]; }
+export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; }
+export interface WorkRequest { hello?: Hello; credit?: number; reports?: Report[]; }
+export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[]; returnOthers?: boolean; stream?: string; }
+export interface HeldLease { call?: string; taskId?: string; lease?: string; }
+export interface Report { call?: string; taskId?: string; lease?: string; complete?: CompleteReport; fail?: FailReport; progress?: ProgressReport; extend?: ExtendReport; return?: ReturnReport; }
+export interface CompleteReport { output?: string; }
+export interface FailReport { reason?: string; terminal?: boolean; output?: string; }
+export interface ProgressReport { output?: string; callbackSeconds?: number; }
+export interface ExtendReport { }
+export interface ReturnReport { }
+export interface WorkResponse { tasks?: LeasedTask[]; results?: ReportResult[]; goElsewhere?: GoElsewhere; }
+export interface ReportResult { call?: string; position?: string; error?: ErrorDetail; }
