@@ -130,6 +130,7 @@ type host struct {
 	gone    []fsm.NodeID
 	leased  []fsm.Leased
 	stamps  int
+	work    uint32      // that each entry may spend
 	offers  []fsm.Offer // given with the next stamp
 	settled []bool
 	slow    chan struct{} // holds the next Settle, and with it the node's machine, up
@@ -159,7 +160,7 @@ func (h *host) Stamp(cs []*fsm.Command, max int) fsm.Stamp {
 	h.stamps++
 	o := h.offers
 	h.offers = nil
-	return fsm.Stamp{Offers: o}
+	return fsm.Stamp{Offers: o, Work: h.work}
 }
 func (h *host) Settle(_ []fsm.Offer, applied bool) {
 	h.mu.Lock()

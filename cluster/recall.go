@@ -26,22 +26,20 @@ const (
 type Recaller struct {
 	next    *Proposer
 	history *History
-	view    func() fsm.View
+	replica *Replica
 	log     *slog.Logger
 	slots   chan struct{}
 }
 
 // NewRecaller gives the Recaller of a node.
 func NewRecaller(p *Parts, log *slog.Logger) *Recaller {
-	return &Recaller{next: p.Proposer, history: p.History, view: p.Replica.View, log: log, slots: make(chan struct{}, maxRecalls)}
+	return &Recaller{next: p.Proposer, history: p.History, replica: p.Replica, log: log, slots: make(chan struct{}, maxRecalls)}
 }
 
 // Propose is that of the Proposer.
 func (r *Recaller) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error) {
-	if again := revives(c.Body); len(again) > 0 {
-		if err := r.recall(ctx, again); err != nil {
-			return fsm.Outcome{}, err
-		}
+	if err := r.recall(ctx, revives(c.Body)); err != nil {
+		return fsm.Outcome{}, err
 	}
 	c, err := r.searched(ctx, c)
 	if err != nil {
@@ -51,6 +49,10 @@ func (r *Recaller) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, er
 	for range recallTries {
 		if err != nil || !lacksSome(out.Result.Rejection) {
 			break
+		}
+		// The leader may have answered before this node has applied what made it refuse.
+		if _, err := r.replica.At(ctx, out.Position.Index); err != nil {
+			return fsm.Outcome{}, err
 		}
 		found := false
 		if c, found, err = r.provide(ctx, c, out.Result.Rejection); err != nil || !found {
@@ -99,7 +101,7 @@ func (r *Recaller) provide(ctx context.Context, c *fsm.Command, rej *fsm.Rejecti
 		next, err = r.searched(ctx, c)
 		return next, true, err
 	}
-	v := r.view()
+	v := r.replica.View()
 	if _, here := v.Execution(rej.Exec); here {
 		return c, true, nil // it has come back meanwhile
 	}
@@ -112,12 +114,15 @@ func (r *Recaller) provide(ctx context.Context, c *fsm.Command, rej *fsm.Rejecti
 		next.Outside.Left = k.Left
 		return &next, true, nil
 	}
+	if again := revives(c.Body); len(again) > 0 { // its relatives may have left with it
+		return c, true, r.recall(ctx, again)
+	}
 	return c, true, r.bring(ctx, k)
 }
 
 // Recall brings an execution back, if it has left State.
 func (r *Recaller) Recall(ctx context.Context, id fsm.ExecID) error {
-	v := r.view()
+	v := r.replica.View()
 	if _, here := v.Execution(id); here {
 		return nil
 	}
@@ -130,7 +135,7 @@ func (r *Recaller) Recall(ctx context.Context, id fsm.ExecID) error {
 
 // RecallHolder brings back what has left State and has an idempotency key.
 func (r *Recaller) RecallHolder(ctx context.Context, definition, key string) error {
-	k, err := r.holder(ctx, r.view(), definition, key)
+	k, err := r.holder(ctx, r.replica.View(), definition, key)
 	if err != nil || k == nil {
 		return err
 	}
@@ -143,7 +148,7 @@ func (r *Recaller) searched(ctx context.Context, c *fsm.Command) (*fsm.Command, 
 	if !ok || start.Key == "" {
 		return c, nil
 	}
-	v := r.view()
+	v := r.replica.View()
 	if v.LastLeft() == 0 {
 		return c, nil
 	}
@@ -195,7 +200,10 @@ func revives(b fsm.Body) []fsm.ExecID {
 
 // recall brings executions back that are not in State, and those that may go on with them.
 func (r *Recaller) recall(ctx context.Context, ids []fsm.ExecID) error {
-	v := r.view()
+	if len(ids) == 0 {
+		return nil
+	}
+	v := r.replica.View()
 	if v.LastLeft() == 0 {
 		return nil
 	}

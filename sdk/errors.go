@@ -119,7 +119,7 @@ var kinds = map[string]error{
 // succeed later. While an execution is busy, the node has tried again for seconds.
 func (e *Error) passes() bool {
 	switch e.Code {
-	case "no_leader", "not_leader", "overloaded", "draining", "unavailable", codeUnreachable,
+	case "no_leader", "not_leader", "overloaded", "draining", "unavailable", "unsearched", codeUnreachable,
 		"unknown_outcome", "deadline", "canceled", "deadline_exceeded":
 		return true
 	}
