@@ -49,6 +49,7 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	p.Net.Handle(peer.Pulses, p.Activity.serve)
 	p.Net.HandleInline(peer.Digest, p.Digests.hear)
 	p.Net.Handle(peer.ReadIndex, p.Reads.serveIndex)
+	p.Net.Handle(peer.HandOver, p.Members.serveHandOver)
 	p.Net.Handle(peer.Join, p.admit)
 	p.Net.Handle(peer.History, p.History.serve)
 	p.driven.Store(true)

@@ -164,6 +164,22 @@ func (s *slowHost) Resign(term uint64) {
 	s.host.Resign(term)
 }
 
+func TestFollowerHasTheLeaderHandOver(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.stopAll()
+		followers := c.others(c.leader())
+		asked, to := followers[0], followers[1]
+		c.until(20*time.Second, "a hand-over", func() bool {
+			id, err := asked.p.Members.HandOver(context.Background(), to.p.Node)
+			return err == nil && id == to.p.Node
+		})
+		if got := c.leader(); got != to {
+			t.Errorf("got %s as the leader, want %s", got.name, to.name)
+		}
+	})
+}
+
 // A hand-over that fails leaves the leader in office, with nothing lost; the next works.
 func TestTransferTimesOutThenSucceeds(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

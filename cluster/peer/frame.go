@@ -39,6 +39,7 @@ const (
 	Pulse                      // what a leader has counted just now
 	Pulses                     // asks what leaders have counted lately
 	Workers                    // asks who works at a node
+	HandOver                   // asks the leader to hand over to a node
 )
 
 // What nodes say before they are members of one cluster.

@@ -484,7 +484,7 @@ func (m *members) Status() transport.ClusterStatus {
 
 // Transfer hands leadership to another member.
 func (m *members) Transfer(ctx context.Context, to fsm.NodeID) (fsm.NodeID, error) {
-	return m.Members.Transfer(ctx, to)
+	return m.Members.HandOver(ctx, to)
 }
 
 // Find gives the node that a person means.
