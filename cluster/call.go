@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -22,6 +23,9 @@ const (
 	// taken is tried again.
 	retryMin = 5 * time.Millisecond
 	retryMax = 200 * time.Millisecond
+	// doubtFor is how long a command may still turn up in the log, once the link that it was sent
+	// over has been replaced.
+	doubtFor = 500 * time.Millisecond
 )
 
 // stage is how far an attempt has come.
@@ -168,6 +172,21 @@ func (t *calls) before(term uint64) []uint64 {
 		}
 	}
 	return seqs
+}
+
+// doubt is called when the link to the leader is new. What was sent over the old one may be lost,
+// and while the term lasts the log will never say so: its callers are soon told that the outcome
+// is unknown, and can repeat it, instead of waiting for their deadlines.
+func (t *calls) doubt() {
+	seqs := t.before(math.MaxUint64)
+	if len(seqs) == 0 {
+		return
+	}
+	time.AfterFunc(doubtFor, func() {
+		for _, seq := range seqs {
+			t.settle(seq, fsm.Outcome{}, fmt.Errorf("%w: the link to the leader broke", fsm.ErrUnknown))
+		}
+	})
 }
 
 // blind forgets for which terms attempts were sent: entries went by unseen.

@@ -235,6 +235,9 @@ func (p *Parts) connect(ids *identities) error {
 	p.founder = newFounder(p.cfg, p.Net, ids, p.former, p.seed, self, p.deps)
 	p.Net.OnUp(func(id fsm.NodeID) {
 		if p.driven.Load() {
+			if leader, _ := p.Leadership.Leader(); id == leader {
+				p.Proposer.calls.doubt()
+			}
 			p.Leadership.up(id)
 			p.Members.tell(id)
 		}

@@ -392,6 +392,22 @@ func TestProposerForwardedOutcomes(t *testing.T) {
 	})
 }
 
+func TestProposerGivesUpWhatMayBeLostWithALink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		defer r.stop()
+		r.away.leader = fsm.NodeID{2}
+		lost, arrived := r.propose("a"), r.propose("b")
+		r.p.calls.doubt()
+		later := r.propose("c")
+		r.p.calls.settle(r.away.sent[1], fsm.Outcome{}, nil)
+		time.Sleep(doubtFor)
+		if synctest.Wait(); !errors.Is(lost.err, fsm.ErrUnknown) || arrived.n != 1 || arrived.err != nil || later.n != 0 {
+			t.Errorf("got %+v, %+v and %+v; want unknown, done and no answer yet", lost, arrived, later)
+		}
+	})
+}
+
 // A command that went to a leader which died is tried again as soon as the log shows
 // that it never came, not at its deadline.
 func TestProposerTriesAgainWhenTheTermIsOver(t *testing.T) {
