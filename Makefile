@@ -47,6 +47,12 @@ else
 	$(GO) test ./...
 endif
 
+# Compiles what make test RACE=1 needs, and runs nothing.
+.PHONY: compile-tests
+compile-tests:
+	$(GO) list -race -test -export $(CONCURRENT) >/dev/null
+	$(GO) list -test -export ./... >/dev/null
+
 race: ## all tests under the race detector
 	$(GO) test -race ./...
 
