@@ -41,7 +41,10 @@ export const words = (name = ''): string =>
   name.slice(0, 1).toUpperCase() + name.slice(1).toLowerCase().replaceAll('_', ' ')
 
 /** The part of an id that tells executions apart. */
-export const shortId = (id = ''): string => id.replace(/^[0-]{1,9}/, '').replace(/(-8000){0,2}-0{12}$/, '')
+export function shortId(id = ''): string {
+  const [entry, within] = [id.slice(0, 13), id.slice(14, 28)]
+  return entry.replace(/^[0-]{1,9}/, '') + within.replace(/^(8000-)*0*/, '…').replace(/…$/, '')
+}
 
 /** The index of the log that a position stands for. */
 export const indexOf = (position: string): number => parseInt(position.slice(-12), 16)

@@ -30,10 +30,10 @@ test('durations, ids and reasons are short', () => {
   expect(
     [
       '00000000-001c-8000-8000-000000000000',
-      '00000010-8000-8001-8000-000000000000',
+      '00000010-8000-8000-8000-001000000000',
       '00000010-8000-8000-8000-000000000000',
     ].map(shortId),
-  ).toEqual(['001c', '10-8000-8001', '10-8000'])
+  ).toEqual(['001c', '10-8000…10', '10-8000'])
   expect(cause("Task 1 failed with status: FAILED and reason: 'it's down'")).toBe("it's down")
 })
 

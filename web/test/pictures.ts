@@ -1,10 +1,17 @@
 // Takes the pictures of docs/console.md and prints its figures. All pages go to test-results, to be looked at.
 import { copyFileSync, existsSync } from 'node:fs'
+import type { Page } from '@playwright/test'
 import { startLong, startWide } from './large'
-import { expect, test } from './rig'
+import { badge, button, expect, test } from './rig'
 import { open, tour } from './tour'
 
 test.use({ flags: '--example' })
+
+async function shoot(page: Page, name: string) {
+  const [path, published] = ['test-results/pages', '../docs/images'].map((folder) => `${folder}/${name}.png`)
+  await page.screenshot({ path })
+  if (existsSync(published)) copyFileSync(path, published)
+}
 
 test('pictures', async ({ page, pawl }) => {
   const pages = await tour(pawl)
@@ -19,14 +26,19 @@ test('pictures', async ({ page, pawl }) => {
     await page.emulateMedia({ colorScheme })
     await page.setViewportSize({ width, height: 860 })
     for (const [name, address] of Object.entries(pages)) {
-      const [path, published] = ['test-results/pages', '../docs/images'].map(
-        (folder) => `${folder}/${name}${suffix}.png`,
-      )
       await open(page, address)
-      await page.screenshot({ path })
-      if (existsSync(published)) copyFileSync(path, published)
+      await shoot(page, name + suffix)
     }
   }
+  await page.setViewportSize({ width: 1360, height: 780 })
+  await open(page, pages.waterfall)
+  await button(page, 'Retry').click()
+  await page.getByLabel('Reason').fill('the customer has raised the limit')
+  await shoot(page, 'dialog')
+  await button(page.getByRole('dialog'), 'Retry').click()
+  await expect(badge(page)).toHaveText('Completed')
+  await page.mouse.move(0, 0)
+  await shoot(page, 'repaired')
 })
 
 test('figures', async ({ browser, pawl }) => {

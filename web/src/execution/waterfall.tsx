@@ -1,7 +1,7 @@
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
 import { here } from '../address'
 import type { Task } from '../api/types'
-import { count, duration, sum } from '../format'
+import { count, duration, sum, words } from '../format'
 import { Icon } from '../ui/icon'
 import { look, StatusIcon, statusWords } from '../ui/status'
 import { useViewport } from '../ui/viewport'
@@ -136,6 +136,7 @@ function Label({ row, onToggle }: { row: Row; onToggle: (row: Row) => void }) {
       <a href={here({ task: task.id, step: '' })} title={task.ref} data-replace>
         {task.ref}
       </a>
+      {task.kind !== 'SIMPLE' && !fold && <small class="kind">{words(task.kind)}</small>}
       {attempts.length > 1 && <small title="Attempts">×{attempts.length}</small>}
       {fold && (
         <small title={`${count(fold.hidden)} are not listed`}>

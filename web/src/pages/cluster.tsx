@@ -59,7 +59,13 @@ export function ClusterPage() {
             ],
             ['Address', (m) => m.clientAddress],
             ['Entries behind', (m) => (m.applied ? count(furthest - Number(m.applied)) : '–'), 'number'],
-            ['Disk', (m) => (m.diskTotal ? `${bytes(m.diskFree)} free of ${bytes(m.diskTotal)}` : '–')],
+            [
+              'Disk',
+              (m) =>
+                m.diskTotal
+                  ? `${Math.floor((100 * Number(m.diskFree ?? 0)) / Number(m.diskTotal))} % of ${bytes(m.diskTotal)} free`
+                  : '–',
+            ],
             [
               'Snapshot',
               (m) =>

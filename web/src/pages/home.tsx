@@ -53,11 +53,11 @@ export function HomePage() {
         <Rates samples={activity.data?.samples} />
         <Latency samples={activity.data?.samples} />
       </div>
+      <DevPanel />
       <div class="halves">
         <Failing activity={activity} />
         <Backlog />
       </div>
-      <DevPanel />
     </Page>
   )
 }
@@ -72,6 +72,14 @@ function series(
   return { name, tone, href, values: samples.map((sample) => sample[field] ?? 0) }
 }
 
+/** Rates are means of so many samples: at a few executions a second, single ones jump about. */
+const smoothing = 5
+
+function smoothed(series: Series): Series {
+  const windows = series.values.map((_, i) => series.values.slice(Math.max(0, i + 1 - smoothing), i + 1))
+  return { ...series, values: windows.map((values) => sum(values) / values.length) }
+}
+
 function Rates({ samples = [] }: { samples?: ActivitySample[] }) {
   const list = (query: string) => href(['executions'], { query })
   return (
@@ -83,7 +91,7 @@ function Rates({ samples = [] }: { samples?: ActivitySample[] }) {
           series(samples, 'Started', 'started', 'active', list('startTime > -5m')),
           series(samples, 'Completed', 'completed', 'good', list('status = COMPLETED AND endTime > -5m')),
           series(samples, 'Failed', 'failed', 'bad', list('status IN (FAILED, TIMED_OUT) AND endTime > -5m')),
-        ]}
+        ].map(smoothed)}
       />
     </Card>
   )
@@ -94,7 +102,7 @@ function Latency({ samples = [] }: { samples?: ActivitySample[] }) {
     <Card title="Latency">
       <Chart
         times={samples.map(({ time }) => millis(time))}
-        format={duration}
+        format={(ms) => (ms ? duration(ms) : '–')}
         series={[
           series(samples, 'Commit p50', 'commitP50Millis', 'active', '/cluster'),
           series(samples, 'Commit p99', 'commitP99Millis', 'quiet', '/cluster'),
@@ -146,7 +154,7 @@ function Failing({ activity }: { activity: Live<ActivityResponse> }) {
 }
 
 /** The home page has the queues whose tasks have waited longest. */
-const queuesShown = 6
+const queuesShown = 5
 
 function Backlog() {
   const since = (oldest?: string) => millis(oldest) || Number.MAX_SAFE_INTEGER

@@ -116,15 +116,7 @@ function Answer({ human }: { human: HumanTask }) {
     .filter(([name]) => !name.startsWith('__'))
     .map(([name, json]) => [name, json[0] === '"' ? JSON.parse(json) : json])
   return (
-    <Card
-      title={human.title}
-      actions={
-        <>
-          <ActionButton action={assign(human)} />
-          {human.nextAssignee && <ActionButton action={escalate(human)} />}
-        </>
-      }
-    >
+    <Card title={human.title}>
       <Form onSubmit={() => attempt(submit)}>
         <Facts of={{ Execution: <a href={taskHref(taskId)}>{human.definition}</a>, ...Object.fromEntries(question) }} />
         {human.problems && <Problems of={human.problems} />}
@@ -134,6 +126,8 @@ function Answer({ human }: { human: HumanTask }) {
           <Button operation="Task.Update" look="primary" disabled={busy}>
             Send the answer
           </Button>
+          <ActionButton action={assign(human)} />
+          {human.nextAssignee && <ActionButton action={escalate(human)} />}
         </div>
       </Form>
     </Card>

@@ -72,6 +72,7 @@ export function ExecutionsPage() {
                     ),
                     'controls',
                   ],
+                  ['Status', (e) => <Status of={e.status} />],
                   [
                     'Execution',
                     (e) => (
@@ -80,8 +81,7 @@ export function ExecutionsPage() {
                       </a>
                     ),
                   ],
-                  ['Status', (e) => <Status of={e.status} />],
-                  ['Key', (e) => e.key ?? e.correlation],
+                  ['Key or correlation', (e) => e.key ?? e.correlation],
                   ['Started', (e) => <Time of={e.created} />, 'number'],
                   ['Took', (e) => e.ended && duration(millis(e.ended) - millis(e.created)), 'number'],
                   ['Reason', (e) => cause(e.reason).slice(0, 200), 'prose'],

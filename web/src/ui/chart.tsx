@@ -14,10 +14,7 @@ export interface Series {
 /** Lines differ in their pattern as well as in their colour. */
 const dashes = ['none', '6 3', '2 3']
 
-/** The legend has the mean of so many of the newest values, which is steadier than the last. */
-const recent = 5
-
-/** Lines over time. The legend has their recent values, or those under the pointer. */
+/** Lines over time. The legend has their newest values, or those under the pointer. */
 export function Chart({ times, series, format }: { times: number[]; series: Series[]; format: (n: number) => string }) {
   const [pointed, setPointed] = useState<number>()
   const last = times.at(-1) ?? 0
@@ -25,10 +22,6 @@ export function Chart({ times, series, format }: { times: number[]; series: Seri
   const top = roundUp(Math.max(1, ...series.flatMap(({ values }) => values)))
   const x = (i: number) => 100 - (100 * (last - times[i])) / span
   const line = (values: number[]) => values.map((value, i) => `${x(i)},${100 - (100 * value) / top}`).join(' ')
-  const shown = (values: number[]) =>
-    pointed === undefined
-      ? values.slice(-recent).reduce((mean, value, _, all) => mean + value / all.length, 0)
-      : values[pointed]
   function point(event: PointerEvent) {
     const box = (event.currentTarget as Element).getBoundingClientRect()
     const i = times.findIndex((_, i) => x(i) >= (100 * (event.clientX - box.left)) / box.width)
@@ -45,7 +38,7 @@ export function Chart({ times, series, format }: { times: number[]; series: Seri
               </svg>{' '}
               {name}
             </span>
-            <strong>{format(shown(values))}</strong>
+            <strong>{format(values.at(pointed ?? -1) ?? 0)}</strong>
           </a>
         ))}
       </div>

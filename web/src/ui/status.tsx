@@ -31,7 +31,7 @@ const toneIcons: Record<Tone, IconName> = {
 export const look = (status = ''): [Tone, IconName] => looks[status] ?? ['quiet', 'stopped']
 
 export const statusWords = (status?: string): string =>
-  status === 'FAILED_WITH_TERMINAL_ERROR' ? 'Failed for good' : words(status)
+  status === 'FAILED_WITH_TERMINAL_ERROR' ? 'Terminal error' : words(status)
 
 export function Badge({ tone, icon, children }: { tone: Tone; icon?: IconName; children: ComponentChildren }) {
   return (
