@@ -53,12 +53,25 @@ test('a newcomer gets from the first page to a repaired order', async ({ page })
   await expect(page).toHaveURL('/docs/')
 })
 
+test('an order is started with the defaults of its definition', async ({ page }) => {
+  await page.goto('/definitions/example_order')
+  await act(page, 'Start')
+  await expect(card(page, 'Data')).toContainText('teapot')
+})
+
 test('work goes on when the leader is killed, also if it served the page', async ({ page, expected }) => {
   expected.push(/Failed to load resource/)
-  await open(page, '/cluster')
-  for (const node of [row(page, 'Follower').filter({ hasNotText: 'this page' }), row(page, 'this page')])
-    await act(node, 'Hand over')
-  await expect(row(page, 'this page')).toContainText('Leader')
+  // A busy machine may fail a hand-over, and hold elections of its own.
+  for (const [node, role] of [
+    [row(page, 'Follower').filter({ hasNotText: 'this page' }), 'Follower'],
+    [row(page, 'this page'), 'Leader'],
+  ] as const) {
+    await expect(async () => {
+      await open(page, '/cluster')
+      if (await button(node, 'Hand over').count()) await act(node, 'Hand over')
+      await expect(row(page, 'this page')).toContainText(role)
+    }).toPass()
+  }
   await button(page, 'Kill the leader').click()
   await expect(card(page, 'Break it')).toContainText('is dead')
   await expect(card(page, 'Break it')).toContainText(/leads.*was killed: [1-9]/)

@@ -117,6 +117,8 @@ test('a page that loses its node says so, and goes on when it is back', async ({
   await expect(page.locator('.as-of')).toHaveText(/^not live/)
   await context.setOffline(false)
   await expect(page.locator('.as-of')).toHaveText(/^live/)
+  await page.route('**/List', () => {}) // as with a node that is frozen
+  await expect(page.locator('.as-of')).toHaveText(/^not live/)
 })
 
 test('keys lead everywhere, and settings are remembered', async ({ page, pawl }) => {

@@ -24,6 +24,10 @@ export const once = Infinity
 /** A costly read rests this many times as long as it took, so that an open page is no load. */
 const restFactor = 9
 
+/** A page whose read takes so much longer than the one before is not live. */
+const patience = 5000
+const overdue = new Error('The node is slow to answer.')
+
 /** Calls load now, when key changes, and every so many milliseconds while the page is visible. */
 export function useLive<T>(load: () => Promise<T>, key: unknown, every = 1000): Live<T> {
   const id = JSON.stringify(key)
@@ -31,17 +35,28 @@ export function useLive<T>(load: () => Promise<T>, key: unknown, every = 1000): 
   useLayoutEffect(() => {
     let timer = 0
     let newest = 0
+    let tookBefore = 0
     async function read() {
       clearTimeout(timer)
       const [turn, began] = [++newest, performance.now()]
+      if (every !== once)
+        timer = window.setTimeout(
+          () => setState((old) => (old.id === id ? { ...old, error: old.error ?? overdue } : old)),
+          patience + tookBefore,
+        )
       const { data, error }: Live<T> = await load().then(
         (data) => ({ data }),
         (error) => ({ error }),
       )
       if (turn !== newest) return
+      clearTimeout(timer)
+      // One slow read is no costly one: it may have met an election.
+      const took = performance.now() - began
+      const cost = Math.min(took, tookBefore)
+      tookBefore = error ? 0 : took
       const passing = error instanceof CallError && !error.final
       setState((old) => ({ id, error, data: passing && old.id === id ? old.data : data }))
-      const rest = passing ? 1000 : Math.max(error ? 5000 : 0, every, restFactor * (performance.now() - began))
+      const rest = passing ? 1000 : Math.max(error ? 5000 : 0, every, restFactor * cost)
       if (rest !== once) timer = window.setTimeout(() => document.hidden || read(), rest)
     }
     read()

@@ -5,7 +5,7 @@ import { useCall } from '../api/live'
 import type { Definition } from '../api/types'
 import { Graph } from '../graph/graph'
 import { flatten, stepsOf } from '../graph/steps'
-import { asList, asText, fieldsOf, objectOf, pretty } from '../json'
+import { asList, asText, fieldsOf, members, objectOf, pretty } from '../json'
 import { executionsWhere } from '../search/links'
 import { type Action, ActionButton } from '../ui/action'
 import { Card, Page } from '../ui/page'
@@ -101,14 +101,12 @@ function Steps({ source }: { source: string }) {
   )
 }
 
-/** An input with the names that a definition declares or reads, to be filled in. */
+/** An input with the names that a definition declares or reads, and its defaults. */
 export function blankInput(source = ''): string {
   const read = Array.from(source.matchAll(/\$\{workflow\.input\.(\w+)/g), (match) => match[1])
-  return pretty(
-    objectOf(
-      [...new Set([...asList(fieldsOf(source).inputParameters).map(asText), ...read])].map((name) => [name, '""']),
-    ),
-  )
+  const names = [...asList(fieldsOf(source).inputParameters).map(asText), ...read]
+  const defaults = fieldsOf(source).inputTemplate ? members(new Map(members(source)).get('inputTemplate')!) : []
+  return pretty(objectOf([...new Map([...names.map((name) => [name, '""'] as const), ...defaults])]))
 }
 
 function start({ name, version, source }: Definition): Action {

@@ -35,7 +35,9 @@ export function Selection({ run, nested, steps }: { run: Inspected; nested: Map<
     return (
       <Card title={step.ref} actions={close}>
         <div class="stack">
-          <p>The execution has not come to this step.</p>
+          <p>
+            {run.more ? 'None of the tasks on this page is of this step.' : 'The execution has not come to this step.'}
+          </p>
           {execution.status === 'RUNNING' && (
             <div class="actions">
               <ActionButton action={skip(execution.id!, step.ref)} />

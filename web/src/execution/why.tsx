@@ -1,6 +1,5 @@
 import { href } from '../address'
 import type { WaitReason } from '../api/types'
-import { count } from '../format'
 import { taskHref } from '../search/links'
 import { Notice } from '../ui/status'
 import { Time } from '../ui/text'
@@ -43,7 +42,7 @@ export function Why({ reasons = [] }: { reasons?: WaitReason[] }) {
               )}
             </li>
           ))}
-        {reasons.length > most && <li>and {count(reasons.length - most)} more: select a step for its own reason</li>}
+        {reasons.length > most && <li>and more: select a step for its own reason</li>}
       </ul>
     </Notice>
   )
