@@ -54,13 +54,18 @@ func TestChaosRunsAWorkflowOfOnesOwn(t *testing.T) {
 	if err := os.WriteFile(flow, []byte("name: mine\nversion: 1\nownerEmail: me@example.com\nschemaVersion: 2\ntasks:\n- {name: step, taskReferenceName: step, type: SIMPLE}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// A worker that is frozen while it polls may never hear of its task.
+	step := filepath.Join(dir, "step.yaml")
+	if err := os.WriteFile(step, []byte("name: step\nresponseTimeoutSeconds: 5\nretryDelaySeconds: 0\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	p := program(t)
 	worker := `while t=$(` + p + ` task poll --type step -o json)
 do id=$(echo "$t" | sed -n 's/.*"taskId":"\([^"]*\)".*/\1/p') lease=$(echo "$t" | sed -n 's/.*"lease":"\([^"]*\)".*/\1/p')
   test -z "$id" || ` + p + ` task complete "$id" --lease "$lease" --result '{"own":true}'
 done`
 	r := runWithin(t, chaosLimit, nil, "", "chaos", "run", "--duration", "5s", "--nemesis", "zombie", "--workload", "none",
-		"--definition", flow, "--worker", worker, "--seed", "3", "--report", dir, "-o", "json")
+		"--definition", flow+","+step, "--worker", worker, "--seed", "3", "--report", dir, "-o", "json")
 	var told chaos.Report
 	if err := json.Unmarshal([]byte(r.out), &told); err != nil || r.code != 0 {
 		t.Fatalf("exit code %d, %v\n%s%s", r.code, err, r.out, r.errs)

@@ -93,6 +93,9 @@ func told(ctx context.Context, t *testing.T, c *pawl.Client) (lines []string) {
 			t.Fatal(err)
 		}
 		e := r.Execution
+		if strings.Contains(e.Input, `"_startedByScheduler"`) {
+			continue // just now, by the stored schedule, for a time that has come since
+		}
 		lines = append(lines, fmt.Sprintln(e.Id, e.Definition, e.Status, plain(t, e.Input), plain(t, e.Output)))
 		for _, x := range r.Tasks {
 			lines = append(lines, fmt.Sprintln(" ", x.Ref, x.Status, plain(t, x.Input), plain(t, x.Output)))
