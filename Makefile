@@ -137,7 +137,7 @@ SIM_SECONDS ?= 60
 sim: ## a simulated cluster from new seeds, for a minute or SIM_SECONDS
 	SIM_SECONDS=$(SIM_SECONDS) PAWL_SEED=new $(GO) -C jepsen/sim test -count=1 -timeout 0 -run NewSeeds
 
-bench: ## the figures in README: three fsyncing nodes, driver and worker on this machine
+bench: ## the figures in docs/performance.md: three fsyncing nodes, driver and worker on this machine
 	$(GO) run ./cmd/pawl bench
 
 fuzz: ## each fuzz target for a minute
@@ -147,14 +147,14 @@ fuzz: ## each fuzz target for a minute
 
 CLIENTS = transport/conductor/clients
 
-conductor-go: conductor-go-packages ## Conductor's Go SDK against three nodes that are killed on the way; needs Go
-	$(GO) run ./cmd/pawl sandbox -- $(GO) -C $(CLIENTS)/go test -count=1 -timeout 5m ./...
+conductor-go: conductor-go-packages program ## Conductor's Go SDK against three nodes that are killed on the way; needs Go
+	bin/pawl sandbox -- $(GO) -C $(CLIENTS)/go test -count=1 -timeout 5m ./...
 
 conductor-go-packages:
 	$(GO) -C $(CLIENTS)/go mod download
 
-conductor-python: conductor-python-packages ## the same with its Python SDK; needs Python 3.10 with venv
-	$(GO) run ./cmd/pawl sandbox -- $(CLIENTS)/python/.venv/bin/python -m pytest $(CLIENTS)/python
+conductor-python: conductor-python-packages program ## the same with its Python SDK; needs Python 3.10 with venv
+	bin/pawl sandbox -- $(CLIENTS)/python/.venv/bin/python -m pytest $(CLIENTS)/python
 
 conductor-python-packages: $(CLIENTS)/python/.venv/ready
 $(CLIENTS)/python/.venv/ready: $(CLIENTS)/python/requirements.txt
@@ -162,8 +162,8 @@ $(CLIENTS)/python/.venv/ready: $(CLIENTS)/python/requirements.txt
 	$(@D)/bin/pip install --quiet --disable-pip-version-check -r $<
 	touch $@
 
-conductor-js: conductor-js-packages ## the same with its JavaScript SDK; needs Node 20 with npm
-	$(GO) run ./cmd/pawl sandbox -- npm --prefix $(CLIENTS)/js test
+conductor-js: conductor-js-packages program ## the same with its JavaScript SDK; needs Node 20 with npm
+	bin/pawl sandbox -- npm --prefix $(CLIENTS)/js test
 
 conductor-js-packages: $(CLIENTS)/js/node_modules/ready
 $(CLIENTS)/js/node_modules/ready: $(CLIENTS)/js/package-lock.json
@@ -178,8 +178,8 @@ JAVA_21 = $(shell for home in $$JAVA_HOME /usr/lib/jvm/*; do \
 javac-21:
 	@echo $(or $(JAVA_21:%=%/bin/javac),javac-21)
 
-conductor-java: conductor-java-packages ## the same with its Java SDK; needs Maven and Java 21
-	JAVA_HOME=$(JAVA_21) $(GO) run ./cmd/pawl sandbox -- mvn -B -ntp -f $(CLIENTS)/java test
+conductor-java: conductor-java-packages program ## the same with its Java SDK; needs Maven and Java 21
+	JAVA_HOME=$(JAVA_21) bin/pawl sandbox -- mvn -B -ntp -f $(CLIENTS)/java test
 
 conductor-java-packages: $(CLIENTS)/java/target/ready
 $(CLIENTS)/java/target/ready: $(CLIENTS)/java/pom.xml
