@@ -34,6 +34,7 @@ type chaosFlags struct {
 	memory      time.Duration
 	nemesis     []string
 	workload    []string
+	footprint   uint32 // MiB
 	swarm       bool
 	definitions []string
 	input       string
@@ -95,6 +96,7 @@ when a fault was not seen at work, and 1 when it could not be done.`,
 	c.Flags().DurationVar(&f.memory, "memory", 0, "how long executions stay in memory after their end, 1s to 24h; 0 for the usual")
 	c.Flags().StringSliceVar(&f.nemesis, "nemesis", f.nemesis, "what goes wrong, comma separated")
 	c.Flags().StringSliceVar(&f.workload, "workload", f.workload, "what clients do, comma separated, or none")
+	c.Flags().Uint32Var(&f.footprint, "footprint", chaosFootprint, "how many `MiB` of memory a node may take; 0 for any number")
 	c.Flags().BoolVar(&f.swarm, "swarm", false, "draw some of --nemesis and --workload by the seed")
 	c.Flags().StringSliceVar(&f.definitions, "definition", nil, "files with a workflow of yours and its task types")
 	c.Flags().StringVar(&f.input, "input", f.input, "input of that workflow: a JSON object, @FILE, or - for standard input")
@@ -184,6 +186,8 @@ func (f *chaosFlags) own(cmd *cobra.Command) (*workload.Own, error) {
 const (
 	// chaosPace is the time between the starts of two orders.
 	chaosPace = 100 * time.Millisecond
+	// chaosFootprint, in MiB, is well above what a node takes for all workloads at once.
+	chaosFootprint = 1024
 	// chaosRest bounds what comes after the load: executions end, and nodes are compared.
 	chaosRest = 5 * time.Minute
 )
@@ -208,7 +212,8 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 	net := nemesis.New()
 	defer net.Close()
 	talk := bare(cmd.ErrOrStderr())
-	r := &chaos.Run{Fleet: servers, Net: net, Duration: f.duration, Patience: f.patience, Stay: f.memory, Faults: f.nemesis, Seed: f.seed}
+	r := &chaos.Run{Fleet: servers, Net: net, Duration: f.duration, Patience: f.patience, Footprint: int64(f.footprint) << 20,
+		Stay: f.memory, Faults: f.nemesis, Seed: f.seed}
 	if slices.Contains(f.workload, ordersWorkload) {
 		ledger := filepath.Join(dir, "worker.ledger")
 		r.Orders = &orders.Run{
@@ -273,6 +278,9 @@ func (f *chaosFlags) command() string {
 	}
 	if f.patience != servedWithin {
 		out += fmt.Sprintf(" --patience %s", f.patience)
+	}
+	if f.footprint != chaosFootprint {
+		out += fmt.Sprintf(" --footprint %d", f.footprint)
 	}
 	if f.memory != 0 {
 		out += fmt.Sprintf(" --memory %s", f.memory)

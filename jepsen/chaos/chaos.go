@@ -15,7 +15,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pawlhq/pawl/jepsen/breaker"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/nemesis"
 	"github.com/pawlhq/pawl/jepsen/orders"
@@ -41,6 +40,8 @@ type Run struct {
 	Duration time.Duration
 	// Patience is how long a client may wait while a majority of the nodes is whole.
 	Patience time.Duration
+	// Footprint is how many bytes of memory a node may take; any number when 0.
+	Footprint int64
 	// Stay is how long executions stay in memory after their end; 0 for as long as is usual.
 	Stay    time.Duration
 	Faults  []string // kinds of them, see Kinds
@@ -50,6 +51,7 @@ type Run struct {
 	Worker  *Worker       // of the user's, if any
 
 	answers atomic.Int64 // to all storms
+	memory  int64        // see weigh
 
 	mu      sync.Mutex
 	struck  []Struck
@@ -162,9 +164,8 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, p := range r.Fleet.Nodes {
-		e.Memory = max(e.Memory, p.Memory())
-	}
+	r.weigh()
+	e.Memory, e.Footprint = r.memory, r.Footprint
 	e.Equal, err = equal(ctx, r.Fleet)
 	unseen()
 	<-watched
@@ -213,6 +214,7 @@ func (r *Run) strike(ctx, load context.Context) error {
 		if err != nil {
 			return err
 		}
+		r.weigh() // a process that is killed forgets it
 		b := r.draw(random, leader)
 		var both sync.WaitGroup
 		failed := make(chan error, len(b))
@@ -226,6 +228,13 @@ func (r *Run) strike(ctx, load context.Context) error {
 				return err
 			}
 		}
+	}
+}
+
+// weigh notes the most memory that a node has taken.
+func (r *Run) weigh() {
+	for _, p := range r.Fleet.Nodes {
+		r.memory = max(r.memory, p.Memory())
 	}
 }
 
@@ -295,21 +304,6 @@ func (r *Run) watchLeaders(ctx context.Context) {
 	}
 }
 
-// feltWithin is how much longer than a fault lasts a busy server may take to have it.
-const feltWithin = 3 * time.Second
-
-// felt waits until a server has what was ordered, or has ended by it.
-func felt(ctx context.Context, p *fleet.Node, order string) bool {
-	ctx, cancel := context.WithTimeout(ctx, feltWithin)
-	defer cancel()
-	for p.Running() && !breaker.Felt(p.Dir, order) {
-		if workload.Pause(ctx, 10*time.Millisecond) != nil {
-			return false
-		}
-	}
-	return true
-}
-
 // mayEnd is how often a server may end by a fault of its disk that is over.
 const mayEnd = 3
 
@@ -327,7 +321,6 @@ func (r *Run) hit(ctx context.Context, b blow) error {
 		f.Nodes, struck = []string{workersName}, []*fleet.Node{nil}
 	}
 	r.now.Store(strings.Join(f.Nodes, ", ") + " " + b.what)
-	before, calls := r.Net.Struck(), r.answers.Load()
 	var heal []func() error
 	for _, p := range struck {
 		h, err := b.begin(r, p)
@@ -336,20 +329,9 @@ func (r *Run) hit(ctx context.Context, b blow) error {
 		}
 		heal = append(heal, h)
 	}
-	stand := b.worker && r.workersStand(ctx)
+	seen := r.probe(ctx, b)
 	err := workload.Pause(ctx, b.long)
-	switch {
-	case b.wires:
-		f.Confirmed = r.Net.Struck() > before
-	case b.worker:
-		f.Confirmed = stand
-	case b.name == "storm":
-		f.Confirmed = r.answers.Load() > calls+stormFelt
-	case b.order != "":
-		f.Confirmed = !slices.ContainsFunc(b.nodes, func(p *fleet.Node) bool { return !felt(ctx, p, b.order) })
-	default:
-		f.Confirmed = !slices.ContainsFunc(b.nodes, func(p *fleet.Node) bool { return answers(ctx, p) })
-	}
+	f.Confirmed = seen()
 	for _, h := range heal {
 		err = errors.Join(err, h())
 	}

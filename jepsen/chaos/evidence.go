@@ -25,6 +25,7 @@ type Evidence struct {
 	Leaders   []Led             `json:"leaders"`
 	Equal     bool              `json:"replicas_equal"`    // all nodes had the same state in the end
 	Memory    int64             `json:"most_memory_bytes"` // that a node took, 0 when unknown
+	Footprint int64             `json:"footprint_bytes"`   // see Run.Footprint
 	Orders    *judge.Evidence   `json:"orders,omitempty"`  // absent when none were started
 	Workloads []string          `json:"workloads"`
 	Own       *workload.Own     `json:"own,omitempty"`
@@ -71,11 +72,24 @@ func (e *Evidence) promises() (found []workload.Finding, orders *judge.Verdict, 
 		}
 		found = append(append(found, more...), e.waits(e.History))
 	}
+	if e.Memory > 0 && e.Footprint > 0 {
+		found = append(found, e.footprint())
+	}
 	same := workload.Finding{Workload: "all", Promise: "All nodes have the same state, by its digest", Checked: e.Nodes, Broken: []string{}, Sharp: true}
 	if !e.Equal {
 		same.Broken = append(same.Broken, "the nodes have different states")
 	}
 	return append(found, same), orders, nil
+}
+
+// footprint compares the memory that nodes took with what they may.
+func (e *Evidence) footprint() workload.Finding {
+	f := workload.Finding{Workload: "all", Promise: fmt.Sprintf("No node takes more than %d MiB of memory", e.Footprint>>20),
+		Checked: e.Nodes, Broken: []string{}, Sharp: true}
+	if e.Memory > e.Footprint {
+		f.Broken = append(f.Broken, fmt.Sprintf("one took %d MiB", e.Memory>>20))
+	}
+	return f
 }
 
 // ordersFindings tells the verdict on the orders as two promises, and tries whether the judge
@@ -218,6 +232,7 @@ type Outage struct {
 	Kind   string `json:"kind"`
 	Times  int    `json:"times"`
 	Median int64  `json:"median_ms"`
+	P99    int64  `json:"p99_ms"`
 	Most   int64  `json:"most_ms"`
 }
 
@@ -234,7 +249,7 @@ func outages(faults []Struck) []Outage {
 	out := []Outage{}
 	for kind, all := range by {
 		slices.Sort(all)
-		out = append(out, Outage{kind, len(all), all[len(all)/2], all[len(all)-1]})
+		out = append(out, Outage{kind, len(all), all[len(all)/2], all[len(all)*99/100], all[len(all)-1]})
 	}
 	slices.SortFunc(out, func(a, b Outage) int { return strings.Compare(a.Kind, b.Kind) })
 	return out

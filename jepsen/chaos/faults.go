@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/jepsen/breaker"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/nemesis"
@@ -200,14 +199,4 @@ func About(inside bool) string {
 		}
 	}
 	return b.String()
-}
-
-// answerTime is more than a node takes to say that it serves.
-const answerTime = time.Second
-
-// answers reports whether the process of a node says anything.
-func answers(ctx context.Context, p *fleet.Node) bool {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-	return server.Ready(ctx, p.Client)
 }

@@ -28,6 +28,8 @@ func TestOutcomeIsValidOnlyWhenAllWasPutToTheTest(t *testing.T) {
 		"all held":                   {func(*Evidence) {}, Valid},
 		"something is lost":          {func(e *Evidence) { e.Orders.Seen[0].Status = "RUNNING" }, Violated},
 		"something is done twice":    {func(e *Evidence) { e.Orders.Seen[0].Tasks[0].DoneLease = 2 }, Violated},
+		"a node is small enough":     {func(e *Evidence) { e.Memory, e.Footprint = 2, 2 }, Valid},
+		"a node is too large":        {func(e *Evidence) { e.Memory, e.Footprint = 3, 2 }, Violated},
 		"the nodes differ":           {func(e *Evidence) { e.Equal = false }, Violated},
 		"lost, and a fault not seen": {func(e *Evidence) { e.Orders.Seen[0].Tasks, e.Faults[0].Confirmed = nil, false }, Violated},
 		"a fault was not seen":       {func(e *Evidence) { e.Faults[0].Confirmed = false }, NotProven},

@@ -17,8 +17,9 @@ const (
 	stormClients = 64
 	// stormCall bounds one call of a storm.
 	stormCall = 2 * time.Second
-	// stormFelt is how many answers make a storm: more than all others ask for in that time.
-	stormFelt = 500
+	// stormFelt is how many answers make a storm: a call and its repetition for each client. A
+	// rate would judge the machine.
+	stormFelt = 2 * stormClients
 )
 
 // storm has many clients start the same few things at one node, again and again, over

@@ -9,7 +9,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -31,18 +30,23 @@ type Network struct {
 	changed chan struct{} // closed when a fault changes
 	wires   []net.Listener
 	joined  map[*joint]bool // connections that are open
+	struck  map[string]uint64
 	done    chan struct{}
 	running sync.WaitGroup
-	struck  atomic.Uint64
 }
 
-// Struck counts what faults have held up or delayed so far: one that does not grow it did
-// nothing, perhaps because nobody had anything to say.
-func (n *Network) Struck() uint64 { return n.struck.Load() }
+// Struck counts what faults have held up or delayed so far on the wires of a place: one that does
+// not grow it did nothing, perhaps because nobody had anything to say.
+func (n *Network) Struck(place string) uint64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.struck[place]
+}
 
 // New gives a network without wires.
 func New() *Network {
-	return &Network{faults: make(map[[2]string]Fault), changed: make(chan struct{}), joined: make(map[*joint]bool), done: make(chan struct{})}
+	return &Network{faults: make(map[[2]string]Fault), changed: make(chan struct{}), joined: make(map[*joint]bool),
+		struck: make(map[string]uint64), done: make(chan struct{})}
 }
 
 // Wire gives an address of loopback where whoever is at one place reaches a server at
@@ -116,7 +120,7 @@ func (n *Network) Reset(place string, others ...string) {
 	defer n.mu.Unlock()
 	for j := range n.joined {
 		if slices.Contains(others, j.from) && j.to == place || slices.Contains(others, j.to) && j.from == place {
-			n.struck.Add(1)
+			n.struck[place]++
 			reset(j.client)
 			reset(j.server)
 		}
@@ -147,11 +151,16 @@ func (n *Network) Close() {
 	n.running.Wait()
 }
 
-// fault gives the fault of a direction, and what is closed when it may be another.
+// fault gives the fault that something meets in a direction, and what is closed when it may be another.
 func (n *Network) fault(from, to string) (Fault, <-chan struct{}) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.faults[[2]string{from, to}], n.changed
+	f := n.faults[[2]string{from, to}]
+	if f != (Fault{}) {
+		n.struck[from]++
+		n.struck[to]++
+	}
+	return f, n.changed
 }
 
 // open waits until a direction is not cut, and reports false when the network closes before.
@@ -161,7 +170,6 @@ func (n *Network) open(from, to string) bool {
 		if !f.Cut {
 			return true
 		}
-		n.struck.Add(1)
 		select {
 		case <-changed:
 		case <-n.done:

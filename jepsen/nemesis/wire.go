@@ -79,9 +79,6 @@ func (n *Network) carry(from, to string, in, out net.Conn) {
 			b := make([]byte, pieceSize)
 			count, err := in.Read(b)
 			f, _ := n.fault(from, to)
-			if f != (Fault{}) {
-				n.struck.Add(1)
-			}
 			due := time.Now().Add(f.Delay)
 			if f.Jitter > 0 {
 				due = due.Add(rand.N(f.Jitter))

@@ -18,6 +18,11 @@ type Op struct {
 	From    int64   `json:"from"`
 	To      int64   `json:"to"`
 	Outcome Outcome `json:"outcome"`
+	// At is the position of the answer. Positions sort as texts.
+	At string `json:"at,omitempty"`
+	// Stale says that a read did not ask for the newest, but for AtLeast, or for anything.
+	Stale   bool   `json:"stale,omitempty"`
+	AtLeast string `json:"at_least,omitempty"`
 }
 
 // doStart is the Do of all operations that start an execution.
@@ -67,6 +72,13 @@ const maxBroken = 20
 func (f *Finding) broken(format string, args ...any) {
 	if len(f.Broken) < maxBroken {
 		f.Broken = append(f.Broken, fmt.Sprintf(format, args...))
+	}
+}
+
+// trace keeps what shows the first thing that was broken.
+func (f *Finding) trace(ops ...Op) {
+	if f.Trace == nil {
+		f.Trace = ops
 	}
 }
 
@@ -179,5 +191,7 @@ func lose(h *History) bool {
 	return true
 }
 
-// Patient says that the operation takes as long as it has to.
-func (o *Op) Patient() bool { return o.Do == doEnd || o.Do == doRead }
+// Patient says that the operation takes as long as it has to, or is for one node only.
+func (o *Op) Patient() bool {
+	return slices.Contains([]string{doEnd, doRead, doAppend, doClose, doGet, doFind}, o.Do)
+}

@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"connectrpc.com/connect"
+
 	"github.com/pawlhq/pawl/jepsen/judge"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -43,7 +45,7 @@ type kind struct {
 }
 
 // kinds are all of them, in the order in which they are told.
-var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest}
+var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists}
 
 // Kinds names all ways of use.
 func Kinds() []string {
@@ -214,7 +216,7 @@ func (c *client) start(ctx context.Context, definition string, input any, opts .
 	var e *pawl.Execution[any]
 	err := c.op(Op{Do: doStart, Value: definition}, func(o *Op) (err error) {
 		if e, err = (pawl.Definition[any, any]{Name: definition}).Start(ctx, c.Client, input, opts...); err == nil {
-			o.Of = e.ID
+			o.Of, o.At = e.ID, string(e.At)
 		}
 		return err
 	})
@@ -226,17 +228,29 @@ func (c *client) op(o Op, do func(o *Op) error) error {
 	o.Kind, o.From = c.kind.name, time.Since(c.run.began).Microseconds()
 	err := do(&o)
 	o.To = time.Since(c.run.began).Microseconds()
-	var told *pawl.Error
 	switch {
 	case err == nil:
 		o.Outcome = Done
-	case errors.As(err, &told) && told.Definite:
+	case definite(err):
 		o.Outcome = Refused
 	default:
 		o.Outcome = Unknown
 	}
 	c.run.note(o)
 	return err
+}
+
+// definite reports whether the SDK or a node has said that a call has no effect.
+func definite(err error) bool {
+	if told, ok := errors.AsType[*pawl.Error](err); ok {
+		return told.Definite
+	}
+	told, ok := errors.AsType[*connect.Error](err)
+	return ok && slices.ContainsFunc(told.Details(), func(d *connect.ErrorDetail) bool {
+		m, _ := d.Value() // then it is of another kind
+		detail, _ := m.(*apiv1.ErrorDetail)
+		return detail.GetDefinite()
+	})
 }
 
 // maxOps bounds what a run writes down: some hours of all kinds.

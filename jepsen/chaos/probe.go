@@ -1,0 +1,64 @@
+package chaos
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/jepsen/breaker"
+	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/workload"
+)
+
+// probe looks at a fault that has just begun. What it gives is called before the fault ends, and
+// says whether that was at work.
+func (r *Run) probe(ctx context.Context, b blow) (seen func() bool) {
+	switch {
+	case b.wires:
+		p := b.nodes[0]
+		before := r.Net.Struck(p.Name)
+		return func() bool {
+			if r.Net.Struck(p.Name) == before {
+				answers(ctx, p.Front) // all clients may be at other nodes
+			}
+			return r.Net.Struck(p.Name) > before
+		}
+	case b.worker:
+		stand := r.workersStand(ctx)
+		return func() bool { return stand }
+	case b.name == "storm":
+		before := r.answers.Load()
+		return func() bool { return r.answers.Load() >= before+stormFelt }
+	}
+	spared := func(p *fleet.Node) bool { return answers(ctx, p.Client) }
+	if b.order != "" {
+		spared = func(p *fleet.Node) bool { return !felt(ctx, p, b.order) }
+	}
+	return func() bool { return !slices.ContainsFunc(b.nodes, spared) }
+}
+
+// feltWithin is how much longer than a fault lasts a busy server may take to have it.
+const feltWithin = 3 * time.Second
+
+// felt waits until a server has what was ordered, or has ended by it.
+func felt(ctx context.Context, p *fleet.Node, order string) bool {
+	ctx, cancel := context.WithTimeout(ctx, feltWithin)
+	defer cancel()
+	for p.Running() && !breaker.Felt(p.Dir, order) {
+		if workload.Pause(ctx, 10*time.Millisecond) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// answerTime is more than a node takes to say that it serves.
+const answerTime = time.Second
+
+// answers reports whether a node serves at an address.
+func answers(ctx context.Context, address string) bool {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	return server.Ready(ctx, address)
+}
