@@ -137,11 +137,12 @@ func (t *calls) expire(c *call, cause error) {
 	c.done(fsm.Outcome{}, err)
 }
 
-// move notes that the attempt seq is at a stage; false if it is not wanted any more.
+// move notes that the attempt seq has come to its next stage; false if it is not wanted any more, or
+// is there already: hasten may set off a timer that has just fired.
 func (t *calls) move(c *call, seq uint64, s stage) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if c.over || c.seq != seq {
+	if c.over || c.seq != seq || c.stage >= s {
 		return false
 	}
 	c.stage = s

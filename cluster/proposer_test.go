@@ -578,3 +578,23 @@ func everyOrder(t *testing.T, rng *rand.Rand) {
 		}
 	}
 }
+
+// A new leader hastens the next try of a call, whose timer may have fired a moment before.
+func TestProposerMakesEachAttemptOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		defer r.stop()
+		r.away.leader = fsm.NodeID{2}
+		r.propose("a")
+		r.p.refuse(r.away.sent[0], &fsm.NotLeaderError{})
+		for _, k := range r.p.calls.bySeq {
+			for range 2 {
+				k.again.Reset(0)
+				synctest.Wait()
+			}
+		}
+		if got := r.away.sent; len(got) != 2 {
+			t.Errorf("got attempts %v, want the one that was refused and one more", got)
+		}
+	})
+}
