@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -60,7 +61,28 @@ func (r *Recaller) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, er
 		}
 		out, err = r.next.Propose(ctx, c)
 	}
+	out.Result.Items = r.justLeft(ctx, out)
 	return out, err
+}
+
+// justLeft gives the items of a Bulk, with those as busy that have left State since they were looked
+// for: such are asked for again, and come back then.
+func (r *Recaller) justLeft(ctx context.Context, out fsm.Outcome) []fsm.BulkItem {
+	items := slices.Clone(out.Result.Items) // the machine's own are shared
+	for i, item := range items {
+		if !lacksSome(item.Rejection) {
+			continue
+		}
+		v, err := r.replica.At(ctx, out.Position.Index)
+		var k *fsm.Kept
+		if err == nil {
+			k, err = r.history.Past(ctx, v).Kept(item.Exec)
+		}
+		if err != nil || k != nil { // an error of the call would hide what was done to the others
+			items[i].Rejection = &fsm.Rejection{Code: fsm.Busy, Message: "execution " + item.Exec.String() + " is looked for on disk: ask again shortly"}
+		}
+	}
+	return items
 }
 
 // ProposeAsync is that of the Proposer.
@@ -109,7 +131,7 @@ func (r *Recaller) provide(ctx context.Context, c *fsm.Command, rej *fsm.Rejecti
 	if err != nil || k == nil {
 		return c, false, err
 	}
-	if _, deletes := c.Body.(*fsm.DeleteExecution); deletes {
+	if _, deletes := c.Body.(*fsm.DeleteExecution); deletes && v.Recalled(k.Exec) == 0 {
 		next := *c
 		next.Outside.Left = k.Left
 		return &next, true, nil
@@ -242,8 +264,8 @@ func (r *Recaller) bring(ctx context.Context, k *fsm.Kept) error {
 	if err != nil {
 		return err
 	}
-	for _, c := range list {
-		for {
+	for i, c := range list {
+		for r.replica.View().Recalled(k.Exec) <= i {
 			out, err := r.next.Propose(ctx, c)
 			if err != nil {
 				return err

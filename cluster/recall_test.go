@@ -3,12 +3,68 @@ package cluster
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
 )
+
+// recalling gives a cluster with history, and a way to ask a node as its clients do.
+func recalling(t *testing.T) (*testCluster, func(*node, fsm.Body) fsm.Result) {
+	c := newCluster(t, 3, func(_ int, n *node) { n.cfg.history = t.TempDir() })
+	c.token() // so all are upgraded
+	host := c.leader().host
+	host.mu.Lock()
+	host.work = 1000
+	host.mu.Unlock()
+	return c, func(n *node, b fsm.Body) fsm.Result {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		out, err := NewRecaller(n.p, slog.New(slog.DiscardHandler)).Propose(ctx, &fsm.Command{Body: b})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out.Result
+	}
+}
+
+func TestRecallThatWasBrokenOffIsFinishedByTheNextVerb(t *testing.T) {
+	start := &fsm.StartExecution{Input: []byte(`{"p":"` + strings.Repeat("x", 300<<10) + `"}`), Definition: []byte(`{"name":"d","schemaVersion":2,"tasks":[
+		{"name":"a","taskReferenceName":"a","type":"NOOP","inputParameters":{"p":"${workflow.input.p}"}},
+		{"name":"b","taskReferenceName":"b","type":"NOOP","inputParameters":{"p":"${workflow.input.p}"}}]}`)}
+	for name, verb := range map[string]func(fsm.ExecID) fsm.Body{
+		"restart": func(id fsm.ExecID) fsm.Body { return &fsm.RestartExecution{Exec: id} },
+		"delete":  func(id fsm.ExecID) fsm.Body { return &fsm.DeleteExecution{Exec: id} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) {
+				c, do := recalling(t)
+				defer c.stopAll()
+				n := c.leader()
+				id := do(n, start).Exec
+				time.Sleep(2 * time.Second)
+				do(n, &fsm.SetStay{For: fsm.MinStay})
+				c.until(time.Second, "its leaving", func() bool { return n.p.Replica.View().LastLeft() > 0 })
+				k, err := n.p.History.Past(t.Context(), n.p.Replica.View()).Kept(id)
+				if err != nil {
+					t.Fatal(err)
+				}
+				parts, err := k.Recall()
+				if len(parts) != 2 {
+					t.Fatalf("got %d parts and %v, want 2", len(parts), err)
+				}
+				for _, b := range []fsm.Body{parts[0].Body, verb(id)} { // the part as if its request id were forgotten by now
+					if rej := do(n, b).Rejection; rej != nil {
+						t.Errorf("%T: got %v, want it done", b, rej)
+					}
+				}
+			})
+		})
+	}
+}
 
 // A follower hears the leader's refusal before it has applied that the execution has left.
 func TestNodeThatIsBehindFindsWhatHasJustLeft(t *testing.T) {
@@ -19,26 +75,14 @@ func TestNodeThatIsBehindFindsWhatHasJustLeft(t *testing.T) {
 	}{
 		"its key":   {func(fsm.ExecID) fsm.Body { return start }, fsm.AlreadyExists},
 		"a restart": {func(id fsm.ExecID) fsm.Body { return &fsm.RestartExecution{Exec: id} }, ""},
+		"many":      {func(id fsm.ExecID) fsm.Body { return &fsm.Bulk{Verb: fsm.BulkRestart, IDs: []fsm.ExecID{id}} }, fsm.Busy},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				c := newCluster(t, 3, func(_ int, n *node) { n.cfg.history = t.TempDir() })
+				c, do := recalling(t)
 				defer c.stopAll()
-				c.token() // so all are upgraded
-				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-				defer cancel()
-				do := func(n *node, b fsm.Body) fsm.Result {
-					out, err := NewRecaller(n.p, slog.New(slog.DiscardHandler)).Propose(ctx, &fsm.Command{Body: b})
-					if err != nil {
-						t.Fatal(err)
-					}
-					return out.Result
-				}
 				leader := c.leader()
 				behind := c.others(leader)[0]
-				leader.host.mu.Lock()
-				leader.host.work = 1000
-				leader.host.mu.Unlock()
 				id := do(leader, start).Exec
 				time.Sleep(2 * time.Second)
 				behind.fs.Add(disk.Rule{Ops: disk.OpSync | disk.OpWrite, Do: disk.Hang})
@@ -50,8 +94,12 @@ func TestNodeThatIsBehindFindsWhatHasJustLeft(t *testing.T) {
 				})
 				time.AfterFunc(200*time.Millisecond, behind.fs.Clear)
 				var got fsm.Code
-				if rej := do(behind, x.ask(id)).Rejection; rej != nil {
-					got = rej.Code
+				res := do(behind, x.ask(id))
+				if len(res.Items) > 0 {
+					res.Rejection = res.Items[0].Rejection
+				}
+				if res.Rejection != nil {
+					got = res.Rejection.Code
 				}
 				if got != x.want {
 					t.Errorf("got %q, want %q", got, x.want)

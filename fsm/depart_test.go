@@ -153,6 +153,32 @@ func TestEndedExecutionLeavesAndIsReadAsBefore(t *testing.T) {
 	}
 }
 
+func TestLargeExecutionIsFoundWhileItLeavesAndComesBack(t *testing.T) {
+	w, o := leavers(t)
+	w.define(`{"name":"fan","version":1,"schemaVersion":2,"tasks":[{"name":"f","taskReferenceName":"f","type":"FORK_JOIN_DYNAMIC",
+		"inputParameters":{"forkTaskName":"a","forkTaskInputs":"${workflow.input.all}"}},{"name":"j","taskReferenceName":"j","type":"JOIN"}]}`)
+	id := w.start("fan", `{"all":[0`+strings.Repeat(",0", quantum+100)+`]}`)
+	w.settle()
+	w.must(&TerminateExecution{Exec: id})
+	w.settle()
+	want, halfway := described(w.a.View(), id), map[sweep]bool{}
+	w.told = func(out *Applied) {
+		o.take(out)
+		if e, ok := w.a.executions.Get(id); ok {
+			halfway[e.sweep] = true
+		}
+		if v, err := w.a.View().With(id, o); err != nil || described(v, id) != want {
+			t.Errorf("at index %d: got %.40s and %v, want it as before", w.a.index, described(v, id), err)
+		}
+	}
+	w.tick(3 * MinStay)
+	w.settle()
+	w.recall(o.kept[id])
+	if !halfway[sweepPurging] || !halfway[sweepComing] {
+		t.Errorf("got sweeps %v, want it seen halfway out and halfway in", halfway)
+	}
+}
+
 // described is all that readers are shown of an execution.
 func described(v View, id ExecID) string {
 	e, ok := v.Execution(id)

@@ -61,6 +61,15 @@ func (k *Kept) Recall() ([]*Command, error) {
 	return list, nil
 }
 
+// Recalled is how many parts State has of an execution that comes back, 0 unless some are missing.
+// Whoever needs the execution next brings the rest.
+func (v View) Recalled(id ExecID) int {
+	if e, ok := v.s().executions.Get(id); ok {
+		return int(e.parts)
+	}
+	return 0
+}
+
 // split cuts what is there of an execution into parts that a command and an entry can bear.
 func (r *remains) split() []*remains {
 	part := &remains{exec: r.exec, queues: r.queues}
@@ -134,7 +143,7 @@ func (s *State) comes(k *Kept, r *remains) (*execution, error) {
 	}
 	e := s.putExecution(r.exec, plan)
 	e.gone, e.sweep = true, sweepComing
-	s.rests(e, s.now+keepRequests) // if the rest does not come, it goes again
+	s.rests(e, s.now+keepRequests)
 	return e, nil
 }
 

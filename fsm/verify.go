@@ -91,6 +91,9 @@ func (s *State) verifyExecution(e *execution) error {
 	if err := s.verifyTrace(e); err != nil {
 		return broken(name, err.Error())
 	}
+	if e.sweep == sweepComing { // the steps of its records may come with a later part
+		return s.verifyLife(e)
+	}
 	c := recounted{loops: map[uint32]uint32{}, byStep: map[stepKey]uint32{}}
 	var prior *task
 	for id, t := range s.tasks.From(TaskID{Exec: e.id}) {
@@ -108,7 +111,7 @@ func (s *State) verifyExecution(e *execution) error {
 		}
 		prior = t
 	}
-	if e.sweep == sweepPurging || e.sweep == sweepComing || e.uncounted() { // its counters do not stand
+	if e.sweep == sweepPurging || e.uncounted() { // its counters do not stand
 		if err := s.verifyLife(e); err != nil {
 			return broken(name, err.Error())
 		}
