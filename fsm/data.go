@@ -44,7 +44,8 @@ func (d Data) bytes() []byte {
 // data is a field that is a payload, or a formula.
 func data(f *store.Codec, tag int, d *Data) {
 	switch {
-	case f.Has(tag) && f.IsNum():
+	case f.Reading() && !f.Has(tag):
+	case f.Reading() && f.IsNum():
 		var v uint64
 		store.Num(f, tag, &v)
 		*d = Data{kind: dataKind(v & 0xff), of: uint32(v >> 8)}

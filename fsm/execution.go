@@ -88,9 +88,14 @@ func (e *execution) detach() {
 	}
 }
 
-func (e *execution) Fields(f *store.Codec) {
+// head is the fields by which the steps of its records are found.
+func (e *execution) head(f *store.Codec) {
 	execID(f, 1, &e.id)
 	store.Num(f, 2, &e.plan)
+}
+
+func (e *execution) Fields(f *store.Codec) {
+	e.head(f)
 	store.Num(f, 3, &e.status)
 	store.Num(f, 4, &e.sweep)
 	store.Num(f, 5, &e.ending)

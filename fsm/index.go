@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/pawlhq/pawl/fsm/store"
+
 // indexExecution adds the rows by which an execution is found. They are changed in the
 // step that changes the execution, so a search is never behind a write.
 func (s *State) indexExecution(e *execution) {
@@ -64,10 +66,24 @@ func (s *State) noteOpen(t *task) {
 	switch {
 	case t.open() == (t.opened != ""):
 	case t.open():
-		t.opened = shownType(s.nodeOf(s.execOf(t), t.node))
-		s.opened.Set(openKey{taskType: t.opened, task: t.id}, none{})
+		s.addOpen(s.execOf(t), t)
 	default:
 		s.opened.Delete(openKey{taskType: t.opened, task: t.id})
 		t.opened = ""
 	}
+}
+
+func (s *State) addOpen(e *execution, t *task) {
+	t.opened = shownType(s.nodeOf(e, t.node))
+	s.opened.Set(openKey{taskType: t.opened, task: t.id}, none{})
+}
+
+// deriveOpen makes the rows of a State that was loaded.
+func (s *State) deriveOpen() {
+	execOf := store.Peek(s.executions, (*execution).head)
+	s.tasks.Derive((*task).head, func(t *task) {
+		if t.open() {
+			s.addOpen(execOf(t.id.Exec), t)
+		}
+	})
 }

@@ -8,14 +8,18 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// Orders and encodings of the tables that are rows. Times in index keys descend.
+// Orders and encodings of the tables that are rows. Times in index keys descend. Orders that each
+// step uses do without cmp.Or, which has all parts compared.
 
 func compareDefinition(a, b definitionKey) int {
 	return cmp.Or(strings.Compare(a.name, b.name), cmp.Compare(a.version, b.version))
 }
 
 func compareLatest(a, b latestKey) int {
-	return cmp.Or(a.exec.Compare(b.exec), strings.Compare(a.ref, b.ref))
+	if a.exec != b.exec {
+		return a.exec.Compare(b.exec)
+	}
+	return strings.Compare(a.ref, b.ref)
 }
 
 func latestFields(f *store.Codec, k *latestKey, serial *uint32) {
@@ -49,8 +53,15 @@ func iterationFields(f *store.Codec, k *iterationKey, _ *none) {
 func taskKeyFields(f *store.Codec, k *TaskID, _ *none) { taskID(f, 1, k) }
 
 func compareReady(a, b readyKey) int {
-	return cmp.Or(cmp.Compare(a.queue, b.queue), cmp.Compare(a.lane, b.lane),
-		cmp.Compare(a.rank, b.rank), a.task.Compare(b.task))
+	switch {
+	case a.queue != b.queue:
+		return cmp.Compare(a.queue, b.queue)
+	case a.lane != b.lane:
+		return cmp.Compare(a.lane, b.lane)
+	case a.rank != b.rank:
+		return cmp.Compare(a.rank, b.rank)
+	}
+	return a.task.Compare(b.task)
 }
 
 func readyFields(f *store.Codec, k *readyKey, _ *none) {
@@ -61,7 +72,13 @@ func readyFields(f *store.Codec, k *readyKey, _ *none) {
 }
 
 func compareLease(a, b leaseKey) int {
-	return cmp.Or(bytes.Compare(a.node[:], b.node[:]), cmp.Compare(a.boot, b.boot), a.task.Compare(b.task))
+	switch {
+	case a.node != b.node:
+		return bytes.Compare(a.node[:], b.node[:])
+	case a.boot != b.boot:
+		return cmp.Compare(a.boot, b.boot)
+	}
+	return a.task.Compare(b.task)
 }
 
 func leaseRowFields(f *store.Codec, k *leaseKey, l *Lease) {
@@ -71,7 +88,12 @@ func leaseRowFields(f *store.Codec, k *leaseKey, l *Lease) {
 	store.Num(f, 4, l)
 }
 
-func compareDue(a, b dueKey) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.tie, b.tie)) }
+func compareDue(a, b dueKey) int {
+	if a.at != b.at {
+		return cmp.Compare(a.at, b.at)
+	}
+	return cmp.Compare(a.tie, b.tie)
+}
 
 func dueFields(f *store.Codec, k *dueKey, o *owner) {
 	store.Signed(f, 1, &k.at)
@@ -113,7 +135,10 @@ func requestAgeFields(f *store.Codec, k *requestAge, id *RequestID) {
 }
 
 func compareTime(a, b timeKey) int {
-	return cmp.Or(cmp.Compare(b.created, a.created), b.exec.Compare(a.exec))
+	if a.created != b.created {
+		return cmp.Compare(b.created, a.created)
+	}
+	return b.exec.Compare(a.exec)
 }
 
 func timeFields(f *store.Codec, k *timeKey, _ *none) {
@@ -122,7 +147,13 @@ func timeFields(f *store.Codec, k *timeKey, _ *none) {
 }
 
 func compareType(a, b typeKey) int {
-	return cmp.Or(strings.Compare(a.name, b.name), cmp.Compare(b.created, a.created), b.exec.Compare(a.exec))
+	switch {
+	case a.name != b.name:
+		return strings.Compare(a.name, b.name)
+	case a.created != b.created:
+		return cmp.Compare(b.created, a.created)
+	}
+	return b.exec.Compare(a.exec)
 }
 
 func typeFields(f *store.Codec, k *typeKey, _ *none) {
@@ -132,8 +163,15 @@ func typeFields(f *store.Codec, k *typeKey, _ *none) {
 }
 
 func compareStatus(a, b statusKey) int {
-	return cmp.Or(cmp.Compare(a.status, b.status), strings.Compare(a.name, b.name),
-		cmp.Compare(b.created, a.created), b.exec.Compare(a.exec))
+	switch {
+	case a.status != b.status:
+		return cmp.Compare(a.status, b.status)
+	case a.name != b.name:
+		return strings.Compare(a.name, b.name)
+	case a.created != b.created:
+		return cmp.Compare(b.created, a.created)
+	}
+	return b.exec.Compare(a.exec)
 }
 
 func statusFields(f *store.Codec, k *statusKey, _ *none) {
@@ -162,5 +200,8 @@ func parentFields(f *store.Codec, k *parentKey, _ *none) {
 }
 
 func compareOpen(a, b openKey) int {
-	return cmp.Or(strings.Compare(a.taskType, b.taskType), a.task.Compare(b.task))
+	if a.taskType != b.taskType {
+		return strings.Compare(a.taskType, b.taskType)
+	}
+	return a.task.Compare(b.task)
 }

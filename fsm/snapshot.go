@@ -67,7 +67,7 @@ func Load(tables iter.Seq2[TableID, iter.Seq[[]byte]], want Digest) (*State, err
 	if s.Digest() != want {
 		return nil, ErrCorrupt
 	}
-	s.tasks.Derive(s.noteOpen)
+	s.deriveOpen()
 	return s, nil
 }
 

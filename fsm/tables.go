@@ -170,7 +170,7 @@ func newTables(log *store.Log) tables {
 
 // fork is tables of their own that begin as these, a view.
 func (t *tables) fork(log *store.Log) tables {
-	f := tables{Set: t.Set.Fork(log), opened: t.openTasks.Fork()}
+	f := tables{Set: t.Set.Fork(log), opened: table.Fork(t.openTasks)}
 	f.openTasks = &f.opened.Tree
 	f.enter(f.Set)
 	f.hook()

@@ -163,7 +163,7 @@ func (c *checker) str() {
 			c.fail("control character in a string")
 			return
 		case ch < utf8.RuneSelf:
-			c.i++
+			c.i = skipPlain(raw, c.i+1)
 		default:
 			r, n := utf8.DecodeRune(raw[c.i:])
 			if r == utf8.RuneError && n == 1 {

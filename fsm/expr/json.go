@@ -1,7 +1,9 @@
 package expr
 
 import (
+	"encoding/binary"
 	"iter"
+	"math/bits"
 	"strconv"
 )
 
@@ -223,15 +225,31 @@ func skipValue(raw []byte, i int) int {
 
 // skipString returns the index after the string that opens at raw[i].
 func skipString(raw []byte, i int) int {
-	for i++; i < len(raw); i++ {
+	for i = skipPlain(raw, i+1); i < len(raw); i++ {
 		switch raw[i] {
 		case '"':
 			return i + 1
 		case '\\':
-			i++
+			i = skipPlain(raw, i+2) - 1
 		}
 	}
 	return len(raw)
+}
+
+// skipPlain passes over ASCII that stands for itself in a string, eight bytes at a time: most of a
+// payload is that. It may stop early within the last seven bytes.
+func skipPlain(raw []byte, i int) int {
+	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	for ; i+8 <= len(raw); i += 8 {
+		w := binary.LittleEndian.Uint64(raw[i:])
+		// A byte that is less than what is taken from it gets its high bit set. What it borrows
+		// changes later bytes only.
+		control, quote, escape := w-ones*' ', (w^ones*'"')-ones, (w^ones*'\\')-ones
+		if other := (w | control | quote | escape) & highs; other != 0 {
+			return i + bits.TrailingZeros64(other)/8
+		}
+	}
+	return i
 }
 
 // isStop marks the bytes at which skipContainer looks.

@@ -232,3 +232,19 @@ func TestNumberTexts(t *testing.T) {
 		}
 	}
 }
+
+func TestSkipPlainStopsAtEachByteThatIsNotPlain(t *testing.T) {
+	for b := range 256 {
+		for at := range 16 {
+			raw := []byte(" !#[]~abcdefghij")
+			raw[at] = byte(b)
+			want := len(raw)
+			if b < ' ' || b > 127 || b == '"' || b == '\\' {
+				want = at
+			}
+			if got := skipPlain(raw, 0); got != want {
+				t.Errorf("%q: got %d, want %d", raw, got, want)
+			}
+		}
+	}
+}

@@ -95,11 +95,17 @@ func (p Phrase) In(text string) bool {
 	for text != "" && len(p.words) > 0 {
 		var word string
 		word, text = nextWord(text, false)
-		if word != "" && Match(p.words[0], Fold(word)) && p.follows(text) {
+		if word != "" && p.mayBegin(word[0]) && Match(p.words[0], Fold(word)) && p.follows(text) {
 			return true
 		}
 	}
 	return false
+}
+
+// mayBegin spares most words their folding: bit 5 is all that cases of ASCII differ in.
+func (p Phrase) mayBegin(c byte) bool {
+	first := p.words[0][0]
+	return first == "" || c >= utf8.RuneSelf || first[0] >= utf8.RuneSelf || c|0x20 == first[0]|0x20
 }
 
 func (p Phrase) follows(rest string) bool {
@@ -130,6 +136,9 @@ func nextWord(text string, wild bool) (word, rest string) {
 		start += size
 	}
 	end := start
+	for end < len(text) && text[end] < utf8.RuneSelf && letter(text[end], wild) {
+		end++
+	}
 	for end < len(text) {
 		size, in, single := character(text[end:], wild)
 		if !in || single {

@@ -13,8 +13,8 @@ import (
 // and a record that it selects has them. They are stored, so how they are made is for ever.
 type Terms struct {
 	list []uint64
-	// seen are hashes of texts whose words are there: the tasks of an execution have much in common.
-	seen []uint64
+	// seen are hashes of texts and terms that were added of late: the tasks of an execution have much in common.
+	seen [256]uint64
 	word []byte
 }
 
@@ -25,7 +25,10 @@ func (t *Terms) List() []uint64 {
 }
 
 // Reset makes them as new, but for the memory that they have.
-func (t *Terms) Reset() { t.list, t.seen = t.list[:0], t.seen[:0] }
+func (t *Terms) Reset() {
+	t.list = t.list[:0]
+	clear(t.seen[:])
+}
 
 // Add adds the terms of a record that has some fields: the words in all of them, and the values
 // of those that are short texts.
@@ -41,7 +44,8 @@ func (t *Terms) Add(x Subject, fields []Named) {
 		case v.Null:
 			continue
 		case f.Kind == OfNumber:
-			t.words(strconv.FormatInt(v.Num, 10))
+			t.word = strconv.AppendInt(t.word[:0], v.Num, 10)
+			t.words(string(t.word))
 		case f.Kind == OfList:
 			for _, text := range v.List {
 				t.AddValue(f.Field, text)
@@ -57,14 +61,12 @@ func (t *Terms) Add(x Subject, fields []Named) {
 }
 
 func (t *Terms) words(text string) {
-	h := store.HashText(text)
-	if slices.Contains(t.seen, h) {
+	if t.again(^store.HashText(text)) { // apart from the term that a text of one word has
 		return
 	}
-	t.seen = append(t.seen, h)
 	for text != "" {
 		if t.word, text = query.NextWord(t.word[:0], text); len(t.word) > 0 {
-			t.list = append(t.list, store.HashPayload(t.word))
+			t.add()
 		}
 	}
 }
@@ -72,7 +74,22 @@ func (t *Terms) words(text string) {
 // AddValue adds the term of a value that a field has.
 func (t *Terms) AddValue(f Field, text string) {
 	t.word = append(append(t.word[:0], 0, byte(f)), text...)
-	t.list = append(t.list, store.HashPayload(t.word))
+	t.add()
+}
+
+// add adds the term of t.word.
+func (t *Terms) add() {
+	if h := store.HashPayload(t.word); !t.again(h) {
+		t.list = append(t.list, h)
+	}
+}
+
+// again notes a hash, and reports whether it is known to have come before.
+func (t *Terms) again(h uint64) bool {
+	at := &t.seen[h%uint64(len(t.seen))]
+	was := *at
+	*at = h
+	return was == h && h != 0
 }
 
 func wordTerm(folded string) uint64 { return store.HashPayload([]byte(folded)) }

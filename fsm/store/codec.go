@@ -38,6 +38,8 @@ type Codec struct {
 	b       []byte // what is written so far, or what is still to be read
 	form    Form
 	reading bool
+	// lends says that bytes are read without a copy, since the reader is done with them before the buffer is.
+	lends bool
 
 	// The field to be read next. Its tag is 0 when there is none, or after an error.
 	tag  int
@@ -169,7 +171,7 @@ func (f *Codec) take() []byte {
 
 // Num is a number that is rarely negative.
 func Num[T ~uint8 | ~uint32 | ~uint64 | ~int32](f *Codec, tag int, v *T) {
-	if f.reading || *v != 0 {
+	if f.tag == tag || *v != 0 {
 		num(f, tag, v)
 	}
 }
@@ -187,7 +189,7 @@ func num[T ~uint8 | ~uint32 | ~uint64 | ~int32](f *Codec, tag int, v *T) {
 
 // Signed is a number that may be negative.
 func Signed[T ~int32 | ~int64](f *Codec, tag int, v *T) {
-	if f.reading || *v != 0 {
+	if f.tag == tag || *v != 0 {
 		signed(f, tag, v)
 	}
 }
@@ -206,7 +208,7 @@ func signed[T ~int32 | ~int64](f *Codec, tag int, v *T) {
 
 // Flag is a boolean.
 func (f *Codec) Flag(tag int, v *bool) {
-	if f.reading || *v {
+	if f.tag == tag || *v {
 		f.flag(tag, v)
 	}
 }
@@ -228,7 +230,9 @@ func (f *Codec) Bytes(tag int, v *[]byte) {
 			f.put(tag, *v)
 		}
 	} else if f.tag == tag {
-		if b := f.take(); len(b) > 0 {
+		if b := f.take(); len(b) > 0 && f.lends {
+			*v = b
+		} else if len(b) > 0 {
 			*v = append(make([]byte, 0, len(b)), b...)
 		}
 	}
@@ -242,7 +246,7 @@ func (f *Codec) put(tag int, v []byte) {
 
 // Str is a text.
 func Str[T ~string](f *Codec, tag int, v *T) {
-	if f.reading || *v != "" {
+	if f.tag == tag || *v != "" {
 		str(f, tag, v)
 	}
 }

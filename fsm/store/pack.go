@@ -64,18 +64,37 @@ func (r *Records[K, R, P]) of(c cell[P]) P {
 // that some names, and it is good only until the next.
 func (r *Records[K, R, P]) Skim(from K, some func(P, *Codec)) iter.Seq2[K, P] {
 	return func(yield func(K, P) bool) {
-		var read R
-		var f Codec
+		var s skimmer[R]
 		for k, c := range r.rows.From(from) {
-			p := c.live
-			if c.packed != nil {
-				p, read, f = &read, *new(R), Read(c.packed.row())
-				some(p, &f)
-			}
-			if !yield(k, p) {
+			if !yield(k, skim(&s, c, some)) {
 				return
 			}
 		}
+	}
+}
+
+// skimmer is the room in which one packed record after the other is read.
+type skimmer[R any] struct {
+	read R
+	f    Codec
+}
+
+func skim[R any, P ~*R](s *skimmer[R], c cell[P], some func(P, *Codec)) P {
+	if c.packed == nil {
+		return c.live
+	}
+	*s = skimmer[R]{f: Read(c.packed.row())}
+	some(&s.read, &s.f)
+	return &s.read
+}
+
+// Peek gives a Get for who needs a few fields of many records, as with Skim. It finds nil for a
+// key that has none.
+func Peek[K comparable, R any, P Record[K, R]](r *Records[K, R, P], some func(P, *Codec)) func(K) P {
+	var s skimmer[R]
+	return func(k K) P {
+		c, _ := r.rows.Get(k)
+		return skim(&s, c, some)
 	}
 }
 
@@ -138,7 +157,8 @@ func packRow(h Digest, row []byte, local string) packed {
 // deriveAtOnce is how many packed records get their text at a time.
 const deriveAtOnce = 1 << 14
 
-func (t *records[K, R, P]) Derive(f func(P)) {
+func (t *records[K, R, P]) Derive(some func(P, *Codec), f func(P)) {
+	var s skimmer[R]
 	next, _, more := t.tree.Min()
 	for more {
 		more = false
@@ -147,7 +167,7 @@ func (t *records[K, R, P]) Derive(f func(P)) {
 				next, more = k, true
 				break
 			}
-			p := t.shown.of(c)
+			p := skim(&s, c, some)
 			f(p)
 			if c.packed == nil || t.shown.Local == nil || *t.shown.Local(p) == "" {
 				continue

@@ -89,8 +89,9 @@ type RecordChanges[P any] interface {
 	Insert(p P) P
 	// Remove takes a record out of the table.
 	Remove(p P)
-	// Derive has f derive what a loaded record does not have in its row.
-	Derive(f func(P))
+	// Derive has f derive what a loaded record does not have in its row. Of a packed one it sees
+	// the fields that some names.
+	Derive(some func(P, *Codec), f func(P))
 	// Dirty gives the records that this entry has changed.
 	Dirty() []P
 	// Gone gives the records that this entry has removed. A rollback may have put some back.
@@ -250,6 +251,7 @@ func (t *records[K, R, P]) encoded(form Form) iter.Seq[[]byte] {
 // of them so.
 func (t *records[K, R, P]) load(rows iter.Seq[[]byte]) (err error) {
 	var read R // of rows that stay packed: what is read of one is gone with the next
+	var f Codec
 	tree, unsorted := table.Load(t.compare, func(yield func(K, cell[P]) bool) {
 		for row := range rows {
 			packs := t.shown.Packing != nil && len(row) <= maxPacked
@@ -257,7 +259,8 @@ func (t *records[K, R, P]) load(rows iter.Seq[[]byte]) (err error) {
 			if *p = *new(R); !packs {
 				p = P(new(R))
 			}
-			if err = ReadRow(t.id, row, p.Fields); err != nil {
+			f.lends = packs
+			if err = f.row(t.id, row, p.Fields); err != nil {
 				return
 			}
 			p.Fields(t.log.begin(t.id))

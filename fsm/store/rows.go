@@ -115,9 +115,11 @@ func (t *rows[K, V]) encoded(form Form) iter.Seq[[]byte] {
 
 func (t *rows[K, V]) load(rows iter.Seq[[]byte]) (err error) {
 	tree, unsorted := table.Load(t.compare, func(yield func(K, V) bool) {
+		var f Codec
+		x, fields := t.blank()
 		for b := range rows {
-			x, fields := t.blank()
-			if err = ReadRow(t.id, b, fields); err != nil {
+			*x = row[K, V]{}
+			if err = f.row(t.id, b, fields); err != nil {
 				return
 			}
 			t.log.digest = t.log.digest.Add(t.hash(x.key, x.val))

@@ -49,7 +49,7 @@ func AddRows[K comparable, V any](s *Set, id TableID, at **Rows[K, V], compare f
 	case s.log == nil:
 		t.shown = Rows[K, V]{Tree: s.of.all[id].(*rows[K, V]).tree.View()}
 	default:
-		t.tree = s.of.all[id].(*rows[K, V]).shown.Fork()
+		t.tree = table.Fork(s.of.all[id].(*rows[K, V]).shown.Tree)
 	}
 	if t.tree != nil {
 		t.shown = Rows[K, V]{Tree: &t.tree.Tree, RowChanges: t}
@@ -66,7 +66,7 @@ func AddRecords[K comparable, R any, P Record[K, R]](s *Set, id TableID, at **Re
 	case s.log == nil:
 		t.shown = Records[K, R, P]{rows: s.of.all[id].(*records[K, R, P]).tree.View()}
 	default:
-		t.tree = s.of.all[id].(*records[K, R, P]).shown.rows.Fork()
+		t.tree = table.Fork(s.of.all[id].(*records[K, R, P]).shown.rows)
 	}
 	if t.tree != nil {
 		t.shown = Records[K, R, P]{rows: &t.tree.Tree, RecordChanges: t}
@@ -120,10 +120,16 @@ func (s *Set) Blank() iter.Seq2[any, func(f *Codec)] {
 
 // ReadRow reads a row that must be of table id.
 func ReadRow(id TableID, row []byte, fields func(f *Codec)) error {
+	return new(Codec).row(id, row, fields)
+}
+
+// row is ReadRow with a Codec that serves for many.
+func (f *Codec) row(id TableID, row []byte, fields func(f *Codec)) error {
 	if len(row) == 0 || TableID(row[0]) != id {
 		return ErrCorrupt
 	}
-	f := Read(row[1:])
-	fields(&f)
+	*f = Codec{b: row[1:], reading: true, lends: f.lends}
+	f.next()
+	fields(f)
 	return f.End()
 }

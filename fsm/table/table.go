@@ -37,8 +37,8 @@ const mergeFill = fanout * 3 / 4
 // loadFill is how full bulk loading makes a node, leaving room for a few rows.
 const loadFill = fanout * 7 / 8
 
-// Tree is what can be read of an ordered map from K to V. The writing is not among its
-// methods: every package that meets a struct with trees compiles all methods of each.
+// Tree is what can be read of an ordered map from K to V. Neither the writing nor helpers are among
+// its methods: every package that meets a struct with trees compiles all methods of each.
 type Tree[K, V any] struct {
 	compare func(a, b K) int
 	root    *node[K, V] // nil when the tree is empty
@@ -65,12 +65,12 @@ func (t *Tree[K, V]) Len() int { return t.rows }
 func (t *Tree[K, V]) Get(k K) (V, bool) {
 	for n := t.root; n != nil; {
 		if n.kids == nil {
-			if i, found := t.search(n.keys, k); found {
+			if i, found := search(t, n.keys, k); found {
 				return n.vals[i], true
 			}
 			break
 		}
-		n = n.kids[t.child(n, k)]
+		n = n.kids[child(t, n, k)]
 	}
 	var none V
 	return none, false
@@ -83,7 +83,7 @@ func (t *Tree[K, V]) Has(k K) bool {
 }
 
 // search returns the first index whose key is not before k, and whether it is k.
-func (t *Tree[K, V]) search(keys []K, k K) (int, bool) {
+func search[K, V any](t *Tree[K, V], keys []K, k K) (int, bool) {
 	low, high := 0, len(keys)
 	for low < high {
 		mid := int(uint(low+high) >> 1)
@@ -100,7 +100,7 @@ func (t *Tree[K, V]) search(keys []K, k K) (int, bool) {
 }
 
 // child returns the index of the child of n below which k belongs.
-func (t *Tree[K, V]) child(n *node[K, V], k K) int {
+func child[K, V any](t *Tree[K, V], n *node[K, V], k K) int {
 	low, high := 1, len(n.keys)
 	for low < high {
 		mid := int(uint(low+high) >> 1)

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
+	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -422,5 +424,14 @@ func TestUpdatesWithoutViewsAllocateNothing(t *testing.T) {
 	k := 0
 	if got := testing.AllocsPerRun(1000, func() { tree.Set(k, -k); k = (k + 77) % 10_000 }); got != 0 {
 		t.Errorf("%v allocations an update, want 0", got)
+	}
+}
+
+// A single such method has each package that imports the machine compile the writing of all its tables.
+func TestNoMethodOfATreeLeadsToTheWriting(t *testing.T) {
+	for m := range reflect.TypeFor[*Tree[int, int]]().Methods() {
+		if strings.Contains(m.Type.String(), "Owned") {
+			t.Errorf("got %s %s, want a function", m.Name, m.Type)
+		}
 	}
 }

@@ -11,7 +11,7 @@ import "iter"
 func (t *Tree[K, V]) All() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if t.root != nil {
-			t.root.ascend(yield)
+			ascend(t.root, yield)
 		}
 	}
 }
@@ -21,7 +21,7 @@ func (t *Tree[K, V]) All() iter.Seq2[K, V] {
 func (t *Tree[K, V]) From(k K) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if t.root != nil {
-			t.ascendFrom(t.root, k, yield)
+			ascendFrom(t, t.root, k, yield)
 		}
 	}
 }
@@ -31,7 +31,7 @@ func (t *Tree[K, V]) From(k K) iter.Seq2[K, V] {
 func (t *Tree[K, V]) Backward() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if t.root != nil {
-			t.root.descend(yield)
+			descend(t.root, yield)
 		}
 	}
 }
@@ -41,7 +41,7 @@ func (t *Tree[K, V]) Backward() iter.Seq2[K, V] {
 func (t *Tree[K, V]) Before(k K) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if t.root != nil {
-			t.descendBefore(t.root, k, yield)
+			descendBefore(t, t.root, k, yield)
 		}
 	}
 }
@@ -80,13 +80,13 @@ func (t *Tree[K, V]) Rank(k K) int {
 	}
 	rank := 0
 	for n.kids != nil {
-		i := t.child(n, k)
+		i := child(t, n, k)
 		for _, c := range n.counts[:i] {
 			rank += c
 		}
 		n = n.kids[i]
 	}
-	i, _ := t.search(n.keys, k)
+	i, _ := search(t, n.keys, k)
 	return rank + i
 }
 
@@ -108,9 +108,9 @@ func (t *Tree[K, V]) At(i int) (K, V) {
 	return n.keys[i], n.vals[i]
 }
 
-func (n *node[K, V]) ascend(yield func(K, V) bool) bool {
+func ascend[K, V any](n *node[K, V], yield func(K, V) bool) bool {
 	for _, kid := range n.kids {
-		if !kid.ascend(yield) {
+		if !ascend(kid, yield) {
 			return false
 		}
 	}
@@ -122,9 +122,9 @@ func (n *node[K, V]) ascend(yield func(K, V) bool) bool {
 	return true
 }
 
-func (n *node[K, V]) descend(yield func(K, V) bool) bool {
+func descend[K, V any](n *node[K, V], yield func(K, V) bool) bool {
 	for i := len(n.kids) - 1; i >= 0; i-- {
-		if !n.kids[i].descend(yield) {
+		if !descend(n.kids[i], yield) {
 			return false
 		}
 	}
@@ -136,9 +136,9 @@ func (n *node[K, V]) descend(yield func(K, V) bool) bool {
 	return true
 }
 
-func (t *Tree[K, V]) ascendFrom(n *node[K, V], k K, yield func(K, V) bool) bool {
+func ascendFrom[K, V any](t *Tree[K, V], n *node[K, V], k K, yield func(K, V) bool) bool {
 	if n.kids == nil {
-		first, _ := t.search(n.keys, k)
+		first, _ := search(t, n.keys, k)
 		for i := first; i < len(n.keys); i++ {
 			if !yield(n.keys[i], n.vals[i]) {
 				return false
@@ -146,21 +146,21 @@ func (t *Tree[K, V]) ascendFrom(n *node[K, V], k K, yield func(K, V) bool) bool 
 		}
 		return true
 	}
-	first := t.child(n, k)
-	if !t.ascendFrom(n.kids[first], k, yield) {
+	first := child(t, n, k)
+	if !ascendFrom(t, n.kids[first], k, yield) {
 		return false
 	}
 	for _, kid := range n.kids[first+1:] {
-		if !kid.ascend(yield) {
+		if !ascend(kid, yield) {
 			return false
 		}
 	}
 	return true
 }
 
-func (t *Tree[K, V]) descendBefore(n *node[K, V], k K, yield func(K, V) bool) bool {
+func descendBefore[K, V any](t *Tree[K, V], n *node[K, V], k K, yield func(K, V) bool) bool {
 	if n.kids == nil {
-		end, _ := t.search(n.keys, k)
+		end, _ := search(t, n.keys, k)
 		for i := end - 1; i >= 0; i-- {
 			if !yield(n.keys[i], n.vals[i]) {
 				return false
@@ -168,12 +168,12 @@ func (t *Tree[K, V]) descendBefore(n *node[K, V], k K, yield func(K, V) bool) bo
 		}
 		return true
 	}
-	last := t.child(n, k)
-	if !t.descendBefore(n.kids[last], k, yield) {
+	last := child(t, n, k)
+	if !descendBefore(t, n.kids[last], k, yield) {
 		return false
 	}
 	for i := last - 1; i >= 0; i-- {
-		if !n.kids[i].descend(yield) {
+		if !descend(n.kids[i], yield) {
 			return false
 		}
 	}

@@ -11,8 +11,8 @@ func New[K, V any](compare func(a, b K) int) *Owned[K, V] {
 }
 
 // Fork returns a tree of its own that begins with the rows of a view, of which it changes
-// nothing.
-func (t *Tree[K, V]) Fork() *Owned[K, V] {
+// nothing. As a method it would lead whoever meets a Tree to Owned.
+func Fork[K, V any](t *Tree[K, V]) *Owned[K, V] {
 	fork := &Owned[K, V]{*t}
 	fork.gen++
 	return fork
@@ -78,7 +78,7 @@ func (t *Owned[K, V]) Delete(k K) (old V, had bool) {
 // rightmost node of its level.
 func (t *Owned[K, V]) insert(n *node[K, V], k K, v V, last bool) (old V, had bool, right *node[K, V]) {
 	if n.kids == nil {
-		i, found := t.search(n.keys, k)
+		i, found := search(&t.Tree, n.keys, k)
 		if found {
 			old, n.vals[i] = n.vals[i], v
 			return old, true, nil
@@ -91,7 +91,7 @@ func (t *Owned[K, V]) insert(n *node[K, V], k K, v V, last bool) (old V, had boo
 		to.vals = insertAt(to.vals, i, v)
 		return old, false, right
 	}
-	i := t.child(n, k)
+	i := child(&t.Tree, n, k)
 	kid := t.own(n.kids[i])
 	n.kids[i] = kid
 	old, had, fresh := t.insert(kid, k, v, last && i == len(n.kids)-1)
@@ -140,7 +140,7 @@ func (t *Owned[K, V]) split(n *node[K, V], i int, last bool) (right, to *node[K,
 // remove deletes the row of k, if there is one, from below n, which the tree owns.
 func (t *Owned[K, V]) remove(n *node[K, V], k K) (old V, had bool) {
 	if n.kids == nil {
-		i, found := t.search(n.keys, k)
+		i, found := search(&t.Tree, n.keys, k)
 		if !found {
 			return old, false
 		}
@@ -149,7 +149,7 @@ func (t *Owned[K, V]) remove(n *node[K, V], k K) (old V, had bool) {
 		n.vals = deleteAt(n.vals, i)
 		return old, true
 	}
-	i := t.child(n, k)
+	i := child(&t.Tree, n, k)
 	kid := t.own(n.kids[i])
 	n.kids[i] = kid
 	if old, had = t.remove(kid, k); !had {
