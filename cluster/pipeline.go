@@ -1,10 +1,12 @@
 package cluster
 
 import (
+	"errors"
 	"sync"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/peer"
 )
 
@@ -16,7 +18,15 @@ const maxAnswers = 64
 // on one goroutine and reads answers on another, which ends first when a newer term is
 // seen; with every place in the pipeline taken, the first would then wait for ever, and
 // a shutdown with it.
-type transport struct{ *peer.Transport }
+//
+// It is silent while its node is stuck. Raft would go on with its heartbeats, and the others
+// could elect nobody until the process had ended.
+type transport struct {
+	*peer.Transport
+	guard *guard.Guard
+}
+
+var errStuck = errors.New("this node waits for its disk: another one may lead")
 
 var (
 	_ raft.Transport   = transport{}
@@ -24,13 +34,21 @@ var (
 	_ raft.WithClose   = transport{}
 )
 
+// AppendEntries sends entries, or a heartbeat.
+func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if t.guard.Stuck() {
+		return errStuck
+	}
+	return t.Transport.AppendEntries(id, target, a, resp)
+}
+
 // AppendEntriesPipeline opens a pipeline.
 func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
 	inner, err := t.Transport.AppendEntriesPipeline(id, target)
 	if err != nil {
 		return nil, err
 	}
-	p := &pipeline{AppendPipeline: inner, answers: make(chan raft.AppendFuture, maxAnswers), done: make(chan struct{})}
+	p := &pipeline{AppendPipeline: inner, guard: t.guard, answers: make(chan raft.AppendFuture, maxAnswers), done: make(chan struct{})}
 	p.wg.Go(p.pass)
 	return p, nil
 }
@@ -38,6 +56,7 @@ func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 // pipeline takes answers out of the one inside, whether raft reads them or not.
 type pipeline struct {
 	raft.AppendPipeline
+	guard   *guard.Guard
 	answers chan raft.AppendFuture
 	done    chan struct{}
 	once    sync.Once
@@ -57,6 +76,14 @@ func (p *pipeline) pass() {
 			return
 		}
 	}
+}
+
+// AppendEntries sends entries.
+func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
+	if p.guard.Stuck() {
+		return nil, errStuck
+	}
+	return p.AppendPipeline.AppendEntries(a, resp)
 }
 
 // Consumer gives the answers.

@@ -500,6 +500,21 @@ func TestFreezeLeaderDisk(t *testing.T) {
 	})
 }
 
+func TestLeaderWhoseDiskHangsIsReplacedWithoutItsEnd(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.stopAll()
+		l := c.leader()
+		c.mustPropose(l, "before")
+		time.Sleep(3 * time.Second) // it learns that the others are well
+		l.fs.Add(disk.Rule{Ops: disk.OpSync | disk.OpWrite, Do: disk.Hang})
+		defer l.kill(disk.KeepNone) // until here its watchdog ends nothing
+		if _, err := propose(c.others(l)[0], "meanwhile", 10*time.Second); err != nil {
+			c.mustPropose(c.others(l)[0], "once more") // an election may take so long that callers are sent away
+		}
+	})
+}
+
 // Raft does nothing while a write hangs, and so does not notice that another node leads.
 func TestLeaderWhoseDiskHangsServesNothingOld(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

@@ -89,6 +89,7 @@ type Guard struct {
 	base    time.Time
 	latched atomic.Pointer[latch]
 	leading atomic.Bool
+	stuck   atomic.Bool
 	paused  atomic.Int64 // nanoseconds in which the whole process stood still
 	kills   atomic.Int64
 	calls   [maxCalls]call

@@ -36,7 +36,7 @@ func (g *Guard) Run(ctx context.Context) error {
 
 // look warns of slow calls and kills the process for one that hangs.
 func (g *Guard) look() {
-	now := g.watched() + 1
+	now, stuck := g.watched()+1, false
 	for i := range g.calls {
 		c := &g.calls[i]
 		started := c.started.Load()
@@ -49,6 +49,7 @@ func (g *Guard) look() {
 		if c.started.Load() != started {
 			continue // it ended while we looked; op may be the next one's
 		}
+		stuck = stuck || op <= lastRaftOp && g.leads() && age >= limits.Kill/2
 		switch {
 		case age >= limits.Kill:
 			g.hang(op, age)
@@ -58,13 +59,21 @@ func (g *Guard) look() {
 			go g.opts.Log.Warn("storage is slow", "op", op.String(), "age", age)
 		}
 	}
+	g.stuck.Store(stuck)
 }
+
+// Stuck reports whether this node leads others that could do without it, and has waited for its
+// disk for half the time after which it ends.
+func (g *Guard) Stuck() bool { return g != nil && g.stuck.Load() }
+
+// leads stays true while the node is stuck: its clients wait for it, whoever has been elected.
+func (g *Guard) leads() bool { return g.leading.Load() || g.stuck.Load() }
 
 func (g *Guard) limits(op Op) Limits {
 	switch {
 	case op > lastRaftOp:
 		return g.opts.Background
-	case g.leading.Load():
+	case g.leads():
 		return g.opts.Leader
 	}
 	return g.opts.Follower
