@@ -24,8 +24,8 @@ const (
 	retryMin = 5 * time.Millisecond
 	retryMax = 200 * time.Millisecond
 	// doubtFor is how long a command may still turn up in the log, once the link that it was sent
-	// over has been replaced.
-	doubtFor = 500 * time.Millisecond
+	// over has been replaced. A link that breaks again and again costs its callers that each time.
+	doubtFor = 200 * time.Millisecond
 )
 
 // stage is how far an attempt has come.
