@@ -93,8 +93,8 @@ func TestWatchEndsQuietlyWhenInterrupted(t *testing.T) {
 	if err := c.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
-	if said, err := until("pawl:"), c.Wait(); said != "" || c.ProcessState.ExitCode() != exitInterrupted {
-		t.Errorf("got %q and %v, want no error and %d", said, err, exitInterrupted)
+	if said, err := until("pawl:"), c.Wait(); said != "" || c.ProcessState.ExitCode() != exitFailed {
+		t.Errorf("got %q and %v, want no error and %d", said, err, exitFailed)
 	}
 }
 

@@ -18,7 +18,7 @@ func newExecutionWatch(g *globals) *cobra.Command {
 		Use: "watch ID", Short: "Tell what changes in an execution, until it ends",
 		Long: `Tell what changes in an execution: first its state and that of its tasks, then each
 change as it comes, until it ends. There is no limit of time unless --timeout is given.
-The exit code is 7 if the execution ends without success, and 130 after ^C.`,
+The exit code is 7 if the execution ends without success, and 1 after ^C.`,
 		Example: "  pawl execution watch 00000000-0000-8…\n  pawl execution watch 00000000-0000-8… -o json", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := g.connect(cmd.Context(), quiet)

@@ -21,12 +21,10 @@ const (
 	exitUnreachable = 5
 	exitUnknown     = 6
 	exitExecution   = 7
-	// exitInterrupted is what shells give a command that ^C has ended.
-	exitInterrupted = 130
 )
 
 // errInterrupted ends a command without a message: who has interrupted it knows.
-var errInterrupted = &codedError{exitInterrupted, errors.New("interrupted")}
+var errInterrupted = &codedError{exitFailed, errors.New("interrupted")}
 
 // usageError is a mistake on the command line.
 type usageError struct{ err error }
