@@ -1,8 +1,8 @@
 // Numbers, times and names as people read them. The API leaves zero values out, so all take undefined.
 
-const numbers = new Intl.NumberFormat('en', { maximumFractionDigits: 1 })
-
-export const count = (n: number | string = 0): string => numbers.format(Number(n))
+/** Without Intl, whose first use loads the data of a locale and holds up the first page. */
+export const count = (n: number | string = 0): string =>
+  String(Number(Number(n).toFixed(1))).replace(/\B(?=(\d{3})+\b)/g, ',')
 
 export const plural = (n: number, noun: string): string => `${count(n)} ${noun}${n === 1 ? '' : 's'}`
 

@@ -32,16 +32,11 @@ export function History({ run }: { run: Inspected }) {
   )
 }
 
-const clock = new Intl.DateTimeFormat('en-GB', {
-  hour: '2-digit',
-  minute: '2-digit',
-  second: '2-digit',
-  fractionalSecondDigits: 3,
-})
+const clock = (at: Date) => `${at.toTimeString().slice(0, 8)}.${String(at.getMilliseconds()).padStart(3, '0')}`
 
 const Clock = ({ at }: { at: number }) => (
   <time class="mono muted" title={String(new Date(at))}>
-    {clock.format(at)}
+    {clock(new Date(at))}
   </time>
 )
 

@@ -11,7 +11,7 @@ import { Badge, Notice, Status } from '../ui/status'
 import { Pager, Table } from '../ui/table'
 import { command, ExecutionLink, Json, Time } from '../ui/text'
 
-const ownZone = Intl.DateTimeFormat().resolvedOptions().timeZone
+const ownZone = () => Intl.DateTimeFormat().resolvedOptions().timeZone
 
 function put(label: string, initial: string | object): Action {
   return {
@@ -29,12 +29,13 @@ function put(label: string, initial: string | object): Action {
   }
 }
 
-const create = put('New schedule', {
-  name: 'nightly',
-  cronExpression: '0 3 * * *',
-  zoneId: ownZone,
-  startWorkflowRequest: { name: 'greeting', input: {} },
-})
+const create = () =>
+  put('New schedule', {
+    name: 'nightly',
+    cronExpression: '0 3 * * *',
+    zoneId: ownZone(),
+    startWorkflowRequest: { name: 'greeting', input: {} },
+  })
 
 const State = ({ schedule }: { schedule: Schedule }) =>
   schedule.paused ? <Status of="PAUSED" /> : <Badge tone="good">Active</Badge>
@@ -50,7 +51,7 @@ function expressions(source?: string): string {
 export function SchedulesPage() {
   const live = useCall('Schedule.List', { cursor: useParams().cursor })
   return (
-    <Page title="Schedules" live={live} actions={<ActionButton action={create} />}>
+    <Page title="Schedules" live={live} actions={<ActionButton action={create()} />}>
       {live.data && (
         <Card>
           <Table
@@ -122,7 +123,7 @@ function Upcoming({ name }: { name: string }) {
       <Loaded live={useCall('Schedule.Next', { name, count: 10 })}>
         {({ runs = [] }) => {
           const zones = [...new Set(runs.map((run) => run.zoneId ?? 'UTC'))].join(', ')
-          const other = zones === ownZone ? 'UTC' : ownZone
+          const other = zones === ownZone() ? 'UTC' : ownZone()
           return (
             <Table
               rows={runs}
@@ -130,7 +131,7 @@ function Upcoming({ name }: { name: string }) {
               empty={<Empty>It will not run again.</Empty>}
               columns={[
                 [`Its zone: ${zones}`, (r) => inZone(r.time, r.zoneId)],
-                [other === ownZone ? `Yours: ${other}` : other, (r) => inZone(r.time, other)],
+                [other === ownZone() ? `Yours: ${other}` : other, (r) => inZone(r.time, other)],
                 ['From now', (r) => <Time of={r.time} />, 'number'],
               ]}
             />
