@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,13 +14,17 @@ import (
 )
 
 type benchFlags struct {
-	nodes, seconds, kills, waiting, timers int
-	flood                                  bool
-	profile, profiles, only                string
+	nodes, seconds, kills, waiting, timers, size int
+	soak                                         time.Duration
+	flood                                        bool
+	profile, profiles, only                      string
 }
 
 // maxBenchNodes is the largest cluster that has a use.
 const maxBenchNodes = 5
+
+// maxBenchSize is the widest fork that there may be.
+const maxBenchSize = 100_000
 
 func newBench(g *globals) *cobra.Command {
 	var f benchFlags
@@ -37,6 +42,8 @@ else it does: compare within one run, on a quiet machine.`,
 	c.Flags().IntVar(&f.kills, "kills", 10, "leaders to kill for the gap; 0 leaves it out")
 	c.Flags().IntVar(&f.waiting, "waiting", 100_000, "waiting executions to measure memory with; 0 leaves it out")
 	c.Flags().IntVar(&f.timers, "timers", 50_000, "timers that are due at one moment, beside a load; 0 leaves them out")
+	c.Flags().IntVar(&f.size, "size", 20_000, "tasks of a fork and executions of a backlog; 0 leaves them out, with reads and large payloads")
+	c.Flags().DurationVar(&f.soak, "soak", 0, "repeat the fullest load for so long, and kill a node after each")
 	c.Flags().BoolVar(&f.flood, "flood", true, "ask for three times what the servers can do")
 	c.Flags().StringVar(&f.profile, "profile", "fast", "lan, fast or wan")
 	c.Flags().StringVar(&f.profiles, "profiles", "", "folder to write processor profiles of each node into")
@@ -51,6 +58,9 @@ func runBench(cmd *cobra.Command, g *globals, f benchFlags) error {
 	if f.nodes < 1 || f.nodes > maxBenchNodes {
 		return &usageError{fmt.Errorf("--nodes: found %d, want 1 to %d", f.nodes, maxBenchNodes)}
 	}
+	if f.size < 0 || f.size > maxBenchSize {
+		return &usageError{fmt.Errorf("--size: found %d, want 0 to %d", f.size, maxBenchSize)}
+	}
 	dir, err := os.MkdirTemp("", "pawl-bench-")
 	if err != nil {
 		return err
@@ -64,6 +74,7 @@ func runBench(cmd *cobra.Command, g *globals, f benchFlags) error {
 	b := &load.Bench{
 		Fleet: servers, Worker: []string{"bench", "worker"}, Talk: cmd.ErrOrStderr(),
 		Seconds: f.seconds, Only: f.only, Kills: f.kills, Waiting: f.waiting, Timers: f.timers, Flood: f.flood, Profiles: f.profiles,
+		Size: f.size, Soak: f.soak,
 	}
 	out, err := b.Measure(cmd.Context())
 	if err != nil {
@@ -81,6 +92,21 @@ func figuresText(f *load.Figures) string {
 	if loads := slices.Concat(f.Loads, f.REST); len(loads) > 0 {
 		writeLoads(&b, loads)
 	}
+	if len(f.Soak) > 0 {
+		writeSoak(&b, f.Soak)
+	}
+	m := f.Machine
+	fmt.Fprintf(&b, "this machine: sync %.3f ms, round trip %.3f ms, 1,000 payloads decoded %.2f ms\n", m.Sync, m.Trip, m.JSON)
+	if n := len(f.Loads); n > 0 {
+		fmt.Fprintf(&b, "against it: one at a time %.1f times 8 syncs and 8 trips; at %d in flight a step costs the nodes %.0f decodings\n",
+			f.Loads[0].Millis.P50/m.Floor(), f.Loads[n-1].InFlight, 1000*f.Loads[n-1].NodesCPU/m.JSON)
+	}
+	if s := f.Shapes; s != nil {
+		fmt.Fprintf(&b, "%d in flight: %.0f steps/s with a get and a list for each execution, %.0f with payloads of %d KiB\n",
+			s.Reading.InFlight, s.Reading.StepsPerSec, s.Large.StepsPerSec, load.LargePayload>>10)
+		fmt.Fprintf(&b, "a fork of %d: %.0f steps/s, %.0f at a tenth of the width\n", s.Size, s.WideFork, s.NarrowFork)
+		fmt.Fprintf(&b, "a backlog of %d: a tenth has ended after %.1f s, all after %.1f s\n", s.Size, s.BacklogTenth, s.Backlog)
+	}
 	if o := f.Overload; o != nil {
 		fmt.Fprintf(&b, "three times too much: %.0f executions/s ended, %.0f at most; %d of %d starts refused, %d without Retry-After; 10 s later p50 %.2f ms, %.2f before\n",
 			o.Goodput, o.Capacity, o.Refused, o.Asked, o.Silent, o.After, o.Before)
@@ -96,6 +122,8 @@ func figuresText(f *load.Figures) string {
 			r.Executions, r.FirstStarts, r.LastStarts, r.MemoryMB, r.BareMB, f.BytesPerWaiting)
 		fmt.Fprintf(&b, "all nodes killed: ready again after %.1f s, with %.0f MB\n", r.ReadySeconds, r.AgainMB)
 	}
+	fmt.Fprintf(&b, "%d executions in all: a list with counts %.1f ms, a word that is nowhere %.1f ms (all looked at: %s)\n",
+		f.Search.Executions, f.Search.List, f.Search.Text, yesNo(!f.Search.Partial))
 	fmt.Fprintf(&b, "binary %.1f MB\n", float64(f.BinaryBytes)/1e6)
 	return b.String()
 }
@@ -109,6 +137,16 @@ func writeLoads(b *strings.Builder, loads []load.Load) {
 		}
 		t.row(through, fmt.Sprint(l.InFlight), fmt.Sprintf("%.0f", l.StepsPerSec), fmt.Sprintf("%.2f", l.Millis.P50), fmt.Sprintf("%.2f", l.Millis.P99),
 			fmt.Sprintf("%.3f", l.NodesCPU), fmt.Sprintf("%.3f", l.OthersCPU), fmt.Sprintf("%.2f", l.Flushes))
+	}
+	_ = t.flush() // into memory
+	b.WriteByte('\n')
+}
+
+func writeSoak(b *strings.Builder, rounds []load.Round) {
+	t := newTable(b, "ROUND", "STEPS/S", "P50 MS", "P99 MS", "MEMORY MB", "READY AFTER A KILL, S")
+	for i, r := range rounds {
+		t.row(fmt.Sprint(i+1), fmt.Sprintf("%.0f", r.StepsPerSec), fmt.Sprintf("%.0f", r.Millis.P50), fmt.Sprintf("%.0f", r.Millis.P99),
+			fmt.Sprintf("%.0f", r.MemoryMB), fmt.Sprintf("%.1f", r.ReadySeconds))
 	}
 	_ = t.flush() // into memory
 	b.WriteByte('\n')

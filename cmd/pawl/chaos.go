@@ -96,7 +96,7 @@ when a fault was not seen at work, and 1 when it could not be done.`,
 	c.Flags().DurationVar(&f.memory, "memory", 0, "how long executions stay in memory after their end, 1s to 24h; 0 for the usual")
 	c.Flags().StringSliceVar(&f.nemesis, "nemesis", f.nemesis, "what goes wrong, comma separated")
 	c.Flags().StringSliceVar(&f.workload, "workload", f.workload, "what clients do, comma separated, or none")
-	c.Flags().Uint32Var(&f.footprint, "footprint", chaosFootprint, "how many `MiB` of memory a node may take; 0 for any number")
+	c.Flags().Uint32Var(&f.footprint, "footprint", usualFootprint(), "how many `MiB` of memory a node may take; 0 for any number")
 	c.Flags().BoolVar(&f.swarm, "swarm", false, "draw some of --nemesis and --workload by the seed")
 	c.Flags().StringSliceVar(&f.definitions, "definition", nil, "files with a workflow of yours and its task types")
 	c.Flags().StringVar(&f.input, "input", f.input, "input of that workflow: a JSON object, @FILE, or - for standard input")
@@ -186,11 +186,18 @@ func (f *chaosFlags) own(cmd *cobra.Command) (*workload.Own, error) {
 const (
 	// chaosPace is the time between the starts of two orders.
 	chaosPace = 100 * time.Millisecond
-	// chaosFootprint, in MiB, is well above what a node takes for all workloads at once.
-	chaosFootprint = 1024
 	// chaosRest bounds what comes after the load: executions end, and nodes are compared.
 	chaosRest = 5 * time.Minute
 )
+
+// usualFootprint, in MiB, is well above what a node takes for all workloads at once. One that can be
+// broken from inside also holds a copy of its disk, which grows with the length of a run.
+func usualFootprint() uint32 {
+	if canBreak {
+		return 0
+	}
+	return 1024
+}
 
 func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) error {
 	if f.seed == 0 {
@@ -279,7 +286,7 @@ func (f *chaosFlags) command() string {
 	if f.patience != servedWithin {
 		out += fmt.Sprintf(" --patience %s", f.patience)
 	}
-	if f.footprint != chaosFootprint {
+	if f.footprint != usualFootprint() {
 		out += fmt.Sprintf(" --footprint %d", f.footprint)
 	}
 	if f.memory != 0 {

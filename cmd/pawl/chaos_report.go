@@ -106,7 +106,11 @@ func reportText(rep *chaos.Report) string {
 	b.WriteByte('\n')
 	promises := newTable(&b, "PROMISE", "OF", "CHECKED", "HELD")
 	for _, p := range rep.Promises {
-		promises.row(p.Promise, p.Workload, fmt.Sprint(p.Checked), yesNo(len(p.Broken) == 0))
+		held := yesNo(len(p.Broken) == 0)
+		if p.Checked == 0 && len(p.Broken) == 0 {
+			held = string(chaos.NotProven)
+		}
+		promises.row(p.Promise, p.Workload, fmt.Sprint(p.Checked), held)
 	}
 	_ = promises.flush()
 	found, told := rep.Sharp()

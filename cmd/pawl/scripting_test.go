@@ -161,7 +161,7 @@ var besideTheTour = map[string]string{
 	"server": "prints its log alone", "sandbox": "prints what its command does", "execution watch": "is a stream",
 	"dev": "startDev", "demo": "TestDemoLosesNothingWhileLeadersAreKilled", "doctor": "TestDoctorSaysWhatToMend",
 	"chaos run": "TestChaosBreaksACutAndAKilledNodeAndReports", "chaos check": "TestChaosBreaksACutAndAKilledNodeAndReports",
-	"bench": "takes minutes", "chaos doctor": "takes minutes",
+	"bench": "TestBenchTakesItsFigures", "chaos doctor": "takes minutes",
 	"worker run":     "TestWorkerSaysWhatItServesAndWhatFailed",
 	"cluster demote": "TestCommandsForNodes", "cluster remove": "TestCommandsForNodes",
 	"node rebuild": "TestCommandsForNodes", "node recover": "TestCommandsForNodes",

@@ -13,7 +13,6 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -26,16 +25,18 @@ import (
 
 // Bench is one measurement. Its exported fields are set before Measure is called.
 type Bench struct {
-	Fleet    *fleet.Fleet // runs nothing yet, and is left up
-	Worker   []string     // starts a process that calls Work until it is killed
-	Seconds  int          // how long each load lasts
-	Only     string       // "native" or "rest" leaves out the other loads, "waiting" both; empty is all
-	Kills    int          // leaders to kill for the gap; 0 leaves it out
-	Waiting  int          // waiting executions to measure memory with; 0 leaves it out
-	Timers   int          // timers that are due at one moment; 0 leaves them out
-	Flood    bool         // ask for more than the servers can do
-	Profiles string       // folder for processor profiles of each node, none when empty
-	Talk     io.Writer    // is told what is measured
+	Fleet    *fleet.Fleet  // runs nothing yet, and is left up
+	Worker   []string      // starts a process that calls Work until it is killed
+	Seconds  int           // how long each load lasts
+	Only     string        // "native" or "rest" leaves out the other loads, "waiting" both; empty is all
+	Kills    int           // leaders to kill for the gap; 0 leaves it out
+	Waiting  int           // waiting executions to measure memory with; 0 leaves it out
+	Timers   int           // timers that are due at one moment; 0 leaves them out
+	Size     int           // of a fork and a backlog; 0 leaves out all of Shapes
+	Soak     time.Duration // how long loads follow each other, to see what grows
+	Flood    bool          // ask for more than the servers can do
+	Profiles string        // folder for processor profiles of each node, none when empty
+	Talk     io.Writer     // is told what is measured
 
 	client *pawl.Client
 	worker *exec.Cmd
@@ -52,8 +53,10 @@ const (
 	payload = 256
 )
 
-func input() []byte {
-	return []byte(`{"p":"` + strings.Repeat("x", payload-len(`{"p":""}`)) + `"}`)
+func input() []byte { return inputOf(payload) }
+
+func inputOf(size int) []byte {
+	return []byte(`{"p":"` + strings.Repeat("x", size-len(`{"p":""}`)) + `"}`)
 }
 
 // quiet keeps what clients tell of nodes that are down out of the log.
@@ -61,6 +64,10 @@ var quiet = pawl.WithLogger(slog.New(slog.DiscardHandler))
 
 // Measure starts the servers and a worker and takes all figures. It is called once.
 func (b *Bench) Measure(ctx context.Context) (*Figures, error) {
+	machine, err := measureMachine(b.Fleet.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("measure the machine: %w", err)
+	}
 	if err := b.Fleet.Start(ctx); err != nil {
 		return nil, err
 	}
@@ -70,12 +77,12 @@ func (b *Bench) Measure(ctx context.Context) (*Figures, error) {
 	}
 	defer c.Close()
 	b.client = c
-	for _, source := range []string{threeSteps, restDefinition, noStep, waiting, timed} {
+	for _, source := range []string{threeSteps, restDefinition, noStep, waiting, timed, fanned} {
 		if err := c.Apply(ctx, []byte(source)); err != nil {
 			return nil, err
 		}
 	}
-	out := &Figures{}
+	out := &Figures{Machine: machine}
 	if info, err := os.Stat(b.Fleet.Program); err == nil {
 		out.BinaryBytes = info.Size()
 	}
@@ -88,31 +95,40 @@ func (b *Bench) Measure(ctx context.Context) (*Figures, error) {
 		_ = b.worker.Process.Kill() // an error says that it has ended
 		_ = b.worker.Wait()
 	}()
-	if b.Only == "" || b.Only == "native" {
-		for _, inFlight := range []int{1, 64, 512} {
-			fmt.Fprintf(b.Talk, "%d in flight for %d s\n", inFlight, b.Seconds)
-			l, err := b.load(ctx, inFlight)
-			if err != nil {
-				return nil, err
-			}
-			out.Loads = append(out.Loads, l)
-		}
-	}
-	if b.Only == "" || b.Only == "rest" {
-		if err := b.doors(ctx, out); err != nil {
-			return nil, err
-		}
-	}
-	rest := []func(context.Context, *Figures) error{b.atRest, b.gaps}
-	if b.Only != "waiting" {
-		rest = slices.Insert(rest, 0, b.overload, b.timers)
-	}
-	for _, measure := range rest {
+	for _, measure := range b.parts() {
 		if err := measure(ctx, out); err != nil {
 			return nil, err
 		}
 	}
-	return out, nil
+	out.Search, err = b.search(ctx)
+	return out, err
+}
+
+// part takes some of the figures.
+type part func(context.Context, *Figures) error
+
+func (b *Bench) parts() []part {
+	loads := map[string][]part{
+		"":       {b.native, b.doors, b.shapes, b.overload, b.timers},
+		"native": {b.native, b.overload, b.timers},
+		"rest":   {b.doors, b.overload, b.timers},
+	}
+	return append(loads[b.Only], b.soak, b.atRest, b.gaps)
+}
+
+// How many executions are in flight.
+const usualLoad, mostLoad = 64, 512
+
+func (b *Bench) native(ctx context.Context, out *Figures) error {
+	for _, inFlight := range []int{1, usualLoad, mostLoad} {
+		fmt.Fprintf(b.Talk, "%d in flight for %d s\n", inFlight, b.Seconds)
+		l, err := b.load(ctx, inFlight)
+		if err != nil {
+			return err
+		}
+		out.Loads = append(out.Loads, l)
+	}
+	return nil
 }
 
 // warmUp is how long a load runs before it is measured.
@@ -124,7 +140,10 @@ func (b *Bench) load(ctx context.Context, inFlight int) (Load, error) {
 	if err != nil {
 		return Load{}, err
 	}
-	l, err := b.run(ctx, "", inFlight, func(ctx context.Context) error { return one(ctx, s, "bench") })
+	l, err := b.run(ctx, "", inFlight, func(ctx context.Context) error {
+		_, err := carry(ctx, s, "bench", input())
+		return err
+	})
 	return l, errors.Join(err, s.Close(ctx))
 }
 
@@ -174,20 +193,20 @@ func (b *Bench) run(ctx context.Context, name string, inFlight int, one func(con
 	return summary(inFlight, took, elapsed, before, after), nil
 }
 
-// one carries one execution from start to end.
-func one(ctx context.Context, s *pawl.Session, name string) error {
-	p, err := s.Start(ctx, name, 0, input())
+// carry takes one execution from start to end, and gives its id.
+func carry(ctx context.Context, s *pawl.Session, name string, input []byte) (string, error) {
+	p, err := s.Start(ctx, name, 0, input)
 	if err != nil {
-		return err
+		return "", err
 	}
 	end, err := p.Ended(ctx)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if end.Status != pawl.Completed {
-		return fmt.Errorf("execution %s is %s: %s", end.ID, end.Status, end.Reason)
+		return "", fmt.Errorf("execution %s is %s: %s", end.ID, end.Status, end.Reason)
 	}
-	return nil
+	return end.ID, nil
 }
 
 func wait(ctx context.Context, d time.Duration) {
@@ -207,9 +226,8 @@ func Work(ctx context.Context, addresses []string) error {
 	}
 	defer c.Close()
 	w := pawl.NewWorker(c, pawl.WithConcurrency(1024))
-	answer := json.RawMessage(input())
 	for _, name := range []string{"bench_1", "bench_2", "bench_3"} {
-		pawl.Handle(w, name, func(context.Context, *pawl.Task[json.RawMessage]) (json.RawMessage, error) { return answer, nil })
+		pawl.Handle(w, name, func(_ context.Context, t *pawl.Task[json.RawMessage]) (json.RawMessage, error) { return t.Input, nil })
 	}
 	return w.Run(ctx)
 }

@@ -7,9 +7,13 @@ import (
 
 // Figures is what a benchmark found.
 type Figures struct {
-	Loads []Load `json:"loads"`
-	REST  []Load `json:"rest"`
-	// Overload and Timers are nil when they were left out.
+	Machine Machine `json:"machine"`
+	Search  Search  `json:"search"`
+	Soak    []Round `json:"soak,omitempty"`
+	Loads   []Load  `json:"loads"`
+	REST    []Load  `json:"rest"`
+	// These three are nil when they were left out.
+	Shapes   *Shapes   `json:"shapes,omitempty"`
 	Overload *Overload `json:"overload,omitempty"`
 	Timers   *Timers   `json:"timers,omitempty"`
 	// GapP50 and GapMax are from the SIGKILL of a leader to the first acknowledgement
@@ -46,13 +50,16 @@ type Load struct {
 
 func summary(inFlight int, took []time.Duration, elapsed time.Duration, before, after meter) Load {
 	slices.Sort(took)
+	if len(took) == 0 {
+		return Load{InFlight: inFlight, Flushes: -1}
+	}
 	steps := float64(3 * len(took))
 	l := Load{InFlight: inFlight, Executions: len(took), StepsPerSec: steps / elapsed.Seconds()}
 	l.Millis.P50, l.Millis.P99 = quantile(took, 0.5), quantile(took, 0.99)
 	l.NodesCPU = 1000 * (after.nodes - before.nodes).Seconds() / steps
 	l.OthersCPU = 1000 * (after.others - before.others).Seconds() / steps
 	l.Flushes = -1
-	if before.flushes >= 0 && len(took) > 0 {
+	if before.flushes >= 0 {
 		l.Flushes = float64(after.flushes-before.flushes) / float64(len(took))
 	}
 	return l

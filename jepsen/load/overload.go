@@ -39,7 +39,7 @@ func (b *Bench) overload(ctx context.Context, out *Figures) error {
 	if !b.Flood {
 		return nil
 	}
-	calm, err := b.load(ctx, timerLoad)
+	calm, err := b.load(ctx, usualLoad)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (b *Bench) overload(ctx context.Context, out *Figures) error {
 	}
 	o.Goodput = (after - before) / time.Since(began).Seconds()
 	wait(ctx, restAfter)
-	if calm, err = b.load(ctx, timerLoad); err != nil {
+	if calm, err = b.load(ctx, usualLoad); err != nil {
 		return err
 	}
 	o.After, out.Overload = calm.Millis.P50, o

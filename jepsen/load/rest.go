@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -33,15 +34,16 @@ func (b *Bench) doors(ctx context.Context, out *Figures) error {
 	if err != nil {
 		return err
 	}
-	follower := b.Fleet.Nodes[0]
-	if follower == leader {
-		follower = b.Fleet.Nodes[1]
-	}
-	for _, door := range []struct {
+	type door struct {
 		name string
 		node *fleet.Node
-	}{{"leader", leader}, {"follower", follower}} {
-		for _, inFlight := range []int{1, 64} {
+	}
+	doors := []door{{"leader", leader}}
+	if i := slices.IndexFunc(b.Fleet.Nodes, func(n *fleet.Node) bool { return n != leader }); i >= 0 {
+		doors = append(doors, door{"follower", b.Fleet.Nodes[i]})
+	}
+	for _, door := range doors {
+		for _, inFlight := range []int{1, usualLoad} {
 			fmt.Fprintf(b.Talk, "REST through the %s, %d in flight for %d s\n", door.name, inFlight, b.Seconds)
 			l, err := b.door(ctx, door.node, inFlight)
 			if err != nil {

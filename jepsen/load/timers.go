@@ -11,13 +11,9 @@ import (
 const timed = `{"name":"bench_timer","version":1,"schemaVersion":2,"tasks":[
  {"name":"w","taskReferenceName":"w","type":"WAIT","inputParameters":{"until":"${workflow.input.until}"}}]}`
 
-const (
-	// timerLoad is how many executions are in flight beside the timers.
-	timerLoad = 64
-	// armRate is how many timers a second are armed at least: fewer, and they would be over before
-	// the last is there.
-	armRate = 1000
-)
+// armRate is how many timers a second are armed at least: fewer, and they would be over before
+// the last is there.
+const armRate = 1000
 
 // Timers is what timers that are due at one moment take, and what they leave to others.
 type Timers struct {
@@ -32,11 +28,11 @@ func (b *Bench) timers(ctx context.Context, out *Figures) error {
 	if b.Timers == 0 {
 		return nil
 	}
-	alone, err := b.load(ctx, timerLoad)
+	alone, err := b.load(ctx, usualLoad)
 	if err != nil {
 		return err
 	}
-	at := time.Now().Add(time.Duration(b.Timers/armRate) * time.Second).UTC().Truncate(time.Minute).Add(time.Minute)
+	at := time.Now().Add(2*warmUp + time.Duration(b.Timers/armRate)*time.Second).UTC().Truncate(time.Minute).Add(time.Minute)
 	fmt.Fprintf(b.Talk, "%d timers for %s\n", b.Timers, at.Format(time.TimeOnly))
 	before, err := b.running(ctx)
 	if err != nil {
@@ -55,14 +51,14 @@ func (b *Bench) timers(ctx context.Context, out *Figures) error {
 		wait(ctx, time.Until(at))
 		for {
 			n, err := b.running(ctx)
-			if took = time.Since(at); err != nil || n <= before+2*timerLoad { // those beside them, as a view of a moment ago may show them
+			if took = time.Since(at); err != nil || n <= before+2*usualLoad { // those beside them, as a view of a moment ago may show them
 				fired <- err
 				return
 			}
 			wait(ctx, 250*time.Millisecond)
 		}
 	}()
-	beside, err := b.load(ctx, timerLoad)
+	beside, err := b.load(ctx, usualLoad)
 	if err := errors.Join(err, <-fired); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package nemesis
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -75,8 +76,8 @@ func (n *Network) carry(from, to string, in, out net.Conn) {
 	go func() {
 		defer close(way)
 		var free time.Time // when a narrow wire has room again
+		b := make([]byte, pieceSize)
 		for {
-			b := make([]byte, pieceSize)
 			count, err := in.Read(b)
 			f, _ := n.fault(from, to)
 			due := time.Now().Add(f.Delay)
@@ -90,7 +91,7 @@ func (n *Network) carry(from, to string, in, out net.Conn) {
 				free = free.Add(time.Duration(count) * time.Second / time.Duration(f.Rate))
 				due = free
 			}
-			way <- piece{b[:count], due, err}
+			way <- piece{bytes.Clone(b[:count]), due, err}
 			if err != nil {
 				return
 			}

@@ -8,7 +8,7 @@
 // late. When the last fault is over, all has to come to its end with nobody's help.
 //
 // Each State is compared with those of the other nodes, and looked over by Verify after every
-// fourth entry and at the end. The ledger holds what clients and workers were told against what
+// entry and at the end. The ledger holds what clients and workers were told against what
 // became of it.
 //
 //	make sim                                                   # new seeds for a minute

@@ -77,10 +77,8 @@ func (l *ledger) applied(n *node, e *fsm.Entry, b fsm.Batch) {
 	l.top, l.digests[i] = i, d
 	l.w.figures.entries++
 	l.w.figures.commands += len(e.Commands)
-	if i%verifyEvery == 0 {
-		if err := n.state.Verify(fsm.Touched); err != nil {
-			l.w.fail("entry %d: %v", i, err)
-		}
+	if err := n.state.Verify(fsm.Touched); err != nil {
+		l.w.fail("entry %d: %v", i, err)
 	}
 	if len(e.Commands) > 0 {
 		if c, ok := e.Commands[0].Body.(*fsm.BeginTerm); ok && c.Gap > 1000 {
@@ -115,9 +113,6 @@ func (l *ledger) extended(e *fsm.Entry, now fsm.Millis) {
 		}
 	}
 }
-
-// verifyEvery is how many entries come between two looks at the records that the last changed.
-const verifyEvery = 4
 
 func (l *ledger) event(e *fsm.Event, now fsm.Millis) {
 	id := fsm.TaskID{Exec: e.Exec, Serial: e.Serial}

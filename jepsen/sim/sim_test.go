@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 
 // TestEverySeedHolds plays a short scenario for each of many seeds.
 func TestEverySeedHolds(t *testing.T) {
-	first, runs := seed.Of(t), seed.Runs(t, 1000)
+	first, runs := seed.Of(t), seed.Runs(t, 2000)
 	total := many(t, first, func(i uint64) bool { return i < runs })
 	t.Logf("%d seeds: %+v", runs, total)
 	if runs >= 1000 && (total.voids == 0 || total.lost == 0 || total.restored == 0 || total.restarts == 0 || total.expired == 0 || total.unknown == 0) {

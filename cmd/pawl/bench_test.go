@@ -1,0 +1,23 @@
+package main
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+
+	"github.com/pawlhq/pawl/jepsen/load"
+)
+
+// How large the figures are is up to the machine.
+func TestBenchTakesItsFigures(t *testing.T) {
+	got := runWithin(t, 5*time.Minute, nil, "", "bench", "-o", "json", "--nodes", "1", "--profile", "lan", "--seconds", "1",
+		"--size", "50", "--soak", "1s", "--kills", "0", "--waiting", "0", "--timers", "0", "--flood=false")
+	var f load.Figures
+	if err := json.Unmarshal([]byte(got.out), &f); err != nil {
+		t.Fatalf("%v: %+v", err, got)
+	}
+	if len(f.Loads) != 3 || len(f.REST) != 2 || len(f.Soak) != 1 || f.Machine.JSON <= 0 || f.Shapes.WideFork <= 0 ||
+		f.Shapes.BacklogTenth > f.Shapes.Backlog || f.Search.Executions < 50+int64(f.Loads[2].Executions) {
+		t.Errorf("got\n%swant all that was asked for, and every execution counted", figuresText(&f))
+	}
+}
