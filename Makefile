@@ -122,7 +122,7 @@ CHAOS_FOR = 1m
 
 chaos: ## real servers under four kinds of faults, each for CHAOS_FOR; only a broken promise is a failure
 	$(GO) build -tags faults -ldflags='$(STAMP)' -o bin/pawl-faults ./cmd/pawl
-	for faults in $(CHAOS); do bin/pawl-faults chaos run --duration $(CHAOS_FOR) --nemesis $$faults --seed 1 --patience 15s --memory 1s --workload $(CHAOS_WORK) || [ $$? != 8 ] || exit 1; done
+	for faults in $(CHAOS); do bin/pawl-faults chaos run --duration $(CHAOS_FOR) --nemesis $$faults --seed 1 --patience 15s --memory 1s --footprint 1024 --workload $(CHAOS_WORK) || [ $$? != 8 ] || exit 1; done
 
 RELEASED = 897863e
 
@@ -186,13 +186,27 @@ $(CLIENTS)/java/target/ready: $(CLIENTS)/java/pom.xml
 	JAVA_HOME=$(JAVA_21) mvn -B -ntp -q -f $(CLIENTS)/java test -DskipTests
 	touch $@
 
-.PHONY: quickstarts quickstart-python quickstart-typescript quickstart-python-packages quickstart-typescript-packages
+.PHONY: quickstarts quickstart-python quickstart-typescript quickstart-go quickstart-java \
+  quickstart-python-packages quickstart-typescript-packages quickstart-go-packages quickstart-java-packages
 
 QUICK = examples/quickstart
-# TYPE_PAGES types what pages of docs/quickstart say. That of Go is part of make test.
+# TYPE_PAGES types what pages of docs/quickstart say. That of Pawl's own SDK is part of make test.
 TYPE_PAGES = PATH="$(CURDIR)/$(CLIENTS)/python/.venv/bin:$$PATH" $(GO) test -vet=off -count=1 -run QuickStartsRun ./cmd/pawl $(REWRITE) -quickstarts
 
-quickstarts: quickstart-python quickstart-typescript ## the quick starts that need more than Go
+quickstarts: quickstart-python quickstart-typescript quickstart-go quickstart-java ## the quick starts that download packages
+
+quickstart-go: quickstart-go-packages ## that with Conductor's Go SDK
+	cd $(QUICK)/conductor-go && $(GO) vet ./... && $(STATICCHECK)
+	$(TYPE_PAGES) conductor-go
+
+quickstart-go-packages:
+	$(GO) -C $(QUICK)/conductor-go mod download
+
+quickstart-java: quickstart-java-packages ## that with its Java SDK; needs Maven and Java 21
+	JAVA_HOME=$(JAVA_21) $(TYPE_PAGES) conductor-java
+
+quickstart-java-packages: conductor-java-packages
+	JAVA_HOME=$(JAVA_21) mvn -B -ntp -q -f $(QUICK)/conductor-java exec:help
 
 # Conductor's SDK for Python declares no types.
 quickstart-python: quickstart-python-packages ## those in Python, checked by mypy; needs Python 3.10 with venv
