@@ -115,7 +115,7 @@ func Open(o Options) (*Store, error) {
 // load reads what the folder holds.
 func (s *Store) load() error {
 	if !s.looks {
-		if err := os.MkdirAll(s.dir, disk.FolderPerm); err != nil {
+		if err := errors.Join(os.MkdirAll(s.dir, disk.FolderPerm), syncFolder(filepath.Dir(s.dir))); err != nil {
 			return err
 		}
 	}
