@@ -52,8 +52,8 @@ func Open(data string) (*Breaker, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := disk.Faulty(withoutVotes{fs}, disk.Plan{Seed: uint64(time.Now().UnixNano())})
-	b := &Breaker{FS: withVotes{f, fs}, fs: f, path: orderPath(data)}
+	f := disk.Faulty(withoutBolt{fs}, disk.Plan{Seed: uint64(time.Now().UnixNano())})
+	b := &Breaker{FS: withBolt{f, fs}, fs: f, path: orderPath(data)}
 	for _, old := range []string{b.path, b.path + feltSuffix} { // of an earlier process
 		if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err

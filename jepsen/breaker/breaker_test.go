@@ -53,3 +53,21 @@ func TestDiskAndClockAreBrokenAsOrderedAndHealed(t *testing.T) {
 	order("")
 	eventually(t, "the clock is right", func() bool { return time.Until(b.Wall()) < time.Minute })
 }
+
+func TestPowerCutSparesWhatBoltHasSynced(t *testing.T) {
+	for _, name := range []string{"raft/stable.db", "history/1.history"} {
+		data := filepath.Join(t.TempDir(), "n1")
+		if err := os.MkdirAll(filepath.Join(data, "raft"), disk.FolderPerm); err != nil {
+			t.Fatal(err)
+		}
+		b, err := Open(data)
+		file := filepath.Join(data, name)
+		if err := errors.Join(err, os.MkdirAll(filepath.Dir(file), disk.FolderPerm), os.WriteFile(file, []byte("kept"), disk.FilePerm)); err != nil {
+			t.Fatal(err)
+		}
+		b.fs.Crash(disk.KeepNone)
+		if got, err := os.ReadFile(file); string(got) != "kept" {
+			t.Errorf("%s: got %q and %v, want it kept", name, got, err)
+		}
+	}
+}
