@@ -197,6 +197,7 @@ func (l *Leadership) step(ctx context.Context) {
 		l.lose()
 		held = 0
 	}
+	l.guard.Leading(ok && l.members.expendable()) // from the election on: the first write of a term may hang too
 	switch {
 	case !ok:
 	case held == 0 || !asked:
@@ -204,7 +205,6 @@ func (l *Leadership) step(ctx context.Context) {
 	case opened != 0 && l.openIn.Load() == 0:
 		l.open(ctx, term, opened)
 	case l.openIn.Load() != 0:
-		l.guard.Leading(l.members.expendable())
 		l.upgrade()
 	}
 }
@@ -261,7 +261,6 @@ func (l *Leadership) open(ctx context.Context, term, index uint64) {
 	l.proposer.open(term)
 	l.announce(n, l.members.others())
 	poke(l.members.changed)
-	l.guard.Leading(l.members.expendable())
 	l.log.Info("leading", "term", term, "index", index)
 }
 

@@ -515,6 +515,22 @@ func TestLeaderWhoseDiskHangsIsReplacedWithoutItsEnd(t *testing.T) {
 	})
 }
 
+func TestLeaderWhoseDiskHangsFromItsElectionOnIsReplaced(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.stopAll()
+		l := c.leader()
+		next := c.others(l)[0]
+		time.Sleep(10 * time.Second)                                           // all have the same log
+		next.fs.Add(disk.Rule{Ops: disk.OpSync, Name: "tmp-*", Do: disk.Hang}) // as its segment was opened; it can still vote
+		defer next.kill(disk.KeepNone)
+		id := next.p.Node.String()
+		l.p.Raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id))
+		c.until(3*time.Second, "silence", next.p.Guard.Stuck)
+		c.mustPropose(l, "after")
+	})
+}
+
 // Raft does nothing while a write hangs, and so does not notice that another node leads.
 func TestLeaderWhoseDiskHangsServesNothingOld(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
