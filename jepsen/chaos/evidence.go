@@ -46,7 +46,7 @@ func (e *Evidence) acks() []int64 {
 	}
 	if e.History != nil {
 		for _, o := range e.History.Ops {
-			if o.Outcome == workload.Done {
+			if o.Outcome == workload.Done && o.Call() {
 				out = append(out, e.History.Began+o.To/1000)
 			}
 		}
@@ -124,7 +124,7 @@ func (e *Evidence) waits(h *workload.History) workload.Finding {
 	f := workload.Finding{Workload: "all", Promise: fmt.Sprintf("Every client is served again within %s by the nodes that can", e.Patience), Broken: []string{}}
 	var longest time.Duration
 	for _, o := range h.Ops {
-		if o.Patient() {
+		if o.Patient() || !o.Call() {
 			continue
 		}
 		took := time.Duration(o.To-o.From) * time.Microsecond

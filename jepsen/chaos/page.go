@@ -111,6 +111,9 @@ func (r *Report) uses() []use {
 	}
 	at := map[string]int{}
 	for _, o := range r.History.Ops {
+		if !o.Call() {
+			continue
+		}
 		i, ok := at[o.Kind]
 		if !ok {
 			i, at[o.Kind] = len(out), len(out)

@@ -72,7 +72,7 @@ func TestPageTellsWhatWasBroken(t *testing.T) {
 
 func TestAWaitCountsOnlyWhileEnoughNodesAreWhole(t *testing.T) {
 	op := func(to int64) workload.Op {
-		return workload.Op{Kind: "keys", Do: "keyed", From: 600_000, To: to, Outcome: workload.Done}
+		return workload.Op{Kind: "keys", Do: "start", From: 600_000, To: to, Outcome: workload.Done}
 	}
 	for name, x := range map[string]struct {
 		to     int64 // microseconds
@@ -94,6 +94,14 @@ func TestAWaitCountsOnlyWhileEnoughNodesAreWhole(t *testing.T) {
 		if f := e.waits(h); len(f.Broken) > 0 || x.broken > 0 && f.Checked > 0 {
 			t.Errorf("%s, on a machine that is too busy: got %d checked and %q, want nothing proven", name, f.Checked, f.Broken)
 		}
+	}
+}
+
+func TestNotesAndStaleReadsAreNoAcknowledgements(t *testing.T) {
+	e := &Evidence{History: &workload.History{Ops: []workload.Op{
+		{Do: "start", To: 1000, Outcome: workload.Done}, {Do: "found", Outcome: workload.Done}, {Do: "get", Stale: true, Outcome: workload.Done}}}}
+	if got := e.acks(); !slices.Equal(got, []int64{1}) {
+		t.Errorf("got %v, want that of the start", got)
 	}
 }
 

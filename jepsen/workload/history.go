@@ -195,3 +195,9 @@ func lose(h *History) bool {
 func (o *Op) Patient() bool {
 	return slices.Contains([]string{doEnd, doRead, doAppend, doClose, doGet, doFind}, o.Do)
 }
+
+// Call says that the operation was asked of the cluster as a whole. The others are notes for a judge,
+// and reads that a node answers by itself.
+func (o *Op) Call() bool {
+	return !o.Stale && !slices.Contains([]string{doEffect, doFound, doWait, doExpect, doKeyed}, o.Do)
+}

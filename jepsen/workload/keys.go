@@ -8,6 +8,9 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
+// doKeyed is the Do of which execution the start with a key has given.
+const doKeyed = "keyed"
+
 // keys are starts that several clients ask for with the same key.
 var keys = kind{
 	name: "keys", about: "start the same thing three times at once, with one key",
@@ -38,7 +41,7 @@ var keys = kind{
 			if o.Outcome != Done || o.Value == "" || o.Do == doStart {
 				continue
 			}
-			if o.Do == "keyed" {
+			if o.Do == doKeyed {
 				f.Checked++
 			}
 			if has[o.Value] == "" {
@@ -52,7 +55,7 @@ var keys = kind{
 	},
 	lie: func(h *History) bool {
 		for i := range h.Ops {
-			if o := &h.Ops[i]; o.Do == "keyed" {
+			if o := &h.Ops[i]; o.Do == doKeyed {
 				o.Of = "a planted lie"
 				return true
 			}
@@ -62,7 +65,7 @@ var keys = kind{
 }
 
 func (c *client) startKeyed(ctx context.Context, key string) error {
-	return c.op(Op{Do: "keyed", Value: key}, func(o *Op) error {
+	return c.op(Op{Do: doKeyed, Value: key}, func(o *Op) error {
 		e, err := c.start(ctx, "chaos_key", struct{}{}, pawl.WithKey(key), pawl.WithReturnExisting(), pawl.WithCorrelation(key))
 		if err == nil {
 			o.Of = e.ID

@@ -30,6 +30,9 @@ func (c *client) end(ctx context.Context, e *pawl.Execution[any]) error {
 // shows another time: a node hears of the others' clocks by messages, which take a while.
 const clocksDiffer = 50 * time.Millisecond
 
+// doWait is the Do of how many seconds an execution is to wait.
+const doWait = "wait"
+
 // timers are executions that wait for a time.
 var timers = kind{
 	name: "timers", about: "wait for one to three seconds",
@@ -43,7 +46,7 @@ var timers = kind{
 		if err != nil {
 			return err
 		}
-		if err := c.op(Op{Do: "wait", Of: e.ID, Value: fmt.Sprint(seconds)}, func(*Op) error { return nil }); err != nil {
+		if err := c.op(Op{Do: doWait, Of: e.ID, Value: fmt.Sprint(seconds)}, func(*Op) error { return nil }); err != nil {
 			return err
 		}
 		return c.end(ctx, e)
