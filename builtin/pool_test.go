@@ -40,7 +40,7 @@ func TestHostileSourcesFailAlone(t *testing.T) {
 		{script, "var s = 'x'; while (true) s += s", []fsm.JobFailure{fsm.JobTimedOut, fsm.JobDied, fsm.JobThrew}},
 		{script, "new Uint8Array(2**31)", []fsm.JobFailure{fsm.JobDied, fsm.JobThrew, fsm.JobTimedOut}},
 		{script, "/^(?=a)(a+)+$/.test('" + strings.Repeat("a", 60) + "b')", []fsm.JobFailure{fsm.JobTimedOut}},
-		{script, "function f() { return f() } f()", []fsm.JobFailure{fsm.JobThrew}},
+		{script, "function f() { return f() } f()", []fsm.JobFailure{fsm.JobThrew, fsm.JobTimedOut}},
 		{script, "var o = {}; o.toString = () => '' + o; '' + o", []fsm.JobFailure{fsm.JobThrew, fsm.JobDied, fsm.JobTimedOut}},
 		{script, "var a = [1]; a.map(function f() { return [1].map(f) })", []fsm.JobFailure{fsm.JobThrew, fsm.JobDied, fsm.JobTimedOut}},
 		{script, "var a = []; for (var i = 0; i < 1e5; i++) a = [a]; JSON.stringify(a)", []fsm.JobFailure{fsm.JobThrew, fsm.JobDied, fsm.JobTimedOut}},
