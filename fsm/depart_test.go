@@ -179,6 +179,20 @@ func TestLargeExecutionIsFoundWhileItLeavesAndComesBack(t *testing.T) {
 	}
 }
 
+// counted is a Past that has a million executions of each status, and gives none of them.
+type counted struct{ outside }
+
+func (*counted) Count(Status, string) int { return 1_000_000 }
+
+func TestWhatHasLeftIsCountedWithoutReadingIt(t *testing.T) {
+	for _, where := range []string{"", "status = FAILED", "def = a", "status IN (FAILED, COMPLETED) AND def = a"} {
+		got, err := New(0).View().Tally(Query{Where: where, Past: &counted{}})
+		if err != nil || got.Partial || got.Of[Failed] != 1_000_000 {
+			t.Errorf("%q: got %+v and %v, want a million that failed", where, got, err)
+		}
+	}
+}
+
 // described is all that readers are shown of an execution.
 func described(v View, id ExecID) string {
 	e, ok := v.Execution(id)

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/pawlhq/pawl/fsm/query"
 	"github.com/pawlhq/pawl/fsm/search"
 )
@@ -128,12 +130,13 @@ func countPast(past Past, c *search.Condition) (n int, ok bool) {
 		switch {
 		case part.Field == search.WorkflowType && names[0] == "":
 			names, ok = textsOf(&part)
+			ok = ok && !slices.Contains(names, "") // which Count takes for all
 		case part.Field == search.Status && statuses[0] == 0:
 			statuses, ok = statusesOf(&part)
 		default:
 			return 0, false
 		}
-		if !ok || len(names) == 0 || names[0] == "" || len(statuses) == 0 {
+		if !ok || len(names) == 0 || len(statuses) == 0 {
 			return 0, ok && len(statuses) == 0
 		}
 	}
