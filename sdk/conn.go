@@ -14,8 +14,8 @@ const (
 	pingAfter = 500 * time.Millisecond
 	// patience is how long a node may leave what it is sent without any answer: a pause of
 	// a busy machine is shorter. Together with pingAfter it is how soon a worker leaves a
-	// node that is frozen or unplugged.
-	patience = 1500 * time.Millisecond
+	// node that is frozen or unplugged. Two such nodes of five, met in turn, cost less than three seconds.
+	patience = 1200 * time.Millisecond
 	// mostPatience is what patience grows to for a node that has not answered a
 	// connection at all: it may be far away.
 	mostPatience = 12 * time.Second
