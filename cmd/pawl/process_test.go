@@ -313,8 +313,9 @@ func flipMiddle(t *testing.T, name string) {
 	for n > 0 && head[n-1] == 0 {
 		n--
 	}
-	head[n/2] ^= 0x10
-	if _, err := f.WriteAt(head[n/2:n/2+1], int64(n/2)); err != nil {
+	at := n / 2 &^ 7 // records are padded to eight bytes, and nobody reads the padding
+	head[at] ^= 0x10
+	if _, err := f.WriteAt(head[at:at+1], int64(at)); err != nil {
 		t.Fatal(err)
 	}
 }
