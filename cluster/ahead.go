@@ -4,7 +4,7 @@ import "io"
 
 const (
 	// aheadPieces are read before they are asked for, each of pieceSize.
-	aheadPieces = 8
+	aheadPieces = 16
 	pieceSize   = 256 << 10
 )
 

@@ -75,7 +75,7 @@ func readBackup(r io.Reader, l leavers) (*Backup, error) {
 	if x.Format > backupFormat {
 		return nil, fmt.Errorf("the backup has format %d, and this program knows up to %d: use a newer one", x.Format, backupFormat)
 	}
-	if x.state, _, err = readState(b); err != nil {
+	if x.state, _, err = readState(b, nil); err != nil {
 		return nil, fmt.Errorf("the backup is damaged: %w", err)
 	}
 	if l != nil {
@@ -200,7 +200,7 @@ func readSeed(fsys disk.FS) (beginning, *fsm.State, error) {
 	if err != nil {
 		return beginning{}, nil, fmt.Errorf("read %s: %w", seedFile, err)
 	}
-	s, _, err := readState(io.NewSectionReader(f, 0, size))
+	s, _, err := readState(io.NewSectionReader(f, 0, size), nil)
 	if err != nil {
 		return beginning{}, nil, &guard.Damaged{File: seedFile, Offset: -1, What: err.Error()}
 	}

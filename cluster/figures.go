@@ -59,6 +59,7 @@ func (p *Parts) storeFigures() []meter.Sample {
 		meter.LogBytes.Is(float64(st.Bytes)),
 		meter.LogFiles.Is(float64(st.Segments)),
 		meter.SinceSnapshot.Is(float64(max(0, p.Replica.sinceSnap.Load()))),
+		meter.SpillBytes.Is(float64(p.stores.spill.Bytes())),
 		meter.ReplaySeconds.Is(time.Duration(max(0, p.Replica.work.Load())).Seconds()),
 		meter.SnapshotIndex.Is(index),
 		meter.SnapshotBytes.Is(size),

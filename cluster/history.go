@@ -40,7 +40,7 @@ type machine struct{}
 func (machine) of(_ uint64, a *fsm.Applied) ([]history.Leaving, []fsm.ExecID) {
 	left := make([]history.Leaving, len(a.Left))
 	for i, l := range a.Left {
-		left[i] = history.Leaving{Exec: l.Exec, Keep: func() *fsm.Kept { return shelve(l) }}
+		left[i] = history.Leaving{Exec: l.Exec, Size: l.Size, Keep: func() *fsm.Kept { return shelve(l) }}
 	}
 	return left, a.Back
 }

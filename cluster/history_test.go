@@ -134,6 +134,9 @@ func TestNodeThatWasAwayGetsItsHistoryFromTheOthers(t *testing.T) {
 		if diff := cmp.Diff(c.others(away)[0].found(at, 3), away.found(at, 3)); diff != "" {
 			t.Errorf("while it lacks some, the node finds otherwise (-,+):\n%s", diff)
 		}
+		if n, known := away.p.History.Past(t.Context(), away.p.Replica.View()).Count(0, ""); known {
+			t.Errorf("while it lacks some, the node counts %d for all", n)
+		}
 		if k, err := away.p.History.Kept(context.Background(), leaver(40).Exec, at); err != nil || k == nil || string(k.Body) != "body 40" {
 			t.Errorf("while it lacks some, execution 40 is %v, %v", k, err)
 		}

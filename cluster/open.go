@@ -325,6 +325,7 @@ func (p *Parts) build(ids *identities) error {
 	}
 	p.replay = replay{from: at.Index, to: last, begun: p.deps.Now()}
 	p.Replica = newReplica(state, at.Index, p.Journal, p.Clock, log, p.deps.Exit)
+	p.Replica.spill = p.stores.spill
 	if err := p.openHistory(state.View()); err != nil {
 		return err
 	}
@@ -375,6 +376,7 @@ func (p *Parts) learn(members []Member) []fsm.NodeID {
 func (p *Parts) join() {
 	p.Leadership.reads, p.Leadership.members = p.Reads, p.Members
 	p.Proposer.lead, p.Proposer.post, p.Proposer.where = p.Leadership, p.exchange, p.Replica.position
+	p.Proposer.knows = p.Reads.knows
 	p.Replica.onApplied = func(done []landed) {
 		p.Leadership.seen(done)
 		p.Proposer.applied(done)

@@ -27,7 +27,7 @@ func (h *History) Past(ctx context.Context, v fsm.View) fsm.Past {
 			return k, nil
 		},
 		scan: func(q fsm.PastQuery) iter.Seq2[*fsm.Kept, error] {
-			all := h.Scan(ctx, history.Scan{At: at, Any: q.Any, From: q.From, To: q.To, Oldest: q.Oldest, LeftFrom: q.LeftFrom,
+			all := h.Scan(ctx, history.Scan{At: at, Any: q.Any, Key: q.Key, From: q.From, To: q.To, Oldest: q.Oldest, LeftFrom: q.LeftFrom,
 				Behind: history.Key{Created: q.BehindAt, Exec: q.Behind}})
 			return func(yield func(*fsm.Kept, error) bool) {
 				for k, err := range all {
@@ -37,8 +37,12 @@ func (h *History) Past(ctx context.Context, v fsm.View) fsm.Past {
 				}
 			}
 		},
-		count: func(status fsm.Status, definition string) int {
-			return h.store.Count(at, status, definition, expired).Number
+		count: func(status fsm.Status, definition string) (int, bool) {
+			if status != 0 && !status.Terminal() {
+				return 0, true
+			}
+			whole := len(h.store.Holes(at)) == 0 // else a scan asks the other nodes
+			return h.store.Count(at, status, definition, expired).Number, whole
 		},
 	}
 }
@@ -46,14 +50,16 @@ func (h *History) Past(ctx context.Context, v fsm.View) fsm.Past {
 type past struct {
 	kept  func(fsm.ExecID) (*fsm.Kept, error)
 	scan  func(fsm.PastQuery) iter.Seq2[*fsm.Kept, error]
-	count func(fsm.Status, string) int
+	count func(fsm.Status, string) (int, bool)
 }
 
 // Kept gives one execution.
 func (p past) Kept(id fsm.ExecID) (*fsm.Kept, error) { return p.kept(id) }
 
 // Count counts executions.
-func (p past) Count(status fsm.Status, definition string) int { return p.count(status, definition) }
+func (p past) Count(status fsm.Status, definition string) (int, bool) {
+	return p.count(status, definition)
+}
 
 // Scan begins to give executions.
 func (p past) Scan(q fsm.PastQuery) fsm.PastCursor {

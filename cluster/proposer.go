@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -48,6 +49,11 @@ type Proposer struct {
 	where   func(index uint64) fsm.Position
 	refuses func(c *fsm.Command) error // for want of room
 	crowded crowded
+
+	// knows reports whether the cluster has reached a version, even if this node has not yet.
+	knows      func(context.Context, fsm.Version) (bool, error)
+	large      atomic.Int64 // bytes of the commands that go in pieces
+	largeTurns chan struct{}
 
 	wake  chan struct{}  // capacity 1: the loop has something to look at
 	ready chan *flight   // to the one goroutine that calls raft
@@ -100,7 +106,7 @@ type flight struct {
 func newProposer(self fsm.NodeID, boot uint32, cfg Config, r applier, clock *Clock, log *slog.Logger) *Proposer {
 	return &Proposer{
 		self: self, boot: boot, cfg: cfg, raft: r, clock: clock, log: log, calls: newCalls(),
-		wake: make(chan struct{}, 1), ready: make(chan *flight),
+		wake: make(chan struct{}, 1), ready: make(chan *flight), largeTurns: make(chan struct{}, largeTurns),
 		urgent: queue{max: cfg.QueueUrgent}, normal: queue{max: cfg.QueueNormal, patience: maxQueued},
 		flights: make(map[uint64]*flight),
 		where:   func(i uint64) fsm.Position { return fsm.Position{Index: i} },
@@ -122,6 +128,11 @@ func (p *Proposer) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, er
 		limit = time.Now().Add(p.cfg.ProposeTimeout)
 	}
 	k, err := p.propose(c, limit, func(o fsm.Outcome, err error) { ch <- answer{o, err} })
+	if large, ok := errors.AsType[*largeError](err); ok {
+		if err = p.admitLarge(c, large); err == nil {
+			return p.inPieces(ctx, c, large, limit)
+		}
+	}
 	if err != nil {
 		return fsm.Outcome{}, err
 	}
@@ -138,7 +149,14 @@ func (p *Proposer) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, er
 // ProposeAsync is Propose without the wait: done is called once with the outcome,
 // perhaps before ProposeAsync returns, and must not block.
 func (p *Proposer) ProposeAsync(c *fsm.Command, done func(fsm.Outcome, error)) {
-	if _, err := p.propose(c, time.Now().Add(p.cfg.ProposeTimeout), done); err != nil {
+	limit := time.Now().Add(p.cfg.ProposeTimeout)
+	_, err := p.propose(c, limit, done)
+	if large, ok := errors.AsType[*largeError](err); ok {
+		if err = p.admitLarge(c, large); err == nil {
+			go func() { done(p.inPieces(context.Background(), c, large, limit)) }() // ends by the limit
+		}
+	}
+	if err != nil {
 		done(fsm.Outcome{}, err)
 	}
 }
@@ -158,11 +176,12 @@ func (p *Proposer) propose(c *fsm.Command, limit time.Time, done func(fsm.Outcom
 		tell := done
 		done = func(o fsm.Outcome, err error) { p.crowded.note(err); tell(o, err) }
 	}
-	enc := (&fsm.Entry{Commands: []*fsm.Command{c}}).AppendTo(nil)
-	const frame = 16 // the entry's own bytes around the command
-	if len(enc) > fsm.MaxCommandBytes+frame {
-		return nil, &fsm.Rejection{Code: fsm.TooLarge, Message: fmt.Sprintf("the command takes %d bytes; at most %d are allowed", len(enc), fsm.MaxCommandBytes)}
+	size := c.Size()
+	if size > fsm.MaxCommandBytes {
+		return nil, &largeError{size}
 	}
+	const frame = 16 // the entry's own bytes around the command
+	enc := (&fsm.Entry{Commands: []*fsm.Command{c}}).AppendTo(make([]byte, 0, size+frame))
 	now := time.Now()
 	if longest := now.Add(maxPropose); limit.After(longest) {
 		limit = longest

@@ -66,7 +66,7 @@ func (r *Recaller) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, er
 }
 
 // justLeft gives the items of a Bulk, with those as busy that have left State since they were looked
-// for: such are asked for again, and come back then.
+// for: such are asked for again, and come back then. A request that is repeated is told the same.
 func (r *Recaller) justLeft(ctx context.Context, out fsm.Outcome) []fsm.BulkItem {
 	items := slices.Clone(out.Result.Items) // the machine's own are shared
 	for i, item := range items {
@@ -74,11 +74,10 @@ func (r *Recaller) justLeft(ctx context.Context, out fsm.Outcome) []fsm.BulkItem
 			continue
 		}
 		v, err := r.replica.At(ctx, out.Position.Index)
-		var k *fsm.Kept
 		if err == nil {
-			k, err = r.history.Past(ctx, v).Kept(item.Exec)
+			v, err = v.With(item.Exec, r.history.Past(ctx, v))
 		}
-		if err != nil || k != nil { // an error of the call would hide what was done to the others
+		if _, is := v.Execution(item.Exec); is || err != nil { // an error of the call would hide what was done to the others
 			items[i].Rejection = &fsm.Rejection{Code: fsm.Busy, Message: "execution " + item.Exec.String() + " is looked for on disk: ask again shortly"}
 		}
 	}
@@ -192,7 +191,8 @@ func (r *Recaller) searched(ctx context.Context, c *fsm.Command) (*fsm.Command, 
 
 // holder gives the newest execution outside of State that has an idempotency key, nil when none has.
 func (r *Recaller) holder(ctx context.Context, v fsm.View, definition, key string) (*fsm.Kept, error) {
-	cursor := r.history.Past(ctx, v).Scan(fsm.PastQuery{Any: [][]uint64{{fsm.KeyTerm(definition, key)}}, From: -1 << 63, To: 1<<63 - 1})
+	term := fsm.KeyTerm(definition, key)
+	cursor := r.history.Past(ctx, v).Scan(fsm.PastQuery{Any: [][]uint64{{term}}, Key: term, From: -1 << 63, To: 1<<63 - 1})
 	defer cursor.Close()
 	for {
 		k, err := cursor.Next()

@@ -84,7 +84,7 @@ func TestNodeThatIsBehindFindsWhatHasJustLeft(t *testing.T) {
 				leader := c.leader()
 				behind := c.others(leader)[0]
 				id := do(leader, start).Exec
-				time.Sleep(2 * time.Second)
+				time.Sleep(6 * time.Second)
 				behind.fs.Add(disk.Rule{Ops: disk.OpSync | disk.OpWrite, Do: disk.Hang})
 				defer behind.fs.Clear()
 				do(leader, &fsm.SetStay{For: fsm.MinStay})
@@ -107,4 +107,23 @@ func TestNodeThatIsBehindFindsWhatHasJustLeft(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRepeatedBulkAsksAgainForWhatItHadMissed(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, do := recalling(t)
+		defer c.stopAll()
+		n := c.leader()
+		id := do(n, &fsm.StartExecution{Definition: []byte(`{"name":"d","schemaVersion":2,"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`)}).Exec
+		time.Sleep(2 * time.Second)
+		do(n, &fsm.SetStay{For: fsm.MinStay})
+		bulk := &fsm.Command{RequestID: fsm.RequestID{1}, Body: &fsm.Bulk{Verb: fsm.BulkRestart, IDs: []fsm.ExecID{id}}}
+		if _, err := n.p.Proposer.Propose(t.Context(), bulk); err != nil { // as if it had left just before
+			t.Fatal(err)
+		}
+		out, err := NewRecaller(n.p, slog.New(slog.DiscardHandler)).Propose(t.Context(), bulk)
+		if err != nil || !out.Result.Repeated || out.Result.Items[0].Rejection.Code != fsm.Busy {
+			t.Errorf("got %+v and %v, want it busy", out.Result, err)
+		}
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/cluster/spill"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/meter"
 )
@@ -43,6 +44,7 @@ type Replica struct {
 	onConfig   func(index uint64, c raft.Configuration)
 	onMark     func(index uint64, d fsm.Digest)
 	history    *History // nil keeps nothing
+	spill      *spill.Store
 	// adrift ends the waits for entries that do not come, as Leadership.Adrift.
 	adrift func() <-chan struct{}
 
@@ -146,8 +148,8 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 		return answers
 	}
 	done := make([]landed, 0, len(logs))
-	begun := time.Now()
 	r.mu.Lock()
+	begun := time.Now()
 	for _, l := range logs {
 		if l.Type != raft.LogCommand {
 			continue
@@ -203,6 +205,7 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 	applied := r.state.Apply(l.Index, e)
 	r.took.Observe(time.Since(begun))
 	r.history.take(l.Index, applied)
+	applied.Left = nil // the journal would keep them in memory
 	r.version.Store(uint32(r.state.Version()))
 	size := len(l.Data)
 	r.sinceSnap.Add(int64(size))
@@ -296,7 +299,7 @@ func (s *still) Release() { s.view = fsm.View{} }
 // Restore replaces State by that of another node. It is called by raft alone.
 func (r *Replica) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
-	s, index, err := readSnapshot(rc)
+	s, index, err := readSnapshot(rc, r.spill.Now)
 	if err != nil {
 		err = fmt.Errorf("restore snapshot: %w", err)
 		if errors.Is(err, fsm.ErrCorrupt) || errors.Is(err, fsm.ErrVersion) {

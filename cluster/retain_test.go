@@ -32,7 +32,7 @@ func (n *node) shown() (found []string) {
 		}
 		found = append(found, string(k.Body))
 	}
-	if counted := past.Count(0, ""); counted != len(found) {
+	if counted, _ := past.Count(0, ""); counted != len(found) {
 		n.c.t.Fatalf("%s counts %d, and finds %d", n.name, counted, len(found))
 	}
 	return found

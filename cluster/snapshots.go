@@ -16,7 +16,7 @@ import (
 
 const (
 	// snapshotLook is how often it is looked whether a snapshot is due.
-	snapshotLook = 5 * time.Second
+	snapshotLook = time.Second
 	// snapshotAge is the age at which a small log is worth a snapshot, if it has
 	// snapshotEntries at least.
 	snapshotAge     = time.Hour
@@ -24,8 +24,10 @@ const (
 	// replayMost is how long a start may have to apply the log before a snapshot is worth more
 	// than it costs, if no more than one snapshotShare-th of the time goes into writing them:
 	// those of a large State take long.
-	replayMost    = 4 * time.Second
+	replayMost    = time.Second
 	snapshotShare = 10
+	// quietShare is how much of the time entries may take for one to be written sooner, as after a burst.
+	quietShare = 0.1
 	// snapshotRetryMin and snapshotRetryMax bound the wait after one that failed.
 	snapshotRetryMin = 10 * time.Second
 	snapshotRetryMax = 5 * time.Minute
@@ -59,6 +61,7 @@ func (s *Snapshots) Run(ctx context.Context) error {
 	defer tick.Stop()
 	last, pause := time.Now(), snapshotRetryMin
 	var notBefore time.Time
+	var load applyLoad
 	for {
 		select {
 		case <-tick.C:
@@ -69,7 +72,9 @@ func (s *Snapshots) Run(ctx context.Context) error {
 		if now.Before(notBefore) {
 			continue
 		}
-		why := s.reckon(now.Sub(last)).due()
+		r := s.reckon(now.Sub(last))
+		r.idle = load.idle(int64(r.replay), quietShare)
+		why := r.due()
 		if why == "" {
 			continue
 		}
@@ -92,6 +97,7 @@ type reckoning struct {
 	entries int64         // of that log
 	bytes   int64         // of that log
 	limit   int64         // bytes that it may have
+	idle    bool          // nobody is in the way
 	scarce  bool          // the disk gets full
 	share   float64       // by which this node waits longer
 }
@@ -102,7 +108,7 @@ func (r reckoning) due() string {
 	switch limit := int64(float64(r.limit) * later); {
 	case r.bytes >= limit:
 		return "the log is long"
-	case r.replay >= time.Duration(float64(replayMost)*later) && r.age >= snapshotShare*r.cost:
+	case r.replay >= time.Duration(float64(replayMost)*later) && (r.idle && 2*r.replay >= r.cost || r.age >= snapshotShare*r.cost):
 		return "a start would take long"
 	case r.age >= snapshotAge && r.entries >= snapshotEntries:
 		return "the last is old"

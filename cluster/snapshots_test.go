@@ -13,17 +13,19 @@ func TestSnapshotIsDueByTheTimeThatAStartWouldTake(t *testing.T) {
 		want string
 	}{
 		{"nothing is new", reckoning{age: 24 * time.Hour}, ""},
-		{"a little is", reckoning{replay: 3 * time.Second, age: 10 * time.Minute, entries: 900, bytes: 8 << 20}, ""},
+		{"a little is", reckoning{replay: replayMost / 2, age: 10 * time.Minute, entries: 900, bytes: 8 << 20}, ""},
 		{"small entries that take long", reckoning{replay: 5 * time.Second, cost: time.Second, age: time.Minute, bytes: 4 << 20}, "a start would take long"},
 		{"the last was just written", reckoning{replay: 5 * time.Second, cost: time.Second, age: 9 * time.Second}, ""},
 		{"a large State", reckoning{replay: 30 * time.Second, cost: time.Minute, age: 5 * time.Minute}, ""},
+		{"a large State, after a burst", reckoning{replay: 30 * time.Second, cost: time.Minute, idle: true}, "a start would take long"},
+		{"a large State and a trickle", reckoning{replay: 5 * time.Second, cost: time.Minute, idle: true}, ""},
 		{"a large State, later", reckoning{replay: time.Minute, cost: time.Minute, age: 10 * time.Minute}, "a start would take long"},
 		{"large entries that take no time", reckoning{replay: time.Second, age: time.Minute, bytes: limit}, "the log is long"},
 		{"a long log and a costly snapshot", reckoning{replay: 9 * time.Second, cost: time.Hour, age: time.Minute, bytes: limit}, "the log is long"},
-		{"another node's turn", reckoning{replay: 4500 * time.Millisecond, age: time.Minute, bytes: limit, share: 0.2}, ""},
+		{"another node's turn", reckoning{replay: 1100 * time.Millisecond, age: time.Minute, bytes: limit, share: 0.2}, ""},
 		{"its own turn", reckoning{replay: 5 * time.Second, age: time.Minute, share: 0.2}, "a start would take long"},
-		{"an hour of little", reckoning{replay: time.Second, age: time.Hour, entries: 1000}, "the last is old"},
-		{"an hour of next to nothing", reckoning{replay: time.Second, age: time.Hour, entries: 999}, ""},
+		{"an hour of little", reckoning{age: time.Hour, entries: 1000}, "the last is old"},
+		{"an hour of next to nothing", reckoning{age: time.Hour, entries: 999}, ""},
 		{"a full disk", reckoning{bytes: limit / 4, scarce: true}, "the disk gets full"},
 		{"room on the disk", reckoning{bytes: limit / 4}, ""},
 	} {

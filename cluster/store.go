@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/snap"
+	"github.com/pawlhq/pawl/cluster/spill"
 	"github.com/pawlhq/pawl/cluster/stable"
 	"github.com/pawlhq/pawl/cluster/wal"
 	"github.com/pawlhq/pawl/fsm"
@@ -22,6 +23,7 @@ type stores struct {
 	log    *wal.Log
 	stable *stable.Store
 	snaps  *snap.Store
+	spill  *spill.Store
 
 	state *fsm.State        // of the newest snapshot
 	at    raft.SnapshotMeta // of it; zero without one
@@ -29,7 +31,7 @@ type stores struct {
 
 // openStores opens what is stored and makes one consistent state of it: the newest
 // snapshot that loads, and a log that goes on from it. Once all is read, accept is asked
-// whether it is what the node needs; until then nothing is changed.
+// whether it is what the node needs; until then nothing is changed that outlasts a start.
 func openStores(cfg Config, id Identity, g *guard.Guard, deps Deps, accept func(holdings) error) (s stores, err error) {
 	h := holdings{votesFile: "raft/stable"}
 	if cfg.Dir != "" {
@@ -47,7 +49,10 @@ func openStores(cfg Config, id Identity, g *guard.Guard, deps Deps, accept func(
 	if s.snaps, err = openSnaps(cfg, id, g, deps.Log); err != nil {
 		return s, err
 	}
-	if s.state, s.at, err = loadNewest(s.snaps, id.Incarnation, deps.Log); err != nil {
+	if s.spill, err = spill.Open(cfg.FS, g, deps.Log); err != nil {
+		return s, err
+	}
+	if s.state, s.at, err = loadNewest(s.snaps, s.spill.Now, id.Incarnation, deps.Log); err != nil {
 		return s, err
 	}
 	h.snapshot, h.damaged = s.at, s.snaps.Damaged()
@@ -83,7 +88,7 @@ func openSnaps(cfg Config, id Identity, g *guard.Guard, log *slog.Logger) (*snap
 }
 
 // loadNewest loads the newest snapshot, an older one if that is damaged.
-func loadNewest(snaps *snap.Store, incarnation uint8, log *slog.Logger) (*fsm.State, raft.SnapshotMeta, error) {
+func loadNewest(snaps *snap.Store, to fsm.Spill, incarnation uint8, log *slog.Logger) (*fsm.State, raft.SnapshotMeta, error) {
 	for {
 		list, err := snaps.List()
 		if err != nil {
@@ -97,7 +102,7 @@ func loadNewest(snaps *snap.Store, incarnation uint8, log *slog.Logger) (*fsm.St
 		if err != nil {
 			return nil, raft.SnapshotMeta{}, err
 		}
-		state, _, err := readSnapshot(rc)
+		state, _, err := readSnapshot(rc, to)
 		rc.Close()
 		if err == nil {
 			log.Info("snapshot loaded", "index", list[0].Index, "took", time.Since(begun))

@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 	"slices"
+	"sync"
 
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -20,7 +21,7 @@ const (
 	// streamBuffer joins small rows into pieces worth a checksum.
 	streamBuffer = 256 << 10
 	// maxRow bounds one row, against lengths that are damaged: a record holds a few
-	// payloads of at most one command each.
+	// payloads, an upload its pieces.
 	maxRow = 64 << 20
 )
 
@@ -71,15 +72,15 @@ func writeState(w io.Writer, v fsm.View, index uint64) error {
 }
 
 // readSnapshot is readState of a stream that has nothing behind it.
-func readSnapshot(r io.Reader) (*fsm.State, uint64, error) {
+func readSnapshot(r io.Reader, to fsm.Spill) (*fsm.State, uint64, error) {
 	a := readAhead(r)
 	defer a.stop()
-	return readState(a)
+	return readState(a, to)
 }
 
 // readState reads what writeState wrote. The error wraps fsm.ErrVersion or
 // fsm.ErrCorrupt when the stream itself is at fault.
-func readState(r io.Reader) (*fsm.State, uint64, error) {
+func readState(r io.Reader, to fsm.Spill) (*fsm.State, uint64, error) {
 	b := bufio.NewReaderSize(r, streamBuffer)
 	head := make([]byte, len(streamMagic)+1+8+8+1+16)
 	if _, err := io.ReadFull(b, head); err != nil {
@@ -96,7 +97,7 @@ func readState(r io.Reader) (*fsm.State, uint64, error) {
 	h.take(9) // time and incarnation are in the rows; here they are for people
 	digest := fsm.Digest{Hi: h.fixed(), Lo: h.fixed()}
 	t := &tableReader{r: b}
-	s, err := fsm.Load(t.tables(), digest)
+	s, err := fsm.Load(t.tables(), digest, fsm.Loading{Spill: to, Each: together})
 	if t.err != nil {
 		return nil, 0, t.err
 	}
@@ -104,6 +105,14 @@ func readState(r io.Reader) (*fsm.State, uint64, error) {
 		return nil, 0, fmt.Errorf("load state: %w", err)
 	}
 	return s, index, nil
+}
+
+func together(n int, do func(int)) {
+	var all sync.WaitGroup
+	for i := range n {
+		all.Go(func() { do(i) })
+	}
+	all.Wait()
 }
 
 // tableReader yields tables and rows; what goes wrong stays in err and ends them.

@@ -58,7 +58,7 @@ func readSurvivor(fsys disk.FS, kept, version string, leave leavers, log *slog.L
 	if err != nil {
 		return nil, err
 	}
-	state, at, err := loadNewest(snaps, ids.id.Incarnation, log)
+	state, at, err := loadNewest(snaps, nil, ids.id.Incarnation, log)
 	if err != nil {
 		return nil, err
 	}

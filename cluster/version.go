@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"context"
+
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -47,4 +49,13 @@ func (l *Leadership) upgrade() {
 		}
 		l.raising.Store(false) // on an error the next look tries again
 	})
+}
+
+// knows reports whether the cluster has reached a version. This node may be behind it.
+func (r *Reads) knows(ctx context.Context, version fsm.Version) (bool, error) {
+	if r.replica.since(version) {
+		return true, nil
+	}
+	v, err := r.Linearizable(ctx)
+	return err == nil && v.Version() >= version, err
 }

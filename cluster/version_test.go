@@ -68,7 +68,7 @@ func TestSnapshotOfANewerProgramIsNotCalledDamaged(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, _, err = loadNewest(snaps, 0, testLog(t))
+	_, _, err = loadNewest(snaps, nil, 0, testLog(t))
 	if guard.Code(err) != guard.ExitVersion || !strings.Contains(fmt.Sprint(err), guard.RunNewer) {
 		t.Errorf("got %v, exit code %d, want %d", err, guard.Code(err), guard.ExitVersion)
 	}

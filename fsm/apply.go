@@ -34,19 +34,20 @@ func (s *State) work(e *Entry) {
 	for _, c := range e.Commands {
 		budget := min(MaxSteps, s.scratch.left)
 		s.scratch.steps = budget
-		s.out.Results = append(s.out.Results, s.step(c))
+		s.out.Results = append(s.out.Results, s.step(s.assembled(c)))
 		s.runSoon()
 		s.scratch.left = max(0, s.scratch.left-(budget-s.scratch.steps))
 	}
+	before := s.scratch.work
 	s.runAgenda()
-	s.dismiss()
+	s.dismiss(MaxEntrySteps - s.scratch.left + before - s.scratch.work)
 	s.dispatch(e.Offers)
 }
 
 func (s *State) begin(index uint64, e *Entry) {
 	s.index = index
 	s.now = max(s.now, e.Time)
-	s.out = &Applied{Results: make([]Result, 0, len(e.Commands)), Events: make([]Event, 0, 3*len(e.Commands)+4)}
+	s.out = &Applied{Results: make([]Result, 0, len(e.Commands)), Events: make([]Event, 0, 2*len(e.Commands)+len(e.Offers)+2)}
 	s.scratch.executions, s.scratch.leases, s.scratch.skips, s.scratch.jobBytes = 0, 0, 0, 0
 	s.scratch.work = int(min(e.Work, MaxWork))
 	s.scratch.left = MaxEntrySteps
@@ -60,6 +61,7 @@ func (s *State) begin(index uint64, e *Entry) {
 		}
 	}
 	s.expireRequests(len(e.Commands))
+	s.expireUploads()
 	s.forgetPublished(len(e.Commands))
 }
 

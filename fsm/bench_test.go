@@ -1,9 +1,12 @@
 package fsm
 
-import "testing"
+import (
+	"crypto/sha256"
+	"testing"
+)
 
 // BenchmarkThreeSteps carries executions of three steps in sequence from start to end,
-// 64 commands an entry, and reports the time of one step.
+// 64 commands an entry, and reports the time of one step: with decoding, and with keeping what leaves.
 func BenchmarkThreeSteps(b *testing.B) {
 	s := New(1)
 	src := []byte(`{"name":"w","version":1,"schemaVersion":2,"tasks":[
@@ -20,15 +23,32 @@ func BenchmarkThreeSteps(b *testing.B) {
 	s.Apply(index, &Entry{Time: now, Commands: []*Command{{Body: &PutDefinition{Source: src}}}})
 	const width = 64
 	steps := 0
+	var keeper Keeper
+	var bytes []byte
+	carry := func(e *Entry) []Leased {
+		index, now = index+1, now+8
+		e.Time = now
+		bytes = e.AppendTo(bytes[:0])
+		e, err := Decode(bytes)
+		if err != nil {
+			b.Fatal(err)
+		}
+		out := s.Apply(index, e)
+		for _, l := range out.Left {
+			keeper.Keep(l)
+		}
+		return out.Grants
+	}
 	b.ReportAllocs()
 	for b.Loop() {
 		e := &Entry{Work: 256}
 		for range width {
 			slot++
-			e.Commands = append(e.Commands, &Command{Body: &StartExecution{Name: "w", Input: payload}})
+			id := sha256.Sum256(appendInt(nil, int64(slot)))
+			e.Commands = append(e.Commands, &Command{RequestID: RequestID(id[:16]), Body: &StartExecution{Name: "w", Input: payload}})
 			e.Offers = append(e.Offers, Offer{Slot: Slot{Node: testNode, N: slot}, Queue: "a", Worker: "w"})
 		}
-		grants := apply(s, &index, &now, e)
+		grants := carry(e)
 		for _, q := range []Queue{"b", "c", ""} {
 			e := &Entry{Work: 256}
 			for _, g := range grants {
@@ -39,7 +59,7 @@ func BenchmarkThreeSteps(b *testing.B) {
 				}
 			}
 			steps += len(grants)
-			grants = apply(s, &index, &now, e)
+			grants = carry(e)
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(steps), "ns/step")

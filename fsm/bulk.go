@@ -145,6 +145,9 @@ const maxRefused = 64 << 10
 
 // refusedItems is what a repeated request needs to be answered as the first.
 func refusedItems(items []BulkItem) []byte {
+	if len(items) == 0 {
+		return nil
+	}
 	var f store.Codec
 	for n, i := range items {
 		if i.Rejection == nil {
@@ -185,8 +188,12 @@ func itemsOf(b Body, refused []byte) []BulkItem {
 	f := store.Read(refused)
 	store.List(&f, 1, &all, (*refusedItem).fields)
 	for _, x := range all {
-		if x.n < uint64(len(items)) {
-			items[x.n].Rejection = &Rejection{Code: x.code, Message: x.message}
+		if x.n >= uint64(len(items)) {
+			continue
+		}
+		item := &items[x.n]
+		if item.Rejection = noExecution(item.Exec); x.message != item.Rejection.Message { // which names what to look for
+			item.Rejection = &Rejection{Code: x.code, Message: x.message}
 		}
 	}
 	return items

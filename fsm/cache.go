@@ -79,14 +79,14 @@ func (s *State) completeFromCache(r *run, t *task, n *def.Node) bool {
 	t.start, t.updated = s.now, s.now
 	t = s.store(r, t)
 	s.scope(r, t, 1)
-	s.completeInline(r, t, c.output.raw)
+	s.completeInline(r, t, c.output.given())
 	return true
 }
 
 // keepOutput keeps the output of a step that succeeded, as long as it says.
 func (s *State) keepOutput(t *task, n *def.Node) {
 	k, ok := s.cacheKeyOf(t, n)
-	if !ok || t.status != TaskStatusCompleted || t.output.kind > dataRaw || len(t.output.raw) > maxCachedOutput {
+	if !ok || t.status != TaskStatusCompleted || t.output.kind > dataRaw || t.output.size() > maxCachedOutput {
 		return
 	}
 	s.forgetOutput(k)

@@ -76,7 +76,8 @@ func everyCommand() []*Command {
 	}
 	out[len(out)-1].Outside = Outside{At: 8, Holder: id, Left: 9}
 	return append(out, &Command{Body: &AssignTask{Task: task, Assignee: "a"}, Reason: "r"}, &Command{Body: &EscalateTask{Task: task}},
-		&Command{Body: &PlanSchedule{Name: "s", Last: true, Missed: Missed{Count: 2, Last: 5}}})
+		&Command{Body: &PlanSchedule{Name: "s", Last: true, Missed: Missed{Count: 2, Last: 5}}},
+		&Command{Body: &Piece{Upload: RequestID{1}, N: 1, Of: 2, Bytes: []byte{1}}})
 }
 
 // golden compares lines with a file of testdata; -rewrite writes it.
@@ -171,6 +172,7 @@ func lived(t *testing.T) *twin {
 	w.start("dy", `{}`)
 	w.must(&PushMessage{Exec: held, Message: []byte(`{"a":1}`)})
 	w.must(&PutListener{Source: []byte(`{"name":"l","sink":"kafka:a:b","tasks":true}`)})
+	w.must(&Piece{N: 1, Of: 2, Bytes: []byte{1}})
 	w.define(wide(3000, wideTask))
 	w.apply(&Entry{Commands: []*Command{{Body: &StartExecution{Name: "wide"}}}})
 	w.apply(&Entry{Commands: []*Command{ // without work, which the wide one waits for
@@ -217,7 +219,7 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 
 func TestLoadRefusesWhatIsNotWhatWasWritten(t *testing.T) {
 	v := lived(t).a.View()
-	if _, err := Load(copyTables(v), Digest{Lo: 1}); !errors.Is(err, ErrCorrupt) {
+	if _, err := Load(copyTables(v), Digest{Lo: 1}, Loading{}); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("another digest: %v", err)
 	}
 	for id := range numbered(v) {
@@ -256,7 +258,7 @@ func loadAll(tables iter.Seq2[TableID, iter.Seq[[]byte]], want Digest) (s *State
 			err = fmt.Errorf("panic: %v", v)
 		}
 	}()
-	return Load(tables, want)
+	return Load(tables, want, Loading{})
 }
 
 // Commands are written while others read them.
@@ -335,7 +337,7 @@ func TestMalformedCommandsAreRefusedAtTheirIndex(t *testing.T) {
 			t.Errorf("%T left a trace", b)
 		}
 	}
-	huge := &StartExecution{Name: "w", Input: []byte(`{"x":"` + strings.Repeat("x", MaxCommandBytes) + `"}`)}
+	huge := &StartExecution{Name: "w", Input: []byte(`{"x":"` + strings.Repeat("x", MaxPayload) + `"}`)}
 	var rej *Rejection
 	if err := Validate(&Command{Body: huge}); !errors.As(err, &rej) || rej.Code != TooLarge {
 		t.Errorf("a huge command: %v", err)

@@ -9,8 +9,10 @@ import (
 // Limits of commands. They hold before a command is appended and are checked once
 // more when it is decoded, by the same code.
 const (
-	// MaxCommandBytes bounds one encoded command: a larger payload is refused.
+	// MaxCommandBytes bounds one encoded command in an entry.
 	MaxCommandBytes = 1 << 20
+	// MaxLargeBytes bounds a start or a report, which may come in pieces: a payload, and the rest.
+	MaxLargeBytes = MaxPayload + MaxCommandBytes
 	// MaxName bounds names: of definitions, task types, queues, workers, keys.
 	MaxName = 255
 	// MaxReason bounds reasons; longer ones are cut, as workers send stack traces.
@@ -144,6 +146,7 @@ var commands = [...]func() Body{
 	80: empty[CutRetention],
 	81: empty[AssignTask],
 	82: empty[EscalateTask],
+	83: empty[Piece],
 }
 
 func empty[T any, B interface {

@@ -7,9 +7,10 @@ import "github.com/pawlhq/pawl/fsm/store"
 // never stored. It is immutable.
 type Data struct {
 	kind dataKind
-	of   uint32 // serial of the record that a formula reads
+	of   uint32 // serial of the record that a formula reads; the size of file
 	sum  uint64 // hash of raw, by which it enters the digest
 	raw  []byte
+	file store.Spilled // has the bytes instead, in an input or output and in copies of these
 }
 
 // dataKind numbers are stored.
@@ -36,9 +37,33 @@ func raw(b []byte) Data {
 // bytes gives the raw bytes of a payload that is no formula.
 func (d Data) bytes() []byte {
 	if d.kind == dataRaw {
-		return d.raw
+		return d.given()
 	}
 	return []byte(emptyObject)
+}
+
+// given is bytes that are nil for an absent payload.
+func (d Data) given() []byte {
+	if d.file != nil {
+		return d.file()
+	}
+	return d.raw
+}
+
+// size is the number of raw bytes, wherever they are.
+func (d Data) size() int {
+	if d.file != nil {
+		return int(d.of)
+	}
+	return len(d.raw)
+}
+
+// spilled is the same payload, outside of memory if it is larger than inline.
+func (d Data) spilled(inline int, to Spill) Data {
+	if len(d.raw) > inline {
+		d.of, d.file, d.raw = uint32(len(d.raw)), to(d.raw), nil
+	}
+	return d
 }
 
 // data is a field that is a payload, or a formula.
@@ -58,6 +83,9 @@ func data(f *store.Codec, tag int, d *Data) {
 		if b != nil {
 			*d = raw(b)
 		}
+	case d.file != nil && !f.Digests():
+		b := d.file()
+		f.Payload(tag, &b, d.sum)
 	case d.kind == dataRaw:
 		f.Payload(tag, &d.raw, d.sum)
 	case d.kind != dataNone:

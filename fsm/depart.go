@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/pawlhq/pawl/fsm/store"
 )
@@ -13,19 +12,28 @@ import (
 const (
 	// usualStay is how long an execution rests in State, unless SetStay says otherwise.
 	usualStay Millis = 300_000
-	// manyRest is how many may rest that long: beyond it the oldest leave after leastStay, so that
+	// manyRest is how many may rest that long: beyond it the oldest leave after MinStay, so that
 	// the size of State follows what is alive however many end.
-	manyRest = 10_000
-	// leastStay lets a verb find what was brought back for it.
-	leastStay Millis = 5_000
-	MinStay   Millis = 1_000      // the least that SetStay takes
-	MaxStay   Millis = 86_400_000 // the most that SetStay takes
+	manyRest = 2_000
+	// longStay lets a verb find what was brought back for it, and keeps a look for an idempotency key
+	// outside of State good while its start waits for the log.
+	longStay Millis = 5_000
+	// manyRestBefore5 is manyRest before Version5, beyond which all had longStay.
+	manyRestBefore5        = 10_000
+	MinStay         Millis = 1_000      // the least that SetStay takes
+	MaxStay         Millis = 86_400_000 // the most that SetStay takes
 	// stayStep is the part of a stay that the times of leaving are rounded up to: an idle cluster
 	// wakes for many at once.
 	stayStep = 16
 	// yieldsFor is how long those that would leave make way for timers that are late: they take as
 	// much work, and nobody waits for them.
 	yieldsFor Millis = 30_000
+	// maxLeaving bounds the large records of an execution that leaves: outside it is read as a whole.
+	maxLeaving = 128 << 20
+	// leaveAtOnce bounds those that leave with an entry that has nothing else to do: a block of history.
+	leaveAtOnce = 256
+	// leavingUnit is how many bytes that leave count as a unit of work.
+	leavingUnit = 4 << 10
 )
 
 // itemDormant notes, after the version was raised, since when executions rest that had ended before.
@@ -82,14 +90,31 @@ func (s *State) rests(e *execution, since Millis) {
 	}
 }
 
+// hurries says whether an execution rests for little more than longStay even if few do: each snapshot
+// would have its large payloads.
+func (s *State) hurries(e *execution) bool {
+	return s.since(Version5) && (e.bulky || max(e.input.size(), e.output.size()) > MaxInline)
+}
+
+// lingers lets an execution rest from now on, for longStay even if many do.
+func (s *State) lingers(e *execution) {
+	since := s.now
+	if s.since(Version5) {
+		since += min(s.stayTime(), longStay) - MinStay
+	}
+	s.rests(e, since)
+}
+
 // nextLeaves is when the execution may leave that rests the longest, 0 when none rests.
 func (s *State) nextLeaves() Millis {
 	k, _, ok := s.dormant.Min()
 	switch stay := s.stayTime(); {
 	case !ok:
 		return 0
-	case s.dormant.Len() > manyRest:
-		return k.since + min(stay, leastStay)
+	case s.dormant.Len() > manyRest && s.since(Version5):
+		return k.since + MinStay
+	case s.dormant.Len() > manyRestBefore5:
+		return k.since + min(stay, longStay)
 	default:
 		step := stay / stayStep
 		return (k.since+stay)/step*step + step
@@ -97,14 +122,22 @@ func (s *State) nextLeaves() Millis {
 }
 
 // dismiss lets those leave that have rested long enough, the oldest first, while there is work to
-// spend.
-func (s *State) dismiss() {
+// spend. When many rest, that is as much more as the flow has spent in this entry: else they would pile
+// up under full load. They yield to an agenda that has not had its whole turn: its items may need them.
+func (s *State) dismiss(spent int) {
 	if late := s.lateness(); late > 0 && late < yieldsFor {
 		return
 	}
-	for s.scratch.work > 0 {
+	until := s.now
+	if s.scratch.work <= 0 {
+		until -= yieldsFor
+	}
+	if s.dormant.Len() > manyRest && s.since(Version5) {
+		s.scratch.work += spent
+	}
+	for s.scratch.work > 0 && (len(s.out.Left) < leaveAtOnce+spent || !s.since(Version5)) {
 		at := s.nextLeaves()
-		if at == 0 || at > s.now {
+		if at == 0 || at > until {
 			return
 		}
 		k, _, _ := s.dormant.Min()
@@ -134,8 +167,13 @@ func (s *State) depart(e *execution) {
 	if t, ok := s.findTask(e.parent); ok && t.child == e.id && !t.retried && !t.status.Successful() {
 		return // it rests again once that record goes
 	}
+	if s.hurries(e) && s.now < e.endTime+min(s.stayTime(), longStay) { // many rest, and it only looks the oldest
+		s.lingers(e)
+		return
+	}
 	r := s.remainsOf(e)
-	if r.unwieldy() {
+	all, large := r.sizes()
+	if large > maxLeaving || large > 0 && !s.since(Version5) { // it stays until it is to be kept no more
 		if !s.expired(e) {
 			s.rests(e, s.now)
 		} else {
@@ -143,8 +181,11 @@ func (s *State) depart(e *execution) {
 		}
 		return
 	}
+	if s.since(Version5) {
+		s.spend(all / leavingUnit)
+	}
 	s.leftAt = max(s.now.Micros(), s.leftAt+1)
-	s.out.Left = append(s.out.Left, &Left{Exec: e.id, index: s.index, at: s.leftAt, plans: s.plansOf(e), remains: r})
+	s.out.Left = append(s.out.Left, &Left{Exec: e.id, Size: all, index: s.index, at: s.leftAt, plans: s.plansOf(e), remains: r})
 	s.lastLeft = s.index
 	if e.idempotencyKey != "" {
 		s.leftWithKey = max(s.leftWithKey, e.id.Index())
@@ -153,11 +194,18 @@ func (s *State) depart(e *execution) {
 	s.beginPurge(e)
 }
 
-// unwieldy says whether some record is too large for a command to bring it back. Such an execution
-// stays until it is to be kept no more.
-func (r *remains) unwieldy() bool {
-	return len(r.exec.input.raw)+len(r.exec.output.raw)+len(r.exec.variables.raw)+len(r.exec.trace.bytes()) >= maxRecalled ||
-		slices.ContainsFunc(r.tasks, func(t *task) bool { return len(t.input.raw)+len(t.output.raw) >= maxRecalled })
+// sizes gives the bytes of all payloads, and of those in records that come back only in pieces.
+func (r *remains) sizes() (all, large int) {
+	add := func(n int) {
+		if all += n; n >= maxRecalled {
+			large += n
+		}
+	}
+	add(r.exec.input.size() + r.exec.output.size() + r.exec.variables.size() + len(r.exec.trace.bytes()))
+	for _, t := range r.tasks {
+		add(t.input.size() + t.output.size())
+	}
+	return all, large
 }
 
 // expired says whether an execution would be kept no more, had it left when it ended.

@@ -31,13 +31,13 @@ func (o *outside) take(out *Applied) {
 func (o *outside) Kept(id ExecID) (*Kept, error) { return o.kept[id], nil }
 
 // Count counts executions.
-func (o *outside) Count(status Status, definition string) (n int) {
+func (o *outside) Count(status Status, definition string) (n int, known bool) {
 	for _, k := range o.kept {
 		if (status == 0 || status == k.Status) && (definition == "" || definition == k.Definition) {
 			n++
 		}
 	}
-	return n
+	return n, true
 }
 
 // Scan gives executions that have what a search needs.
@@ -179,10 +179,58 @@ func TestLargeExecutionIsFoundWhileItLeavesAndComesBack(t *testing.T) {
 	}
 }
 
+func TestExecutionsLeaveAsFastAsTheyEnd(t *testing.T) {
+	const each, every = 200, Millis(100)
+	s, index, now := New(1), uint64(0), Millis(1000)
+	start := &Command{Body: &StartExecution{Name: "n"}}
+	apply(s, &index, &now, &Entry{Commands: []*Command{{Body: &PutDefinition{Source: []byte(`{"name":"n","version":1,"schemaVersion":2,"tasks":[
+	 {"name":"a","taskReferenceName":"a","type":"NOOP"},{"name":"b","taskReferenceName":"b","type":"NOOP"}]}`)}}}})
+	for range 50 {
+		now += every
+		apply(s, &index, &now, &Entry{Work: each / 4, Commands: slices.Repeat([]*Command{start}, each)})
+	}
+	if got := s.executions.Len(); got < manyRest || got > manyRest+2*each {
+		t.Errorf("got %d executions in State, want about %d", got, manyRest)
+	}
+}
+
+func TestExecutionWithALargePayloadLeavesSoon(t *testing.T) {
+	w := newTwin(t)
+	w.define(twoSteps)
+	small, large := w.start("two", `{}`), w.start("two", `{}`)
+	w.must(&UpdateTask{Exec: large, Ref: "t1", Status: TaskStatusCompleted, Output: ofBytes(MaxInline + 1)})
+	w.must(&Bulk{Verb: BulkTerminate, IDs: []ExecID{small, large}})
+	if left := w.tick(longStay - 1).Left; len(left) != 0 {
+		t.Fatalf("%s has left at once", left[0].Exec)
+	}
+	if left := w.tick(usualStay/stayStep + 1).Left; len(left) != 1 || left[0].Exec != large {
+		t.Errorf("%d have left, want the large one", len(left))
+	}
+}
+
+func TestSearchHoldsLittleOfWhatItReadsOutside(t *testing.T) {
+	const many = 12
+	w, o := leavers(t)
+	w.define(twoSteps)
+	for range many {
+		w.must(&TerminateExecution{Exec: w.start("two", string(ofBytes(maxLaid/9)))})
+	}
+	w.tick(2 * MinStay)
+	for _, find := range []func(View, Query) (Page, error){View.Search, View.SearchByTasks} {
+		page, err := find(w.a.View(), Query{Past: o, Payloads: true})
+		if err != nil || len(page.Items) != many || len(page.Items[0].Input) != maxLaid/9 {
+			t.Fatalf("got %d executions and %v, want %d with their inputs", len(page.Items), err, many)
+		}
+	}
+	if page, _ := w.a.View().Search(Query{Past: o}); page.View.Count(0, "") == many {
+		t.Error("the search holds all that it has read")
+	}
+}
+
 // counted is a Past that has a million executions of each status, and gives none of them.
 type counted struct{ outside }
 
-func (*counted) Count(Status, string) int { return 1_000_000 }
+func (*counted) Count(Status, string) (int, bool) { return 1_000_000, true }
 
 func TestWhatHasLeftIsCountedWithoutReadingIt(t *testing.T) {
 	for _, where := range []string{"", "status = FAILED", "def = a", "status IN (FAILED, COMPLETED) AND def = a"} {
@@ -216,11 +264,16 @@ func TestRandomDepartures(t *testing.T) {
 		c := newChaos(t, first+i, met)
 		o := c.past
 		var before View
+		var keeper Keeper
+		c.signs, c.restoreEvery = true, 50
 		c.told = func(out *Applied) {
 			for _, l := range out.Left {
-				k, shelf := new(Keeper).Keep(l), c.a.View().Shelf()
+				k, shelf := keeper.Keep(l), c.a.View().Shelf()
 				if err := shelf.Lay(k); err != nil {
 					t.Fatalf("PAWL_SEED=%d index %d: %v", first+i, c.index, err)
+				}
+				if !slices.Equal(k.Terms, termsIn(shelf.View(), l.Exec)) {
+					t.Fatalf("PAWL_SEED=%d index %d: %s is kept with other terms than it has", first+i, c.index, l.Exec)
 				}
 				if before != (View{}) {
 					if diff := gocmp.Diff(described(before, l.Exec), described(shelf.View(), l.Exec)); diff != "" {
@@ -245,6 +298,7 @@ func TestRandomDepartures(t *testing.T) {
 			}
 			before = c.a.View()
 			c.tick(300)
+			checkSignatures(t, c.b)
 		}
 		before = View{}
 		searchPast(t, c, o)
@@ -255,11 +309,33 @@ func TestRandomDepartures(t *testing.T) {
 	}
 }
 
+// termsIn gives the terms of all fields of an execution and of its tasks.
+func termsIn(v View, id ExecID) []uint64 {
+	var all search.Terms
+	e, _ := v.s().find(id)
+	all.Add(executionSubject{v: v, e: e}, search.Executions)
+	for t := range v.recordsOf(e, 0) {
+		all.Add(taskSubject{v: v, e: e, t: t}, search.Tasks)
+	}
+	if e.idempotencyKey != "" {
+		all.AddValue(search.StartKey, startKeyText(v.s().planOf(e).Name, e.idempotencyKey))
+	}
+	return all.List()
+}
+
+func checkSignatures(t *testing.T, s *State) {
+	t.Helper()
+	for id, e := range s.executions.All() {
+		if got := s.executions.Note(id); got != "" && got != s.signature(e) {
+			t.Fatalf("index %d: the signature of %s is out of date", s.index, id)
+		}
+	}
+}
+
 // searchPast compares searches over State and what has left it with those over a State that has all.
 func searchPast(t *testing.T, c *chaos, o *outside) {
 	t.Helper()
-	v := c.a.View()
-	whole := v.Shelf()
+	v, whole := c.b.View(), c.a.View().Shelf()
 	for _, k := range o.kept {
 		if err := whole.Lay(k); err != nil {
 			t.Fatal(err)

@@ -168,6 +168,10 @@ func (s *State) swept(e *execution) {
 	switch {
 	case e.gone:
 		s.beginPurge(e)
+	case s.hurries(e):
+		s.rests(e, max(1, s.now-max(0, s.stayTime()-longStay)))
+	case s.since(Version3) && e.idempotencyKey != "":
+		s.lingers(e)
 	case s.since(Version3):
 		s.rests(e, s.now)
 	}

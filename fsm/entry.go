@@ -76,7 +76,7 @@ func command(f *store.Codec, tag int, c **Command) {
 	}
 	f.Message(tag, (*c).fields)
 	if f.Holds() && (*c).malformed == nil {
-		if bad := (*c).check(size); bad != nil {
+		if bad := (*c).check(size, MaxCommandBytes); bad != nil {
 			(*c).malformed = bad
 		}
 	}
@@ -120,8 +120,4 @@ func (c *Command) kindField(f *store.Codec) {
 }
 
 // Size is the number of bytes that c takes in an entry.
-func (c *Command) Size() int {
-	f := store.Write(make([]byte, 0, 256))
-	c.fields(&f)
-	return len(f.Written())
-}
+func (c *Command) Size() int { return store.Measure(c.fields) }

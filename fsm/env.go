@@ -234,7 +234,7 @@ func (s *State) emptyOutput(e *execution, t *task) bool {
 	case dataNone:
 		return true
 	case dataRaw:
-		return expr.Count(t.output.raw) == 0
+		return expr.Count(t.output.bytes()) == 0
 	case dataJoin:
 		for range (&joinOutput{s: s, e: e, t: t}).Range {
 			return false
@@ -358,16 +358,18 @@ func shownIteration(n *def.Node, t *task) uint32 {
 	return t.iteration
 }
 
-func shownType(n *def.Node) string {
-	switch n.Kind {
-	case def.Worker:
-		if n.Type == "SIMPLE" {
-			return n.Name
-		}
-	case def.Fork, def.DynamicFork:
-		return "FORK"
+func shownType(n *def.Node) string { return *typeName(n) }
+
+var forkType = "FORK"
+
+func typeName(n *def.Node) *string {
+	switch {
+	case n.Kind == def.Worker && n.Type == "SIMPLE":
+		return &n.Name
+	case n.Kind == def.Fork || n.Kind == def.DynamicFork:
+		return &forkType
 	}
-	return n.Type
+	return &n.Type
 }
 
 func shownName(n *def.Node) string {

@@ -20,6 +20,7 @@ type execution struct {
 	failing    bool // its failure workflow is still to be started
 	unfilled   bool // it is paused, and its records have not passed on by the version it went over to
 	gone       bool // it is deleted: no reader finds it, and a purge is under way or follows
+	bulky      bool // a task of it has had a payload above MaxInline
 	quotaState quotaState
 
 	// Counters of records, equal to a recount but while uncounted says otherwise.
@@ -152,4 +153,5 @@ func (e *execution) Fields(f *store.Codec) {
 	store.Signed(f, 56, &e.begun)
 	store.Signed(f, 57, &e.turn)
 	store.Optional(f, 58, &e.trace, (*trace).fields)
+	f.Flag(59, &e.bulky)
 }

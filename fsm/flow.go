@@ -203,6 +203,9 @@ func (s *State) endTask(r *run, t *task, status TaskStatus, reason string) *task
 	if reason != "" {
 		t.reason = cut(reason)
 	}
+	if max(t.input.size(), t.output.size()) > MaxInline && s.since(Version5) {
+		r.e.bulky = true
+	}
 	s.scope(r, t, -1)
 	if !status.Successful() {
 		s.bad.Put(t.id, none{})

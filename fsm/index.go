@@ -55,8 +55,11 @@ func (s *State) moveStatus(e *execution, status Status) {
 // place.
 func (s *State) dropOpen() {
 	for _, t := range s.tasks.Gone() {
-		if now, back := s.tasks.Get(t.id); t.opened != "" && (!back || now.opened == "") {
-			s.opened.Delete(openKey{taskType: t.opened, task: t.id})
+		if t.opened == nil {
+			continue
+		}
+		if now, back := s.tasks.Get(t.id); !back || now.opened == nil {
+			s.opened.Delete(openKey{taskType: *t.opened, task: t.id})
 		}
 	}
 }
@@ -64,18 +67,18 @@ func (s *State) dropOpen() {
 // noteOpen brings the row of one record up to date.
 func (s *State) noteOpen(t *task) {
 	switch {
-	case t.open() == (t.opened != ""):
+	case t.open() == (t.opened != nil):
 	case t.open():
 		s.addOpen(s.execOf(t), t)
 	default:
-		s.opened.Delete(openKey{taskType: t.opened, task: t.id})
-		t.opened = ""
+		s.opened.Delete(openKey{taskType: *t.opened, task: t.id})
+		t.opened = nil
 	}
 }
 
 func (s *State) addOpen(e *execution, t *task) {
-	t.opened = shownType(s.nodeOf(e, t.node))
-	s.opened.Set(openKey{taskType: t.opened, task: t.id}, none{})
+	t.opened = typeName(s.nodeOf(e, t.node))
+	s.opened.Set(openKey{taskType: *t.opened, task: t.id}, none{})
 }
 
 // deriveOpen makes the rows of a State that was loaded.

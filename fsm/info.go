@@ -103,7 +103,7 @@ type Page struct {
 	Total int    // executions that the query selects; -1 when it is not known
 	// Partial says that a search was cut short at its budget; Next goes on.
 	Partial bool
-	// View shows all that was found, also what has left State.
+	// View spares With most of its reading: it has some of what was found outside of State.
 	View View
 }
 

@@ -123,7 +123,7 @@ func TestInspectionIsBounded(t *testing.T) {
 func BenchmarkInspect(b *testing.B) {
 	s, index, now := New(1), uint64(1), Millis(1000)
 	id, _ := wideFork(s, &index, &now, 100_000, 0)
-	packed, err := Load(copyTables(s.View()), s.Digest())
+	packed, err := Load(copyTables(s.View()), s.Digest(), Loading{})
 	if err != nil {
 		b.Fatal(err)
 	}

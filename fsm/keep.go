@@ -2,7 +2,9 @@ package fsm
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/search"
 	"github.com/pawlhq/pawl/fsm/store"
 )
@@ -13,7 +15,11 @@ import (
 type Keeper struct {
 	s     *State
 	terms search.Terms
-	body  []byte // as it was last written; its room is used again
+	body  []byte      // as it was last written; its room is used again
+	plans []*def.Plan // of the last execution, and their number in s
+	plan  planID
+	e     execution // room for the records at hand
+	t     task
 }
 
 // A Keeper begins anew once it knows so many definitions, or has had a body so large.
@@ -35,6 +41,9 @@ func (k *Keeper) Keep(l *Left) *Kept {
 		Exec: l.Exec, Left: l.index, Definition: l.plans[0].Name, Status: l.exec.status,
 		Created: l.exec.created, LeftAt: l.at, Body: slices.Clone(k.body), Terms: k.termsOf(l),
 	}
+	if key := l.exec.idempotencyKey; key != "" {
+		kept.Key = KeyTerm(kept.Definition, key)
+	}
 	for _, p := range l.plans {
 		kept.Shared = append(kept.Shared, p.Source)
 	}
@@ -43,19 +52,63 @@ func (k *Keeper) Keep(l *Left) *Kept {
 
 // termsOf gives the terms by which an execution, or a task of it, may be found.
 func (k *Keeper) termsOf(l *Left) []uint64 {
-	plan := k.s.adopt(l.plans)
-	before := k.s.save()
-	defer k.s.rollback(before)
-	e := k.s.putExecution(l.exec, plan)
-	k.s.putRecords(e, &l.remains)
-	v := View{k.s}
-	k.terms.Reset()
-	k.terms.Add(executionSubject{v: v, e: e}, search.Executions)
-	for t := range v.recordsOf(e, 0) {
-		k.terms.Add(taskSubject{v: v, e: e, t: t}, search.Tasks)
+	if !slices.Equal(k.plans, l.plans) {
+		k.plans, k.plan = l.plans, k.s.adopt(l.plans)
 	}
-	if e.idempotencyKey != "" {
-		k.terms.AddValue(search.StartKey, startKeyText(l.plans[0].Name, e.idempotencyKey))
+	k.terms.Reset()
+	if l.plain() {
+		k.addPlain(l)
+	} else {
+		k.addLaidOut(l)
+	}
+	if key := l.exec.idempotencyKey; key != "" {
+		k.terms.AddValue(search.StartKey, startKeyText(l.plans[0].Name, key))
 	}
 	return slices.Clone(k.terms.List())
 }
+
+// addLaidOut reads an execution in tables, where its records find each other.
+func (k *Keeper) addLaidOut(l *Left) {
+	defer k.s.Settle()
+	defer k.s.rollback(k.s.save())
+	e := k.s.putExecution(l.exec, k.plan)
+	k.s.putRecords(e, &l.remains)
+	v := View{k.s}
+	k.terms.Add(executionSubject{v: v, e: e}, search.Executions)
+	for t := range v.recordsOf(e, 0) {
+		k.terms.Add(taskSubject{v: v, e: e, t: t}, ownFields)
+	}
+}
+
+// plain says whether each record tells by itself all that is searched of it.
+func (r *remains) plain() bool {
+	return len(r.fragments) == 0 && r.exec.output.kind <= dataRaw &&
+		!slices.ContainsFunc(r.queues, func(q namedQueue) bool { return strings.Contains(string(q.name), ":") }) &&
+		!slices.ContainsFunc(r.tasks, func(t *task) bool { return t.loop != 0 || t.output.kind > dataRaw || !t.status.Successful() })
+}
+
+// addPlain reads the records of a plain execution as they are. A payload that was handed on is read once.
+func (k *Keeper) addPlain(l *Left) {
+	v := View{k.s}
+	k.e = *l.exec
+	k.e.plan = k.plan
+	k.terms.Add(executionSubject{v: v, e: &k.e}, search.Executions)
+	x, last := &taskSubject{v: v, e: &k.e, t: &k.t}, k.e.input.sum
+	for _, t := range l.tasks {
+		k.t = *t
+		for _, d := range [...]*Data{&k.t.input, &k.t.output} {
+			if d.sum == last || d.sum == k.e.output.sum {
+				*d = Data{}
+			} else {
+				last = d.sum
+			}
+		}
+		k.terms.Add(x, ownFields)
+	}
+	k.e, k.t = execution{}, task{}
+}
+
+// ownFields are those of tasks that do not repeat their execution.
+var ownFields = slices.DeleteFunc(slices.Clone(search.Tasks), func(f search.Named) bool {
+	return f.Field == search.WorkflowID || f.Field == search.WorkflowType || f.Field == search.Correlation
+})

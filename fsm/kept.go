@@ -23,11 +23,14 @@ type Kept struct {
 	Shared [][]byte
 	// Terms are hashes of the words and values by which a search may select it, each once.
 	Terms []uint64
+	// Key is the one of them that KeyTerm gives, 0 without an idempotency key.
+	Key uint64
 }
 
 // Left is an execution on its way out of State: what readers were shown of it at that index.
 type Left struct {
 	Exec  ExecID
+	Size  int // of its payloads
 	index uint64
 	at    Micros
 	plans []*def.Plan // that of its definition last, before it those that it has gone over from
@@ -87,7 +90,8 @@ func recordFields[R any](f *store.Codec, tag int, list *[]*R, fields func(*R, *s
 func (s *State) remainsOf(e *execution) remains {
 	own := *e
 	own.Meta, own.dormant = store.Meta{}, 0
-	r := remains{exec: &own}
+	few := min(e.nextSerial, chunk)
+	r := remains{exec: &own, tasks: make([]*task, 0, few), latest: make([]uint32, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
 	for id, t := range s.tasks.From(TaskID{Exec: e.id}) {
 		if id.Exec != e.id {
 			break

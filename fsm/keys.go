@@ -120,10 +120,14 @@ func requestFields(f *store.Codec, k *RequestID, a *answer) {
 	store.Num(f, 2, &a.content)
 	store.Num(f, 3, &a.index)
 	execID(f, 4, &a.exec)
-	taskID(f, 5, &a.task)
-	store.Num(f, 6, &a.version)
-	f.Flag(7, &a.ignored)
-	f.Bytes(8, &a.refused)
+	x := a.more()
+	taskID(f, 5, &x.task)
+	store.Num(f, 6, &x.version)
+	f.Flag(7, &x.ignored)
+	f.Bytes(8, &x.refused)
+	if f.Reading() {
+		a.setMore(x)
+	}
 }
 
 func compareRequestAge(a, b requestAge) int { return cmp.Compare(a.n, b.n) }

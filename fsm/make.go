@@ -293,7 +293,7 @@ func (s *State) evaluateWithin(e *execution, t *task, tmpl *expr.Template, b *ex
 	if tmpl == nil {
 		return nil, nil
 	}
-	if b.Names = s.names(e); tmpl.Within(b).Constant() {
+	if b.Names, b.Large = s.names(e), s.since(Version5); tmpl.Within(b).Constant() {
 		return tmpl.Raw(), nil
 	}
 	before := b.Steps

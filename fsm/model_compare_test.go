@@ -20,7 +20,7 @@ func (p *pair) compare() error {
 	if err := p.state.Verify(fsm.Full); err != nil {
 		return err
 	}
-	v := p.state.View()
+	v := p.view()
 	for _, e := range p.world.Execs() {
 		if _, ok := p.execs[e.Key()]; !ok && !e.Attached() {
 			continue // a loop forgot its record at once: nothing says what it is called

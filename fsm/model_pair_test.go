@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/jepsen/model"
@@ -26,6 +28,8 @@ type pair struct {
 	index   uint64
 	slots   uint64
 	world   *model.World
+	kept    map[fsm.ExecID]*fsm.Kept // what has left the machine
+	keeper  fsm.Keeper
 	execs   map[string]fsm.ExecID // by key of the model
 	tasks   map[string]fsm.TaskID
 	leases  map[fsm.TaskID]fsm.Lease
@@ -36,6 +40,11 @@ type pair struct {
 
 // apply applies a command in an entry of its own, and then what it left to do.
 func (p *pair) apply(body fsm.Body, offers ...fsm.Offer) fsm.Result {
+	switch body.(type) {
+	case nil, *fsm.CompleteTask, *fsm.FailTask, *fsm.ProgressTask, *fsm.FinishJob: // what runs needs nothing that has left
+	default:
+		p.recall()
+	}
 	e := &fsm.Entry{Time: fsm.Millis(p.now()), Work: p.budget(), Offers: offers}
 	if body != nil {
 		e.Commands = []*fsm.Command{{Body: body}}
@@ -46,7 +55,7 @@ func (p *pair) apply(body fsm.Body, offers ...fsm.Offer) fsm.Result {
 		if first == nil {
 			first = applied
 			if p.after != nil {
-				p.after(p.state.View())
+				p.after(p.view())
 			}
 		}
 		if more = applied.More; more {
@@ -62,6 +71,28 @@ func (p *pair) apply(body fsm.Body, offers ...fsm.Offer) fsm.Result {
 		return fsm.Result{}
 	}
 	return first.Results[0]
+}
+
+// recall brings back all that has left the machine, for verbs to find.
+func (p *pair) recall() {
+	for _, id := range slices.SortedFunc(maps.Keys(p.kept), fsm.ExecID.Compare) {
+		parts, err := p.kept[id].Recall()
+		if p.entry(&fsm.Entry{Time: fsm.Millis(p.now()), Commands: parts}); p.kept[id] != nil {
+			p.fault = fmt.Errorf("execution %s does not come back: %v", id, err)
+		}
+	}
+}
+
+// view shows the machine, and what has left it: the model forgets nothing.
+func (p *pair) view() fsm.View {
+	if len(p.kept) == 0 {
+		return p.state.View()
+	}
+	shelf := p.state.View().Shelf()
+	for _, k := range p.kept {
+		p.fault = errors.Join(p.fault, shelf.Lay(k))
+	}
+	return shelf.View()
 }
 
 // modelEntries bounds the entries that one command may leave work for.
@@ -90,6 +121,12 @@ func (p *pair) entry(e *fsm.Entry) *fsm.Applied {
 			}
 			p.twin = restored
 		}
+	}
+	for _, id := range applied.Back {
+		delete(p.kept, id)
+	}
+	for _, l := range applied.Left {
+		p.kept[l.Exec] = p.keeper.Keep(l)
 	}
 	for _, g := range applied.Grants {
 		p.leases[g.Task] = g.Lease
@@ -149,7 +186,7 @@ func reload(s *fsm.State) (*fsm.State, error) {
 				return
 			}
 		}
-	}, v.Digest())
+	}, v.Digest(), fsm.Loading{})
 }
 
 // both applies a command, now and then in bulk, and checks that the two sides agree on

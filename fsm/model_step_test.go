@@ -20,6 +20,9 @@ func (p *pair) step() (string, error) {
 	// together is judged first is not laid down.
 	p.refused = false
 	p.world.Advance(1 + p.r.Int64N(50))
+	if p.over() && p.now()%2 == 0 { // so the next verb is for what has left
+		p.world.Advance(2 * int64(fsm.MinStay))
+	}
 	p.apply(nil)
 	if err := p.compare(); err != nil {
 		return "advance a moment", err

@@ -216,6 +216,7 @@ func newPair(c modelCase) *pair {
 	p := &pair{
 		r: r, state: fsm.New(0), unlucky: []int{4, 20, 60}[r.IntN(3)], frugal: r.IntN(3) == 0,
 		execs: map[string]fsm.ExecID{}, tasks: map[string]fsm.TaskID{}, leases: map[fsm.TaskID]fsm.Lease{}, names: map[string]string{},
+		kept: map[fsm.ExecID]*fsm.Kept{},
 	}
 	p.watchFaults()
 	if r.IntN(4) == 0 {
@@ -251,8 +252,7 @@ func (p *pair) start(c modelCase) error {
 			return r.Rejection
 		}
 	}
-	// The model has all executions, however long ago they ended.
-	if r := p.apply(&fsm.SetStay{For: fsm.MaxStay}); r.Rejection != nil {
+	if r := p.apply(&fsm.SetStay{For: fsm.MinStay}); r.Rejection != nil {
 		return r.Rejection
 	}
 	result := p.apply(&fsm.StartExecution{Name: "root", Input: input})

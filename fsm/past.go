@@ -13,8 +13,9 @@ type Past interface {
 	Kept(id ExecID) (*Kept, error)
 	// Scan begins to give those that a search may select.
 	Scan(q PastQuery) PastCursor
-	// Count is how many have a status, 0 for any; of one definition, or of all.
-	Count(status Status, definition string) int
+	// Count is how many have a status, 0 for any; of one definition, or of all. When that is not
+	// known they have to be scanned.
+	Count(status Status, definition string) (n int, known bool)
 }
 
 // With gives a View that also shows an execution which has left State, if past has it.
@@ -60,6 +61,8 @@ type PastCursor interface {
 type PastQuery struct {
 	// Any has groups of terms: what a search selects has one of each.
 	Any [][]uint64
+	// Key, unless 0, says that one of them is a KeyTerm alone.
+	Key uint64
 	// From and To bound when an execution was created, both included.
 	From, To Millis
 	// LeftFrom is when it left State at the earliest.
@@ -78,10 +81,12 @@ type PastQuery struct {
 type timeline struct {
 	v      View
 	shelf  *Shelf // made when the first comes from outside
+	laid   int    // bytes on it
 	inside *walker
 	past   Past
 	cursor PastCursor
 	oldest bool
+	needs  [][]uint64 // of a search for executions: those in State that lack them are passed over
 
 	next   timeKey // in State
 	more   bool
@@ -142,7 +147,11 @@ func countPast(past Past, c *search.Condition) (n int, ok bool) {
 	}
 	for _, name := range names {
 		for _, status := range statuses {
-			n += past.Count(status, name)
+			some, known := past.Count(status, name)
+			if !known {
+				return 0, false
+			}
+			n += some
 		}
 	}
 	return n, true
@@ -161,7 +170,7 @@ func (l *timeline) close() {
 	}
 }
 
-// view shows all that the timeline has given.
+// view shows State, and what the timeline has given last.
 func (l *timeline) view() View {
 	if l.shelf == nil {
 		return l.v
@@ -186,17 +195,24 @@ func (l *timeline) take() (timeKey, *execution, bool) {
 			}
 		}
 		l.next, l.more = l.inside.next()
-		if e, found := l.v.s().executions.Get(k.exec); found {
+		if len(l.needs) > 0 && !search.Signature(l.v.s().executions.Note(k.exec)).Meets(l.needs) {
+			continue
+		}
+		if e, found := l.v.s().find(k.exec); found {
 			return k, e, true
 		}
 	}
 	return timeKey{}, nil, false
 }
 
+// maxLaid bounds what a search holds of the executions that it has read, but for the last.
+const maxLaid = 8 << 20
+
 func (l *timeline) lay(k *Kept) error {
-	if l.shelf == nil {
-		l.shelf = l.v.Shelf()
+	if l.shelf == nil || l.laid > maxLaid {
+		l.shelf, l.laid = l.v.Shelf(), 0
 	}
+	l.laid += len(k.Body)
 	return l.shelf.Lay(k)
 }
 
@@ -215,6 +231,19 @@ func (l *timeline) find(id ExecID) (*execution, bool) {
 		return nil, false
 	}
 	return l.view().s().find(id)
+}
+
+// add adds an execution that was found to a page, unless it has expired since.
+func (l *timeline) add(page *Page, id ExecID, payloads bool) {
+	switch e, ok := l.find(id); {
+	case !ok:
+	case payloads:
+		x, _ := l.view().Execution(id)
+		page.Items = append(page.Items, x)
+	default:
+		page.Items = append(page.Items, l.view().summary(e))
+	}
+	page.View = l.view()
 }
 
 // subjects gives executions to a search.

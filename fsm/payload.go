@@ -6,6 +6,23 @@ import (
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
+// carried gives the one payload of a start or a report, and its field; nothing for other commands.
+func carried(b Body) (field string, payload []byte) {
+	switch c := b.(type) {
+	case *StartExecution:
+		return "input", c.Input
+	case *CompleteTask:
+		return "output", c.Output
+	case *FailTask:
+		return "output", c.Output
+	case *ProgressTask:
+		return "output", c.Output
+	case *UpdateTask:
+		return "output", c.Output
+	}
+	return "", nil
+}
+
 // withPayloads gives a body with its payloads, which are data and no templates, as change
 // makes them. It is b itself when nothing changes.
 func withPayloads(b Body, change func([]byte) []byte) Body {
@@ -106,7 +123,7 @@ func alike(b []byte) []byte {
 	if len(b) == 0 || expr.Check(b) != nil {
 		return b
 	}
-	return expr.AppendAlike(nil, b)
+	return expr.AppendAlike(make([]byte, 0, len(b)), b)
 }
 
 // read is JSON that an execution is shown of another one: the names of secrets in it are text.
@@ -120,6 +137,9 @@ func (s *State) read(b []byte) []byte {
 // taken is the body of a command as State takes it.
 func (s *State) taken(b Body) Body {
 	if !s.since(Version2) { // version 1 kept payloads as they were spelled
+		return b
+	}
+	if _, p := carried(b); len(p) > 0 && bytes.Equal(expr.Keep(p), p) { // which validate has checked
 		return b
 	}
 	return withPayloads(b, kept)

@@ -96,6 +96,9 @@ func history(t *testing.T, seed uint64, met *coverage) {
 	for range 60 + c.r.IntN(120) {
 		c.step()
 	}
+	once := c.must(&StartExecution{Definition: []byte(`{"name":"once","schemaVersion":2,"restartable":false,"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`)})
+	e := &Entry{Commands: []*Command{{Body: &RestartExecution{Exec: once.Exec}}}} // which random commands seldom meet
+	c.note(e, c.apply(e))
 	c.rest()
 }
 
@@ -108,6 +111,12 @@ func (c *chaos) setUp() {
 	} {
 		c.must(b)
 		c.met.done[fmt.Sprintf("%T", b)]++
+	}
+	if c.a.since(Version5) {
+		for _, p := range (&Command{Body: &PutVariable{Name: "B", Value: "v"}}).Pieces(RequestID{1}) {
+			c.must(p.Body)
+			c.met.done[fmt.Sprintf("%T", p.Body)]++
+		}
 	}
 	for i := range 4 {
 		name := fmt.Sprintf("d%d", i)

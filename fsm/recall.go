@@ -20,8 +20,7 @@ type RecallExecution struct {
 // partBytes is about how large a part is. One record alone may take more, and comes nevertheless.
 const partBytes = MaxCommandBytes / 2
 
-// maxRecalled bounds the payloads of one record that comes back, so that a command has room for it
-// beside a part.
+// maxRecalled bounds the payloads of a record for which an entry has room beside a part.
 const maxRecalled = MaxCommandBytes - partBytes - 64<<10
 
 func (c *RecallExecution) fields(f *store.Codec) {
@@ -83,7 +82,7 @@ func (r *remains) split() []*remains {
 		return part
 	}
 	for _, t := range r.tasks {
-		p := takes(256 + len(t.input.raw) + len(t.output.raw) + len(t.reason))
+		p := takes(256 + t.input.size() + t.output.size() + len(t.reason))
 		p.tasks = append(p.tasks, t)
 	}
 	for _, l := range r.logs {
@@ -150,7 +149,7 @@ func (s *State) comes(k *Kept, r *remains) (*execution, error) {
 // isBack shows an execution to readers and verbs again.
 func (s *State) isBack(e *execution) {
 	e.gone, e.sweep, e.parts = false, sweepNone, 0
-	s.rests(e, s.now)
+	s.lingers(e)
 	s.indexExecution(e)
 	if key := (startKey{name: s.planOf(e).Name, key: e.idempotencyKey}); e.idempotencyKey != "" && !s.keys.Has(key) {
 		s.keys.Put(key, e.id)

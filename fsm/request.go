@@ -14,12 +14,37 @@ const (
 // trace, and the request is judged anew.
 type answer struct {
 	content uint32 // hash of the command, to tell another request with the same id
+	serial  uint32 // of the task, if that is one of exec
 	index   uint64
 	exec    ExecID
+	rest    *answerRest // nil for starts and reports, of which there are a million
+}
+
+type answerRest struct {
 	task    TaskID
 	version int32
 	ignored bool
 	refused []byte // Bulk: the executions that were refused, and why
+}
+
+func (a *answer) more() (x answerRest) {
+	if a.rest != nil {
+		x = *a.rest
+	}
+	if a.serial != 0 {
+		x.task = TaskID{Exec: a.exec, Serial: a.serial}
+	}
+	return x
+}
+
+func (a *answer) setMore(x answerRest) {
+	if x.task.Exec == a.exec && x.task.Serial != 0 {
+		a.serial, x.task = x.task.Serial, TaskID{}
+	}
+	if !x.task.IsZero() || x.version != 0 || x.ignored || len(x.refused) > 0 {
+		own := x
+		a.rest = &own
+	}
 }
 
 // contentOf is the same for two spellings of one request.
@@ -46,8 +71,9 @@ func (s *State) repeated(c *Command) (Result, *Rejection, bool) {
 	if a.content != s.contentOf(c) && a.content != s.hashOf(c.Body) { // the second of before version 2
 		return Result{}, reject(Duplicate, "request id: was used for another request"), true
 	}
-	return Result{Exec: a.exec, Task: a.task, Version: a.version, Ignored: a.ignored, Index: a.index, Repeated: true,
-		Items: itemsOf(c.Body, a.refused)}, nil, true
+	x := a.more()
+	return Result{Exec: a.exec, Task: x.task, Version: x.version, Ignored: x.ignored, Index: a.index, Repeated: true,
+		Items: itemsOf(c.Body, x.refused)}, nil, true
 }
 
 func (s *State) remember(c *Command, res Result) {
@@ -58,10 +84,9 @@ func (s *State) remember(c *Command, res Result) {
 	if index == 0 {
 		index = s.index
 	}
-	s.requests.Put(c.RequestID, answer{
-		content: s.contentOf(c), index: index, exec: res.Exec, task: res.Task, version: res.Version,
-		ignored: res.Ignored, refused: refusedItems(res.Items),
-	})
+	a := answer{content: s.contentOf(c), index: index, exec: res.Exec}
+	a.setMore(answerRest{task: res.Task, version: res.Version, ignored: res.Ignored, refused: refusedItems(res.Items)})
+	s.requests.Put(c.RequestID, a)
 	s.nextRequest++
 	s.requestAges.Put(requestAge{n: s.nextRequest, at: s.now}, c.RequestID)
 }

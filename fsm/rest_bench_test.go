@@ -19,9 +19,7 @@ func BenchmarkWaiting(b *testing.B) {
 				s := waitingState(step, many)
 				b.StopTimer()
 				b.ReportMetric((heapMiB()-before)*(1<<20)/many, "bytes/new")
-				for passed := range 3 {
-					s.Pack(int64(passed)*pack.Rest, 1<<30)
-				}
+				s.packAll(nil)
 				b.ReportMetric((heapMiB()-before)*(1<<20)/many, "bytes/resting")
 				b.StartTimer()
 				s.Index()
@@ -51,7 +49,7 @@ func BenchmarkLoad(b *testing.B) {
 	v := waitingState(`{"name":"w","taskReferenceName":"w","type":"WAIT"}`, many).View()
 	rows := copyTables(v)
 	for b.Loop() {
-		if _, err := Load(rows, v.Digest()); err != nil {
+		if _, err := Load(rows, v.Digest(), Loading{}); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -235,7 +235,7 @@ func (c *AnswerSchemaCheck) answerOutput(s *State) (Result, *Rejection) {
 	if !asked || !ok || s.execOf(t).over(t) {
 		return Result{}, notFound("No output of task ", id.String(), " waits to be checked")
 	}
-	p := report{status: TaskStatusCompleted, output: q.payload.raw, reason: q.reason, unfenced: true}
+	p := report{status: TaskStatusCompleted, output: q.payload.given(), reason: q.reason, unfenced: true}
 	if check, needed := s.outputCheck(t.bare(q.replace), p.output); needed {
 		if check.Sum != c.Proof.Sum {
 			return Result{}, checkedOther(&check)
@@ -373,7 +373,7 @@ func (v View) SchemaChecks() iter.Seq[SchemaCheck] {
 }
 
 func (s *State) checkOfEnd(t *task, q question) SchemaCheck {
-	c, _ := s.outputCheck(t.bare(q.replace), q.payload.raw)
+	c, _ := s.outputCheck(t.bare(q.replace), q.payload.given())
 	c.Exec, c.Serial = t.id.Exec, t.id.Serial
 	return c
 }

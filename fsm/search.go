@@ -88,22 +88,15 @@ func (v View) Search(q Query) (Page, error) {
 	}
 	behind, oldest := s.From()
 	l := v.timeline(a.spans, pastQuery(s, keyAt(behind), oldest), q.Past)
+	l.needs = s.Needs()
 	defer l.close()
 	s.Run(rows, l.subjects)
-	if l.failed != nil {
-		return Page{}, l.failed
-	}
-	v = l.view()
 	page := Page{Total: s.Total, Partial: s.Partial, Next: s.Next(), View: v}
 	for at := range s.Found() {
-		id := keyAt(at).exec
-		if q.Payloads {
-			x, _ := v.Execution(id)
-			page.Items = append(page.Items, x)
-		} else {
-			e, _ := v.s().executions.Get(id)
-			page.Items = append(page.Items, v.summary(e))
-		}
+		l.add(&page, keyAt(at).exec, q.Payloads)
+	}
+	if l.failed != nil {
+		return Page{}, l.failed
 	}
 	return page, nil
 }

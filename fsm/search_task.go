@@ -22,7 +22,7 @@ type TaskPage struct {
 	Next    string // empty at the end
 	Total   int    // tasks that the query selects; -1 when it is not known
 	Partial bool   // the search was cut short at its budget; Next goes on
-	// View shows all that was found, also what has left State.
+	// View spares With most of its reading: it has some of what was found outside of State.
 	View View
 }
 
@@ -34,22 +34,25 @@ func (v View) SearchTasks(q Query) (TaskPage, error) {
 	if err != nil {
 		return TaskPage{}, wrongQuery(err)
 	}
-	x := &taskSearch{Search: s, v: v, access: v.plan(s.Condition(), true), past: q.Past}
+	x := &taskSearch{Search: s, v: v, access: v.plan(s.Condition(), true), past: q.Past, line: &timeline{v: v}}
 	s.Run(-1, x.tasks)
-	if x.failed != nil {
-		return TaskPage{}, x.failed
-	}
-	v = x.v
+	l := x.line
 	page := TaskPage{Total: s.Total, Partial: s.Partial, Next: s.Next(), View: v}
 	for at := range s.Found() {
-		id := TaskID{Exec: keyAt(at).exec, Serial: at.Serial}
-		e, _ := v.s().executions.Get(id.Exec)
-		t, _ := v.s().tasks.Get(id)
+		e, ok := l.find(keyAt(at).exec)
+		if !ok { // it has expired since
+			continue
+		}
+		v, page.View = l.view(), l.view()
+		t := v.s().taskAt(e, at.Serial)
 		found := TaskHit{TaskInfo: v.brief(e, t), Definition: v.s().planOf(e).Name, Correlation: e.corr, Priority: e.priority}
 		if q.Payloads {
 			found.Input, found.Output = v.masked(e, v.s().shownJSON(e, t)), v.masked(e, v.s().render(e, t.output))
 		}
 		page.Items = append(page.Items, found)
+	}
+	if l.failed != nil {
+		return TaskPage{}, l.failed
 	}
 	return page, nil
 }
@@ -60,33 +63,25 @@ func (v View) SearchByTasks(q Query) (Page, error) {
 	payloads := q.Payloads
 	q.Payloads = false
 	found, err := v.SearchTasks(q)
-	v = found.View
+	l := &timeline{v: found.View, past: q.Past, failed: err}
 	page := Page{Next: found.Next, Total: found.Total, Partial: found.Partial, View: v}
 	seen := map[ExecID]bool{}
 	for i := range found.Items {
-		id := found.Items[i].ID.Exec
-		if seen[id] {
-			continue
-		}
-		seen[id] = true
-		e, _ := v.s().executions.Get(id)
-		if payloads {
-			x, _ := v.Execution(id)
-			page.Items = append(page.Items, x)
-		} else {
-			page.Items = append(page.Items, v.summary(e))
+		if id := found.Items[i].ID.Exec; !seen[id] {
+			seen[id] = true
+			l.add(&page, id, payloads)
 		}
 	}
-	return page, err
+	return page, l.failed
 }
 
 // taskSearch gives a search the records that it looks at.
 type taskSearch struct {
 	*search.Search
-	v      View // shows all that the search has been given, once it is over
+	v      View
 	access access
 	past   Past
-	failed error
+	line   *timeline // finds again what the search has been given
 }
 
 type yieldSubject = func(search.Position, search.Subject) bool
@@ -114,10 +109,8 @@ func (s *taskSearch) tasks(yield yieldSubject) {
 	q := pastQuery(s.Search, keyAt(behind), false)
 	q.To = min(q.To, hi)
 	l := s.v.timeline(s.access.spans, q, past)
-	defer func() {
-		l.close()
-		s.v, s.failed = l.view(), l.failed
-	}()
+	defer l.close()
+	s.line = l
 	if behind.Serial != 0 {
 		e, ok := l.find(keyAt(behind).exec)
 		if ok && !s.recordsOf(l.view(), e, behind.Serial+1, yield) {

@@ -142,7 +142,7 @@ func (s *State) putRecords(e *execution, r *remains) {
 	}
 	for _, t := range r.tasks {
 		own := *t
-		own.Meta, own.opened, own.queue = store.Meta{}, "", queues[t.queue]
+		own.Meta, own.opened, own.queue = store.Meta{}, nil, queues[t.queue]
 		s.tasks.Insert(&own)
 		if t.loop != 0 {
 			s.iterations.Put(iterationKey{exec: e.id, loop: t.loop, iteration: t.iteration, serial: t.id.Serial}, none{})

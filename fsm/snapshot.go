@@ -50,13 +50,16 @@ func (v View) metaRow() iter.Seq[[]byte] {
 	}
 }
 
+// Loading is what the caller of Load lends to it.
+type Loading = store.Loading
+
 // Load makes a State of the rows that Tables gave. Rows of a table must come in key
 // order and tables in the order of their numbers. It refuses rows that do not decode,
 // and a State whose digest is not want.
-func Load(tables iter.Seq2[TableID, iter.Seq[[]byte]], want Digest) (*State, error) {
+func Load(tables iter.Seq2[TableID, iter.Seq[[]byte]], want Digest, with Loading) (*State, error) {
 	s := Blank(0)
 	for id, rows := range tables {
-		if err := s.load(id, rows); err != nil {
+		if err := s.load(id, rows, with); err != nil {
 			return nil, err
 		}
 	}
@@ -71,9 +74,9 @@ func Load(tables iter.Seq2[TableID, iter.Seq[[]byte]], want Digest) (*State, err
 	return s, nil
 }
 
-func (s *State) load(id TableID, rows iter.Seq[[]byte]) error {
+func (s *State) load(id TableID, rows iter.Seq[[]byte], with Loading) error {
 	if id != tableMeta {
-		return s.Load(id, rows)
+		return s.Load(id, rows, with)
 	}
 	for row := range rows {
 		if err := store.ReadRow(tableMeta, row, s.scalars.fields); err != nil {

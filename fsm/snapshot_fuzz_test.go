@@ -8,7 +8,7 @@ import (
 // loadRow makes a State of one row.
 func loadRow(id TableID, row []byte) (*State, error) {
 	s := New(0)
-	err := s.load(id, slices.Values([][]byte{row}))
+	err := s.load(id, slices.Values([][]byte{row}), Loading{})
 	return s, err
 }
 

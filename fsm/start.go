@@ -187,10 +187,10 @@ func noDefinition(name string, version int32) string {
 
 // withInputTemplate adds a definition's defaults to an input that is not empty.
 func withInputTemplate(defaults []byte, input Data) Data {
-	if defaults == nil || expr.Count(input.raw) == 0 {
+	if defaults == nil || expr.Count(input.bytes()) == 0 {
 		return input
 	}
-	return raw(expr.Merge(defaults, input.raw))
+	return raw(expr.Merge(defaults, input.bytes()))
 }
 
 // addExecution makes an execution of a plan and its index rows.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/search"
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
@@ -22,6 +23,7 @@ type State struct {
 	out     *Applied
 	touched []ExecID // by the last entry, for Verify
 	scratch scratch
+	terms   *search.Terms // room for signatures
 	// fault, when a test sets it, sees panics that are about to be rolled back.
 	fault func(any)
 }
@@ -86,6 +88,7 @@ func Blank(incarnation uint8) *State {
 	s := &State{log: &store.Log{}, queueIDs: map[Queue]queueID{}, planIDs: map[Digest]planID{}, publishedIDs: map[Digest]uint64{}}
 	s.tables = newTables(s.log)
 	s.tasks.Settled = s.noteOpen
+	s.packBy(packing)
 	s.incarnation, s.version = incarnation, Version1
 	return s
 }
@@ -142,6 +145,9 @@ func (s *State) guarded(f func() *Rejection) (refused *Rejection, fault bool) {
 	p := s.save()
 	defer func() {
 		if v := recover(); v != nil {
+			if _, lost := v.(Lost); lost {
+				panic(v)
+			}
 			if s.fault != nil {
 				s.fault(v)
 			}

@@ -71,13 +71,13 @@ func (x executionSubject) fact(f search.Field) search.Value {
 }
 
 func (x executionSubject) Size() int {
-	return len(x.e.input.raw) + len(x.e.output.raw) + len(x.v.s().planOf(x.e).Source)
+	return x.e.input.size() + x.e.output.size()
 }
 
 // classifier is agent for definitions that say so or were made by an agent SDK.
 func (x executionSubject) classifier() string {
-	metadata, ok := expr.Get(x.v.s().planOf(x.e).Source, "metadata")
-	if !ok {
+	metadata := x.v.s().planOf(x.e).Metadata
+	if metadata == nil {
 		return "workflow"
 	}
 	if given, ok := expr.Get(metadata, "classifier"); ok {
@@ -151,7 +151,7 @@ func (x taskSubject) fact(f search.Field) search.Value {
 
 // size counts the members of outputs that are put together when they are read.
 func (x taskSubject) Size() int {
-	n := len(x.t.input.raw) + len(x.t.output.raw)
+	n := x.t.input.size() + x.t.output.size()
 	if x.t.output.kind > dataRaw {
 		n += search.SizeUnit * x.v.records(x.e)
 	}
@@ -169,7 +169,7 @@ func (x taskSubject) end() Millis {
 // failed lists reference names and task names that have an attempt that failed, retried
 // ones too, by first failure.
 func (v View) failed(e *execution) (refs, names []string) {
-	seenRefs, seenNames := map[string]bool{}, map[string]bool{}
+	var seenRefs, seenNames map[string]bool
 	for id := range v.s().bad.From(TaskID{Exec: e.id}) {
 		if id.Exec != e.id {
 			break
@@ -177,6 +177,9 @@ func (v View) failed(e *execution) (refs, names []string) {
 		t, ok := v.s().findTask(id)
 		if !ok || t.status != TaskStatusFailed && t.status != TaskStatusFailedTerminal {
 			continue
+		}
+		if seenRefs == nil {
+			seenRefs, seenNames = map[string]bool{}, map[string]bool{}
 		}
 		if ref := visibleRef(v.s(), t); !seenRefs[ref] {
 			seenRefs[ref] = true

@@ -158,13 +158,14 @@ type tables struct {
 	tokens       *store.Rows[tokenHash, token]
 	dormant      *store.Rows[dormantKey, none]        // executions that have ended, since when they rest
 	retention    *store.Rows[retentionKey, retention] // how long those are kept that have left
+	uploads      *store.Rows[RequestID, upload]       // large commands, while they come in pieces
 }
 
 func newTables(log *store.Log) tables {
 	t := tables{Set: store.NewSet(log), opened: table.New[openKey, none](compareOpen)}
 	t.openTasks = &t.opened.Tree
 	t.enter(t.Set)
-	t.hook()
+	t.executions.Detach = (*execution).detach
 	return t
 }
 
@@ -173,18 +174,8 @@ func (t *tables) fork(log *store.Log) tables {
 	f := tables{Set: t.Set.Fork(log), opened: table.Fork(t.openTasks)}
 	f.openTasks = &f.opened.Tree
 	f.enter(f.Set)
-	f.hook()
+	f.executions.Detach = (*execution).detach
 	return f
-}
-
-// pack is which executions and tasks are kept as they are stored: in a large State, those that
-// nobody has changed for a while.
-var pack = store.Packing{Rows: 1 << 16, Rest: 15_000}
-
-func (t *tables) hook() {
-	t.executions.Detach = (*execution).detach
-	t.tasks.Local = func(t *task) *string { return &t.opened }
-	t.executions.Packing, t.tasks.Packing = &pack, &pack
 }
 
 // view is the tables as of now, for any goroutine to read.
@@ -244,6 +235,7 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 48, &t.tokens, compareToken, tokenFields)
 	store.AddRows(set, 49, &t.dormant, compareDormant, dormantFields)
 	store.AddRows(set, 50, &t.retention, compareRetention, retentionFields)
+	store.AddRows(set, 51, &t.uploads, compareRequest, uploadFields)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered

@@ -75,9 +75,9 @@ type task struct {
 	child                  ExecID      // SUB_WORKFLOW
 	assigned               *assignment // HUMAN: as the last verb left it, nil before one
 
-	// opened is the type under which the record stands in openTasks, empty when it does
+	// opened is the type under which the record stands in openTasks, nil when it does
 	// not. It is derived, and changed by noteOpen only.
-	opened string
+	opened *string
 }
 
 // place says where an open record is; a record has exactly one. Stored.

@@ -22,6 +22,7 @@ type twin struct {
 	lax    bool               // commands may be malformed
 	seen   func(entry []byte) // sees what is applied
 	told   func(out *Applied) // sees what entries did
+	signs  bool               // the second machine makes signatures
 	blind  bool               // a record is wrong on purpose: no Verify
 	// restoreEvery restores the second machine from a snapshot after so many entries.
 	restoreEvery uint64
@@ -40,11 +41,17 @@ func (w *twin) begin(a, b *State) {
 	w.follow(b)
 }
 
-// follow goes on with another second machine. It packs every record that rests.
+// follow goes on with another second machine. It packs or spills every record that rests.
 func (w *twin) follow(b *State) {
 	w.b = b
 	w.watch(b)
-	b.executions.Packing, b.tasks.Packing = &store.Packing{}, &store.Packing{}
+	b.packBy(store.Packing{Inline: 16})
+}
+
+// aside is a Spill to other memory.
+func aside(b []byte) store.Spilled {
+	own := slices.Clone(b)
+	return func() []byte { return own }
 }
 
 func (w *twin) watch(s *State) {
@@ -91,7 +98,7 @@ func (w *twin) apply(e *Entry) *Applied {
 	}
 	out := w.a.Apply(w.index, w.decode(bytes))
 	w.b.Apply(w.index, w.decode(bytes))
-	w.b.Pack(int64(w.index), 1<<16)
+	w.b.Pack(PackStep{Now: int64(w.index), Most: 1 << 16, Spill: aside, Idle: w.signs && !w.blind})
 	if w.a.Digest() != w.b.Digest() {
 		w.t.Fatalf("index %d: digests differ", w.index)
 	}
@@ -111,7 +118,7 @@ func (w *twin) apply(e *Entry) *Applied {
 	}
 	if w.index%w.restoreEvery == 0 {
 		v := w.b.View()
-		restored, err := Load(copyTables(v), v.Digest())
+		restored, err := Load(copyTables(v), v.Digest(), Loading{Spill: aside})
 		if err != nil {
 			w.t.Fatalf("index %d: restore: %v", w.index, err)
 		}

@@ -14,16 +14,32 @@ func Validate(c *Command) error {
 	if c.Body == nil {
 		return reject(Malformed, "a command needs a body")
 	}
-	if rej := c.check(c.Size()); rej != nil {
+	if field, p := carried(c.Body); len(p) > MaxPayload {
+		return tooLarge(field, len(p), MaxPayload)
+	}
+	if rej := c.check(c.Size(), mostOf(c.Body)); rej != nil {
 		return rej
 	}
 	return nil
 }
 
+// mostOf bounds the bytes of a command, if it may come in pieces.
+func mostOf(b Body) int {
+	if _, ok := b.(*RecallExecution); ok {
+		return maxPieces * pieceBytes
+	}
+	_, p := carried(b)
+	return MaxCommandBytes + min(len(p), MaxPayload)
+}
+
+func tooLarge(what string, size, most int) *Rejection {
+	return reject(TooLarge, "the ", what, " takes ", itoa(int64(size)), " bytes; at most ", itoa(int64(most)), " are allowed")
+}
+
 // check is Validate for a command that takes size bytes.
-func (c *Command) check(size int) *Rejection {
-	if size > MaxCommandBytes {
-		return reject(TooLarge, "the request takes ", itoa(int64(size)), " bytes; at most ", itoa(MaxCommandBytes), " are allowed")
+func (c *Command) check(size, most int) *Rejection {
+	if size > most {
+		return tooLarge("request", size, most)
 	}
 	return first(checkName("principal", c.Principal, false), checkText("reason", c.Reason), c.Proof.validate(), c.Body.validate())
 }

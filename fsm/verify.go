@@ -71,7 +71,7 @@ func (s *State) verifyAll() error {
 			return err
 		}
 	}
-	return cmp.Or(s.verifyFragments(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds())
+	return cmp.Or(s.verifyFragments(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads())
 }
 
 // recounted is what the records of an execution add up to.
@@ -448,7 +448,7 @@ func (s *State) verifyIndexes() error {
 		}
 		open++
 		taskType := shownType(s.nodeOf(s.execOf(t), t.node))
-		if _, found := s.openTasks.Get(openKey{taskType, t.id}); !found || taskType != t.opened {
+		if _, found := s.openTasks.Get(openKey{taskType, t.id}); !found || t.opened == nil || taskType != *t.opened {
 			return broken("task ", t.id.String(), " is open and not to be found as such")
 		}
 	}

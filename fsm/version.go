@@ -14,9 +14,10 @@ const (
 	Version2
 	Version3 // executions leave State some time after their end
 	Version4 // interventions are kept, HUMAN tasks are assigned, schedules count what they miss
+	Version5 // large commands come in pieces; large executions leave State, and many leave sooner
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version4
+	Newest = Version5
 )
 
 // since reports whether State is at v or above, so that what came with v holds.

@@ -88,6 +88,7 @@ var (
 	HistoryOldest    = figure(Gauge, "pawl_history_oldest_timestamp_seconds", "When the oldest of them left memory, in seconds since 1970; 0 without any.")
 	HistoryHoles     = figure(Gauge, "pawl_history_missing_entries", "Entries whose ended executions this node still has to get from others; not 0 for long.")
 	HistoryDamages   = figure(Counter, "pawl_history_damages_total", "Files and blocks of ended executions that could not be read.")
+	SpillBytes       = figure(Gauge, "pawl_spill_bytes", "Large payloads and old iterations of executions in memory that this node has in files.")
 	ReplaySeconds    = figure(Gauge, "pawl_log_replay_seconds", "Time that a start would take to apply the log, as this node took to apply it.")
 	SinceSnapshot    = figure(Gauge, "pawl_log_since_snapshot_bytes", "Bytes of log that a start would have to apply.")
 	SnapshotIndex    = figure(Gauge, "pawl_snapshot_index", "The entry up to which the newest snapshot reaches; 0 without one.")

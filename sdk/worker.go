@@ -29,8 +29,8 @@ const (
 	lastWords = 5 * time.Second
 	// maxQueues bounds the task types of one stream, as nodes do.
 	maxQueues = 256
-	// maxOutput bounds an output: a report has to fit into one command of the cluster.
-	maxOutput = 1<<20 - 1<<10
+	// maxOutput bounds an output, as the cluster does.
+	maxOutput = 10 << 20
 )
 
 // Worker runs handlers for the tasks of a cluster. It is made by NewWorker and given

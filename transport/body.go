@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -51,10 +52,15 @@ func (s *Server) bodies(next http.Handler, streams map[string]bool) http.Handler
 	})
 }
 
-// mostOf bounds a message to a path. Reports are read though they are too large, to learn whose
-// task it is that has such a result.
+// largeCalls are those that carry an input or an output of up to fsm.MaxPayload.
+var largeCalls = []string{
+	apiv1connect.ExecutionServiceStartProcedure, apiv1connect.ExecutionServiceStartAndWaitProcedure,
+	apiv1connect.TaskServiceCompleteProcedure, apiv1connect.TaskServiceFailProcedure, apiv1connect.TaskServiceUpdateProcedure,
+}
+
+// mostOf bounds a message to a path.
 func mostOf(path string, stream bool) int {
-	if stream || path == apiv1connect.TaskServiceCompleteProcedure || path == apiv1connect.TaskServiceFailProcedure {
+	if stream || slices.Contains(largeCalls, path) {
 		return MaxMessageBytes
 	}
 	return MaxRequestBytes

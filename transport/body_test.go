@@ -154,9 +154,9 @@ func TestRefusalsOfWhatIsTooLargeArrive(t *testing.T) {
 	_, _ = io.WriteString(w, text) // memory takes all
 	_ = w.Close()
 	for path, want := range map[string]string{
-		"/api/workflow/hold":                         "has 40000000 bytes; at most 4194304 are allowed",
-		"/api/metadata/workflow":                     "has 40000000 bytes; at most 4194304 are allowed",
-		apiv1connect.ExecutionServiceStartProcedure:  "has 40000000 bytes; at most 1048576 are allowed",
+		"/api/workflow/hold":                         "has 40000000 bytes; at most 11534336 are allowed",
+		"/api/metadata/workflow":                     "has 40000000 bytes; at most 11534336 are allowed",
+		apiv1connect.ExecutionServiceStartProcedure:  "has 40000000 bytes; at most 12582912 are allowed",
 		apiv1connect.DefinitionServiceApplyProcedure: "has 40000000 bytes; at most 1048576 are allowed",
 		"/webhooks/none":                             "has 40000000 bytes; at most 1048576 are allowed",
 		"/api/none":                                  "No such endpoint",

@@ -11,10 +11,10 @@ import (
 const (
 	// Bounds on what the bodies of all requests may take together: an eighth of the memory
 	// that the process has, since reading and decoding them takes some copies.
-	leastUploads = 16 << 20
+	leastUploads = 2 * maxHeld
 	mostUploads  = 128 << 20
 	// maxHeld is the most that any service keeps of one body, with room for what it is read by.
-	maxHeld = 5 << 20
+	maxHeld = MaxMessageBytes + 1<<20
 	// slowAfter is when a body that is not whole yet counts as slow.
 	slowAfter = time.Second
 	// retryUpload is what a client is told to wait when there is no room for its body: those

@@ -20,10 +20,10 @@ const (
 	maxWait = 60 * time.Second
 	// waitSlack lets an answer that took all of maxWait still be sent.
 	waitSlack = 5 * time.Second
-	// MaxRequestBytes bounds the body of a request: nothing larger fits into a command.
+	// MaxRequestBytes bounds the body of a request that is no start or report.
 	MaxRequestBytes = fsm.MaxCommandBytes
-	// MaxMessageBytes bounds one message of a stream, which may hold a batch of commands.
-	MaxMessageBytes = 4 << 20
+	// MaxMessageBytes bounds those, and one message of a stream, where one may end a batch.
+	MaxMessageBytes = fsm.MaxLargeBytes + batchBytes
 )
 
 // leaderHeader names the client address of the leading node in every response.

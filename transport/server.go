@@ -120,9 +120,12 @@ func (s *Server) routes() {
 	s.mux.Handle(apiv1connect.ExecutionServiceWatchProcedure, streamHandler)
 	s.mux.Handle(apiv1connect.ExecutionServiceExportProcedure, streamHandler)
 	s.mux.Handle(apiv1connect.NewTaskServiceHandler(&tasks{s}, unary))
-	_, reportHandler := apiv1connect.NewTaskServiceHandler(&tasks{s}, unary, connect.WithReadMaxBytes(MaxMessageBytes))
-	s.mux.Handle(apiv1connect.TaskServiceCompleteProcedure, reportHandler)
-	s.mux.Handle(apiv1connect.TaskServiceFailProcedure, reportHandler)
+	large := http.NewServeMux()
+	large.Handle(apiv1connect.NewTaskServiceHandler(&tasks{s}, unary, connect.WithReadMaxBytes(MaxMessageBytes)))
+	large.Handle(apiv1connect.NewExecutionServiceHandler(&executions{s}, unary, connect.WithReadMaxBytes(MaxMessageBytes)))
+	for _, call := range largeCalls {
+		s.mux.Handle(call, large)
+	}
 	s.mux.Handle(apiv1connect.NewWorkerServiceHandler(&workers{s}, stream))
 	s.mux.Handle(apiv1connect.NewQueueServiceHandler(&queues{s}, unary))
 	s.mux.Handle(apiv1connect.NewClusterServiceHandler(&cluster{s}, unary))

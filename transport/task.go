@@ -81,13 +81,21 @@ func (t *tasks) Complete(ctx context.Context, req *apiv1.CompleteTaskRequest) (*
 
 // report hands to the machine what a worker says of a leased task.
 func (t *tasks) report(ctx context.Context, requestID string, body fsm.Body) (fsm.Outcome, error) {
-	if fail, err := unkept(body, fsm.Validate(&fsm.Command{Body: body})); fail != nil {
+	id, err := RequestID(requestID)
+	if err != nil {
+		return fsm.Outcome{}, changeError(err)
+	}
+	out, err := t.s.propose(ctx, byConnect, &fsm.Command{RequestID: id, Body: body})
+	if fail, told := unkept(body, err); fail != nil {
 		if _, late := t.s.change(ctx, requestID, fail); late != nil {
 			return fsm.Outcome{}, late
 		}
-		return fsm.Outcome{}, changeError(err)
+		err = told
 	}
-	return t.s.change(ctx, requestID, body)
+	if err != nil {
+		return out, changeError(t.s.noted(clientFields(err)))
+	}
+	return out, nil
 }
 
 // unkept gives what fails a task for good when a report on it was refused because its output

@@ -227,7 +227,7 @@ func TestAResultThatCannotBeKeptFailsItsTask(t *testing.T) {
 	s := serve(t)
 	c := s.clients(s.h2)
 	s.apply(t, c)
-	large := `{"x":"` + strings.Repeat("y", fsm.MaxCommandBytes) + `"}`
+	large := `{"x":"` + strings.Repeat("y", fsm.MaxPayload) + `"}`
 	deep := `{"x":` + strings.Repeat("[", 200) + strings.Repeat("]", 200) + `}`
 	for range 4 {
 		s.start(t, c, "greet")

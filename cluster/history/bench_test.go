@@ -27,6 +27,7 @@ func order(r *rand.Rand, n int) *fsm.Kept {
 	for i := range 12 {
 		k.Terms = append(k.Terms, termOf(fmt.Sprint("common", i, r.IntN(3))), r.Uint64())
 	}
+	k.Key = k.Terms[1]
 	return k
 }
 
@@ -102,6 +103,7 @@ func BenchmarkRead(b *testing.B) {
 		}
 	})
 	b.Run("TermThatIsNowhere", func(b *testing.B) { scan(b, Scan{At: at, Any: [][]uint64{{termOf("nowhere")}}}, 0) })
+	b.Run("KeyThatIsNowhere", func(b *testing.B) { scan(b, Scan{At: at, Any: [][]uint64{{7}}, Key: 7}, 0) })
 	b.Run("Newest100", func(b *testing.B) { scan(b, Scan{At: at}, 100) })
 	b.Run("Count", func(b *testing.B) {
 		for b.Loop() {

@@ -31,13 +31,9 @@ func (s *Store) Count(at uint64, status fsm.Status, definition string, expired E
 			}
 		}
 	}
-	for _, b := range now.blocks {
-		if b.span.From < at && !c.whole(b) {
-			if d, err := s.open(b); err == nil {
-				for i := range d.records {
-					c.add(&d.records[i], b.share(&d.records[i]))
-				}
-			}
+	for _, g := range s.groups.of(now.blocks) {
+		if !c.whole(&g.head) {
+			s.countBlocks(&c, g.blocks)
 		}
 	}
 	for _, fall := range s.falls() {
@@ -46,6 +42,19 @@ func (s *Store) Count(at uint64, status fsm.Status, definition string, expired E
 		}
 	}
 	return c.sum
+}
+
+func (s *Store) countBlocks(c *count, blocks []*block) {
+	for _, b := range blocks {
+		if b.span.From >= c.at || c.whole(&b.head) {
+			continue
+		}
+		if d, err := s.open(b); err == nil {
+			for i := range d.records {
+				c.add(&d.records[i], b.share(&d.records[i]))
+			}
+		}
+	}
 }
 
 // count is a Count under way.
@@ -67,8 +76,8 @@ func (c *count) add(r *record, bytes int) {
 	}
 }
 
-// whole counts a block by what its head says, unless that does not do.
-func (c *count) whole(b *block) bool {
+// whole counts a block or a group by what its head says, unless that does not do.
+func (c *count) whole(b *head) bool {
 	if b.span.To > c.at {
 		return false
 	}

@@ -10,7 +10,7 @@
 // Executions are written together in blocks, because a row for each costs ten times as much; a
 // block has one row in each of these buckets, under the index that it begins behind:
 //
-//	heads   what it covers, and what is in it by number, time and id; held in memory
+//	heads   what it covers, and what is in it by number, time, id and idempotency key; held in memory
 //	terms   a filter of the words and values by which searches may select
 //	blocks  the executions, compressed
 //

@@ -20,6 +20,7 @@ const (
 // Leaving is an execution that left State. Keep is called once, on any goroutine.
 type Leaving struct {
 	Exec fsm.ExecID
+	Size int // bytes that it takes at least
 	Keep func() *fsm.Kept
 }
 
@@ -27,6 +28,7 @@ type Leaving struct {
 type item struct {
 	exec fsm.ExecID
 	left uint64
+	size int // counted for it until it is made
 	in   *batch
 	once sync.Once
 	keep func() *fsm.Kept
@@ -49,7 +51,7 @@ type batch struct {
 	span  Range
 	items []*item
 	backs []back
-	bytes int // of the items that are made
+	bytes int // of the items
 
 	file   *file
 	saved  uint64 // up to this index it is on the disk
@@ -94,9 +96,11 @@ func (s *Store) Add(index uint64, left []Leaving, backs []fsm.ExecID) error {
 		b.backs = append(b.backs, back{id, index})
 	}
 	for _, l := range left {
-		i := &item{exec: l.Exec, left: index, in: b, keep: l.Keep}
+		i := &item{exec: l.Exec, left: index, size: l.Size, in: b, keep: l.Keep}
 		b.items = append(b.items, i)
 		s.raw = append(s.raw, i)
+		b.bytes += l.Size
+		s.unsaved += l.Size
 	}
 	s.waiting += len(left)
 	if len(left)+len(backs) > 0 {

@@ -2,6 +2,7 @@ package history
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -15,6 +16,9 @@ type head struct {
 	least, most    fsm.ExecID
 	ids            filter // of their ids
 	tallies        []tally
+	// keys are half of each Kept.Key, sorted, and may be more than the block still has. They are nil in
+	// the heads of older programs, which leave them aside.
+	keys []uint32
 }
 
 // tally is how many executions of a block have one definition and status.
@@ -29,45 +33,72 @@ type tally struct {
 // idTerm is an id as filters take it.
 func idTerm(id fsm.ExecID) uint64 { return id.Hi*0x9e3779b97f4a7c15 ^ id.Lo }
 
+// kind is what a tally counts.
+type kind struct {
+	definition string
+	status     fsm.Status
+}
+
 // headOf says what is in a block, which takes so many bytes.
-func headOf(span Range, records []record, bytes int) head {
-	h := head{span: span, number: len(records), ids: newFilter(len(records))}
-	all := 0
-	type kind struct {
-		definition string
-		status     fsm.Status
-	}
-	places := map[kind]int{}
+func headOf(span Range, records []record, keys []uint32, bytes int) head {
+	h := head{span: span, ids: newFilter(len(records)), keys: keys}
+	all, places := 0, map[kind]int{}
 	for i := range records {
 		r := &records[i]
-		if i == 0 {
-			h.oldest, h.newest, h.least, h.most = r.Created, r.Created, r.Exec, r.Exec
-		}
-		h.oldest, h.newest = min(h.oldest, r.Created), max(h.newest, r.Created)
-		if r.Exec.Compare(h.least) < 0 {
-			h.least = r.Exec
-		}
-		if r.Exec.Compare(h.most) > 0 {
-			h.most = r.Exec
-		}
 		h.ids.add(idTerm(r.Exec))
-		k := kind{r.Definition, r.Status}
-		at, ok := places[k]
-		if !ok {
-			at = len(h.tallies)
-			places[k] = at
-			h.tallies = append(h.tallies, tally{definition: r.Definition, status: r.Status, first: r.LeftAt, last: r.LeftAt})
-		}
-		t := &h.tallies[at]
-		t.number++
-		t.bytes += len(r.Body)
+		h.include(&head{number: 1, oldest: r.Created, newest: r.Created, least: r.Exec, most: r.Exec, tallies: []tally{
+			{definition: r.Definition, status: r.Status, number: 1, bytes: len(r.Body), first: r.LeftAt, last: r.LeftAt},
+		}}, places)
 		all += len(r.Body)
-		t.first, t.last = min(t.first, r.LeftAt), max(t.last, r.LeftAt)
 	}
 	for i := range h.tallies {
 		h.tallies[i].bytes = int(int64(h.tallies[i].bytes) * int64(bytes) / int64(max(all, 1)))
 	}
 	return h
+}
+
+// include adds the bounds and tallies of a head that has executions. Places says where h has each kind.
+func (h *head) include(o *head, places map[kind]int) {
+	if h.number == 0 {
+		h.oldest, h.newest, h.least, h.most = o.oldest, o.newest, o.least, o.most
+	}
+	h.number += o.number
+	h.oldest, h.newest = min(h.oldest, o.oldest), max(h.newest, o.newest)
+	if o.least.Compare(h.least) < 0 {
+		h.least = o.least
+	}
+	if o.most.Compare(h.most) > 0 {
+		h.most = o.most
+	}
+	for _, more := range o.tallies {
+		k := kind{more.definition, more.status}
+		at, ok := places[k]
+		if !ok {
+			places[k], h.tallies = len(h.tallies), append(h.tallies, more)
+			continue
+		}
+		t := &h.tallies[at]
+		t.number, t.bytes = t.number+more.number, t.bytes+more.bytes
+		t.first, t.last = min(t.first, more.first), max(t.last, more.last)
+	}
+}
+
+// keysOf gives head.keys of executions that have not been on the disk.
+func keysOf(records []record) []uint32 {
+	keys := []uint32{}
+	for i := range records {
+		if key := records[i].Key; key != 0 {
+			keys = append(keys, uint32(key))
+		}
+	}
+	slices.Sort(keys)
+	return slices.Clone(keys)
+}
+
+// mayHaveKey reports whether an execution of the block may have a Kept.Key.
+func (h *head) mayHaveKey(key uint64) bool {
+	_, found := slices.BinarySearch(h.keys, uint32(key))
+	return found || h.keys == nil
 }
 
 // mayHave reports whether an execution may be in the block.
@@ -96,6 +127,12 @@ func (h *head) encode() []byte {
 		b = binary.AppendVarint(b, int64(t.first))
 		b = binary.AppendVarint(b, int64(t.last-t.first))
 	}
+	if h.keys != nil {
+		b = binary.AppendUvarint(b, uint64(len(h.keys)))
+		for _, key := range h.keys {
+			b = binary.AppendUvarint(b, uint64(key))
+		}
+	}
 	return sealed(b, h.span.From)
 }
 
@@ -118,6 +155,12 @@ func decodeHead(from uint64, b []byte, intern func([]byte) string) (h head, ok b
 		}
 		t.number, t.bytes, t.first = int(c.uint()), int(c.uint()), fsm.Micros(c.int())
 		t.last = t.first + fsm.Micros(c.int())
+	}
+	if len(c.rest) > 0 {
+		h.keys = make([]uint32, c.count())
+		for i := range h.keys {
+			h.keys[i] = uint32(c.uint())
+		}
 	}
 	return h, !c.bad && !h.span.Empty()
 }

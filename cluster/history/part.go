@@ -113,12 +113,12 @@ func (s *Store) exported(from source, span Range) (r row, err error) {
 	if err != nil || from.span == span && len(r.block) > 0 {
 		return r, err
 	}
-	r, _, err = r.cut(span) // of what has expired meanwhile nothing is left
+	r, _, err = r.cut(span, from.block.keys) // of what has expired meanwhile nothing is left
 	return r, err
 }
 
 // cut gives what of a block is within a range. Its filter may have more than there is.
-func (r row) cut(span Range) (row, head, error) {
+func (r row) cut(span Range, keys []uint32) (row, head, error) {
 	some := row{from: span.From}
 	var records []record
 	if len(r.block) > 0 {
@@ -136,7 +136,7 @@ func (r row) cut(span Range) (row, head, error) {
 		some.terms = sealed(slices.Clone(terms), span.From)
 		some.block = encodeRecords(span.From, records)
 	}
-	h := headOf(span, records, len(some.block)+len(some.terms))
+	h := headOf(span, records, keys, len(some.block)+len(some.terms))
 	some.head = h.encode()
 	return some, h, nil
 }
@@ -200,7 +200,7 @@ func (s *Store) Import(p Part) error {
 		for _, hole := range s.holes(h.span) {
 			some, has := r, h
 			if hole != h.span {
-				if some, has, err = r.cut(hole); err != nil {
+				if some, has, err = r.cut(hole, h.keys); err != nil {
 					return err
 				}
 			}

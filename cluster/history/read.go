@@ -30,7 +30,7 @@ func (s *Store) still() still {
 
 // Get gives an execution as it was kept, if it was outside State at an index; nil when it was not.
 // The error is a *HoleError when that cannot be said, beside what is known. What it gives belongs
-// to the caller, but for the Shared parts, and may lack the Terms.
+// to the caller, but for the Shared parts, and may lack Terms and Key.
 func (s *Store) Get(id fsm.ExecID, at uint64) (*fsm.Kept, error) {
 	found, err := s.newest(id, at)
 	if err != nil {
@@ -66,12 +66,17 @@ func (s *Store) newest(id fsm.ExecID, at uint64) (last *record, err error) {
 			}
 		}
 	}
-	for _, b := range slices.Backward(now.blocks) {
+	var blocks []*block
+	for _, g := range s.groups.of(now.blocks) {
+		for i := 0; i < len(g.blocks) && g.mayHave(id); i++ {
+			if b := g.blocks[i]; b.span.From < at && b.mayHave(id) {
+				blocks = append(blocks, b)
+			}
+		}
+	}
+	for _, b := range slices.Backward(blocks) {
 		if last != nil && b.span.To <= last.Left {
 			break // a hole that was filled may lie behind what is in memory
-		}
-		if b.span.From >= at || !b.mayHave(id) {
-			continue
 		}
 		d, err := s.open(b)
 		if err != nil {

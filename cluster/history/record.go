@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"sync"
 
 	"github.com/klauspost/compress/s2"
 	"github.com/zeebo/xxh3"
@@ -14,7 +15,7 @@ import (
 
 // record is an execution in a block.
 type record struct {
-	fsm.Kept // on the disk without its Terms
+	fsm.Kept // on the disk without its Terms and Key
 	marks
 }
 
@@ -56,7 +57,11 @@ func encodeRecords(from uint64, records []record) []byte {
 	for i := range records {
 		size += weight(&records[i].Kept)
 	}
-	body := binary.AppendUvarint(make([]byte, 0, size), uint64(len(records)))
+	room := rooms.Get().(*blockRoom)
+	if size <= maxRoom {
+		defer rooms.Put(room)
+	}
+	body := binary.AppendUvarint(slices.Grow(room.plain[:0], size), uint64(len(records)))
 	for i := range records {
 		r := &records[i]
 		name, ok := definitions[r.Definition]
@@ -94,8 +99,16 @@ func encodeRecords(from uint64, records []record) []byte {
 		body = appendBytes(body, part)
 	}
 	body = binary.BigEndian.AppendUint64(body, uint64(end))
-	return sealed(s2.Encode(nil, body), from)
+	room.plain, room.small = body, s2.Encode(room.small[:cap(room.small)], body)
+	return sealed(append(make([]byte, 0, len(room.small)+sumBytes), room.small...), from)
 }
+
+// blockRoom is where a block is put together and compressed. One of up to maxRoom is used again.
+type blockRoom struct{ plain, small []byte }
+
+const maxRoom = 8 * blockBytes
+
+var rooms = sync.Pool{New: func() any { return new(blockRoom) }}
 
 // decoded is a block as it was read. Bodies lie in one buffer: who keeps one longer copies it.
 type decoded struct {

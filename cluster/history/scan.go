@@ -24,6 +24,8 @@ type Scan struct {
 	Oldest   bool       // oldest first; otherwise newest first, and of one time the higher id first
 	// LeftFrom is when they left State at the earliest. Nodes of older programs leave it aside.
 	LeftFrom fsm.Millis
+	// Key, unless 0, is the Kept.Key of those that are wanted. It is among Any too, and only saves time.
+	Key uint64
 }
 
 // Scan gives executions in the order of time. When some may be missing it gives a *HoleError for
@@ -41,6 +43,10 @@ func (s *Store) Scan(q Scan) iter.Seq2[*fsm.Kept, error] {
 		w.begin()
 		for len(w.steps) > 0 {
 			next := heap.Pop(w).(step)
+			if next.group != nil {
+				w.unfold(next.group)
+				continue
+			}
 			if next.block != nil && next.of == (copyKey{}) {
 				if err := w.open(next.block); err != nil && !yield(nil, err) {
 					return
@@ -55,7 +61,7 @@ func (s *Store) Scan(q Scan) iter.Seq2[*fsm.Kept, error] {
 	}
 }
 
-// walk is a scan on its way: a heap of executions, and of blocks at the first place at which they
+// walk is a scan on its way: a heap of executions, and of blocks and groups at the first place at which they
 // may have one.
 type walk struct {
 	Scan
@@ -64,9 +70,10 @@ type walk struct {
 	bytes int // of blocks that steps hold
 }
 
-// step is an execution, or with neither record nor copyKey a block that is closed yet.
+// step is an execution, or with neither record nor copyKey a block or group that is closed yet.
 type step struct {
 	key    Key
+	group  *group
 	block  *block
 	of     copyKey
 	record *record // nil when it is to be read again
@@ -85,25 +92,41 @@ func (w *walk) begin() {
 			if i.left > w.At {
 				break
 			}
-			if r := i.get(); w.wants(r) {
+			if r := i.get(); (w.Key == 0 || r.Key == w.Key) && w.wants(r) {
 				w.steps = append(w.steps, step{key: Key{r.Created, r.Exec}, of: copyKey{r.Exec, r.Left}, record: r})
 			}
 		}
 	}
-	for _, b := range now.blocks {
-		if b.number == 0 || b.span.From >= w.At || b.newest < w.From || b.oldest > w.To || !slices.ContainsFunc(b.tallies, w.recent) {
+	for _, g := range w.store.groups.of(now.blocks) {
+		if w.Key != 0 && !g.anyKeys.has(uint64(uint32(w.Key))) {
 			continue
 		}
-		first := Key{b.newest, fsm.ExecID{Hi: math.MaxUint64, Lo: math.MaxUint64}}
-		last := Key{b.oldest, fsm.ExecID{}}
-		if w.Oldest {
-			first, last = last, first
-		}
-		if w.Behind.IsZero() || w.before(w.Behind, last) {
-			w.steps = append(w.steps, step{key: first, block: b})
+		if first, ok := w.first(&g.head); ok {
+			w.steps = append(w.steps, step{key: first, group: g})
 		}
 	}
 	heap.Init(w)
+}
+
+// unfold puts the blocks of a group in their places.
+func (w *walk) unfold(g *group) {
+	for _, b := range g.blocks {
+		if first, ok := w.first(&b.head); ok && (w.Key == 0 || b.mayHaveKey(w.Key)) {
+			heap.Push(w, step{key: first, block: b})
+		}
+	}
+}
+
+// first is the first place at which a block or group may have an execution, if any may be wanted.
+func (w *walk) first(h *head) (first Key, ok bool) {
+	if h.number == 0 || h.span.From >= w.At || h.newest < w.From || h.oldest > w.To || !slices.ContainsFunc(h.tallies, w.recent) {
+		return Key{}, false
+	}
+	first, last := Key{h.newest, fsm.ExecID{Hi: math.MaxUint64, Lo: math.MaxUint64}}, Key{h.oldest, fsm.ExecID{}}
+	if w.Oldest {
+		first, last = last, first
+	}
+	return first, w.Behind.IsZero() || w.before(w.Behind, last)
 }
 
 // recent reports whether some of a tally left late enough.

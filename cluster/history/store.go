@@ -33,16 +33,18 @@ type Options struct {
 	ReadOnly bool
 
 	blockMost, fileMost int // for tests: executions; 0 is what nodes have
+	groupMost           int // likewise blocks
 }
 
 // Store keeps what left State. All methods may be called at the same time, but that Add, Room and
 // Skip belong to the one who applies the log.
 type Store struct {
-	dir   string
-	log   *slog.Logger
-	guard *guard.Guard
-	looks bool // it was opened to read only
-	cache cache
+	dir    string
+	log    *slog.Logger
+	guard  *guard.Guard
+	looks  bool // it was opened to read only
+	cache  cache
+	groups grouping
 
 	upkeep sync.Mutex // held by who changes files behind the writer: Trim and Import
 
@@ -56,7 +58,7 @@ type Store struct {
 	names    map[string]string // each definition once
 	raw      []*item           // whose form is to be made
 	waiting  int               // executions that are not on the disk
-	unsaved  int               // their bytes, as far as they are made
+	unsaved  int               // their bytes
 	asked    uint64            // Sync waits for it
 	damages  int
 	suspects []suspect
@@ -91,6 +93,7 @@ func Open(o Options) (*Store, error) {
 		backs: map[fsm.ExecID][]*fall{}, names: map[string]string{}, committed: func() {},
 		wrote: make(chan struct{}), wake: make(chan struct{}, 1), closing: make(chan struct{}), ended: make(chan struct{}),
 	}
+	s.groups.size = cmp.Or(o.groupMost, groupBlocks)
 	if s.log == nil {
 		s.log = slog.New(slog.DiscardHandler)
 	}
@@ -294,9 +297,9 @@ func (s *Store) Usage() Usage {
 		u.Executions += len(b.items)
 	}
 	s.mu.Unlock()
-	for _, b := range blocks {
-		u.Executions += b.number
-		for _, t := range b.tallies {
+	for _, g := range s.groups.of(blocks) {
+		u.Executions += g.number
+		for _, t := range g.tallies {
 			if first := t.first.Millis(); u.Oldest == 0 || first < u.Oldest {
 				u.Oldest = first
 			}

@@ -25,11 +25,13 @@ func kept(n int, created uint64) *fsm.Kept {
 		Exec: fsm.ExecID{Hi: created << 16, Lo: uint64(n)}, Definition: name, Status: fsm.Completed + fsm.Status(n%2),
 		Created: fsm.Millis(1000 + 10*(created/2)), LeftAt: fsm.Micros(1000 + 10*created + 500),
 		Body: []byte(fmt.Sprintf(`{"order":%d,"customer":"c%d"}`, n, n%7)), Shared: [][]byte{[]byte("the source of " + name)},
-		Terms: []uint64{termOf(name), termOf(fmt.Sprint("c", n%7)), termOf(fmt.Sprint("order", n))},
+		Terms: []uint64{termOf(name), termOf(fmt.Sprint("c", n%7)), termOf(fmt.Sprint("order", n))}, Key: termOf(fmt.Sprint("order", n)),
 	}
 }
 
-func leaving(k *fsm.Kept) Leaving { return Leaving{k.Exec, func() *fsm.Kept { return k }} }
+func leaving(k *fsm.Kept) Leaving {
+	return Leaving{Exec: k.Exec, Size: len(k.Body) / 2, Keep: func() *fsm.Kept { return k }}
+}
 
 // entry is what a log says of the history.
 type entry struct {
@@ -175,6 +177,10 @@ func (m *model) checkScans(t testing.TB, s *Store, at uint64, order []*fsm.Kept,
 		return
 	}
 	behind := order[m.rand.IntN(len(order))]
+	key := termOf(fmt.Sprint("order", behind.Exec.Lo))
+	if got := all(t, s, Scan{At: at, Any: [][]uint64{{key}}, Key: key}); !slices.ContainsFunc(got, func(k *fsm.Kept) bool { return k.Exec == behind.Exec }) {
+		t.Fatalf("at %d: %v is not found by its key", at, behind.Exec)
+	}
 	from, to := order[len(order)-1].Created, behind.Created
 	customer := fmt.Sprint("c", m.rand.IntN(7))
 	q := Scan{At: at, Any: [][]uint64{{termOf(customer), termOf("nobody")}}, From: from, To: to, Behind: Key{behind.Created, behind.Exec}, Oldest: m.rand.IntN(2) == 0}
@@ -194,7 +200,7 @@ func (m *model) checkScans(t testing.TB, s *Store, at uint64, order []*fsm.Kept,
 	}
 }
 
-func small(dir string) Options { return Options{Dir: dir, blockMost: 8, fileMost: 60} }
+func small(dir string) Options { return Options{Dir: dir, blockMost: 8, fileMost: 60, groupMost: 3} }
 
 func open(t testing.TB, o Options) *Store {
 	t.Helper()
@@ -287,6 +293,22 @@ func fill(t *testing.T, r *rand.Rand, s, from *Store) {
 			if err := s.Import(p); err != nil {
 				t.Fatal(err)
 			}
+		}
+	}
+}
+
+func TestKeyIsFoundBehindTheHeadOfAnOlderProgram(t *testing.T) {
+	k := kept(1, 1)
+	records := []record{recordOf(k)}
+	for _, keys := range [][]uint32{nil, keysOf(records)} {
+		written := headOf(Range{0, 1}, records, keys, 1)
+		h, ok := decodeHead(0, written.encode(), func(b []byte) string { return string(b) })
+		g := groupOf([]*block{{head: h}})
+		if !ok || !h.mayHaveKey(k.Key) || !g.anyKeys.has(uint64(uint32(k.Key))) {
+			t.Errorf("keys %v: the key is not found", keys)
+		}
+		if old := keys == nil; h.mayHaveKey(7) != old || g.anyKeys.has(7) != old {
+			t.Errorf("keys %v: want another key ruled out only where they are known", keys)
 		}
 	}
 }

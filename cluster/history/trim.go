@@ -352,6 +352,9 @@ func (s *Store) renewed(b *block, c *cull) (r row, kept head, err error) {
 		r.head = b.encode()
 		return r, b.head, err
 	}
+	if !slices.ContainsFunc(b.tallies, func(t tally) bool { return !c.expired(t.definition, t.status, t.last) }) {
+		return row{}, head{}, nil
+	}
 	d, err := s.open(b)
 	if err != nil {
 		return row{}, head{}, err
@@ -366,7 +369,7 @@ func (s *Store) renewed(b *block, c *cull) (r row, kept head, err error) {
 		err = s.look(b, termRows, func(value []byte) error { r.terms = slices.Clone(value); return nil })
 		r.block = encodeRecords(r.from, records)
 	}
-	kept = headOf(b.span, records, len(r.block)+len(r.terms))
+	kept = headOf(b.span, records, b.keys, len(r.block)+len(r.terms))
 	r.head = kept.encode()
 	return r, kept, err
 }

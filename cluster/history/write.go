@@ -82,7 +82,7 @@ func (s *Store) form() {
 		}
 		s.mu.Lock()
 		for _, i := range raw {
-			n := weight(&i.kept.Kept)
+			n := weight(&i.kept.Kept) - i.size
 			i.in.bytes += n
 			s.unsaved += n
 		}
@@ -174,7 +174,7 @@ func (p *piece) encode() {
 			p.row.block = encodeRecords(p.span.From, records)
 			p.disk = len(p.row.block)
 		}
-		h := headOf(p.span, records, len(p.row.block)+len(p.row.terms))
+		h := headOf(p.span, records, keysOf(records), len(p.row.block)+len(p.row.terms))
 		p.head = &h
 	}
 	p.row.from, p.row.head = p.span.From, p.head.encode()

@@ -16,7 +16,7 @@ import (
 
 // syncStep bounds what one sync of a snapshot flushes: a log sync that comes
 // meanwhile waits for that much at most.
-const syncStep = 8 << 20
+const syncStep = 2 << 20
 
 // Sink is a snapshot that is being written. It has one user at a time.
 type Sink struct {

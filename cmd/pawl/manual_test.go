@@ -60,7 +60,8 @@ func TestPageOfSearchHasEveryField(t *testing.T) {
 
 func TestPageOfLimitsHasThoseOfTheCode(t *testing.T) {
 	limits := map[string]string{
-		"a request with an input, an output or a signal":   spellBytes(fsm.MaxCommandBytes),
+		"the input of a start, the output of a worker":     spellBytes(fsm.MaxPayload),
+		"a request with a signal, a message or a verb":     spellBytes(fsm.MaxCommandBytes),
 		"an input or output that expressions put together": spellBytes(fsm.MaxPayload),
 		"levels of JSON":                    spellCount(expr.MaxDepth),
 		"the variables of an execution":     spellBytes(fsm.MaxVariables),

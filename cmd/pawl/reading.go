@@ -12,12 +12,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/charset"
+	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/transport/document"
 )
 
 const (
-	// maxPayload is what a server takes in one request.
-	maxPayload = 1 << 20
+	// maxPayload is what a server takes as an input or an output.
+	maxPayload = fsm.MaxPayload
 	// maxFile is what is read of a file: one may hold many documents.
 	maxFile = 64 << 20
 	// standardInput stands where the name of a file does.

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/builtin"
+	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
 )
 
@@ -143,7 +144,7 @@ func problemsOf(ctx context.Context, engines *builtin.Pool, d doc, registered fu
 const (
 	// maxDocument is what a server takes in one request, less room for what a request has
 	// beside the document.
-	maxDocument = maxPayload - 256
+	maxDocument = fsm.MaxCommandBytes - 256
 	// maxName is how many bytes of a name a server takes.
 	maxName = 255
 )

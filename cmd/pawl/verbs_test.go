@@ -232,7 +232,7 @@ func TestMistakesAreNamedAndNothingIsHalfDone(t *testing.T) {
 	s.want(0, "definition", "apply", write(t, "there.json", oneStep("there", "1", "t")))
 	def := func(source string) []string { return []string{"definition", "apply", write(t, "d.json", source)} }
 	start := func(more ...string) []string { return append([]string{"execution", "start", "there"}, more...) }
-	big := `{"a":"` + strings.Repeat("x", 1<<20) + `"}`
+	big := `{"a":"` + strings.Repeat("x", 10<<20) + `"}`
 	nobody := "00000000-0000-8000-8000-000000000000"
 	for _, c := range []struct {
 		name string
@@ -258,7 +258,7 @@ func TestMistakesAreNamedAndNothingIsHalfDone(t *testing.T) {
 		{"unknown version", exitNotFound, "version 9", []string{"definition", "get", "there", "--version", "9"}},
 		{"bad input", exitRefused, "input: not JSON: line 1, column 2", start("--input", "{bad")},
 		{"input no object", exitRefused, "input: must be a JSON object", start("--input", "[1]")},
-		{"large input", exitRefused, "big.json: has 1048584 bytes; at most 1048576 are allowed", start("--input", "@"+write(t, "big.json", big))},
+		{"large input", exitRefused, "big.json: has 10485768 bytes; at most 10485760 are allowed", start("--input", "@"+write(t, "big.json", big))},
 		{"negative priority", exitRefused, "priority: is -1; 0 to 99", start("--priority=-1")},
 		{"strategy", exitUsage, "on-conflict", start("--on-conflict", "MAYBE")},
 		{"domain", exitUsage, "TYPE=DOMAIN", start("--domain", "x")},

@@ -106,6 +106,7 @@ func (p *parser) header(raw []byte, rec record) *Plan {
 		FailureWorkflowVersion: int32(rec.boxed("failureWorkflowVersion", 0)),
 		Listened:               rec.flag("workflowStatusListenerEnabled", false),
 	}
+	plan.Metadata, _ = expr.Get(raw, "metadata")
 	if plan.Listened {
 		plan.ListenerSink = rec.text("workflowStatusListenerSink")
 	}

@@ -46,12 +46,13 @@ const (
 // Plan is a compiled definition. It is immutable and shared by every execution of
 // the same bytes.
 type Plan struct {
-	Source  []byte // the definition as registered, byte for byte
-	Name    string
-	Version int32
-	Nodes   []Node         // depth first in textual order, unless it succeeds another plan
-	First   int32          // first node of the root list, or EndRoot when it has no tasks
-	Output  *expr.Template // outputParameters; nil when absent or empty
+	Source   []byte // the definition as registered, byte for byte
+	Metadata []byte // its member of that name
+	Name     string
+	Version  int32
+	Nodes    []Node         // depth first in textual order, unless it succeeds another plan
+	First    int32          // first node of the root list, or EndRoot when it has no tasks
+	Output   *expr.Template // outputParameters; nil when absent or empty
 	// InputDefaults is the definition's inputTemplate, a raw object, nil when absent.
 	InputDefaults []byte
 	// Variables is the raw object of initial variables, nil when absent.

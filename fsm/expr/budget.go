@@ -8,6 +8,7 @@ const MaxEvalSteps = 262144
 const (
 	bytesPerStep       = 64  // scanned, parsed or converted
 	copiedBytesPerStep = 256 // only copied: at most 64 MiB in one evaluation
+	maxCounted         = 1 << 20
 )
 
 // ErrBudget is the error of an evaluation that used up its Budget.
@@ -27,12 +28,20 @@ type Budget struct {
 	// Variables is a JSON object, nil or with what templates have for $${name}: they write
 	// ${name} where it has no such member. It takes Names.
 	Variables []byte
+	// Large counts no more than maxCounted of one scan, so that as many paths lead into a
+	// payload of 10 MiB as into one of that size.
+	Large bool
 }
 
 func (b *Budget) names() bool { return b != nil && b.Names }
 
 // spend takes one step and those for n bytes.
-func (b *Budget) spend(n int) error { return b.take(1 + n/bytesPerStep) }
+func (b *Budget) spend(n int) error {
+	if b != nil && b.Large {
+		n = min(n, maxCounted)
+	}
+	return b.take(1 + n/bytesPerStep)
+}
 
 // copied takes the steps for n bytes copied.
 func (b *Budget) copied(n int) error { return b.take(n / copiedBytesPerStep) }

@@ -243,7 +243,7 @@ func (p *part) value(root Value, b *Budget) (Value, error) {
 	}
 	text, err := appendParts(nil, p.inner, root, b)
 	if err == nil {
-		err = b.spend(len(text) * bytesPerStep / 8) // parsing is slower than scanning
+		err = b.take(1 + len(text)/8) // parsing is slower than scanning
 	}
 	if err != nil {
 		return Value{}, err

@@ -169,19 +169,29 @@ func letter(c byte, wild bool) bool {
 // NextWord appends the next word of a text, as Fold writes it, and gives what follows. Nothing is
 // appended when there is none left.
 func NextWord(dst []byte, text string) (word []byte, rest string) {
+	i := 0
+	for i < len(text) && text[i] < utf8.RuneSelf && foldedASCII[text[i]] == 0 {
+		i++
+	}
+	for word = dst; i < len(text) && foldedASCII[text[i]] != 0; i++ {
+		word = append(word, foldedASCII[text[i]])
+	}
+	if i == len(text) || text[i] < utf8.RuneSelf {
+		return word, text[i:]
+	}
 	next, rest := nextWord(text, false)
-	for i := range len(next) {
-		switch c := next[i]; {
-		case c >= utf8.RuneSelf:
-			return append(dst[:len(dst)-i], Fold(next)...), rest
-		case c >= 'a' && c <= 'z':
-			dst = append(dst, c-'a'+'A')
-		default:
-			dst = append(dst, c)
+	return append(dst, Fold(next)...), rest
+}
+
+// foldedASCII has what Fold makes of the ASCII in words, and 0 for all other bytes.
+var foldedASCII = func() (table [256]byte) {
+	for c := range byte(utf8.RuneSelf) {
+		if letter(c, false) {
+			table[c] = Fold(string(rune(c)))[0]
 		}
 	}
-	return dst, rest
-}
+	return table
+}()
 
 // Whole gives the words that a text with the phrase has as they are: those without wildcards.
 func (p Phrase) Whole() iter.Seq[string] {

@@ -44,8 +44,8 @@ func (t *Terms) Add(x Subject, fields []Named) {
 		case v.Null:
 			continue
 		case f.Kind == OfNumber:
-			t.word = strconv.AppendInt(t.word[:0], v.Num, 10)
-			t.words(string(t.word))
+			t.word = strconv.AppendInt(t.word[:0], max(v.Num, -v.Num), 10) // a sign is part of no word
+			t.add()
 		case f.Kind == OfList:
 			for _, text := range v.List {
 				t.AddValue(f.Field, text)

@@ -23,6 +23,7 @@ const (
 	Stored   Form = iota // to be read again
 	Digested             // to be hashed: payloads are written as their hashes
 	Rehashed             // the same, with each payload hashed anew
+	measured             // to be counted: byte strings are left out
 )
 
 // Codec writes the fields of a struct, or reads them. Each stored struct has one method
@@ -36,10 +37,13 @@ const (
 // While it writes, nothing is changed: the struct may be read by others.
 type Codec struct {
 	b       []byte // what is written so far, or what is still to be read
+	omitted int    // bytes that were left out of it
 	form    Form
 	reading bool
 	// lends says that bytes are read without a copy, since the reader is done with them before the buffer is.
 	lends bool
+	// text was read last. Rows that follow each other often have the same, and then share it.
+	text string
 
 	// The field to be read next. Its tag is 0 when there is none, or after an error.
 	tag  int
@@ -74,16 +78,27 @@ func Read(b []byte) Codec {
 	return f
 }
 
+// reset begins to read other fields, in the same way.
+func (f *Codec) reset(b []byte) {
+	f.b, f.reading, f.tag, f.err = b, true, 0, nil
+	f.next()
+}
+
 // next moves on to the following field.
 func (f *Codec) next() {
 	f.passed, f.tag = f.tag, 0
 	if len(f.b) == 0 {
 		return
 	}
-	key := f.uvarint()
+	var key uint64
+	if b := f.b; len(b) > 1 && b[0]|b[1] < 0x80 { // as most are
+		key, f.n, f.b = uint64(b[0]), uint64(b[1]), b[2:]
+	} else {
+		key = f.uvarint()
+		f.n = f.uvarint()
+	}
 	tag := int(key >> 1)
 	f.kind = key & 1
-	f.n = f.uvarint()
 	if f.err != nil || tag < f.passed || tag == 0 || tag > maxTag {
 		f.Fail(ErrCorrupt)
 		return
@@ -139,8 +154,7 @@ func (f *Codec) key(tag int, kind uint64) { f.b = binary.AppendUvarint(f.b, uint
 
 func (f *Codec) putNum(tag int, v uint64) {
 	if v != 0 {
-		f.key(tag, wireNum)
-		f.b = binary.AppendUvarint(f.b, v)
+		f.b = binary.AppendUvarint(binary.AppendUvarint(f.b, uint64(tag)<<1|wireNum), v)
 	}
 }
 
@@ -241,6 +255,10 @@ func (f *Codec) Bytes(tag int, v *[]byte) {
 func (f *Codec) put(tag int, v []byte) {
 	f.key(tag, wireBytes)
 	f.b = binary.AppendUvarint(f.b, uint64(len(v)))
+	if f.form == measured {
+		f.omitted += len(v)
+		return
+	}
 	f.b = append(f.b, v...)
 }
 
@@ -257,7 +275,10 @@ func str[T ~string](f *Codec, tag int, v *T) {
 		f.b = binary.AppendUvarint(f.b, uint64(len(*v)))
 		f.b = append(f.b, *v...)
 	} else if f.tag == tag {
-		*v = T(f.take())
+		if b := f.take(); string(b) != f.text {
+			f.text = string(b)
+		}
+		*v = T(f.text)
 	}
 }
 
@@ -284,7 +305,7 @@ func (f *Codec) sized(n int) []byte {
 
 // Payload is bytes of which the sum is known, so that a digest need not hash them again.
 func (f *Codec) Payload(tag int, v *[]byte, sum uint64) {
-	if f.reading || f.form == Stored {
+	if f.reading || f.form == Stored || f.form == measured {
 		f.Bytes(tag, v)
 		return
 	}
@@ -294,6 +315,20 @@ func (f *Codec) Payload(tag int, v *[]byte, sum uint64) {
 	var b [8]byte
 	binary.BigEndian.PutUint64(b[:], sum)
 	f.put(tag, b[:])
+}
+
+// Digests reports whether Payload makes do with the sum.
+func (f *Codec) Digests() bool { return f.form == Digested }
+
+// Measure gives the number of bytes that fields take, without copying byte strings.
+func Measure(fields func(f *Codec)) int {
+	var m struct {
+		Codec
+		room [128]byte
+	}
+	m.b, m.form = m.room[:0], measured
+	fields(&m.Codec)
+	return len(m.b) + m.omitted
 }
 
 // Size is the number of bytes in the field to be read next.
@@ -313,9 +348,9 @@ func (f *Codec) Message(tag int, fields func(f *Codec)) {
 func (f *Codec) Nested(tag int, fields func(f *Codec)) error {
 	if !f.reading {
 		f.key(tag, wireBytes)
-		at := len(f.b)
+		at, omitted := len(f.b), f.omitted
 		fields(f)
-		f.prefix(at)
+		f.prefix(at, f.omitted-omitted)
 		return nil
 	}
 	if f.tag != tag {
@@ -331,9 +366,9 @@ func (f *Codec) Nested(tag int, fields func(f *Codec)) error {
 }
 
 // prefix puts the length of what was written since at before it.
-func (f *Codec) prefix(at int) {
+func (f *Codec) prefix(at, omitted int) {
 	var size [binary.MaxVarintLen64]byte
-	n := binary.PutUvarint(size[:], uint64(len(f.b)-at))
+	n := binary.PutUvarint(size[:], uint64(len(f.b)-at+omitted))
 	f.b = append(f.b, size[:n]...)
 	copy(f.b[at+n:], f.b[at:len(f.b)-n])
 	copy(f.b[at:], size[:n])

@@ -90,3 +90,11 @@ func shrink[E any](s []E) []E {
 	}
 	return s[:0]
 }
+
+// pop takes the last element off, and keeps nothing of it alive.
+func pop[E any](s *[]E) (last E) {
+	n := len(*s) - 1
+	last, (*s)[n] = (*s)[n], last
+	*s = (*s)[:n]
+	return last
+}

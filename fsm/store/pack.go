@@ -10,54 +10,90 @@ import (
 // table has their encoding, and who reads one gets a struct of it that is gone with its reader. In
 // which form a record is kept is in no digest, and may differ from node to node.
 
-// Packing says which records of a table are packed. The zero value packs all that an entry leaves
-// unchanged.
+// Packing says which records of a table are packed, and which are spilled.
 type Packing struct {
-	Rows int   // in a table that has at least so many
-	Rest int64 // not changed for so many milliseconds
+	Rest   int64 // milliseconds for which a record has not changed before anything is done to it
+	Rows   int   // of a table, from which on its small records are packed
+	Inline int   // bytes of a payload above which it is spilled
+	Page   int   // bytes of cold records that are spilled together, at least
 }
 
-// maxPacked bounds what is packed: of a large record little is struct, and each read copies it.
+// Packer is what a table that packs has to know of its records.
+type Packer[P any] struct {
+	Packing
+	Largest func(P) int      // the size of its largest payload
+	Shed    func(P, Spill) P // gives a copy whose large payloads are spilled; the record if they are
+	Cold    func(P) bool     // if set: it is hardly read again, and is spilled whole
+	// At most one of these is set: a text of the record that Settled derives, or one for Note.
+	Local func(P) **string
+	Index func(P) string
+}
+
+// maxPacked bounds what is packed in memory: of a large record little is struct, and each read copies it.
 const maxPacked = 1 << 10
 
-// cell is a record in a table: live, or packed.
+// cell is a record in a table. Without live, rest has its row.
 type cell[P any] struct {
-	live   P
-	packed packed
+	live P
+	rest *resting // nil while it is being changed
 }
 
-// packed is the hash of a record, the length of its row, that row, and the text that Local names.
+// resting is what a table has of a record that rests. It does not change once a view may see it.
+type resting struct {
+	packed packed
+	out    *extent // where packed is instead
+	note   string  // of Packer.Local or Packer.Index
+}
+
+// packed is the hash of a record, whether it is cold, and its row.
 type packed []byte
 
-const packedHead = 16 + 2
+const packedHead = 16 + 1
 
-func (c packed) row() []byte {
-	n := packedHead + int(binary.BigEndian.Uint16(c[16:]))
-	return c[packedHead:n:n]
+// packRow gives the packed form of a row without its table.
+func packRow(h Digest, cold bool, row []byte) packed {
+	b := make(packed, packedHead+len(row))
+	binary.BigEndian.PutUint64(b, h.Hi)
+	binary.BigEndian.PutUint64(b[8:], h.Lo)
+	if cold {
+		b[16] = 1
+	}
+	copy(b[packedHead:], row)
+	return b
 }
 
-func (c packed) local() []byte { return c[packedHead+len(c.row()):] }
+func (c packed) row() []byte { return c[packedHead:] }
+func (c packed) cold() bool  { return len(c) > 0 && c[16] == 1 }
 
 func (c packed) hash() Digest {
 	return Digest{Hi: binary.BigEndian.Uint64(c), Lo: binary.BigEndian.Uint64(c[8:])}
 }
 
-// of gives the record of a cell.
+// of gives the record of a cell, nil for the zero cell.
 func (r *Records[K, R, P]) of(c cell[P]) P {
-	if c.packed == nil {
+	if c.live != nil || c.rest == nil {
 		return c.live
 	}
-	p := P(new(R))
-	f := Read(c.packed.row())
+	p, from := P(new(R)), c.rest.read()
+	f := Read(from.row())
+	f.lends = c.rest.out == nil // a row is little more than its payloads, but a page is
 	p.Fields(&f)
 	if f.End() != nil {
 		panic("store: a packed record cannot be read")
 	}
-	p.header().hash = c.packed.hash()
-	if r.Local != nil {
-		*r.Local(p) = string(c.packed.local())
+	*p.header() = Meta{gen: unshared, hash: from.hash()}
+	if r.Packer != nil && r.Packer.Local != nil && c.rest.note != "" {
+		*r.Packer.Local(p) = &c.rest.note
 	}
 	return p
+}
+
+// Note is what Packer.Index has made of a record as it is now, empty if it has not come to it.
+func (r *Records[K, R, P]) Note(k K) string {
+	if c, _ := r.rows.Get(k); c.rest != nil {
+		return c.rest.note
+	}
+	return ""
 }
 
 // Skim is From for who needs a few fields of many records. Of a packed record only those are read
@@ -80,10 +116,11 @@ type skimmer[R any] struct {
 }
 
 func skim[R any, P ~*R](s *skimmer[R], c cell[P], some func(P, *Codec)) P {
-	if c.packed == nil {
+	if c.live != nil || c.rest == nil {
 		return c.live
 	}
-	*s = skimmer[R]{f: Read(c.packed.row())}
+	s.read = *new(R)
+	s.f.reset(c.rest.read().row())
 	some(&s.read, &s.f)
 	return &s.read
 }
@@ -98,116 +135,22 @@ func Peek[K comparable, R any, P Record[K, R]](r *Records[K, R, P], some func(P,
 	}
 }
 
-// lap is a walk over a table that packs its records.
-type lap[K any] struct {
-	next     K // where it goes on
-	under    bool
-	from     int64  // when it began
-	gen, was uint64 // of the tree when this lap began, and the one before it
-	scratch  Codec
-	found    []found[K]
-}
-
-type found[K any] struct {
-	key K
-	row packed
-}
-
-// pack looks at up to most records.
-func (t *records[K, R, P]) pack(now int64, most int) (more bool) {
-	p, l := t.shown.Packing, &t.lap
-	if p == nil || t.tree.Len() < p.Rows {
-		return false
-	}
-	if !l.under {
-		if now < l.from+p.Rest {
-			return false
-		}
-		l.from, l.under = now, true
-		l.was, l.gen = l.gen, t.tree.Gen()
-		t.tree.View() // from here on a change is seen by the generation
-		l.next, _, _ = t.tree.Min()
-	}
-	l.under = false
-	for k, c := range t.tree.From(l.next) {
-		if most--; most < 0 {
-			l.next, l.under = k, true
-			break
-		}
-		if c.packed != nil || c.live.header().gen > l.was {
-			continue
-		}
-		if row := t.packed(c.live); row != nil {
-			l.found = append(l.found, found[K]{k, row})
-		}
-	}
-	t.keepFound()
-	return l.under
-}
-
-// packRow gives the packed form of a row, without its table, and of the text that Local names.
-func packRow(h Digest, row []byte, local string) packed {
-	b := make(packed, packedHead, packedHead+len(row)+len(local))
-	binary.BigEndian.PutUint64(b, h.Hi)
-	binary.BigEndian.PutUint64(b[8:], h.Lo)
-	binary.BigEndian.PutUint16(b[16:], uint16(len(row))) //nolint:gosec // at most maxPacked
-	return append(append(b, row...), local...)
-}
-
-// deriveAtOnce is how many packed records get their text at a time.
-const deriveAtOnce = 1 << 14
-
 func (t *records[K, R, P]) Derive(some func(P, *Codec), f func(P)) {
 	var s skimmer[R]
-	next, _, more := t.tree.Min()
-	for more {
-		more = false
-		for k, c := range t.tree.From(next) {
-			if len(t.lap.found) == deriveAtOnce {
-				next, more = k, true
-				break
-			}
-			p := skim(&s, c, some)
-			f(p)
-			if c.packed == nil || t.shown.Local == nil || *t.shown.Local(p) == "" {
-				continue
-			}
-			t.lap.found = append(t.lap.found, found[K]{k, packRow(c.packed.hash(), c.packed.row(), *t.shown.Local(p))})
+	for _, c := range t.tree.All() {
+		if c.rest != nil && c.rest.out != nil {
+			continue
 		}
-		t.keepFound()
-	}
-}
-
-// keepFound puts into the table what was packed.
-func (t *records[K, R, P]) keepFound() {
-	for _, x := range t.lap.found {
-		t.tree.Set(x.key, cell[P]{packed: x.row})
-	}
-	clear(t.lap.found)
-	t.lap.found = shrink(t.lap.found)
-}
-
-// packed gives a record in its packed form, or nil if it is too large.
-func (t *records[K, R, P]) packed(p P) packed {
-	f := &t.lap.scratch
-	f.b = f.b[:0]
-	if p.Fields(f); len(f.b) > maxPacked {
-		return nil
-	}
-	local := ""
-	if t.shown.Local != nil {
-		local = *t.shown.Local(p)
-	}
-	return packRow(p.header().hash, f.b, local)
-}
-
-// Pack goes on with packing records, and says whether there is more to do now. It looks at up to so
-// many records of each table. The milliseconds that have passed are now. No entry may be under way.
-func (s *Set) Pack(now int64, most int) (more bool) {
-	for _, t := range s.all {
-		if t != nil && t.pack(now, most) {
-			more = true
+		p := skim(&s, c, some)
+		if f(p); c.live == nil {
+			c.rest.note = t.local(p)
 		}
 	}
-	return more
+}
+
+func (t *records[K, R, P]) local(p P) string {
+	if of := t.shown.Packer.Local; of != nil && *of(p) != nil {
+		return **of(p)
+	}
+	return ""
 }

@@ -9,11 +9,17 @@ import (
 
 // Meta is what every record carries for its table.
 type Meta struct {
-	gen   uint64 // tree generation that owns the record: equal means no view sees it
-	mark  uint64 // savepoint since which the old value is saved
-	hash  Digest // as counted in the digest; zero while the record is new
-	dirty bool   // changed in this entry
+	gen  uint64 // tree generation that owns the record: equal means no view sees it
+	mark uint64 // savepoint since which the old value is saved, and the bit dirty
+	hash Digest // as counted in the digest; zero while the record is new
 }
+
+const (
+	// dirty marks a record that this entry has changed.
+	dirty = 1 << 63
+	// unshared is the generation of a record that was unpacked: only its reader has it.
+	unshared = 1<<64 - 1
+)
 
 func (m *Meta) header() *Meta { return m }
 
@@ -30,11 +36,16 @@ type Record[K comparable, R any] interface {
 // Records is a table of records that are changed in place while no view can see them.
 type Records[K comparable, R any, P Record[K, R]] struct {
 	rows             *table.Tree[K, cell[P]]
-	RecordChanges[P]                 // nil in a view
-	Settled          func(P)         // if set, sees each record that the entry has changed, when it is over
-	Detach           func(P)         // if set, gives a copied record its own copies of what it points to
-	Packing          *Packing        // nil: no record is packed
-	Local            func(P) *string // if set, a text of the record that Settled derives
+	RecordChanges[P]            // nil in a view
+	Settled          func(P)    // if set, sees each record that the entry has changed, when it is over
+	Detach           func(P)    // if set, gives a copied record its own copies of what it points to
+	Packer           *Packer[P] // nil: no record is packed
+
+	// A command asks for the same record again and again, so a table that only its owner reads
+	// remembers the last.
+	remembers bool
+	recent    P
+	recentKey K
 }
 
 // Len is the number of records.
@@ -42,7 +53,13 @@ func (r *Records[K, R, P]) Len() int { return r.rows.Len() }
 
 // Get gives the record with a key. What it gives is changed by Mut only.
 func (r *Records[K, R, P]) Get(k K) (P, bool) {
+	if r.recent != nil && r.recentKey == k {
+		return r.recent, true
+	}
 	c, ok := r.rows.Get(k)
+	if c.live != nil && r.remembers {
+		r.recent, r.recentKey = c.live, k
+	}
 	return r.of(c), ok
 }
 
@@ -90,7 +107,7 @@ type RecordChanges[P any] interface {
 	// Remove takes a record out of the table.
 	Remove(p P)
 	// Derive has f derive what a loaded record does not have in its row. Of a packed one it sees
-	// the fields that some names.
+	// the fields that some names; one that is spilled it does not see.
 	Derive(some func(P, *Codec), f func(P))
 	// Dirty gives the records that this entry has changed.
 	Dirty() []P
@@ -105,16 +122,16 @@ type records[K comparable, R any, P Record[K, R]] struct {
 	id      TableID
 	log     *Log
 	compare func(a, b K) int
-	old     []oldRecord[R, P]
+	old     []oldRecord[P]
+	was     []R // of those among them that were changed in place
 	dirty   []P
 	gone    []P // removed in this entry, though a rollback may have put them back
-	lap     lap[K]
+	lap     lap[K, P]
 }
 
-type oldRecord[R any, P any] struct {
+type oldRecord[P any] struct {
 	at     P // the record changed, inserted or deleted
 	before P // for a copied record: what the tree held
-	was    R // for a record changed in place
 	how    uint8
 }
 
@@ -127,91 +144,102 @@ const (
 
 func (t *records[K, R, P]) Mut(p P) P {
 	m := p.header()
-	if m.gen != t.tree.Gen() {
+	if m.gen == unshared {
+		t.put(p)
+	}
+	switch {
+	case m.gen != t.tree.Gen():
 		c := P(new(R))
 		*c = *p
-		h := c.header()
-		h.gen, h.mark = t.tree.Gen(), t.log.mark
-		if t.shown.Detach != nil {
-			t.shown.Detach(c)
-		}
+		c.header().gen = t.tree.Gen()
 		t.put(c)
-		t.push(oldRecord[R, P]{at: c, before: p, how: copied})
-		t.touch(c)
-		return c
+		t.push(oldRecord[P]{at: c, before: p, how: copied})
+		p = c
+	case m.mark&^dirty != t.log.mark:
+		t.was = append(t.was, *p)
+		t.push(oldRecord[P]{at: p, how: changedInPlace})
+	default:
+		return t.touch(p)
 	}
-	if m.mark != t.log.mark {
-		t.push(oldRecord[R, P]{at: p, was: *p, how: changedInPlace})
-		m.mark = t.log.mark
-		if t.shown.Detach != nil {
-			t.shown.Detach(p)
-		}
+	if t.shown.Detach != nil {
+		t.shown.Detach(p)
 	}
-	t.touch(p)
-	return p
+	return t.touch(p)
 }
 
-func (t *records[K, R, P]) put(p P) { t.tree.Set(p.Key(), cell[P]{live: p}) }
+func (t *records[K, R, P]) put(p P) {
+	if m := p.header(); m.gen == unshared {
+		m.gen = t.tree.Gen()
+	}
+	t.shown.recent, t.shown.recentKey = p, p.Key()
+	t.tree.Set(t.shown.recentKey, cell[P]{live: p})
+}
 
-func (t *records[K, R, P]) push(o oldRecord[R, P]) {
+func (t *records[K, R, P]) delete(p P) bool {
+	t.shown.recent = nil
+	_, had := t.tree.Delete(p.Key())
+	return had
+}
+
+func (t *records[K, R, P]) push(o oldRecord[P]) {
 	t.old = append(t.old, o)
 	t.log.ops = append(t.log.ops, t)
 }
 
-func (t *records[K, R, P]) touch(p P) {
-	if m := p.header(); !m.dirty {
-		m.dirty = true
+// touch notes that a record is changed, and can be taken back to the newest savepoint.
+func (t *records[K, R, P]) touch(p P) P {
+	m := p.header()
+	if m.mark&dirty == 0 {
 		t.dirty = append(t.dirty, p)
 	}
+	m.mark = t.log.mark | dirty
+	return p
 }
 
 func (t *records[K, R, P]) Insert(p P) P {
 	m := p.header()
-	m.gen, m.mark, m.hash = t.tree.Gen(), t.log.mark, Digest{}
+	m.gen, m.hash = t.tree.Gen(), Digest{}
 	t.put(p)
-	t.push(oldRecord[R, P]{at: p, how: inserted})
-	t.touch(p)
-	return p
+	t.push(oldRecord[P]{at: p, how: inserted})
+	return t.touch(p)
 }
 
 func (t *records[K, R, P]) Remove(p P) {
-	if _, had := t.tree.Delete(p.Key()); !had {
+	if !t.delete(p) {
 		return
 	}
-	t.push(oldRecord[R, P]{at: p, how: deleted})
+	t.push(oldRecord[P]{at: p, how: deleted})
 	t.gone = append(t.gone, p)
 	t.log.digest = t.log.digest.Sub(p.header().hash)
-	// A view may see p, so its header is left alone; hashed skips what is not in the tree.
+	// A view may see p, so its header is left alone; settle skips what is not in the tree.
 }
 
 func (t *records[K, R, P]) undo() {
-	last := len(t.old) - 1
-	o := &t.old[last]
-	switch o.how {
+	switch o := pop(&t.old); o.how {
 	case changedInPlace:
-		dirty := o.at.header().dirty
-		*o.at = o.was
-		o.at.header().dirty = dirty // it stays in the dirty list
+		*o.at = pop(&t.was)
+		o.at.header().mark |= dirty // it stays in the dirty list
 	case copied:
 		t.put(o.before)
 		o.at.header().gen = 0
 	case inserted:
-		t.tree.Delete(o.at.Key())
+		t.delete(o.at)
 	case deleted:
 		t.put(o.at)
 	}
-	*o = oldRecord[R, P]{}
-	t.old = t.old[:last]
 }
 
 // settle brings the digest up to date with the records that the entry changed.
 func (t *records[K, R, P]) settle() {
+	if len(t.dirty)+len(t.gone)+len(t.old) == 0 {
+		return
+	}
 	for _, p := range t.dirty {
 		if now, ok := t.tree.Get(p.Key()); !ok || now.live != p {
 			continue
 		}
 		m := p.header()
-		m.dirty = false
+		m.mark &^= dirty
 		if t.shown.Settled != nil {
 			t.shown.Settled(p)
 		}
@@ -226,7 +254,8 @@ func (t *records[K, R, P]) settle() {
 	t.gone = shrink(t.gone)
 	if len(t.old) > 0 {
 		clear(t.old)
-		t.old = shrink(t.old)
+		clear(t.was)
+		t.old, t.was = shrink(t.old), shrink(t.was)
 	}
 }
 
@@ -235,8 +264,8 @@ func (t *records[K, R, P]) encoded(form Form) iter.Seq[[]byte] {
 		f := Codec{form: form}
 		for _, c := range t.shown.rows.All() {
 			f.b = append(f.b[:0], byte(t.id))
-			if c.packed != nil && form == Stored {
-				f.b = append(f.b, c.packed.row()...)
+			if c.live == nil && form == Stored {
+				f.b = append(f.b, c.rest.read().row()...)
 			} else {
 				t.shown.of(c).Fields(&f)
 			}
@@ -248,39 +277,56 @@ func (t *records[K, R, P]) encoded(form Form) iter.Seq[[]byte] {
 }
 
 // load builds the table bottom-up and hashes its rows. Where records are packed, it begins with all
-// of them so.
-func (t *records[K, R, P]) load(rows iter.Seq[[]byte]) (err error) {
-	var read R // of rows that stay packed: what is read of one is gone with the next
-	var f Codec
+// of them as if they had rested.
+func (t *records[K, R, P]) load(rows iter.Seq[[]byte], with Loading) (err error) {
+	var batch []row[K, cell[P]]
+	packer, cold := t.shown.Packer, page{spill: with.Spill}
+	to := loader{begin: func(n int) { batch = append(batch[:0], make([]row[K, cell[P]], n)...) }}
+	to.reader = func(log *Log) func(int, []byte) (Digest, error) {
+		var room skimmer[R]
+		return func(i int, b []byte) (Digest, error) { return t.read(b, &batch[i], &room, log) }
+	}
 	tree, unsorted := table.Load(t.compare, func(yield func(K, cell[P]) bool) {
-		for row := range rows {
-			packs := t.shown.Packing != nil && len(row) <= maxPacked
-			p := P(&read)
-			if *p = *new(R); !packs {
-				p = P(new(R))
+		to.end = func() (more bool) {
+			for _, x := range batch {
+				switch c := &x.val; {
+				case packer == nil || with.Spill == nil:
+				case c.live != nil:
+					c.live = packer.Shed(c.live, with.Spill)
+				case c.rest.packed.cold():
+					cold.add(c.rest, packer.Page)
+				}
+				if !yield(x.key, x.val) {
+					return false
+				}
 			}
-			f.lends = packs
-			if err = f.row(t.id, row, p.Fields); err != nil {
-				return
-			}
-			p.Fields(t.log.begin(t.id))
-			h := t.log.end()
-			t.log.digest = t.log.digest.Add(h)
-			c := cell[P]{live: p}
-			if packs {
-				c = cell[P]{packed: packRow(h, row[1:], "")}
-			} else {
-				p.header().hash = h
-			}
-			if !yield(p.Key(), c) {
-				return
-			}
+			return true
 		}
+		err = with.run(t.log, rows, to)
 	})
 	if err = cmp.Or(err, unsorted); err == nil {
-		*t.tree = *tree
+		*t.tree, t.shown.recent = *tree, nil
 	}
 	return err
+}
+
+// read makes the cell of a row. Of one that stays packed, what is read is gone with the next.
+func (t *records[K, R, P]) read(b []byte, to *row[K, cell[P]], room *skimmer[R], log *Log) (Digest, error) {
+	packer, p := t.shown.Packer, P(&room.read)
+	small := packer != nil && len(b) <= maxPacked
+	if *p, room.f.lends = *new(R), small; !small {
+		p = P(new(R))
+	}
+	if err := room.f.row(t.id, b, p.Fields); err != nil {
+		return Digest{}, err
+	}
+	p.Fields(log.begin(t.id))
+	h := log.end()
+	p.header().hash, to.key, to.val = h, p.Key(), cell[P]{live: p}
+	if cold := packer != nil && packer.Cold != nil && packer.Cold(p); small || cold && packer.Largest(p) <= packer.Inline {
+		to.val = cell[P]{rest: &resting{packed: packRow(h, cold, b[1:])}}
+	}
+	return h, nil
 }
 
 func (t *records[K, R, P]) Gone() []P { return t.gone }

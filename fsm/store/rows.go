@@ -46,7 +46,7 @@ type oldRow[K comparable, V any] struct {
 	had bool
 }
 
-func (t *rows[K, V]) pack(int64, int) bool { return false }
+func (t *rows[K, V]) pack(Step) bool { return false }
 
 func (t *rows[K, V]) hash(k K, v V) Digest {
 	t.row.key, t.row.val = k, v
@@ -80,15 +80,11 @@ func (t *rows[K, V]) saved(k K, old V, had bool) {
 
 // undo leaves the digest alone: a savepoint restores it as a whole.
 func (t *rows[K, V]) undo() {
-	last := len(t.old) - 1
-	o := t.old[last]
-	if o.had {
+	if o := pop(&t.old); o.had {
 		t.tree.Set(o.key, o.val)
 	} else {
 		t.tree.Delete(o.key)
 	}
-	t.old[last] = oldRow[K, V]{}
-	t.old = t.old[:last]
 }
 
 // settle forgets the undo entries at the end of an entry.
@@ -113,20 +109,30 @@ func (t *rows[K, V]) encoded(form Form) iter.Seq[[]byte] {
 	}
 }
 
-func (t *rows[K, V]) load(rows iter.Seq[[]byte]) (err error) {
-	tree, unsorted := table.Load(t.compare, func(yield func(K, V) bool) {
+func (t *rows[K, V]) load(rows iter.Seq[[]byte], with Loading) (err error) {
+	var batch []row[K, V]
+	to := loader{begin: func(n int) { batch = append(batch[:0], make([]row[K, V], n)...) }}
+	to.reader = func(log *Log) func(int, []byte) (Digest, error) {
 		var f Codec
-		x, fields := t.blank()
-		for b := range rows {
-			*x = row[K, V]{}
-			if err = f.row(t.id, b, fields); err != nil {
-				return
+		return func(i int, b []byte) (Digest, error) {
+			x := &batch[i]
+			if err := f.row(t.id, b, func(f *Codec) { t.fields(f, &x.key, &x.val) }); err != nil {
+				return Digest{}, err
 			}
-			t.log.digest = t.log.digest.Add(t.hash(x.key, x.val))
-			if !yield(x.key, x.val) {
-				return
-			}
+			t.fields(log.begin(t.id), &x.key, &x.val)
+			return log.end(), nil
 		}
+	}
+	tree, unsorted := table.Load(t.compare, func(yield func(K, V) bool) {
+		to.end = func() (more bool) {
+			for i := range batch {
+				if !yield(batch[i].key, batch[i].val) {
+					return false
+				}
+			}
+			return true
+		}
+		err = with.run(t.log, rows, to)
 	})
 	if err = cmp.Or(err, unsorted); err == nil {
 		*t.tree = *tree
@@ -134,9 +140,7 @@ func (t *rows[K, V]) load(rows iter.Seq[[]byte]) (err error) {
 	return err
 }
 
-func (t *rows[K, V]) blank() (*row[K, V], func(f *Codec)) {
+func (t *rows[K, V]) Blank() (any, func(f *Codec)) {
 	x := &row[K, V]{}
 	return x, func(f *Codec) { t.fields(f, &x.key, &x.val) }
 }
-
-func (t *rows[K, V]) Blank() (any, func(f *Codec)) { return t.blank() }

@@ -23,9 +23,9 @@ type Set struct {
 // stored is a table, whatever its rows are.
 type stored interface {
 	settle()
-	pack(now int64, most int) (more bool)
+	pack(Step) (more bool)
 	encoded(form Form) iter.Seq[[]byte]
-	load(rows iter.Seq[[]byte]) error
+	load(rows iter.Seq[[]byte], with Loading) error
 	// Blank gives a row without content, and its fields, for tests to fill.
 	Blank() (any, func(f *Codec))
 }
@@ -38,7 +38,10 @@ func (s *Set) View() *Set { return &Set{of: s} }
 
 // Fork gives a set without tables, for tables that begin as those of s, a view, and whose
 // changes the log notes.
-func (s *Set) Fork(log *Log) *Set { return &Set{log: log, of: s} }
+func (s *Set) Fork(log *Log) *Set {
+	log.mark++ // that of no record which was unpacked
+	return &Set{log: log, of: s}
+}
 
 // AddRows puts a table of that number into the set, or the view of it, and its address to at.
 func AddRows[K comparable, V any](s *Set, id TableID, at **Rows[K, V], compare func(a, b K) int, fields func(f *Codec, k *K, v *V)) {
@@ -69,7 +72,7 @@ func AddRecords[K comparable, R any, P Record[K, R]](s *Set, id TableID, at **Re
 		t.tree = table.Fork(s.of.all[id].(*records[K, R, P]).shown.rows)
 	}
 	if t.tree != nil {
-		t.shown = Records[K, R, P]{rows: &t.tree.Tree, RecordChanges: t}
+		t.shown = Records[K, R, P]{rows: &t.tree.Tree, RecordChanges: t, remembers: s.of == nil}
 	}
 	s.all[id], *at = t, &t.shown
 }
@@ -100,11 +103,11 @@ func (s *Set) Rows(form Form) iter.Seq2[TableID, iter.Seq[[]byte]] {
 }
 
 // Load fills a table with the rows that Rows gave.
-func (s *Set) Load(id TableID, rows iter.Seq[[]byte]) error {
+func (s *Set) Load(id TableID, rows iter.Seq[[]byte], with Loading) error {
 	if id >= MaxTables || s.all[id] == nil {
 		return ErrVersion
 	}
-	return s.all[id].load(rows)
+	return s.all[id].load(rows, with)
 }
 
 // Blank gives for each table a row without content, and its fields, for tests to fill.
@@ -128,8 +131,7 @@ func (f *Codec) row(id TableID, row []byte, fields func(f *Codec)) error {
 	if len(row) == 0 || TableID(row[0]) != id {
 		return ErrCorrupt
 	}
-	*f = Codec{b: row[1:], reading: true, lends: f.lends}
-	f.next()
+	f.reset(row[1:])
 	fields(f)
 	return f.End()
 }

@@ -46,7 +46,9 @@ func newBank(of *bank) *bank {
 		b.set = of.set.View()
 	}
 	AddRecords(b.set, 1, &b.accounts, cmp.Compare)
-	b.accounts.Packing = &Packing{}
+	b.accounts.Packer = &Packer[*account]{
+		Packing: Packing{Page: 40}, Largest: func(*account) int { return 0 }, Cold: func(a *account) bool { return a.balance%2 == 0 },
+	}
 	AddRows(b.set, 3, &b.numbers, cmp.Compare, numberFields)
 	return b
 }
@@ -104,7 +106,8 @@ func copyOf(s *Set) iter.Seq2[TableID, iter.Seq[[]byte]] {
 func TestTablesKeepWhatWasPutAndForgetWhatWasTakenBack(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed.Of(t), 0))
 	b := newBank(nil)
-	packed := 0
+	packed, read := 0, 0
+	spill := func(page []byte) Spilled { return func() []byte { read++; return page } }
 	for i := range 300 {
 		b.set.Begin()
 		view := newBank(b)
@@ -124,16 +127,18 @@ func TestTablesKeepWhatWasPutAndForgetWhatWasTakenBack(t *testing.T) {
 			}
 		}
 		b.set.Settle()
-		b.set.Pack(int64(i), 10)
+		b.set.Pack(Step{Now: int64(i), Most: 10, Spill: spill})
 		for _, c := range b.accounts.rows.All() {
-			packed += len(c.packed)
+			if c.live == nil {
+				packed++
+			}
 		}
 		b.check(t, b.want, b.names)
 		view.check(t, want, names)
 
 		again := newBank(nil)
 		for id, rows := range copyOf(b.set) {
-			if err := again.set.Load(id, rows); err != nil {
+			if err := again.set.Load(id, rows, Loading{Spill: spill, Each: backward}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -142,8 +147,8 @@ func TestTablesKeepWhatWasPutAndForgetWhatWasTakenBack(t *testing.T) {
 			t.Fatal("equal rows have another digest")
 		}
 	}
-	if packed == 0 {
-		t.Error("no record was ever packed")
+	if packed == 0 || read == 0 {
+		t.Error("no record was ever packed, or none was read from a page")
 	}
 }
 
@@ -169,8 +174,30 @@ func TestLoadRefusesRowsThatAreNotOfTheTable(t *testing.T) {
 		"a second value":    {3, [][]byte{row(func(f *Codec) { Num(f, 1, &n); Num(f, 1, &n) })}, ErrCorrupt},
 		"text for a number": {3, [][]byte{row(func(f *Codec) { Str(f, 1, &text) })}, ErrCorrupt},
 	} {
-		if err := newBank(nil).set.Load(test.id, slices.Values(test.rows)); !errors.Is(err, test.want) {
+		if err := newBank(nil).set.Load(test.id, slices.Values(test.rows), Loading{}); !errors.Is(err, test.want) {
 			t.Errorf("%s: got %v, want %v", name, err, test.want)
 		}
+	}
+}
+
+func backward(n int, do func(int)) {
+	for i := range n {
+		do(n - 1 - i)
+	}
+}
+
+func TestTableOfSeveralBatchesIsLoadedWhole(t *testing.T) {
+	b, again := newBank(nil), newBank(nil)
+	for n := range uint32(2*batchRows + 3) {
+		b.names[n] = "xyz"[n%4:]
+		b.numbers.Put(n, b.names[n])
+	}
+	for id, rows := range b.set.Rows(Stored) {
+		if err := again.set.Load(id, rows, Loading{Each: backward}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if again.check(t, b.want, b.names); again.log.Digest() != b.log.Digest() {
+		t.Error("equal rows have another digest")
 	}
 }

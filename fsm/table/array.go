@@ -13,12 +13,13 @@ func room(n int) int {
 	return fanout
 }
 
-func clone[E any](s []E) []E { return append(make([]E, 0, room(len(s))), s...) }
+// clone leaves room for one entry more: most copies are made for one change.
+func clone[E any](s []E) []E { return append(make([]E, 0, min(len(s)+1, fanout)), s...) }
 
 // insertAt puts e into s, which holds less than fanout entries.
 func insertAt[E any](s []E, i int, e E) []E {
 	if len(s) == cap(s) {
-		s = clone(s)
+		s = append(make([]E, 0, room(len(s))), s...)
 	}
 	s = s[:len(s)+1]
 	copy(s[i+1:], s[i:])
@@ -29,9 +30,17 @@ func insertAt[E any](s []E, i int, e E) []E {
 // deleteAt also clears the slot it frees, so that nothing is kept alive by it.
 func deleteAt[E any](s []E, i int) []E { return slices.Delete(s, i, i+1) }
 
-// cutAt returns the entries from i on in an array of their own, and the others.
-func cutAt[E any](s []E, i int) (tail, head []E) {
-	tail = append(make([]E, 0, room(fanout/2)), s[i:]...)
+// cutAt returns the entries from i on, and the others. The part that grows keeps the array, and the
+// other gets no room to spare: keys that ascend or descend never come back to it.
+func cutAt[E any](s []E, i int, tailGrows bool) (tail, head []E) {
+	switch {
+	case i == len(s):
+		return make([]E, 0, fanout), s
+	case tailGrows:
+		head = slices.Clone(s[:i])
+		return slices.Delete(s, 0, i), head
+	}
+	tail = slices.Clone(s[i:])
 	return tail, slices.Delete(s, i, len(s))
 }
 

@@ -26,7 +26,7 @@ func Load[K, V any](compare func(a, b K) int, rows iter.Seq2[K, V]) (*Owned[K, V
 			fault = &OrderError{Row: t.rows}
 			break
 		}
-		if leaf == nil || len(leaf.keys) == loadFill {
+		if leaf == nil || len(leaf.keys) == fanout {
 			leaf = &node[K, V]{gen: t.gen, keys: make([]K, 0, fanout), vals: make([]V, 0, fanout)}
 			level = append(level, leaf)
 		}
@@ -49,9 +49,9 @@ func Load[K, V any](compare func(a, b K) int, rows iter.Seq2[K, V]) (*Owned[K, V
 
 // parents returns the nodes above those of a level.
 func (t *Owned[K, V]) parents(level []*node[K, V]) []*node[K, V] {
-	above := make([]*node[K, V], 0, len(level)/loadFill+1)
+	above := make([]*node[K, V], 0, len(level)/fanout+1)
 	for len(level) > 0 {
-		kids := level[:min(len(level), loadFill)]
+		kids := level[:min(len(level), fanout)]
 		level = level[len(kids):]
 		n := &node[K, V]{
 			gen:    t.gen,

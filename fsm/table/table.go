@@ -34,9 +34,6 @@ const minFill = fanout / 4
 // leaves room, so that the next insert does not split them again.
 const mergeFill = fanout * 3 / 4
 
-// loadFill is how full bulk loading makes a node, leaving room for a few rows.
-const loadFill = fanout * 7 / 8
-
 // Tree is what can be read of an ordered map from K to V. Neither the writing nor helpers are among
 // its methods: every package that meets a struct with trees compiles all methods of each.
 type Tree[K, V any] struct {
@@ -101,7 +98,14 @@ func search[K, V any](t *Tree[K, V], keys []K, k K) (int, bool) {
 
 // child returns the index of the child of n below which k belongs.
 func child[K, V any](t *Tree[K, V], n *node[K, V], k K) int {
-	low, high := 1, len(n.keys)
+	// Most work is on the newest rows and the oldest.
+	low, high := 2, len(n.keys)-1
+	switch {
+	case high == 0 || t.compare(n.keys[high], k) <= 0:
+		return high
+	case t.compare(n.keys[1], k) > 0:
+		return 0
+	}
 	for low < high {
 		mid := int(uint(low+high) >> 1)
 		if t.compare(n.keys[mid], k) <= 0 {

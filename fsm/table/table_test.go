@@ -333,7 +333,7 @@ func TestStopWriteAndResume(t *testing.T) {
 
 func TestLoad(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed.Of(t), 0))
-	for _, size := range []int{0, 1, loadFill, loadFill + 1, fanout, 1000, loadFill*loadFill + 1, 30_000} {
+	for _, size := range []int{0, 1, fanout - 1, fanout, fanout + 1, 1000, fanout*fanout + 1, 30_000} {
 		rows := make([]row, size)
 		for i := range rows {
 			rows[i] = row{3 * i, i}

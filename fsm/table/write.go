@@ -92,8 +92,7 @@ func (t *Owned[K, V]) insert(n *node[K, V], k K, v V, last bool) (old V, had boo
 		return old, false, right
 	}
 	i := child(&t.Tree, n, k)
-	kid := t.own(n.kids[i])
-	n.kids[i] = kid
+	kid := t.ownKid(n, i)
 	old, had, fresh := t.insert(kid, k, v, last && i == len(n.kids)-1)
 	if had {
 		return old, true, nil
@@ -124,12 +123,12 @@ func (t *Owned[K, V]) split(n *node[K, V], i int, last bool) (right, to *node[K,
 		cut = fanout
 	}
 	right = &node[K, V]{gen: t.gen}
-	right.keys, n.keys = cutAt(n.keys, cut)
+	right.keys, n.keys = cutAt(n.keys, cut, i > cut)
 	if n.kids == nil {
-		right.vals, n.vals = cutAt(n.vals, cut)
+		right.vals, n.vals = cutAt(n.vals, cut, i > cut)
 	} else {
-		right.kids, n.kids = cutAt(n.kids, cut)
-		right.counts, n.counts = cutAt(n.counts, cut)
+		right.kids, n.kids = cutAt(n.kids, cut, i > cut)
+		right.counts, n.counts = cutAt(n.counts, cut, i > cut)
 	}
 	if i > cut || cut == fanout {
 		return right, right, i - cut
@@ -150,8 +149,7 @@ func (t *Owned[K, V]) remove(n *node[K, V], k K) (old V, had bool) {
 		return old, true
 	}
 	i := child(&t.Tree, n, k)
-	kid := t.own(n.kids[i])
-	n.kids[i] = kid
+	kid := t.ownKid(n, i)
 	if old, had = t.remove(kid, k); !had {
 		return old, false
 	}
@@ -218,6 +216,14 @@ func takeBack[K, V any](n, left *node[K, V], count int) {
 	}
 	n.kids, left.kids = moveBack(n.kids, left.kids, count)
 	n.counts, left.counts = moveBack(n.counts, left.counts, count)
+}
+
+// ownKid is own for a child of n.
+func (t *Owned[K, V]) ownKid(n *node[K, V], i int) *node[K, V] {
+	if n.kids[i].gen != t.gen {
+		n.kids[i] = t.own(n.kids[i])
+	}
+	return n.kids[i]
 }
 
 // own returns n if no view can see it, else a copy that none can.

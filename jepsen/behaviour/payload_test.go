@@ -131,7 +131,7 @@ const tooLarge = "is greater than the permissible limit: 10485760 bytes"
 // B196: an output that grows over the hard limit, however it is reported, fails its task
 // for good, and so the workflow, with size and limit.
 //
-// Different: a start whose input takes more than a request may carry is refused, with
+// Different: a start whose input takes more than that limit is refused, with
 // what is allowed, and begins nothing; so is one report of that size, which workers turn
 // into a failure for good. What earlier reports of the attempt put out stays.
 func TestB196OutputOverTheHardLimit(t *testing.T) {
@@ -158,7 +158,7 @@ func TestB196OutputOverTheHardLimit(t *testing.T) {
 		w.must(&fsm.DeleteExecution{Exec: r.id})
 	}
 	before := len(w.executions())
-	w.refused(&fsm.StartExecution{Name: "f", Input: js(pieces(0, 2))}, fsm.TooLarge, "at most 1048576 are allowed")
+	w.refused(&fsm.StartExecution{Name: "f", Input: js(pieces(0, 11))}, fsm.TooLarge, "at most 10485760 are allowed")
 	if got := len(w.executions()); got != before {
 		t.Errorf("%d executions after a start that was refused, want %d", got, before)
 	}

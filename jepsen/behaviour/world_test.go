@@ -107,7 +107,7 @@ func (w *world) decode(b []byte) *fsm.Entry {
 func (w *world) restore() {
 	w.t.Helper()
 	v := w.b.View()
-	restored, err := fsm.Load(copied(v), v.Digest())
+	restored, err := fsm.Load(copied(v), v.Digest(), fsm.Loading{})
 	if err != nil {
 		w.t.Fatalf("index %d: restore: %v", w.index, err)
 	}

@@ -102,7 +102,7 @@ func (n *node) load(s *snapshot) {
 				return
 			}
 		}
-	}, s.view.Digest())
+	}, s.view.Digest(), fsm.Loading{})
 	if err != nil {
 		n.w.fail("node %d: snapshot %d: %v", n.at, s.index, err)
 	}

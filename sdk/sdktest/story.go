@@ -47,7 +47,11 @@ func executions(n *server.Node, wanted func(id string) bool) map[string]executio
 				continue
 			}
 			e := execution{definition: x.Definition, version: x.Version, status: x.Status.String(), reason: x.Reason}
-			for t := range page.View.Tasks(x.ID, 1) {
+			whole, err := page.View.With(x.ID, query.Past)
+			if err != nil {
+				panic(err) // as above
+			}
+			for t := range whole.Tasks(x.ID, 1) {
 				k := task{
 					id: t.ID.String(), ref: t.Ref, name: t.Name, status: t.Status.String(), reason: t.Reason,
 					retry: t.Retry, iteration: t.Iteration, reported: t.DoneLease != 0,

@@ -40,7 +40,7 @@ func absentRoutes() []route {
 		{"GET", "/workflow/externalstoragelocation", noExternal},
 		{"GET", "/workflow/external-storage-location", noExternal},
 		{"POST", "/workflow/document-store/upload", noExternal},
-		{"GET", "/workflow/{workflowId}/size", "There is no limit on a workflow as a whole: a payload may have 1 MiB"},
+		{"GET", "/workflow/{workflowId}/size", "There is no limit on a workflow as a whole: a payload may have 10 MiB"},
 		{"POST", "/workflow/test/sync", "Use POST /api/workflow/test, which answers with the whole workflow"},
 		{"POST", "/workflow/bulk/search", "Use GET /api/workflow/search-v2?query=workflowId IN (…)"},
 		{"POST", "/metadata/workflow-importer/import-bpm", "BPMN is not read: POST a definition to /api/metadata/workflow"},

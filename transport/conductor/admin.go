@@ -105,7 +105,8 @@ func (a *API) openTasks(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return wholeTasks(v, &page).Results, nil
+	r, err := shapeTasks(&page, nil, showTask)
+	return r.Results, err
 }
 
 func (a *API) sweep(c *call) (any, error) {

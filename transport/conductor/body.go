@@ -15,9 +15,8 @@ import (
 	"github.com/pawlhq/pawl/transport/document"
 )
 
-// maxBody bounds a request as it is after unpacking: a list of definitions may be larger
-// than one command, which the machine bounds by itself.
-const maxBody = 4 << 20
+// maxBody bounds a request as it is after unpacking. The machine bounds each command by itself.
+const maxBody = fsm.MaxLargeBytes
 
 // Payload is a JSON value of a user. Its bytes are handed on as they are, with every
 // digit and every key.

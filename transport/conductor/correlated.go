@@ -37,7 +37,12 @@ func (a *API) correlatedBy(v fsm.View, c *call, name, correlation string) ([]Wor
 	page, err := v.Search(q)
 	found := []Workflow{}
 	for i := range page.Items {
-		found = append(found, showWorkflow(page.View, &page.Items[i], c.flag("includeTasks")))
+		if c.flag("includeTasks") {
+			if v, err = page.View.With(page.Items[i].ID, q.Past); err != nil {
+				return nil, err
+			}
+		}
+		found = append(found, showWorkflow(v, &page.Items[i], c.flag("includeTasks")))
 	}
 	return found, err
 }

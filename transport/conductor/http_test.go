@@ -83,21 +83,21 @@ func packed(t *testing.T, text string) io.Reader {
 
 func TestBodiesAreBounded(t *testing.T) {
 	_, c := serve(t, 1, mailFlow)
-	large := `{"name":"greet","input":{"x":"` + strings.Repeat("x", 1<<20) + `"}}`
+	large := `{"name":"greet","input":{"x":"` + strings.Repeat("x", 10<<20) + `"}}`
 	for name, x := range map[string]struct {
 		body   io.Reader
 		header []string
 		status int
 		says   string
 	}{
-		"packed":             {packed(t, `{"name":"greet"}`), []string{"Content-Encoding", "gzip"}, 200, ""},
-		"packed in a lie":    {strings.NewReader(`{"name":"greet"}`), []string{"Content-Encoding", "gzip"}, 400, "not what Content-Encoding says"},
-		"unknown packing":    {strings.NewReader("x"), []string{"Content-Encoding", "br"}, 415, "want gzip"},
-		"doubled type":       {strings.NewReader(`{"name":"greet"}`), []string{"Content-Type", "*/*", "Content-Type", "application/json", "Accept", "text/html"}, 200, ""},
-		"payload over 1 MiB": {strings.NewReader(large), nil, 413, "at most 1048576 are allowed"},
-		"body over 4 MiB":    {strings.NewReader(strings.Repeat(" ", 4<<20+1)), nil, 413, "has 4194305 bytes; at most 4194304 are allowed"},
-		"bomb":               {packed(t, strings.Repeat(" ", 64<<20)), []string{"Content-Encoding", "gzip"}, 413, "has 67108864 bytes; at most 4194304 are allowed"},
-		"deep":               {strings.NewReader(`{"name":"greet","input":{"a":` + strings.Repeat("[", 9000) + strings.Repeat("]", 9000) + `}}`), nil, 400, "input"},
+		"packed":              {packed(t, `{"name":"greet"}`), []string{"Content-Encoding", "gzip"}, 200, ""},
+		"packed in a lie":     {strings.NewReader(`{"name":"greet"}`), []string{"Content-Encoding", "gzip"}, 400, "not what Content-Encoding says"},
+		"unknown packing":     {strings.NewReader("x"), []string{"Content-Encoding", "br"}, 415, "want gzip"},
+		"doubled type":        {strings.NewReader(`{"name":"greet"}`), []string{"Content-Type", "*/*", "Content-Type", "application/json", "Accept", "text/html"}, 200, ""},
+		"payload over 10 MiB": {strings.NewReader(large), nil, 413, "at most 10485760 are allowed"},
+		"body over 11 MiB":    {strings.NewReader(strings.Repeat(" ", 11<<20+1)), nil, 413, "has 11534337 bytes; at most 11534336 are allowed"},
+		"bomb":                {packed(t, strings.Repeat(" ", 64<<20)), []string{"Content-Encoding", "gzip"}, 413, "has 67108864 bytes; at most 11534336 are allowed"},
+		"deep":                {strings.NewReader(`{"name":"greet","input":{"a":` + strings.Repeat("[", 9000) + strings.Repeat("]", 9000) + `}}`), nil, 400, "input"},
 	} {
 		status, answer := c.send("POST", "/api/workflow", x.body, x.header...)
 		if status != x.status || !strings.Contains(answer, x.says) {
@@ -115,9 +115,9 @@ func TestBodiesAreBounded(t *testing.T) {
 func TestAnOutputThatCannotBeKeptFailsItsTask(t *testing.T) {
 	_, c := serve(t, 1, mailFlow)
 	for output, reason := range map[string]string{
-		`"` + strings.Repeat("x", 1<<20) + `"`:                    "at most 1048576 are allowed",
-		`["` + strings.Repeat(`\"}`, 5<<20) + `"]`:                "the output takes 15728650 bytes; at most 1048576 are allowed",
-		`"` + strings.Repeat("x", 70<<20) + `"`:                   "the output takes 73400328 bytes; at most 1048576 are allowed",
+		`"` + strings.Repeat("x", 10<<20) + `"`:                   "at most 10485760 are allowed",
+		`["` + strings.Repeat(`\"}`, 5<<20) + `"]`:                "the output takes 15728650 bytes; at most 10485760 are allowed",
+		`"` + strings.Repeat("x", 70<<20) + `"`:                   "the output takes 73400328 bytes; at most 10485760 are allowed",
 		strings.Repeat("[", 200) + "1" + strings.Repeat("]", 200): "nested deeper than the 128 levels that are allowed",
 	} {
 		for _, endpoint := range []string{"/api/tasks", "/api/tasks/update-v2", "/api/tasks packed"} {

@@ -27,7 +27,8 @@ func (a *API) metrics(c *call) (any, error) {
 	for s := fsm.Running; s.String() != ""; s++ {
 		n := v.Count(s, "")
 		if past != nil && s.Terminal() {
-			n += past.Count(s, "")
+			left, _ := past.Count(s, "")
+			n += left
 		}
 		all = append(all, meter.Workflows.Is(float64(n), s.String()))
 	}

@@ -108,54 +108,45 @@ func (a *API) searchWholeByTasks(c *call) (any, error) {
 }
 
 func (a *API) searchTasks(c *call) (any, error) {
-	v, page, err := a.taskPage(c)
-	if err != nil {
-		return nil, err
-	}
-	r := SearchResult[TaskSummary]{TotalHits: total(page.Total, len(page.Items)), Results: []TaskSummary{}}
-	var e fsm.ExecutionInfo
-	for i := range page.Items {
-		hit := &page.Items[i]
-		if e.ID != hit.ID.Exec { // tasks of one come together
-			e, _ = v.Execution(hit.ID.Exec)
-		}
-		r.Results = append(r.Results, SummarizeTask(&e, &hit.TaskInfo))
-	}
-	return r, nil
+	return foundTasks(a, c, func(_ fsm.View, e *fsm.ExecutionInfo, t *fsm.TaskInfo) TaskSummary { return SummarizeTask(e, t) })
 }
 
-func (a *API) taskPage(c *call) (v fsm.View, page fsm.TaskPage, err error) {
+func (a *API) searchWholeTasks(c *call) (any, error) { return foundTasks(a, c, showTask) }
+
+// foundTasks is found for tasks.
+func foundTasks[T any](a *API, c *call, show taskShape[T]) (any, error) {
 	q := c.search()
-	if _, err = (fsm.View{}).SearchTasks(q); err != nil {
-		return v, page, err
+	if _, err := (fsm.View{}).SearchTasks(q); err != nil {
+		return nil, err
 	}
-	if v, err = a.view(c); err != nil {
-		return v, page, err
+	v, err := a.view(c)
+	if err != nil {
+		return nil, err
 	}
 	q.Past = a.deps.Views.Past(c.ctx, v)
-	page, err = v.SearchTasks(q)
-	page.Total = total(page.Total, len(page.Items))
-	page.Items = shown(c, page.Items)
-	return page.View, page, err
-}
-
-func (a *API) searchWholeTasks(c *call) (any, error) {
-	v, page, err := a.taskPage(c)
+	page, err := v.SearchTasks(q)
 	if err != nil {
 		return nil, err
 	}
-	return wholeTasks(v, &page), nil
+	page.Total, page.Items = total(page.Total, len(page.Items)), shown(c, page.Items)
+	return shapeTasks(&page, q.Past, show)
 }
 
-func wholeTasks(v fsm.View, page *fsm.TaskPage) SearchResult[Task] {
-	r := SearchResult[Task]{TotalHits: total(page.Total, len(page.Items)), Results: []Task{}}
+type taskShape[T any] = func(fsm.View, *fsm.ExecutionInfo, *fsm.TaskInfo) T
+
+func shapeTasks[T any](page *fsm.TaskPage, past fsm.Past, show taskShape[T]) (r SearchResult[T], err error) {
+	r = SearchResult[T]{TotalHits: total(page.Total, len(page.Items)), Results: []T{}}
+	var v fsm.View
 	var e fsm.ExecutionInfo
 	for i := range page.Items {
 		hit := &page.Items[i]
 		if e.ID != hit.ID.Exec { // tasks of one come together
+			if v, err = page.View.With(hit.ID.Exec, past); err != nil {
+				return r, err
+			}
 			e, _ = v.Execution(hit.ID.Exec)
 		}
-		r.Results = append(r.Results, showTask(v, &e, &hit.TaskInfo))
+		r.Results = append(r.Results, show(v, &e, &hit.TaskInfo))
 	}
-	return r
+	return r, nil
 }

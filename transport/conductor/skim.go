@@ -21,7 +21,7 @@ func (c *call) readResult(r *TaskResult) error {
 	raw, err := io.ReadAll(io.LimitReader(c.r.Body, maxBody+1))
 	var long map[string]int
 	if err == nil && len(raw) > maxBody {
-		raw, long, err = skim(bufio.NewReaderSize(io.MultiReader(bytes.NewReader(raw), c.r.Body), skimmed), fsm.MaxCommandBytes)
+		raw, long, err = skim(bufio.NewReaderSize(io.MultiReader(bytes.NewReader(raw), c.r.Body), skimmed), fsm.MaxPayload)
 	}
 	if err != nil {
 		return readFailure(err)

@@ -33,7 +33,7 @@ func TestLongValuesAreReadOver(t *testing.T) {
 		}
 	}
 	var large *document.TooLargeError
-	if _, _, err := skim(bufio.NewReader(strings.NewReader("{"+strings.Repeat(`"a":1,`, 1<<20))), 8); !errors.As(err, &large) {
+	if _, _, err := skim(bufio.NewReader(strings.NewReader("{"+strings.Repeat(`"a":1,`, 2<<20))), 8); !errors.As(err, &large) {
 		t.Errorf("got %v, want that many short values are too large", err)
 	}
 }

@@ -142,4 +142,4 @@ func (p *externalPath) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
-const noExternal = "There is no external storage for payloads: send them inline, up to 1 MiB"
+const noExternal = "There is no external storage for payloads: send them inline, up to 10 MiB"

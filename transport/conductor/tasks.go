@@ -44,7 +44,7 @@ func (a *API) result(c *call, r *TaskResult) (out fsm.Outcome, ended bool, err e
 		return out, false, err
 	}
 	if r.excess > 0 {
-		r.giveUp("the output takes " + strconv.Itoa(r.excess) + " bytes; at most " + strconv.Itoa(fsm.MaxCommandBytes) + " are allowed")
+		r.giveUp("the output takes " + strconv.Itoa(r.excess) + " bytes; at most " + strconv.Itoa(fsm.MaxPayload) + " are allowed")
 	}
 	body, err := r.command(id)
 	if err != nil {

@@ -166,7 +166,7 @@ func (a *API) listTasks(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return wholeTasks(v, &page), nil
+	return shapeTasks(&page, nil, showTask)
 }
 
 // listRunning gives the ids of running executions, in pages until there are no more.

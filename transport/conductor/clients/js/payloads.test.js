@@ -19,6 +19,7 @@ const payloads = {
   'a hundred levels': nested(100),
   'a text of half a million letters': { text: 'äbc€'.repeat(125_000) },
   'ten thousand fields': Object.fromEntries(Array.from({ length: 10_000 }, (_, i) => [`field_${i}`, { i, half: i / 2 }])),
+  'three million letters': 'abc'.repeat(1_000_000),
 };
 
 describe('payloads come through as they were', { concurrency: true }, () => {
@@ -38,10 +39,10 @@ describe('payloads come through as they were', { concurrency: true }, () => {
 
   test('an output that is too large fails its task at once, and says why', async (t) => {
     const bloat = named('bloat');
-    await serve(t, { taskDefName: bloat, execute: async () => ({ status: 'COMPLETED', outputData: { text: 'x'.repeat(2_000_000) } }) });
+    await serve(t, { taskDefName: bloat, execute: async () => ({ status: 'COMPLETED', outputData: { text: 'x'.repeat(10_500_000) } }) });
     const name = await register('bloat', [simpleTask('only', bloat, {})]);
     const failed = await reached(await executor.startWorkflow({ name, version: 1 }), 'FAILED');
-    assert.match(failed.reasonForIncompletion, /at most 1048576 are allowed/);
+    assert.match(failed.reasonForIncompletion, /at most 10485760 are allowed/);
   });
 
   test('a 64-bit number is sent as the text that the SDK makes of it', async () => {

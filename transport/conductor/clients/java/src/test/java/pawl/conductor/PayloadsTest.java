@@ -88,9 +88,9 @@ class PayloadsTest {
     @Test
     void anOutputThatIsTooLargeFailsItsTaskAtOnceAndSaysWhy() {
         String bloat = named("bloat");
-        try (var workers = serve(1, worker(bloat, task -> Map.of("text", "x".repeat(2_000_000))))) {
+        try (var workers = serve(1, worker(bloat, task -> Map.of("text", "x".repeat(10_500_000))))) {
             Workflow failed = reached(start(register(workflow("bloat").add(new SimpleTask(bloat, "only")))), WorkflowStatus.FAILED);
-            assertTrue(failed.getReasonForIncompletion().contains("at most 1048576 are allowed"), failed.getReasonForIncompletion());
+            assertTrue(failed.getReasonForIncompletion().contains("at most 10485760 are allowed"), failed.getReasonForIncompletion());
         }
     }
 }

@@ -1,0 +1,186 @@
+// Package spill keeps in files what State does not need in memory: large payloads, and pages of old
+// iterations. A file goes once neither State nor any View has what it holds.
+//
+// The files are no part of what a node has promised. All that is in them is in a snapshot or the log
+// too, so they are not synced, and each start makes them anew. What cannot be written stays in memory;
+// what cannot be read back ends the node, whose next start mends it.
+package spill
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"weak"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/pawlhq/pawl/cluster/disk"
+	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/fsm"
+)
+
+// Folder is where the files are, within the folder of a node.
+const Folder = "spill"
+
+// The log needs the disk more: a tenth of it is left free, or mostSpared.
+const sparedPart, mostSpared = 10, 4 << 30
+
+// Store is the files of one node. All methods may be called at the same time.
+type Store struct {
+	fs    disk.FS
+	guard *guard.Guard
+	log   *slog.Logger
+
+	last, bytes atomic.Int64
+	failing     atomic.Bool
+
+	mu      sync.Mutex
+	waiting []weak.Pointer[blob] // to be written
+	unused  []file               // to be removed
+}
+
+type file struct{ number, size int64 }
+
+func (f file) name() string { return fmt.Sprintf("%s/%016x", Folder, f.number) }
+
+// blob is bytes that were spilled.
+type blob struct {
+	store *Store
+	held  atomic.Pointer[[]byte] // until they are written, which sets the next two
+	file  file
+	sum   uint64
+	// cached serves all who read before the next collection of garbage.
+	cached atomic.Pointer[weak.Pointer[[]byte]]
+}
+
+// Open removes what an earlier start has left.
+func Open(fsys disk.FS, g *guard.Guard, log *slog.Logger) (*Store, error) {
+	old, err := fsys.ReadDir(Folder)
+	for _, f := range old {
+		if err == nil && f.Type().IsRegular() {
+			err = fsys.Remove(Folder + "/" + f.Name())
+		}
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("empty %s: %w", Folder, err)
+	}
+	return &Store{fs: fsys, guard: g, log: log}, nil
+}
+
+// Later is an fsm.Spill that does not wait for the disk: the bytes leave memory with a Flush.
+func (s *Store) Later(data []byte) func() []byte {
+	b := &blob{store: s}
+	b.held.Store(&data)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waiting = append(s.waiting, weak.Make(b))
+	return b.read
+}
+
+// Now is Later and Flush.
+func (s *Store) Now(data []byte) func() []byte {
+	defer s.Flush()
+	return s.Later(data)
+}
+
+// Flush removes the files that nobody uses and writes what waits, as far as the disk takes it.
+func (s *Store) Flush() {
+	s.mu.Lock()
+	waiting, unused := s.waiting, s.unused
+	s.waiting, s.unused = nil, nil
+	s.mu.Unlock()
+	for _, f := range unused {
+		_ = s.fs.Remove(f.name()) // else the next start does
+		s.bytes.Add(-f.size)
+	}
+	for i, w := range waiting {
+		b := w.Value()
+		if b == nil {
+			continue
+		}
+		err := b.write()
+		if was := s.failing.Swap(err != nil); err == nil {
+			continue
+		} else if !was {
+			s.log.Warn("large payloads and old iterations stay in memory for now", "err", err)
+		}
+		s.mu.Lock()
+		s.waiting = append(waiting[i:], s.waiting...)
+		s.mu.Unlock()
+		return
+	}
+}
+
+// Failing reports whether the disk did not take the last file. More would only wait behind it.
+func (s *Store) Failing() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.failing.Load() && len(s.waiting) > 0
+}
+
+// Bytes is what the store has on the disk.
+func (s *Store) Bytes() int64 { return s.bytes.Load() }
+
+func (s *Store) release(f file) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unused = append(s.unused, f)
+}
+
+func (b *blob) write() error {
+	s, data := b.store, *b.held.Load()
+	if room, err := s.fs.Space(); err == nil && room.Free < min(room.Total/sparedPart, mostSpared)+uint64(len(data)) {
+		return errors.New("the disk is nearly full")
+	}
+	if err := s.fs.MkdirAll(Folder, disk.FolderPerm); err != nil {
+		return err
+	}
+	b.file, b.sum = file{s.last.Add(1), int64(len(data))}, xxh3.Hash(data)
+	f, err := s.fs.Open(b.file.name(), os.O_CREATE|os.O_EXCL|os.O_WRONLY, disk.FilePerm)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(data, 0)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, s.fs.Remove(b.file.name()))
+	}
+	s.bytes.Add(b.file.size)
+	runtime.AddCleanup(b, s.release, b.file)
+	b.held.Store(nil)
+	return nil
+}
+
+func (b *blob) read() []byte {
+	have := b.held.Load()
+	if w := b.cached.Load(); w != nil {
+		have = w.Value()
+	}
+	if have != nil {
+		return *have
+	}
+	return b.load()
+}
+
+func (b *blob) load() []byte {
+	var data []byte
+	err := b.store.guard.Do(guard.OpBlob, func() (err error) {
+		if data, err = disk.ReadFile(b.store.fs, b.file.name()); err == nil && xxh3.Hash(data) != b.sum {
+			err = errors.New("its checksum does not hold")
+		}
+		if err != nil {
+			return fmt.Errorf("read %s, which the next start makes anew: %w", b.file.name(), err)
+		}
+		return nil
+	})
+	if err != nil {
+		panic(fsm.Lost{Err: err})
+	}
+	w := weak.Make(&data)
+	b.cached.Store(&w)
+	return data
+}

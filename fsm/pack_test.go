@@ -1,0 +1,99 @@
+package fsm
+
+import (
+	"fmt"
+	"io"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// packAll packs a State as a node does that is left alone.
+func (s *State) packAll(to Spill) {
+	for lap := range int64(3) {
+		s.Pack(PackStep{Now: (lap + 1) * packing.Rest, Most: 1 << 30, Spill: to, Idle: true})
+	}
+}
+
+func TestOldIterationsAndLargePayloadsAreSpilled(t *testing.T) {
+	const rounds, each, large = 100, 4 << 10, 200 << 10
+	w := newTwin(t)
+	w.define(`{"name":"w","version":1,"schemaVersion":2,"tasks":[{"name":"l","taskReferenceName":"l","type":"DO_WHILE",
+	 "loopCondition":"true","loopOver":[{"name":"a","taskReferenceName":"a","type":"SIMPLE"}]}]}`)
+	id := w.start("w", string(ofBytes(large)))
+	for range rounds {
+		w.complete(w.mustPoll("a"), string(ofBytes(each)))
+	}
+	want := described(w.a.View(), id)
+	spilled, reads := 0, 0
+	to := func(b []byte) store.Spilled {
+		spilled += len(b)
+		return func() []byte { reads++; return b }
+	}
+	loaded, err := Load(copyTables(w.a.View()), w.a.Digest(), Loading{Spill: to})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.a.packAll(to)
+	if least := 2 * (large + rounds*each - packing.Page); spilled < least {
+		t.Errorf("a load and a rest spilled %d bytes, want %d", spilled, least)
+	}
+	if described(w.a.View(), id) != want || described(loaded.View(), id) != want {
+		t.Error("what was spilled reads otherwise")
+	}
+	w.blind, reads = true, 0 // Verify reads all
+	for range 20 {
+		w.complete(w.mustPoll("a"), `{}`)
+	}
+	if _, err := w.a.View().Search(Query{}); err != nil || reads > 5 {
+		t.Errorf("20 more rounds and a list: got %d reads and %v, want hardly any", reads, err)
+	}
+}
+
+// A fault is rolled back because all nodes have it. A file that cannot be read is of one.
+func TestLostPayloadStopsTheMachine(t *testing.T) {
+	w := newTwin(t)
+	w.define(twoSteps)
+	id := w.start("two", string(ofBytes(2*MaxInline)))
+	w.must(&TerminateExecution{Exec: id})
+	w.a.fault = nil
+	w.a.packAll(func([]byte) store.Spilled { return func() []byte { panic(Lost{Err: io.EOF}) } })
+	defer func() {
+		if got := recover(); got != (Lost{Err: io.EOF}) {
+			t.Errorf("got %v, want the panic", got)
+		}
+	}()
+	w.a.Apply(w.index+1, &Entry{Work: MaxWork, Commands: []*Command{{Body: &RestartExecution{Exec: id}}}})
+}
+
+func TestSearchPassesOverWhatRestsAndLacksAWord(t *testing.T) {
+	const many = 200
+	w := newTwin(t)
+	w.define(twoSteps)
+	var ids []ExecID
+	for i := range many {
+		ids = append(ids, w.start("two", fmt.Sprintf(`{"who":"customer%d"}`, i)))
+	}
+	reads := 0
+	w.a.packBy(store.Packing{})
+	w.a.packAll(func(b []byte) store.Spilled { return func() []byte { reads++; return b } })
+	w.must(&TerminateExecution{Exec: ids[3], Reason: "fraud"})
+	for text, want := range map[string]ExecID{"customer17": ids[17], "fraud": ids[3]} {
+		reads = 0
+		page, err := w.a.View().Search(Query{Text: text})
+		if err != nil || len(page.Items) != 1 || page.Items[0].ID != want || reads > many/10 {
+			t.Errorf("%s: got %v and %v after %d reads, want %s after a few", text, idsOf(page), err, reads, want)
+		}
+	}
+}
+
+func TestKeeperHoldsNothingOfWhatItHasKept(t *testing.T) {
+	w := newTwin(t)
+	w.define(twoSteps)
+	w.must(&TerminateExecution{Exec: w.start("two", `{}`)})
+	var k Keeper
+	k.Keep(w.tick(2 * usualStay).Left[0])
+	if n := len(k.s.tasks.Dirty()) + len(k.s.executions.Dirty()); n != 0 {
+		t.Errorf("got %d records, want none", n)
+	}
+}

@@ -1,0 +1,123 @@
+package fsm
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+	"testing"
+)
+
+// ofBytes is a payload of so many bytes, with p at its end.
+func ofBytes(n int) []byte {
+	return []byte(`{"x":"` + strings.Repeat("x", n-len(`{"x":"","p":7}`)) + `","p":7}`)
+}
+
+// send applies a command, in pieces if it is large.
+func (w *twin) send(c *Command) (r Result) {
+	w.t.Helper()
+	list := []*Command{c}
+	if c.Size() > MaxCommandBytes {
+		list = c.Pieces(RequestID{byte(w.index), byte(w.index >> 8)})
+	}
+	for _, p := range list {
+		if r = w.apply(&Entry{Work: MaxWork, Commands: []*Command{p}}).Results[0]; r.Rejection != nil {
+			break
+		}
+	}
+	return r
+}
+
+func TestLargestOutputIsReadLeavesAndComesBack(t *testing.T) {
+	w, o := leavers(t)
+	w.define(`{"name":"w","version":1,"schemaVersion":2,"tasks":[{"name":"a","taskReferenceName":"a","type":"SIMPLE"},
+	 {"name":"b","taskReferenceName":"b","type":"SIMPLE","inputParameters":{"l":["${a.output.p}","${a.output.p}","${a.output.p}"]}}]}`)
+	id := w.start("w", `{}`)
+	a, output := w.mustPoll("a"), ofBytes(MaxPayload)
+	if r := w.send(&Command{Body: &CompleteTask{Task: a.Task, Lease: a.Lease, Output: output}}); r.Task != a.Task {
+		t.Fatalf("got %+v, want the answer to the report", r)
+	}
+	b := w.mustPoll("b")
+	if string(b.Input) != `{"l":[7,7,7]}` {
+		t.Errorf("the next step got %s", b.Input)
+	}
+	w.complete(b, `{}`)
+	if w.tick(2 * MinStay); w.a.executions.Len() != 0 {
+		t.Fatal("the execution stays in State")
+	}
+	parts, err := o.kept[id].Recall()
+	for _, c := range parts {
+		err = errors.Join(err, Validate(c))
+		w.send(c)
+	}
+	if got, _ := w.b.View().Task(a.Task); err != nil || !bytes.Equal(got.Output, output) {
+		t.Errorf("got %d bytes back and %v, want %d", len(got.Output), err, len(output))
+	}
+}
+
+func TestLargeCommandIsDoneOnceOrLeavesNoTrace(t *testing.T) {
+	w := newTwin(t)
+	start := &Command{RequestID: RequestID{1}, Body: &StartExecution{Name: "two", Input: ofBytes(2 << 20)}}
+	before := w.a.log.Digest()
+	if r := w.send(start); r.Rejection == nil || r.Rejection.Code != NoDefinition || w.a.log.Digest() != before {
+		t.Fatalf("got %v, want it refused without a trace", r.Rejection)
+	}
+	w.define(twoSteps)
+	pieces := start.Pieces(RequestID{9})
+	last := len(pieces) - 1
+	for _, p := range pieces[:last] {
+		if r := w.send(pieces[last]); r.Rejection == nil || r.Rejection.Code != Busy {
+			t.Fatalf("the last piece before its turn: got %+v", r)
+		}
+		w.must(p.Body)
+		w.must(p.Body)
+	}
+	first, again := w.send(pieces[last]), w.send(start)
+	if first.Exec.IsZero() || again.Exec != first.Exec || !again.Repeated || w.a.uploads.Len() != 0 {
+		t.Errorf("got %+v, then %+v; want one execution", first, again)
+	}
+}
+
+func TestPiecesAreBoundedAndForgotten(t *testing.T) {
+	w := newTwin(t)
+	begin := func(n byte) *Piece { return &Piece{Upload: RequestID{n}, N: 1, Of: maxPieces, Bytes: []byte{1}} }
+	w.must(begin(1))
+	w.must(begin(2))
+	if r := w.do(begin(3)); r.Rejection == nil || r.Rejection.Code != Busy {
+		t.Errorf("got %+v, want no room", r)
+	}
+	w.tick(keepPieces + 1)
+	w.must(begin(3))
+	for name, c := range map[string]*Command{
+		"no command":         {Body: &Piece{N: 1, Of: 1, Bytes: []byte{1}}},
+		"a piece of a piece": (&Command{Body: begin(4)}).Pieces(RequestID{5})[0],
+		"a large signal":     {Body: &Signal{Exec: ExecID{Hi: 1}, Output: ofBytes(2 << 20)}},
+	} {
+		if r := w.send(c); r.Rejection == nil || r.Rejection.Code != Malformed || w.a.uploads.Len() != 1 {
+			t.Errorf("%s: got %+v and %d uploads, want it refused and one", name, r, w.a.uploads.Len())
+		}
+	}
+}
+
+func TestSizeIsThatOfTheEncoding(t *testing.T) {
+	for _, c := range append(everyCommand(), &Command{Body: &StartExecution{Input: ofBytes(20_000)}}) {
+		if got, want := c.Size(), len(c.Pieces(RequestID{})[0].Body.(*Piece).Bytes); got != want {
+			t.Errorf("%T: got %d, want %d", c.Body, got, want)
+		}
+	}
+}
+
+// Version 4 kept large executions in State, and its log still says so.
+func TestLargeExecutionOfVersion4LeavesAfterTheUpgrade(t *testing.T) {
+	w := newTwin(t)
+	w.begin(Blank(1), Blank(1))
+	w.must(&RaiseVersion{To: Version4})
+	w.define(twoSteps)
+	w.must(&TerminateExecution{Exec: w.start("two", string(ofBytes(maxRecalled)))})
+	if w.tick(2 * usualStay); w.a.executions.Len() != 1 || w.do(&Piece{N: 1, Of: 2, Bytes: []byte{1}}).Rejection == nil {
+		t.Fatal("version 4 lets it leave, or takes pieces")
+	}
+	w.must(&RaiseVersion{To: Version5})
+	if w.tick(2 * usualStay); w.a.executions.Len() != 0 {
+		t.Error("it stays in State")
+	}
+}
