@@ -426,8 +426,8 @@ func TestWorkFollowsLoad(t *testing.T) {
 		commands int
 		want     uint32
 	}{
-		{time.Second, 0, fsm.MaxWork}, {time.Minute, 1, workMost}, {time.Millisecond, 1, workLeast}, {8 * time.Millisecond, 0, 8 * workMilli},
-		{8 * time.Millisecond, 3, 8 * workMilli}, {quietAfter - 1, 0, workMost}, {1, 0, fsm.MaxWork}, {1, 0, fsm.MaxWork},
+		{time.Second, 0, fsm.MaxWork}, {time.Minute, 1, workMost}, {time.Millisecond, 1, workLeast}, {20 * time.Millisecond, 0, 20 * workMilli},
+		{20 * time.Millisecond, 3, 20 * workMilli}, {quietAfter - 1, 0, workMost}, {1, 0, fsm.MaxWork}, {1, 0, fsm.MaxWork},
 	} {
 		cs := make([]*fsm.Command, step.commands)
 		for i := range cs {

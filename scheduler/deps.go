@@ -117,8 +117,9 @@ const (
 	// milliseconds.
 	workLeast = 256
 	workMost  = 2_048
-	// workMilli is what takes half a millisecond on a small machine.
-	workMilli = 100
+	// workMilli is what takes half a millisecond on a small machine, as timers of executions that
+	// have rested. With more, each entry would make the next one longer.
+	workMilli = 25
 	// quietAfter is how long no entry had commands when those without may do all they can.
 	quietAfter = time.Second
 )
