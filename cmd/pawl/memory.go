@@ -21,9 +21,9 @@ const (
 	// Between two collections the heap may grow by gcPercent of what is live, so to four times
 	// that: collecting it less often saves about a quarter of a node's processor time at full
 	// load. It may not grow by more than heapRoom, but always by leastPercent, so that a node with
-	// many executions takes little more than they do.
+	// many executions takes not much more than they do.
 	gcPercent    = 300
-	leastPercent = 25
+	leastPercent = 50
 	heapRoom     = 384 << 20
 	// memoryShare is the part of the memory there is that the heap may take; nearer to
 	// it, collections become as frequent as they have to be. The rest is for the children
@@ -41,8 +41,10 @@ const (
 	// quietFor such seconds it gives back the memory that busier ones have left behind.
 	quietBytes = 16 << 20
 	quietFor   = 10
-	// worthGiving is how much has to have been allocated since.
+	// worthGiving is how much has to have been allocated since, and worthPart which part of what is
+	// live: giving takes a collection, which has to look at all of that.
 	worthGiving = 32 << 20
+	worthPart   = 6
 )
 
 // tuneHeap goes after what is live for as long as the process runs.
@@ -59,24 +61,27 @@ func tuneHeap() {
 		if quiet++; allocated-before > quietBytes {
 			quiet = 0
 		}
-		if before = allocated; quiet >= quietFor && allocated-given > worthGiving {
+		if before = allocated; quiet >= quietFor && allocated-given > max(worthGiving, now[0].Value.Uint64()/worthPart) {
 			debug.FreeOSMemory()
 			given = allocated
 		}
 	}
 }
 
-// tuneMemory sets both, unless GOGC and GOMEMLIMIT do.
-func tuneMemory() {
+// tuneMemory sets both, unless GOGC and GOMEMLIMIT do. The heap is held to what is live once
+// loaded is called: reading a snapshot leaves hardly any garbage to look for.
+func tuneMemory() (loaded func()) {
+	loaded = func() {}
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
-		go tuneHeap()
+		loaded = func() { go tuneHeap() }
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
 		if n := min(memory(os.DirFS("/")), platform.AddressSpace()); n < math.MaxInt64 {
 			debug.SetMemoryLimit(int64(float64(n) * memoryShare))
 		}
 	}
+	return loaded
 }
 
 // memory is what the machine, or the control group of the process, has; math.MaxInt64 if

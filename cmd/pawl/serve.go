@@ -107,7 +107,7 @@ func serve(ctx context.Context, cmd *cobra.Command, cfg server.Config) error {
 	if cfg.Data == "" {
 		log.Warn("no --data: this node keeps all work in memory and forgets it when its process ends; give it a folder to keep it")
 	}
-	tuneMemory()
+	loaded := tuneMemory()
 	opts := server.Options{Log: log, Version: version, Site: mountSite}
 	if err := breakable(cfg, &opts); err != nil {
 		return err
@@ -119,6 +119,7 @@ func serve(ctx context.Context, cmd *cobra.Command, cfg server.Config) error {
 		}
 		return nodeError(err)
 	}
+	loaded()
 	log.Info("serving", "node", n.ID(), "clients", n.Addr())
 	return nodeError(n.Run(ctx))
 }

@@ -63,7 +63,7 @@ func Memory() disk.FS { return disk.Mem() }
 // memory each, within these bounds.
 const (
 	leastCache = 4 << 20
-	mostCache  = 64 << 20
+	mostCache  = 24 << 20
 )
 
 // quickSegment is the size of a log file of a quick node: small enough to open at once.
