@@ -43,7 +43,7 @@ else it does: compare within one run, on a quiet machine.`,
 	c.Flags().IntVar(&f.waiting, "waiting", 100_000, "waiting executions to measure memory with; 0 leaves it out")
 	c.Flags().IntVar(&f.timers, "timers", 50_000, "timers that are due at one moment, beside a load; 0 leaves them out")
 	c.Flags().IntVar(&f.size, "size", 20_000, "tasks of a fork and executions of a backlog; 0 leaves them out, with reads and large payloads")
-	c.Flags().DurationVar(&f.soak, "soak", 0, "repeat the fullest load for so long, and kill a node after each")
+	c.Flags().DurationVar(&f.soak, "soak", 0, "repeat the fullest load for so long, and kill a node after each; at the end purge under load")
 	c.Flags().BoolVar(&f.flood, "flood", true, "ask for three times what the servers can do")
 	c.Flags().StringVar(&f.profile, "profile", "fast", "lan, fast or wan")
 	c.Flags().StringVar(&f.profiles, "profiles", "", "folder to write processor profiles of each node into")
@@ -120,10 +120,15 @@ func figuresText(f *load.Figures) string {
 	if r := f.AtRest; r != nil {
 		fmt.Fprintf(&b, "%d waiting executions: %.0f starts/s at first, %.0f at last; %.0f MB a node, %.0f MB without them, %d bytes each\n",
 			r.Executions, r.FirstStarts, r.LastStarts, r.MemoryMB, r.BareMB, f.BytesPerWaiting)
+		fmt.Fprintf(&b, "a start while they come to rest: p99 %.1f ms, at most %.1f ms\n", r.HeldP99, r.HeldMax)
 		fmt.Fprintf(&b, "all nodes killed: ready again after %.1f s, with %.0f MB\n", r.ReadySeconds, r.AgainMB)
 	}
-	fmt.Fprintf(&b, "%d executions in all: a list with counts %.1f ms, a word that is nowhere %.1f ms (all looked at: %s)\n",
-		f.Search.Executions, f.Search.List, f.Search.Text, yesNo(!f.Search.Partial))
+	fmt.Fprintf(&b, "%d executions in all: a start with a key %.1f ms, a list with counts %.1f ms, a word that is nowhere %.1f ms (all looked at: %s)\n",
+		f.Search.Executions, f.Search.Keyed, f.Search.List, f.Search.Text, yesNo(!f.Search.Partial))
+	if p := f.Purge; p != nil {
+		fmt.Fprintf(&b, "while %d were purged: p99 %.0f ms at %.0f steps/s; before %.0f ms at %.0f\n",
+			p.Freed, p.During.Millis.P99, p.During.StepsPerSec, p.Before.Millis.P99, p.Before.StepsPerSec)
+	}
 	fmt.Fprintf(&b, "binary %.1f MB\n", float64(f.BinaryBytes)/1e6)
 	return b.String()
 }

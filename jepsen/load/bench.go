@@ -77,7 +77,7 @@ func (b *Bench) Measure(ctx context.Context) (*Figures, error) {
 	}
 	defer c.Close()
 	b.client = c
-	for _, source := range []string{threeSteps, restDefinition, noStep, waiting, timed, fanned} {
+	for _, source := range []string{threeSteps, restDefinition, noStep, waiting, timed, fanned, heavy} {
 		if err := c.Apply(ctx, []byte(source)); err != nil {
 			return nil, err
 		}
@@ -100,8 +100,10 @@ func (b *Bench) Measure(ctx context.Context) (*Figures, error) {
 			return nil, err
 		}
 	}
-	out.Search, err = b.search(ctx)
-	return out, err
+	if out.Search, err = b.search(ctx); err != nil {
+		return nil, err
+	}
+	return out, b.purge(ctx, out)
 }
 
 // part takes some of the figures.

@@ -10,6 +10,7 @@ type Figures struct {
 	Machine Machine `json:"machine"`
 	Search  Search  `json:"search"`
 	Soak    []Round `json:"soak,omitempty"`
+	Purge   *Purge  `json:"purge,omitempty"`
 	Loads   []Load  `json:"loads"`
 	REST    []Load  `json:"rest"`
 	// These three are nil when they were left out.

@@ -21,6 +21,10 @@ const (
 	restAfter = 10 * time.Second
 )
 
+// heavy takes so much more than its call that the driver can ask for too much, on the same processors.
+const heavy = `{"name":"bench_heavy","version":1,"schemaVersion":2,"outputParameters":{"done":true},"tasks":[
+ {"name":"l","taskReferenceName":"l","type":"DO_WHILE","loopCondition":"$.l.iteration < 8","loopOver":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}]}`
+
 // Overload is what becomes of servers that are asked for more than they can do. An execution is one
 // command here: of longer ones a cluster takes more than workers can finish, and keeps them.
 type Overload struct {
@@ -50,7 +54,7 @@ func (b *Bench) overload(ctx context.Context, out *Figures) error {
 	full, err := b.run(ctx, "starts-", fullLoad, func(ctx context.Context) error {
 		c := <-idle
 		defer func() { idle <- c }()
-		_, err := c.call(ctx, http.MethodPost, "/api/workflow/bench_noop", nil)
+		_, err := c.call(ctx, http.MethodPost, "/api/workflow/bench_heavy", nil)
 		return err
 	})
 	if err != nil {
@@ -91,7 +95,7 @@ func (b *Bench) flood(ctx context.Context, rate float64, o *Overload) error {
 			defer c.close()
 			for range due {
 				asked.Add(1)
-				_, err := c.call(ctx, http.MethodPost, "/api/workflow/bench_noop", nil)
+				_, err := c.call(ctx, http.MethodPost, "/api/workflow/bench_heavy", nil)
 				switch {
 				case err == nil:
 				case c.status != http.StatusTooManyRequests && c.status != http.StatusServiceUnavailable:

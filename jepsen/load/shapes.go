@@ -114,6 +114,7 @@ type Search struct {
 	List       float64 `json:"list_ms"`    // the newest hundred, with counts by status
 	Text       float64 `json:"text_ms"`    // a word that is nowhere
 	Partial    bool    `json:"text_partial"`
+	Keyed      float64 `json:"keyed_start_ms"` // a start whose idempotency key none of them has
 }
 
 func (b *Bench) search(ctx context.Context) (x Search, err error) {
@@ -124,6 +125,15 @@ func (b *Bench) search(ctx context.Context) (x Search, err error) {
 		for _, n := range res.GetStatuses() {
 			x.Executions += n
 		}
+		return err
+	})
+	if err != nil {
+		return x, err
+	}
+	n := 0
+	x.Keyed, err = median(samples, func() error {
+		n++
+		_, err := b.client.Executions().Start(ctx, &apiv1.StartExecutionRequest{Name: "bench_noop", Key: fmt.Sprint(n)})
 		return err
 	})
 	if err != nil {

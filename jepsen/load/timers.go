@@ -11,10 +11,6 @@ import (
 const timed = `{"name":"bench_timer","version":1,"schemaVersion":2,"tasks":[
  {"name":"w","taskReferenceName":"w","type":"WAIT","inputParameters":{"until":"${workflow.input.until}"}}]}`
 
-// armRate is how many timers a second are armed at least: fewer, and they would be over before
-// the last is there.
-const armRate = 1000
-
 // Timers is what timers that are due at one moment take, and what they leave to others.
 type Timers struct {
 	Count       int     `json:"count"`
@@ -32,7 +28,8 @@ func (b *Bench) timers(ctx context.Context, out *Figures) error {
 	if err != nil {
 		return err
 	}
-	at := time.Now().Add(2*warmUp + time.Duration(b.Timers/armRate)*time.Second).UTC().Truncate(time.Minute).Add(time.Minute)
+	arming := time.Duration(float64(b.Timers)/max(alone.StepsPerSec, 1)) * time.Second // a start takes less than a step
+	at := time.Now().Add(4*warmUp + arming).UTC().Truncate(time.Minute).Add(time.Minute)
 	fmt.Fprintf(b.Talk, "%d timers for %s\n", b.Timers, at.Format(time.TimeOnly))
 	before, err := b.running(ctx)
 	if err != nil {

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -18,6 +20,10 @@ type AtRest struct {
 	// MemoryMB is that of one node once they rest, without any it was BareMB.
 	MemoryMB float64 `json:"memory_mb"`
 	BareMB   float64 `json:"bare_memory_mb"`
+	// HeldP99 and HeldMax are of single starts while they come to rest: nodes then pack,
+	// take a snapshot and collect their garbage.
+	HeldP99 float64 `json:"start_p99_ms"`
+	HeldMax float64 `json:"start_max_ms"`
 	// ReadySeconds is from the restart of all nodes, which were killed, until all serve again.
 	ReadySeconds float64 `json:"ready_seconds"`
 	AgainMB      float64 `json:"memory_again_mb"` // then
@@ -26,9 +32,10 @@ type AtRest struct {
 const (
 	// handedOver is how many starts are on their way at once.
 	handedOver = 5_000
-	// Memory has come to rest when it did not fall for calm; nobody waits longer than longestRest.
-	calm        = 30 * time.Second
+	// Memory has come to rest when it did not change for calm; nobody waits longer than longestRest.
+	calm        = 45 * time.Second
 	longestRest = 2 * time.Minute
+	probeEvery  = 20 * time.Millisecond
 )
 
 // atRest starts executions that wait, and kills all nodes once they rest.
@@ -49,7 +56,14 @@ func (b *Bench) atRest(ctx context.Context, out *Figures) error {
 	if r.LastStarts, err = b.starts(ctx, fifth); err != nil {
 		return err
 	}
+	probing, stop := context.WithCancel(ctx)
+	probed := make(chan error)
+	go func() { probed <- b.probe(probing, &r) }()
 	r.MemoryMB = megabytes(b.rested(ctx))
+	stop()
+	if err := <-probed; err != nil {
+		return err
+	}
 	out.BytesPerWaiting = int64((r.MemoryMB - r.BareMB) * 1e6 / float64(b.Waiting))
 	for _, p := range b.Fleet.Nodes {
 		p.Kill()
@@ -68,6 +82,24 @@ func (b *Bench) atRest(ctx context.Context, out *Figures) error {
 	r.ReadySeconds = time.Since(began).Seconds()
 	r.AgainMB = megabytes(b.rested(ctx))
 	out.AtRest = &r
+	return nil
+}
+
+// probe starts an execution every probeEvery and reads it, until ctx ends.
+func (b *Bench) probe(ctx context.Context, r *AtRest) error {
+	var took []time.Duration
+	for ; ctx.Err() == nil; wait(ctx, probeEvery) {
+		began := time.Now()
+		res, err := b.client.Executions().Start(ctx, &apiv1.StartExecutionRequest{Name: "bench_noop"})
+		if took = append(took, time.Since(began)); err == nil {
+			_, err = b.client.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: res.ExecutionId})
+		}
+		if err != nil && ctx.Err() == nil {
+			return err
+		}
+	}
+	slices.Sort(took)
+	r.HeldP99, r.HeldMax = quantile(took, 0.99), quantile(took, 1)
 	return nil
 }
 
@@ -114,13 +146,13 @@ func started(ctx context.Context, pending []*pawl.Pending) error {
 	return nil
 }
 
-// rested is the memory of a node once it does not fall any more.
+// rested is the memory of a node once it does not change any more.
 func (b *Bench) rested(ctx context.Context) int64 {
-	least := b.resident()
-	for began, fell := time.Now(), time.Now(); time.Since(fell) < calm && time.Since(began) < longestRest && ctx.Err() == nil; wait(ctx, time.Second) {
-		if now := b.resident(); now < least-least/100 {
-			least, fell = now, time.Now()
+	last := b.resident()
+	for began, moved := time.Now(), time.Now(); time.Since(moved) < calm && time.Since(began) < longestRest && ctx.Err() == nil; wait(ctx, time.Second) {
+		if now := b.resident(); max(now-last, last-now) > last/20 {
+			last, moved = now, time.Now()
 		}
 	}
-	return least
+	return b.resident()
 }
