@@ -11,7 +11,7 @@ const (
 	filterLine   = 64
 	filterProbes = 6
 	// filterMost bounds a filter. A block with more terms has none, and may have any.
-	filterMost = 64 << 10
+	filterMost = 4 << 20
 )
 
 // filter is a Bloom filter. An empty one has everything.
