@@ -14,10 +14,10 @@ import (
 )
 
 type benchFlags struct {
-	nodes, seconds, kills, waiting, timers, size int
-	soak                                         time.Duration
-	flood                                        bool
-	profile, profiles, only                      string
+	nodes, seconds, kills, waiting, ended, timers, size int
+	soak                                                time.Duration
+	flood                                               bool
+	profile, profiles, only                             string
 }
 
 // maxBenchNodes is the largest cluster that has a use.
@@ -41,6 +41,7 @@ else it does: compare within one run, on a quiet machine.`,
 	c.Flags().StringVar(&f.only, "only", "", "native or rest: leave out the loads of the other API; waiting: leave out both")
 	c.Flags().IntVar(&f.kills, "kills", 10, "leaders to kill for the gap; 0 leaves it out")
 	c.Flags().IntVar(&f.waiting, "waiting", 100_000, "waiting executions to measure memory with; 0 leaves it out")
+	c.Flags().IntVar(&f.ended, "ended", 0, "executions that end before those of --waiting begin")
 	c.Flags().IntVar(&f.timers, "timers", 50_000, "timers that are due at one moment, beside a load; 0 leaves them out")
 	c.Flags().IntVar(&f.size, "size", 20_000, "tasks of a fork and executions of a backlog; 0 leaves them out, with reads and large payloads")
 	c.Flags().DurationVar(&f.soak, "soak", 0, "repeat the fullest load for so long, and kill a node after each; at the end purge under load")
@@ -74,7 +75,7 @@ func runBench(cmd *cobra.Command, g *globals, f benchFlags) error {
 	b := &load.Bench{
 		Fleet: servers, Worker: []string{"bench", "worker"}, Talk: cmd.ErrOrStderr(),
 		Seconds: f.seconds, Only: f.only, Kills: f.kills, Waiting: f.waiting, Timers: f.timers, Flood: f.flood, Profiles: f.profiles,
-		Size: f.size, Soak: f.soak,
+		Size: f.size, Ended: f.ended, Soak: f.soak,
 	}
 	out, err := b.Measure(cmd.Context())
 	if err != nil {
@@ -148,10 +149,10 @@ func writeLoads(b *strings.Builder, loads []load.Load) {
 }
 
 func writeSoak(b *strings.Builder, rounds []load.Round) {
-	t := newTable(b, "ROUND", "STEPS/S", "P50 MS", "P99 MS", "MEMORY MB", "READY AFTER A KILL, S")
+	t := newTable(b, "ROUND", "STEPS/S", "P50 MS", "P99 MS", "MEMORY MB", "READY AFTER A KILL, S", "WITH MB")
 	for i, r := range rounds {
 		t.row(fmt.Sprint(i+1), fmt.Sprintf("%.0f", r.StepsPerSec), fmt.Sprintf("%.0f", r.Millis.P50), fmt.Sprintf("%.0f", r.Millis.P99),
-			fmt.Sprintf("%.0f", r.MemoryMB), fmt.Sprintf("%.1f", r.ReadySeconds))
+			fmt.Sprintf("%.0f", r.MemoryMB), fmt.Sprintf("%.1f", r.ReadySeconds), fmt.Sprintf("%.0f", r.AgainMB))
 	}
 	_ = t.flush() // into memory
 	b.WriteByte('\n')

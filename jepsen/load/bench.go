@@ -31,6 +31,7 @@ type Bench struct {
 	Only     string        // "native" or "rest" leaves out the other loads, "waiting" both; empty is all
 	Kills    int           // leaders to kill for the gap; 0 leaves it out
 	Waiting  int           // waiting executions to measure memory with; 0 leaves it out
+	Ended    int           // executions that end before those
 	Timers   int           // timers that are due at one moment; 0 leaves them out
 	Size     int           // of a fork and a backlog; 0 leaves out all of Shapes
 	Soak     time.Duration // how long loads follow each other, to see what grows

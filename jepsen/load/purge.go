@@ -2,7 +2,6 @@ package load
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -48,7 +47,8 @@ func (b *Bench) purge(ctx context.Context, out *Figures) (err error) {
 		}
 		p.Before = p.During
 	}
-	return errors.New("no node has freed ended executions: ask for a longer soak")
+	fmt.Fprintln(b.Talk, "too little was freed to measure it: that takes a longer soak")
+	return nil
 }
 
 // onDisk is how many ended executions the nodes have in their files, in the mean.

@@ -9,8 +9,9 @@ import (
 // Round is one of the loads of a soak.
 type Round struct {
 	Load
-	MemoryMB     float64 `json:"memory_mb"`     // of one node, at its end
-	ReadySeconds float64 `json:"ready_seconds"` // of a node that was killed then
+	MemoryMB     float64 `json:"memory_mb"`       // of one node, at its end
+	ReadySeconds float64 `json:"ready_seconds"`   // of a node that was killed then
+	AgainMB      float64 `json:"memory_again_mb"` // of that node, once it is ready
 }
 
 // soak runs the fullest load again and again. Each time the same node is killed, so that the others
@@ -29,7 +30,7 @@ func (b *Bench) soak(ctx context.Context, out *Figures) error {
 		if err := b.Fleet.Start(ctx, victim); err != nil {
 			return err
 		}
-		r.ReadySeconds = time.Since(killed).Seconds()
+		r.ReadySeconds, r.AgainMB = time.Since(killed).Seconds(), megabytes(residentOf(victim.PID()))
 		out.Soak = append(out.Soak, r)
 	}
 	return nil

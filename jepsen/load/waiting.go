@@ -43,7 +43,10 @@ func (b *Bench) atRest(ctx context.Context, out *Figures) error {
 	if b.Waiting == 0 {
 		return nil
 	}
-	fmt.Fprintf(b.Talk, "%d waiting executions\n", b.Waiting)
+	fmt.Fprintf(b.Talk, "%d waiting executions, after %d that end\n", b.Waiting, b.Ended)
+	if err := b.handOver(ctx, b.Ended, "bench_noop", nil); err != nil {
+		return err
+	}
 	r := AtRest{Executions: b.Waiting, BareMB: megabytes(b.resident())}
 	fifth := b.Waiting / 5
 	var err error
