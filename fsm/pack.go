@@ -53,10 +53,10 @@ func (s *State) packBy(p store.Packing) {
 
 // signature lets a search pass over an execution without reading it. It holds until the execution
 // is changed, which it is whenever a task of it fails. One is read every time whose text takes long
-// to put together.
+// to put together, or that is at fault.
 func (s *State) signature(e *execution) string {
 	failures := s.bad.Rank(TaskID{Exec: e.id, Serial: 1<<32 - 1}) - s.bad.Rank(TaskID{Exec: e.id})
-	if e.sweep != sweepNone || e.output.kind > dataRaw || e.input.size()+e.output.size() > MaxInline || failures > chunk {
+	if e.sweep != sweepNone || e.faulted || e.output.kind > dataRaw || e.input.size()+e.output.size() > MaxInline || failures > chunk {
 		return string(search.Anything)
 	}
 	if s.terms == nil {
