@@ -16,12 +16,12 @@ type Purge struct {
 	During Load `json:"during"`
 }
 
-// purgeWithin is more than nodes take to look at a new rule twice.
+// purgeWithin is more than nodes take to look at a new rule twice. A shorter soak leaves too little to purge.
 const purgeWithin = 3 * time.Minute
 
 // purge lets go of nine tenths of what a soak has left, and repeats the load until that is being freed.
 func (b *Bench) purge(ctx context.Context, out *Figures) (err error) {
-	if b.Soak == 0 {
+	if b.Soak < purgeWithin {
 		return nil
 	}
 	fmt.Fprintln(b.Talk, "purging under load")
