@@ -109,9 +109,10 @@ func TestANewClusterGoesOnFromAPlaceForBackups(t *testing.T) {
 	}
 	old, killed := start(func(string) {})
 	old.want(0, "definition", "apply", write(t, "flow.json", "["+oneStep("flow", "1", "step")+`,{"name":"step","retryCount":0}]`))
-	saved := func(s shell, want state) {
+	saved := func(s shell, wanted func() state) {
 		t.Helper()
 		for end := time.Now().Add(testLimit); ; {
+			want := wanted()
 			if r := run(t, s.env, "", "backup", "restore", place, "--index", want.Applied, "--check"); r.code == 0 {
 				if got := field(t, r.out, "digest"); got != want.Digest {
 					t.Fatalf("index %s: got digest %s, want %s", want.Applied, got, want.Digest)
@@ -122,14 +123,14 @@ func TestANewClusterGoesOnFromAPlaceForBackups(t *testing.T) {
 			}
 		}
 	}
-	saved(old, old.state()) // one cannot go back behind the first full backup
+	saved(old, old.state) // one cannot go back behind the first full backup, which a later leader may make
 	first := field(t, old.want(0, "execution", "start", "flow").out, "executionId")
 	before := old.polled("step")
 	then := old.state()
 	second := field(t, old.want(0, "execution", "start", "flow").out, "executionId")
 	last := old.state()
-	saved(old, last)
-	saved(old, then)
+	saved(old, func() state { return last })
+	saved(old, func() state { return then })
 	if one := old.want(0, "backup", "create", place).out; field(t, one, "digest") != old.state().Digest {
 		t.Errorf("got %s, want the digest of the cluster", one)
 	}
@@ -152,7 +153,7 @@ func TestANewClusterGoesOnFromAPlaceForBackups(t *testing.T) {
 			t.Errorf("got %s, want it completed", e)
 		}
 	}
-	saved(now, now.state()) // in the same place
+	saved(now, now.state) // in the same place
 	here.want(0, "backup", "verify", place)
 	if list := here.want(0, "backup", "list", place).out; strings.Count(list, "\n") < 3 {
 		t.Errorf("got %s, want backups of both clusters", list)

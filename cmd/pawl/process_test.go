@@ -297,7 +297,7 @@ func TestDamageInTheLogStopsTheNodeAndNamesTheFile(t *testing.T) {
 	}
 }
 
-// flipMiddle turns a bit in the middle of what a sparse file holds.
+// flipMiddle turns a bit in the middle of the records in a file of the log.
 func flipMiddle(t *testing.T, name string) {
 	t.Helper()
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
@@ -313,7 +313,8 @@ func flipMiddle(t *testing.T, name string) {
 	for n > 0 && head[n-1] == 0 {
 		n--
 	}
-	at := n / 2 &^ 7 // records are padded to eight bytes, and nobody reads the padding
+	const header = 4 << 10
+	at := (header + n) / 2 &^ 7 // nobody reads what pads the header, or a record to eight bytes
 	head[at] ^= 0x10
 	if _, err := f.WriteAt(head[at:at+1], int64(at)); err != nil {
 		t.Fatal(err)
