@@ -93,7 +93,7 @@ func (s *State) rests(e *execution, since Millis) {
 // hurries says whether an execution rests for little more than longStay even if few do: each snapshot
 // would have its large payloads.
 func (s *State) hurries(e *execution) bool {
-	return s.since(Version5) && (e.bulky || max(e.input.size(), e.output.size()) > MaxInline)
+	return s.since(Version5) && (e.bulky || largest(e.payloads()) > largePayload)
 }
 
 // lingers lets an execution rest from now on, for longStay even if many do.

@@ -198,7 +198,7 @@ func TestExecutionWithALargePayloadLeavesSoon(t *testing.T) {
 	w := newTwin(t)
 	w.define(twoSteps)
 	small, large := w.start("two", `{}`), w.start("two", `{}`)
-	w.must(&UpdateTask{Exec: large, Ref: "t1", Status: TaskStatusCompleted, Output: ofBytes(MaxInline + 1)})
+	w.must(&UpdateTask{Exec: large, Ref: "t1", Status: TaskStatusCompleted, Output: ofBytes(largePayload + 1)})
 	w.must(&Bulk{Verb: BulkTerminate, IDs: []ExecID{small, large}})
 	if left := w.tick(longStay - 1).Left; len(left) != 0 {
 		t.Fatalf("%s has left at once", left[0].Exec)

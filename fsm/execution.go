@@ -20,7 +20,7 @@ type execution struct {
 	failing    bool // its failure workflow is still to be started
 	unfilled   bool // it is paused, and its records have not passed on by the version it went over to
 	gone       bool // it is deleted: no reader finds it, and a purge is under way or follows
-	bulky      bool // a task of it has had a payload above MaxInline
+	bulky      bool // a task of it has had a payload above largePayload
 	quotaState quotaState
 
 	// Counters of records, equal to a recount but while uncounted says otherwise.

@@ -203,7 +203,7 @@ func (s *State) endTask(r *run, t *task, status TaskStatus, reason string) *task
 	if reason != "" {
 		t.reason = cut(reason)
 	}
-	if max(t.input.size(), t.output.size()) > MaxInline && s.since(Version5) {
+	if largest(t.payloads()) > largePayload && s.since(Version5) {
 		r.e.bulky = true
 	}
 	s.scope(r, t, -1)

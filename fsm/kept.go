@@ -90,7 +90,7 @@ func recordFields[R any](f *store.Codec, tag int, list *[]*R, fields func(*R, *s
 func (s *State) remainsOf(e *execution) remains {
 	own := *e
 	own.Meta, own.dormant = store.Meta{}, 0
-	few := min(e.nextSerial, chunk)
+	few := min(e.nextSerial, 64) // a guess: a loop may have dropped most of its tasks
 	r := remains{exec: &own, tasks: make([]*task, 0, few), latest: make([]uint32, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
 	for id, t := range s.tasks.From(TaskID{Exec: e.id}) {
 		if id.Exec != e.id {

@@ -17,46 +17,52 @@ type (
 	Lost = store.Lost
 )
 
-// MaxInline is the largest payload that stays in memory while nobody uses it.
-const MaxInline = 64 << 10
+// largePayload is the size above which a payload that nobody uses leaves memory. It also decides which
+// executions leave State early, so another value needs a new Version.
+const largePayload = 64 << 10
 
-var packing = store.Packing{Rest: 15_000, Rows: 1 << 16, Inline: MaxInline, Page: 32 << 10}
+var packing = store.Packing{Rest: 15_000, Rows: 1 << 16, Inline: largePayload, Page: 32 << 10}
 
 // packBy says how executions and tasks are packed.
 func (s *State) packBy(p store.Packing) {
-	s.executions.Packer = &store.Packer[*execution]{
-		Packing: p, Index: s.signature,
-		Largest: func(e *execution) int { return max(e.input.size(), e.output.size()) },
-		Shed: func(e *execution, to Spill) *execution {
-			if max(len(e.input.raw), len(e.output.raw)) <= p.Inline {
-				return e
+	s.executions.Packer = packerOf(p, (*execution).payloads)
+	s.executions.Packer.Index = s.signature
+	s.tasks.Packer = packerOf(p, (*task).payloads)
+	s.tasks.Packer.Local = func(t *task) **string { return &t.opened }
+	s.tasks.Packer.Cold = func(t *task) bool { return t.loop != 0 && !t.open() }
+}
+
+func (e *execution) payloads() (input, output *Data) { return &e.input, &e.output }
+func (t *task) payloads() (input, output *Data)      { return &t.input, &t.output }
+
+func largest(input, output *Data) int { return max(input.size(), output.size()) }
+
+// packerOf packs records that have an input and an output.
+func packerOf[R any](p store.Packing, payloads func(*R) (input, output *Data)) *store.Packer[*R] {
+	return &store.Packer[*R]{
+		Packing: p,
+		Largest: func(r *R) int { return largest(payloads(r)) },
+		Shed: func(r *R, to Spill) *R {
+			if input, output := payloads(r); max(len(input.raw), len(output.raw)) <= p.Inline {
+				return r
 			}
-			own := *e
-			own.input, own.output = e.input.spilled(p.Inline, to), e.output.spilled(p.Inline, to)
-			return &own
-		},
-	}
-	s.tasks.Packer = &store.Packer[*task]{
-		Packing: p, Local: func(t *task) **string { return &t.opened },
-		Cold:    func(t *task) bool { return t.loop != 0 && !t.open() },
-		Largest: func(t *task) int { return max(t.input.size(), t.output.size()) },
-		Shed: func(t *task, to Spill) *task {
-			if max(len(t.input.raw), len(t.output.raw)) <= p.Inline {
-				return t
-			}
-			own := *t
-			own.input, own.output = t.input.spilled(p.Inline, to), t.output.spilled(p.Inline, to)
+			own := *r
+			input, output := payloads(&own)
+			*input, *output = input.spilled(p.Inline, to), output.spilled(p.Inline, to)
 			return &own
 		},
 	}
 }
+
+// maxSignedFailures is how many failed tasks an execution may have and still get a signature.
+const maxSignedFailures = 64
 
 // signature lets a search pass over an execution without reading it. It holds until the execution
 // is changed, which it is whenever a task of it fails. One is read every time whose text takes long
 // to put together, or that is at fault.
 func (s *State) signature(e *execution) string {
 	failures := s.bad.Rank(TaskID{Exec: e.id, Serial: 1<<32 - 1}) - s.bad.Rank(TaskID{Exec: e.id})
-	if e.sweep != sweepNone || e.faulted || e.output.kind > dataRaw || e.input.size()+e.output.size() > MaxInline || failures > chunk {
+	if e.sweep != sweepNone || e.faulted || e.output.kind > dataRaw || e.input.size()+e.output.size() > largePayload || failures > maxSignedFailures {
 		return string(search.Anything)
 	}
 	if s.terms == nil {

@@ -54,7 +54,7 @@ func TestOldIterationsAndLargePayloadsAreSpilled(t *testing.T) {
 func TestLostPayloadStopsTheMachine(t *testing.T) {
 	w := newTwin(t)
 	w.define(twoSteps)
-	id := w.start("two", string(ofBytes(2*MaxInline)))
+	id := w.start("two", string(ofBytes(2*largePayload)))
 	w.must(&TerminateExecution{Exec: id})
 	w.a.fault = nil
 	w.a.packAll(func([]byte) store.Spilled { return func() []byte { panic(Lost{Err: io.EOF}) } })
