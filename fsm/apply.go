@@ -36,6 +36,7 @@ func (s *State) work(e *Entry) {
 		s.scratch.steps = budget
 		s.out.Results = append(s.out.Results, s.step(s.assembled(c)))
 		s.runSoon()
+		s.Commit()
 		s.scratch.left = max(0, s.scratch.left-(budget-s.scratch.steps))
 	}
 	before := s.scratch.work

@@ -11,10 +11,9 @@ func (w *twin) changes(e *Entry) (int, *Applied) {
 	w.t.Helper()
 	w.index++
 	e.Time = w.now
-	w.a.begin(w.index, e)
-	w.a.work(e)
-	n := w.a.log.Len()
-	out := w.a.finish()
+	before := w.a.log.Changes()
+	out := w.a.Apply(w.index, e)
+	n := w.a.log.Changes() - before
 	w.b.Apply(w.index, w.decode(e.AppendTo(nil)))
 	if w.a.Digest() != w.b.Digest() {
 		w.t.Fatalf("index %d: digests differ", w.index)

@@ -135,6 +135,7 @@ const quotaed = `{"name":"quotaed","version":1,"schemaVersion":2,"rateLimitConfi
 // lived is a State that holds rows of every table.
 func lived(t *testing.T) *twin {
 	w := newTwin(t)
+	w.a.version, w.b.version = Version5, Version5 // which has tables that later ones only empty
 	w.define(twoSteps, forked, looped, parent, `{"name":"w","version":1,"schemaVersion":2,"tasks":[{"name":"w","taskReferenceName":"w","type":"WAIT","inputParameters":{"duration":"9s"}}]}`)
 	w.taskType(`{"name":"a","retryCount":1,"retryDelaySeconds":2,"responseTimeoutSeconds":10,"timeoutSeconds":0,"concurrentExecLimit":9}`)
 	w.apply(&Entry{Commands: []*Command{{RequestID: RequestID{1}, Body: &StartExecution{Name: "two", Key: "k", Correlation: "c", Input: []byte(`{"p":1}`),
@@ -194,6 +195,7 @@ func lived(t *testing.T) *twin {
 	w.apply(&Entry{Commands: []*Command{{Body: &PutToken{Life: 5}}, {Body: &AdmitMember{Member: Member{ID: NodeID{1}, Role: Voter}}}}})
 	w.apply(&Entry{Commands: []*Command{{Body: &PutDefinition{Source: []byte(`{"name":"hooked","version":1,"schemaVersion":2,"tasks":[
  {"name":"h","taskReferenceName":"h","type":"WAIT_FOR_WEBHOOK","inputParameters":{"matches":{"$.a":1}}}]}`)}}, {Body: &StartExecution{Name: "hooked"}}}})
+	w.apply(&Entry{Commands: []*Command{{RequestID: RequestID{2}, Body: &RaiseVersion{To: Newest}}}})
 	return w
 }
 

@@ -154,6 +154,7 @@ func (s *State) dismiss(spent int) {
 			s.emit(Event{Kind: ExecutionFaulted, Exec: k.exec})
 		}
 		s.runSoon()
+		s.Commit()
 		s.scratch.work -= max(1, budget-s.scratch.steps)
 	}
 }

@@ -72,8 +72,7 @@ func valuesOf(m map[ExecID]*Kept) iter.Seq[*Kept] {
 func meets(k *Kept, groups [][]uint64) bool {
 	return !slices.ContainsFunc(groups, func(group []uint64) bool {
 		return !slices.ContainsFunc(group, func(term uint64) bool {
-			_, ok := slices.BinarySearch(k.Terms, term)
-			return ok
+			return slices.Contains(k.Terms, term)
 		})
 	})
 }
@@ -272,7 +271,7 @@ func TestRandomDepartures(t *testing.T) {
 				if err := shelf.Lay(k); err != nil {
 					t.Fatalf("PAWL_SEED=%d index %d: %v", first+i, c.index, err)
 				}
-				if !slices.Equal(k.Terms, termsIn(shelf.View(), l.Exec)) {
+				if !slices.Equal(setOf(k.Terms), termsIn(shelf.View(), l.Exec)) {
 					t.Fatalf("PAWL_SEED=%d index %d: %s is kept with other terms than it has", first+i, c.index, l.Exec)
 				}
 				if before != (View{}) {
@@ -320,8 +319,10 @@ func termsIn(v View, id ExecID) []uint64 {
 	if e.idempotencyKey != "" {
 		all.AddValue(search.StartKey, startKeyText(v.s().planOf(e).Name, e.idempotencyKey))
 	}
-	return all.List()
+	return setOf(all.List())
 }
+
+func setOf(terms []uint64) []uint64 { return slices.Compact(slices.Sorted(slices.Values(terms))) }
 
 func checkSignatures(t *testing.T, s *State) {
 	t.Helper()

@@ -104,13 +104,13 @@ const (
 // entry); fields that do not belong to the kind are zero.
 type Event struct {
 	Kind    EventKind
-	Exec    ExecID
-	Serial  uint32 // task
-	Ref     string // reference name with suffix; for definitions, task types and queues their name
 	Status  Status // TaskStatus of tasks in Task
 	Task    TaskStatus
-	Retry   uint32
 	Retries bool   // TaskFailed, TaskTimedOut: another attempt follows
+	Serial  uint32 // task
+	Exec    ExecID
+	Ref     string // reference name with suffix; for definitions, task types and queues their name
+	Retry   uint32
 	Delay   Millis // TaskScheduled
 	Waited  Millis // TaskLeased: how long it was ready
 	Queue   Queue

@@ -15,7 +15,7 @@ import (
 // derived are fields that are made anew from others, or belong to the table.
 var derived = []string{
 	".Meta.", "malformed", "task.opened", "plan.compiled", "fragment.compiled", "fragment.members",
-	"answer].val.rest.task", "answer].val.serial", // two forms of one field
+	"answer].val.rest.task", "answer].val.serial", "answer.rest.task", "answer.serial", // two forms of one field
 	"Lines[0].N",                    // its place among the record's lines
 	"ZoneRules].key", "Member].key", // the name in the value
 }

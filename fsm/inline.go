@@ -111,17 +111,16 @@ func (s *State) beginJq(r *run, t *task) {
 }
 
 func (s *State) completeResult(r *run, t *task, result []byte) {
-	out := append(append([]byte(`{"result":`), result...), '}')
-	if len(out) > MaxPayload {
-		s.failInline(r, t, TaskStatusFailedTerminal, payloadTooLarge(t, len(out)))
-		return
-	}
-	s.completeComputed(r, t, out)
+	s.completeComputed(r, t, append(append([]byte(`{"result":`), result...), '}'))
 }
 
 // completeComputed ends a record with what was made of its input, or lets it wait until that
 // is checked.
 func (s *State) completeComputed(r *run, t *task, output []byte) {
+	if len(output) > MaxPayload {
+		s.failInline(r, t, TaskStatusFailedTerminal, payloadTooLarge(t, len(output)))
+		return
+	}
 	if !s.askOutput(t, &report{status: TaskStatusCompleted, output: output}, true) {
 		s.completeInline(r, t, output)
 	} else if t.place == placeNone { // its job is over

@@ -270,6 +270,9 @@ func (s *State) answer(r *run, t *task, a finding) {
 	t = s.tasks.Mut(t)
 	s.leavePlace(t)
 	n := s.nodeOf(r.e, t.node)
+	if len(a.result) > MaxCommandBytes && (n.Kind == def.Switch || n.Kind == def.Join) { // they keep it beside more
+		a = finding{failure: JobThrew, message: tooLarge("result", len(a.result), MaxCommandBytes).Message}
+	}
 	switch n.Kind {
 	case def.Switch:
 		s.answerSwitch(r, t, n, a)

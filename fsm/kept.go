@@ -21,7 +21,7 @@ type Kept struct {
 	// Shared are parts of it that many executions have: the source of its definition, and before
 	// that those of the versions that it has gone over from.
 	Shared [][]byte
-	// Terms are hashes of the words and values by which a search may select it, each once.
+	// Terms are hashes of the words and values by which a search may select it.
 	Terms []uint64
 	// Key is the one of them that KeyTerm gives, 0 without an idempotency key.
 	Key uint64

@@ -120,7 +120,11 @@ func (s *State) assembled(c *Command) *Command {
 	if _, nested := whole.Body.(*Piece); f.End() != nil || whole.malformed != nil || nested {
 		return &Command{Body: last, malformed: ErrCorrupt}
 	}
-	if bad := whole.check(len(b), mostOf(whole.Body)); bad != nil {
+	most := mostOf(whole.Body)
+	if _, job := whole.Body.(*FinishJob); job && !s.since(Version6) {
+		most = MaxCommandBytes
+	}
+	if bad := whole.check(len(b), most); bad != nil {
 		whole.malformed = bad
 	}
 	return whole

@@ -121,3 +121,36 @@ func TestLargeExecutionOfVersion4LeavesAfterTheUpgrade(t *testing.T) {
 		t.Error("it stays in State")
 	}
 }
+
+func TestResultsOfScriptsComeInPiecesFromVersion6(t *testing.T) {
+	const (
+		jq     = `{"name":"s","taskReferenceName":"s","type":"JSON_JQ_TRANSFORM","inputParameters":{"queryExpression":"."}}`
+		inline = `{"name":"s","taskReferenceName":"s","type":"INLINE","inputParameters":{"evaluatorType":"javascript","expression":"new Date()"}}`
+		choice = `{"name":"s","taskReferenceName":"s","type":"SWITCH","evaluatorType":"javascript","expression":"new Date()",
+		 "decisionCases":{"a":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}}`
+	)
+	for _, c := range []struct {
+		version Version
+		step    string
+		queue   Queue
+		mib     int
+		want    Status
+	}{
+		{Version5, inline, "$script", 2, Running},
+		{Version6, inline, "$script", 9, Completed},
+		{Version6, jq, "$jq", 2, Completed},
+		{Version6, jq, "$jq", 6, Failed}, // its output has the result twice
+		{Version6, choice, "$script", 2, Failed},
+	} {
+		w := newTwin(t)
+		w.begin(Blank(1), Blank(1))
+		w.must(&RaiseVersion{To: c.version})
+		w.define(`{"name":"w","version":1,"schemaVersion":2,"tasks":[` + c.step + `]}`)
+		id := w.start("w", `{}`)
+		l := w.mustPoll(c.queue)
+		r := w.send(&Command{Body: &FinishJob{Task: l.Task, Lease: l.Lease, Result: []byte("[" + string(ofBytes(c.mib<<20)) + "]")}})
+		if e := w.execution(id); e.Status != c.want || (r.Rejection != nil) != (c.want == Running) || c.want == Completed && len(e.Output) < c.mib<<20 {
+			t.Errorf("%+v: got %s (%s) with %d bytes, refused %v", c, e.Status, e.Reason, len(e.Output), r.Rejection)
+		}
+	}
+}

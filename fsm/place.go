@@ -430,7 +430,7 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 		ResponseMillis: silence, Hints: s.hints(e, n.Reach), Index: s.index, Wants: tt.RuntimeMetadata,
 		Schema: s.enforced(tt.InputSchema),
 	}
-	s.addGrant(l, t.queue)
+	s.addGrant(l)
 	s.emit(Event{Kind: TaskLeased, Exec: e.id, Serial: t.id.Serial, Ref: l.Ref, Task: t.status, Retry: t.retry,
 		Lease: lease, Slot: o.Slot, Queue: o.Queue, Waited: max(0, s.now-t.ready)})
 	if first {
@@ -438,12 +438,11 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 	}
 }
 
-// addGrant adds a lease to what the entry tells. Room is made at once for as many as its
-// queue has tasks for and slots were offered for.
-func (s *State) addGrant(l Leased, from queueID) {
+// addGrant adds a lease to what the entry tells. Room is made at once for as many as tasks are
+// ready and slots were offered.
+func (s *State) addGrant(l Leased) {
 	if grants := s.out.Grants; len(grants) == cap(grants) {
-		q, _ := s.queues.Get(from)
-		s.out.Grants = slices.Grow(grants, min(s.scratch.offers, int(q.ready)+1))
+		s.out.Grants = slices.Grow(grants, min(s.scratch.offers, s.ready.Len()+1))
 	}
 	s.out.Grants = append(s.out.Grants, l)
 }

@@ -219,9 +219,7 @@ func (c *chaos) step() {
 // lone applies a command alone: refused, it must leave no trace but the index.
 func (c *chaos) lone() {
 	e := &Entry{Commands: []*Command{c.command()}}
-	_, _, old := c.a.requestAges.Min()
-	k, _, _ := c.a.requestAges.Min()
-	quiet := c.now == c.a.now && (!old || k.at > c.now-keepRequests)
+	quiet := c.now == c.a.now && !c.a.answerExpires()
 	digest, scalars := c.a.log.Digest(), c.a.scalars
 	out := c.apply(e)
 	if quiet && out.Results[0].Rejection != nil {

@@ -1,5 +1,7 @@
 package fsm
 
+import "github.com/pawlhq/pawl/fsm/store"
+
 // Requests are remembered so that a call whose answer was lost can be made again.
 const (
 	// keepRequests is how long an answer is remembered.
@@ -47,6 +49,31 @@ func (a *answer) setMore(x answerRest) {
 	}
 }
 
+// answered is a row of answers. They are numbered as they come, so that the table changes at its two
+// ends only: ordered by their ids, which are random, each would copy a leaf that a View has.
+type answered struct {
+	id RequestID
+	at Millis
+	answer
+}
+
+func answeredFields(f *store.Codec, n *uint64, a *answered) {
+	requestFields(f, &a.id, &a.answer)
+	store.Num(f, 9, n)
+	store.Signed(f, 10, &a.at)
+}
+
+// answerTo finds what a request was told.
+func (s *State) answerTo(id RequestID) (answer, bool) {
+	if low, ok := s.requestIDs[id]; ok {
+		n := s.nextRequest - uint64(uint32(s.nextRequest)-low)
+		if a, ok := s.answers.Get(n); ok && a.id == id {
+			return a.answer, true
+		}
+	}
+	return s.requests.Get(id)
+}
+
 // contentOf is the same for two spellings of one request.
 func (s *State) contentOf(c *Command) uint32 {
 	if !s.since(Version2) { // version 1 went by the bytes
@@ -64,7 +91,7 @@ func (s *State) repeated(c *Command) (Result, *Rejection, bool) {
 	if c.RequestID.IsZero() {
 		return Result{}, nil, false
 	}
-	a, ok := s.requests.Get(c.RequestID)
+	a, ok := s.answerTo(c.RequestID)
 	if !ok {
 		return Result{}, nil, false
 	}
@@ -77,7 +104,10 @@ func (s *State) repeated(c *Command) (Result, *Rejection, bool) {
 }
 
 func (s *State) remember(c *Command, res Result) {
-	if c.RequestID.IsZero() || s.requests.Has(c.RequestID) {
+	if c.RequestID.IsZero() {
+		return
+	}
+	if _, known := s.answerTo(c.RequestID); known {
 		return
 	}
 	index := res.Index
@@ -86,25 +116,53 @@ func (s *State) remember(c *Command, res Result) {
 	}
 	a := answer{content: s.contentOf(c), index: index, exec: res.Exec}
 	a.setMore(answerRest{task: res.Task, version: res.Version, ignored: res.Ignored, refused: refusedItems(res.Items)})
-	s.requests.Put(c.RequestID, a)
 	s.nextRequest++
-	s.requestAges.Put(requestAge{n: s.nextRequest, at: s.now}, c.RequestID)
+	if !s.since(Version6) {
+		s.requests.Put(c.RequestID, a)
+		s.requestAges.Put(requestAge{n: s.nextRequest, at: s.now}, c.RequestID)
+		return
+	}
+	s.answers.Put(s.nextRequest, answered{id: c.RequestID, at: s.now, answer: a})
+	if s.requestIDs == nil {
+		s.requestIDs = map[RequestID]uint32{}
+	}
+	s.requestIDs[c.RequestID] = uint32(s.nextRequest)
 }
 
-// requestAge orders requests by when they were answered.
+// requestAge orders the requests of before Version6 by when they were answered.
 type requestAge struct {
 	n  uint64
 	at Millis
 }
 
-// expireRequests forgets answers that are old or too many.
+// expireRequests forgets answers that are old or too many. It runs behind no savepoint: requestIDs
+// could not be put back.
 func (s *State) expireRequests(commands int) {
 	for range 2*commands + expireSpare {
-		k, id, ok := s.requestAges.Min()
-		if !ok || k.at > s.now-keepRequests && s.requestAges.Len() <= maxRequests {
+		if !s.answerExpires() {
 			return
 		}
-		s.requestAges.Drop(k)
-		s.requests.Drop(id)
+		if k, id, ok := s.requestAges.Min(); ok {
+			s.requestAges.Drop(k)
+			s.requests.Drop(id)
+			continue
+		}
+		n, a, _ := s.answers.Min()
+		s.answers.Drop(n)
+		if delete(s.requestIDs, a.id); s.answers.Len() == 0 {
+			s.requestIDs = nil // a map never shrinks
+		}
 	}
+}
+
+// answerExpires says whether the oldest answer is to be forgotten.
+func (s *State) answerExpires() bool {
+	if s.requests.Len()+s.answers.Len() > maxRequests {
+		return true
+	}
+	if k, _, ok := s.requestAges.Min(); ok {
+		return k.at <= s.now-keepRequests
+	}
+	_, a, ok := s.answers.Min()
+	return ok && a.at <= s.now-keepRequests
 }

@@ -98,6 +98,10 @@ func (s *State) deriveLookups() {
 		}
 		s.planIDs[store.HashRow(p.source.raw)] = id
 	}
+	s.requestIDs = make(map[RequestID]uint32, s.answers.Len())
+	for n, a := range s.answers.All() {
+		s.requestIDs[a.id] = uint32(n)
+	}
 	for n, m := range s.published.All() {
 		if !m.own {
 			s.publishedIDs[publishedName(m.event, m.id)] = n

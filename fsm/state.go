@@ -19,6 +19,8 @@ type State struct {
 	planIDs  map[Digest]planID
 	// publishedIDs are the numbers of messages by event and id.
 	publishedIDs map[Digest]uint64
+	// requestIDs are the low halves of the numbers of answers: far fewer are kept than those tell apart.
+	requestIDs map[RequestID]uint32
 
 	out     *Applied
 	touched []ExecID // by the last entry, for Verify

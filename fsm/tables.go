@@ -123,7 +123,7 @@ type tables struct {
 	due         *store.Rows[dueKey, owner]
 	agenda      *store.Records[uint64, item, *item]
 	keys        *store.Rows[startKey, ExecID]
-	requests    *store.Rows[RequestID, answer]
+	requests    *store.Rows[RequestID, answer] // this and the next: answers of before Version6
 	requestAges *store.Rows[requestAge, RequestID]
 
 	byTime        *store.Rows[timeKey, none]
@@ -159,6 +159,7 @@ type tables struct {
 	dormant      *store.Rows[dormantKey, none]        // executions that have ended, since when they rest
 	retention    *store.Rows[retentionKey, retention] // how long those are kept that have left
 	uploads      *store.Rows[RequestID, upload]       // large commands, while they come in pieces
+	answers      *store.Rows[uint64, answered]        // what requests were told, the oldest first
 }
 
 func newTables(log *store.Log) tables {
@@ -236,6 +237,7 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 49, &t.dormant, compareDormant, dormantFields)
 	store.AddRows(set, 50, &t.retention, compareRetention, retentionFields)
 	store.AddRows(set, 51, &t.uploads, compareRequest, uploadFields)
+	store.AddRows(set, 52, &t.answers, cmp.Compare, answeredFields)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered

@@ -179,6 +179,7 @@ func (s *State) fireDue() {
 			s.quarantineTimer(k, o)
 		}
 		s.runSoon()
+		s.Commit()
 		s.scratch.work -= max(1, budget-s.scratch.steps)
 	}
 }

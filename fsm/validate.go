@@ -25,10 +25,13 @@ func Validate(c *Command) error {
 
 // mostOf bounds the bytes of a command, if it may come in pieces.
 func mostOf(b Body) int {
-	if _, ok := b.(*RecallExecution); ok {
-		return maxPieces * pieceBytes
-	}
 	_, p := carried(b)
+	switch c := b.(type) {
+	case *RecallExecution:
+		return maxPieces * pieceBytes
+	case *FinishJob:
+		p = c.Result
+	}
 	return MaxCommandBytes + min(len(p), MaxPayload)
 }
 

@@ -506,14 +506,17 @@ func (s *State) verifyDigest() error {
 
 func (s *State) verifyBounds() error {
 	item, _, _ := s.agenda.Max()
+	answer, _, _ := s.answers.Max()
 	switch {
+	case answer > s.nextRequest:
+		return broken("an answer is numbered beyond the last")
 	case s.outbox.Len() > maxAllNotices:
 		return broken("more notices wait than allowed")
 	case item > s.nextItem:
 		return broken("an agenda item is numbered beyond the next")
 	case s.requests.Len() != s.requestAges.Len():
 		return broken("requests and their ages differ in number")
-	case s.requests.Len() > maxRequests+MaxCommands:
+	case s.requests.Len()+s.answers.Len() > maxRequests+MaxCommands:
 		return broken("more requests are remembered than allowed")
 	}
 	return nil

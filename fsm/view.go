@@ -143,6 +143,16 @@ func (v View) Task(id TaskID) (TaskInfo, bool) {
 	return v.info(v.s().execOf(t), t), true
 }
 
+// Behind gives the queue of a task and the number of tasks that are ready in it, 0 without one.
+func (v View) Behind(id TaskID) (Queue, int) {
+	if t, ok := v.s().findTask(id); ok && t.job == jobNone {
+		if q, ok := v.s().queues.Get(t.queue); ok {
+			return q.name, int(q.ready)
+		}
+	}
+	return "", 0
+}
+
 // Runs reports whether a lease may still finish its task, as far as v knows: of a lease
 // that was given after it v knows nothing, and the zero View knows of none.
 func (v View) Runs(id TaskID, lease Lease) bool {

@@ -1,7 +1,6 @@
 package search
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/pawlhq/pawl/fsm/query"
@@ -18,11 +17,8 @@ type Terms struct {
 	word []byte
 }
 
-// List gives the terms that were added, ascending, each once.
-func (t *Terms) List() []uint64 {
-	slices.Sort(t.list)
-	return slices.Compact(t.list)
-}
+// List gives the terms that were added, few of them more than once. It is good until the next call.
+func (t *Terms) List() []uint64 { return t.list }
 
 // Reset makes them as new, but for the memory that they have.
 func (t *Terms) Reset() {
@@ -34,7 +30,8 @@ func (t *Terms) Reset() {
 // of those that are short texts.
 func (t *Terms) Add(x Subject, fields []Named) {
 	var seen uint64 // fields that have been looked at: some have two names
-	for _, f := range fields {
+	for i := range fields {
+		f := &fields[i]
 		if seen>>f.Field&1 == 1 {
 			continue
 		}
@@ -44,8 +41,7 @@ func (t *Terms) Add(x Subject, fields []Named) {
 		case v.Null:
 			continue
 		case f.Kind == OfNumber:
-			t.word = strconv.AppendInt(t.word[:0], max(v.Num, -v.Num), 10) // a sign is part of no word
-			t.add()
+			t.number(max(v.Num, -v.Num)) // a sign is part of no word
 		case f.Kind == OfList:
 			for _, text := range v.List {
 				t.AddValue(f.Field, text)
@@ -57,6 +53,13 @@ func (t *Terms) Add(x Subject, fields []Named) {
 				t.AddValue(f.Field, v.Text)
 			}
 		}
+	}
+}
+
+func (t *Terms) number(n int64) {
+	if !t.again(^uint64(n)) {
+		t.word = strconv.AppendInt(t.word[:0], n, 10)
+		t.add()
 	}
 }
 

@@ -1,6 +1,9 @@
 package store
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // The encoding of everything stored: fields in ascending tag order, each
 // uvarint(tag<<1 | kind) followed by a uvarint (kind 0) or a length and bytes
@@ -42,8 +45,8 @@ type Codec struct {
 	reading bool
 	// lends says that bytes are read without a copy, since the reader is done with them before the buffer is.
 	lends bool
-	// text was read last. Rows that follow each other often have the same, and then share it.
-	text string
+	// texts were read last, by tag. Rows that follow each other often have the same, and then share them.
+	texts [2]string
 
 	// The field to be read next. Its tag is 0 when there is none, or after an error.
 	tag  int
@@ -150,11 +153,20 @@ func (f *Codec) End() error {
 	return ErrVersion
 }
 
-func (f *Codec) key(tag int, kind uint64) { f.b = binary.AppendUvarint(f.b, uint64(tag)<<1|kind) }
+func (f *Codec) key(tag int, kind uint64) { f.putUvarint(uint64(tag)<<1 | kind) }
+
+// putUvarint is binary.AppendUvarint in the form of which the compiler stores the length alone.
+func (f *Codec) putUvarint(v uint64) {
+	for ; v >= 0x80; v >>= 7 {
+		f.b = append(f.b, byte(v)|0x80)
+	}
+	f.b = append(f.b, byte(v))
+}
 
 func (f *Codec) putNum(tag int, v uint64) {
 	if v != 0 {
-		f.b = binary.AppendUvarint(binary.AppendUvarint(f.b, uint64(tag)<<1|wireNum), v)
+		f.key(tag, wireNum)
+		f.putUvarint(v)
 	}
 }
 
@@ -254,7 +266,7 @@ func (f *Codec) Bytes(tag int, v *[]byte) {
 
 func (f *Codec) put(tag int, v []byte) {
 	f.key(tag, wireBytes)
-	f.b = binary.AppendUvarint(f.b, uint64(len(v)))
+	f.putUvarint(uint64(len(v)))
 	if f.form == measured {
 		f.omitted += len(v)
 		return
@@ -272,13 +284,14 @@ func Str[T ~string](f *Codec, tag int, v *T) {
 func str[T ~string](f *Codec, tag int, v *T) {
 	if !f.reading {
 		f.key(tag, wireBytes)
-		f.b = binary.AppendUvarint(f.b, uint64(len(*v)))
+		f.putUvarint(uint64(len(*v)))
 		f.b = append(f.b, *v...)
 	} else if f.tag == tag {
-		if b := f.take(); string(b) != f.text {
-			f.text = string(b)
+		last := &f.texts[tag%len(f.texts)]
+		if b := f.take(); string(b) != *last {
+			*last = string(b)
 		}
-		*v = T(f.text)
+		*v = T(*last)
 	}
 }
 
@@ -358,9 +371,11 @@ func (f *Codec) Nested(tag int, fields func(f *Codec)) error {
 	}
 	v := f.take()
 	outer := *f
-	*f = Read(v)
+	f.lends = false
+	f.reset(v)
 	fields(f)
 	err := f.End()
+	outer.texts = f.texts
 	*f = outer
 	return err
 }
@@ -381,7 +396,7 @@ func List[T any](f *Codec, tag int, s *[]T, fields func(v *T, f *Codec)) {
 			f.Message(tag, func(f *Codec) { fields(&(*s)[i], f) })
 		}
 	}
-	for f.tag == tag {
+	for grow(f, tag, s); f.tag == tag; {
 		*s = append(*s, *new(T))
 		f.Message(tag, func(f *Codec) { fields(&(*s)[len(*s)-1], f) })
 	}
@@ -394,10 +409,22 @@ func Each[T any](f *Codec, tag int, s *[]T, field func(f *Codec, tag int, v *T))
 			field(f, tag, &(*s)[i])
 		}
 	}
-	for f.tag == tag {
+	for grow(f, tag, s); f.tag == tag; {
 		*s = append(*s, *new(T))
 		field(f, tag, &(*s)[len(*s)-1])
 	}
+}
+
+// grow makes room for as many values as are to be read of a field that repeats.
+func grow[T any](f *Codec, tag int, s *[]T) {
+	if f.tag != tag {
+		return
+	}
+	n := 0
+	for ahead := *f; ahead.tag == tag; ahead.next() {
+		n++
+	}
+	*s = slices.Grow(*s, n)
 }
 
 // Optional is a struct that may be missing.

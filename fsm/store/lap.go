@@ -29,6 +29,7 @@ type lap[K, P any] struct {
 	next     K // where it goes on
 	under    bool
 	from     int64  // when it began
+	rows     int    // of the table then
 	gen, was uint64 // of the tree when this lap began, and the one before it
 	scratch  Codec
 	found    []row[K, cell[P]]
@@ -36,11 +37,11 @@ type lap[K, P any] struct {
 
 func (t *records[K, R, P]) pack(step Step) (more bool) {
 	p, l := t.shown.Packer, &t.lap
-	if p == nil || !l.under && step.Now < l.from+p.Rest {
+	if p == nil || !l.under && step.Now < l.from+p.Rest && t.tree.Len() <= l.rows+p.Rows {
 		return false
 	}
 	if !l.under {
-		l.from = step.Now
+		l.from, l.rows = step.Now, t.tree.Len()
 		l.was, l.gen = l.gen, t.tree.Gen()
 		t.tree.View() // from here on a change is seen by the generation
 		l.next, _, _ = t.tree.Min()
@@ -67,6 +68,7 @@ func (t *records[K, R, P]) pack(step Step) (more bool) {
 	}
 	for _, x := range l.found {
 		t.tree.Set(x.key, x.val)
+		t.viewed = nil
 	}
 	more = l.under || len(l.found) > 0
 	clear(l.found)

@@ -16,6 +16,9 @@ var (
 // Log is the undo log of one entry, and the digest of all tables that use it.
 type Log struct {
 	ops []undoer
+	// changed has a bit for each table that the entry has changed, and undoable for each in ops.
+	changed, undoable uint64
+	changes           int
 	// mark numbers savepoints: the first change of a record after one saves its old
 	// value, later changes do not.
 	mark   uint64
@@ -26,6 +29,14 @@ type Log struct {
 
 // undoer takes back the newest change of one table.
 type undoer interface{ undo() }
+
+// note adds a change of a table.
+func (l *Log) note(id TableID, t undoer) {
+	l.ops = append(l.ops, t)
+	l.changes++
+	l.changed |= 1 << id
+	l.undoable |= 1 << id
+}
 
 // Savepoint is a place in the log to return to.
 type Savepoint struct {
@@ -49,8 +60,8 @@ func (l *Log) Rollback(to Savepoint) {
 	l.digest = to.digest
 }
 
-// Len is the number of changes that could be taken back.
-func (l *Log) Len() int { return len(l.ops) }
+// Changes counts the changes of rows and records that were ever made.
+func (l *Log) Changes() int { return l.changes }
 
 // Digest is that of all rows, as far as their tables are settled.
 func (l *Log) Digest() Digest { return l.digest }

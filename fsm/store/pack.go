@@ -13,7 +13,7 @@ import (
 // Packing says which records of a table are packed, and which are spilled.
 type Packing struct {
 	Rest   int64 // milliseconds for which a record has not changed before anything is done to it
-	Rows   int   // of a table, from which on its small records are packed
+	Rows   int   // of a table, from which on its small records are packed; growing by as many counts as Rest
 	Inline int   // bytes of a payload above which it is spilled
 	Page   int   // bytes of cold records that are spilled together, at least
 }

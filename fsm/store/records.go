@@ -127,6 +127,7 @@ type records[K comparable, R any, P Record[K, R]] struct {
 	dirty   []P
 	gone    []P // removed in this entry, though a rollback may have put them back
 	lap     lap[K, P]
+	viewed  *records[K, R, P] // serves all views until the next change
 }
 
 type oldRecord[P any] struct {
@@ -141,6 +142,13 @@ const (
 	inserted
 	deleted
 )
+
+func (t *records[K, R, P]) view() *records[K, R, P] {
+	if t.viewed == nil {
+		t.viewed = &records[K, R, P]{id: t.id, shown: Records[K, R, P]{rows: t.tree.View()}}
+	}
+	return t.viewed
+}
 
 func (t *records[K, R, P]) Mut(p P) P {
 	m := p.header()
@@ -183,7 +191,8 @@ func (t *records[K, R, P]) delete(p P) bool {
 
 func (t *records[K, R, P]) push(o oldRecord[P]) {
 	t.old = append(t.old, o)
-	t.log.ops = append(t.log.ops, t)
+	t.viewed = nil
+	t.log.note(t.id, t)
 }
 
 // touch notes that a record is changed, and can be taken back to the newest savepoint.
@@ -231,9 +240,6 @@ func (t *records[K, R, P]) undo() {
 
 // settle brings the digest up to date with the records that the entry changed.
 func (t *records[K, R, P]) settle() {
-	if len(t.dirty)+len(t.gone)+len(t.old) == 0 {
-		return
-	}
 	for _, p := range t.dirty {
 		if now, ok := t.tree.Get(p.Key()); !ok || now.live != p {
 			continue
@@ -252,11 +258,12 @@ func (t *records[K, R, P]) settle() {
 	t.dirty = shrink(t.dirty)
 	clear(t.gone)
 	t.gone = shrink(t.gone)
-	if len(t.old) > 0 {
-		clear(t.old)
-		clear(t.was)
-		t.old, t.was = shrink(t.old), shrink(t.was)
-	}
+}
+
+func (t *records[K, R, P]) commit() {
+	clear(t.old)
+	clear(t.was)
+	t.old, t.was = shrink(t.old), shrink(t.was)
 }
 
 func (t *records[K, R, P]) encoded(form Form) iter.Seq[[]byte] {
@@ -305,7 +312,7 @@ func (t *records[K, R, P]) load(rows iter.Seq[[]byte], with Loading) (err error)
 		err = with.run(t.log, rows, to)
 	})
 	if err = cmp.Or(err, unsorted); err == nil {
-		*t.tree, t.shown.recent = *tree, nil
+		*t.tree, t.shown.recent, t.viewed = *tree, nil, nil
 	}
 	return err
 }

@@ -34,6 +34,7 @@ type rows[K comparable, V any] struct {
 	fields  func(f *Codec, k *K, v *V)
 	row     row[K, V] // scratch: the one that is hashed
 	old     []oldRow[K, V]
+	viewed  *rows[K, V] // serves all views until the next change
 }
 
 type row[K, V any] struct {
@@ -44,6 +45,13 @@ type row[K, V any] struct {
 type oldRow[K comparable, V any] struct {
 	row[K, V]
 	had bool
+}
+
+func (t *rows[K, V]) view() *rows[K, V] {
+	if t.viewed == nil {
+		t.viewed = &rows[K, V]{id: t.id, fields: t.fields, shown: Rows[K, V]{Tree: t.tree.View()}}
+	}
+	return t.viewed
 }
 
 func (t *rows[K, V]) pack(Step) bool { return false }
@@ -75,7 +83,8 @@ func (t *rows[K, V]) Drop(k K) bool {
 
 func (t *rows[K, V]) saved(k K, old V, had bool) {
 	t.old = append(t.old, oldRow[K, V]{row[K, V]{k, old}, had})
-	t.log.ops = append(t.log.ops, t)
+	t.viewed = nil
+	t.log.note(t.id, t)
 }
 
 // undo leaves the digest alone: a savepoint restores it as a whole.
@@ -87,13 +96,12 @@ func (t *rows[K, V]) undo() {
 	}
 }
 
-// settle forgets the undo entries at the end of an entry.
-func (t *rows[K, V]) settle() {
-	if len(t.old) > 0 {
-		clear(t.old)
-		t.old = shrink(t.old)
-	}
+func (t *rows[K, V]) commit() {
+	clear(t.old)
+	t.old = shrink(t.old)
 }
+
+func (t *rows[K, V]) settle() {}
 
 func (t *rows[K, V]) encoded(form Form) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
@@ -135,7 +143,7 @@ func (t *rows[K, V]) load(rows iter.Seq[[]byte], with Loading) (err error) {
 		err = with.run(t.log, rows, to)
 	})
 	if err = cmp.Or(err, unsorted); err == nil {
-		*t.tree = *tree
+		*t.tree, t.viewed = *tree, nil
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"iter"
+	"math/bits"
 
 	"github.com/pawlhq/pawl/fsm/table"
 )
@@ -22,6 +23,7 @@ type Set struct {
 
 // stored is a table, whatever its rows are.
 type stored interface {
+	commit()
 	settle()
 	pack(Step) (more bool)
 	encoded(form Form) iter.Seq[[]byte]
@@ -33,7 +35,7 @@ type stored interface {
 // NewSet gives a set without tables, whose changes the log notes.
 func NewSet(log *Log) *Set { return &Set{log: log} }
 
-// View gives a set without tables, for views of those of s.
+// View gives a set without tables, for views of those of s. No savepoint may be open.
 func (s *Set) View() *Set { return &Set{of: s} }
 
 // Fork gives a set without tables, for tables that begin as those of s, a view, and whose
@@ -45,16 +47,16 @@ func (s *Set) Fork(log *Log) *Set {
 
 // AddRows puts a table of that number into the set, or the view of it, and its address to at.
 func AddRows[K comparable, V any](s *Set, id TableID, at **Rows[K, V], compare func(a, b K) int, fields func(f *Codec, k *K, v *V)) {
-	t := &rows[K, V]{id: id, log: s.log, compare: compare, fields: fields}
-	switch {
-	case s.of == nil:
-		t.tree = table.New[K, V](compare)
-	case s.log == nil:
-		t.shown = Rows[K, V]{Tree: s.of.all[id].(*rows[K, V]).tree.View()}
-	default:
-		t.tree = table.Fork(s.of.all[id].(*rows[K, V]).shown.Tree)
-	}
-	if t.tree != nil {
+	var t *rows[K, V]
+	if s.log == nil {
+		t = s.of.all[id].(*rows[K, V]).view()
+	} else {
+		t = &rows[K, V]{id: id, log: s.log, compare: compare, fields: fields}
+		if s.of == nil {
+			t.tree = table.New[K, V](compare)
+		} else {
+			t.tree = table.Fork(s.of.all[id].(*rows[K, V]).shown.Tree)
+		}
 		t.shown = Rows[K, V]{Tree: &t.tree.Tree, RowChanges: t}
 	}
 	s.all[id], *at = t, &t.shown
@@ -62,29 +64,37 @@ func AddRows[K comparable, V any](s *Set, id TableID, at **Rows[K, V], compare f
 
 // AddRecords is AddRows for records.
 func AddRecords[K comparable, R any, P Record[K, R]](s *Set, id TableID, at **Records[K, R, P], compare func(a, b K) int) {
-	t := &records[K, R, P]{id: id, log: s.log, compare: compare}
-	switch {
-	case s.of == nil:
-		t.tree = table.New[K, cell[P]](compare)
-	case s.log == nil:
-		t.shown = Records[K, R, P]{rows: s.of.all[id].(*records[K, R, P]).tree.View()}
-	default:
-		t.tree = table.Fork(s.of.all[id].(*records[K, R, P]).shown.rows)
-	}
-	if t.tree != nil {
+	var t *records[K, R, P]
+	if s.log == nil {
+		t = s.of.all[id].(*records[K, R, P]).view()
+	} else {
+		t = &records[K, R, P]{id: id, log: s.log, compare: compare}
+		if s.of == nil {
+			t.tree = table.New[K, cell[P]](compare)
+		} else {
+			t.tree = table.Fork(s.of.all[id].(*records[K, R, P]).shown.rows)
+		}
 		t.shown = Records[K, R, P]{rows: &t.tree.Tree, RecordChanges: t, remembers: s.of == nil}
 	}
 	s.all[id], *at = t, &t.shown
 }
 
-// Settle closes an entry: hashes what it changed and forgets how to undo it.
-func (s *Set) Settle() {
-	for _, t := range s.all {
-		if t != nil {
-			t.settle()
-		}
+// Commit forgets how to undo what was done so far, so that the next command finds the room for its
+// old values in the processor's cache. No savepoint may be open.
+func (s *Set) Commit() {
+	for l := s.log; l.undoable != 0; l.undoable &= l.undoable - 1 {
+		s.all[bits.TrailingZeros64(l.undoable)].commit()
 	}
 	s.log.ops = shrink(s.log.ops)
+	s.log.mark++
+}
+
+// Settle closes an entry: it commits, and hashes what the entry has changed.
+func (s *Set) Settle() {
+	s.Commit()
+	for l := s.log; l.changed != 0; l.changed &= l.changed - 1 {
+		s.all[bits.TrailingZeros64(l.changed)].settle()
+	}
 }
 
 // Begin opens an entry.

@@ -125,6 +125,9 @@ func TestTablesKeepWhatWasPutAndForgetWhatWasTakenBack(t *testing.T) {
 				b.log.Rollback(to)
 				b.want, b.names = before, named
 			}
+			if r.IntN(2) == 0 {
+				b.set.Commit()
+			}
 		}
 		b.set.Settle()
 		b.set.Pack(Step{Now: int64(i), Most: 10, Spill: spill})
@@ -199,5 +202,25 @@ func TestTableOfSeveralBatchesIsLoadedWhole(t *testing.T) {
 	}
 	if again.check(t, b.want, b.names); again.log.Digest() != b.log.Digest() {
 		t.Error("equal rows have another digest")
+	}
+}
+
+func TestTableThatGrowsFastIsPackedBeforeItsRecordsHaveRested(t *testing.T) {
+	b := newBank(nil)
+	b.accounts.Packer.Packing, b.accounts.Packer.Cold = Packing{Rest: 1000, Rows: 10}, nil
+	for i := range rune(100) {
+		b.set.Begin()
+		b.accounts.Insert(&account{name: string('a' + i)})
+		b.set.Settle()
+		b.set.Pack(Step{Most: 1000})
+	}
+	live := 0
+	for _, c := range b.accounts.rows.All() {
+		if c.live != nil {
+			live++
+		}
+	}
+	if live < 10 || live > 22 {
+		t.Errorf("got %d records that are not packed, want those of the last two laps", live)
 	}
 }

@@ -21,9 +21,11 @@
 package table
 
 // fanout is the most rows of a leaf and the most children of an inner node.
-// Thirty-two keeps a copied path within a few KiB and a million rows within
-// four levels.
-const fanout = 32
+// It keeps a copied path within a few KiB and a million rows within four levels.
+// One less than 48 leaves room for the allocator's header in its size classes, and
+// keeps leaves out of those of records: a leaf that stays would pin the page of
+// records that were packed.
+const fanout = 47
 
 // minFill is the fill below which a node that lost a row looks to a sibling. A
 // quarter, not a half, so that rows coming and going at a border do not make
