@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/fsm"
@@ -15,8 +16,9 @@ import (
 
 const (
 	// httpRoom is how many HTTP steps a node works on at once. They wait for others most
-	// of the time, and each has at most a response of a command's size in memory.
-	httpRoom = 128
+	// of the time, and all but httpLarge have no more than web.SmallBody of a response in memory.
+	httpRoom  = 128
+	httpLarge = 8
 	// maxExcerpt bounds what a reason quotes of a body.
 	maxExcerpt = 200
 	// httpFailed begins the reason of each call that failed, as in Conductor.
@@ -25,7 +27,7 @@ const (
 
 // HTTP is the kind of HTTP steps. It calls with client, which decides what may be called.
 func HTTP(client *http.Client, views Views) Kind {
-	c := &caller{client: client, views: views}
+	c := newCaller(client, views)
 	return Kind{Queues: []fsm.Queue{"$http"}, Room: httpRoom, Renew: true, Do: c.do, Failure: failTask}
 }
 
@@ -38,6 +40,28 @@ func failTask(l fsm.Leased, why string) fsm.Body {
 type caller struct {
 	client *http.Client
 	views  Views
+	large  chan struct{} // a place for each task with a large response
+}
+
+func newCaller(client *http.Client, views Views) *caller {
+	return &caller{client: client, views: views, large: make(chan struct{}, httpLarge)}
+}
+
+// room lets the requests of a task wait for one place, which is theirs until the task's context ends.
+func (c *caller) room(task context.Context) func(context.Context) error {
+	var once sync.Once
+	var err error
+	return func(ctx context.Context) error {
+		once.Do(func() {
+			select {
+			case c.large <- struct{}{}:
+				context.AfterFunc(task, func() { <-c.large })
+			case <-ctx.Done():
+				err = context.Cause(ctx)
+			}
+		})
+		return err
+	}
 }
 
 func (c *caller) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
@@ -64,6 +88,7 @@ func (c *caller) call(ctx context.Context, l fsm.Leased) (answer *httpResponse, 
 	if err != nil {
 		return nil, m.text(err.Error())
 	}
+	r.Large = c.room(ctx)
 	got, err := r.Hedge(ctx, c.client, r.attempts)
 	if got != nil {
 		answer = newResponse(got, m)

@@ -24,12 +24,12 @@ const (
 // condition on the response holds. Between two calls no node has the task. The number of
 // calls is in its output.
 func HTTPPoll(client *http.Client, p *Pool, views Views) Kind {
-	c := &poller{caller: caller{client: client, views: views}, pool: p}
+	c := &poller{caller: newCaller(client, views), pool: p}
 	return Kind{Queues: []fsm.Queue{"$http_poll"}, Room: httpRoom, Renew: true, Do: c.do, Failure: failTask}
 }
 
 type poller struct {
-	caller
+	*caller
 	pool *Pool
 }
 

@@ -29,7 +29,7 @@ const (
 	maxHedges = 10
 	// maxBody bounds the body of a response, so that it fits the report of its task
 	// together with its headers.
-	maxBody = fsm.MaxCommandBytes - 128<<10
+	maxBody = fsm.MaxPayload - 128<<10
 )
 
 var httpMethods = []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,

@@ -127,7 +127,7 @@ func (g *integrated) request(i def.Integration, f *fields, path ...string) (web.
 		return web.Request{}, &setback{why: "the address of the integration does not begin with http:// or https:// and a host", final: true}
 	}
 	r := web.Request{
-		URL: u.JoinPath(path...).String(), MaxBody: maxBody, Header: http.Header{"User-Agent": {"pawl"}, "Content-Type": {"application/json"}},
+		URL: u.JoinPath(path...).String(), MaxBody: web.SmallBody, Header: http.Header{"User-Agent": {"pawl"}, "Content-Type": {"application/json"}},
 		Connect: time.Duration(f.number("connectionTimeOut", int(web.ConnectTimeout/time.Millisecond), 1, maxTimeout)) * time.Millisecond,
 		Silence: time.Duration(f.number("readTimeOut", answerTimeout, 1, maxTimeout)) * time.Millisecond,
 	}

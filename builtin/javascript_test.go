@@ -135,11 +135,11 @@ func TestScriptsSeeTheirJobAndNotTheWorld(t *testing.T) {
 
 func TestResultsAreBounded(t *testing.T) {
 	for _, source := range []string{
-		"'x'.repeat(2e6)", "var a = []; a.length = 4e9; a", "var a = [1,1,1,1]; for (var i = 0; i < 20; i++) a = [a, a, a, a]; a",
+		"'x'.repeat(11e6)", "var a = []; a.length = 4e9; a", "var a = [1,1,1,1]; for (var i = 0; i < 20; i++) a = [a, a, a, a]; a",
 		"new Proxy([], {get: (o, k) => k == 'length' ? 1e15 : 1})",
 	} {
 		o := Evaluate(Job{Language: script, Source: source}, 30*time.Second)
-		if o.Failure != fsm.JobThrew || !strings.Contains(o.Message, "at most 1044480 are allowed") {
+		if o.Failure != fsm.JobThrew || !strings.Contains(o.Message, "at most 10481664 are allowed") {
 			t.Errorf("%s: got %+v", source, o)
 		}
 	}

@@ -17,9 +17,8 @@ const (
 	Limit = 4 * time.Second
 	// MaxSource bounds the bytes of a source.
 	MaxSource = 256 << 10
-	// MaxResult bounds the bytes of a result: with a report around it, it has to fit
-	// one command.
-	MaxResult = fsm.MaxCommandBytes - 4096
+	// MaxResult bounds the bytes of a result: the output of its task around it is a payload.
+	MaxResult = fsm.MaxPayload - 4096
 	// maxNesting bounds the brackets that may be open at one place of a source: the
 	// parsers recurse.
 	maxNesting = 500

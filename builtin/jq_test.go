@@ -69,8 +69,8 @@ func TestQueriesThatFailSayWhyAsConductorDoes(t *testing.T) {
 }
 
 func TestResultsOfQueriesAreBounded(t *testing.T) {
-	for _, source := range []string{"range(1e12)", "[range(100000)] | ., ."} {
-		if o := Evaluate(Job{Language: JQ, Source: source}, 20*time.Second); o.Failure != fsm.JobThrew || !strings.Contains(o.Message, "at most 1044480 are allowed") {
+	for _, source := range []string{`range(1e12) | "x" * 100`, `[range(100000) | "x" * 60] | ., .`} {
+		if o := Evaluate(Job{Language: JQ, Source: source}, 20*time.Second); o.Failure != fsm.JobThrew || !strings.Contains(o.Message, "at most 10481664 are allowed") {
 			t.Errorf("%s: got %+v", source, o)
 		}
 	}

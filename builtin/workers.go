@@ -73,7 +73,7 @@ type Kind struct {
 	Renew bool
 	// Do works on a leased task until it has the answer, a command with the lease. When
 	// it has none, because ctx has ended, it says so with done false, and the lease is
-	// given back or runs out.
+	// given back or runs out. ctx ends at the latest when the answer is taken.
 	Do func(ctx context.Context, l fsm.Leased) (answer fsm.Body, done bool)
 	// Failure is the answer instead of one that the machine does not take.
 	Failure func(l fsm.Leased, why string) fsm.Body
@@ -181,7 +181,11 @@ func (w *bench) do(ctx, parked context.Context, stream fsm.StreamID, l fsm.Lease
 		defer func() { <-w.reports }()
 	case <-leased.Done():
 	}
-	w.parking.Credit(stream, 1)
+	if done && (&fsm.Command{Body: answer}).Size() > fsm.MaxCommandBytes {
+		defer w.parking.Credit(stream, 1) // maxReports of that size would not fit the memory
+	} else {
+		w.parking.Credit(stream, 1)
+	}
 	switch {
 	case done:
 		w.report(leased, l, answer)

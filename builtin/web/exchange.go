@@ -19,6 +19,9 @@ import (
 // One of which a single drop may take longer has that time.
 const maxReading = 5 * time.Minute
 
+// SmallBody is as much of a response as all calls may have in memory at once.
+const SmallBody = 896 << 10
+
 // Request is a call with its bounds.
 type Request struct {
 	Method, URL string
@@ -34,6 +37,8 @@ type Request struct {
 	Accepts func(status int) bool
 	// MaxBody bounds the body of the response.
 	MaxBody int
+	// Large, if set, waits for room before more than SmallBody is read. That is no silence.
+	Large func(context.Context) error
 	// Read takes what is wanted of the body, which need not be its end; all when nil.
 	Read func(h http.Header, body io.Reader) ([]byte, error)
 }
@@ -86,15 +91,16 @@ func (r *Request) Do(ctx context.Context, c *http.Client) (*Response, error) {
 
 		GotFirstResponseByte: func() { end.Reset(reading) },
 	})
-	out, err := r.exchange(ctx, c, func() { silence.Reset(r.Silence) })
+	out, err := r.exchange(ctx, c, silence)
 	if late, ok := context.Cause(ctx).(*TimeoutError); ok && err != nil {
 		err = late
 	}
 	return out, err
 }
 
-// exchange calls alive for each part of a body that came through.
-func (r *Request) exchange(ctx context.Context, c *http.Client, alive func()) (*Response, error) {
+// exchange resets silence for each part of a body that came through.
+func (r *Request) exchange(ctx context.Context, c *http.Client, silence *time.Timer) (*Response, error) {
+	alive := func() { silence.Reset(r.Silence) }
 	q, err := r.build(ctx, alive)
 	if err != nil {
 		return nil, err
@@ -119,6 +125,13 @@ func (r *Request) exchange(ctx context.Context, c *http.Client, alive func()) (*
 	} else if err != nil {
 		return nil, fmt.Errorf("read the response: %w", err)
 	}
+	if r.Large != nil {
+		plain = &growing{Reader: plain, room: func() error {
+			silence.Stop()
+			defer alive()
+			return r.Large(ctx)
+		}}
+	}
 	limited := &io.LimitedReader{R: plain, N: int64(r.MaxBody) + 1}
 	body, err := read(answer.Header, limited)
 	switch {
@@ -135,6 +148,25 @@ func (r *Request) exchange(ctx context.Context, c *http.Client, alive func()) (*
 		return out, &TooLargeError{Limit: r.MaxBody}
 	}
 	return out, nil
+}
+
+// growing is a body that asks for room once it is not small.
+type growing struct {
+	io.Reader
+	read int
+	room func() error // nil once it has it
+}
+
+func (g *growing) Read(p []byte) (int, error) {
+	if g.read > SmallBody && g.room != nil {
+		if err := g.room(); err != nil {
+			return 0, err
+		}
+		g.room = nil
+	}
+	n, err := g.Reader.Read(p)
+	g.read += n
+	return n, err
 }
 
 func (r *Request) build(ctx context.Context, alive func()) (*http.Request, error) {
