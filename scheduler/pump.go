@@ -14,6 +14,7 @@ type pump struct {
 
 	mu    sync.Mutex
 	queue []fsm.Leased // bounded by the slots of the stream
+	room  []fsm.Leased // where queue begins anew when it is empty
 }
 
 func newPump() *pump {
@@ -22,7 +23,13 @@ func newPump() *pump {
 
 func (p *pump) push(l fsm.Leased) {
 	p.mu.Lock()
-	p.queue = append(p.queue, l)
+	if len(p.queue) == 0 {
+		p.queue = p.room
+	}
+	grows := len(p.queue) == cap(p.queue)
+	if p.queue = append(p.queue, l); grows {
+		p.room = p.queue[:0]
+	}
 	p.mu.Unlock()
 	poke(p.wake)
 }
@@ -39,7 +46,7 @@ func (p *pump) end() []fsm.Leased {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	q := p.queue
-	p.queue = nil
+	p.queue, p.room = nil, nil
 	return q
 }
 
@@ -49,7 +56,8 @@ func (p *pump) pop() (l fsm.Leased, ok bool) {
 	if len(p.queue) == 0 {
 		return l, false
 	}
-	l, p.queue = p.queue[0], p.queue[1:]
+	l, p.queue[0] = p.queue[0], fsm.Leased{}
+	p.queue = p.queue[1:]
 	return l, true
 }
 

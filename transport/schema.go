@@ -105,7 +105,7 @@ func (s *Server) matches(ctx context.Context, l *fsm.Leased) (bool, error) {
 	fail := &fsm.FailTask{Task: l.Task, Lease: l.Lease, Terminal: true, Worker: l.Worker, Reason: fsm.Mismatch("input", l.Schema, list)}
 	s.async(&fsm.Command{Body: fail}, func(_ fsm.Outcome, err error) {
 		if err != nil {
-			s.deps.Log.Debug("wrong input not reported", "task", l.Task.String(), "err", err)
+			s.deps.Log.Debug("wrong input not reported", "task", fail.Task.String(), "err", err)
 		}
 	})
 	return false, nil

@@ -87,21 +87,21 @@ const (
 func (s *Server) completed(ctx context.Context, ls []fsm.Leased) []fsm.Leased {
 	kept := ls[:0]
 	for i := range ls {
-		l := ls[i]
+		l := &ls[i]
 		var err error
 		if l.NeedsSettings() {
-			l, err = s.fillIn(ctx, l)
+			*l, err = s.fillIn(ctx, *l)
 		}
 		right := true
 		if err == nil && l.Schema != nil {
-			right, err = s.matches(ctx, &l)
+			right, err = s.matches(ctx, l)
 		}
 		switch {
 		case err != nil:
 			s.deps.Log.Error("input not completed: the task is given back", "task", l.Task.String(), "err", err)
-			s.handBackLate(l)
+			s.handBackLate(*l)
 		case right:
-			kept = append(kept, l)
+			kept = append(kept, *l)
 		}
 	}
 	return kept

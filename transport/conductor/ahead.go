@@ -26,18 +26,17 @@ func (a *API) pollAhead(c *call, r *TaskResult) *ahead {
 	if err != nil {
 		return nil
 	}
-	v := a.deps.Local()
-	t, found := v.Task(id)
-	if q, waits := v.Queue(t.Queue); !found || !waits || q.Ready == 0 {
+	queue, ready := a.deps.Local().Behind(id)
+	if ready == 0 {
 		return nil
 	}
-	a.polled.note(t.Queue, string(r.WorkerID), time.Now())
+	a.polled.note(queue, string(r.WorkerID), time.Now())
 	ctx, cancel := context.WithCancel(c.ctx)
 	h := &ahead{got: make(chan []fsm.Leased), enough: make(chan struct{}), gone: ctx.Done(), cancel: cancel}
 	go func() { // ends with the call
-		leased, err := a.deps.Polls.Poll(ctx, nextOf(r, t.Queue), callTime, h.enough)
+		leased, err := a.deps.Polls.Poll(ctx, nextOf(r, queue), callTime, h.enough)
 		if err != nil {
-			a.deps.Log.Debug("poll not served", "queue", string(t.Queue), "err", err)
+			a.deps.Log.Debug("poll not served", "queue", string(queue), "err", err)
 		}
 		select {
 		case h.got <- leased:

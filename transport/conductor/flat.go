@@ -3,6 +3,7 @@ package conductor
 import (
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,7 +29,7 @@ var taskMembers = func() (all []taskMember) {
 // way: workers are given tasks all the time, and State has no payload that is no JSON.
 func (t *Task) appendTo(b []byte) []byte {
 	v := reflect.ValueOf(t).Elem()
-	b = append(b, '{')
+	b = append(slices.Grow(b, t.size()), '{')
 	for i, m := range taskMembers {
 		f := v.Field(i)
 		if m.omit && (f.IsZero() || f.Kind() == reflect.Slice && f.Len() == 0) {
@@ -57,9 +58,19 @@ func (t *Task) appendTo(b []byte) []byte {
 	return append(b, '}')
 }
 
+// size is about what appendTo writes.
+func (t *Task) size() int {
+	const rest = 1 << 10 // names, numbers and ids
+	return rest + len(t.InputData) + len(t.OutputData) + len(t.WorkflowTask) + len(t.TaskDefinition)
+}
+
 // appendTasks writes a list of tasks.
 func appendTasks(b []byte, tasks []Task) []byte {
-	b = append(b, '[')
+	size := 0
+	for i := range tasks {
+		size += tasks[i].size()
+	}
+	b = append(slices.Grow(b, size), '[')
 	for i := range tasks {
 		if i > 0 {
 			b = append(b, ',')

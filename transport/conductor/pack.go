@@ -2,12 +2,13 @@ package conductor
 
 import (
 	"bytes"
-	"compress/gzip"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/klauspost/compress/gzip"
 )
 
 // packFrom is the size from which answers are packed for clients that take it; below, it

@@ -63,6 +63,9 @@ func queryOf(u *url.URL) (url.Values, error) {
 // parse reads the parameters of a query. Those that are not known are passed over, and an
 // empty one is an absent one: clients send both.
 func parse(params []param, query url.Values) (v values, err error) {
+	if len(params) == 0 {
+		return v, nil
+	}
 	v = values{texts: map[string]string{}, numbers: map[string]int64{}, flags: map[string]bool{}, lists: map[string][]string{}}
 	for i := range params {
 		p := &params[i]

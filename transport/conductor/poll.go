@@ -71,7 +71,7 @@ func (a *API) lease(c *call, spec fsm.SlotSpec, wait time.Duration) []Task {
 
 // tell gives leased tasks as their worker is told of them.
 func (a *API) tell(c *call, leased []fsm.Leased) []Task {
-	var tasks []Task
+	tasks := make([]Task, 0, len(leased))
 	for i := range leased {
 		if t, ok := a.shown(c, &leased[i]); ok {
 			tasks = append(tasks, t)

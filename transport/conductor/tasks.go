@@ -253,14 +253,13 @@ func (a *API) updateAndPoll(c *call, r TaskResult) (any, error) {
 		return empty{}, nil //nolint:nilerr // the report is done, and polls follow
 	}
 	id, _ := fsm.ParseID(r.TaskID)
-	t, _ := v.Task(id)
-	q, _ := v.Queue(t.Queue)
+	queue, ready := v.Behind(id)
 	var tasks []Task
 	switch {
 	case ahead != nil:
-		tasks = a.tell(c, ahead.take(q.Ready > 0))
-	case q.Ready > 0:
-		tasks = a.lease(c, nextOf(&r, t.Queue), nextWait)
+		tasks = a.tell(c, ahead.take(ready > 0))
+	case ready > 0:
+		tasks = a.lease(c, nextOf(&r, queue), nextWait)
 	}
 	if len(tasks) == 0 {
 		return empty{}, nil
