@@ -71,6 +71,7 @@ type Proposer struct {
 	fenced  uint64 // newest term of an entry applied here
 	flying  int    // flights that take room in the window
 	idle    chan struct{}
+	spacing spacing
 }
 
 // leads says who leads, as far as this node knows.
@@ -296,14 +297,20 @@ func (p *Proposer) Run(ctx context.Context) error {
 	var hands sync.WaitGroup
 	hands.Go(func() { p.hand(ctx) })
 	defer hands.Wait()
+	due := time.NewTimer(0)
+	defer due.Stop()
 	for {
 		select {
 		case <-p.wake:
+		case <-due.C:
 		case <-ctx.Done():
 			return nil
 		}
 		for {
-			f := p.next()
+			f, wait := p.next()
+			if wait > 0 {
+				due.Reset(wait)
+			}
 			if f == nil {
 				break
 			}
@@ -331,16 +338,23 @@ func (p *Proposer) hand(ctx context.Context) {
 	}
 }
 
-// next makes an entry of what waits, if there is anything and room for it.
-func (p *Proposer) next() *flight {
+// next makes an entry of what waits, if there is anything and room for it, or says how long to wait
+// for more.
+func (p *Proposer) next() (*flight, time.Duration) {
 	p.mu.Lock()
+	queued := p.urgent.len() + p.normal.len()
 	ready := p.term != 0 && !p.paused && p.flying < p.cfg.Window && len(p.flights) < maxFlights
-	if !ready || p.urgent.len()+p.normal.len() == 0 && !p.tick {
+	if !ready || queued == 0 && !p.tick {
 		p.mu.Unlock()
-		return nil
+		return nil, 0
 	}
-	b := batch{maxItems: p.cfg.BatchCommands, maxSize: p.cfg.BatchBytes}
 	now := time.Now()
+	if wait := p.spacing.wait(p.flying, now); wait > 0 && !p.plentyLocked() {
+		p.mu.Unlock()
+		return nil, wait
+	}
+	p.spacing.made(queued, now)
+	b := batch{items: make([]item, 0, min(queued, p.cfg.BatchCommands)), maxItems: p.cfg.BatchCommands, maxSize: p.cfg.BatchBytes}
 	var late []item
 	b.fillFrom(&p.urgent, &p.normal, func(it *item) bool {
 		if it.call != nil {
@@ -357,7 +371,12 @@ func (p *Proposer) next() *flight {
 	p.mu.Unlock()
 	p.turnAway(late, &fsm.OverloadedError{Reason: "the deadline passed in the queue", RetryAfter: 100})
 	p.compose(f)
-	return f
+	return f, 0
+}
+
+// plentyLocked reports whether what waits fills a quarter of an entry: more would save little.
+func (p *Proposer) plentyLocked() bool {
+	return p.urgent.len()+p.normal.len() >= p.cfg.BatchCommands/4 || p.urgent.bytes+p.normal.bytes >= p.cfg.BatchBytes/4
 }
 
 func (p *Proposer) launchLocked(items []item, term uint64) *flight {

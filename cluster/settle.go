@@ -153,6 +153,9 @@ func (p *Proposer) applied(done []landed) {
 func (p *Proposer) landed(seq uint64) {
 	p.mu.Lock()
 	f := p.flights[seq]
+	if f != nil {
+		p.spacing.applied(time.Since(f.begun))
+	}
 	p.mu.Unlock()
 	if f == nil || !p.forget(f) {
 		return

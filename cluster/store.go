@@ -209,21 +209,22 @@ const (
 
 // Wait returns once there is room, or ctx ends.
 func (g *gate) Wait(ctx context.Context) error {
-	for {
-		r := g.raft()
-		if r == nil {
-			return nil
-		}
-		commit, applied := r.CommitIndex(), g.replica.Applied()
-		if commit <= applied || int64(commit-applied)*max(1, g.replica.meanBytes.Load()) <= backlogBytes {
-			return nil
-		}
-		timer := time.NewTimer(backlogLook)
+	for !g.Open() {
 		select {
-		case <-timer.C:
+		case <-time.After(backlogLook):
 		case <-ctx.Done():
-			timer.Stop()
 			return ctx.Err()
 		}
 	}
+	return nil
+}
+
+// Open reports whether little enough waits to be applied.
+func (g *gate) Open() bool {
+	r := g.raft()
+	if r == nil {
+		return true
+	}
+	commit, applied := r.CommitIndex(), g.replica.Applied()
+	return commit <= applied || int64(commit-applied)*max(1, g.replica.meanBytes.Load()) <= backlogBytes
 }

@@ -12,6 +12,8 @@ const (
 	filterProbes = 6
 	// filterMost bounds a filter. A block with more terms has none, and may have any.
 	filterMost = 4 << 20
+	// golden spreads terms over the high bits.
+	golden = 0x9e3779b97f4a7c15
 )
 
 // filter is a Bloom filter. An empty one has everything.
@@ -27,7 +29,7 @@ func newFilter(terms int) filter {
 
 // spots gives the line of a term and its bits there, nine binary digits each.
 func (f filter) spots(term uint64) (line filter, bit uint64) {
-	at, _ := bits.Mul64(term*0x9e3779b97f4a7c15, uint64(len(f)/filterLine))
+	at, _ := bits.Mul64(term*golden, uint64(len(f)/filterLine))
 	mixed := (term ^ term>>31) * 0xd6e8feb86659fd93
 	return f[at*filterLine:][:filterLine], mixed >> (64 - 9*filterProbes)
 }

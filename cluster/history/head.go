@@ -2,6 +2,7 @@ package history
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -171,15 +172,20 @@ func termsOf(records []record) filter {
 	for i := range records {
 		total += len(records[i].Terms)
 	}
-	all := make(map[uint64]struct{}, total/2)
+	// Most terms come many times. A bit for each counts them to within a few in a hundred.
+	seen, distinct := make([]uint64, 1+total/4), 0
 	for i := range records {
 		for _, term := range records[i].Terms {
-			all[term] = struct{}{}
+			at, _ := bits.Mul64(term*golden, 64*uint64(len(seen)))
+			distinct += int(^seen[at/64] >> (at % 64) & 1)
+			seen[at/64] |= 1 << (at % 64)
 		}
 	}
-	f := newFilter(len(all))
-	for term := range all {
-		f.add(term)
+	f := newFilter(distinct)
+	for i := range records {
+		for _, term := range records[i].Terms {
+			f.add(term)
+		}
 	}
 	return f
 }

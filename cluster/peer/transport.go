@@ -38,6 +38,8 @@ type Raft interface {
 
 // Gate holds back appends while this node has too much to apply.
 type Gate interface {
+	// Open reports whether an append may pass now.
+	Open() bool
 	// Wait returns nil once an append may pass, at once if it may now. It gives
 	// up with the context.
 	Wait(ctx context.Context) error
@@ -151,7 +153,7 @@ func (t *Transport) join() {
 				t.snapshot.Store(s)
 				rpc.Reader = s
 			}
-			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.gate != nil && len(a.Entries) > 0 {
+			if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.gate != nil && len(a.Entries) > 0 && !t.gate.Open() {
 				t.hold(rpc)
 				continue
 			}

@@ -294,6 +294,8 @@ type shutGate struct {
 	waiting atomic.Int32
 }
 
+func (g *shutGate) Open() bool { return false }
+
 func (g *shutGate) Wait(ctx context.Context) error {
 	g.waiting.Add(1)
 	defer g.waiting.Add(-1)

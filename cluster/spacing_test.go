@@ -1,0 +1,56 @@
+package cluster
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// spacingAfter gives the spacing of many entries of a size, each of which took so long, the last just now.
+func spacingAfter(commands int, took time.Duration) (s spacing) {
+	for range 100 {
+		s.made(commands, time.Now())
+		s.applied(took)
+	}
+	return s
+}
+
+func TestEntriesAreSpacedInACrowdOnlyAndByTheirCommits(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		commands, flying int
+		took, want       time.Duration
+	}{{1, 0, 2 * ms, 0}, {3, 1, 2 * ms, 0}, {30, 0, 2 * ms, 3 * ms}, {30, 0, 200 * ms, maxSpacing}, {30, 1, 200 * ms, 2 * maxSpacing}} {
+		s := spacingAfter(c.commands, c.took)
+		if got := s.wait(c.flying, s.last).Round(time.Microsecond); got != c.want || s.wait(c.flying, s.last.Add(c.want)) != 0 {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+	s := spacingAfter(1, ms)
+	if s.made(500, s.last); s.wait(0, s.last) != 0 {
+		t.Error("one burst lets a lone caller wait")
+	}
+}
+
+func TestProposerInACrowdWaitsForMoreUntilItIsTimeOrEnough(t *testing.T) {
+	for commands, wait := range map[int]time.Duration{3: maxSpacing, 4: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t)
+			defer r.stop()
+			synctest.Wait()
+			r.p.spacing = spacingAfter(30, time.Second)
+			r.p.open(1)
+			for range commands {
+				r.raft.take(t, 0)
+				r.propose("a")
+			}
+			time.Sleep(wait)
+			f := r.raft.take(t, 1)[0]
+			if env, err := readEnvelope(f.data); err != nil || len(env.origins) != commands {
+				t.Errorf("got %d commands in the entry, want %d: %v", len(env.origins), commands, err)
+			}
+			r.apply(r.store(f), f)
+			f.err <- nil
+		})
+	}
+}
