@@ -72,6 +72,7 @@ type Proposer struct {
 	flying  int    // flights that take room in the window
 	idle    chan struct{}
 	spacing spacing
+	affords int // see affordable
 }
 
 // leads says who leads, as far as this node knows.
@@ -118,7 +119,8 @@ func newProposer(self fsm.NodeID, boot uint32, cfg Config, r applier, clock *Clo
 // Propose takes a command to the log and waits for its outcome. fsm.Definite tells of
 // an error whether the command can still be applied. The caller has validated c and
 // does not change it any more.
-func (p *Proposer) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error) {
+func (p *Proposer) Propose(ctx context.Context, c *fsm.Command) (_ fsm.Outcome, err error) {
+	defer func() { p.crowded.hold(ctx, err) }()
 	type answer struct {
 		o   fsm.Outcome
 		err error
@@ -354,7 +356,8 @@ func (p *Proposer) next() (*flight, time.Duration) {
 		return nil, wait
 	}
 	p.spacing.made(queued, now)
-	b := batch{items: make([]item, 0, min(queued, p.cfg.BatchCommands)), maxItems: p.cfg.BatchCommands, maxSize: p.cfg.BatchBytes}
+	b := batch{maxItems: p.cfg.BatchCommands, maxSize: p.cfg.BatchBytes, maxNormal: p.affords}
+	b.items = make([]item, 0, min(queued, b.maxItems))
 	var late []item
 	b.fillFrom(&p.urgent, &p.normal, func(it *item) bool {
 		if it.call != nil {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -120,6 +121,7 @@ type batch struct {
 	items             []item
 	bytes             int
 	maxItems, maxSize int
+	maxNormal         int // 0: as many as fit
 }
 
 // fits reports whether it may be added; an item of any size fits into an empty batch.
@@ -145,6 +147,16 @@ func (b *batch) fill(q *queue, maxItems, maxSize int, keep func(*item) bool) {
 // urgent ones again: neither starves the other.
 func (b *batch) fillFrom(urgent, normal *queue, keep func(*item) bool) {
 	b.fill(urgent, b.maxItems*7/8, b.maxSize*7/8, keep)
-	b.fill(normal, b.maxItems, b.maxSize, keep)
+	b.fill(normal, min(b.maxItems, len(b.items)+cmp.Or(b.maxNormal, b.maxItems)), b.maxSize, keep)
 	b.fill(urgent, b.maxItems, b.maxSize, keep)
+}
+
+// affordable is how many commands like those of an entry take half of the steps that one may have, 0 for
+// any number. The machine takes more, but leaves their steps to its agenda: a flood of starts would be
+// accepted and pile up there, instead of filling the queue and being refused.
+func affordable(a *fsm.Applied) int {
+	if a.Spent <= 0 {
+		return 0
+	}
+	return max(1, len(a.Results)*(fsm.MaxEntrySteps/2)/a.Spent)
 }

@@ -137,7 +137,7 @@ func (p *Proposer) applied(done []landed) {
 		}
 		if mine {
 			p.tally.count(a.applied)
-			p.landed(a.nonce.Seq)
+			p.landed(a.nonce.Seq, a.applied)
 		}
 	}
 	if replied {
@@ -150,8 +150,11 @@ func (p *Proposer) applied(done []landed) {
 }
 
 // landed ends an entry that was applied.
-func (p *Proposer) landed(seq uint64) {
+func (p *Proposer) landed(seq uint64, a *fsm.Applied) {
 	p.mu.Lock()
+	if a != nil && len(a.Results) > 0 {
+		p.affords = affordable(a)
+	}
 	f := p.flights[seq]
 	if f != nil {
 		p.spacing.applied(time.Since(f.begun))

@@ -39,9 +39,10 @@ func (s *State) work(e *Entry) {
 		s.Commit()
 		s.scratch.left = max(0, s.scratch.left-(budget-s.scratch.steps))
 	}
+	s.out.Spent = MaxEntrySteps - s.scratch.left
 	before := s.scratch.work
 	s.runAgenda()
-	s.dismiss(MaxEntrySteps - s.scratch.left + before - s.scratch.work)
+	s.dismiss(s.out.Spent + before - s.scratch.work)
 	s.dispatch(e.Offers)
 }
 

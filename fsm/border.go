@@ -122,6 +122,7 @@ type Applied struct {
 	Events  []Event
 	Grants  []Leased
 	Unused  []Offer
+	Spent   int          // of MaxEntrySteps, by the commands
 	Expired int          // leases whose workers were silent for too long
 	Members bool         // the members of the cluster have changed
 	Ready   []QueueReady // queues whose number of ready tasks changed
