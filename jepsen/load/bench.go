@@ -69,6 +69,11 @@ func (b *Bench) Measure(ctx context.Context) (*Figures, error) {
 	if err != nil {
 		return nil, fmt.Errorf("measure the machine: %w", err)
 	}
+	if b.Profiles != "" {
+		if err := os.MkdirAll(b.Profiles, 0o750); err != nil {
+			return nil, err
+		}
+	}
 	if err := b.Fleet.Start(ctx); err != nil {
 		return nil, err
 	}

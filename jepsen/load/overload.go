@@ -23,7 +23,7 @@ const (
 
 // heavy takes so much more than its call that the driver can ask for too much, on the same processors.
 const heavy = `{"name":"bench_heavy","version":1,"schemaVersion":2,"outputParameters":{"done":true},"tasks":[
- {"name":"l","taskReferenceName":"l","type":"DO_WHILE","loopCondition":"$.l.iteration < 8","loopOver":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}]}`
+ {"name":"l","taskReferenceName":"l","type":"DO_WHILE","loopCondition":"$.l.iteration < 15","loopOver":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}]}`
 
 // Overload is what becomes of servers that are asked for more than they can do. An execution is one
 // command here: of longer ones a cluster takes more than workers can finish, and keeps them.
@@ -66,13 +66,14 @@ func (b *Bench) overload(ctx context.Context, out *Figures) error {
 	if err != nil {
 		return err
 	}
-	began := time.Now()
-	err = b.flood(ctx, flood*o.Capacity, o)
-	after, told := b.completed(ctx)
-	if err := errors.Join(err, told); err != nil {
+	began, flooded := time.Now(), make(chan error)
+	go func() { flooded <- b.flood(ctx, flood*o.Capacity, o) }()
+	wait(ctx, time.Duration(b.Seconds)*time.Second) // its last refusals come later, from nodes with little to do
+	after, err := b.completed(ctx)
+	o.Goodput = (after - before) / time.Since(began).Seconds()
+	if err := errors.Join(err, <-flooded); err != nil {
 		return err
 	}
-	o.Goodput = (after - before) / time.Since(began).Seconds()
 	wait(ctx, restAfter)
 	if calm, err = b.load(ctx, usualLoad); err != nil {
 		return err
