@@ -29,3 +29,17 @@ func born(f *os.File) uint64 {
 	}
 	return uint64(st.Btime.Sec)*1e9 + uint64(st.Btime.Nsec)
 }
+
+// alone reports whether a file has no name, and is open nowhere else. The kernel grants a write lease
+// only for such a one.
+func alone(f *os.File) bool {
+	var st unix.Stat_t
+	if unix.Fstat(int(f.Fd()), &st) != nil || st.Nlink > 0 {
+		return false
+	}
+	if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+		return false
+	}
+	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
+	return err == nil
+}

@@ -11,3 +11,6 @@ func evict(*os.File) error { return nil }
 
 // born is not known: there is no common call for it.
 func born(*os.File) uint64 { return 0 }
+
+// alone is not known: there is no common call that tells who has a file open.
+func alone(*os.File) bool { return false }

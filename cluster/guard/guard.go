@@ -25,7 +25,7 @@ const (
 	OpSnapshot           // snapshot files
 	OpArchive            // history files
 	OpBlob               // payload files
-	OpPrepare            // log files made ahead of their use
+	OpPrepare            // log files before and after their use
 	OpWitness            // what tells later how much there was
 
 	lastRaftOp = OpStable

@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -181,7 +182,7 @@ func (s *Store) drop(f *file, blocks []*block, c *cull) (freed int, err error) {
 	s.replace(f, nil, left, c, useless)
 	err = f.close()
 	if s.dir != "" {
-		err = errors.Join(err, os.Remove(f.path), syncFolder(s.dir))
+		err = errors.Join(err, disk.DiscardAfter(f.path, func() error { return os.Remove(f.path) }), syncFolder(s.dir))
 	}
 	return freed, err
 }
@@ -275,15 +276,21 @@ func (s *Store) renew(f *file, blocks []*block, c *cull) (freed int, err error) 
 	if err != nil {
 		return 0, err
 	}
-	if s.dir != "" {
-		next.db.NoSync = false
-		if err = errors.Join(next.db.Sync(), os.Rename(next.path, f.path), syncFolder(s.dir)); err != nil {
-			return 0, err
+	succeed := func() error {
+		s.replace(f, next, left, c, useless)
+		return f.close()
+	}
+	if s.dir == "" {
+		return freed, succeed()
+	}
+	next.db.NoSync = false
+	return freed, disk.DiscardAfter(f.path, func() error {
+		if err := errors.Join(next.db.Sync(), os.Rename(next.path, f.path), syncFolder(s.dir)); err != nil {
+			return err
 		}
 		next.path = f.path
-	}
-	s.replace(f, next, left, c, useless)
-	return freed, f.close()
+		return succeed()
+	})
 }
 
 // renewSome writes what is left of the next blocks to a file.

@@ -397,7 +397,7 @@ func (s *Store) publish(f *file) error {
 	s.files = stay
 	s.mu.Unlock()
 	for _, f := range drop {
-		err := s.do(func() error { return s.fsys.Remove(s.path(f.id() + suffix)) })
+		err := s.do(func() error { return disk.Discard(s.fsys, s.path(f.id()+suffix)) })
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}

@@ -12,8 +12,16 @@ import (
 // A prefix goes only as far as holds and Options.KeepBytes allow: FirstIndex
 // tells how far. It is not made durable, so after a restart some of it may be
 // back. A suffix, and the whole log, are durably gone when it returns; after
-// the whole log has gone, any index may come next.
+// the whole log has gone, any index may come next. Appends do not wait for the
+// files of a prefix to go.
 func (l *Log) DeleteRange(min, max uint64) error {
+	if err := l.forget(min, max); err != nil {
+		return err
+	}
+	return l.retireUnused()
+}
+
+func (l *Log) forget(min, max uint64) error {
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
 	if l.failed != nil {
@@ -34,7 +42,7 @@ func (l *Log) DeleteRange(min, max uint64) error {
 	l.index.dropBefore(keep)
 	l.cache.dropBefore(keep)
 	l.mu.Unlock()
-	return l.retireUnusedLocked()
+	return nil
 }
 
 func (l *Log) cutLocked(from, first uint64) error {
@@ -47,7 +55,7 @@ func (l *Log) cutLocked(from, first uint64) error {
 	if err := l.appendLocked([]record{mark}); err != nil {
 		return fmt.Errorf("delete entries from %d: %w", from, err)
 	}
-	return l.retireUnusedLocked()
+	return nil
 }
 
 // Reset empties the log durably; the next entry has index next. It is for a
@@ -58,7 +66,7 @@ func (l *Log) Reset(next uint64) error {
 	if err := l.appendLocked([]record{{kind: typeRestart, index: next}}); err != nil {
 		return fmt.Errorf("reset log to %d: %w", next, err)
 	}
-	return l.retireUnusedLocked()
+	return l.retireUnused()
 }
 
 // keepFromLocked is the index from which on entries stay, when a prefix delete
@@ -85,24 +93,30 @@ func (l *Log) keepFromLocked(from uint64) uint64 {
 	return min(from, short)
 }
 
-// retireUnusedLocked gives up the segments in front that hold no entry.
-func (l *Log) retireUnusedLocked() error {
-	for {
-		l.mu.Lock()
-		oldest := l.segments[0]
-		unused := oldest != l.w.segment && (len(l.index.locs) == 0 || uint64(l.index.locs[0].segment) > oldest.number)
-		if unused {
-			l.segments = l.segments[1:]
+// retireUnused gives up the segments in front that hold no entry.
+func (l *Log) retireUnused() error {
+	l.rmu.Lock()
+	defer l.rmu.Unlock()
+	for l.stuck == nil {
+		oldest := l.takeUnused()
+		if oldest == nil {
+			break
 		}
-		l.mu.Unlock()
-		if !unused {
-			return nil
-		}
-		if err := l.guard.Do(guard.OpLog, func() error { return l.retire(oldest) }); err != nil {
-			l.failed = err
-			return err
-		}
+		l.stuck = l.guard.Do(guard.OpPrepare, func() error { return l.retire(oldest) })
 	}
+	return l.stuck
+}
+
+// takeUnused takes the oldest segment out of the log if it holds no entry and is not the last.
+func (l *Log) takeUnused() *segment {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.segments) < 2 || len(l.index.locs) > 0 && uint64(l.index.locs[0].segment) <= l.segments[0].number {
+		return nil
+	}
+	oldest := l.segments[0]
+	l.segments = l.segments[1:]
+	return oldest
 }
 
 // Hold keeps entries from being deleted as a prefix, for a reader that still

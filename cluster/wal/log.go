@@ -29,7 +29,7 @@ const (
 
 	// defaultCache serves peers that are a second or two behind, and apply,
 	// without a read.
-	defaultCache = 64 << 20
+	defaultCache = 8 << 20
 
 	// maxBuffer is the largest buffer kept between appends.
 	maxBuffer = 4 << 20
@@ -42,7 +42,7 @@ type Options struct {
 	NodeID       [16]byte // of the owner: files of another are refused
 	Group        uint32   // raft group
 	SegmentBytes int64    // size of a segment file; 64 MiB if 0
-	CacheBytes   int64    // newest entries kept in memory; 64 MiB if 0
+	CacheBytes   int64    // newest entries kept in memory; 8 MiB if 0
 	KeepBytes    int64    // of the log that a prefix delete leaves alone
 
 	// SnapshotIndex is the index of the newest snapshot that verifies: damage
@@ -81,7 +81,12 @@ type Log struct {
 	locs   []loc
 	failed error // the first error of writing, or ErrClosed
 
-	// What can be read. Changed under both locks, once it is durable.
+	// Retiring. rmu is held while the files of old segments go, which takes long; it is taken
+	// after wmu and before mu.
+	rmu   sync.Mutex
+	stuck error // of a file that did not go: none behind it may
+
+	// What can be read. Changed once it is durable.
 	mu       sync.RWMutex
 	index    index
 	cache    cache
@@ -214,7 +219,7 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 		}
 	}
 	if restarted {
-		return l.retireUnusedLocked()
+		return l.retireUnused()
 	}
 	return nil
 }
@@ -342,6 +347,8 @@ func (l *Log) Close() error {
 		err = l.appendLocked([]record{{kind: typeCleanStop, index: l.w.next}})
 	}
 	l.failed = ErrClosed
+	l.rmu.Lock()
+	defer l.rmu.Unlock()
 	return errors.Join(err, l.closeFiles())
 }
 

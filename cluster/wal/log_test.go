@@ -8,6 +8,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -328,4 +329,29 @@ func TestResetStartsAnew(t *testing.T) {
 	store(t, l, 500, 520, 2)
 	l, _ = open(t, fsys, testOptions)
 	checkAll(t, l, entries(500, 520, 2))
+}
+
+func TestAppendsDoNotWaitForTheFilesOfAPrefix(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := disk.Faulty(disk.Mem(), disk.Plan{})
+		l, _ := open(t, fsys, testOptions)
+		store(t, l, 1, 200, 1)
+		fsys.Add(disk.Rule{Ops: disk.OpRemove, Count: 1, Do: disk.Hang})
+		deleted := make(chan error, 1)
+		go func() { deleted <- l.DeleteRange(1, 150) }()
+		synctest.Wait()
+		if len(deleted) > 0 || !l.wmu.TryLock() {
+			t.Fatal("no file is removed, or the log is locked meanwhile")
+		}
+		l.wmu.Unlock()
+		store(t, l, 201, 300, 1)
+		fsys.Release()
+		if err := <-deleted; err != nil {
+			t.Fatal(err)
+		}
+		checkAll(t, l, entries(151, 300, 1))
+		closeLog(t, l)
+		l, report := open(t, fsys, testOptions)
+		checkAll(t, l, entries(report.First, 300, 1))
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 )
 
@@ -129,7 +130,7 @@ func (l *Log) retire(s *segment) error {
 
 func (l *Log) retireFile(name string, size int64) error {
 	if size != l.opts.SegmentBytes || l.spares.count() >= maxSpares {
-		if err := l.fsys.Remove(l.opts.path(name)); err != nil {
+		if err := disk.Discard(l.fsys, l.opts.path(name)); err != nil {
 			return fmt.Errorf("remove segment: %w", err)
 		}
 		return l.fsys.SyncDir(l.opts.Dir)
