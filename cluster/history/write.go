@@ -13,9 +13,14 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// flushAfter bounds how long an execution is in memory alone, so that a start has little to apply
-// again. A block is written when it is full, or then, and written anew while it grows.
-const flushAfter = time.Second
+const (
+	// flushAfter bounds how long an execution is in memory alone, so that a start has little to apply
+	// again. A block is written then, and written anew while it grows.
+	flushAfter = time.Second
+	// flushBlocks is how many full ones are written sooner. They share the two syncs of a transaction,
+	// for which those of the log may have to wait.
+	flushBlocks = 4
+)
 
 // write is the goroutine that alone fills blocks and writes them, until closing.
 func (s *Store) write() {
@@ -35,8 +40,8 @@ func (s *Store) write() {
 		s.form()
 		err := s.giveUp()
 		s.mu.Lock()
-		done := len(s.batches) > 1
-		all = all || s.full(s.last()) || s.asked > s.synced()
+		done := len(s.batches) > flushBlocks || s.waiting >= waitingMost/2 || s.unsaved >= waitingBytes/2
+		all = all || done && s.full(s.last()) || s.asked > s.synced()
 		waits := s.synced() < s.last().span.To
 		s.mu.Unlock()
 		if err == nil && (done || all) {
