@@ -3,10 +3,24 @@ package cluster
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
+)
+
+const (
+	// eagerFor is how long after a node has handed on a command or a read it is told of every commit.
+	eagerFor = time.Second
+	// tellEvery is the mean time between two commits that the others are told of, at the least: a
+	// message to each for each entry would take a lone caller a twentieth longer. Those of tellSpare
+	// may come at once after a pause.
+	tellEvery = 5 * time.Millisecond
+	tellSpare = 4 * tellEvery
 )
 
 // commits tells the other nodes how far is committed as soon as the leader knows: raft does so
@@ -18,6 +32,9 @@ type commits struct {
 
 	wake   chan struct{} // capacity 1
 	newest atomic.Pointer[peer.Commit]
+
+	mu    sync.Mutex
+	asked map[fsm.NodeID]time.Time // last, by each node that is eager
 }
 
 // reached notes that an entry of a term is committed. It is called on raft's goroutine. With more
@@ -29,23 +46,63 @@ func (c *commits) reached(index, term uint64) {
 	}
 }
 
+// noting makes a node eager whose message goes to a handler.
+func (c *commits) noting(h peer.Handler) peer.Handler {
+	return func(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
+		c.mu.Lock()
+		eager := time.Since(c.asked[from]) <= eagerFor
+		c.asked[from] = time.Now()
+		c.mu.Unlock()
+		if !eager {
+			poke(c.wake)
+		}
+		return h(ctx, from, b)
+	}
+}
+
+// eager gives the nodes that have asked for something of late.
+func (c *commits) eager() []fsm.NodeID {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.asked, func(_ fsm.NodeID, at time.Time) bool { return time.Since(at) > eagerFor })
+	return slices.Collect(maps.Keys(c.asked))
+}
+
 // run tells the others until ctx ends. What was not told yet when more is committed never is.
 func (c *commits) run(ctx context.Context) {
+	var all *peer.Commit       // what all were told last
+	var due time.Time          // when they may be again
+	var pause <-chan time.Time // until then, if they have missed something
 	for {
 		select {
 		case <-c.wake:
+		case <-pause:
+			pause = nil
 		case <-ctx.Done():
 			return
 		}
-		n := c.newest.Load()
-		w := out{make([]byte, 0, 32)}
-		w.num(n.Term)
-		w.num(n.Index)
-		w.num(n.Entry)
-		for _, id := range c.lead.members.others() {
-			if err := c.links.Cast(id, peer.Committed, w.b); err != nil {
-				c.log.Debug("commit not told", "peer", id, "err", err)
+		n, wait := c.newest.Load(), time.Until(due)
+		switch {
+		case n == all:
+		case wait <= 0:
+			all, due = n, time.Now().Add(max(wait, -tellSpare)+tellEvery)
+			c.tell(n, c.lead.members.others())
+		default:
+			if c.tell(n, c.eager()); pause == nil {
+				pause = time.After(wait)
 			}
+		}
+	}
+}
+
+func (c *commits) tell(n *peer.Commit, nodes []fsm.NodeID) {
+	w := out{make([]byte, 0, 32)}
+	w.num(n.Term)
+	w.num(n.Index)
+	w.num(n.Entry)
+	for _, id := range nodes {
+		if err := c.links.Cast(id, peer.Committed, w.b); err != nil {
+			c.log.Debug("commit not told", "peer", id, "err", err)
 		}
 	}
 }

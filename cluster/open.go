@@ -381,7 +381,7 @@ func (p *Parts) join() {
 		p.Leadership.seen(done)
 		p.Proposer.applied(done)
 	}
-	p.commits = &commits{links: p.Net, lead: p.Leadership, log: p.deps.Log, wake: make(chan struct{}, 1)}
+	p.commits = &commits{links: p.Net, lead: p.Leadership, log: p.deps.Log, wake: make(chan struct{}, 1), asked: map[fsm.NodeID]time.Time{}}
 	p.Replica.onCommit = p.commits.reached
 	p.Replica.onRestored, p.Replica.onMark = p.Proposer.restored, p.Digests.note
 	p.Replica.adrift = p.Leadership.Adrift

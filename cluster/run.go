@@ -36,7 +36,7 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	defer close(p.ended)
 	p.Proposer.stamper, p.Leadership.host = h.Stamper, h.Leader
 	p.Slots.host, p.Slots.local = h.SlotHost, h.Deliver
-	p.Net.HandleInline(peer.Propose, p.exchange.receive)
+	p.Net.HandleInline(peer.Propose, p.commits.noting(p.exchange.receive))
 	p.Net.HandleInline(peer.Confirm, p.Reads.serveConfirm)
 	p.Net.HandleInline(peer.Leader, p.Leadership.heard)
 	p.Net.HandleInline(peer.Slots, p.Slots.takeSlots)
@@ -48,7 +48,7 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	p.Net.HandleInline(peer.Pulse, p.Activity.hear)
 	p.Net.Handle(peer.Pulses, p.Activity.serve)
 	p.Net.HandleInline(peer.Digest, p.Digests.hear)
-	p.Net.Handle(peer.ReadIndex, p.Reads.serveIndex)
+	p.Net.Handle(peer.ReadIndex, p.commits.noting(p.Reads.serveIndex))
 	p.Net.Handle(peer.HandOver, p.Members.serveHandOver)
 	p.Net.Handle(peer.Join, p.admit)
 	p.Net.Handle(peer.History, p.History.serve)
