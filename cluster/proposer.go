@@ -183,7 +183,7 @@ func (p *Proposer) propose(c *fsm.Command, limit time.Time, done func(fsm.Outcom
 	if size > fsm.MaxCommandBytes {
 		return nil, &largeError{size}
 	}
-	const frame = 16 // the entry's own bytes around the command
+	const frame = 24 // the entry's own bytes around the command, and room to write its last field
 	enc := (&fsm.Entry{Commands: []*fsm.Command{c}}).AppendTo(make([]byte, 0, size+frame))
 	now := time.Now()
 	if longest := now.Add(maxPropose); limit.After(longest) {

@@ -258,6 +258,10 @@ func fit(text string, v any) error {
 	if text == "" {
 		text = "{}"
 	}
+	if raw, ok := v.(*json.RawMessage); ok { // the server has checked it
+		*raw = append((*raw)[:0], strings.TrimSpace(text)...)
+		return nil
+	}
 	err := json.Unmarshal([]byte(text), v)
 	var mismatch *json.UnmarshalTypeError
 	if errors.As(err, &mismatch) && mismatch.Field != "" {

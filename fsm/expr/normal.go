@@ -88,33 +88,43 @@ func Legible(doc string) string {
 // AppendAlike appends raw, which Check has accepted, so that two texts that mean the same
 // give the same bytes: without blanks, members by name, strings as Normal has them, and of
 // members with one name the last. Numbers keep their digits.
-func AppendAlike(dst, raw []byte) []byte {
-	raw = trim(raw)
+func AppendAlike(dst, raw []byte) []byte { return appendAlike(dst, unique(trim(raw))) }
+
+func appendAlike(dst, raw []byte) []byte {
 	switch KindOf(raw) {
 	case String:
 		return append(dst, Normal(raw)...)
 	case Array:
 		open := len(dst)
 		for el := range Elements(raw) {
-			dst = AppendAlike(append(dst, ','), el)
+			dst = appendAlike(append(dst, ','), el)
 		}
 		return closed(dst, open, '[', ']')
 	case Map:
-		m := membersOf(unique(raw))
-		order := make([]int, m.len())
-		names := make([]string, m.len())
-		for i, key := range m.keys {
-			order[i], names[i] = i, unquote(key)
-		}
-		slices.SortFunc(order, func(a, b int) int { return strings.Compare(names[a], names[b]) })
-		open := len(dst)
-		for _, i := range order {
-			dst = append(AppendString(append(dst, ','), names[i]), ':')
-			dst = AppendAlike(dst, m.vals[i])
-		}
-		return closed(dst, open, '{', '}')
+		return appendSorted(dst, raw)
 	}
 	return append(dst, raw...)
+}
+
+func appendSorted(dst, obj []byte) []byte {
+	type member struct {
+		name string
+		val  []byte
+	}
+	list := make([]member, 0, smallObject)
+	c, ok := open(obj, '{')
+	for ok {
+		var key, val []byte
+		if key, val, ok = c.next(); ok {
+			list = append(list, member{unquote(key), val})
+		}
+	}
+	slices.SortFunc(list, func(a, b member) int { return strings.Compare(a.name, b.name) })
+	from := len(dst)
+	for _, m := range list {
+		dst = appendAlike(append(AppendString(append(dst, ','), m.name), ':'), m.val)
+	}
+	return closed(dst, from, '{', '}')
 }
 
 // closed puts brackets around what follows open, each part of it behind a comma.

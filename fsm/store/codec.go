@@ -153,20 +153,27 @@ func (f *Codec) End() error {
 	return ErrVersion
 }
 
-func (f *Codec) key(tag int, kind uint64) { f.putUvarint(uint64(tag)<<1 | kind) }
-
-// putUvarint is binary.AppendUvarint in the form of which the compiler stores the length alone.
-func (f *Codec) putUvarint(v uint64) {
-	for ; v >= 0x80; v >>= 7 {
-		f.b = append(f.b, byte(v)|0x80)
+// begin writes the key of a field, and the number that is its value or its length.
+func (f *Codec) begin(tag int, kind, v uint64) {
+	const most = 2 + binary.MaxVarintLen64
+	n := len(f.b)
+	if cap(f.b)-n < most {
+		f.b = slices.Grow(f.b, most)
 	}
-	f.b = append(f.b, byte(v))
+	b, key := f.b[n:n+most], uint64(tag)<<1|kind
+	if key|v < 0x80 { // as most are
+		b[0], b[1] = byte(key), byte(v)
+		f.b = f.b[:n+2]
+		return
+	}
+	at := binary.PutUvarint(b, key)
+	at += binary.PutUvarint(b[at:], v)
+	f.b = f.b[:n+at]
 }
 
 func (f *Codec) putNum(tag int, v uint64) {
 	if v != 0 {
-		f.key(tag, wireNum)
-		f.putUvarint(v)
+		f.begin(tag, wireNum, v)
 	}
 }
 
@@ -265,8 +272,7 @@ func (f *Codec) Bytes(tag int, v *[]byte) {
 }
 
 func (f *Codec) put(tag int, v []byte) {
-	f.key(tag, wireBytes)
-	f.putUvarint(uint64(len(v)))
+	f.begin(tag, wireBytes, uint64(len(v)))
 	if f.form == measured {
 		f.omitted += len(v)
 		return
@@ -283,8 +289,7 @@ func Str[T ~string](f *Codec, tag int, v *T) {
 
 func str[T ~string](f *Codec, tag int, v *T) {
 	if !f.reading {
-		f.key(tag, wireBytes)
-		f.putUvarint(uint64(len(*v)))
+		f.begin(tag, wireBytes, uint64(len(*v)))
 		f.b = append(f.b, *v...)
 	} else if f.tag == tag {
 		last := &f.texts[tag%len(f.texts)]
@@ -360,7 +365,7 @@ func (f *Codec) Message(tag int, fields func(f *Codec)) {
 // Nested is a message whose errors are the caller's to judge.
 func (f *Codec) Nested(tag int, fields func(f *Codec)) error {
 	if !f.reading {
-		f.key(tag, wireBytes)
+		f.begin(tag, wireBytes, 0)
 		at, omitted := len(f.b), f.omitted
 		fields(f)
 		f.prefix(at, f.omitted-omitted)
@@ -380,13 +385,14 @@ func (f *Codec) Nested(tag int, fields func(f *Codec)) error {
 	return err
 }
 
-// prefix puts the length of what was written since at before it.
+// prefix puts the length of what was written since at before it, where there is room for one byte.
 func (f *Codec) prefix(at, omitted int) {
 	var size [binary.MaxVarintLen64]byte
 	n := binary.PutUvarint(size[:], uint64(len(f.b)-at+omitted))
-	f.b = append(f.b, size[:n]...)
-	copy(f.b[at+n:], f.b[at:len(f.b)-n])
-	copy(f.b[at:], size[:n])
+	if n > 1 {
+		f.b = slices.Insert(f.b, at, size[1:n]...)
+	}
+	f.b[at-1] = size[0]
 }
 
 // List is a field that repeats, once for each struct of s.
