@@ -84,8 +84,8 @@ type Config struct {
 	ProposeTimeout time.Duration // for callers without a deadline; 10 s
 
 	WALSegment   int64 // bytes of a log file; 64 MiB
-	WALCache     int64 // bytes of log kept in memory; 64 MiB
-	JournalBytes int64 // bytes of applied entries kept in memory; 64 MiB
+	WALCache     int64 // bytes of log kept in memory; 8 MiB
+	JournalBytes int64 // bytes of applied entries kept for readers that are behind; 64 MiB
 	WALKeep      int64 // bytes of log kept behind a snapshot; 1 GiB
 	SnapshotMin  int64 // bytes of log after which a snapshot is taken; 64 MiB
 	SnapshotMax  int64 // bytes of log after which one is taken at the latest; 1 GiB

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -13,10 +14,12 @@ import (
 const (
 	journalEntries = 65_536
 	journalBytes   = 64 << 20
+	// journalSpare is kept of what all have read, for a reader that begins with a View of a moment ago.
+	journalSpare = 2 << 20
 )
 
-// Journal keeps what was applied last, for readers on this node. Appending never
-// waits: a reader that is too slow is overtaken, and told.
+// Journal keeps what was applied last until the readers on this node have seen it. Appending
+// never waits: a reader that is too slow is overtaken, and told.
 type Journal struct {
 	mu   sync.Mutex
 	ring []record // from first, len used
@@ -28,6 +31,8 @@ type Journal struct {
 	floor uint64
 	epoch uint64        // raised by each reset
 	wake  chan struct{} // closed at the next append; nil while nobody waits
+	// cursors are those that were not overtaken, which is also how one ends that nobody reads any more.
+	cursors []*Cursor
 }
 
 type record struct {
@@ -44,8 +49,16 @@ func newJournal(floor uint64) *Journal {
 func (j *Journal) add(b fsm.Batch, size int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for j.used > 0 && (j.used == len(j.ring) || j.size+size > j.max) {
+	read := b.Index
+	j.cursors = slices.DeleteFunc(j.cursors, (*Cursor).lappedLocked)
+	for _, c := range j.cursors {
+		read = min(read, c.after)
+	}
+	for j.used > 0 {
 		old := &j.ring[j.head]
+		if j.used < len(j.ring) && j.size+size <= j.max && (old.batch.Index > read || j.size <= journalSpare) {
+			break
+		}
 		j.floor, j.size = old.batch.Index, j.size-old.bytes
 		*old = record{}
 		j.head = (j.head + 1) % len(j.ring)
@@ -82,7 +95,7 @@ func (j *Journal) From(index uint64) (*Cursor, error) {
 	if index <= j.floor {
 		return nil, fsm.ErrLapped
 	}
-	return &Cursor{j: j, epoch: j.epoch, after: index - 1}, nil
+	return j.cursorLocked(index - 1), nil
 }
 
 // Now gives a cursor over everything that is applied after the call.
@@ -93,7 +106,13 @@ func (j *Journal) Now() *Cursor {
 	if j.used > 0 {
 		last = j.ring[(j.head+j.used-1)%len(j.ring)].batch.Index
 	}
-	return &Cursor{j: j, epoch: j.epoch, after: last}
+	return j.cursorLocked(last)
+}
+
+func (j *Journal) cursorLocked(after uint64) *Cursor {
+	c := &Cursor{j: j, epoch: j.epoch, after: after}
+	j.cursors = append(j.cursors, c)
+	return c
 }
 
 // Cursor is one reader's place in a Journal. It has one user at a time.
@@ -123,7 +142,7 @@ func (c *Cursor) look() (fsm.Batch, bool, <-chan struct{}, error) {
 	j := c.j
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if c.epoch != j.epoch || c.after < j.floor {
+	if c.lappedLocked() {
 		return fsm.Batch{}, false, nil, fsm.ErrLapped
 	}
 	i := j.searchLocked(c.after)
@@ -137,6 +156,8 @@ func (c *Cursor) look() (fsm.Batch, bool, <-chan struct{}, error) {
 	}
 	return fsm.Batch{}, false, j.wake, nil
 }
+
+func (c *Cursor) lappedLocked() bool { return c.epoch != c.j.epoch || c.after < c.j.floor }
 
 // searchLocked finds the first entry behind an index.
 func (j *Journal) searchLocked(after uint64) int {

@@ -59,11 +59,11 @@ type Options struct {
 // opened again finds as it was.
 func Memory() disk.FS { return disk.Mem() }
 
-// What a node keeps in memory of its log, and of what it applied last, is a sixteenth of its
-// memory each, within these bounds.
+// What a node keeps of what it applied last, for readers that are behind, is a sixteenth of its
+// memory at most, within these bounds.
 const (
-	leastCache = 4 << 20
-	mostCache  = 24 << 20
+	leastJournal = 4 << 20
+	mostJournal  = 64 << 20
 )
 
 // quickSegment is the size of a log file of a quick node: small enough to open at once.
@@ -308,8 +308,7 @@ func clusterConfig(cfg Config, opts Options, ln net.Listener) cluster.Config {
 		c.WALSegment = quickSegment
 	}
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
-		part := min(max(limit/16, leastCache), mostCache)
-		c.WALCache, c.JournalBytes = part, part
+		c.JournalBytes = min(max(limit/16, leastJournal), mostJournal)
 	}
 	return c
 }
