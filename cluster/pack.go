@@ -28,7 +28,7 @@ func (r *Replica) pack(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		step := fsm.PackStep{Now: time.Since(begun).Milliseconds(), Most: packStep, Idle: load.idle(r.work.Load(), indexShare)}
+		step := fsm.PackStep{Now: time.Since(begun).Milliseconds(), Most: packStep, Idle: load.idle(r, indexShare)}
 		if !r.spill.Failing() {
 			step.Spill = r.spill.Later
 		}
@@ -57,15 +57,16 @@ func (r *Replica) pack(ctx context.Context) {
 // applyLoad tells whether entries leave time for what can wait.
 type applyLoad struct {
 	at    time.Time
-	work  int64
+	busy  int64
 	light bool
 }
 
-// idle reports whether they took less than a share of the time. Replica.work falls with each snapshot.
-func (l *applyLoad) idle(work int64, share float64) bool {
+// idle reports whether they took less than a share of the time.
+func (l *applyLoad) idle(r *Replica, share float64) bool {
 	if passed := time.Since(l.at); passed >= packEvery/2 {
-		l.light = work >= l.work && float64(work-l.work) < share*float64(passed)
-		l.at, l.work = time.Now(), work
+		busy := r.busy.Load()
+		l.light = float64(busy-l.busy) < share*float64(passed)
+		l.at, l.busy = time.Now(), busy
 	}
 	return l.light
 }

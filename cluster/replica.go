@@ -24,8 +24,8 @@ const (
 	// viewEvery is the mean time between two Views that readers ask for, at the least: each
 	// costs a copy of every record that is changed after it. Those of viewSpare may come at
 	// once after a pause, so that who does one thing after the other does not wait.
-	viewEvery = 2 * time.Millisecond
-	viewSpare = 8 * viewEvery
+	viewEvery = 500 * time.Microsecond
+	viewSpare = 32 * viewEvery
 	// maxWaiters bounds the reads that wait for an index.
 	maxWaiters = 16_384
 )
@@ -56,6 +56,7 @@ type Replica struct {
 	sinceSnap   atomic.Int64  // bytes of log since the last snapshot
 	entries     atomic.Int64  // entries since the last snapshot
 	work        atomic.Int64  // nanoseconds that these took to apply: about what a start would need
+	busy        atomic.Int64  // nanoseconds that all entries took since the start
 	meanBytes   atomic.Int64  // of an entry, smoothed
 	dead        atomic.Bool
 	hurry       atomic.Bool     // a snapshot that is being written is to be given up
@@ -168,7 +169,7 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	}
 	now := r.state.Now()
 	r.mu.Unlock()
-	r.work.Add(int64(time.Since(begun)))
+	r.worked(time.Since(begun))
 	for _, l := range logs {
 		if l.Type == raft.LogConfiguration {
 			r.onConfig(l.Index, raft.DecodeConfiguration(l.Data))
@@ -187,6 +188,11 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	return answers
 }
 
+func (r *Replica) worked(d time.Duration) {
+	r.work.Add(int64(d))
+	r.busy.Add(int64(d))
+}
+
 // one applies one command entry.
 func (r *Replica) one(l *raft.Log) (done landed, err error) {
 	env, e, err := openEnvelope(l.Index, l.Term, l.Data)
@@ -203,7 +209,8 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 	}()
 	begun := time.Now()
 	applied := r.state.Apply(l.Index, e)
-	r.took.Observe(time.Since(begun))
+	took := time.Since(begun)
+	r.took.Observe(took)
 	r.history.take(l.Index, applied)
 	applied.Left = nil // the journal would keep them in memory
 	r.version.Store(uint32(r.state.Version()))
@@ -211,7 +218,8 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 	r.sinceSnap.Add(int64(size))
 	r.entries.Add(1)
 	r.meanBytes.Store((r.meanBytes.Load()*15 + int64(size)) / 16)
-	r.journal.add(fsm.Batch{Index: l.Index, Term: l.Term, Time: r.state.Now(), Applied: applied}, appliedBytes(size, applied))
+	batch := fsm.Batch{Index: l.Index, Term: l.Term, Time: r.state.Now(), Took: fsm.Micros(took.Microseconds()), Applied: applied}
+	r.journal.add(batch, appliedBytes(size, applied))
 	return landed{index: l.Index, term: l.Term, nonce: env.nonce, origins: env.origins, results: applied.Results,
 		applied: applied}, nil
 }
@@ -219,9 +227,12 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 // appliedBytes estimates what an applied entry takes in memory.
 func appliedBytes(entry int, a *fsm.Applied) int {
 	const each = 192 // an event, result or grant without its payload
-	n := entry + each*(1+len(a.Events)+len(a.Results)+len(a.Grants))
+	n := entry + each*(1+len(a.Events)+len(a.Results)+len(a.Grants)+len(a.Ends))
 	for i := range a.Grants {
 		n += len(a.Grants[i].Input)
+	}
+	for i := range a.Ends {
+		n += a.Ends[i].Size()
 	}
 	for i := range a.Events {
 		if told := a.Events[i].Told; told != nil {

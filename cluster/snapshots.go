@@ -73,7 +73,7 @@ func (s *Snapshots) Run(ctx context.Context) error {
 			continue
 		}
 		r := s.reckon(now.Sub(last))
-		r.idle = load.idle(int64(r.replay), quietShare)
+		r.idle = load.idle(s.replica, quietShare)
 		why := r.due()
 		if why == "" {
 			continue

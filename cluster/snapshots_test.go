@@ -35,3 +35,30 @@ func TestSnapshotIsDueByTheTimeThatAStartWouldTake(t *testing.T) {
 		}
 	}
 }
+
+// What a start would apply falls with each snapshot, which must not look like a pause.
+func TestEntriesThatWereAppliedBesideASnapshotCountAsLoad(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		defer c.stopAll()
+		n := c.leader()
+		c.mustPropose(n, "type")
+		r := n.p.Replica
+		var load applyLoad
+		applyFor := func(d time.Duration) {
+			time.Sleep(d)
+			r.worked(d)
+		}
+		applyFor(time.Second)
+		load.idle(r, quietShare)
+		if err := n.p.Snapshots.Take(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if applyFor(time.Second); load.idle(r, quietShare) {
+			t.Error("a node that has done nothing but apply entries is idle")
+		}
+		if time.Sleep(time.Second); !load.idle(r, quietShare) {
+			t.Error("a node that has applied nothing is not idle")
+		}
+	})
+}

@@ -42,6 +42,7 @@ func (s *State) work(e *Entry) {
 	s.out.Spent = MaxEntrySteps - s.scratch.left
 	before := s.scratch.work
 	s.runAgenda()
+	s.out.Worked = int(min(e.Work, MaxWork)) - s.scratch.work
 	s.dismiss(s.out.Spent + before - s.scratch.work)
 	s.dispatch(e.Offers)
 }

@@ -121,8 +121,10 @@ type Applied struct {
 	Results []Result // one for each command, in order
 	Events  []Event
 	Grants  []Leased
+	Ends    []End // of the executions that have ended, those whose output is at hand
 	Unused  []Offer
 	Spent   int          // of MaxEntrySteps, by the commands
+	Worked  int          // of Entry.Work, by timers and the agenda
 	Expired int          // leases whose workers were silent for too long
 	Members bool         // the members of the cluster have changed
 	Ready   []QueueReady // queues whose number of ready tasks changed
@@ -182,6 +184,7 @@ type Batch struct {
 	Index   uint64
 	Term    uint64
 	Time    Millis
+	Took    Micros // to apply, on this node; 0 when nobody has measured
 	Applied *Applied
 }
 

@@ -112,6 +112,29 @@ func (s *State) closeAfter(e *execution) {
 	s.swept(e)
 }
 
+// End is how an execution has ended, so that who waits for it takes no View.
+type End struct {
+	Exec   ExecID
+	Status Status
+	Reason string
+	output Data
+	masked []string
+}
+
+// Output is that of the execution as readers see it. It is read only.
+func (e *End) Output() []byte { return maskedBy(e.output.bytes(), e.masked) }
+
+// Size is the number of bytes of payload that it holds.
+func (e *End) Size() int { return e.output.size() }
+
+// noteEnd tells of an execution that the entry has ended, unless its output has to be put together,
+// or may be in a file.
+func (s *State) noteEnd(e *execution) {
+	if e.endIndex == s.index && e.status.Terminal() && !e.gone && e.output.kind <= dataRaw && e.output.size() <= largePayload {
+		s.out.Ends = append(s.out.Ends, End{Exec: e.id, Status: e.status, Reason: e.reason, output: e.output, masked: s.planOf(e).Masked})
+	}
+}
+
 func endKind(status Status) EventKind {
 	switch status {
 	case Completed:

@@ -89,7 +89,7 @@ func New(incarnation uint8) *State {
 func Blank(incarnation uint8) *State {
 	s := &State{log: &store.Log{}, queueIDs: map[Queue]queueID{}, planIDs: map[Digest]planID{}, publishedIDs: map[Digest]uint64{}}
 	s.tables = newTables(s.log)
-	s.tasks.Settled = s.noteOpen
+	s.tasks.Settled, s.executions.Settled = s.noteOpen, s.noteEnd
 	s.packBy(packing)
 	s.incarnation, s.version = incarnation, Version1
 	return s

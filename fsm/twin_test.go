@@ -108,6 +108,12 @@ func (w *twin) apply(e *Entry) *Applied {
 	if w.blind {
 		return out
 	}
+	for _, end := range out.Ends {
+		x, _ := View{w.a}.Execution(end.Exec)
+		if !x.Status.Terminal() || x.Status != end.Status || x.Reason != end.Reason || !slices.Equal(x.Output, end.Output()) {
+			w.t.Fatalf("index %d: the entry tells of the end %+v, and readers see %+v", w.index, end, x)
+		}
+	}
 	if err := w.a.Verify(Touched); err != nil {
 		w.t.Fatalf("index %d: %v", w.index, err)
 	}

@@ -81,8 +81,10 @@ func (v View) Execution(id ExecID) (ExecutionInfo, bool) {
 // masked is a payload as readers see it: in one spelling, also what version 1 has kept in
 // another, and without the values that the definition hides.
 func (v View) masked(e *execution, payload []byte) []byte {
-	return expr.Mask(expr.Normal(payload), v.s().planOf(e).Masked)
+	return maskedBy(payload, v.s().planOf(e).Masked)
 }
+
+func maskedBy(payload []byte, names []string) []byte { return expr.Mask(expr.Normal(payload), names) }
 
 // summary is an execution without its payloads.
 func (v View) summary(e *execution) ExecutionInfo {

@@ -149,7 +149,7 @@ func (ss *session) start(ctx context.Context, st *apiv1.SessionStart) {
 // watch answers call when the execution has ended.
 // The execution ran at index since; 0 when that is not known.
 func (ss *session) watch(ctx context.Context, call uint64, id fsm.ExecID, since uint64) {
-	w := &waiter{exec: id}
+	w := &waiter{exec: id, brief: true}
 	w.ended = func(x *fsm.ExecutionInfo, at fsm.Position) {
 		ss.mu.Lock()
 		delete(ss.waiting, w)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -80,6 +81,8 @@ func (r *recentEnds) runs(id fsm.ExecID, since uint64) bool {
 // waiter is told once when its execution has ended.
 type waiter struct {
 	exec fsm.ExecID
+	// brief says that status, reason and output are all that it needs.
+	brief bool
 	// ended is called at most once, by any goroutine, and does not block.
 	ended func(x *fsm.ExecutionInfo, at fsm.Position)
 }
@@ -211,7 +214,7 @@ func (ws *waiters) follow(ctx context.Context, open func() (Events, error)) erro
 			return err
 		}
 		ws.watchers.tell(&b)
-		if ids := ws.endedIn(&b); len(ids) > 0 {
+		if ids := ws.tellEnds(&b, v.Incarnation(), ws.endedIn(&b)); len(ids) > 0 {
 			if err := ws.wake(ctx, b.Index, ids); err != nil {
 				return err
 			}
@@ -237,6 +240,23 @@ func (ws *waiters) endedIn(b *fsm.Batch) []fsm.ExecID {
 	return ids
 }
 
+// tellEnds tells those who need no more than the entry says, and gives the ids that are still waited
+// for. A view would wait for the next entry, and have that copy each record which it changes.
+func (ws *waiters) tellEnds(b *fsm.Batch, incarnation uint8, ids []fsm.ExecID) []fsm.ExecID {
+	if len(ids) == 0 {
+		return nil
+	}
+	at := fsm.Position{Incarnation: incarnation, Index: b.Index}
+	for _, end := range b.Applied.Ends {
+		for _, w := range ws.take(end.Exec, true) {
+			w.ended(&fsm.ExecutionInfo{ID: end.Exec, Status: end.Status, Reason: end.Reason, Output: end.Output()}, at)
+		}
+	}
+	ws.mu.Lock()
+	defer ws.mu.Unlock()
+	return slices.DeleteFunc(ids, func(id fsm.ExecID) bool { return ws.by[id] == nil })
+}
+
 // wake tells those who wait for ids, from a view at or after index.
 func (ws *waiters) wake(ctx context.Context, index uint64, ids []fsm.ExecID) error {
 	v, err := ws.viewAt(ctx, index)
@@ -249,17 +269,21 @@ func (ws *waiters) wake(ctx context.Context, index uint64, ids []fsm.ExecID) err
 		if !ok || !x.Status.Terminal() {
 			continue
 		}
-		for _, w := range ws.take(id) {
+		for _, w := range ws.take(id, false) {
 			w.ended(&x, at)
 		}
 	}
 	return nil
 }
 
-func (ws *waiters) take(id fsm.ExecID) []*waiter {
+// take takes out those who wait for an execution; with brief only if all of them are.
+func (ws *waiters) take(id fsm.ExecID, brief bool) []*waiter {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	list := ws.by[id]
+	if brief && slices.ContainsFunc(list, func(w *waiter) bool { return !w.brief }) {
+		return nil
+	}
 	delete(ws.by, id)
 	ws.size -= len(list)
 	return list
@@ -279,7 +303,7 @@ func (ws *waiters) recheck(v fsm.View) {
 	at := position(v)
 	for _, id := range ids {
 		if x, ok := v.Execution(id); ok && x.Status.Terminal() {
-			for _, w := range ws.take(id) {
+			for _, w := range ws.take(id, false) {
 				w.ended(&x, at)
 			}
 		}

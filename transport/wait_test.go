@@ -129,3 +129,33 @@ func TestTooManyWaitersAreRefused(t *testing.T) {
 		t.Errorf("got %v, want overloaded", err)
 	}
 }
+
+func TestOnlyWhoNeedsMoreThanAnEntryTellsWaitsForAView(t *testing.T) {
+	m := newMachine()
+	ws := newWaiters(m, nil)
+	told := map[string]string{}
+	var ids []fsm.ExecID
+	a := &fsm.Applied{}
+	for name, c := range map[string]struct {
+		more  string
+		brief bool
+	}{"plain": {"", true}, "whole": {"", false}, "masked": {`"maskedFields":["pin"],`, true}} {
+		m.mu.Lock()
+		out := m.entryLocked(&fsm.Entry{Commands: []*fsm.Command{{Body: &fsm.StartExecution{Definition: []byte(`{"name":"w","version":1,"schemaVersion":2,` +
+			c.more + `"outputParameters":{"pin":1},"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`)}}}})
+		m.mu.Unlock()
+		id := out.Results[0].Exec
+		ids, a.Ends = append(ids, id), append(a.Ends, out.Ends...)
+		w := &waiter{exec: id, brief: c.brief, ended: func(x *fsm.ExecutionInfo, _ fsm.Position) { told[name] = string(x.Output) }}
+		if _, _, err := ws.add(w, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	ids = ws.tellEnds(&fsm.Batch{Applied: a}, 0, ids)
+	if len(ids) != 1 || len(told) != 2 || told["plain"] != `{"pin":1}` || told["masked"] != `{"pin":"***"}` {
+		t.Errorf("without a view: got %v, and %d wait; want all but the whole one", told, len(ids))
+	}
+	if err := ws.wake(t.Context(), 0, ids); err != nil || told["whole"] != `{"pin":1}` || ws.size != 0 {
+		t.Errorf("with a view: got %v, %v, and %d wait", told, err, ws.size)
+	}
+}
