@@ -20,6 +20,7 @@ type spacing struct {
 	last     time.Time     // when the newest entry was made
 	commands float64       // of an entry, in the mean
 	commit   time.Duration // from making an entry to applying it, in the mean
+	behind   bool          // timers or the agenda are left over, so entries have enough to do as they are
 }
 
 func (s *spacing) made(commands int, now time.Time) {
@@ -34,7 +35,7 @@ func (s *spacing) applied(took time.Duration) {
 
 // wait is how much longer an entry that has room for more should wait, with some under way.
 func (s *spacing) wait(flying int, now time.Time) time.Duration {
-	if s.commands < crowd {
+	if s.commands < crowd || s.behind {
 		return 0
 	}
 	return max(0, min(s.commit*3/2, maxSpacing)*time.Duration(1+flying)-now.Sub(s.last))

@@ -470,3 +470,21 @@ func BenchmarkStamp(b *testing.B) {
 		b.StartTimer()
 	}
 }
+
+func TestWorkTakesHalfOfTheTimeOnAnyMachine(t *testing.T) {
+	const between = 8 * time.Millisecond
+	for _, unit := range []fsm.Micros{4, 10} {
+		b, mono := leadingBooks(), time.Unix(1, 0)
+		var took fsm.Micros
+		for range 100 {
+			mono = mono.Add(between)
+			st, _ := b.stamp([]*fsm.Command{{Body: &fsm.ReturnLease{}}}, 9, 0, mono)
+			took = fsm.Micros(st.Work) * unit
+			b.measure(fsm.Batch{Took: took, Applied: &fsm.Applied{Worked: int(st.Work)}})
+			b.measure(fsm.Batch{Took: 1000, Applied: &fsm.Applied{Worked: 1}}) // says nothing
+		}
+		if got := (time.Duration(took) * time.Microsecond).Round(time.Millisecond / 10); got != between/2 {
+			t.Errorf("with %d µs a unit an entry works for %v, want %v", unit, got, between/2)
+		}
+	}
+}

@@ -115,11 +115,13 @@ const (
 const (
 	// workLeast is what any entry may do, and workMost what one may while there are commands: some
 	// milliseconds.
-	workLeast = 256
+	workLeast = 128
 	workMost  = 2_048
 	// workMilli is what takes half a millisecond on a small machine, as timers of executions that
-	// have rested. With more, each entry would make the next one longer.
-	workMilli = 25
+	// have rested. With more, each entry would make the next one longer. It holds until a node has
+	// measured its own, over about workMemory entries.
+	workMilli  = 25
+	workMemory = 8
 	// quietAfter is how long no entry had commands when those without may do all they can.
 	quietAfter = time.Second
 )

@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -22,6 +23,8 @@ type pacing struct {
 	last  time.Time // tick for a timer
 	busy  time.Time // the last entry with commands, zero if none
 	entry time.Time // the last one of all
+	// milli is workMilli as this node has measured it, 0 before it had much to do.
+	milli float64
 }
 
 func (p *pacing) observe(nextDue fsm.Millis, hints []fsm.Queue, more bool) {
@@ -42,7 +45,20 @@ func (p *pacing) work(commands int, mono time.Time) uint32 {
 	case left(p.busy, quietAfter, mono) == 0:
 		return fsm.MaxWork
 	}
-	return uint32(max(workLeast, min(workMost, workMilli*since.Milliseconds())))
+	return uint32(max(workLeast, min(workMost, cmp.Or(p.milli, workMilli)*float64(since)/float64(time.Millisecond))))
+}
+
+// measure learns how quick this node is from an entry that had much to do in the background.
+func (b *books) measure(batch fsm.Batch) {
+	a := batch.Applied
+	if batch.Took <= 0 || a.Worked < workLeast {
+		return
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	const halfMilli = 500
+	was, now := cmp.Or(b.time.milli, workMilli), float64(a.Worked+a.Spent)*halfMilli/float64(batch.Took)
+	b.time.milli = was + (now-was)/workMemory
 }
 
 // stamped notes that an entry goes out at now, and reports whether it is the first

@@ -124,6 +124,7 @@ func (s *Scheduler) rebuild(v fsm.View, missed bool) {
 // Observe takes in one applied entry. Run calls it for each, in order; others only in
 // tests that have no journal.
 func (s *Scheduler) Observe(b fsm.Batch) {
+	s.books.measure(b)
 	leading, notes := s.books.observe(b.Index, b.Applied)
 	s.host.observe(b, leading)
 	if leading {

@@ -144,11 +144,19 @@ const warmUp = 2 * time.Second
 
 // load is one load by the SDK, which keeps a number of executions in flight.
 func (b *Bench) load(ctx context.Context, inFlight int) (Load, error) {
+	return b.loadWhile(ctx, inFlight, b.seconds)
+}
+
+// seconds is how long a load usually lasts.
+func (b *Bench) seconds(ctx context.Context) { wait(ctx, time.Duration(b.Seconds)*time.Second) }
+
+// loadWhile is load for as long as lasts takes.
+func (b *Bench) loadWhile(ctx context.Context, inFlight int, lasts func(context.Context)) (Load, error) {
 	s, err := b.client.Session(ctx)
 	if err != nil {
 		return Load{}, err
 	}
-	l, err := b.run(ctx, "", inFlight, func(ctx context.Context) error {
+	l, err := b.runWhile(ctx, "", inFlight, lasts, func(ctx context.Context) error {
 		_, err := carry(ctx, s, "bench", input())
 		return err
 	})
@@ -158,6 +166,10 @@ func (b *Bench) load(ctx context.Context, inFlight int) (Load, error) {
 // run keeps a number of executions in flight and measures while it lasts. The profiles of the
 // nodes are named after it.
 func (b *Bench) run(ctx context.Context, name string, inFlight int, one func(context.Context) error) (Load, error) {
+	return b.runWhile(ctx, name, inFlight, b.seconds, one)
+}
+
+func (b *Bench) runWhile(ctx context.Context, name string, inFlight int, lasts func(context.Context), one func(context.Context) error) (Load, error) {
 	var measuring atomic.Bool
 	var mu sync.Mutex
 	var took []time.Duration
@@ -185,7 +197,7 @@ func (b *Bench) run(ctx context.Context, name string, inFlight int, one func(con
 	before, began := b.meter(), time.Now()
 	measuring.Store(true)
 	profiled := b.profileNodes(ctx, name+strconv.Itoa(inFlight))
-	wait(ctx, time.Duration(b.Seconds)*time.Second)
+	lasts(ctx)
 	measuring.Store(false)
 	after, elapsed := b.meter(), time.Since(began)
 	stop()

@@ -19,7 +19,7 @@ type Timers struct {
 	Alone       float64 `json:"steps_per_second_alone"`
 }
 
-// timers arms timers for one moment and measures from then on, with a load beside them.
+// timers arms timers for one moment and measures from then on, with a load beside them until the last has fired.
 func (b *Bench) timers(ctx context.Context, out *Figures) error {
 	if b.Timers == 0 {
 		return nil
@@ -42,21 +42,19 @@ func (b *Bench) timers(ctx context.Context, out *Figures) error {
 		return errors.New("the timers were over before all of them were armed: ask for fewer")
 	}
 	wait(ctx, time.Until(at.Add(-warmUp)))
-	fired := make(chan error, 1)
 	var took time.Duration
-	go func() {
-		wait(ctx, time.Until(at))
+	var counting error
+	beside, err := b.loadWhile(ctx, usualLoad, func(ctx context.Context) {
 		for {
-			n, err := b.running(ctx)
-			if took = time.Since(at); err != nil || n <= before+2*usualLoad { // those beside them, as a view of a moment ago may show them
-				fired <- err
+			var n float64
+			n, counting = b.running(ctx)
+			if took = time.Since(at); counting != nil || n <= before+2*usualLoad { // those beside them, as a view of a moment ago may show them
 				return
 			}
 			wait(ctx, 250*time.Millisecond)
 		}
-	}()
-	beside, err := b.load(ctx, usualLoad)
-	if err := errors.Join(err, <-fired); err != nil {
+	})
+	if err := errors.Join(err, counting); err != nil {
 		return err
 	}
 	out.Timers = &Timers{Count: b.Timers, Seconds: took.Seconds(), StepsPerSec: beside.StepsPerSec, Alone: alone.StepsPerSec}
