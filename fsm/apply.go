@@ -54,6 +54,7 @@ func (s *State) begin(index uint64, e *Entry) {
 	s.scratch.executions, s.scratch.leases, s.scratch.skips, s.scratch.jobBytes = 0, 0, 0, 0
 	s.scratch.work = int(min(e.Work, MaxWork))
 	s.scratch.left = MaxEntrySteps
+	s.scratch.answers.at, s.scratch.answers.index = s.now, index
 	s.Begin()
 	for _, q := range e.Seen {
 		s.markSeen(q)
@@ -106,6 +107,7 @@ func (s *State) finish() *Applied {
 	s.note()
 	s.noteTouched()
 	s.dropOpen()
+	s.keepAnswers()
 	s.Settle()
 	if out.NextDue = s.nextWork(); out.NextDue != 0 {
 		out.DueHints = s.dueHints()

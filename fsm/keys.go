@@ -121,13 +121,17 @@ func requestFields(f *store.Codec, k *RequestID, a *answer) {
 	store.Num(f, 3, &a.index)
 	execID(f, 4, &a.exec)
 	x := a.more()
+	x.fields(f)
+	if f.Reading() {
+		a.setMore(x)
+	}
+}
+
+func (x *answerRest) fields(f *store.Codec) {
 	taskID(f, 5, &x.task)
 	store.Num(f, 6, &x.version)
 	f.Flag(7, &x.ignored)
 	f.Bytes(8, &x.refused)
-	if f.Reading() {
-		a.setMore(x)
-	}
 }
 
 func compareRequestAge(a, b requestAge) int { return cmp.Compare(a.n, b.n) }

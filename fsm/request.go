@@ -1,6 +1,6 @@
 package fsm
 
-import "github.com/pawlhq/pawl/fsm/store"
+import "slices"
 
 // Requests are remembered so that a call whose answer was lost can be made again.
 const (
@@ -49,29 +49,30 @@ func (a *answer) setMore(x answerRest) {
 	}
 }
 
-// answered is a row of answers. They are numbered as they come, so that the table changes at its two
-// ends only: ordered by their ids, which are random, each would copy a leaf that a View has.
-type answered struct {
-	id RequestID
-	at Millis
-	answer
-}
-
-func answeredFields(f *store.Codec, n *uint64, a *answered) {
-	requestFields(f, &a.id, &a.answer)
-	store.Num(f, 9, n)
-	store.Signed(f, 10, &a.at)
-}
-
 // answerTo finds what a request was told.
 func (s *State) answerTo(id RequestID) (answer, bool) {
-	if low, ok := s.requestIDs[id]; ok {
-		n := s.nextRequest - uint64(uint32(s.nextRequest)-low)
-		if a, ok := s.answers.Get(n); ok && a.id == id {
-			return a.answer, true
+	if low, ok := s.requestIDs.byHash[hashOfID(id)]; ok {
+		if a, ok := s.answerAt(low, id); ok {
+			return a, true
 		}
 	}
+	if low, ok := s.requestIDs.others[id]; ok {
+		return s.answerAt(low, id)
+	}
 	return s.requests.Get(id)
+}
+
+// answerAt gives the answer whose number has a low half, if that is to a request.
+func (s *State) answerAt(low uint32, id RequestID) (answer, bool) {
+	behind := int(uint32(s.nextRequest) - low)
+	if behind < s.scratch.answers.len() {
+		return s.scratch.answers.find(behind, id)
+	}
+	n := s.nextRequest - uint64(behind)
+	for last, list := range s.answers.From(n) {
+		return list.find(int(last-n), id)
+	}
+	return answer{}, false
 }
 
 // contentOf is the same for two spellings of one request.
@@ -122,11 +123,17 @@ func (s *State) remember(c *Command, res Result) {
 		s.requestAges.Put(requestAge{n: s.nextRequest, at: s.now}, c.RequestID)
 		return
 	}
-	s.answers.Put(s.nextRequest, answered{id: c.RequestID, at: s.now, answer: a})
-	if s.requestIDs == nil {
-		s.requestIDs = map[RequestID]uint32{}
+	s.scratch.answers.add(c.RequestID, a)
+	s.requestIDs.add(c.RequestID, s.nextRequest)
+}
+
+// keepAnswers makes a row of those that the entry has given.
+func (s *State) keepAnswers() {
+	if list := s.scratch.answers; list.len() > 0 {
+		list.ids, list.rest = slices.Clone(list.ids), slices.Clone(list.rest)
+		s.answers.Put(s.nextRequest, list)
 	}
-	s.requestIDs[c.RequestID] = uint32(s.nextRequest)
+	s.scratch.answers.cut(0, 0)
 }
 
 // requestAge orders the requests of before Version6 by when they were answered.
@@ -138,26 +145,36 @@ type requestAge struct {
 // expireRequests forgets answers that are old or too many. It runs behind no savepoint: requestIDs
 // could not be put back.
 func (s *State) expireRequests(commands int) {
-	for range 2*commands + expireSpare {
-		if !s.answerExpires() {
-			return
-		}
+	for left := 2*commands + expireSpare; left > 0 && s.answerExpires(); {
 		if k, id, ok := s.requestAges.Min(); ok {
 			s.requestAges.Drop(k)
 			s.requests.Drop(id)
+			left--
 			continue
 		}
-		n, a, _ := s.answers.Min()
-		s.answers.Drop(n)
-		if delete(s.requestIDs, a.id); s.answers.Len() == 0 {
-			s.requestIDs = nil // a map never shrinks
+		last, list, _ := s.answers.Min()
+		s.answers.Drop(last)
+		for n, id := range list.numbered(last) {
+			s.requestIDs.remove(id, n)
+		}
+		if left -= list.len(); s.answers.Len() == 0 {
+			s.requestIDs = requestIndex{} // a map never shrinks
 		}
 	}
 }
 
+// remembered is the number of answers, between two entries.
+func (s *State) remembered() int {
+	n := s.requests.Len()
+	if last, list, ok := s.answers.Min(); ok {
+		n += list.len() + int(s.nextRequest-last)
+	}
+	return n
+}
+
 // answerExpires says whether the oldest answer is to be forgotten.
 func (s *State) answerExpires() bool {
-	if s.requests.Len()+s.answers.Len() > maxRequests {
+	if s.remembered() > maxRequests {
 		return true
 	}
 	if k, _, ok := s.requestAges.Min(); ok {

@@ -98,9 +98,11 @@ func (s *State) deriveLookups() {
 		}
 		s.planIDs[store.HashRow(p.source.raw)] = id
 	}
-	s.requestIDs = make(map[RequestID]uint32, s.answers.Len())
-	for n, a := range s.answers.All() {
-		s.requestIDs[a.id] = uint32(n)
+	s.requestIDs = requestIndex{make(map[uint32]uint32, min(s.remembered(), maxRequests)), map[RequestID]uint32{}}
+	for last, list := range s.answers.All() {
+		for n, id := range list.numbered(last) {
+			s.requestIDs.add(id, n)
+		}
 	}
 	for n, m := range s.published.All() {
 		if !m.own {

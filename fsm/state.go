@@ -19,8 +19,7 @@ type State struct {
 	planIDs  map[Digest]planID
 	// publishedIDs are the numbers of messages by event and id.
 	publishedIDs map[Digest]uint64
-	// requestIDs are the low halves of the numbers of answers: far fewer are kept than those tell apart.
-	requestIDs map[RequestID]uint32
+	requestIDs   requestIndex
 
 	out     *Applied
 	touched []ExecID // by the last entry, for Verify
@@ -71,6 +70,7 @@ type scratch struct {
 	soon       []item
 	queues     []queueID // touched, for Applied.Ready
 	limits     []string  // touched, for Applied.Permits
+	answers    answerList
 	run        run
 	eval       []byte
 	proof      Proof // this and the next are of the command at hand
@@ -109,16 +109,17 @@ func (s *State) Digest() Digest { return s.log.Digest().Add(s.scalars.hash()) }
 
 // savepoint marks a place to return to.
 type savepoint struct {
-	log     store.Savepoint
-	scalars scalars
-	events  int
-	soon    int
-	grants  int
-	defined int
-	begun   *TermBegun
-	expired int
-	left    int
-	back    int
+	log          store.Savepoint
+	scalars      scalars
+	events       int
+	soon         int
+	grants       int
+	defined      int
+	begun        *TermBegun
+	expired      int
+	left         int
+	back         int
+	ids, answers int // bytes of scratch.answers
 }
 
 func (s *State) save() savepoint {
@@ -126,7 +127,7 @@ func (s *State) save() savepoint {
 		log: s.log.Save(), scalars: s.scalars,
 		events: len(s.out.Events), soon: len(s.scratch.soon), grants: len(s.out.Grants),
 		defined: len(s.out.Defined), begun: s.out.Begun, expired: s.out.Expired,
-		left: len(s.out.Left), back: len(s.out.Back),
+		left: len(s.out.Left), back: len(s.out.Back), ids: len(s.scratch.answers.ids), answers: len(s.scratch.answers.rest),
 	}
 }
 
@@ -138,6 +139,7 @@ func (s *State) rollback(p savepoint) {
 	s.out.Grants = s.out.Grants[:p.grants]
 	s.out.Defined, s.out.Begun, s.out.Expired = s.out.Defined[:p.defined], p.begun, p.expired
 	s.out.Left, s.out.Back = s.out.Left[:p.left], s.out.Back[:p.back]
+	s.scratch.answers.cut(p.ids, p.answers)
 	s.scratch.run.reset()
 }
 

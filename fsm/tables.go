@@ -159,7 +159,7 @@ type tables struct {
 	dormant      *store.Rows[dormantKey, none]        // executions that have ended, since when they rest
 	retention    *store.Rows[retentionKey, retention] // how long those are kept that have left
 	uploads      *store.Rows[RequestID, upload]       // large commands, while they come in pieces
-	answers      *store.Rows[uint64, answered]        // what requests were told, the oldest first
+	answers      *store.Rows[uint64, answerList]      // what requests were told, the oldest first
 }
 
 func newTables(log *store.Log) tables {
@@ -237,7 +237,7 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 49, &t.dormant, compareDormant, dormantFields)
 	store.AddRows(set, 50, &t.retention, compareRetention, retentionFields)
 	store.AddRows(set, 51, &t.uploads, compareRequest, uploadFields)
-	store.AddRows(set, 52, &t.answers, cmp.Compare, answeredFields)
+	store.AddRows(set, 52, &t.answers, cmp.Compare, answerListFields)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered

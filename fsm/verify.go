@@ -516,7 +516,7 @@ func (s *State) verifyBounds() error {
 		return broken("an agenda item is numbered beyond the next")
 	case s.requests.Len() != s.requestAges.Len():
 		return broken("requests and their ages differ in number")
-	case s.requests.Len()+s.answers.Len() > maxRequests+MaxCommands:
+	case s.remembered() > maxRequests+MaxCommands:
 		return broken("more requests are remembered than allowed")
 	}
 	return nil

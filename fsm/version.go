@@ -15,7 +15,7 @@ const (
 	Version3 // executions leave State some time after their end
 	Version4 // interventions are kept, HUMAN tasks are assigned, schedules count what they miss
 	Version5 // large commands come in pieces; large executions leave State, and many leave sooner
-	Version6 // answers to requests are kept in one table; results of scripts come in pieces
+	Version6 // the answers of an entry are kept in one row; results of scripts come in pieces
 
 	// Newest is the version that this program raises a cluster to.
 	Newest = Version6
