@@ -86,7 +86,7 @@ type Config struct {
 	WALSegment   int64 // bytes of a log file; 64 MiB
 	WALCache     int64 // bytes of log kept in memory; 8 MiB
 	JournalBytes int64 // bytes of applied entries kept for readers that are behind; 64 MiB
-	WALKeep      int64 // bytes of log kept behind a snapshot; 1 GiB
+	WALKeep      int64 // bytes of log kept behind a snapshot; 256 MiB
 	SnapshotMin  int64 // bytes of log after which a snapshot is taken; 64 MiB
 	SnapshotMax  int64 // bytes of log after which one is taken at the latest; 1 GiB
 	SnapshotRate int64 // bytes a second a snapshot is written with; 64 MiB
@@ -181,8 +181,10 @@ const (
 	defaultNormal   = 4_096
 	defaultPropose  = 10 * time.Second
 	maxPropose      = 60 * time.Second
-	defaultKeep     = 1 << 30
-	defaultSegment  = 64 << 20
+	// defaultKeep serves a node that was away for a while. Each start reads all of it, and a node that
+	// lacks more is quicker with a snapshot.
+	defaultKeep    = 256 << 20
+	defaultSegment = 64 << 20
 	// defaultSnapMin bounds the disk that the log takes; how long a start applies it is
 	// bounded by replayMost.
 	defaultSnapMin  = 64 << 20

@@ -24,7 +24,7 @@ const (
 	// many executions takes not much more than they do.
 	gcPercent    = 300
 	leastPercent = 50
-	heapRoom     = 384 << 20
+	heapRoom     = 256 << 20
 	// memoryShare is the part of the memory there is that the heap may take; nearer to
 	// it, collections become as frequent as they have to be. The rest is for the children
 	// that evaluate scripts, and for what the heap takes while a collection runs.
@@ -38,7 +38,8 @@ func heapPercent(live uint64) int {
 
 const (
 	// quietBytes is how much a node allocates in a second, at most, that has little to do; after
-	// quietFor such seconds it gives back the memory that busier ones have left behind.
+	// quietFor such seconds it gives back the memory that busier ones have left behind, and
+	// after one what its start has.
 	quietBytes = 16 << 20
 	quietFor   = 10
 	// worthGiving is how much has to have been allocated since, and worthPart which part of what is
@@ -51,6 +52,7 @@ const (
 func tuneHeap() {
 	now := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/heap/allocs:bytes"}}
 	given, before, quiet := uint64(0), uint64(0), 0 // allocated when memory was given back, and a second ago
+	debug.FreeOSMemory()                            // what reading the log has taken would count as live
 	for percent := gcPercent; ; time.Sleep(time.Second) {
 		metrics.Read(now)
 		if p := heapPercent(now[0].Value.Uint64()); p < percent*9/10 || p > percent*11/10 {
@@ -61,7 +63,7 @@ func tuneHeap() {
 		if quiet++; allocated-before > quietBytes {
 			quiet = 0
 		}
-		if before = allocated; quiet >= quietFor && allocated-given > max(worthGiving, now[0].Value.Uint64()/worthPart) {
+		if before = allocated; (quiet >= quietFor || quiet > 0 && given == 0) && allocated-given > max(worthGiving, now[0].Value.Uint64()/worthPart) {
 			debug.FreeOSMemory()
 			given = allocated
 		}

@@ -100,7 +100,7 @@ func TestMemoryIsThatOfTheOwnControlGroupAndOfThoseAbove(t *testing.T) {
 }
 
 func TestHeapOfALargeStateGrowsByLittle(t *testing.T) {
-	for live, want := range map[uint64]int{0: gcPercent, 50 << 20: gcPercent, 256 << 20: 150, 512 << 20: 75, 10 << 30: leastPercent} {
+	for live, want := range map[uint64]int{0: gcPercent, 50 << 20: gcPercent, 128 << 20: 200, 256 << 20: 100, 10 << 30: leastPercent} {
 		if got := heapPercent(live); got != want {
 			t.Errorf("%d MiB live: got %d %%, want %d", live>>20, got, want)
 		}
