@@ -115,6 +115,9 @@ func figuresText(f *load.Figures) string {
 	if t := f.Timers; t != nil {
 		fmt.Fprintf(&b, "%d timers of one moment: fired within %.1f s, %.0f steps/s beside them, %.0f alone\n", t.Count, t.Seconds, t.StepsPerSec, t.Alone)
 	}
+	if c := f.CatchUp; c != nil {
+		fmt.Fprintf(&b, "a follower that has missed %.0f s at full speed: it has applied all %.1f s after its start\n", c.Away, c.Seconds)
+	}
 	if f.Kills > 0 {
 		fmt.Fprintf(&b, "%d leaders killed: gap p50 %.0f ms, max %.0f ms\n", f.Kills, f.GapP50, f.GapMax)
 	}
@@ -149,7 +152,7 @@ func writeLoads(b *strings.Builder, loads []load.Load) {
 }
 
 func writeSoak(b *strings.Builder, rounds []load.Round) {
-	t := newTable(b, "ROUND", "STEPS/S", "P50 MS", "P99 MS", "MEMORY MB", "READY AFTER A KILL, S", "WITH MB")
+	t := newTable(b, "ROUND", "STEPS/S", "P50 MS", "P99 MS", "MEMORY MB", "READY AFTER A KILL, S", "MB 3 S LATER")
 	for i, r := range rounds {
 		t.row(fmt.Sprint(i+1), fmt.Sprintf("%.0f", r.StepsPerSec), fmt.Sprintf("%.0f", r.Millis.P50), fmt.Sprintf("%.0f", r.Millis.P99),
 			fmt.Sprintf("%.0f", r.MemoryMB), fmt.Sprintf("%.1f", r.ReadySeconds), fmt.Sprintf("%.0f", r.AgainMB))

@@ -29,7 +29,7 @@ type Bench struct {
 	Worker   []string      // starts a process that calls Work until it is killed
 	Seconds  int           // how long each load lasts
 	Only     string        // "native" or "rest" leaves out the other loads, "waiting" both; empty is all
-	Kills    int           // leaders to kill for the gap; 0 leaves it out
+	Kills    int           // leaders to kill for the gap; 0 leaves it out, and CatchUp
 	Waiting  int           // waiting executions to measure memory with; 0 leaves it out
 	Ended    int           // executions that end before those
 	Timers   int           // timers that are due at one moment; 0 leaves them out
@@ -121,7 +121,7 @@ func (b *Bench) parts() []part {
 		"native": {b.native, b.overload, b.timers},
 		"rest":   {b.doors, b.overload, b.timers},
 	}
-	return append(loads[b.Only], b.soak, b.atRest, b.gaps)
+	return append(loads[b.Only], b.soak, b.catchUp, b.atRest, b.gaps)
 }
 
 // How many executions are in flight.

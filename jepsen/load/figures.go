@@ -13,7 +13,8 @@ type Figures struct {
 	Purge   *Purge  `json:"purge,omitempty"`
 	Loads   []Load  `json:"loads"`
 	REST    []Load  `json:"rest"`
-	// These three are nil when they were left out.
+	// These four are nil when they were left out.
+	CatchUp  *CatchUp  `json:"catch_up,omitempty"`
 	Shapes   *Shapes   `json:"shapes,omitempty"`
 	Overload *Overload `json:"overload,omitempty"`
 	Timers   *Timers   `json:"timers,omitempty"`

@@ -11,8 +11,11 @@ type Round struct {
 	Load
 	MemoryMB     float64 `json:"memory_mb"`       // of one node, at its end
 	ReadySeconds float64 `json:"ready_seconds"`   // of a node that was killed then
-	AgainMB      float64 `json:"memory_again_mb"` // of that node, once it is ready
+	AgainMB      float64 `json:"memory_again_mb"` // of that node, givesBack later
 }
+
+// givesBack is how long a node that is ready takes to give back the memory of its start.
+const givesBack = 3 * time.Second
 
 // soak runs the fullest load again and again. Each time the same node is killed, so that the others
 // show what piles up in a process.
@@ -30,7 +33,9 @@ func (b *Bench) soak(ctx context.Context, out *Figures) error {
 		if err := b.Fleet.Start(ctx, victim); err != nil {
 			return err
 		}
-		r.ReadySeconds, r.AgainMB = time.Since(killed).Seconds(), megabytes(residentOf(victim.PID()))
+		r.ReadySeconds = time.Since(killed).Seconds()
+		wait(ctx, givesBack)
+		r.AgainMB = megabytes(residentOf(victim.PID()))
 		out.Soak = append(out.Soak, r)
 	}
 	return nil

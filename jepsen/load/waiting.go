@@ -48,6 +48,9 @@ func (b *Bench) atRest(ctx context.Context, out *Figures) error {
 		return err
 	}
 	r := AtRest{Executions: b.Waiting, BareMB: megabytes(b.resident())}
+	if b.Ended > 0 || len(out.Loads)+len(out.REST)+len(out.Soak) > 0 { // their garbage is not of those that wait
+		r.BareMB = megabytes(b.rested(ctx))
+	}
 	fifth := b.Waiting / 5
 	var err error
 	if r.FirstStarts, err = b.starts(ctx, fifth); err != nil {

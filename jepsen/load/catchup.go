@@ -1,0 +1,52 @@
+package load
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/pawlhq/pawl/jepsen/fleet"
+)
+
+// CatchUp is a follower that was down while the others did all they could.
+type CatchUp struct {
+	Away    float64 `json:"load_seconds"`
+	Seconds float64 `json:"seconds"` // from its start until it answers a read, for which it has applied all
+}
+
+// catchUpWithin is how long a follower may take.
+const catchUpWithin = 5 * time.Minute
+
+// catchUp measures how much quicker the log is applied than it was written.
+func (b *Bench) catchUp(ctx context.Context, out *Figures) error {
+	if len(b.Fleet.Nodes) < 3 || b.Kills == 0 {
+		return nil
+	}
+	leader, err := b.Fleet.Leader(ctx)
+	if err != nil {
+		return err
+	}
+	follower := b.Fleet.Nodes[slices.IndexFunc(b.Fleet.Nodes, func(n *fleet.Node) bool { return n != leader })]
+	fmt.Fprintf(b.Talk, "%d in flight for %d s without a follower\n", mostLoad, b.Seconds)
+	follower.Kill()
+	killed := time.Now()
+	if _, err := b.load(ctx, mostLoad); err != nil {
+		return err
+	}
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, catchUpWithin)
+	defer cancel()
+	if err := b.Fleet.Start(ctx, follower); err != nil {
+		return err
+	}
+	c := &caller{address: follower.Front}
+	defer c.close()
+	for ; ; wait(ctx, probeEvery) {
+		if _, err = c.call(ctx, http.MethodGet, "/api/metadata/workflow/bench", nil); err == nil || ctx.Err() != nil {
+			out.CatchUp = &CatchUp{Away: began.Sub(killed).Seconds(), Seconds: time.Since(began).Seconds()}
+			return err
+		}
+	}
+}
