@@ -30,6 +30,10 @@ func TestEntriesAreSpacedInACrowdOnlyAndByTheirCommits(t *testing.T) {
 	if s.made(500, s.last); s.wait(0, s.last) != 0 {
 		t.Error("one burst lets a lone caller wait")
 	}
+	s = spacingAfter(30, 2*ms)
+	if s.behind = true; s.wait(1, s.last) != 0 {
+		t.Error("an entry waits for more while timers are late")
+	}
 }
 
 func TestProposerInACrowdWaitsForMoreUntilItIsTimeOrEnough(t *testing.T) {

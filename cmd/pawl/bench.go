@@ -39,7 +39,7 @@ else it does: compare within one run, on a quiet machine.`,
 	c.Flags().IntVar(&f.seconds, "seconds", 10, "how long each load lasts")
 	c.Flags().IntVar(&f.nodes, "nodes", 3, "how many servers")
 	c.Flags().StringVar(&f.only, "only", "", "native or rest: leave out the loads of the other API; waiting: leave out both")
-	c.Flags().IntVar(&f.kills, "kills", 10, "leaders to kill for the gap; 0 leaves it out")
+	c.Flags().IntVar(&f.kills, "kills", 10, "leaders to kill for the gap; 0 leaves it out, and a follower that catches up")
 	c.Flags().IntVar(&f.waiting, "waiting", 100_000, "waiting executions to measure memory with; 0 leaves it out")
 	c.Flags().IntVar(&f.ended, "ended", 0, "executions that end before those of --waiting begin")
 	c.Flags().IntVar(&f.timers, "timers", 50_000, "timers that are due at one moment, beside a load; 0 leaves them out")
