@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/builtin"
+	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -60,9 +61,11 @@ func TestPageOfSearchHasEveryField(t *testing.T) {
 
 func TestPageOfLimitsHasThoseOfTheCode(t *testing.T) {
 	limits := map[string]string{
-		"the input of a start, the output of a worker":     spellBytes(fsm.MaxPayload),
-		"a request with a signal, a message or a verb":     spellBytes(fsm.MaxCommandBytes),
-		"an input or output that expressions put together": spellBytes(fsm.MaxPayload),
+		"the input of a start, the output of a worker":         spellBytes(fsm.MaxPayload),
+		"a request with a signal, a message or a verb":         spellBytes(fsm.MaxCommandBytes),
+		"an input or output that expressions put together":     spellBytes(fsm.MaxPayload),
+		"what the script of a SWITCH or JOIN gives":            spellBytes(fsm.MaxCommandBytes),
+		"the answer of a model, a tool or another integration": spellBytes(web.SmallBody),
 		"levels of JSON":                    spellCount(expr.MaxDepth),
 		"the variables of an execution":     spellBytes(fsm.MaxVariables),
 		"a name or an idempotency key":      spellBytes(fsm.MaxName),
