@@ -31,7 +31,7 @@ type Journal struct {
 	floor uint64
 	epoch uint64        // raised by each reset
 	wake  chan struct{} // closed at the next append; nil while nobody waits
-	// cursors are those that were not overtaken, which is also how one ends that nobody reads any more.
+	// cursors have entries kept for them until they are overtaken, as one is that nobody reads any more.
 	cursors []*Cursor
 }
 

@@ -69,11 +69,11 @@ func (s *Scheduler) Run(ctx context.Context) error {
 func (s *Scheduler) follow(ctx context.Context) error {
 	var at uint64
 	for {
-		v := s.view()
-		s.rebuild(v, at > 0)
+		v, missed := s.view(), at > 0
 		at = max(at, v.Index())
+		events, err := s.openAt(at) // first: the journal keeps little that no cursor waits for
+		s.rebuild(v, missed)
 		s.host.reach(at, 0)
-		events, err := s.openAt(at)
 		for err == nil {
 			var b fsm.Batch
 			if b, err = events.Next(ctx); err != nil {
