@@ -432,7 +432,9 @@ func (p *Parts) start(id Identity, members []Member) error {
 	if err := p.witness.attach(p.stores, p.Replica.Applied); err != nil {
 		return err
 	}
-	made, err := raft.NewRaft(cfg, p.Replica, logs, p.stores.stable, p.stores.snaps, transport{p.trans, p.Guard})
+	away := &absent{back: map[raft.ServerID]chan struct{}{}}
+	made, err := raft.NewRaft(cfg, p.Replica, logs, p.stores.stable, p.stores.snaps, transport{p.trans, p.Guard, away})
+	away.raft.Store(made)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}

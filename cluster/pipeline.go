@@ -23,7 +23,8 @@ const maxAnswers = 64
 // could elect nobody until the process had ended.
 type transport struct {
 	*peer.Transport
-	guard *guard.Guard
+	guard  *guard.Guard
+	absent *absent
 }
 
 var errStuck = errors.New("this node waits for its disk: another one may lead")
@@ -39,7 +40,14 @@ func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a 
 	if t.guard.Stuck() {
 		return errStuck
 	}
-	return t.Transport.AppendEntries(id, target, a, resp)
+	err := t.Transport.AppendEntries(id, target, a, resp)
+	switch beat := peer.IsBeat(a); {
+	case beat && err == nil:
+		t.absent.answered(id)
+	case !beat && err != nil:
+		t.absent.await(id, a.Term)
+	}
+	return err
 }
 
 // AppendEntriesPipeline opens a pipeline.

@@ -282,9 +282,9 @@ func (t *Transport) note(a *raft.AppendEntriesRequest) {
 	t.leader, t.last = string(a.ID), now
 }
 
-// isBeat reports whether an append is a heartbeat, by the same marks as raft's
+// IsBeat reports whether an append is a heartbeat, by the same marks as raft's
 // own transport.
-func isBeat(a *raft.AppendEntriesRequest) bool {
+func IsBeat(a *raft.AppendEntriesRequest) bool {
 	return a.Term != 0 && len(a.Entries) == 0 && a.PrevLogEntry == 0 && a.PrevLogTerm == 0 && a.LeaderCommitIndex == 0
 }
 
@@ -301,7 +301,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAd
 
 // AppendEntries sends heartbeats over ClassBeat and entries over ClassRaft.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if isBeat(a) {
+	if IsBeat(a) {
 		return t.beat.AppendEntries(id, target, a, resp)
 	}
 	return t.main.AppendEntries(id, target, a, resp)
