@@ -58,6 +58,7 @@ type founder struct {
 	founded  chan struct{} // closed once the node belongs to a cluster
 	admitted bool
 	former   former
+	began    genesis               // of the cluster that it has entered since it started
 	seen     map[fsm.NodeID]string // where nodes without a cluster were met
 	hosts    map[string]string     // addresses of nodes that have one, with its id
 	silent   []string              // addresses where nobody answered the last look
@@ -81,6 +82,9 @@ type pledge struct {
 type genesis struct {
 	Cluster, Genesis [16]byte
 	Members          []Member
+	// Version is the newest that the programs of all members knew when they founded it; 0 from a
+	// program that does not tell, and for who joins later.
+	Version fsm.Version
 }
 
 func newFounder(cfg Config, net network, ids *identities, was former, seed beginning, self func() Member, deps Deps) *founder {
@@ -300,7 +304,7 @@ func (f *founder) group() []fsm.NodeID {
 // found collects the promises and makes the cluster.
 func (f *founder) found(ctx context.Context, group []fsm.NodeID) error {
 	self := f.self()
-	members := []Member{self}
+	g := genesis{Members: []Member{self}, Version: or(f.cfg.speaks, fsm.Newest)}
 	if p := f.promiseTo(self.ID); !p.Given {
 		return errors.New(p.Reason)
 	}
@@ -312,9 +316,9 @@ func (f *founder) found(ctx context.Context, group []fsm.NodeID) error {
 		if err != nil {
 			return fmt.Errorf("promise of %s: %w", id, err)
 		}
-		members = append(members, m)
+		hello, _ := f.net.Remote(id)
+		g.Members, g.Version = append(g.Members, m), min(g.Version, fsm.Version(hello.MaxVersion))
 	}
-	g := genesis{Members: members}
 	for _, b := range [][]byte{g.Cluster[:], g.Genesis[:]} {
 		if _, err := rand.Read(b); err != nil {
 			return fmt.Errorf("make genesis: %w", err)
@@ -323,7 +327,7 @@ func (f *founder) found(ctx context.Context, group []fsm.NodeID) error {
 	if err := f.enter(g, f.seed.Incarnation); err != nil {
 		return err
 	}
-	f.log.Info("cluster founded", "members", len(members))
+	f.log.Info("cluster founded", "members", len(g.Members))
 	return nil
 }
 
@@ -409,9 +413,21 @@ func (f *founder) enter(g genesis, incarnation uint8) error {
 		f.ids.id = before
 		return err
 	}
-	f.admitted = true
+	f.admitted, f.began = true, g
 	close(f.founded)
 	return nil
+}
+
+// upToDate gives the nodes that have just founded the cluster, if all did so with the newest version.
+func (f *founder) upToDate() (ids []fsm.NodeID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.began.Version >= fsm.Newest {
+		for _, m := range f.began.Members {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 // accept takes the genesis from the node that this one promised itself to.
@@ -430,12 +446,12 @@ func (f *founder) accept(_ context.Context, from fsm.NodeID, b []byte) ([]byte, 
 // ends. A node that was told already says so without harm.
 func (f *founder) spread(ctx context.Context, members []Member) {
 	f.mu.Lock()
-	id := f.ids.id
+	id, version := f.ids.id, f.began.Version
 	f.mu.Unlock()
 	if id.Promised != id.Node {
 		return // another node founded the cluster
 	}
-	b, err := pack(genesis{Cluster: id.Cluster, Genesis: id.Genesis, Members: members})
+	b, err := pack(genesis{Cluster: id.Cluster, Genesis: id.Genesis, Members: members, Version: version})
 	if err != nil {
 		f.log.Error("genesis not sent", "err", err)
 		return

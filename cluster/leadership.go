@@ -50,6 +50,7 @@ type Leadership struct {
 	host     Leader
 	timing   Timing
 	drift    drift
+	founders []fsm.NodeID // that are known to have the newest version without a link to them
 
 	nudge   chan struct{} // capacity 1: look at the role now
 	newest  atomic.Uint64 // the newest term seen anywhere

@@ -374,7 +374,7 @@ func (p *Parts) learn(members []Member) []fsm.NodeID {
 
 // join connects the parts that tell each other things.
 func (p *Parts) join() {
-	p.Leadership.reads, p.Leadership.members = p.Reads, p.Members
+	p.Leadership.reads, p.Leadership.members, p.Leadership.founders = p.Reads, p.Members, p.founder.upToDate()
 	p.Proposer.lead, p.Proposer.post, p.Proposer.where = p.Leadership, p.exchange, p.Replica.position
 	p.Proposer.knows = p.Reads.knows
 	p.Replica.onApplied = func(done []landed) {

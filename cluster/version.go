@@ -20,13 +20,14 @@ func (e *newerError) ExitCode() int { return guard.ExitVersion }
 
 // raise is the command that lets what came with this program hold, nil unless State is of
 // an older version and every member is there and knows the new one. One that is away may
-// come back as an old program, which would have to stop at the entry.
+// come back as an old program, which would have to stop at the entry; not so one that has
+// just founded the cluster with a new one.
 func (l *Leadership) raise() *fsm.Command {
 	if l.replica.since(fsm.Newest) {
 		return nil
 	}
 	for _, id := range l.members.others() {
-		if h, ok := l.links.Remote(id); !ok || h.MaxVersion < uint16(fsm.Newest) {
+		if h, up := l.links.Remote(id); up && h.MaxVersion < uint16(fsm.Newest) || !up && !contains(l.founders, id) {
 			return nil
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -71,5 +72,27 @@ func TestSnapshotOfANewerProgramIsNotCalledDamaged(t *testing.T) {
 	_, _, err = loadNewest(snaps, nil, 0, testLog(t))
 	if guard.Code(err) != guard.ExitVersion || !strings.Contains(fmt.Sprint(err), guard.RunNewer) {
 		t.Errorf("got %v, exit code %d, want %d", err, guard.Code(err), guard.ExitVersion)
+	}
+}
+
+// A client may come before the leader has a link to each of the others.
+func TestNewClusterBeginsWithTheVersionOfItsFounders(t *testing.T) {
+	for third, want := range map[fsm.Version]fsm.Version{fsm.Newest: fsm.Newest, fsm.Version4: fsm.Version1} {
+		inBubble(t, func(t *testing.T) {
+			c := newCluster(t, 3, func(i int, n *node) {
+				if i == 2 {
+					n.cfg.speaks = third
+				}
+			})
+			defer c.stopAll()
+			c.nodes[2].stop()
+			v, err := read(c.leader(), time.Second)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if v.Version() != want {
+				t.Errorf("with a founder of version %d that is away: got version %d, want %d", third, v.Version(), want)
+			}
+		})
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -81,7 +80,7 @@ func (s *Shop) register(ctx context.Context) error {
 		if err := json.Unmarshal(workflow, &named); err != nil {
 			return err
 		}
-		if err := keepFew(ctx, c, named.Name); err != nil {
+		if _, err := c.Retention().Set(ctx, &apiv1.SetRetentionRequest{Rule: &apiv1.RetentionRule{Definition: named.Name, Number: kept}}); err != nil {
 			return err
 		}
 	}
@@ -95,26 +94,4 @@ func (s *Shop) register(ctx context.Context) error {
 		return err
 	}
 	return c.Apply(ctx, d.Order)
-}
-
-// A new cluster takes rules of retention only once its leader has met all nodes, which may be a moment
-// after it serves.
-const (
-	meetTries = 100
-	meetPause = 100 * time.Millisecond
-)
-
-// keepFew sets the rule of retention of a definition.
-func keepFew(ctx context.Context, c *pawl.Client, name string) error {
-	for try := 1; ; try++ {
-		_, err := c.Retention().Set(ctx, &apiv1.SetRetentionRequest{Rule: &apiv1.RetentionRule{Definition: name, Number: kept}})
-		if !errors.Is(err, pawl.ErrConflict) || try == meetTries {
-			return err
-		}
-		select {
-		case <-time.After(meetPause):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
 }
