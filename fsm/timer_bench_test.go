@@ -2,7 +2,7 @@ package fsm
 
 import "testing"
 
-// BenchmarkTimersOfOneMoment fires timers that are due together, each of which ends its execution.
+// BenchmarkTimersOfOneMoment fires timers that are due together, each of which ends an execution that is packed.
 func BenchmarkTimersOfOneMoment(b *testing.B) {
 	s, index, now := New(0), uint64(0), Millis(1_000_000)
 	apply := func(e *Entry) *Applied {
@@ -19,10 +19,12 @@ func BenchmarkTimersOfOneMoment(b *testing.B) {
 		}
 		apply(&Entry{Commands: cs})
 	}
+	s.packAll(nil)
 	now += 2 * 3_600_000
+	b.ReportAllocs()
 	b.ResetTimer()
 	entries := 1
-	for apply(&Entry{Work: MaxWork}).More {
+	for apply(&Entry{Work: 2048}).More && s.due.Len() > 0 {
 		entries++
 	}
 	b.ReportMetric(float64(b.N)/float64(entries), "timers/entry")

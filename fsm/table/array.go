@@ -27,8 +27,15 @@ func insertAt[E any](s []E, i int, e E) []E {
 	return s
 }
 
-// deleteAt also clears the slot it frees, so that nothing is kept alive by it.
-func deleteAt[E any](s []E, i int) []E { return slices.Delete(s, i, i+1) }
+// deleteAt also clears the slot it frees, so that nothing is kept alive by it. A full part of a queue
+// loses its first without moving the others.
+func deleteAt[E any](s []E, i int) []E {
+	if i == 0 && len(s) > minFill {
+		clear(s[:1])
+		return s[1:]
+	}
+	return slices.Delete(s, i, i+1)
+}
 
 // cutAt returns the entries from i on, and the others. The part that grows keeps the array, and the
 // other gets no room to spare: keys that ascend or descend never come back to it.

@@ -51,6 +51,7 @@ type Tree[K, V any] struct {
 // looked at), counts[i] is the number of rows below kids[i].
 type node[K, V any] struct {
 	gen    uint64
+	near   uint8 // about where the last write went
 	keys   []K
 	vals   []V
 	kids   []*node[K, V]
@@ -64,7 +65,7 @@ func (t *Tree[K, V]) Len() int { return t.rows }
 func (t *Tree[K, V]) Get(k K) (V, bool) {
 	for n := t.root; n != nil; {
 		if n.kids == nil {
-			if i, found := search(t, n.keys, k); found {
+			if i, found := search(t, n, 0, k); found {
 				return n.vals[i], true
 			}
 			break
@@ -81,18 +82,26 @@ func (t *Tree[K, V]) Has(k K) bool {
 	return ok
 }
 
-// search returns the first index whose key is not before k, and whether it is k.
-func search[K, V any](t *Tree[K, V], keys []K, k K) (int, bool) {
-	low, high := 0, len(keys)
-	for low < high {
-		mid := int(uint(low+high) >> 1)
-		switch c := t.compare(keys[mid], k); {
+// search returns the first index of n from low on whose key is not before k, and whether it is k.
+// Most work is next to the last, or on the newest rows or the oldest: it looks there, and then halves.
+func search[K, V any](t *Tree[K, V], n *node[K, V], low int, k K) (int, bool) {
+	high := len(n.keys)
+	at := max(low, min(int(n.near), high-1))
+	for looks := 1; low < high; looks++ {
+		switch c := t.compare(n.keys[at], k); {
+		case c == 0:
+			return at, true
 		case c < 0:
-			low = mid + 1
-		case c > 0:
-			high = mid
+			if low, at = at+1, at+1; looks == 2 {
+				at = high - 1
+			}
 		default:
-			return mid, true
+			if high, at = at, at-1; looks == 2 {
+				at = low
+			}
+		}
+		if looks > 2 {
+			at = int(uint(low+high) >> 1)
 		}
 	}
 	return low, false
@@ -100,21 +109,9 @@ func search[K, V any](t *Tree[K, V], keys []K, k K) (int, bool) {
 
 // child returns the index of the child of n below which k belongs.
 func child[K, V any](t *Tree[K, V], n *node[K, V], k K) int {
-	// Most work is on the newest rows and the oldest.
-	low, high := 2, len(n.keys)-1
-	switch {
-	case high == 0 || t.compare(n.keys[high], k) <= 0:
-		return high
-	case t.compare(n.keys[1], k) > 0:
-		return 0
+	i, found := search(t, n, 1, k)
+	if found {
+		return i
 	}
-	for low < high {
-		mid := int(uint(low+high) >> 1)
-		if t.compare(n.keys[mid], k) <= 0 {
-			low = mid + 1
-		} else {
-			high = mid
-		}
-	}
-	return low - 1
+	return i - 1
 }

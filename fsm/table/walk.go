@@ -86,7 +86,7 @@ func (t *Tree[K, V]) Rank(k K) int {
 		}
 		n = n.kids[i]
 	}
-	i, _ := search(t, n.keys, k)
+	i, _ := search(t, n, 0, k)
 	return rank + i
 }
 
@@ -138,7 +138,7 @@ func descend[K, V any](n *node[K, V], yield func(K, V) bool) bool {
 
 func ascendFrom[K, V any](t *Tree[K, V], n *node[K, V], k K, yield func(K, V) bool) bool {
 	if n.kids == nil {
-		first, _ := search(t, n.keys, k)
+		first, _ := search(t, n, 0, k)
 		for i := first; i < len(n.keys); i++ {
 			if !yield(n.keys[i], n.vals[i]) {
 				return false
@@ -160,7 +160,7 @@ func ascendFrom[K, V any](t *Tree[K, V], n *node[K, V], k K, yield func(K, V) bo
 
 func descendBefore[K, V any](t *Tree[K, V], n *node[K, V], k K, yield func(K, V) bool) bool {
 	if n.kids == nil {
-		end, _ := search(t, n.keys, k)
+		end, _ := search(t, n, 0, k)
 		for i := end - 1; i >= 0; i-- {
 			if !yield(n.keys[i], n.vals[i]) {
 				return false

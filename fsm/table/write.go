@@ -78,7 +78,8 @@ func (t *Owned[K, V]) Delete(k K) (old V, had bool) {
 // rightmost node of its level.
 func (t *Owned[K, V]) insert(n *node[K, V], k K, v V, last bool) (old V, had bool, right *node[K, V]) {
 	if n.kids == nil {
-		i, found := search(&t.Tree, n.keys, k)
+		i, found := search(&t.Tree, n, 0, k)
+		n.near = uint8(i)
 		if found {
 			old, n.vals[i] = n.vals[i], v
 			return old, true, nil
@@ -139,7 +140,8 @@ func (t *Owned[K, V]) split(n *node[K, V], i int, last bool) (right, to *node[K,
 // remove deletes the row of k, if there is one, from below n, which the tree owns.
 func (t *Owned[K, V]) remove(n *node[K, V], k K) (old V, had bool) {
 	if n.kids == nil {
-		i, found := search(&t.Tree, n.keys, k)
+		i, found := search(&t.Tree, n, 0, k)
+		n.near = uint8(i)
 		if !found {
 			return old, false
 		}
@@ -154,28 +156,20 @@ func (t *Owned[K, V]) remove(n *node[K, V], k K) (old V, had bool) {
 		return old, false
 	}
 	n.counts[i]--
-	if len(kid.keys) < minFill {
+	switch outer := i == 0 || i == len(n.kids)-1; {
+	case len(kid.keys) == 0:
+		n.keys, n.kids, n.counts = deleteAt(n.keys, i), deleteAt(n.kids, i), deleteAt(n.counts, i)
+	case len(kid.keys) < minFill && !outer: // rows that were moved to the end of a queue would be the next to go
 		t.refill(n, i)
 	}
 	return old, true
 }
 
-// refill gives the meagre i-th child of n rows of a sibling, or merges the two.
-// An only child is left alone unless it is empty: then n becomes empty itself
-// and its parent refills it in turn.
-func (t *Owned[K, V]) refill(n *node[K, V], i int) {
-	if len(n.kids) == 1 {
-		if len(n.kids[0].keys) == 0 {
-			n.keys = deleteAt(n.keys, 0)
-			n.kids = deleteAt(n.kids, 0)
-			n.counts = deleteAt(n.counts, 0)
-		}
-		return
-	}
-	r := max(i, 1)
+// refill gives a meagre child of n, the r-th, rows of the one before it, or merges the two.
+func (t *Owned[K, V]) refill(n *node[K, V], r int) {
 	left, right := t.own(n.kids[r-1]), t.own(n.kids[r])
 	n.kids[r-1], n.kids[r] = left, right
-	if right.kids != nil && len(right.keys) > 0 {
+	if right.kids != nil {
 		right.keys[0] = n.keys[r] // about to be looked at: not the first of its node any more
 	}
 	have, others := len(left.keys), len(right.keys)
@@ -218,8 +212,9 @@ func takeBack[K, V any](n, left *node[K, V], count int) {
 	n.counts, left.counts = moveBack(n.counts, left.counts, count)
 }
 
-// ownKid is own for a child of n.
+// ownKid is own for the child of n that a write goes to.
 func (t *Owned[K, V]) ownKid(n *node[K, V], i int) *node[K, V] {
+	n.near = uint8(i)
 	if n.kids[i].gen != t.gen {
 		n.kids[i] = t.own(n.kids[i])
 	}
@@ -231,7 +226,7 @@ func (t *Owned[K, V]) own(n *node[K, V]) *node[K, V] {
 	if n.gen == t.gen {
 		return n
 	}
-	c := &node[K, V]{gen: t.gen, keys: clone(n.keys)}
+	c := &node[K, V]{gen: t.gen, near: n.near, keys: clone(n.keys)}
 	if n.kids == nil {
 		c.vals = clone(n.vals)
 	} else {
