@@ -58,6 +58,7 @@ type Replica struct {
 	work        atomic.Int64  // nanoseconds that these took to apply: about what a start would need
 	busy        atomic.Int64  // nanoseconds that all entries took since the start
 	meanBytes   atomic.Int64  // of an entry, smoothed
+	behind      atomic.Bool   // the last entry has left timers or the agenda over
 	dead        atomic.Bool
 	hurry       atomic.Bool     // a snapshot that is being written is to be given up
 	took        meter.Histogram // applying entries
@@ -214,6 +215,7 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 	r.history.take(l.Index, applied)
 	applied.Left = nil // the journal would keep them in memory
 	r.version.Store(uint32(r.state.Version()))
+	r.behind.Store(applied.Behind())
 	size := len(l.Data)
 	r.sinceSnap.Add(int64(size))
 	r.entries.Add(1)

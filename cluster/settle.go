@@ -155,7 +155,7 @@ func (p *Proposer) landed(seq uint64, a *fsm.Applied) {
 	if a != nil && len(a.Results) > 0 {
 		p.affords = affordable(a)
 	}
-	p.spacing.behind = a != nil && a.More && a.Worked > 0
+	p.spacing.behind = a != nil && a.Behind()
 	f := p.flights[seq]
 	if f != nil {
 		p.spacing.applied(time.Since(f.begun))

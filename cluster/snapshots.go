@@ -26,6 +26,9 @@ const (
 	// those of a large State take long.
 	replayMost    = time.Second
 	snapshotShare = 10
+	// replayBehind is replayMost while timers are late: a snapshot would take a core from them, and be
+	// outdated when they are through.
+	replayBehind = 10 * time.Second
 	// quietShare is how much of the time entries may take for one to be written sooner, as after a burst.
 	quietShare = 0.1
 	// snapshotRetryMin and snapshotRetryMax bound the wait after one that failed.
@@ -98,17 +101,21 @@ type reckoning struct {
 	bytes   int64         // of that log
 	limit   int64         // bytes that it may have
 	idle    bool          // nobody is in the way
+	behind  bool          // timers or the agenda are left over
 	scarce  bool          // the disk gets full
 	share   float64       // by which this node waits longer
 }
 
 // due says why a snapshot should be taken now, nothing when none should.
 func (r reckoning) due() string {
-	later := 1 + r.share
+	later, most := 1+r.share, replayMost
+	if r.behind {
+		most = replayBehind
+	}
 	switch limit := int64(float64(r.limit) * later); {
 	case r.bytes >= limit:
 		return "the log is long"
-	case r.replay >= time.Duration(float64(replayMost)*later) && (r.idle && 2*r.replay >= r.cost || r.age >= snapshotShare*r.cost):
+	case r.replay >= time.Duration(float64(most)*later) && (r.idle && 2*r.replay >= r.cost || r.age >= snapshotShare*r.cost):
 		return "a start would take long"
 	case r.age >= snapshotAge && r.entries >= snapshotEntries:
 		return "the last is old"
@@ -125,7 +132,7 @@ func (s *Snapshots) reckon(age time.Duration) reckoning {
 		replay: time.Duration(s.replica.work.Load()), cost: s.costs(newest), age: age,
 		entries: s.replica.entries.Load(), bytes: s.replica.sinceSnap.Load(),
 		limit: min(max(s.cfg.SnapshotMin, newest/2), s.cfg.SnapshotMax), share: s.share,
-		scarce: s.space.Room().Disk != Ample,
+		scarce: s.space.Room().Disk != Ample, behind: s.replica.behind.Load(),
 	}
 }
 

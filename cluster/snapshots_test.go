@@ -16,6 +16,8 @@ func TestSnapshotIsDueByTheTimeThatAStartWouldTake(t *testing.T) {
 		{"a little is", reckoning{replay: replayMost / 2, age: 10 * time.Minute, entries: 900, bytes: 8 << 20}, ""},
 		{"small entries that take long", reckoning{replay: 5 * time.Second, cost: time.Second, age: time.Minute, bytes: 4 << 20}, "a start would take long"},
 		{"the last was just written", reckoning{replay: 5 * time.Second, cost: time.Second, age: 9 * time.Second}, ""},
+		{"timers are late", reckoning{replay: 5 * time.Second, cost: time.Second, age: time.Minute, behind: true}, ""},
+		{"timers stay late", reckoning{replay: replayBehind, cost: time.Second, age: time.Minute, behind: true}, "a start would take long"},
 		{"a large State", reckoning{replay: 30 * time.Second, cost: time.Minute, age: 5 * time.Minute}, ""},
 		{"a large State, after a burst", reckoning{replay: 30 * time.Second, cost: time.Minute, idle: true}, "a start would take long"},
 		{"a large State and a trickle", reckoning{replay: 5 * time.Second, cost: time.Minute, idle: true}, ""},

@@ -50,7 +50,7 @@ func (s *State) work(e *Entry) {
 func (s *State) begin(index uint64, e *Entry) {
 	s.index = index
 	s.now = max(s.now, e.Time)
-	s.out = &Applied{Results: make([]Result, 0, len(e.Commands)), Events: make([]Event, 0, 2*len(e.Commands)+len(e.Offers)+2)}
+	s.out = &Applied{Results: make([]Result, 0, len(e.Commands)), Events: s.scratch.events, Ends: s.scratch.ends}
 	s.scratch.executions, s.scratch.leases, s.scratch.skips, s.scratch.jobBytes = 0, 0, 0, 0
 	s.scratch.work = int(min(e.Work, MaxWork))
 	s.scratch.left = MaxEntrySteps
@@ -114,6 +114,8 @@ func (s *State) finish() *Applied {
 	}
 	out.More = s.agenda.Len() > 0 || out.NextDue != 0 && out.NextDue <= s.now
 	s.out = nil
+	out.Events, s.scratch.events = handOut(out.Events)
+	out.Ends, s.scratch.ends = handOut(out.Ends)
 	s.scratch.queues = s.scratch.queues[:0]
 	s.scratch.limits = s.scratch.limits[:0]
 	return out
@@ -134,4 +136,14 @@ func (s *State) reportQueues(out *Applied) {
 			out.Ready = append(out.Ready, s.readyToTell(q))
 		}
 	}
+}
+
+// handOut gives a list in no more room than it takes, and the room that it was gathered in for the
+// next entry, unless this one was unusually large.
+func handOut[E any](list []E) (own, room []E) {
+	own = append(own, list...)
+	if clear(list); cap(list) > 4*MaxDue {
+		return own, nil
+	}
+	return own, list[:0]
 }

@@ -148,6 +148,9 @@ type Applied struct {
 	Back []ExecID
 }
 
+// Behind reports whether the entry had more to do in the background than it could.
+func (a *Applied) Behind() bool { return a.More && a.Worked > 0 }
+
 // TermBegun tells that a node opened a term of leadership.
 type TermBegun struct {
 	Node NodeID

@@ -71,6 +71,8 @@ type scratch struct {
 	queues     []queueID // touched, for Applied.Ready
 	limits     []string  // touched, for Applied.Permits
 	answers    answerList
+	events     []Event // room for those of Applied, as the next
+	ends       []End
 	run        run
 	eval       []byte
 	proof      Proof // this and the next are of the command at hand
