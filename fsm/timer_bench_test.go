@@ -1,6 +1,9 @@
 package fsm
 
-import "testing"
+import (
+	"runtime/debug"
+	"testing"
+)
 
 // BenchmarkTimersOfOneMoment fires timers that are due together, each of which ends an execution that is packed.
 func BenchmarkTimersOfOneMoment(b *testing.B) {
@@ -21,6 +24,7 @@ func BenchmarkTimersOfOneMoment(b *testing.B) {
 	}
 	s.packAll(nil)
 	now += 2 * 3_600_000
+	debug.FreeOSMemory() // as a node does that rests
 	b.ReportAllocs()
 	b.ResetTimer()
 	entries := 1
