@@ -53,6 +53,7 @@ func (r *router) Do(req *http.Request) (*http.Response, error) {
 	u := *req.URL
 	u.Scheme, u.Host = n.scheme, n.host
 	req.URL, req.Host = &u, n.host
+	sendWhole(req)
 	return r.client.Do(req)
 }
 

@@ -23,6 +23,10 @@ import (
 // back what is missing there.
 const maxLeases = maxBatch
 
+// creditPart says which room is worth a message of its own: more than this part of what the node may
+// still use. Less goes with the next report.
+const creditPart = 16
+
 // lane is a part of a worker with room of its own: one stream at a time, the tasks
 // that came by it, and the reports that are to be answered. Tasks and reports outlive
 // the stream.
@@ -207,12 +211,17 @@ func (l *lane) hello() *apiv1.WorkRequest {
 	return msg
 }
 
-// creditLocked gives the room that can be announced now.
-func (l *lane) creditLocked() int32 {
+// roomLocked is the room that has not been announced.
+func (l *lane) roomLocked() int {
 	if l.leaving {
 		return 0
 	}
-	n := max(min(l.concurrency, maxLeases-l.verdicts)-len(l.jobs)-l.open, 0)
+	return max(min(l.concurrency, maxLeases-l.verdicts)-len(l.jobs)-l.open, 0)
+}
+
+// creditLocked announces that room.
+func (l *lane) creditLocked() int32 {
+	n := l.roomLocked()
 	l.open += n
 	return int32(n) //nolint:gosec // at most maxConcurrency
 }
@@ -257,6 +266,9 @@ func (l *lane) queueLocked(r *report) {
 func (l *lane) next() *apiv1.WorkRequest {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if len(l.queue) == 0 && l.roomLocked()*creditPart <= l.open {
+		return nil
+	}
 	msg := &apiv1.WorkRequest{Credit: l.creditLocked()}
 	size, n := 0, 0
 	for _, r := range l.queue {
@@ -269,9 +281,6 @@ func (l *lane) next() *apiv1.WorkRequest {
 		msg.Reports = append(msg.Reports, r.body)
 	}
 	l.queue = slices.Delete(l.queue, 0, n)
-	if msg.Credit == 0 && n == 0 {
-		return nil
-	}
 	return msg
 }
 
