@@ -16,11 +16,9 @@ import (
 const (
 	// eagerFor is how long after a node has handed on a command or a read it is told of every commit.
 	eagerFor = time.Second
-	// tellEvery is the mean time between two commits that the others are told of, at the least: a
-	// message to each for each entry would take a lone caller a twentieth longer. Those of tellSpare
-	// may come at once after a pause.
-	tellEvery = 5 * time.Millisecond
-	tellSpare = 4 * tellEvery
+	// tellAfter is how long the others wait to hear of a commit that follows another as closely. Mostly
+	// the next append tells them before: a message for each entry would take a lone caller a twentieth longer.
+	tellAfter = 5 * time.Millisecond
 )
 
 // commits tells the other nodes how far is committed as soon as the leader knows: raft does so
@@ -70,28 +68,31 @@ func (c *commits) eager() []fsm.NodeID {
 
 // run tells the others until ctx ends. What was not told yet when more is committed never is.
 func (c *commits) run(ctx context.Context) {
-	var all *peer.Commit       // what all were told last
-	var due time.Time          // when they may be again
-	var pause <-chan time.Time // until then, if they have missed something
+	var last *peer.Commit // that run has seen
+	var seen time.Time    // when
+	pause := time.NewTimer(tellAfter)
+	pause.Stop()
+	defer pause.Stop()
 	for {
 		select {
 		case <-c.wake:
-		case <-pause:
-			pause = nil
+		case <-pause.C:
+			c.tell(last, c.lead.members.others())
+			continue
 		case <-ctx.Done():
 			return
 		}
-		n, wait := c.newest.Load(), time.Until(due)
+		n := c.newest.Load()
 		switch {
-		case n == all:
-		case wait <= 0:
-			all, due = n, time.Now().Add(max(wait, -tellSpare)+tellEvery)
-			c.tell(n, c.lead.members.others())
+		case n == nil:
+			continue
+		case time.Since(seen) < tellAfter:
+			c.tell(n, c.eager())
+			pause.Reset(tellAfter)
 		default:
-			if c.tell(n, c.eager()); pause == nil {
-				pause = time.After(wait)
-			}
+			c.tell(n, c.lead.members.others())
 		}
+		last, seen = n, time.Now()
 	}
 }
 

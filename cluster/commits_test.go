@@ -49,6 +49,6 @@ func TestFollowerThatIsAskedHearsOfEveryCommitAndOthersOfTheLastOne(t *testing.T
 			at = c.mustPropose(asked, fmt.Sprint("type", i)).Position
 			hears(asked, viewEvery)
 		}
-		hears(other, tellEvery)
+		hears(other, tellAfter)
 	})
 }

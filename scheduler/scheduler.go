@@ -133,9 +133,9 @@ func (s *Scheduler) Observe(b fsm.Batch) {
 				s.hand(*l)
 			}
 		}
+		poke(s.wake)
 	}
 	s.tell(notes)
-	poke(s.wake)
 }
 
 // hand sends a lease to another node, or gives it back when that fails.
