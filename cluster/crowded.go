@@ -18,7 +18,7 @@ const maxCrowded = 250 * time.Millisecond
 // refuseWithin. Callers that come again at once would else take the processors from the one goroutine that
 // applies entries; the queue would shrink with what that gets done, and still more would be refused.
 const (
-	refuseEvery  = time.Millisecond
+	refuseEvery  = 4 * time.Millisecond
 	refuseWithin = time.Second
 )
 

@@ -134,8 +134,12 @@ func (r rest) others() (addresses []string) {
 
 // node names this node in errors: by the address that clients know it by.
 func (r rest) node() string {
+	if addr := r.s.ownAddr.Load(); addr != nil { // every refusal of a flood asks
+		return *addr
+	}
 	for _, m := range r.s.deps.Cluster.Status().Members {
-		if m.Self {
+		if m.Self && m.ClientAddr != "" {
+			r.s.ownAddr.Store(&m.ClientAddr)
 			return m.ClientAddr
 		}
 	}

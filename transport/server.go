@@ -69,7 +69,8 @@ type Server struct {
 	handling   handling
 	calls      meter.Calls
 	refusals   meter.Reasons
-	clients    atomic.Int64 // connections
+	clients    atomic.Int64           // connections
+	ownAddr    atomic.Pointer[string] // for clients, once it is known
 	uploads    *budget
 	reclaimer  *reclaimer
 	failures   *failures

@@ -108,10 +108,8 @@ func figuresText(f *load.Figures) string {
 		fmt.Fprintf(&b, "a fork of %d: %.0f steps/s, %.0f at a tenth of the width\n", s.Size, s.WideFork, s.NarrowFork)
 		fmt.Fprintf(&b, "a backlog of %d: a tenth has ended after %.1f s, all after %.1f s\n", s.Size, s.BacklogTenth, s.Backlog)
 	}
-	if o := f.Overload; o != nil {
-		fmt.Fprintf(&b, "three times too much: %.0f executions/s ended, %.0f at most; %d of %d starts refused, %d without Retry-After; 10 s later p50 %.2f ms, %.2f before\n",
-			o.Goodput, o.Capacity, o.Refused, o.Asked, o.Silent, o.After, o.Before)
-	}
+	writeOverload(&b, "a session", f.SDKOverload)
+	writeOverload(&b, "REST", f.Overload)
 	if t := f.Timers; t != nil {
 		fmt.Fprintf(&b, "%d timers of one moment: fired within %.1f s, %.0f steps/s beside them, %.0f alone\n", t.Count, t.Seconds, t.StepsPerSec, t.Alone)
 	}
@@ -167,5 +165,12 @@ func newBenchWorker(g *globals) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return load.Work(cmd.Context(), strings.Split(g.address, ","))
 		},
+	}
+}
+
+func writeOverload(b *strings.Builder, by string, o *load.Overload) {
+	if o != nil {
+		fmt.Fprintf(b, "three times too much by %s: %.0f executions/s ended, %.0f at most; %d of %d starts refused, %d without a time to come again; 10 s later p50 %.2f ms, %.2f before\n",
+			by, o.Goodput, o.Capacity, o.Refused, o.Asked, o.Silent, o.After, o.Before)
 	}
 }

@@ -117,9 +117,9 @@ type part func(context.Context, *Figures) error
 
 func (b *Bench) parts() []part {
 	loads := map[string][]part{
-		"":       {b.native, b.doors, b.shapes, b.overload, b.timers},
-		"native": {b.native, b.overload, b.timers},
-		"rest":   {b.doors, b.overload, b.timers},
+		"":       {b.native, b.doors, b.shapes, b.overloadSDK, b.overloadREST, b.timers},
+		"native": {b.native, b.overloadSDK, b.timers},
+		"rest":   {b.doors, b.overloadREST, b.timers},
 	}
 	return append(loads[b.Only], b.soak, b.catchUp, b.atRest, b.gaps)
 }

@@ -13,11 +13,12 @@ type Figures struct {
 	Purge   *Purge  `json:"purge,omitempty"`
 	Loads   []Load  `json:"loads"`
 	REST    []Load  `json:"rest"`
-	// These four are nil when they were left out.
-	CatchUp  *CatchUp  `json:"catch_up,omitempty"`
-	Shapes   *Shapes   `json:"shapes,omitempty"`
-	Overload *Overload `json:"overload,omitempty"`
-	Timers   *Timers   `json:"timers,omitempty"`
+	// These five are nil when they were left out.
+	CatchUp     *CatchUp  `json:"catch_up,omitempty"`
+	Shapes      *Shapes   `json:"shapes,omitempty"`
+	Overload    *Overload `json:"overload,omitempty"` // over REST
+	SDKOverload *Overload `json:"sdk_overload,omitempty"`
+	Timers      *Timers   `json:"timers,omitempty"`
 	// GapP50 and GapMax are from the SIGKILL of a leader to the first acknowledgement
 	// of a start that was asked for after it.
 	Kills  int     `json:"kills"`

@@ -5,16 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync"
-	"sync/atomic"
 	"time"
 )
 
 const (
 	// flood is how many times more is asked for than the servers can do.
 	flood = 3
-	// floodCallers bounds the calls of the flood that are under way: more than may wait.
-	floodCallers = 4096
 	// fullLoad is how many calls under way show what the servers can do.
 	fullLoad = 256
 	// restAfter is how long the servers have to come back to normal.
@@ -37,102 +33,87 @@ type Overload struct {
 	After    float64 `json:"p50_ms_after"` // ten seconds after the flood
 }
 
-// overload measures what the servers can do, asks for three times that, and looks whether they are
-// as before soon after.
-func (b *Bench) overload(ctx context.Context, out *Figures) error {
+// entrance is an API by which starts are asked for.
+type entrance struct {
+	name string
+	// one carries one start through; fullLoad callers use it at the same time.
+	one func(context.Context) error
+	// flood asks for a number of starts a second until ctx ends, whatever becomes of them.
+	flood func(ctx context.Context, rate float64, o *Overload) error
+}
+
+// overloadSDK floods a session, on which a refusal costs both sides little.
+func (b *Bench) overloadSDK(ctx context.Context, out *Figures) error {
 	if !b.Flood {
 		return nil
 	}
-	calm, err := b.load(ctx, usualLoad)
+	s, err := b.client.Session(ctx)
 	if err != nil {
 		return err
 	}
+	out.SDKOverload, err = b.overload(ctx, entrance{name: "sdk", flood: b.floodSession, one: func(ctx context.Context) error {
+		_, err := carry(ctx, s, "bench_heavy", nil)
+		return err
+	}})
+	return errors.Join(err, s.Close(ctx))
+}
+
+// overloadREST floods all nodes with calls.
+func (b *Bench) overloadREST(ctx context.Context, out *Figures) (err error) {
+	if !b.Flood {
+		return nil
+	}
 	idle := make(chan *caller, fullLoad)
 	for i := range fullLoad {
-		idle <- &caller{address: b.Fleet.Nodes[i%len(b.Fleet.Nodes)].Front}
+		c := &caller{address: b.Fleet.Nodes[i%len(b.Fleet.Nodes)].Front}
+		defer c.close()
+		idle <- c
 	}
-	full, err := b.run(ctx, "starts-", fullLoad, func(ctx context.Context) error {
+	out.Overload, err = b.overload(ctx, entrance{name: "rest", flood: b.floodREST, one: func(ctx context.Context) error {
 		c := <-idle
 		defer func() { idle <- c }()
 		_, err := c.call(ctx, http.MethodPost, "/api/workflow/bench_heavy", nil)
 		return err
-	})
+	}})
+	return err
+}
+
+// overload measures what the servers can do, asks for three times that, and looks whether they are
+// as before soon after.
+func (b *Bench) overload(ctx context.Context, by entrance) (*Overload, error) {
+	calm, err := b.load(ctx, usualLoad)
 	if err != nil {
-		return err
+		return nil, err
+	}
+	full, err := b.run(ctx, "starts-"+by.name+"-", fullLoad, by.one)
+	if err != nil {
+		return nil, err
 	}
 	o := &Overload{Capacity: full.StepsPerSec / 3, Before: calm.Millis.P50}
 	fmt.Fprintf(b.Talk, "%.0f starts a second for %d s\n", flood*o.Capacity, b.Seconds)
-	before, err := b.completed(ctx)
-	if err != nil {
-		return err
-	}
-	began, flooded := time.Now(), make(chan error)
-	go func() { flooded <- b.flood(ctx, flood*o.Capacity, o) }()
-	wait(ctx, time.Duration(b.Seconds)*time.Second) // its last refusals come later, from nodes with little to do
-	after, err := b.completed(ctx)
-	o.Goodput = (after - before) / time.Since(began).Seconds()
+	flooding, stop := context.WithCancel(ctx)
+	flooded := make(chan error)
+	go func() { flooded <- by.flood(flooding, flood*o.Capacity, o) }()
+	wait(ctx, warmUp)
+	o.Goodput, err = b.ending(ctx)
+	stop()
 	if err := errors.Join(err, <-flooded); err != nil {
-		return err
+		return nil, err
 	}
 	wait(ctx, restAfter)
-	if calm, err = b.load(ctx, usualLoad); err != nil {
-		return err
-	}
-	o.After, out.Overload = calm.Millis.P50, o
-	return nil
+	calm, err = b.load(ctx, usualLoad)
+	o.After = calm.Millis.P50
+	return o, err
 }
 
-// flood asks for a number of starts a second, whatever becomes of them.
-func (b *Bench) flood(ctx context.Context, rate float64, o *Overload) error {
-	ctx, stop := context.WithTimeout(ctx, time.Duration(b.Seconds)*time.Second)
-	defer stop()
-	due := make(chan struct{}, floodCallers)
-	errs := make(chan error, floodCallers)
-	var asked, refused, silent atomic.Int64
-	var wg sync.WaitGroup
-	for i := range floodCallers {
-		wg.Go(func() {
-			c := &caller{address: b.Fleet.Nodes[i%len(b.Fleet.Nodes)].Front}
-			defer c.close()
-			for range due {
-				asked.Add(1)
-				_, err := c.call(ctx, http.MethodPost, "/api/workflow/bench_heavy", nil)
-				switch {
-				case err == nil:
-				case c.status != http.StatusTooManyRequests && c.status != http.StatusServiceUnavailable:
-					errs <- err
-					return
-				default:
-					if refused.Add(1); !c.again {
-						silent.Add(1)
-					}
-				}
-			}
-		})
+// ending is how many executions end in a second, over the time of a load.
+func (b *Bench) ending(ctx context.Context) (float64, error) {
+	before, err := b.completed(ctx)
+	if err != nil {
+		return 0, err
 	}
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	began, sent := time.Now(), 0
-	for ctx.Err() == nil && len(errs) == 0 {
-		for ; sent < int(rate*time.Since(began).Seconds()) && ctx.Err() == nil && len(errs) == 0; sent++ {
-			select {
-			case due <- struct{}{}:
-			case <-ctx.Done():
-			case <-tick.C:
-			}
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-		}
-	}
-	close(due)
-	wg.Wait()
-	o.Asked, o.Refused, o.Silent = asked.Load(), refused.Load(), silent.Load()
-	select {
-	case err := <-errs:
-		return err
-	default:
-		return nil
-	}
+	began := time.Now()
+	b.seconds(ctx)
+	after, err := b.completed(ctx)
+	return (after - before) / time.Since(began).Seconds(), err
 }
