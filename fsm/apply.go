@@ -109,6 +109,7 @@ func (s *State) finish() *Applied {
 	s.dropOpen()
 	s.keepAnswers()
 	s.Settle()
+	s.showUnread(out.Left)
 	if out.NextDue = s.nextWork(); out.NextDue != 0 {
 		out.DueHints = s.dueHints()
 	}

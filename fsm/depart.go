@@ -34,6 +34,8 @@ const (
 	leaveAtOnce = 256
 	// leavingUnit is how many bytes that leave count as a unit of work.
 	leavingUnit = 4 << 10
+	// recordBytes is about what a record takes without its payloads.
+	recordBytes = 256
 )
 
 // itemDormant notes, after the version was raised, since when executions rest that had ended before.
@@ -172,6 +174,12 @@ func (s *State) depart(e *execution) {
 		s.lingers(e)
 		return
 	}
+	if n := s.manyRecords(e); n > 0 {
+		s.goes(e, &Left{Size: n * recordBytes, unread: true, remains: remains{exec: e.outside()}})
+		e.sweep = sweepPurging
+		s.push(item{kind: itemPurge, exec: e.id}) // with the next entry: this one ends with a View of its records
+		return
+	}
 	r := s.remainsOf(e)
 	all, large := r.sizes()
 	if large > maxLeaving || large > 0 && !s.since(Version5) { // it stays until it is to be kept no more
@@ -185,14 +193,41 @@ func (s *State) depart(e *execution) {
 	if s.since(Version5) {
 		s.spend(all / leavingUnit)
 	}
+	s.goes(e, &Left{Size: all, remains: r})
+	s.beginPurge(e)
+}
+
+// manyRecords is the number of records of an execution if they are too many to be read within an
+// entry, else 0. Those of one with large payloads are read nevertheless: they may be too large to leave.
+func (s *State) manyRecords(e *execution) int {
+	if e.nextSerial <= quantum || e.bulky || !s.since(Version7) {
+		return 0
+	}
+	if n := (View{s}).records(e); n > quantum {
+		return n
+	}
+	return 0
+}
+
+// goes tells that an execution leaves, and hides it from readers of State.
+func (s *State) goes(e *execution, l *Left) {
 	s.leftAt = max(s.now.Micros(), s.leftAt+1)
-	s.out.Left = append(s.out.Left, &Left{Exec: e.id, Size: all, index: s.index, at: s.leftAt, plans: s.plansOf(e), remains: r})
+	l.Exec, l.index, l.at, l.plans = e.id, s.index, s.leftAt, s.plansOf(e)
+	s.out.Left = append(s.out.Left, l)
 	s.lastLeft = s.index
 	if e.idempotencyKey != "" {
 		s.leftWithKey = max(s.leftWithKey, e.id.Index())
 	}
 	s.conceal(e)
-	s.beginPurge(e)
+}
+
+// showUnread gives a View to those that have left with the entry and were not read. The entry is settled.
+func (s *State) showUnread(left []*Left) {
+	for _, l := range left {
+		if l.unread {
+			l.from = s.View()
+		}
+	}
 }
 
 // sizes gives the bytes of all payloads, and of those in records that come back only in pieces.

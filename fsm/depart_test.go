@@ -12,6 +12,7 @@ import (
 	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/pawlhq/pawl/fsm/search"
+	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
@@ -112,6 +113,31 @@ func (w *twin) recall(k *Kept) {
 		if r.Rejection != nil {
 			w.t.Fatal(r.Rejection)
 		}
+	}
+}
+
+func TestLongLoopLeavesWithoutBeingReadAndComesBack(t *testing.T) {
+	w, o := leavers(t)
+	w.blind = true // Verify reads all
+	w.define(`{"name":"w","version":1,"schemaVersion":2,"outputParameters":{"done":true},"tasks":[{"name":"l","taskReferenceName":"l",
+	 "type":"DO_WHILE","loopCondition":"$.l.iteration < 3000","loopOver":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}]}`)
+	id := w.start("w", `{}`)
+	w.tick(0)
+	want, reads := described(w.a.View(), id), 0
+	w.a.packAll(func(b []byte) store.Spilled { return func() []byte { reads++; return b } })
+	var left []*Left
+	w.told = func(out *Applied) { left = append(left, out.Left...) }
+	if w.apply(&Entry{Time: w.now + 2*MinStay, Work: MaxWork}); len(left) != 1 || reads > 0 {
+		t.Fatalf("got %d that left after %d reads of records, want one after none", len(left), reads)
+	}
+	w.tick(0)
+	if n := w.a.tasks.Len(); n != 0 {
+		t.Fatalf("got %d records in State, want none", n)
+	}
+	o.take(&Applied{Left: left}) // as a node does whose disk is behind
+	w.blind = false
+	if w.recall(o.kept[id]); described(w.a.View(), id) != want {
+		t.Error("it has come back otherwise")
 	}
 }
 

@@ -34,6 +34,7 @@ func (k *Keeper) Keep(l *Left) *Kept {
 		*k = Keeper{s: New(0)}
 		k.s.out = &Applied{}
 	}
+	l = l.whole()
 	f := store.Write(k.body[:0])
 	l.fields(&f)
 	k.body = f.Written()

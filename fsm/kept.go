@@ -30,11 +30,24 @@ type Kept struct {
 // Left is an execution on its way out of State: what readers were shown of it at that index.
 type Left struct {
 	Exec  ExecID
-	Size  int // of its payloads
+	Size  int // of its payloads; a guess if it is unread
 	index uint64
 	at    Micros
 	plans []*def.Plan // that of its definition last, before it those that it has gone over from
 	remains
+	// unread says that remains has only the execution itself. Who keeps it reads the rest from a View.
+	unread bool
+	from   View
+}
+
+// whole is l with all its records.
+func (l *Left) whole() *Left {
+	if !l.unread {
+		return l
+	}
+	own := *l
+	own.remains = l.from.s().remainsOf(l.exec)
+	return &own
 }
 
 // remains is all that State held of an execution and cannot make again. Stored.
@@ -88,10 +101,8 @@ func recordFields[R any](f *store.Codec, tag int, list *[]*R, fields func(*R, *s
 // remainsOf gathers what State holds of an execution. The records are those of State: nothing
 // changes them once it has left.
 func (s *State) remainsOf(e *execution) remains {
-	own := *e
-	own.Meta, own.dormant = store.Meta{}, 0
 	few := min(e.nextSerial, 64) // a guess: a loop may have dropped most of its tasks
-	r := remains{exec: &own, tasks: make([]*task, 0, few), latest: make([]uint32, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
+	r := remains{exec: e.outside(), tasks: make([]*task, 0, few), latest: make([]uint32, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
 	for id, t := range s.tasks.From(TaskID{Exec: e.id}) {
 		if id.Exec != e.id {
 			break
@@ -118,6 +129,13 @@ func (s *State) remainsOf(e *execution) remains {
 		r.logs = append(r.logs, loggedLine{k, l})
 	}
 	return r
+}
+
+// outside is a copy of e as it is kept.
+func (e *execution) outside() *execution {
+	own := *e
+	own.Meta, own.dormant = store.Meta{}, 0
+	return &own
 }
 
 // nameQueue notes the name of a queue, which may have another number where the record is read.

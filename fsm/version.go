@@ -16,9 +16,10 @@ const (
 	Version4 // interventions are kept, HUMAN tasks are assigned, schedules count what they miss
 	Version5 // large commands come in pieces; large executions leave State, and many leave sooner
 	Version6 // the answers of an entry are kept in one row; results of scripts come in pieces
+	Version7 // an execution with many records is not read while it leaves State
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version6
+	Newest = Version7
 )
 
 // since reports whether State is at v or above, so that what came with v holds.

@@ -162,3 +162,32 @@ func TestFilledHoleIsNewerThanWhatIsInMemory(t *testing.T) {
 		t.Errorf("at 3, when it was in State: %v, %v", k, err)
 	}
 }
+
+func TestLogWaitsForTwoLargeExecutionsAndNotForOne(t *testing.T) {
+	s := open(t, Options{Dir: t.TempDir()})
+	goOn := make(chan struct{})
+	release := sync.OnceFunc(func() { close(goOn) })
+	defer release()
+	add := func(index uint64) {
+		k := kept(int(index), index)
+		slow := Leaving{Exec: k.Exec, Size: 2 * waitingBytes, Keep: func() *fsm.Kept { <-goOn; return k }}
+		if err := s.Add(index, []Leaving{slow}, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	add(1)
+	if err := s.Room(); err != nil {
+		t.Fatal(err)
+	}
+	add(2)
+	s.mu.Lock()
+	room := s.hasRoom()
+	s.mu.Unlock()
+	if room {
+		t.Error("there is room beside two")
+	}
+	release()
+	if err := s.Room(); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -12,7 +12,8 @@ const (
 	// enough to be read for one. Many small executions make a smaller block.
 	blockBytes      = 256 << 10
 	blockExecutions = 256
-	// waitingMost and waitingBytes bound what was not written yet: some seconds of a busy node.
+	// waitingMost and waitingBytes bound what was not written yet: some seconds of a busy node. One
+	// execution may be larger: the log need not wait for it.
 	waitingMost  = 4_096
 	waitingBytes = 16 << 20
 )
@@ -28,7 +29,7 @@ type Leaving struct {
 type item struct {
 	exec fsm.ExecID
 	left uint64
-	size int // counted for it until it is made
+	size int // counted for it: a guess until it is made
 	in   *batch
 	once sync.Once
 	keep func() *fsm.Kept
@@ -134,7 +135,22 @@ func (s *Store) Skip(to uint64) error {
 // entries, while it holds nothing that readers need: a slow disk slows the log, not them. The
 // error is that of the disk, and ends the node.
 func (s *Store) Room() error {
-	return s.until(context.Background(), func() bool { return s.waiting < waitingMost && s.unsaved < waitingBytes })
+	return s.until(context.Background(), s.hasRoom)
+}
+
+// hasRoom is what Room waits for. The caller holds mu.
+func (s *Store) hasRoom() bool {
+	return s.waiting < waitingMost && (s.unsaved < waitingBytes || s.unsaved-s.largest() < waitingBytes)
+}
+
+// largest is the size of the largest execution that is not on the disk. The caller holds mu.
+func (s *Store) largest() (size int) {
+	for _, b := range s.batches {
+		for _, i := range b.items[b.stored.items:] {
+			size = max(size, i.size)
+		}
+	}
+	return size
 }
 
 // Sync returns once everything up to an index that was added is on the disk. Nothing up to there

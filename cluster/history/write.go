@@ -88,6 +88,7 @@ func (s *Store) form() {
 		s.mu.Lock()
 		for _, i := range raw {
 			n := weight(&i.kept.Kept) - i.size
+			i.size += n
 			i.in.bytes += n
 			s.unsaved += n
 		}
