@@ -26,6 +26,8 @@ const (
 	// those of a large State take long.
 	replayMost    = time.Second
 	snapshotShare = 10
+	// longShare is snapshotShare for a log that is long: a burst would else have one snapshot follow the other.
+	longShare = 3
 	// replayBehind is replayMost while timers are late: a snapshot would take a core from them, and be
 	// outdated when they are through.
 	replayBehind = 10 * time.Second
@@ -99,7 +101,8 @@ type reckoning struct {
 	age     time.Duration // of the last one
 	entries int64         // of that log
 	bytes   int64         // of that log
-	limit   int64         // bytes that it may have
+	limit   int64         // bytes from which on it is long
+	most    int64         // bytes that it may have
 	idle    bool          // nobody is in the way
 	behind  bool          // timers or the agenda are left over
 	scarce  bool          // the disk gets full
@@ -113,7 +116,7 @@ func (r reckoning) due() string {
 		most = replayBehind
 	}
 	switch limit := int64(float64(r.limit) * later); {
-	case r.bytes >= limit:
+	case r.bytes >= limit && (r.idle || r.age >= longShare*r.cost || r.bytes >= r.most):
 		return "the log is long"
 	case r.replay >= time.Duration(float64(most)*later) && (r.idle && 2*r.replay >= r.cost || r.age >= snapshotShare*r.cost):
 		return "a start would take long"
@@ -131,7 +134,7 @@ func (s *Snapshots) reckon(age time.Duration) reckoning {
 	return reckoning{
 		replay: time.Duration(s.replica.work.Load()), cost: s.costs(newest), age: age,
 		entries: s.replica.entries.Load(), bytes: s.replica.sinceSnap.Load(),
-		limit: min(max(s.cfg.SnapshotMin, newest/2), s.cfg.SnapshotMax), share: s.share,
+		limit: min(max(s.cfg.SnapshotMin, newest/2), s.cfg.SnapshotMax), most: s.cfg.SnapshotMax, share: s.share,
 		scarce: s.space.Room().Disk != Ample, behind: s.replica.behind.Load(),
 	}
 }

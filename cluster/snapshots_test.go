@@ -23,7 +23,10 @@ func TestSnapshotIsDueByTheTimeThatAStartWouldTake(t *testing.T) {
 		{"a large State and a trickle", reckoning{replay: 5 * time.Second, cost: time.Minute, idle: true}, ""},
 		{"a large State, later", reckoning{replay: time.Minute, cost: time.Minute, age: 10 * time.Minute}, "a start would take long"},
 		{"large entries that take no time", reckoning{replay: time.Second, age: time.Minute, bytes: limit}, "the log is long"},
-		{"a long log and a costly snapshot", reckoning{replay: 9 * time.Second, cost: time.Hour, age: time.Minute, bytes: limit}, "the log is long"},
+		{"a long log and a costly snapshot", reckoning{replay: 9 * time.Second, cost: 10 * time.Second, age: time.Minute, bytes: limit}, "the log is long"},
+		{"a burst", reckoning{replay: 5 * time.Second, cost: 4 * time.Second, age: 6 * time.Second, bytes: limit}, ""},
+		{"its end", reckoning{cost: 4 * time.Second, age: 6 * time.Second, bytes: limit, idle: true}, "the log is long"},
+		{"the longest log", reckoning{cost: time.Hour, age: time.Minute, bytes: 4 * limit}, "the log is long"},
 		{"another node's turn", reckoning{replay: 1100 * time.Millisecond, age: time.Minute, bytes: limit, share: 0.2}, ""},
 		{"its own turn", reckoning{replay: 5 * time.Second, age: time.Minute, share: 0.2}, "a start would take long"},
 		{"an hour of little", reckoning{age: time.Hour, entries: 1000}, "the last is old"},
@@ -31,7 +34,7 @@ func TestSnapshotIsDueByTheTimeThatAStartWouldTake(t *testing.T) {
 		{"a full disk", reckoning{bytes: limit / 4, scarce: true}, "the disk gets full"},
 		{"room on the disk", reckoning{bytes: limit / 4}, ""},
 	} {
-		c.r.limit = limit
+		c.r.limit, c.r.most = limit, 4*limit
 		if got := c.r.due(); got != c.want {
 			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
 		}
