@@ -153,6 +153,15 @@ func (f *file) view(do func(*bbolt.Tx) error) (err error) {
 	return f.damage(f.db.View(do))
 }
 
+// rest takes what was read of the file out of the memory of the process, which would else seem to grow
+// with its history.
+func (f *file) rest() {
+	_ = f.view(func(tx *bbolt.Tx) error { // who reads it next hears what is wrong with it
+		disk.DropMapped(f.db.Info().Data, tx.Size())
+		return nil
+	})
+}
+
 // update changes the file. The guard watches the disk, and ends the node if that fails; damage and a
 // file that is closed are for the caller.
 func (f *file) update(do func(*bbolt.Tx) error) error {

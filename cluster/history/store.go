@@ -197,6 +197,7 @@ func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file
 		return nil, nil, errors.Join(err, f.db.Close())
 	}
 	f.bytes = f.used()
+	f.rest()
 	for _, b := range backs {
 		s.fell(b)
 	}

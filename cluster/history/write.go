@@ -191,6 +191,12 @@ func (s *Store) assign(p *piece) error {
 	if p.of.file != nil || s.useCurrent(p) {
 		return nil
 	}
+	s.mu.Lock()
+	full := s.current
+	s.mu.Unlock()
+	if full != nil {
+		full.rest()
+	}
 	_, err := s.makeFile(p.span.From, p.of)
 	return err
 }
