@@ -2,25 +2,28 @@ package fsm
 
 import (
 	"crypto/sha256"
+	"strings"
 	"testing"
 )
+
+// handedOn has three steps, each of which hands its payload to the next.
+const handedOn = `{"name":"w","version":1,"schemaVersion":2,"tasks":[
+ {"name":"a","taskReferenceName":"t1","type":"SIMPLE","inputParameters":{"p":"${workflow.input.p}"}},
+ {"name":"b","taskReferenceName":"t2","type":"SIMPLE","inputParameters":{"p":"${t1.output.p}"}},
+ {"name":"c","taskReferenceName":"t3","type":"SIMPLE","inputParameters":{"p":"${t2.output.p}"}}]}`
+
+// handedPayload is one of a size for handedOn.
+func handedPayload(size int) []byte {
+	return []byte(`{"p":"` + strings.Repeat("x", size-len(`{"p":""}`)) + `"}`)
+}
 
 // BenchmarkThreeSteps carries executions of three steps in sequence from start to end,
 // 64 commands an entry, and reports the time of one step: with decoding, and with keeping what leaves.
 func BenchmarkThreeSteps(b *testing.B) {
 	s := New(1)
-	src := []byte(`{"name":"w","version":1,"schemaVersion":2,"tasks":[
- {"name":"a","taskReferenceName":"t1","type":"SIMPLE","inputParameters":{"p":"${workflow.input.p}"}},
- {"name":"b","taskReferenceName":"t2","type":"SIMPLE","inputParameters":{"p":"${t1.output.p}"}},
- {"name":"c","taskReferenceName":"t3","type":"SIMPLE","inputParameters":{"p":"${t2.output.p}"}}]}`)
-	payload := make([]byte, 0, 300)
-	payload = append(payload, `{"p":"`...)
-	for range 248 {
-		payload = append(payload, 'x')
-	}
-	payload = append(payload, `"}`...)
+	payload := handedPayload(256)
 	index, now, slot := uint64(1), Millis(1000), uint64(0)
-	s.Apply(index, &Entry{Time: now, Commands: []*Command{{Body: &PutDefinition{Source: src}}}})
+	s.Apply(index, &Entry{Time: now, Commands: []*Command{{Body: &PutDefinition{Source: []byte(handedOn)}}}})
 	const width = 64
 	steps := 0
 	var keeper Keeper
