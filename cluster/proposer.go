@@ -377,9 +377,9 @@ func (p *Proposer) next() (*flight, time.Duration) {
 	return f, 0
 }
 
-// plentyLocked reports whether what waits fills a quarter of an entry: more would save little.
+// plentyLocked reports whether what waits is plenty, or fills a quarter of an entry.
 func (p *Proposer) plentyLocked() bool {
-	return p.urgent.len()+p.normal.len() >= p.cfg.BatchCommands/4 || p.urgent.bytes+p.normal.bytes >= p.cfg.BatchBytes/4
+	return p.urgent.len()+p.normal.len() >= min(plenty, p.cfg.BatchCommands/4) || p.urgent.bytes+p.normal.bytes >= p.cfg.BatchBytes/4
 }
 
 func (p *Proposer) launchLocked(items []item, term uint64) *flight {

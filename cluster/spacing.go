@@ -6,6 +6,9 @@ const (
 	// crowd is the mean number of commands in an entry from which on entries are spaced. Below it,
 	// whoever waited would wait for nobody.
 	crowd = 4
+	// plenty is the number of commands that wait for no more: these would save less than processors lose
+	// that have nothing to do meanwhile.
+	plenty = 32
 	// maxSpacing bounds the time between two entries, however long a commit takes; it counts once
 	// more for each entry that is under way.
 	maxSpacing = 5 * time.Millisecond
