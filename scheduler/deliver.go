@@ -40,6 +40,13 @@ func (in *inbox) arrived(n uint64) bool {
 	return ok
 }
 
+// maxHanded bounds the input of a lease that the leader sends. A larger one would hold up the link, if
+// it fits a message at all: the node of its slot takes it from the entry, which it applies too.
+const maxHanded = 1 << 20
+
+// handed says whether the leader sends a lease to the node of its slot.
+func handed(l *fsm.Leased) bool { return len(l.Input) <= maxHanded }
+
 // deliver takes a lease, or a note, from the leader.
 func (h *host) deliver(l fsm.Leased) {
 	h.mu.Lock()
@@ -140,7 +147,7 @@ func (h *host) observe(b fsm.Batch, leading bool) {
 			continue
 		}
 		st := h.slots[l.Slot.N]
-		if leading || st == nil || st.closing {
+		if leading || !handed(l) || st == nil || st.closing {
 			h.giveLocked(*l)
 			continue
 		}
