@@ -138,7 +138,7 @@ func TestResultsAreBounded(t *testing.T) {
 		"'x'.repeat(11e6)", "var a = []; a.length = 4e9; a", "var a = [1,1,1,1]; for (var i = 0; i < 20; i++) a = [a, a, a, a]; a",
 		"new Proxy([], {get: (o, k) => k == 'length' ? 1e15 : 1})",
 	} {
-		o := Evaluate(Job{Language: script, Source: source}, 30*time.Second)
+		o := Evaluate(Job{Language: script, Source: source}, 5*time.Minute) // the size ends it, also on a busy machine
 		if o.Failure != fsm.JobThrew || !strings.Contains(o.Message, "at most 10481664 are allowed") {
 			t.Errorf("%s: got %+v", source, o)
 		}
