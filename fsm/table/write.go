@@ -165,10 +165,10 @@ func (t *Owned[K, V]) remove(n *node[K, V], k K) (old V, had bool) {
 	return old, true
 }
 
-// refill gives a meagre child of n, the r-th, rows of the one before it, or merges the two.
+// refill gives a meagre child of n, the r-th, which the tree owns, rows of the one before it, or
+// merges the two.
 func (t *Owned[K, V]) refill(n *node[K, V], r int) {
-	left, right := t.own(n.kids[r-1]), t.own(n.kids[r])
-	n.kids[r-1], n.kids[r] = left, right
+	left, right := t.ownKid(n, r-1), n.kids[r]
 	if right.kids != nil {
 		right.keys[0] = n.keys[r] // about to be looked at: not the first of its node any more
 	}
