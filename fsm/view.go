@@ -165,6 +165,21 @@ func (v View) Runs(id TaskID, lease Lease) bool {
 	return ok && t.lease == lease && !v.s().execOf(t).over(t)
 }
 
+// HeldAt gives the leases that were granted to slots of one start of a node: the slot, the task and the
+// lease of each.
+func (v View) HeldAt(node NodeID, boot uint32) iter.Seq[Leased] {
+	return func(yield func(Leased) bool) {
+		for k, lease := range v.s().leases.From(leaseKey{node: node, boot: boot}) {
+			if k.node != node || k.boot != boot {
+				return
+			}
+			if t, ok := v.s().tasks.Get(k.task); ok && !yield(Leased{Slot: t.holder, Task: k.task, Lease: lease}) {
+				return
+			}
+		}
+	}
+}
+
 // HeldElsewhere gives the leases that workers have by other nodes than one, or by earlier
 // starts of it: the worker, the task and the lease of each.
 func (v View) HeldElsewhere(node NodeID, boot uint32) iter.Seq[Leased] {

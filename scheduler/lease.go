@@ -131,9 +131,8 @@ func (h *host) endLeasesLocked(events []fsm.Event) {
 	}
 }
 
-// relapse forgets leases that have ended in entries that this node has missed, and
-// numbers its slots anew, as the missed entries may have granted any of them. Polls
-// end.
+// relapse forgets leases that have ended in entries that this node has missed, gives back
+// those that these have granted and that have not come, and numbers its slots anew. Polls end.
 func (h *host) relapse(v fsm.View) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -147,6 +146,11 @@ func (h *host) relapse(v fsm.View) {
 		l := h.in.late[n]
 		if now, ok := v.Task(l.Task); !ok || now.Lease != l.Lease {
 			h.dropLateLocked(l.Task)
+		}
+	}
+	for l := range v.HeldAt(h.node, h.boot) {
+		if _, late := h.in.late[l.Slot.N]; !late && h.slots[l.Slot.N] != nil {
+			h.returnLocked(l)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(h.streams)) {

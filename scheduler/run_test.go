@@ -693,6 +693,30 @@ func TestLappedNodeNumbersItsSlotsAnew(t *testing.T) {
 	})
 }
 
+// Nobody else would bring it: the leader sends no large lease, and none to itself.
+func TestLeaseInAnEntryThatWasMissedIsGivenBack(t *testing.T) {
+	inBubble(t, func(t *testing.T, r *rig) {
+		r.apply(1, &fsm.Applied{})
+		_, ch := r.park(t.Context(), false, 2, "a")
+		start := &fsm.Command{Body: &fsm.StartExecution{Definition: []byte(
+			`{"name":"w","version":1,"schemaVersion":2,"tasks":[{"name":"a","taskReferenceName":"a","type":"SIMPLE"}]}`)}}
+		s := fsm.New(0)
+		grants := s.Apply(1, &fsm.Entry{Time: r.Now(), Commands: []*fsm.Command{start, start}, Offers: []fsm.Offer{
+			{Slot: grant(1, 0).Slot, Queue: "a", Worker: "w"}, {Slot: grant(2, 0).Slot, Queue: "a", Worker: "w"},
+		}}).Grants
+		came, missed := grants[0], grants[1]
+		r.s.Deliver(came)
+		r.wants(ch, came.Lease, "")
+		r.takeTicks()
+		r.s.rebuild(s.View(), true)
+		synctest.Wait()
+		got, want := r.takeTicks(), fsm.ReturnLease{Task: missed.Task, Lease: missed.Lease}
+		if len(got) != 1 || len(got[0].cs) != 1 || *got[0].cs[0].Body.(*fsm.ReturnLease) != want {
+			t.Errorf("got %v, want %v alone", got, want)
+		}
+	})
+}
+
 func TestParkRefuses(t *testing.T) {
 	inBubble(t, func(t *testing.T, r *rig) {
 		ended, cancel := context.WithCancel(t.Context())
