@@ -34,8 +34,6 @@ const (
 	leaveAtOnce = 256
 	// leavingUnit is how many bytes that leave count as a unit of work.
 	leavingUnit = 4 << 10
-	// recordBytes is about what a record takes without its payloads.
-	recordBytes = 256
 )
 
 // itemDormant notes, after the version was raised, since when executions rest that had ended before.
@@ -175,7 +173,8 @@ func (s *State) depart(e *execution) {
 		return
 	}
 	if n := s.manyRecords(e); n > 0 {
-		s.goes(e, &Left{Size: n * recordBytes, unread: true, remains: remains{exec: e.outside()}})
+		s.spend(n) // their sizes are not known: a unit for each, so that few such leave at a time
+		s.goes(e, &Left{Size: n * leavingUnit, unread: true, remains: remains{exec: e.outside()}})
 		e.sweep = sweepPurging
 		s.push(item{kind: itemPurge, exec: e.id}) // with the next entry: this one ends with a View of its records
 		return

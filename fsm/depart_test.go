@@ -116,11 +116,13 @@ func (w *twin) recall(k *Kept) {
 	}
 }
 
+const longLoop = `{"name":"w","version":1,"schemaVersion":2,"outputParameters":{"done":true},"tasks":[{"name":"l","taskReferenceName":"l",
+ "type":"DO_WHILE","loopCondition":"$.l.iteration < 3000","loopOver":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}]}`
+
 func TestLongLoopLeavesWithoutBeingReadAndComesBack(t *testing.T) {
 	w, o := leavers(t)
 	w.blind = true // Verify reads all
-	w.define(`{"name":"w","version":1,"schemaVersion":2,"outputParameters":{"done":true},"tasks":[{"name":"l","taskReferenceName":"l",
-	 "type":"DO_WHILE","loopCondition":"$.l.iteration < 3000","loopOver":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}]}`)
+	w.define(longLoop)
 	id := w.start("w", `{}`)
 	w.tick(0)
 	want, reads := described(w.a.View(), id), 0
@@ -138,6 +140,24 @@ func TestLongLoopLeavesWithoutBeingReadAndComesBack(t *testing.T) {
 	w.blind = false
 	if w.recall(o.kept[id]); described(w.a.View(), id) != want {
 		t.Error("it has come back otherwise")
+	}
+}
+
+// Whoever keeps them has all in memory that leave with one entry.
+func TestLongLoopsLeaveOneAfterTheOther(t *testing.T) {
+	const many = 4
+	w, o := leavers(t)
+	w.blind = true
+	w.define(longLoop)
+	for range many {
+		w.start("w", `{}`)
+	}
+	w.tick(0)
+	if out := w.apply(&Entry{Time: w.now + 2*MinStay, Work: 2 * quantum}); len(out.Left) != 1 {
+		t.Errorf("got %d that left with one entry, want 1", len(out.Left))
+	}
+	if w.tick(0); len(o.kept) != many {
+		t.Errorf("got %d that have left in the end, want %d", len(o.kept), many)
 	}
 }
 

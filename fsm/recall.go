@@ -82,7 +82,7 @@ func (r *remains) split() []*remains {
 		return part
 	}
 	for _, t := range r.tasks {
-		p := takes(recordBytes + t.input.size() + t.output.size() + len(t.reason))
+		p := takes(256 + t.input.size() + t.output.size() + len(t.reason))
 		p.tasks = append(p.tasks, t)
 	}
 	for _, l := range r.logs {
