@@ -111,14 +111,14 @@ type reckoning struct {
 
 // due says why a snapshot should be taken now, nothing when none should.
 func (r reckoning) due() string {
-	later, most := 1+r.share, replayMost
+	later, replay := 1+r.share, replayMost
 	if r.behind {
-		most = replayBehind
+		replay = replayBehind
 	}
 	switch limit := int64(float64(r.limit) * later); {
 	case r.bytes >= limit && (r.idle || r.age >= longShare*r.cost || r.bytes >= r.most):
 		return "the log is long"
-	case r.replay >= time.Duration(float64(most)*later) && (r.idle && 2*r.replay >= r.cost || r.age >= snapshotShare*r.cost):
+	case r.replay >= time.Duration(float64(replay)*later) && (r.idle && 2*r.replay >= r.cost || r.age >= snapshotShare*r.cost):
 		return "a start would take long"
 	case r.age >= snapshotAge && r.entries >= snapshotEntries:
 		return "the last is old"

@@ -174,7 +174,7 @@ func (s *State) depart(e *execution) {
 	}
 	if n := s.manyRecords(e); n > 0 {
 		s.spend(n) // their sizes are not known: a unit for each, so that few such leave at a time
-		s.goes(e, &Left{Size: n * leavingUnit, unread: true, remains: remains{exec: e.outside()}})
+		s.goes(e, &Left{Size: n * leavingUnit, unread: true, remains: remains{exec: e.asKept()}})
 		e.sweep = sweepPurging
 		s.push(item{kind: itemPurge, exec: e.id}) // with the next entry: this one ends with a View of its records
 		return

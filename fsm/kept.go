@@ -102,7 +102,7 @@ func recordFields[R any](f *store.Codec, tag int, list *[]*R, fields func(*R, *s
 // changes them once it has left.
 func (s *State) remainsOf(e *execution) remains {
 	few := min(e.nextSerial, 64) // a guess: a loop may have dropped most of its tasks
-	r := remains{exec: e.outside(), tasks: make([]*task, 0, few), latest: make([]uint32, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
+	r := remains{exec: e.asKept(), tasks: make([]*task, 0, few), latest: make([]uint32, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
 	for id, t := range s.tasks.From(TaskID{Exec: e.id}) {
 		if id.Exec != e.id {
 			break
@@ -131,8 +131,8 @@ func (s *State) remainsOf(e *execution) remains {
 	return r
 }
 
-// outside is a copy of e as it is kept.
-func (e *execution) outside() *execution {
+// asKept is a copy of e as it is kept.
+func (e *execution) asKept() *execution {
 	own := *e
 	own.Meta, own.dormant = store.Meta{}, 0
 	return &own

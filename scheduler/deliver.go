@@ -40,12 +40,12 @@ func (in *inbox) arrived(n uint64) bool {
 	return ok
 }
 
-// maxHanded bounds the input of a lease that the leader sends. A larger one would hold up the link, if
+// maxTravelling bounds the input of a lease that the leader sends. A larger one would hold up the link, if
 // it fits a message at all: the node of its slot takes it from the entry, which it applies too.
-const maxHanded = 1 << 20
+const maxTravelling = 1 << 20
 
-// handed says whether the leader sends a lease to the node of its slot.
-func handed(l *fsm.Leased) bool { return len(l.Input) <= maxHanded }
+// travels says whether the leader sends a lease to the node of its slot.
+func travels(l *fsm.Leased) bool { return len(l.Input) <= maxTravelling }
 
 // deliver takes a lease, or a note, from the leader.
 func (h *host) deliver(l fsm.Leased) {
@@ -147,7 +147,7 @@ func (h *host) observe(b fsm.Batch, leading bool) {
 			continue
 		}
 		st := h.slots[l.Slot.N]
-		if leading || !handed(l) || st == nil || st.closing {
+		if leading || !travels(l) || st == nil || st.closing {
 			h.giveLocked(*l)
 			continue
 		}

@@ -129,7 +129,7 @@ func (s *Scheduler) Observe(b fsm.Batch) {
 	s.host.observe(b, leading)
 	if leading {
 		for i := range b.Applied.Grants {
-			if l := &b.Applied.Grants[i]; l.Slot.Node != s.node && handed(l) {
+			if l := &b.Applied.Grants[i]; l.Slot.Node != s.node && travels(l) {
 				s.hand(*l)
 			}
 		}

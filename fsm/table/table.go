@@ -27,9 +27,9 @@ package table
 // records that were packed.
 const fanout = 47
 
-// minFill is the fill below which a node that lost a row looks to a sibling. A
-// quarter, not a half, so that rows coming and going at a border do not make
-// nodes split and merge in turns.
+// minFill is the fill below which a node that lost a row looks to a sibling, unless
+// it is a first or a last child. A quarter, not a half, so that rows coming and going
+// at a border do not make nodes split and merge in turns.
 const minFill = fanout / 4
 
 // mergeFill is the most that two siblings may hold together to become one. It
