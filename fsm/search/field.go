@@ -125,11 +125,11 @@ func names(fields []Named) string {
 
 // Value is what a record has in a field. Null fields have none.
 type Value struct {
+	Null bool
 	Text string
+	JSON bool // Text is JSON
 	Num  int64
 	List []string
-	Null bool
-	JSON bool // Text is JSON
 }
 
 // Text is a value that is null when it is empty.
