@@ -196,7 +196,7 @@ func (r *Recaller) holder(ctx context.Context, v fsm.View, definition, key strin
 	defer cursor.Close()
 	for {
 		k, err := cursor.Next()
-		if err != nil || k == nil || k.HasKey(definition, key) {
+		if err != nil || k == nil || fsm.HasKey(k, definition, key) {
 			return k, err
 		}
 	}
@@ -260,7 +260,7 @@ func (r *Recaller) recall(ctx context.Context, ids []fsm.ExecID) error {
 
 // bring takes the commands to the log that bring an execution back.
 func (r *Recaller) bring(ctx context.Context, k *fsm.Kept) error {
-	list, err := k.Recall()
+	list, err := fsm.Recall(k)
 	if err != nil {
 		return err
 	}

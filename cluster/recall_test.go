@@ -52,7 +52,7 @@ func TestRecallThatWasBrokenOffIsFinishedByTheNextVerb(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				parts, err := k.Recall()
+				parts, err := fsm.Recall(k)
 				if len(parts) != 2 {
 					t.Fatalf("got %d parts and %v, want 2", len(parts), err)
 				}

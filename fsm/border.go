@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/store"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Queue names where tasks wait: [domain:]type.
@@ -231,7 +232,7 @@ var (
 	// ErrLapped says that a reader fell behind the journal and must start from a View.
 	ErrLapped = errors.New("journal reader was overtaken")
 	// ErrBadID says that a text is not an id of the kind asked for.
-	ErrBadID = errors.New("not a valid id")
+	ErrBadID = types.ErrBadID
 	// ErrVersion says that bytes were written by a newer version of the program.
 	ErrVersion = store.ErrVersion
 	// ErrCorrupt says that bytes are not what any version writes.

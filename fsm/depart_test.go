@@ -101,7 +101,7 @@ func leavers(t *testing.T) (*twin, *outside) {
 // recall brings an execution back.
 func (w *twin) recall(k *Kept) {
 	w.t.Helper()
-	list, err := k.Recall()
+	list, err := Recall(k)
 	if err != nil {
 		w.t.Fatal(err)
 	}

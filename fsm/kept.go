@@ -6,27 +6,6 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// Kept is an execution as it is kept outside State, some time after its end. Whoever keeps it
-// reads what it may be found by, and hands Body and Shared back as they are.
-type Kept struct {
-	Exec ExecID
-	// Left is the index of the entry with which it left State. An execution that comes back
-	// leaves anew, and is then kept as it is at its second leaving.
-	Left       uint64
-	Definition string
-	Status     Status
-	Created    Millis
-	LeftAt     Micros // when it left
-	Body       []byte
-	// Shared are parts of it that many executions have: the source of its definition, and before
-	// that those of the versions that it has gone over from.
-	Shared [][]byte
-	// Terms are hashes of the words and values by which a search may select it.
-	Terms []uint64
-	// Key is the one of them that KeyTerm gives, 0 without an idempotency key.
-	Key uint64
-}
-
 // Left is an execution on its way out of State: what readers were shown of it at that index.
 type Left struct {
 	Exec  ExecID
@@ -160,9 +139,9 @@ func (s *State) plansOf(e *execution) []*def.Plan {
 	return list
 }
 
-// HasKey says whether the execution was started with an idempotency key.
-func (k *Kept) HasKey(definition, key string) bool {
-	r, err := k.remains()
+// HasKey reports whether an archived execution was started with an idempotency key.
+func HasKey(k *Kept, definition, key string) bool {
+	r, err := decodeKept(k)
 	return err == nil && r.exec != nil && r.exec.idempotencyKey == key && k.Definition == definition
 }
 

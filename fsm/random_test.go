@@ -401,7 +401,7 @@ func (c *chaos) output() []byte {
 
 func (c *chaos) command() *Command {
 	if k := c.past.kept[c.exec()]; k != nil && c.r.IntN(3) == 0 {
-		if list, err := k.Recall(); err == nil {
+		if list, err := Recall(k); err == nil {
 			return list[c.r.IntN(len(list))]
 		}
 	}

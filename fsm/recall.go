@@ -41,8 +41,8 @@ func (c *RecallExecution) validate() *Rejection {
 
 // Recall gives the commands that bring an execution back, in their order. Each does so once for
 // every time that the execution has left, whoever proposes it again.
-func (k *Kept) Recall() ([]*Command, error) {
-	r, err := k.remains()
+func Recall(k *Kept) ([]*Command, error) {
+	r, err := decodeKept(k)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +106,7 @@ func (c *RecallExecution) do(s *State) (Result, *Rejection) {
 		return Result{}, reject(Busy, "execution ", c.Exec.String(), " comes back: ask again shortly")
 	}
 	k := &Kept{Exec: c.Exec, Body: c.Body, Shared: c.Shared}
-	r, err := k.remains()
+	r, err := decodeKept(k)
 	if err != nil {
 		return Result{}, badField("body", err.Error())
 	}

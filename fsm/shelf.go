@@ -23,7 +23,7 @@ func (x *Shelf) Lay(k *Kept) error {
 	if _, ok := x.s.find(k.Exec); ok { // what State still has of one that left, or has again, is covered
 		return nil
 	}
-	r, err := k.remains()
+	r, err := decodeKept(k)
 	if err == nil && r.exec == nil {
 		err = ErrCorrupt
 	}
@@ -65,8 +65,8 @@ func (s *State) adopt(plans []*def.Plan) planID {
 	return p.id
 }
 
-// remains reads what was kept of an execution, or a part of it.
-func (k *Kept) remains() (*remains, error) {
+// decodeKept reads what was kept of an execution, or a part of it.
+func decodeKept(k *Kept) (*remains, error) {
 	r, f := &remains{}, store.Read(k.Body)
 	r.fields(&f)
 	if err := f.End(); err != nil {

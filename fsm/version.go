@@ -17,9 +17,10 @@ const (
 	Version5 // large commands come in pieces; large executions leave State, and many leave sooner
 	Version6 // the answers of an entry are kept in one row; results of scripts come in pieces
 	Version7 // an execution with many records is not read while it leaves State
+	Version8 // State lists the history that must exist; ids differ between clusters
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version7
+	Newest = Version8
 )
 
 // since reports whether State is at v or above, so that what came with v holds.

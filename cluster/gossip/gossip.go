@@ -15,7 +15,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const (
@@ -218,7 +218,7 @@ func (d delegate) heard(n *memberlist.Node) {
 	switch {
 	case err != nil:
 		d.g.cfg.Log.Debug("gossip not understood", "err", err)
-	case m.Node != d.g.cfg.Meta.Node && m.Node != fsm.NodeID{}:
+	case m.Node != d.g.cfg.Meta.Node && m.Node != types.NodeID{}:
 		d.g.cfg.OnPeer(m)
 	}
 }

@@ -13,21 +13,21 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 func metaOf(b byte) Meta {
-	return Meta{Node: fsm.NodeID{b}, Incarnation: 1, Peer: fmt.Sprintf("10.0.0.%d:7401", b), Client: fmt.Sprintf("10.0.0.%d:8080", b), Version: "v1"}
+	return Meta{Node: types.NodeID{b}, Incarnation: 1, Peer: fmt.Sprintf("10.0.0.%d:7401", b), Client: fmt.Sprintf("10.0.0.%d:8080", b), Version: "v1"}
 }
 
 // ear collects what a gossip hears.
 type ear struct {
 	mu    sync.Mutex
-	heard map[fsm.NodeID]Meta
+	heard map[types.NodeID]Meta
 	news  chan struct{}
 }
 
-func newEar() *ear { return &ear{heard: make(map[fsm.NodeID]Meta), news: make(chan struct{}, 1)} }
+func newEar() *ear { return &ear{heard: make(map[types.NodeID]Meta), news: make(chan struct{}, 1)} }
 
 func (e *ear) hear(m Meta) {
 	e.mu.Lock()
@@ -153,11 +153,11 @@ func TestGossipLies(t *testing.T) {
 	}
 	own, _ := metaOf(1).encode()
 	for _, n := range []memberlist.Node{
-		{Name: fsm.NodeID{3}.String(), Meta: good},
+		{Name: types.NodeID{3}.String(), Meta: good},
 		{Name: "c", Meta: good},
-		{Name: fsm.NodeID{2}.String(), Meta: []byte("nonsense")},
-		{Name: fsm.NodeID{2}.String()},
-		{Name: fsm.NodeID{1}.String(), Meta: own},
+		{Name: types.NodeID{2}.String(), Meta: []byte("nonsense")},
+		{Name: types.NodeID{2}.String()},
+		{Name: types.NodeID{1}.String(), Meta: own},
 	} {
 		delegate{g}.NotifyJoin(&n)
 		delegate{g}.NotifyUpdate(&n)
@@ -165,8 +165,8 @@ func TestGossipLies(t *testing.T) {
 	if e.count() != 0 {
 		t.Errorf("heard %v, want nothing", e.heard)
 	}
-	delegate{g}.NotifyJoin(&memberlist.Node{Name: fsm.NodeID{2}.String(), Meta: good})
-	if diff := cmp.Diff(map[fsm.NodeID]Meta{{2}: metaOf(2)}, e.heard); diff != "" {
+	delegate{g}.NotifyJoin(&memberlist.Node{Name: types.NodeID{2}.String(), Meta: good})
+	if diff := cmp.Diff(map[types.NodeID]Meta{{2}: metaOf(2)}, e.heard); diff != "" {
 		t.Error(diff)
 	}
 }

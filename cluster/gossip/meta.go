@@ -6,16 +6,16 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Meta is what a node says of itself.
 type Meta struct {
-	Node        fsm.NodeID `codec:"n"`
-	Incarnation uint8      `codec:"i"`
-	Peer        string     `codec:"p"` // host:port for other nodes
-	Client      string     `codec:"c"` // host:port for clients
-	Version     string     `codec:"v"` // of the binary
+	Node        types.NodeID `codec:"n"`
+	Incarnation uint8        `codec:"i"`
+	Peer        string       `codec:"p"` // host:port for other nodes
+	Client      string       `codec:"c"` // host:port for clients
+	Version     string       `codec:"v"` // of the binary
 }
 
 // encode gives the msgpack form, which must fit what memberlist carries.

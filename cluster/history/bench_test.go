@@ -9,19 +9,19 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // order makes executions as a shop has them: 1.5 KB, half of which says the same of each, and 24
 // terms, half of which it shares with others.
-func order(r *rand.Rand, n int) *fsm.Kept {
-	id := fsm.ExecID{Hi: uint64(n/10+1) << 16, Lo: uint64(n % 10)}
+func order(r *rand.Rand, n int) *types.Kept {
+	id := types.ExecID{Hi: uint64(n/10+1) << 16, Lo: uint64(n % 10)}
 	body := fmt.Appendf(nil, `{"workflowType":"orders","version":3,"correlationId":"order-%d","input":{"customer":%d,"amount":%d},"tasks":[`, n, r.IntN(50_000), r.IntN(10_000))
 	for task := 0; len(body) < 1_400; task++ {
 		body = fmt.Appendf(body, `{"taskType":"step_%d","status":"COMPLETED","workerId":"worker-%d","callbackAfterSeconds":0,"output":{"ref":"%016x"}},`, task, r.IntN(20), r.Uint64())
 	}
-	k := &fsm.Kept{
-		Exec: id, Definition: "orders", Status: fsm.Completed, Created: fsm.Millis(n), LeftAt: fsm.Micros(n + r.IntN(60_000)),
+	k := &types.Kept{
+		Exec: id, Definition: "orders", Status: types.Completed, Created: types.Millis(n), LeftAt: types.Micros(n + r.IntN(60_000)),
 		Body: body, Shared: [][]byte{make([]byte, 3_000)},
 	}
 	for i := range 12 {
@@ -46,7 +46,7 @@ func filled(b *testing.B, n int) (s *Store, each time.Duration) {
 	r := rand.New(rand.NewPCG(1, 1))
 	const lot = 10_000
 	for done := 0; done < n; done += lot {
-		made := make([]*fsm.Kept, lot)
+		made := make([]*types.Kept, lot)
 		for i := range made {
 			made[i] = order(r, done+i)
 		}
@@ -97,7 +97,7 @@ func BenchmarkRead(b *testing.B) {
 		r := rand.New(rand.NewPCG(2, 2))
 		for b.Loop() {
 			i := r.IntN(n)
-			if k, err := s.Get(fsm.ExecID{Hi: uint64(i/10+1) << 16, Lo: uint64(i % 10)}, at); k == nil || err != nil {
+			if k, err := s.Get(types.ExecID{Hi: uint64(i/10+1) << 16, Lo: uint64(i % 10)}, at); k == nil || err != nil {
 				b.Fatalf("execution %d: %v", i, err)
 			}
 		}
@@ -107,7 +107,7 @@ func BenchmarkRead(b *testing.B) {
 	b.Run("Newest100", func(b *testing.B) { scan(b, Scan{At: at}, 100) })
 	b.Run("Count", func(b *testing.B) {
 		for b.Loop() {
-			if s.Count(at, fsm.Completed, "orders", Never).Number != n {
+			if s.Count(at, types.Completed, "orders", Never).Number != n {
 				b.Fatal("miscounted")
 			}
 		}

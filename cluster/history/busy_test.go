@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const patience = 30 * time.Second
@@ -17,11 +17,11 @@ func TestReadersSeeWhatIsBeingWritten(t *testing.T) {
 	writes, goOn := make(chan struct{}), make(chan struct{})
 	s.committed = func() { writes <- struct{}{}; <-goOn }
 	k := kept(1, 1)
-	entry{left: []*fsm.Kept{k}}.add(t, s, 1)
+	entry{left: []*types.Kept{k}}.add(t, s, 1)
 	done := make(chan error, 1)
 	go func() { done <- s.Sync(context.Background(), 1) }()
 	<-writes
-	entry{left: []*fsm.Kept{kept(2, 1)}}.add(t, s, 2)
+	entry{left: []*types.Kept{kept(2, 1)}}.add(t, s, 2)
 	for _, n := range []int{1, 2} {
 		if got, err := s.Get(kept(n, 1).Exec, 2); err != nil || got == nil {
 			t.Errorf("execution %d while the disk is written: %v, %v", n, got, err)
@@ -62,14 +62,14 @@ func TestSlowDiskMakesTheLogWait(t *testing.T) {
 
 func TestFailingDiskIsToldToWhoeverAdds(t *testing.T) {
 	s := open(t, Options{Dir: t.TempDir()})
-	entry{left: []*fsm.Kept{kept(1, 1)}}.add(t, s, 1)
+	entry{left: []*types.Kept{kept(1, 1)}}.add(t, s, 1)
 	if err := s.Sync(context.Background(), 1); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.files[0].db.Close(); err != nil { // as good as a disk that answers no more
 		t.Fatal(err)
 	}
-	entry{left: []*fsm.Kept{kept(2, 1)}}.add(t, s, 2)
+	entry{left: []*types.Kept{kept(2, 1)}}.add(t, s, 2)
 	if err := s.Sync(context.Background(), 2); err == nil {
 		t.Fatal("Sync has no error")
 	}
@@ -113,8 +113,8 @@ func TestEverybodyAtOnce(t *testing.T) {
 	})
 	loop(func() error { s.Count(s.Through(), 0, "orders-1", Never); s.Usage(); return nil })
 	loop(func() error {
-		before := fsm.Micros(10 * s.Through() / 2)
-		_, err := s.Trim(func(_ string, _ fsm.Status, left fsm.Micros) bool { return left < before })
+		before := types.Micros(10 * s.Through() / 2)
+		_, err := s.Trim(func(_ string, _ types.Status, left types.Micros) bool { return left < before })
 		return err
 	})
 	loop(func() error {
@@ -125,9 +125,9 @@ func TestEverybodyAtOnce(t *testing.T) {
 		return errors.Join(other.Skip(p.Range.To), other.Import(p))
 	})
 	for index := uint64(1); index <= entries; index++ {
-		e := entry{left: []*fsm.Kept{kept(int(index), index)}}
+		e := entry{left: []*types.Kept{kept(int(index), index)}}
 		if index%50 == 0 {
-			e.back = []fsm.ExecID{kept(int(index-30), index-30).Exec}
+			e.back = []types.ExecID{kept(int(index-30), index-30).Exec}
 		}
 		e.add(t, s, index)
 		if index%100 == 0 {
@@ -142,8 +142,8 @@ func TestEverybodyAtOnce(t *testing.T) {
 func TestFilledHoleIsNewerThanWhatIsInMemory(t *testing.T) {
 	s, other := open(t, small(t.TempDir())), open(t, small(""))
 	first, again := kept(1, 1), kept(1, 1)
-	first.Left, again.Left, again.Status = 2, 4, fsm.Terminated
-	for index, e := range []entry{{}, {left: []*fsm.Kept{first}}, {back: []fsm.ExecID{first.Exec}}, {left: []*fsm.Kept{again}}} {
+	first.Left, again.Left, again.Status = 2, 4, types.Terminated
+	for index, e := range []entry{{}, {left: []*types.Kept{first}}, {back: []types.ExecID{first.Exec}}, {left: []*types.Kept{again}}} {
 		e.add(t, other, uint64(index+1))
 		if index < 2 {
 			e.add(t, s, uint64(index+1))
@@ -153,7 +153,7 @@ func TestFilledHoleIsNewerThanWhatIsInMemory(t *testing.T) {
 	if err = errors.Join(err, s.Skip(4), s.Import(p)); err != nil {
 		t.Fatal(err)
 	}
-	for at, want := range map[uint64]fsm.Status{2: first.Status, 4: again.Status} {
+	for at, want := range map[uint64]types.Status{2: first.Status, 4: again.Status} {
 		if k, err := s.Get(first.Exec, at); err != nil || k == nil || k.Status != want {
 			t.Errorf("at %d: %v, %v, want it %v", at, k, err, want)
 		}
@@ -170,7 +170,7 @@ func TestLogWaitsForTwoLargeExecutionsAndNotForOne(t *testing.T) {
 	defer release()
 	add := func(index uint64) {
 		k := kept(int(index), index)
-		slow := Leaving{Exec: k.Exec, Size: 2 * waitingBytes, Keep: func() *fsm.Kept { <-goOn; return k }}
+		slow := Leaving{Exec: k.Exec, Size: 2 * waitingBytes, Keep: func() *types.Kept { <-goOn; return k }}
 		if err := s.Add(index, []Leaving{slow}, nil); err != nil {
 			t.Fatal(err)
 		}

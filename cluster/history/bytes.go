@@ -5,7 +5,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const sumBytes = 8
@@ -28,7 +28,7 @@ func appendBytes(b, value []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
 }
 
-func appendID(b []byte, id fsm.ExecID) []byte {
+func appendID(b []byte, id types.ExecID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, id.Hi), id.Lo)
 }
 
@@ -82,12 +82,12 @@ func (c *cursor) count() int {
 
 func (c *cursor) bytes() []byte { return c.take(c.uint()) }
 
-func (c *cursor) id() fsm.ExecID {
+func (c *cursor) id() types.ExecID {
 	b := c.take(16)
 	if c.bad {
-		return fsm.ExecID{}
+		return types.ExecID{}
 	}
-	return fsm.ExecID{Hi: binary.BigEndian.Uint64(b), Lo: binary.BigEndian.Uint64(b[8:])}
+	return types.ExecID{Hi: binary.BigEndian.Uint64(b), Lo: binary.BigEndian.Uint64(b[8:])}
 }
 
 // fixed reads an index as keys have it.

@@ -3,7 +3,7 @@ package history
 import (
 	"slices"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Sum is how many executions there are, and about how many bytes they take on the disk.
@@ -18,8 +18,8 @@ const packed = 4
 
 // Count says how many executions were outside State at an index, of one status and definition, or
 // of any where these are zero, but for those that have expired. It knows nothing of holes.
-func (s *Store) Count(at uint64, status fsm.Status, definition string, expired Expired) Sum {
-	c := count{at: at, expired: expired, is: func(name string, st fsm.Status) bool {
+func (s *Store) Count(at uint64, status types.Status, definition string, expired Expired) Sum {
+	c := count{at: at, expired: expired, is: func(name string, st types.Status) bool {
 		return (status == 0 || st == status) && (definition == "" || name == definition)
 	}}
 	now := s.still()
@@ -60,7 +60,7 @@ func (s *Store) countBlocks(c *count, blocks []*block) {
 // count is a Count under way.
 type count struct {
 	at      uint64
-	is      func(definition string, status fsm.Status) bool
+	is      func(definition string, status types.Status) bool
 	expired Expired
 	sum     Sum
 }
@@ -117,7 +117,7 @@ type ended struct {
 // in which neighbours are in one block.
 func (s *Store) falls() (all []ended) {
 	type sought struct {
-		exec fsm.ExecID
+		exec types.ExecID
 		of   *fall
 	}
 	var open []sought
@@ -142,7 +142,7 @@ func (s *Store) falls() (all []ended) {
 			what = nil // an earlier entry ended it
 		}
 		if what != nil {
-			what = &record{Kept: fsm.Kept{Exec: what.Exec, Left: what.Left, Definition: what.Definition, Status: what.Status, LeftAt: what.LeftAt}}
+			what = &record{Kept: types.Kept{Exec: what.Exec, Left: what.Left, Definition: what.Definition, Status: what.Status, LeftAt: what.LeftAt}}
 			all = append(all, ended{o.of.at, what, o.of})
 		}
 		s.mu.Lock()

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
@@ -70,7 +70,7 @@ func TestInterruptedTrimIsEnded(t *testing.T) {
 	if err := os.CopyFS(before, os.DirFS(o.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	expired := func(_ string, _ fsm.Status, left fsm.Micros) bool { return left < 3500 }
+	expired := func(_ string, _ types.Status, left types.Micros) bool { return left < 3500 }
 	if _, err := s.Trim(expired); err != nil {
 		t.Fatal(err)
 	}

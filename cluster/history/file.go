@@ -16,7 +16,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/platform"
 )
 
@@ -28,7 +28,7 @@ const (
 	// two to write it anew. By a day, 400 files hold a year.
 	fileExecutions = 250_000
 	fileBytes      = 512 << 20
-	fileSpan       = fsm.Micros(24 * time.Hour / time.Microsecond)
+	fileSpan       = types.Micros(24 * time.Hour / time.Microsecond)
 	// fileMapped is mapped from the start, and twice as much whenever a file has outgrown that, which
 	// has to wait until nobody reads: a few times in the life of a file. Only addresses are taken.
 	fileMapped = 64 << 20
@@ -53,11 +53,11 @@ type file struct {
 	guard *guard.Guard
 
 	// By Store.mu:
-	number int        // of executions written to it
-	bytes  int64      // of their blocks
-	began  fsm.Micros // when the last in its first block left State
-	next   *file      // has its blocks since it was written anew
-	gone   bool       // closed
+	number int          // of executions written to it
+	bytes  int64        // of their blocks
+	began  types.Micros // when the last in its first block left State
+	next   *file        // has its blocks since it was written anew
+	gone   bool         // closed
 }
 
 // row is a block as a file holds it.
@@ -198,7 +198,7 @@ func (r *row) put(tx *bbolt.Tx) error {
 
 // back is an execution that came back into State, or was deleted, with an entry.
 type back struct {
-	exec fsm.ExecID
+	exec types.ExecID
 	at   uint64
 }
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // residentKB is what the mapping of a file adds to the memory of the process.
@@ -28,7 +28,7 @@ func TestFilesThatAreNotReadTakeNoMemory(t *testing.T) {
 	o := Options{Dir: t.TempDir(), blockMost: 2, fileMost: 20}
 	s := open(t, o)
 	for index := uint64(1); index <= 50; index++ {
-		entry{left: []*fsm.Kept{kept(int(index), index)}}.add(t, s, index)
+		entry{left: []*types.Kept{kept(int(index), index)}}.add(t, s, index)
 		if err := s.Sync(t.Context(), index); err != nil {
 			t.Fatal(err)
 		}

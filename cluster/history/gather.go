@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const (
@@ -20,19 +20,19 @@ const (
 
 // Leaving is an execution that left State. Keep is called once, on any goroutine.
 type Leaving struct {
-	Exec fsm.ExecID
+	Exec types.ExecID
 	Size int // bytes that it takes at least
-	Keep func() *fsm.Kept
+	Keep func() *types.Kept
 }
 
 // item is an execution in memory.
 type item struct {
-	exec fsm.ExecID
+	exec types.ExecID
 	left uint64
 	size int // counted for it: a guess until it is made
 	in   *batch
 	once sync.Once
-	keep func() *fsm.Kept
+	keep func() *types.Kept
 	kept record
 }
 
@@ -81,7 +81,7 @@ func (s *Store) last() *batch { return s.batches[len(s.batches)-1] }
 // called in the order of the log; what the store has already is ignored, for the log is applied
 // again after a start. Readers find everything at once. Add never waits: see Room. The error is
 // that of the disk, and ends the node.
-func (s *Store) Add(index uint64, left []Leaving, backs []fsm.ExecID) error {
+func (s *Store) Add(index uint64, left []Leaving, backs []types.ExecID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.last()

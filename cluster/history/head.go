@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // head is what memory has of a block: enough to leave it closed unless something is in it. At ten
@@ -13,8 +13,8 @@ import (
 type head struct {
 	span           Range
 	number         int
-	oldest, newest fsm.Millis // times at which they were created
-	least, most    fsm.ExecID
+	oldest, newest types.Millis // times at which they were created
+	least, most    types.ExecID
 	ids            filter // of their ids
 	tallies        []tally
 	// keys are half of each Kept.Key, sorted, and may be more than the block still has. They are nil in
@@ -25,19 +25,19 @@ type head struct {
 // tally is how many executions of a block have one definition and status.
 type tally struct {
 	definition  string
-	status      fsm.Status
+	status      types.Status
 	number      int
-	bytes       int        // about what they take of the file
-	first, last fsm.Micros // when they left State
+	bytes       int          // about what they take of the file
+	first, last types.Micros // when they left State
 }
 
 // idTerm is an id as filters take it.
-func idTerm(id fsm.ExecID) uint64 { return id.Hi*0x9e3779b97f4a7c15 ^ id.Lo }
+func idTerm(id types.ExecID) uint64 { return id.Hi*0x9e3779b97f4a7c15 ^ id.Lo }
 
 // kind is what a tally counts.
 type kind struct {
 	definition string
-	status     fsm.Status
+	status     types.Status
 }
 
 // headOf says what is in a block, which takes so many bytes.
@@ -103,12 +103,12 @@ func (h *head) mayHaveKey(key uint64) bool {
 }
 
 // mayHave reports whether an execution may be in the block.
-func (h *head) mayHave(id fsm.ExecID) bool {
+func (h *head) mayHave(id types.ExecID) bool {
 	return h.number > 0 && id.Compare(h.least) >= 0 && id.Compare(h.most) <= 0 && h.ids.has(idTerm(id))
 }
 
 // newestLeft is when the last one in the block left State.
-func (h *head) newestLeft() (last fsm.Micros) {
+func (h *head) newestLeft() (last types.Micros) {
 	for i := range h.tallies {
 		last = max(last, h.tallies[i].last)
 	}
@@ -145,17 +145,17 @@ func decodeHead(from uint64, b []byte, intern func([]byte) string) (h head, ok b
 		return head{}, false
 	}
 	c := &cursor{rest: b}
-	h = head{span: Range{from, c.uint()}, number: int(c.uint()), oldest: fsm.Millis(c.int()), newest: fsm.Millis(c.int()), least: c.id(), most: c.id()}
+	h = head{span: Range{from, c.uint()}, number: int(c.uint()), oldest: types.Millis(c.int()), newest: types.Millis(c.int()), least: c.id(), most: c.id()}
 	h.ids = append(filter(nil), c.bytes()...)
 	h.tallies = make([]tally, c.count())
 	for i := range h.tallies {
 		t := &h.tallies[i]
 		t.definition = intern(c.bytes())
 		if status := c.take(1); !c.bad {
-			t.status = fsm.Status(status[0])
+			t.status = types.Status(status[0])
 		}
-		t.number, t.bytes, t.first = int(c.uint()), int(c.uint()), fsm.Micros(c.int())
-		t.last = t.first + fsm.Micros(c.int())
+		t.number, t.bytes, t.first = int(c.uint()), int(c.uint()), types.Micros(c.int())
+		t.last = t.first + types.Micros(c.int())
 	}
 	if len(c.rest) > 0 {
 		h.keys = make([]uint32, c.count())

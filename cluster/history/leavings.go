@@ -3,15 +3,15 @@ package history
 import (
 	"iter"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Leavings gives what left State over a range of the log, in that order, as readers at its end see
 // it: without what came back since. Before what follows a hole comes a *HoleError for it. What it
 // gives belongs to the caller as that of Get does.
-func (s *Store) Leavings(r Range) iter.Seq2[*fsm.Kept, error] {
+func (s *Store) Leavings(r Range) iter.Seq2[*types.Kept, error] {
 	r.To = min(r.To, s.Through())
-	return func(yield func(*fsm.Kept, error) bool) {
+	return func(yield func(*types.Kept, error) bool) {
 		at := r.From
 		for _, from := range s.sources(r) {
 			span := from.span.and(r)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Range is a range of log indexes, behind From up to and with To.
@@ -55,8 +55,8 @@ func between(covered []Range) (missing []Range) {
 
 // Key is a place in the order of time, in which executions made at once are ordered by id.
 type Key struct {
-	Created fsm.Millis
-	Exec    fsm.ExecID
+	Created types.Millis
+	Exec    types.ExecID
 }
 
 // Compare orders keys by time.

@@ -9,7 +9,7 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // still is what a store has at a moment. Blocks are read from their files when they are wanted.
@@ -31,13 +31,13 @@ func (s *Store) still() still {
 // Get gives an execution as it was kept, if it was outside State at an index; nil when it was not.
 // The error is a *HoleError when that cannot be said, beside what is known. What it gives belongs
 // to the caller, but for the Shared parts, and may lack Terms and Key.
-func (s *Store) Get(id fsm.ExecID, at uint64) (*fsm.Kept, error) {
+func (s *Store) Get(id types.ExecID, at uint64) (*types.Kept, error) {
 	found, err := s.newest(id, at)
 	if err != nil {
 		return nil, err
 	}
 	since := id.Index() - min(id.Index(), 1)
-	var kept *fsm.Kept
+	var kept *types.Kept
 	if found != nil {
 		since = found.Left
 		if s.shown(found, at) {
@@ -57,7 +57,7 @@ func (s *Store) holes(within Range) []Range {
 }
 
 // newest gives the last copy that was made of an execution up to an index.
-func (s *Store) newest(id fsm.ExecID, at uint64) (last *record, err error) {
+func (s *Store) newest(id types.ExecID, at uint64) (last *record, err error) {
 	now := s.still()
 	for _, items := range now.fresh {
 		for _, i := range items {

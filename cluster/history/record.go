@@ -10,12 +10,12 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/zeebo/xxh3"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // record is an execution in a block.
 type record struct {
-	fsm.Kept // on the disk without its Terms and Key
+	types.Kept // on the disk without its Terms and Key
 	marks
 }
 
@@ -23,7 +23,7 @@ type record struct {
 // at a quarter of the room.
 type marks []byte
 
-func recordOf(k *fsm.Kept) record {
+func recordOf(k *types.Kept) record {
 	some := make([]uint16, len(k.Terms))
 	for i, term := range k.Terms {
 		some[i] = uint16(term)
@@ -43,7 +43,7 @@ func (m marks) has(term uint64) bool {
 }
 
 // weight is about what the execution takes in memory.
-func weight(k *fsm.Kept) int {
+func weight(k *types.Kept) int {
 	const fixed = 192 // the fields and their slices
 	return fixed + len(k.Body) + 10*len(k.Terms)
 }
@@ -156,8 +156,8 @@ func (c *cursor) record(r *record, names []string, shared [][]byte) {
 	status := c.take(1)
 	r.Left = c.uint()
 	name := c.uint()
-	r.Created = fsm.Millis(c.int())
-	r.LeftAt = r.Created.Micros() + fsm.Micros(c.int())
+	r.Created = types.Millis(c.int())
+	r.LeftAt = r.Created.Micros() + types.Micros(c.int())
 	r.Shared = make([][]byte, c.count())
 	for i := range r.Shared {
 		at := c.uint()
@@ -172,11 +172,11 @@ func (c *cursor) record(r *record, names []string, shared [][]byte) {
 		c.bad = true
 		return
 	}
-	r.Status, r.Definition = fsm.Status(status[0]), names[name]
+	r.Status, r.Definition = types.Status(status[0]), names[name]
 }
 
 // own gives an execution that shares no buffer with its block.
-func (r *record) own() *fsm.Kept {
+func (r *record) own() *types.Kept {
 	k := r.Kept
 	k.Body = slices.Clone(k.Body)
 	return &k

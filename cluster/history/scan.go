@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // scanBytes bounds the blocks that a scan holds while it orders what is in them. Of further ones it
@@ -19,11 +19,11 @@ type Scan struct {
 	// Any has groups of terms: an execution has one of each. What is given may fail that, or what
 	// the terms stand for; none that meets it is left out.
 	Any      [][]uint64
-	From, To fsm.Millis // created within, both included; a To of 0 is no end
-	Behind   Key        // begin behind it, unless zero
-	Oldest   bool       // oldest first; otherwise newest first, and of one time the higher id first
+	From, To types.Millis // created within, both included; a To of 0 is no end
+	Behind   Key          // begin behind it, unless zero
+	Oldest   bool         // oldest first; otherwise newest first, and of one time the higher id first
 	// LeftFrom is when they left State at the earliest. Nodes of older programs leave it aside.
-	LeftFrom fsm.Millis
+	LeftFrom types.Millis
 	// Key, unless 0, is the Kept.Key of those that are wanted. It is among Any too, and only saves time.
 	Key uint64
 }
@@ -31,11 +31,11 @@ type Scan struct {
 // Scan gives executions in the order of time. When some may be missing it gives a *HoleError for
 // that, and goes on with what is there if the caller does. What it gives belongs to the caller as
 // that of Get does.
-func (s *Store) Scan(q Scan) iter.Seq2[*fsm.Kept, error] {
+func (s *Store) Scan(q Scan) iter.Seq2[*types.Kept, error] {
 	if q.To == 0 {
 		q.To = math.MaxInt64
 	}
-	return func(yield func(*fsm.Kept, error) bool) {
+	return func(yield func(*types.Kept, error) bool) {
 		if holes := s.holes(Range{0, q.At}); len(holes) > 0 && !yield(nil, &HoleError{holes[0]}) {
 			return
 		}
@@ -81,7 +81,7 @@ type step struct {
 
 // copyKey names one leaving of an execution.
 type copyKey struct {
-	exec fsm.ExecID
+	exec types.ExecID
 	left uint64
 }
 
@@ -122,7 +122,7 @@ func (w *walk) first(h *head) (first Key, ok bool) {
 	if h.number == 0 || h.span.From >= w.At || h.newest < w.From || h.oldest > w.To || !slices.ContainsFunc(h.tallies, w.recent) {
 		return Key{}, false
 	}
-	first, last := Key{h.newest, fsm.ExecID{Hi: math.MaxUint64, Lo: math.MaxUint64}}, Key{h.oldest, fsm.ExecID{}}
+	first, last := Key{h.newest, types.ExecID{Hi: math.MaxUint64, Lo: math.MaxUint64}}, Key{h.oldest, types.ExecID{}}
 	if w.Oldest {
 		first, last = last, first
 	}
@@ -172,7 +172,7 @@ func (w *walk) open(b *block) error {
 }
 
 // read gives the execution of a step, nil when it has expired meanwhile.
-func (w *walk) read(next step) (*fsm.Kept, error) {
+func (w *walk) read(next step) (*types.Kept, error) {
 	if next.record != nil {
 		return next.record.own(), nil
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // ErrClosed is what a closed store answers.
@@ -54,7 +54,7 @@ type Store struct {
 	blocks   []*block // by range; the slice and what it holds stay as they are
 	batches  []*batch // what is still in memory, never none
 	missing  []Range  // what neither covers
-	backs    map[fsm.ExecID][]*fall
+	backs    map[types.ExecID][]*fall
 	names    map[string]string // each definition once
 	raw      []*item           // whose form is to be made
 	waiting  int               // executions that are not on the disk
@@ -90,7 +90,7 @@ type fall struct {
 func Open(o Options) (*Store, error) {
 	s := &Store{
 		dir: o.Dir, log: o.Log, guard: o.Guard, looks: o.ReadOnly, blockMost: cmp.Or(o.blockMost, blockExecutions), fileMost: cmp.Or(o.fileMost, fileExecutions),
-		backs: map[fsm.ExecID][]*fall{}, names: map[string]string{}, committed: func() {},
+		backs: map[types.ExecID][]*fall{}, names: map[string]string{}, committed: func() {},
 		wrote: make(chan struct{}), wake: make(chan struct{}, 1), closing: make(chan struct{}), ended: make(chan struct{}),
 	}
 	s.groups.size = cmp.Or(o.groupMost, groupBlocks)
@@ -284,9 +284,9 @@ func (s *Store) Begin() (begin uint64) {
 // Usage is what a store takes.
 type Usage struct {
 	Executions int
-	Bytes      int64      // on the disk
-	Oldest     fsm.Millis // when the first of them left State; 0 when there is none
-	Damages    int        // files and blocks that could not be read, since the start
+	Bytes      int64        // on the disk
+	Oldest     types.Millis // when the first of them left State; 0 when there is none
+	Damages    int          // files and blocks that could not be read, since the start
 }
 
 // Usage says what the store takes.

@@ -12,31 +12,31 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/zeebo/xxh3"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func termOf(word string) uint64 { return xxh3.HashString(word) }
 
 // kept makes the n-th execution, which the entry at an index made.
-func kept(n int, created uint64) *fsm.Kept {
+func kept(n int, created uint64) *types.Kept {
 	name := fmt.Sprintf("orders-%d", n%3)
-	return &fsm.Kept{
-		Exec: fsm.ExecID{Hi: created << 16, Lo: uint64(n)}, Definition: name, Status: fsm.Completed + fsm.Status(n%2),
-		Created: fsm.Millis(1000 + 10*(created/2)), LeftAt: fsm.Micros(1000 + 10*created + 500),
+	return &types.Kept{
+		Exec: types.ExecID{Hi: created << 16, Lo: uint64(n)}, Definition: name, Status: types.Completed + types.Status(n%2),
+		Created: types.Millis(1000 + 10*(created/2)), LeftAt: types.Micros(1000 + 10*created + 500),
 		Body: []byte(fmt.Sprintf(`{"order":%d,"customer":"c%d"}`, n, n%7)), Shared: [][]byte{[]byte("the source of " + name)},
 		Terms: []uint64{termOf(name), termOf(fmt.Sprint("c", n%7)), termOf(fmt.Sprint("order", n))}, Key: termOf(fmt.Sprint("order", n)),
 	}
 }
 
-func leaving(k *fsm.Kept) Leaving {
-	return Leaving{Exec: k.Exec, Size: len(k.Body) / 2, Keep: func() *fsm.Kept { return k }}
+func leaving(k *types.Kept) Leaving {
+	return Leaving{Exec: k.Exec, Size: len(k.Body) / 2, Keep: func() *types.Kept { return k }}
 }
 
 // entry is what a log says of the history.
 type entry struct {
-	left []*fsm.Kept
-	back []fsm.ExecID
+	left []*types.Kept
+	back []types.ExecID
 }
 
 func (e entry) add(t testing.TB, s *Store, index uint64) {
@@ -55,8 +55,8 @@ type model struct {
 	rand    *rand.Rand
 	entries []entry // at index 1 and on
 	made    int
-	kept    []*fsm.Kept // outside State now
-	state   []*fsm.Kept // came back, and may leave again
+	kept    []*types.Kept // outside State now
+	state   []*types.Kept // came back, and may leave again
 }
 
 func (m *model) index() uint64 { return uint64(len(m.entries)) }
@@ -82,7 +82,7 @@ func (m *model) grow() {
 	}
 	if len(m.state) > 0 && len(e.back) == 0 && m.rand.IntN(6) == 0 {
 		again := *m.state[0]
-		again.Left, again.Status, again.LeftAt = index, fsm.Terminated, again.LeftAt+1000
+		again.Left, again.Status, again.LeftAt = index, types.Terminated, again.LeftAt+1000
 		m.state = m.state[1:]
 		e.left = append(e.left, &again)
 	}
@@ -91,8 +91,8 @@ func (m *model) grow() {
 }
 
 // at is what a reader at an index sees.
-func (m *model) at(index uint64) map[fsm.ExecID]*fsm.Kept {
-	seen := map[fsm.ExecID]*fsm.Kept{}
+func (m *model) at(index uint64) map[types.ExecID]*types.Kept {
+	seen := map[types.ExecID]*types.Kept{}
 	for _, e := range m.entries[:index] {
 		for _, id := range e.back {
 			delete(seen, id)
@@ -104,17 +104,19 @@ func (m *model) at(index uint64) map[fsm.ExecID]*fsm.Kept {
 	return seen
 }
 
-func plain(k *fsm.Kept) *fsm.Kept {
+func plain(k *types.Kept) *types.Kept {
 	if k == nil {
 		return nil
 	}
-	k = &fsm.Kept{Exec: k.Exec, Left: k.Left, Definition: k.Definition, Status: k.Status, Created: k.Created, LeftAt: k.LeftAt, Body: k.Body, Shared: k.Shared}
+	k = &types.Kept{Exec: k.Exec, Left: k.Left, Definition: k.Definition, Status: k.Status, Created: k.Created, LeftAt: k.LeftAt, Body: k.Body, Shared: k.Shared}
 	return k
 }
 
-func same(a, b []*fsm.Kept) bool { return len(a) == len(b) && (len(a) == 0 || reflect.DeepEqual(a, b)) }
+func same(a, b []*types.Kept) bool {
+	return len(a) == len(b) && (len(a) == 0 || reflect.DeepEqual(a, b))
+}
 
-func all(t testing.TB, s *Store, q Scan) (found []*fsm.Kept) {
+func all(t testing.TB, s *Store, q Scan) (found []*types.Kept) {
 	t.Helper()
 	for k, err := range s.Scan(q) {
 		if err != nil {
@@ -129,25 +131,25 @@ func all(t testing.TB, s *Store, q Scan) (found []*fsm.Kept) {
 func (m *model) check(t testing.TB, s *Store, at uint64, expired Expired) {
 	t.Helper()
 	want := m.at(at)
-	var order []*fsm.Kept
+	var order []*types.Kept
 	counted := 0
 	for _, k := range want {
 		if !expired(k.Definition, k.Status, k.LeftAt) {
 			order = append(order, plain(k))
-			if k.Definition == "orders-1" && k.Status == fsm.Failed {
+			if k.Definition == "orders-1" && k.Status == types.Failed {
 				counted++
 			}
 		}
 	}
-	slices.SortFunc(order, func(a, b *fsm.Kept) int { return Key{b.Created, b.Exec}.Compare(Key{a.Created, a.Exec}) })
-	keep := func(some []*fsm.Kept) []*fsm.Kept {
-		return slices.DeleteFunc(some, func(k *fsm.Kept) bool { return expired(k.Definition, k.Status, k.LeftAt) })
+	slices.SortFunc(order, func(a, b *types.Kept) int { return Key{b.Created, b.Exec}.Compare(Key{a.Created, a.Exec}) })
+	keep := func(some []*types.Kept) []*types.Kept {
+		return slices.DeleteFunc(some, func(k *types.Kept) bool { return expired(k.Definition, k.Status, k.LeftAt) })
 	}
 	if got := keep(all(t, s, Scan{At: at})); !same(order, got) {
 		t.Fatalf("newest first at %d (want, got):\n%s", at, cmp.Diff(order, got))
 	}
 	for n := 1; n <= m.made; n += 1 + m.rand.IntN(5) {
-		var id fsm.ExecID
+		var id types.ExecID
 		for found := range want {
 			if found.Lo == uint64(n) {
 				id = found
@@ -159,16 +161,16 @@ func (m *model) check(t testing.TB, s *Store, at uint64, expired Expired) {
 		}
 	}
 	m.checkScans(t, s, at, order, keep)
-	if n := s.Count(at, fsm.Failed, "orders-1", expired).Number; n != counted {
+	if n := s.Count(at, types.Failed, "orders-1", expired).Number; n != counted {
 		t.Fatalf("%d failed of orders-1 at %d, want %d", n, at, counted)
 	}
 }
 
-func (m *model) checkScans(t testing.TB, s *Store, at uint64, order []*fsm.Kept, keep func([]*fsm.Kept) []*fsm.Kept) {
+func (m *model) checkScans(t testing.TB, s *Store, at uint64, order []*types.Kept, keep func([]*types.Kept) []*types.Kept) {
 	t.Helper()
 	if len(order)%8 == 1 { // now and then: it takes two more scans
 		from, whole := order[len(order)/2].LeftAt.Millis(), all(t, s, Scan{At: at})
-		want := keep(slices.DeleteFunc(whole, func(k *fsm.Kept) bool { return k.LeftAt.Millis() < from }))
+		want := keep(slices.DeleteFunc(whole, func(k *types.Kept) bool { return k.LeftAt.Millis() < from }))
 		if got := keep(all(t, s, Scan{At: at, LeftFrom: from})); !same(got, want) {
 			t.Fatalf("at %d, left from %d: got %d executions, want %d", at, from, len(got), len(want))
 		}
@@ -178,13 +180,13 @@ func (m *model) checkScans(t testing.TB, s *Store, at uint64, order []*fsm.Kept,
 	}
 	behind := order[m.rand.IntN(len(order))]
 	key := termOf(fmt.Sprint("order", behind.Exec.Lo))
-	if got := all(t, s, Scan{At: at, Any: [][]uint64{{key}}, Key: key}); !slices.ContainsFunc(got, func(k *fsm.Kept) bool { return k.Exec == behind.Exec }) {
+	if got := all(t, s, Scan{At: at, Any: [][]uint64{{key}}, Key: key}); !slices.ContainsFunc(got, func(k *types.Kept) bool { return k.Exec == behind.Exec }) {
 		t.Fatalf("at %d: %v is not found by its key", at, behind.Exec)
 	}
 	from, to := order[len(order)-1].Created, behind.Created
 	customer := fmt.Sprint("c", m.rand.IntN(7))
 	q := Scan{At: at, Any: [][]uint64{{termOf(customer), termOf("nobody")}}, From: from, To: to, Behind: Key{behind.Created, behind.Exec}, Oldest: m.rand.IntN(2) == 0}
-	var want []*fsm.Kept
+	var want []*types.Kept
 	for _, k := range order {
 		place := Key{k.Created, k.Exec}.Compare(q.Behind)
 		if fmt.Sprint("c", k.Exec.Lo%7) == customer && k.Created >= from && k.Created <= to && place != 0 && (place > 0) == q.Oldest {
@@ -194,7 +196,7 @@ func (m *model) checkScans(t testing.TB, s *Store, at uint64, order []*fsm.Kept,
 	if q.Oldest {
 		slices.Reverse(want)
 	}
-	got := slices.DeleteFunc(keep(all(t, s, q)), func(k *fsm.Kept) bool { return fmt.Sprint("c", k.Exec.Lo%7) != customer })
+	got := slices.DeleteFunc(keep(all(t, s, q)), func(k *types.Kept) bool { return fmt.Sprint("c", k.Exec.Lo%7) != customer })
 	if !same(want, got) { // what only seems to have a term may be among what the store gives
 		t.Fatalf("scan %+v (want, got):\n%s", q, cmp.Diff(want, got))
 	}
@@ -224,8 +226,8 @@ func story(t *testing.T, of uint64) {
 	m := &model{rand: rand.New(rand.NewPCG(of, 0))}
 	o, whole := small(t.TempDir()), open(t, small(""))
 	s := open(t, o)
-	expiry := fsm.Micros(0)
-	expired := func(_ string, _ fsm.Status, left fsm.Micros) bool { return left < expiry }
+	expiry := types.Micros(0)
+	expired := func(_ string, _ types.Status, left types.Micros) bool { return left < expiry }
 	trimmed := uint64(0)
 	for range 40 {
 		for range 1 + m.rand.IntN(40) {
@@ -257,7 +259,7 @@ func story(t *testing.T, of uint64) {
 			}
 			fill(t, m.rand, s, whole)
 		case 3:
-			expiry = max(expiry, 1000+10*fsm.Micros(m.rand.IntN(int(m.index()))))
+			expiry = max(expiry, 1000+10*types.Micros(m.rand.IntN(int(m.index()))))
 			for freed := 1; freed > 0; {
 				var err error
 				if freed, err = s.Trim(expired); err != nil {

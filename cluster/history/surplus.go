@@ -3,7 +3,7 @@ package history
 import (
 	"slices"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Quota is room for the newest of some executions.
@@ -11,7 +11,7 @@ type Quota struct {
 	Number, Bytes uint64 // 0: however many
 	// Cut is what Surplus finds: those that left State until then are too many. It is 0 when all have
 	// room.
-	Cut fsm.Micros
+	Cut types.Micros
 
 	number, bytes uint64
 	next          Sum // what a block has for it
@@ -19,7 +19,7 @@ type Quota struct {
 
 // Surplus finds what has no room in the quotas of executions; of gives that for a definition and
 // status, nil for none. What has expired takes no room.
-func (s *Store) Surplus(of func(definition string, status fsm.Status) *Quota, expired Expired) error {
+func (s *Store) Surplus(of func(definition string, status types.Status) *Quota, expired Expired) error {
 	dead, died := map[copyKey]bool{}, map[*block]map[string]uint64{}
 	falls, now := s.falls(), s.still()
 	for _, e := range falls {
@@ -59,7 +59,7 @@ func (s *Store) Surplus(of func(definition string, status fsm.Status) *Quota, ex
 }
 
 // fit counts a block by its head, unless some of it may have no room or may have expired.
-func (h *head) fit(of func(string, fsm.Status) *Quota, died map[string]uint64, expired Expired) bool {
+func (h *head) fit(of func(string, types.Status) *Quota, died map[string]uint64, expired Expired) bool {
 	for _, t := range h.tallies {
 		if q := of(t.definition, t.status); q != nil {
 			q.next = Sum{}
@@ -91,7 +91,7 @@ func (q *Quota) has(number, bytes uint64) bool {
 }
 
 // add takes the next older ones, of which one that has no room comes alone, with when it left.
-func (q *Quota) add(number, bytes uint64, left fsm.Micros) {
+func (q *Quota) add(number, bytes uint64, left types.Micros) {
 	switch {
 	case q.Cut != 0 || number == 0:
 	case q.has(number, bytes):

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
@@ -14,14 +14,14 @@ import (
 func TestQuotasKeepTheNewest(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed.Of(t), 3))
 	s := open(t, small(t.TempDir()))
-	var all []*fsm.Kept // oldest first
+	var all []*types.Kept // oldest first
 	made := 0
 	for index := uint64(1); index <= 600; index++ {
 		var e entry
 		for range r.IntN(4) {
 			made++
 			k := kept(made, index)
-			k.Left, k.LeftAt = index, fsm.Micros(made)
+			k.Left, k.LeftAt = index, types.Micros(made)
 			all, e.left = append(all, k), append(e.left, k)
 		}
 		if len(all) > 100 && r.IntN(5) == 0 {
@@ -32,16 +32,16 @@ func TestQuotasKeepTheNewest(t *testing.T) {
 		e.add(t, s, index)
 	}
 	for range 200 {
-		number, before := 1+r.IntN(len(all)), fsm.Micros(r.IntN(300))
-		expired := func(definition string, _ fsm.Status, left fsm.Micros) bool {
+		number, before := 1+r.IntN(len(all)), types.Micros(r.IntN(300))
+		expired := func(definition string, _ types.Status, left types.Micros) bool {
 			return definition == "orders-1" && left < before
 		}
 		one, rest := &Quota{Number: uint64(number)}, &Quota{Number: uint64(number / 2)}
-		of := func(definition string, status fsm.Status) *Quota {
+		of := func(definition string, status types.Status) *Quota {
 			switch {
 			case definition == "orders-2":
 				return nil
-			case status == fsm.Failed:
+			case status == types.Failed:
 				return one
 			}
 			return rest
@@ -50,7 +50,7 @@ func TestQuotasKeepTheNewest(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, q := range []*Quota{one, rest} {
-			want, room := fsm.Micros(0), int(q.Number)
+			want, room := types.Micros(0), int(q.Number)
 			if q.Number == 0 {
 				continue
 			}
@@ -74,8 +74,8 @@ func TestQuotaOfBytesIsThatOfTheDisk(t *testing.T) {
 	s := open(t, Options{Dir: t.TempDir()})
 	for index := uint64(1); index <= 20_000; index++ {
 		k := kept(int(index), index)
-		k.Left, k.LeftAt, k.Body = index, fsm.Micros(index), fmt.Append(k.Body, rand.Perm(200))
-		entry{left: []*fsm.Kept{k}}.add(t, s, index)
+		k.Left, k.LeftAt, k.Body = index, types.Micros(index), fmt.Append(k.Body, rand.Perm(200))
+		entry{left: []*types.Kept{k}}.add(t, s, index)
 	}
 	if err := s.Sync(t.Context(), 20_000); err != nil {
 		t.Fatal(err)
@@ -85,7 +85,7 @@ func TestQuotaOfBytesIsThatOfTheDisk(t *testing.T) {
 		t.Errorf("executions take %d bytes of %d on the disk", all.Bytes, used)
 	}
 	half := &Quota{Bytes: uint64(all.Bytes / 2)}
-	if err := s.Surplus(func(string, fsm.Status) *Quota { return half }, Never); err != nil {
+	if err := s.Surplus(func(string, types.Status) *Quota { return half }, Never); err != nil {
 		t.Fatal(err)
 	}
 	if half.Cut < 9_900 || half.Cut > 10_100 {

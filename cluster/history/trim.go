@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/pawlhq/pawl/cluster/disk"
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const (
@@ -28,10 +28,10 @@ const (
 
 // Expired says whether executions of a definition with a status that left State at a time are no
 // longer kept. Of two it must not be the earlier one alone that still is.
-type Expired func(definition string, status fsm.Status, left fsm.Micros) bool
+type Expired func(definition string, status types.Status, left types.Micros) bool
 
 // Never has expired.
-func Never(string, fsm.Status, fsm.Micros) bool { return false }
+func Never(string, types.Status, types.Micros) bool { return false }
 
 // cull is what a call of Trim goes by.
 type cull struct {

@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const (
@@ -211,12 +211,12 @@ func (s *Store) useCurrent(p *piece) bool {
 	return true
 }
 
-func (f *file) full(left fsm.Micros, most int) bool {
+func (f *file) full(left types.Micros, most int) bool {
 	return f.number >= most || f.bytes >= fileBytes || f.began > 0 && left >= f.began+fileSpan
 }
 
 // wrote counts what a file was given.
-func (f *file) wrote(number int, bytes int64, left fsm.Micros) {
+func (f *file) wrote(number int, bytes int64, left types.Micros) {
 	f.number += number
 	f.bytes += bytes
 	if f.began == 0 {

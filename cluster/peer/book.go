@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 
 // Fact is what the cluster itself knows of a node.
 type Fact struct {
-	ID    fsm.NodeID
+	ID    types.NodeID
 	Addrs []string    // host:port, best first
 	Key   Fingerprint // zero: not known
 	Boot  uint32      // the highest seen
@@ -34,10 +34,10 @@ type Fact struct {
 type Book struct {
 	mu      sync.Mutex
 	seeds   []string
-	records map[fsm.NodeID]*record
+	records map[types.NodeID]*record
 	// changed is told of an id that has a new address or was expelled, zero for
 	// all; not while mu is held.
-	changed func(fsm.NodeID)
+	changed func(types.NodeID)
 }
 
 type record struct {
@@ -109,7 +109,7 @@ func (b *Book) Learn(f Fact) {
 
 // Suggest adds an address that somebody claims for id. Only the newest few
 // are kept, and none when the book is full.
-func (b *Book) Suggest(id fsm.NodeID, addr string) {
+func (b *Book) Suggest(id types.NodeID, addr string) {
 	b.mu.Lock()
 	r := b.recordLocked(id, nobody)
 	fresh := r != nil && addr != "" && !slices.Contains(r.suggested, addr)
@@ -124,12 +124,12 @@ func (b *Book) Suggest(id fsm.NodeID, addr string) {
 func (b *Book) Seed(addrs ...string) {
 	b.mu.Lock()
 	b.seeds = slices.Clone(addrs[:min(len(addrs), maxAddresses)])
-	b.unlockAndTell(true, fsm.NodeID{})
+	b.unlockAndTell(true, types.NodeID{})
 }
 
 // Expel ends the connections with id and refuses new ones, until Learn names
 // it again. Where it was, another node may be from now on.
-func (b *Book) Expel(id fsm.NodeID) {
+func (b *Book) Expel(id types.NodeID) {
 	b.mu.Lock()
 	r := b.recordLocked(id, anyone)
 	r.expelled, r.member = true, false
@@ -140,7 +140,7 @@ func (b *Book) Expel(id fsm.NodeID) {
 // Resolve gives the addresses to try for id, best first: where it was last
 // met, then from facts, then from gossip, then the seeds. Hints that lead to
 // another node are left out while its own address does not.
-func (b *Book) Resolve(id fsm.NodeID) []string {
+func (b *Book) Resolve(id types.NodeID) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var out []string
@@ -168,7 +168,7 @@ func (b *Book) Resolve(id fsm.NodeID) []string {
 }
 
 // othersLocked reports whether an address is where a node other than id should be.
-func (b *Book) othersLocked(id fsm.NodeID, addr string) bool {
+func (b *Book) othersLocked(id types.NodeID, addr string) bool {
 	for other, r := range b.records {
 		if other != id && (r.good == addr || slices.Contains(r.fact, addr)) {
 			return true
@@ -237,7 +237,7 @@ func (b *Book) bind(h Hello) {
 }
 
 // met remembers that id answered at addr.
-func (b *Book) met(id fsm.NodeID, addr string) {
+func (b *Book) met(id types.NodeID, addr string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if r := b.records[id]; r != nil {
@@ -247,7 +247,7 @@ func (b *Book) met(id fsm.NodeID, addr string) {
 
 // astray remembers that another node answered at an address of id: hints that seem
 // to lead to other nodes may be right after all.
-func (b *Book) astray(id fsm.NodeID, addr string) {
+func (b *Book) astray(id types.NodeID, addr string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if r := b.records[id]; r != nil && (r.good == addr || slices.Contains(r.fact, addr)) {
@@ -259,7 +259,7 @@ func (b *Book) astray(id fsm.NodeID, addr string) {
 }
 
 // watch sets who is told about changes.
-func (b *Book) watch(f func(fsm.NodeID)) {
+func (b *Book) watch(f func(types.NodeID)) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.changed = f
@@ -277,7 +277,7 @@ const (
 // recordLocked finds or makes the record of id. It is nil when the book is
 // full and nobody makes room; for a fact it is made nevertheless, since the
 // cluster bounds those.
-func (b *Book) recordLocked(id fsm.NodeID, who room) *record {
+func (b *Book) recordLocked(id types.NodeID, who room) *record {
 	if r := b.records[id]; r != nil {
 		return r
 	}
@@ -285,7 +285,7 @@ func (b *Book) recordLocked(id fsm.NodeID, who room) *record {
 		return nil
 	}
 	if b.records == nil {
-		b.records = make(map[fsm.NodeID]*record)
+		b.records = make(map[types.NodeID]*record)
 	}
 	r := new(record)
 	b.records[id] = r
@@ -297,7 +297,7 @@ func (b *Book) evictLocked(who room) bool {
 	if who == nobody {
 		return false
 	}
-	var met fsm.NodeID
+	var met types.NodeID
 	for id, r := range b.records {
 		if r.member || r.expelled {
 			continue
@@ -315,7 +315,7 @@ func (b *Book) evictLocked(who room) bool {
 	return true
 }
 
-func (b *Book) unlockAndTell(tell bool, id fsm.NodeID) {
+func (b *Book) unlockAndTell(tell bool, id types.NodeID) {
 	f := b.changed
 	b.mu.Unlock()
 	if tell && f != nil {
@@ -324,7 +324,7 @@ func (b *Book) unlockAndTell(tell bool, id fsm.NodeID) {
 }
 
 // expels reports whether id was expelled.
-func (b *Book) expels(id fsm.NodeID) bool {
+func (b *Book) expels(id types.NodeID) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r := b.records[id]
@@ -332,7 +332,7 @@ func (b *Book) expels(id fsm.NodeID) bool {
 }
 
 // Believes reports whether id is known, with this key, and not expelled.
-func (b *Book) Believes(id fsm.NodeID, key Fingerprint) bool {
+func (b *Book) Believes(id types.NodeID, key Fingerprint) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r := b.records[id]

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // ErrNotSent is the error of a request that certainly had no effect: it was
@@ -19,7 +19,7 @@ var ErrSent = errors.New("sent, not answered")
 
 // RemoteError is what a handler of the peer answered instead of a result.
 type RemoteError struct {
-	Peer fsm.NodeID
+	Peer types.NodeID
 	Text string
 }
 
@@ -50,7 +50,7 @@ const (
 // Handler answers a request of a peer. The payload is its own. For a cast the
 // answer goes nowhere. An error travels to the caller as text, in a
 // RemoteError.
-type Handler func(ctx context.Context, from fsm.NodeID, payload []byte) ([]byte, error)
+type Handler func(ctx context.Context, from types.NodeID, payload []byte) ([]byte, error)
 
 type handler struct {
 	f      Handler
@@ -72,7 +72,7 @@ func (n *Net) HandleInline(k Kind, f Handler) { n.handlers[k].Store(&handler{f: 
 // that is up and has room, else it fails at once. The error is an ErrNotSent,
 // an ErrSent, or the *RemoteError of the handler. The request may be reused as
 // soon as Call returns; the answer is the caller's.
-func (n *Net) Call(ctx context.Context, to fsm.NodeID, k Kind, req []byte) ([]byte, error) {
+func (n *Net) Call(ctx context.Context, to types.NodeID, k Kind, req []byte) ([]byte, error) {
 	l := n.liveLink(to)
 	if l == nil {
 		return nil, fmt.Errorf("call %s: %w: no link", to, ErrNotSent)
@@ -109,7 +109,7 @@ func (n *Net) Call(ctx context.Context, to fsm.NodeID, k Kind, req []byte) ([]by
 // Cast sends a message to a node and does not wait: nil means it was queued.
 // It arrives, once and in the order of other casts, unless the link breaks,
 // which OnDown tells. Without a link or without room the error is ErrNotSent.
-func (n *Net) Cast(to fsm.NodeID, k Kind, payload []byte) error {
+func (n *Net) Cast(to types.NodeID, k Kind, payload []byte) error {
 	l := n.liveLink(to)
 	if l == nil {
 		return fmt.Errorf("cast %s: %w: no link", to, ErrNotSent)
@@ -121,10 +121,10 @@ func (n *Net) Cast(to fsm.NodeID, k Kind, payload []byte) error {
 }
 
 // Connected reports whether a link to id is up.
-func (n *Net) Connected(id fsm.NodeID) bool { return n.liveLink(id) != nil }
+func (n *Net) Connected(id types.NodeID) bool { return n.liveLink(id) != nil }
 
 // Remote gives the Hello of the process behind the link to id.
-func (n *Net) Remote(id fsm.NodeID) (Hello, bool) {
+func (n *Net) Remote(id types.NodeID) (Hello, bool) {
 	if l := n.liveLink(id); l != nil {
 		return l.hello, true
 	}
@@ -132,7 +132,7 @@ func (n *Net) Remote(id fsm.NodeID) (Hello, bool) {
 }
 
 // Await waits until a link to id is up. Only a held peer is dialled.
-func (n *Net) Await(ctx context.Context, id fsm.NodeID) error {
+func (n *Net) Await(ctx context.Context, id types.NodeID) error {
 	p, err := n.peer(id)
 	if err != nil {
 		return fmt.Errorf("await %s: %w", id, err)

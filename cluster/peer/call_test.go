@@ -12,16 +12,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
-func echo(_ context.Context, _ fsm.NodeID, req []byte) ([]byte, error) { return req, nil }
+func echo(_ context.Context, _ types.NodeID, req []byte) ([]byte, error) { return req, nil }
 
 func TestCallAnswersBothWays(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.pair(t)
 		for _, n := range []*node{a, b} {
-			n.Handle(Propose, func(_ context.Context, from fsm.NodeID, req []byte) ([]byte, error) {
+			n.Handle(Propose, func(_ context.Context, from types.NodeID, req []byte) ([]byte, error) {
 				return fmt.Appendf(nil, "%s from %s", req, from), nil
 			})
 		}
@@ -38,7 +38,7 @@ func TestCallAnswersBothWays(t *testing.T) {
 func TestHandlerErrorReachesCaller(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.pair(t)
-		b.Handle(Propose, func(context.Context, fsm.NodeID, []byte) ([]byte, error) { return nil, errors.New("no leader") })
+		b.Handle(Propose, func(context.Context, types.NodeID, []byte) ([]byte, error) { return nil, errors.New("no leader") })
 		_, err := a.Call(t.Context(), b.self, Propose, nil)
 		var remote *RemoteError
 		if !errors.As(err, &remote) || remote.Text != "no leader" || errors.Is(err, ErrNotSent) || errors.Is(err, ErrSent) {
@@ -58,7 +58,7 @@ func TestDeadlineTravels(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.pair(t)
 		ended := make(chan time.Duration, 1)
-		b.Handle(Propose, func(ctx context.Context, _ fsm.NodeID, _ []byte) ([]byte, error) {
+		b.Handle(Propose, func(ctx context.Context, _ types.NodeID, _ []byte) ([]byte, error) {
 			begin := time.Now()
 			<-ctx.Done()
 			ended <- time.Since(begin)
@@ -82,7 +82,7 @@ func TestCastsKeepTheirOrder(t *testing.T) {
 		const n = 500
 		a, b := f.pair(t)
 		var next atomic.Uint32
-		b.HandleInline(Slots, func(_ context.Context, _ fsm.NodeID, req []byte) ([]byte, error) {
+		b.HandleInline(Slots, func(_ context.Context, _ types.NodeID, req []byte) ([]byte, error) {
 			if got, want := binary.BigEndian.Uint32(req), next.Add(1); got != want {
 				t.Errorf("got cast %d, want %d", got, want)
 			}
@@ -112,7 +112,7 @@ func TestLargestFramePasses(t *testing.T) {
 		if _, err := a.Call(t.Context(), b.self, Propose, append(req, 'x')); !errors.Is(err, ErrNotSent) {
 			t.Errorf("one byte more: got %v, want not sent", err)
 		}
-		b.Handle(Propose, func(context.Context, fsm.NodeID, []byte) ([]byte, error) { return append(req, 'x'), nil })
+		b.Handle(Propose, func(context.Context, types.NodeID, []byte) ([]byte, error) { return append(req, 'x'), nil })
 		var remote *RemoteError
 		if _, err := a.Call(t.Context(), b.self, Propose, nil); !errors.As(err, &remote) {
 			t.Errorf("answer too large: got %v, want a remote error", err)
@@ -126,7 +126,7 @@ func TestFloodOfCallsIsBounded(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.pair(t)
 		free := make(chan struct{})
-		b.Handle(Propose, func(context.Context, fsm.NodeID, []byte) ([]byte, error) { <-free; return nil, nil })
+		b.Handle(Propose, func(context.Context, types.NodeID, []byte) ([]byte, error) { <-free; return nil, nil })
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		var sent, not atomic.Int32
@@ -166,7 +166,7 @@ func TestFloodIgnoringCreditEndsLink(t *testing.T) {
 		a, b := f.pair(t)
 		free := make(chan struct{})
 		defer close(free)
-		b.Handle(Propose, func(ctx context.Context, _ fsm.NodeID, _ []byte) ([]byte, error) {
+		b.Handle(Propose, func(ctx context.Context, _ types.NodeID, _ []byte) ([]byte, error) {
 			select {
 			case <-free:
 			case <-ctx.Done():
@@ -191,7 +191,7 @@ func TestBytesOutstandingAreBounded(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.pair(t)
 		free := make(chan struct{})
-		b.Handle(Propose, func(context.Context, fsm.NodeID, []byte) ([]byte, error) { <-free; return nil, nil })
+		b.Handle(Propose, func(context.Context, types.NodeID, []byte) ([]byte, error) { <-free; return nil, nil })
 		var wg sync.WaitGroup
 		var ok, not atomic.Int32
 		for range 10 {
@@ -234,7 +234,7 @@ func TestFollowerForwardLinkDiesAfterSend(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.pair(t)
 		arrived := make(chan struct{}, 2) // the second call may get there before its link is cut
-		b.Handle(Propose, func(ctx context.Context, _ fsm.NodeID, _ []byte) ([]byte, error) {
+		b.Handle(Propose, func(ctx context.Context, _ types.NodeID, _ []byte) ([]byte, error) {
 			arrived <- struct{}{}
 			<-ctx.Done()
 			return nil, ctx.Err()
@@ -274,7 +274,7 @@ func TestAbandonedBeforeSendIsWithdrawn(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.pair(t)
 		var seen atomic.Int32
-		b.Handle(Propose, func(context.Context, fsm.NodeID, []byte) ([]byte, error) { seen.Add(1); return nil, nil })
+		b.Handle(Propose, func(context.Context, types.NodeID, []byte) ([]byte, error) { seen.Add(1); return nil, nil })
 		f.pull(a.addr, b.addr) // the writer blocks on nothing, but nothing arrives
 		l := newLink(a.liveLink(b.self).peer, a.liveLink(b.self).conn, true)
 		defer l.cancel()
@@ -295,7 +295,7 @@ func TestAbandonedBeforeSendIsWithdrawn(t *testing.T) {
 func TestHalfOpenLinkIsClosed(t *testing.T) {
 	bubble(t, func(t *testing.T, f *fabric) {
 		a, b := f.pair(t)
-		b.Handle(Propose, func(ctx context.Context, _ fsm.NodeID, _ []byte) ([]byte, error) { <-ctx.Done(); return nil, nil })
+		b.Handle(Propose, func(ctx context.Context, _ types.NodeID, _ []byte) ([]byte, error) { <-ctx.Done(); return nil, nil })
 		l := a.liveLink(b.self)
 		result := make(chan error, 1)
 		go func() {
@@ -355,8 +355,8 @@ func TestUpAndDownAreTold(t *testing.T) {
 		acquaint(ca, cb)
 		var mu sync.Mutex
 		var told []string
-		note := func(s string) func(fsm.NodeID) {
-			return func(id fsm.NodeID) {
+		note := func(s string) func(types.NodeID) {
+			return func(id types.NodeID) {
 				mu.Lock()
 				defer mu.Unlock()
 				told = append(told, s)

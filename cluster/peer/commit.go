@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Commit says that an entry is committed. The node that leads tells the others, since raft does
@@ -19,14 +19,14 @@ type Commit struct {
 // news is the newest Commit that raft was not told of. The zero value has none.
 type news struct {
 	mu      sync.Mutex
-	leader  fsm.NodeID
+	leader  types.NodeID
 	commit  Commit
 	handed  uint64 // last entry of the last append that raft was given
 	pending bool
 }
 
 // take keeps a Commit, and reports whether raft has been given its entry.
-func (n *news) take(from fsm.NodeID, c Commit) bool {
+func (n *news) take(from types.NodeID, c Commit) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.pending || c.Term > n.commit.Term || c.Term == n.commit.Term && c.Index > n.commit.Index {
@@ -70,7 +70,7 @@ func (n *news) next() *raft.AppendEntriesRequest {
 // had its end replaced, learns nothing. It is said in the name of the leader that this node
 // follows in its term, so neither a term nor a role changes, and on raft's main goroutine like
 // any append.
-func (t *Transport) Committed(from fsm.NodeID, c Commit) {
+func (t *Transport) Committed(from types.NodeID, c Commit) {
 	if t.news.take(from, c) {
 		t.tell()
 	}

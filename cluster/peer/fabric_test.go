@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // fabric is a network of pipes, for virtual time.
@@ -161,7 +161,7 @@ func (n *node) alarmed(no Refusal) (last Alarm, ok bool) {
 var genesis = [16]byte{1, 2, 3}
 
 // idOf is the node id that starts with b.
-func idOf(b byte) fsm.NodeID { return fsm.NodeID{b, 0xee} }
+func idOf(b byte) types.NodeID { return types.NodeID{b, 0xee} }
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
@@ -238,7 +238,7 @@ func hold(t *testing.T, nodes ...*node) {
 	t.Helper()
 	synctest.Wait()
 	for _, n := range nodes {
-		var ids []fsm.NodeID
+		var ids []types.NodeID
 		for _, m := range nodes {
 			ids = append(ids, m.self)
 		}

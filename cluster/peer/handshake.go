@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const (
@@ -85,7 +85,7 @@ func (n *Net) serve(raw net.Conn) (err error) {
 		return err
 	}
 	c := &conn{Conn: t, raw: raw, net: n, class: class, addr: raw.RemoteAddr().String(), hello: first.Hello}
-	no := n.judge(c, fsm.NodeID{})
+	no := n.judge(c, types.NodeID{})
 	if err := writeHello(t, reply{Hello: n.hello(first.Hello.From), Refused: no}); err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (n *Net) take(c *conn) error {
 
 // reach connects with the node id, at the first of its addresses where it is.
 // The error is that of the last address, unless another one told more.
-func (n *Net) reach(ctx context.Context, id fsm.NodeID, class Class) (*conn, error) {
+func (n *Net) reach(ctx context.Context, id types.NodeID, class Class) (*conn, error) {
 	addrs := n.book.Resolve(id)
 	err := error(fmt.Errorf("dial %s: no address known", id))
 	var told *RefusedError
@@ -149,7 +149,7 @@ func (n *Net) reach(ctx context.Context, id fsm.NodeID, class Class) (*conn, err
 
 // connect dials one address and greets who is there, which must be id unless
 // that is zero.
-func (n *Net) connect(ctx context.Context, id fsm.NodeID, class Class, addr string) (c *conn, err error) {
+func (n *Net) connect(ctx context.Context, id types.NodeID, class Class, addr string) (c *conn, err error) {
 	raw, err := n.cfg.Dial(ctx, addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
@@ -198,7 +198,7 @@ func (n *Net) connect(ctx context.Context, id fsm.NodeID, class Class, addr stri
 func (n *Net) Probe(ctx context.Context, addr string) (Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	c, err := n.connect(ctx, fsm.NodeID{}, ClassLink, addr)
+	c, err := n.connect(ctx, types.NodeID{}, ClassLink, addr)
 	var no *RefusedError
 	switch {
 	case err == nil:
@@ -210,7 +210,7 @@ func (n *Net) Probe(ctx context.Context, addr string) (Hello, error) {
 	return Hello{}, fmt.Errorf("probe: %w", err)
 }
 
-func (n *Net) hello(to fsm.NodeID) Hello {
+func (n *Net) hello(to types.NodeID) Hello {
 	id := n.identity()
 	term, lastTerm, lastIndex := n.cfg.End()
 	return Hello{
@@ -223,7 +223,7 @@ func (n *Net) hello(to fsm.NodeID) Hello {
 
 // judge decides whether the process that greeted on c may stay. For a dialled
 // connection want is who should be there, zero for anyone.
-func (n *Net) judge(c *conn, want fsm.NodeID) Refusal {
+func (n *Net) judge(c *conn, want types.NodeID) Refusal {
 	h := c.hello
 	cert, err := readCertificate(c.Conn.ConnectionState())
 	if err != nil || cert.node != h.From {

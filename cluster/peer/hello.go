@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Class is what a connection is for. Connections of different classes never
@@ -39,20 +39,20 @@ const (
 
 // Hello is the first message of each side of a connection.
 type Hello struct {
-	Protocol    uint16     `codec:"p"`
-	ClusterID   string     `codec:"c"`
-	Genesis     [16]byte   `codec:"g"`
-	Incarnation uint8      `codec:"i"`
-	From        fsm.NodeID `codec:"f"`
-	To          fsm.NodeID `codec:"t"` // zero asks for no one in particular
-	Boot        uint32     `codec:"b"`
-	Nonce       [16]byte   `codec:"n"`
-	MinVersion  uint16     `codec:"l"` // of the cluster versions the node speaks
-	MaxVersion  uint16     `codec:"h"`
-	Past        []byte     `codec:"w,omitempty"`  // Identity.Past
-	Term        uint64     `codec:"t0,omitempty"` // Config.End
-	LastTerm    uint64     `codec:"t1,omitempty"`
-	LastIndex   uint64     `codec:"t2,omitempty"`
+	Protocol    uint16       `codec:"p"`
+	ClusterID   string       `codec:"c"`
+	Genesis     [16]byte     `codec:"g"`
+	Incarnation uint8        `codec:"i"`
+	From        types.NodeID `codec:"f"`
+	To          types.NodeID `codec:"t"` // zero asks for no one in particular
+	Boot        uint32       `codec:"b"`
+	Nonce       [16]byte     `codec:"n"`
+	MinVersion  uint16       `codec:"l"` // of the cluster versions the node speaks
+	MaxVersion  uint16       `codec:"h"`
+	Past        []byte       `codec:"w,omitempty"`  // Identity.Past
+	Term        uint64       `codec:"t0,omitempty"` // Config.End
+	LastTerm    uint64       `codec:"t1,omitempty"`
+	LastIndex   uint64       `codec:"t2,omitempty"`
 }
 
 // Refusal is why one node did not accept another.
@@ -113,8 +113,8 @@ func (r Refusal) identity() bool {
 
 // RefusedError is the error of a connection that one side did not accept.
 type RefusedError struct {
-	Peer   fsm.NodeID // the other node, zero when it was not learnt
-	Addr   string     // where it was met
+	Peer   types.NodeID // the other node, zero when it was not learnt
+	Addr   string       // where it was met
 	Reason Refusal
 	ByPeer bool  // the other side refused this one
 	Hello  Hello // what the other side said of itself; zero when it said nothing
@@ -130,7 +130,7 @@ func (e *RefusedError) Error() string {
 
 // Alarm tells of something a person must look at.
 type Alarm struct {
-	Peer   fsm.NodeID
+	Peer   types.NodeID
 	Addr   string
 	Reason Refusal
 	// Fatal is set when this process is the one in the wrong and must end, with

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // Identity is who this process is. It does not change while the process runs,
@@ -24,7 +24,7 @@ type Identity struct {
 	ClusterID   string             // empty until known; letters, digits, dots and dashes
 	Genesis     [16]byte           // zero until admitted to a cluster
 	Incarnation uint8              // raised when people override consensus
-	Node        fsm.NodeID         // the life of one disk
+	Node        types.NodeID       // the life of one disk
 	Key         ed25519.PrivateKey // proves Node
 	Boot        uint32             // raised and stored before each start
 	Nonce       [16]byte           // random, new for each process
@@ -112,7 +112,7 @@ func certificate(id Identity) (*tls.Certificate, error) {
 // proven by the TLS handshake.
 type bearer struct {
 	cluster string
-	node    fsm.NodeID
+	node    types.NodeID
 	key     Fingerprint
 }
 
@@ -132,7 +132,7 @@ func readCertificate(cs tls.ConnectionState) (bearer, error) {
 	if !ok || uri.Scheme != uriScheme {
 		return b, errCertificate
 	}
-	node, err := fsm.ParseNodeID(text)
+	node, err := types.ParseNodeID(text)
 	if err != nil {
 		return b, errCertificate
 	}

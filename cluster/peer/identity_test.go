@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // refusal dials b from a over a class and gives the refusal.
@@ -267,7 +267,7 @@ func TestUnadmittedNodeAnswersAdmissionOnly(t *testing.T) {
 		ca, cb, cc := f.config(t, 1, "a"), f.config(t, 2, "b"), f.config(t, 3, "c")
 		cb.Identity.Genesis, cb.Identity.ClusterID = [16]byte{}, ""
 		promised := idOf(3)
-		cb.Allow = func(id fsm.NodeID) bool { return id == promised }
+		cb.Allow = func(id types.NodeID) bool { return id == promised }
 		acquaint(ca, cb, cc)
 		a, b, c := f.start(t, ca), f.start(t, cb), f.start(t, cc)
 		for _, n := range []*node{a, b, c} {
@@ -355,7 +355,7 @@ func TestBookOrdersAndBounds(t *testing.T) {
 		t.Error(diff)
 	}
 	for i := range 2 * maxRecords {
-		b.Suggest(fsm.NodeID{2, byte(i), byte(i >> 8)}, "lie:1")
+		b.Suggest(types.NodeID{2, byte(i), byte(i >> 8)}, "lie:1")
 	}
 	if len(b.records) > maxRecords {
 		t.Errorf("got %d records, want at most %d", len(b.records), maxRecords)
@@ -509,7 +509,7 @@ func TestGossipStreams(t *testing.T) {
 // another one answers there.
 func TestBookLeavesOthersAlone(t *testing.T) {
 	b := &Book{}
-	gone, other := fsm.NodeID{1}, fsm.NodeID{2}
+	gone, other := types.NodeID{1}, types.NodeID{2}
 	b.Seed("gone:1", "other:1", "seed:1")
 	b.Learn(Fact{ID: gone, Addrs: []string{"gone:1"}, Key: Fingerprint{1}})
 	b.Learn(Fact{ID: other, Addrs: []string{"other:1"}, Key: Fingerprint{2}})
@@ -525,7 +525,7 @@ func TestBookLeavesOthersAlone(t *testing.T) {
 		t.Fatal(diff)
 	}
 	b.Expel(gone) // and its machine has another node now
-	if diff := cmp.Diff([]string{"gone:1", "seed:1"}, b.Resolve(fsm.NodeID{3})); diff != "" {
+	if diff := cmp.Diff([]string{"gone:1", "seed:1"}, b.Resolve(types.NodeID{3})); diff != "" {
 		t.Fatal(diff)
 	}
 }

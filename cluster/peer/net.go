@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const (
@@ -61,12 +61,12 @@ type Config struct {
 	// Allow lets in: the initiator this node promised itself to. Both are called
 	// often, from many goroutines.
 	Admitted func() bool
-	Allow    func(from fsm.NodeID) bool
+	Allow    func(from types.NodeID) bool
 
 	// Met is told of each start of a peer before votes or entries pass with it, so that
 	// a later process can tell the Book; on its error none pass. It may be nil, and be
 	// told the same again.
-	Met func(id fsm.NodeID, boot uint32, nonce [16]byte) error
+	Met func(id types.NodeID, boot uint32, nonce [16]byte) error
 
 	// End tells the current term, and term and index of the last entry, for Hello. It is
 	// called for each connection; nil tells nothing.
@@ -83,7 +83,7 @@ type Config struct {
 // Net is the network of one node. All methods may be called from any
 // goroutine, except for those that say otherwise.
 type Net struct {
-	self      fsm.NodeID
+	self      types.NodeID
 	book      *Book
 	log       *slog.Logger
 	heartbeat time.Duration
@@ -101,9 +101,9 @@ type Net struct {
 	running  atomic.Int32  // handlers that run now
 	calls    sync.Pool     // of *call
 	greeting chan struct{} // one entry for each handshake under way
-	onUp     []func(fsm.NodeID)
-	onDown   []func(fsm.NodeID)
-	onDead   []func(fsm.NodeID)
+	onUp     []func(types.NodeID)
+	onDown   []func(types.NodeID)
+	onDead   []func(types.NodeID)
 	doubted  doubt
 
 	idMu sync.RWMutex
@@ -113,7 +113,7 @@ type Net struct {
 	mu      sync.Mutex
 	started bool // peers run
 	closed  bool
-	peers   atomic.Pointer[map[fsm.NodeID]*peer] // copied to change, under mu
+	peers   atomic.Pointer[map[types.NodeID]*peer] // copied to change, under mu
 	conns   map[*conn]struct{}
 	streams map[Class]*Stream
 }
@@ -135,7 +135,7 @@ func New(cfg Config) (*Net, error) {
 	}
 	n.calls.New = newCall
 	n.tls = tlsConfig(classes, n.certificate)
-	n.peers.Store(&map[fsm.NodeID]*peer{})
+	n.peers.Store(&map[types.NodeID]*peer{})
 	n.base, n.stop = context.WithCancel(context.Background())
 	if n.listener, err = cfg.Listen(cfg.Addr); err != nil {
 		return nil, fmt.Errorf("listen for peers on %q: %w", cfg.Addr, err)
@@ -160,7 +160,7 @@ func (c Config) withDefaults() Config {
 		c.End = func() (term, lastTerm, lastIndex uint64) { return 0, 0, 0 }
 	}
 	if c.Met == nil {
-		c.Met = func(fsm.NodeID, uint32, [16]byte) error { return nil }
+		c.Met = func(types.NodeID, uint32, [16]byte) error { return nil }
 	}
 	if c.Sought == nil {
 		c.Sought = func(Hello) {}
@@ -177,16 +177,16 @@ func (n *Net) Book() *Book { return n.book }
 // OnUp adds a callback for each peer whose link comes up. Callbacks for one
 // peer come one at a time and in order, from a goroutine of that peer; they
 // may use the Net, but the next waits for them. Before Run only.
-func (n *Net) OnUp(f func(fsm.NodeID)) { n.onUp = append(n.onUp, f) }
+func (n *Net) OnUp(f func(types.NodeID)) { n.onUp = append(n.onUp, f) }
 
 // OnDown adds a callback for each peer whose link went, as OnUp. Casts that
 // were on the way may be lost; a new link, if there is one, is told after.
-func (n *Net) OnDown(f func(fsm.NodeID)) { n.onDown = append(n.onDown, f) }
+func (n *Net) OnDown(f func(types.NodeID)) { n.onDown = append(n.onDown, f) }
 
 // OnDead adds a callback for each held peer whose machine answers that no
 // process listens, at most once after each OnDown, as OnUp: the peer is dead,
 // not silent.
-func (n *Net) OnDead(f func(fsm.NodeID)) { n.onDead = append(n.onDead, f) }
+func (n *Net) OnDead(f func(types.NodeID)) { n.onDead = append(n.onDead, f) }
 
 // Run accepts, dials and serves until ctx ends, then closes every connection
 // and waits for what it started. It is called once; the error is that of a
@@ -227,8 +227,8 @@ func (n *Net) close() {
 
 // Hold says with which nodes to keep a link; links with others are left to
 // them. It replaces what was held before.
-func (n *Net) Hold(ids ...fsm.NodeID) error {
-	want := make(map[fsm.NodeID]bool, len(ids))
+func (n *Net) Hold(ids ...types.NodeID) error {
+	want := make(map[types.NodeID]bool, len(ids))
 	var errs []error
 	for _, id := range ids {
 		if id == n.self {
@@ -282,7 +282,7 @@ func (n *Net) certificate() *tls.Certificate {
 func (n *Net) silence() time.Duration { return silentBeats * n.heartbeat }
 
 // listens reports whether this node takes more than admission from id.
-func (n *Net) listens(id fsm.NodeID) bool {
+func (n *Net) listens(id types.NodeID) bool {
 	admitted := n.cfg.Admitted
 	if admitted == nil {
 		admitted = func() bool { return n.identity().Genesis != [16]byte{} }
@@ -300,7 +300,7 @@ func (n *Net) acquire() bool {
 
 func (n *Net) release() { n.running.Add(-1) }
 
-func (n *Net) liveLink(id fsm.NodeID) *link {
+func (n *Net) liveLink(id types.NodeID) *link {
 	if p := (*n.peers.Load())[id]; p != nil {
 		return p.live()
 	}
@@ -308,7 +308,7 @@ func (n *Net) liveLink(id fsm.NodeID) *link {
 }
 
 // peer finds or makes the state for id.
-func (n *Net) peer(id fsm.NodeID) (*peer, error) {
+func (n *Net) peer(id types.NodeID) (*peer, error) {
 	if p := (*n.peers.Load())[id]; p != nil {
 		return p, nil
 	}
@@ -325,7 +325,7 @@ func (n *Net) peer(id fsm.NodeID) (*peer, error) {
 		return nil, errors.New("too many nodes")
 	}
 	p := &peer{net: n, id: id, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
-	peers := make(map[fsm.NodeID]*peer, len(old)+1)
+	peers := make(map[types.NodeID]*peer, len(old)+1)
 	for k, v := range old {
 		peers[k] = v
 	}
@@ -344,7 +344,7 @@ func (n *Net) runPeerLocked(p *peer) {
 }
 
 // readdressed makes a held peer be tried at once, or cuts off an expelled one.
-func (n *Net) readdressed(id fsm.NodeID) {
+func (n *Net) readdressed(id types.NodeID) {
 	if n.book.expels(id) {
 		n.drop(func(c *conn) bool { return c.hello.From == id })
 	}
@@ -355,13 +355,13 @@ func (n *Net) readdressed(id fsm.NodeID) {
 	}
 }
 
-func (n *Net) tell(fs []func(fsm.NodeID), id fsm.NodeID) {
+func (n *Net) tell(fs []func(types.NodeID), id types.NodeID) {
 	for _, f := range fs {
 		f(id)
 	}
 }
 
-func compareIDs(a, b fsm.NodeID) int { return bytes.Compare(a[:], b[:]) }
+func compareIDs(a, b types.NodeID) int { return bytes.Compare(a[:], b[:]) }
 
 // PublicKey is the key peers know this node by.
 func (n *Net) PublicKey() ed25519.PublicKey {

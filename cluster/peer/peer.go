@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 // peer is one other node, as long as the Net runs.
 type peer struct {
 	net  *Net
-	id   fsm.NodeID
+	id   types.NodeID
 	wake chan struct{} // capacity 1: dial now
 	turn chan struct{} // capacity 1: the link changed
 

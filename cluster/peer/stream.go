@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // maxAccepted bounds the connections of a class that wait for Accept.
@@ -39,16 +39,16 @@ func (c *conn) Close() error {
 func (c *conn) RemoteAddr() net.Addr { return nodeAddr(c.hello.From) }
 
 // From is the node at the other end.
-func (c *conn) From() fsm.NodeID { return c.hello.From }
+func (c *conn) From() types.NodeID { return c.hello.From }
 
 // nodeAddr is a node id as an address.
-type nodeAddr fsm.NodeID
+type nodeAddr types.NodeID
 
 func (a nodeAddr) Network() string { return "pawl" }
-func (a nodeAddr) String() string  { return fsm.NodeID(a).String() }
+func (a nodeAddr) String() string  { return types.NodeID(a).String() }
 
 // Stream is the connections of one class: a raft.StreamLayer whose addresses
-// are node ids. Its connections have a method From() fsm.NodeID.
+// are node ids. Its connections have a method From() types.NodeID.
 type Stream struct {
 	net   *Net
 	class Class
@@ -129,7 +129,7 @@ func (s *Stream) Addr() net.Addr { return nodeAddr(s.net.self) }
 
 // Dial connects with the node whose id's text is address.
 func (s *Stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	id, err := fsm.ParseNodeID(string(address))
+	id, err := types.ParseNodeID(string(address))
 	if err != nil {
 		return nil, fmt.Errorf("dial %s %q: %w", s.class, address, err)
 	}
@@ -150,7 +150,7 @@ func (s *Stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 func (s *Stream) DialAny(addr string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.net.base, timeout)
 	defer cancel()
-	c, err := s.net.connect(ctx, fsm.NodeID{}, s.class, addr)
+	c, err := s.net.connect(ctx, types.NodeID{}, s.class, addr)
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", s.class, err)
 	}
@@ -215,6 +215,6 @@ func (n *Net) drop(f func(*conn) bool) {
 
 // dropOlder closes connections with earlier processes of a node: what they
 // have still under way must not be taken for the word of the new one.
-func (n *Net) dropOlder(id fsm.NodeID, nonce [16]byte) {
+func (n *Net) dropOlder(id types.NodeID, nonce [16]byte) {
 	n.drop(func(c *conn) bool { return c.hello.From == id && c.hello.Nonce != nonce })
 }

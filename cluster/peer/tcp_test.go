@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // tcpPair starts two nodes on loopback.
@@ -79,7 +79,7 @@ func TestCallsAndStreamsOverTCP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if from := accepted.(interface{ From() fsm.NodeID }).From(); from != a.self {
+	if from := accepted.(interface{ From() types.NodeID }).From(); from != a.self {
 		t.Errorf("got a connection from %s, want %s", from, a.self)
 	}
 	want := bytes.Repeat([]byte("bulk"), 1<<18)

@@ -143,7 +143,7 @@ func (w *world) at() fsm.View {
 func (w *world) recall() {
 	w.t.Helper()
 	for _, id := range slices.SortedFunc(maps.Keys(w.kept), fsm.ExecID.Compare) {
-		list, err := w.kept[id].Recall()
+		list, err := fsm.Recall(w.kept[id])
 		if err != nil {
 			w.t.Fatal(err)
 		}

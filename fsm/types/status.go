@@ -1,4 +1,4 @@
-package fsm
+package types
 
 // Status is the state of an execution.
 type Status uint8
