@@ -75,6 +75,9 @@ func (p *Parts) openHistory(v fsm.View) error {
 	return nil
 }
 
+// Store returns the history on this node's disk.
+func (h *History) Store() *history.Store { return h.store }
+
 // await returns once there is room for what the next entries let go. On an error nothing may be
 // applied any more; the guard has been told.
 func (h *History) await() error {

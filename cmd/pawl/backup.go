@@ -13,7 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/backup"
+	"github.com/pawlhq/pawl/backup/store"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -53,8 +54,8 @@ Nodes that are started with --backup keep a place up to date by themselves.`,
 }
 
 // createBackup writes a backup to a file or place, once it could be read back.
-func createBackup(ctx context.Context, c *pawl.Client, name string) (*server.Backup, error) {
-	dir, toPlace := filepath.Dir(name), server.IsPlace(name)
+func createBackup(ctx context.Context, c *pawl.Client, name string) (*backup.Backup, error) {
+	dir, toPlace := filepath.Dir(name), store.IsStore(name)
 	if toPlace {
 		dir = ""
 	}
@@ -73,7 +74,7 @@ func createBackup(ctx context.Context, c *pawl.Client, name string) (*server.Bac
 	if !toPlace {
 		return b, os.Rename(f.Name(), name)
 	}
-	place, err := server.OpenPlace(name)
+	place, err := store.Open(name)
 	if err != nil {
 		return nil, &usageError{err}
 	}
@@ -81,7 +82,7 @@ func createBackup(ctx context.Context, c *pawl.Client, name string) (*server.Bac
 		return nil, err
 	}
 	defer f.Close()
-	_, err = server.SaveBackup(ctx, place, b, f)
+	_, err = backup.Save(ctx, place, b, f)
 	return b, err
 }
 
@@ -101,7 +102,7 @@ func fetchBackup(ctx context.Context, c *pawl.Client, w io.Writer) error {
 	return errors.Join(stream.Err(), z.Close())
 }
 
-func readBackup(name string) (*server.Backup, error) {
+func readBackup(name string) (*backup.Backup, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
@@ -111,7 +112,7 @@ func readBackup(name string) (*server.Backup, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s is no backup: %w", name, err)
 	}
-	b, err := server.ReadBackup(z)
+	b, err := backup.Read(z)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -121,15 +122,15 @@ func readBackup(name string) (*server.Backup, error) {
 // backupContents is what a person is told of a backup.
 type backupContents struct {
 	File string `json:"file"`
-	server.BackupInfo
+	backup.Info
 	Digest  string `json:"digest"`
 	Running int    `json:"running"`
 	Ended   int    `json:"ended"`
 }
 
-func contents(name string, b *server.Backup) backupContents {
+func contents(name string, b *backup.Backup) backupContents {
 	running, ended := b.Executions()
-	return backupContents{name, b.BackupInfo, b.Digest().String(), running, ended}
+	return backupContents{name, b.Info, b.Digest().String(), running, ended}
 }
 
 func (x backupContents) tell(cmd *cobra.Command, g *globals) error {
@@ -185,12 +186,12 @@ and time up to that at the end of its line.`,
 	}
 }
 
-func openLines(ctx context.Context, name string) (server.Place, []server.Line, error) {
-	place, err := server.OpenPlace(name)
+func openLines(ctx context.Context, name string) (store.Store, []store.Timeline, error) {
+	place, err := store.Open(name)
 	if err != nil {
 		return nil, nil, &usageError{err}
 	}
-	lines, err := server.Lines(ctx, place)
+	lines, err := store.Timelines(ctx, place)
 	if err == nil && len(lines) == 0 {
 		err = fmt.Errorf("%s: there are no backups", place)
 	}
@@ -204,7 +205,7 @@ func newBackupVerify(g *globals) *cobra.Command {
 has to lead to the same state as the cluster had. What is damaged is named.`,
 		Example: "  pawl backup verify today.pawl\n  pawl backup verify s3://backups/pawl", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if server.IsPlace(args[0]) {
+			if store.IsStore(args[0]) {
 				return verifyPlace(cmd, g, args[0])
 			}
 			b, err := readBackup(args[0])
@@ -224,7 +225,7 @@ func verifyPlace(cmd *cobra.Command, g *globals, name string) error {
 	damaged := 0
 	var whole []backupContents
 	for _, l := range lines {
-		b, err := server.VerifyLine(cmd.Context(), place, l, func(damage error) {
+		b, err := backup.Verify(cmd.Context(), place, l, func(damage error) {
 			damaged++
 			fmt.Fprintln(cmd.ErrOrStderr(), "pawl:", damage)
 		})
@@ -265,7 +266,7 @@ type restoring struct {
 	data   []string
 	check  bool
 	time   string
-	target server.Target
+	target store.Target
 }
 
 func newBackupRestore(g *globals) *cobra.Command {
@@ -303,7 +304,7 @@ entry.`,
 				r.data = []string{filepath.Join(dir, "data")}
 			}
 			for _, dir := range r.data {
-				if err := b.Plant(dir); err != nil {
+				if err := b.Restore(dir); err != nil {
 					return err
 				}
 			}
@@ -318,7 +319,7 @@ entry.`,
 	return withDryRun(c)
 }
 
-func (r *restoring) rehearse(g *globals, cmd *cobra.Command, b *server.Backup) error {
+func (r *restoring) rehearse(g *globals, cmd *cobra.Command, b *backup.Backup) error {
 	var effects []string
 	for _, dir := range r.data {
 		if err := b.FitsInto(dir); err != nil {
@@ -330,7 +331,7 @@ func (r *restoring) rehearse(g *globals, cmd *cobra.Command, b *server.Backup) e
 }
 
 // read gives the backup that a restore begins with.
-func (r *restoring) read(cmd *cobra.Command, name string) (*server.Backup, error) {
+func (r *restoring) read(cmd *cobra.Command, name string) (*backup.Backup, error) {
 	if r.time != "" {
 		at, err := time.Parse(time.RFC3339, r.time)
 		if err != nil || r.target.Index > 0 {
@@ -338,15 +339,15 @@ func (r *restoring) read(cmd *cobra.Command, name string) (*server.Backup, error
 		}
 		r.target.Time = at
 	}
-	if !server.IsPlace(name) {
-		if r.target != (server.Target{}) {
+	if !store.IsStore(name) {
+		if r.target != (store.Target{}) {
 			return nil, usagef("index, time, cluster: %s is a file, and has one state of one cluster; these are for places", name)
 		}
 		return readBackup(name)
 	}
-	place, err := server.OpenPlace(name)
+	place, err := store.Open(name)
 	if err != nil {
 		return nil, &usageError{err}
 	}
-	return server.Rebuild(cmd.Context(), place, r.target, func(damage error) { fmt.Fprintln(cmd.ErrOrStderr(), "pawl:", damage) })
+	return backup.Load(cmd.Context(), place, r.target, func(damage error) { fmt.Fprintln(cmd.ErrOrStderr(), "pawl:", damage) })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
 )
 
@@ -80,7 +81,7 @@ and what was not acknowledged may be in it.`,
 			if err != nil {
 				return err
 			}
-			x, err := server.ReadSurvivor(data, version, log)
+			x, err := backup.ReadSurvivor(data, version, log)
 			if err != nil {
 				return err
 			}
@@ -102,7 +103,7 @@ and what was not acknowledged may be in it.`,
 }
 
 // saveSurvivor writes a file that is whole once it has its name.
-func saveSurvivor(x *server.Survivor, name string) error {
+func saveSurvivor(x *backup.Survivor, name string) error {
 	f, err := os.CreateTemp(filepath.Dir(name), ".backup-")
 	if err != nil {
 		return err

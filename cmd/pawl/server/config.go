@@ -295,7 +295,7 @@ func (c *Config) Check() error {
 	if _, err := c.Hosts(); err != nil {
 		return bad("allow_hosts", err.Error())
 	}
-	if _, err := c.place(); err != nil {
+	if _, err := c.backupStore(); err != nil {
 		return err
 	}
 	if !slices.Contains(choices["profile"], c.Profile) {

@@ -7,9 +7,3 @@ var Renew = cluster.Renew
 
 // WouldRenew answers as Renew would, and changes nothing.
 var WouldRenew = cluster.WouldRenew
-
-// Survivor is what a stopped node has.
-type Survivor = cluster.Survivor
-
-// ReadSurvivor reads the data folder of a stopped node.
-var ReadSurvivor = cluster.ReadSurvivor

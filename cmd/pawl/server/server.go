@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/builtin/broker"
 	"github.com/pawlhq/pawl/builtin/web"
@@ -86,9 +87,9 @@ type Node struct {
 	// started ends what answers on ln until Run serves there.
 	started  func()
 	finder   *finder
-	archiver *cluster.Archiver // keeps backups; nil when no place for them is named
-	killed   chan struct{}     // closed by Kill
-	once     sync.Once         // of Kill
+	uploader *backup.Uploader // nil without a backup store
+	killed   chan struct{}    // closed by Kill
+	once     sync.Once        // of Kill
 	version  string
 	debug    string // where profiles are served, empty for nowhere
 }
@@ -159,7 +160,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 	if err != nil {
 		return nil, fmt.Errorf("allow_hosts: %w", err)
 	}
-	place, err := cfg.place()
+	backupStore, err := cfg.backupStore()
 	if err != nil {
 		return nil, err
 	}
@@ -209,7 +210,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 	n.duties = builtin.NewDuties(n.parts.Reads, func() (builtin.Events, error) { return n.parts.Journal.Now(), nil }, opts.Log,
 		checker.SchemaChecks(), builtin.Planner(n.parts.Proposer), builtin.Corrector(n.parts.Proposer, n.parts.Reads), builtin.Judge(n.pool, n.parts.Proposer), n.taken.Duty(),
 		n.told.Duty())
-	n.archiver = archiver(n.parts, place, cfg)
+	n.uploader = newUploader(n.parts, backupStore, cfg, opts.Version, n.log)
 	n.api = transport.New(transport.Deps{
 		Proposer: checker, Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
 		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.broker, Log: opts.Log, Version: opts.Version, Hosts: hosts,
@@ -229,8 +230,8 @@ func (n *Node) checks(cfg Config, views desk) []transport.Check {
 		{Name: "room", Run: func(context.Context) error { return room(n.parts.Space.Room()) }, Warns: true},
 		{Name: "data", Run: func(context.Context) error { return kept(cfg.Data) }, Warns: true},
 	}
-	if n.archiver != nil {
-		checks = append(checks, transport.Check{Name: "backup", Run: func(context.Context) error { return n.archiver.Check() }, Warns: true})
+	if n.uploader != nil {
+		checks = append(checks, transport.Check{Name: "backup", Run: func(context.Context) error { return n.uploader.Check() }, Warns: true})
 	}
 	return checks
 }

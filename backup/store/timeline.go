@@ -1,4 +1,4 @@
-package archive
+package store
 
 import (
 	"cmp"
@@ -14,22 +14,22 @@ import (
 // that left State behind the entry From up to that at To.
 type Part struct {
 	Object
-	Ended bool
-	From  uint64    // the first entry; 0 for a full backup, which has all up to To
-	To    uint64    // the last one
-	Time  time.Time // of the last one, in milliseconds
+	History bool
+	From    uint64    // the first entry; 0 for a full backup, which has all up to To
+	To      uint64    // the last one
+	Time    time.Time // of the last one, in milliseconds
 }
 
 // Full reports whether a part is a full backup.
-func (p Part) Full() bool { return p.From == 0 && !p.Ended }
+func (p Part) Full() bool { return p.From == 0 && !p.History }
 
-// Line is what a place has of one cluster.
-type Line struct {
+// Timeline is what a place has of one cluster.
+type Timeline struct {
 	Cluster     string
 	Incarnation uint8  // one that began with a backup has a higher one than the cluster of that
 	Fulls       []Part // by index, as Logs
 	Logs        []Part
-	Ended       []Part
+	History     []Part
 
 	useless []string
 }
@@ -41,33 +41,33 @@ const nameTime = "20060102T150405.000Z"
 // of one kind are in the order of their entries.
 var partName = regexp.MustCompile(`^(\d{3})-([0-9a-f]{32})/(?:full|log-(\d{20}))-(\d{20})-(\d{8}T\d{6}\.\d{3}Z)\.gz$`)
 
-// endedName is the name of a part with ended executions. It tells no time: what they are needed for is
+// historyName is the name of a part with ended executions. It tells no time: what they are needed for is
 // said by State.
-var endedName = regexp.MustCompile(`^(\d{3})-([0-9a-f]{32})/ended-(\d{20})-(\d{20})\.part$`)
+var historyName = regexp.MustCompile(`^(\d{3})-([0-9a-f]{32})/ended-(\d{20})-(\d{20})\.part$`)
 
-// EndedName gives a part with ended executions its name.
-func (l *Line) EndedName(from, to uint64) string {
-	return fmt.Sprintf("%sended-%020d-%020d.part", l.Folder(), from, to)
+// HistoryName gives a part with ended executions its name.
+func (l *Timeline) HistoryName(from, to uint64) string {
+	return fmt.Sprintf("%sended-%020d-%020d.part", l.Prefix(), from, to)
 }
 
-// Folder begins the names of all parts of a line.
-func (l *Line) Folder() string { return fmt.Sprintf("%03d-%s/", l.Incarnation, l.Cluster) }
+// Prefix begins the names of all parts of a line.
+func (l *Timeline) Prefix() string { return fmt.Sprintf("%03d-%s/", l.Incarnation, l.Cluster) }
 
 // Name gives a part its name.
-func (l *Line) Name(from, to uint64, at time.Time) string {
+func (l *Timeline) Name(from, to uint64, at time.Time) string {
 	kind := "full"
 	if from > 0 {
 		kind = fmt.Sprintf("log-%020d", from)
 	}
-	return fmt.Sprintf("%s%s-%020d-%s.gz", l.Folder(), kind, to, at.UTC().Format(nameTime))
+	return fmt.Sprintf("%s%s-%020d-%s.gz", l.Prefix(), kind, to, at.UTC().Format(nameTime))
 }
 
 // parse reads the name of a part; false for any other.
-func parse(o Object) (l Line, p Part, ok bool) {
+func parse(o Object) (l Timeline, p Part, ok bool) {
 	m := partName.FindStringSubmatch(o.Name)
 	if m == nil {
-		m = endedName.FindStringSubmatch(o.Name)
-		p.Ended = m != nil
+		m = historyName.FindStringSubmatch(o.Name)
+		p.History = m != nil
 	}
 	if m == nil {
 		return l, p, false
@@ -77,42 +77,42 @@ func parse(o Object) (l Line, p Part, ok bool) {
 	p.From, _ = strconv.ParseUint(m[3], 10, 64) // nothing for a full one
 	var numbers, times error
 	p.To, numbers = strconv.ParseUint(m[4], 10, 64)
-	if !p.Ended {
+	if !p.History {
 		p.Time, times = time.Parse(nameTime, m[5])
 	}
 	return l, p, err == nil && numbers == nil && times == nil && p.From <= p.To && p.To > 0
 }
 
-// Lines gives what a place has, of the cluster that began last first. Names that are none of parts are
+// Timelines gives what a place has, of the cluster that began last first. Names that are none of parts are
 // left out.
-func Lines(ctx context.Context, p Place) ([]Line, error) {
+func Timelines(ctx context.Context, p Store) ([]Timeline, error) {
 	objects, err := p.List(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	var lines []Line
+	var lines []Timeline
 	for _, o := range objects {
 		l, part, ok := parse(o)
 		if !ok {
 			continue
 		}
-		i := slices.IndexFunc(lines, func(x Line) bool { return x.Folder() == l.Folder() })
+		i := slices.IndexFunc(lines, func(x Timeline) bool { return x.Prefix() == l.Prefix() })
 		if i < 0 {
 			i, lines = len(lines), append(lines, l)
 		}
 		lines[i].Add(part)
 	}
-	slices.SortFunc(lines, func(a, b Line) int { return cmp.Compare(b.Folder(), a.Folder()) })
+	slices.SortFunc(lines, func(a, b Timeline) int { return cmp.Compare(b.Prefix(), a.Prefix()) })
 	return lines, nil
 }
 
 // Load replaces what is noted of the line by what the place has, but for what is of no use.
-func (l *Line) Load(ctx context.Context, p Place) error {
-	objects, err := p.List(ctx, l.Folder())
+func (l *Timeline) Load(ctx context.Context, p Store) error {
+	objects, err := p.List(ctx, l.Prefix())
 	if err != nil {
 		return err
 	}
-	l.Fulls, l.Logs, l.Ended = nil, nil, nil
+	l.Fulls, l.Logs, l.History = nil, nil, nil
 	for _, o := range objects {
 		if _, part, ok := parse(o); ok && !slices.Contains(l.useless, o.Name) {
 			l.Add(part)
@@ -122,11 +122,11 @@ func (l *Line) Load(ctx context.Context, p Place) error {
 }
 
 // Add notes a part that is in the place.
-func (l *Line) Add(p Part) {
+func (l *Timeline) Add(p Part) {
 	list := &l.Logs
 	switch {
-	case p.Ended:
-		list = &l.Ended
+	case p.History:
+		list = &l.History
 	case p.Full():
 		list = &l.Fulls
 	}
@@ -135,20 +135,20 @@ func (l *Line) Add(p Part) {
 }
 
 // Avoid does without an object that is of no use, also after Load.
-func (l *Line) Avoid(name string) {
+func (l *Timeline) Avoid(name string) {
 	l.Drop(name)
 	l.useless = append(l.useless, name)
 }
 
 // Drop notes that an object is gone.
-func (l *Line) Drop(name string) {
+func (l *Timeline) Drop(name string) {
 	gone := func(p Part) bool { return p.Name == name }
 	l.Fulls, l.Logs = slices.DeleteFunc(slices.Clone(l.Fulls), gone), slices.DeleteFunc(slices.Clone(l.Logs), gone)
-	l.Ended = slices.DeleteFunc(slices.Clone(l.Ended), gone)
+	l.History = slices.DeleteFunc(slices.Clone(l.History), gone)
 }
 
 // From lists the parts that lead from a full backup on, itself first, as far as no entry is missing.
-func (l *Line) From(full Part) []Part {
+func (l *Timeline) From(full Part) []Part {
 	path := []Part{full}
 	for i := 0; ; {
 		end := path[len(path)-1].To
@@ -166,7 +166,7 @@ func (l *Line) From(full Part) []Part {
 }
 
 // End is the last part of what leads on from the newest full backup; none without one.
-func (l *Line) End() (p Part, ok bool) {
+func (l *Timeline) End() (p Part, ok bool) {
 	if len(l.Fulls) == 0 {
 		return p, false
 	}
@@ -175,7 +175,7 @@ func (l *Line) End() (p Part, ok bool) {
 }
 
 // Since is the size of the log behind the newest full backup.
-func (l *Line) Since() (size int64) {
+func (l *Timeline) Since() (size int64) {
 	if len(l.Fulls) > 0 {
 		for _, p := range l.From(l.Fulls[len(l.Fulls)-1])[1:] {
 			size += p.Size
@@ -186,7 +186,7 @@ func (l *Line) Since() (size int64) {
 
 // Stale lists what no restore to a time after before needs. The newest full backup, and what follows
 // it, are never among that.
-func (l *Line) Stale(before time.Time) (old []Part) {
+func (l *Timeline) Stale(before time.Time) (old []Part) {
 	i := len(l.Fulls) - 1
 	for i > 0 && l.Fulls[i].Time.After(before) {
 		i--

@@ -1,4 +1,4 @@
-package archive
+package store
 
 import (
 	"bytes"
@@ -34,7 +34,7 @@ type bucket struct {
 
 // openBucket takes BUCKET/PREFIX, and all else from the variables that AWS's own tools read. It
 // asks no service for credentials.
-func openBucket(text string, env func(string) string) (Place, error) {
+func openBucket(text string, env func(string) string) (Store, error) {
 	name, prefix, _ := strings.Cut(text, "/")
 	b := &bucket{name: name, prefix: strings.Trim(prefix, "/")}
 	if name == "" {

@@ -1,4 +1,4 @@
-package cluster
+package backup
 
 import (
 	"bufio"
@@ -11,9 +11,9 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
-	"path/filepath"
 
-	"github.com/pawlhq/pawl/cluster/archive"
+	"github.com/pawlhq/pawl/backup/store"
+	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -23,7 +23,7 @@ import (
 const endedBytes = 32 << 20
 
 // lacking gives what no part in a place has, up to an index.
-func lacking(have []archive.Part, to uint64) (ranges []history.Range) {
+func lacking(have []store.Part, to uint64) (ranges []history.Range) {
 	at := uint64(0)
 	for _, p := range have { // in the order of their beginnings
 		if p.From > at && at < to {
@@ -37,21 +37,21 @@ func lacking(have []archive.Part, to uint64) (ranges []history.Range) {
 	return ranges
 }
 
-// saveEnded puts ended executions into the place, once each, before the full backup that needs them.
+// saveEnded puts ended executions into the dst, once each, before the full backup that needs them.
 // What this node lacks itself is left to a later one.
-func (a *Archiver) saveEnded(ctx context.Context, lacks []history.Range) (saved []archive.Part, err error) {
+func (a *Uploader) saveEnded(ctx context.Context, lacks []history.Range) (saved []store.Part, err error) {
 	for _, r := range lacks {
 		for !r.Empty() {
-			p, err := a.parts.History.store.Export(r, endedBytes)
+			p, err := a.parts.History.Store().Export(r, endedBytes)
 			if err != nil {
 				return saved, err
 			}
 			if p.Range.Empty() {
 				break
 			}
-			o := archive.Part{Ended: true, From: p.Range.From, To: p.Range.To}
-			o.Name, o.Size = a.line.EndedName(o.From, o.To), int64(len(p.Data))
-			if err := a.place.Put(ctx, o.Name, bytes.NewReader(p.Data)); err != nil {
+			o := store.Part{History: true, From: p.Range.From, To: p.Range.To}
+			o.Name, o.Size = a.line.HistoryName(o.From, o.To), int64(len(p.Data))
+			if err := a.dst.Put(ctx, o.Name, bytes.NewReader(p.Data)); err != nil {
 				return saved, err
 			}
 			saved, r.From = append(saved, o), p.Range.To
@@ -60,13 +60,15 @@ func (a *Archiver) saveEnded(ctx context.Context, lacks []history.Range) (saved 
 	return saved, nil
 }
 
-// Append writes what had left State as of a View behind a backup of that.
-func (h *History) Append(w io.Writer, v fsm.View) error {
-	to := h.leavers.last(v)
-	if holes := h.store.Holes(to); len(holes) > 0 {
+// Write writes an uncompressed backup of v, with the archived executions from h.
+func Write(w io.Writer, info Info, v fsm.View, h *history.Store) error {
+	if holes := h.Holes(v.LastLeft()); len(holes) > 0 {
 		return fmt.Errorf("this node cannot write a whole backup yet: %w", &history.HoleError{Missing: holes[0]})
 	}
-	return appendEnded(w, h.store, to)
+	if err := writeState(w, info, v); err != nil {
+		return err
+	}
+	return appendEnded(w, h, v.LastLeft())
 }
 
 // appendEnded writes what a store has up to an index: parts, each behind its length.
@@ -116,13 +118,13 @@ func (b *Backup) readEnded(r *bufio.Reader) error {
 		}
 		var data bytes.Buffer
 		if err == nil {
-			_, err = io.CopyN(&data, r, int64(min(n, historyWhole)))
+			_, err = io.CopyN(&data, r, int64(min(n, maxPartBytes)))
 		}
 		var p history.Part
 		if err == nil {
 			p, err = history.ReadPart(data.Bytes())
 		}
-		if err == nil && b.leavers != nil {
+		if err == nil {
 			if err = b.keep(); err == nil {
 				err = b.history.Import(p)
 			}
@@ -133,9 +135,9 @@ func (b *Backup) readEnded(r *bufio.Reader) error {
 	}
 }
 
-// gather reads the parts of a place. What is damaged or missing is told, and is missing in the cluster
+// gather reads the parts of a dst. What is damaged or missing is told, and is missing in the cluster
 // that begins with the backup.
-func (b *Backup) gather(ctx context.Context, place archive.Place, parts []archive.Part, tell func(error)) error {
+func (b *Backup) gather(ctx context.Context, dst store.Store, parts []store.Part, tell func(error)) error {
 	if b.left == 0 {
 		return nil
 	}
@@ -146,7 +148,7 @@ func (b *Backup) gather(ctx context.Context, place archive.Place, parts []archiv
 		if p.From >= b.left {
 			continue
 		}
-		part, err := fetchEnded(ctx, place, p)
+		part, err := fetchEnded(ctx, dst, p)
 		if errors.As(err, new(*damagedPart)) {
 			tell(err)
 			continue
@@ -162,14 +164,14 @@ func (b *Backup) gather(ctx context.Context, place archive.Place, parts []archiv
 		}
 	}
 	for _, hole := range b.history.Holes(b.left) {
-		tell(fmt.Errorf("%s: %w", place, &history.HoleError{Missing: hole}))
+		tell(fmt.Errorf("%s: %w", dst, &history.HoleError{Missing: hole}))
 	}
 	return nil
 }
 
-func fetchEnded(ctx context.Context, place archive.Place, p archive.Part) (part history.Part, err error) {
-	err = fetch(ctx, place, p, func(r io.Reader) error {
-		data, err := io.ReadAll(io.LimitReader(r, historyWhole))
+func fetchEnded(ctx context.Context, dst store.Store, p store.Part) (part history.Part, err error) {
+	err = fetch(ctx, dst, p, func(r io.Reader) error {
+		data, err := io.ReadAll(io.LimitReader(r, maxPartBytes))
 		if err == nil {
 			part, err = history.ReadPart(data)
 		}
@@ -181,17 +183,13 @@ func fetchEnded(ctx context.Context, place archive.Place, p archive.Part) (part 
 // step applies an entry, and keeps what leaves State with it.
 func (b *Backup) step(index uint64, e *fsm.Entry) (*fsm.Applied, error) {
 	applied := b.state.Apply(index, e)
-	if b.leavers == nil {
-		return applied, nil
-	}
-	left, back := b.leavers.of(index, applied)
-	if len(left)+len(back) == 0 {
+	if len(applied.Left)+len(applied.Back) == 0 {
 		return applied, nil
 	}
 	if err := b.keep(); err != nil {
 		return nil, err
 	}
-	return applied, errors.Join(b.history.Room(), b.history.Add(index, left, back))
+	return applied, cluster.AddToHistory(b.history, index, applied)
 }
 
 // plantEnded writes the history into the folder of a node that is to begin with the backup.
@@ -199,7 +197,7 @@ func (b *Backup) plantEnded(dir string) (err error) {
 	if b.history == nil {
 		return nil
 	}
-	s, err := history.Open(history.Options{Dir: filepath.Join(dir, historyFolder)})
+	s, err := history.Open(history.Options{Dir: cluster.HistoryDir(dir)})
 	if err != nil {
 		return err
 	}
@@ -227,7 +225,7 @@ func copyEnded(s, from *history.Store, to uint64) error {
 
 // copyFolder takes over the history of a node that is stopped, which stays as it is.
 func (b *Backup) copyFolder(dir string, log *slog.Logger) (err error) {
-	b.left = b.leavers.last(b.state.View())
+	b.left = b.state.View().LastLeft()
 	if _, missing := os.Stat(dir); missing != nil || b.left == 0 {
 		return nil
 	}

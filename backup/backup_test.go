@@ -1,4 +1,4 @@
-package cluster
+package backup
 
 import (
 	"bytes"
@@ -50,14 +50,14 @@ func TestABackupIsPlantedWhileAnExecutionIsBeingEnded(t *testing.T) {
 		t.Fatal("no lease is left of the execution, so that nothing is tried")
 	}
 	var file bytes.Buffer
-	if err := WriteBackup(&file, BackupInfo{}, s.View()); err != nil {
+	if err := writeState(&file, Info{}, s.View()); err != nil {
 		t.Fatal(err)
 	}
-	b, err := ReadBackup(&file)
+	b, err := Read(&file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := b.Plant(t.TempDir()); err != nil {
+	if err := b.Restore(t.TempDir()); err != nil {
 		t.Error(err)
 	}
 }

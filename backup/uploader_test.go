@@ -1,4 +1,4 @@
-package cluster
+package backup
 
 import (
 	"bytes"
@@ -14,8 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/cluster/archive"
-	"github.com/pawlhq/pawl/cluster/disk"
+	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -70,12 +69,12 @@ func (s *shelf) Get(_ context.Context, name string) (io.ReadCloser, error) {
 	return io.NopCloser(bytes.NewReader(b)), s.fault
 }
 
-func (s *shelf) List(_ context.Context, prefix string) (out []archive.Object, err error) {
+func (s *shelf) List(_ context.Context, prefix string) (out []store.Object, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(s.objects)) {
 		if strings.HasPrefix(name, prefix) {
-			out = append(out, archive.Object{Name: name, Size: int64(len(s.objects[name]))})
+			out = append(out, store.Object{Name: name, Size: int64(len(s.objects[name]))})
 		}
 	}
 	return out, s.fault
@@ -105,11 +104,11 @@ type kept struct {
 	*testCluster
 	shelf *shelf
 	runs  map[*node]func() // end the archiver of a node
-	of    map[*node]*Archiver
+	of    map[*node]*Uploader
 }
 
 func keep(c *testCluster) *kept {
-	k := &kept{testCluster: c, shelf: &shelf{objects: map[string][]byte{}}, runs: map[*node]func(){}, of: map[*node]*Archiver{}}
+	k := &kept{testCluster: c, shelf: &shelf{objects: map[string][]byte{}}, runs: map[*node]func(){}, of: map[*node]*Uploader{}}
 	for _, n := range c.nodes {
 		k.run(n)
 	}
@@ -117,7 +116,7 @@ func keep(c *testCluster) *kept {
 }
 
 func (k *kept) run(n *node) {
-	a := NewArchiver(n.p, k.shelf, 7*testDay)
+	a := NewUploader(n.p, k.shelf, 7*testDay, "test", quiet)
 	a.every = testDay
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -132,13 +131,10 @@ func (k *kept) stop() {
 	k.stopAll()
 }
 
-// saved waits until all that was acknowledged is in the place, and gives the View.
+// saved waits until all that was acknowledged is in the dst, and gives the View.
 func (k *kept) saved() fsm.View {
 	k.t.Helper()
-	v, err := read(k.leader(), 10*time.Second)
-	if err != nil {
-		k.t.Fatal(err)
-	}
+	v := k.view()
 	k.until(time.Minute, "complete backup", func() bool {
 		a := k.of[k.leader()]
 		a.mu.Lock()
@@ -149,9 +145,9 @@ func (k *kept) saved() fsm.View {
 }
 
 // rebuilt restores, and compares with what the cluster had.
-func (k *kept) rebuilt(t archive.Target, want fsm.View) *Backup {
+func (k *kept) rebuilt(t store.Target, want fsm.View) *Backup {
 	k.t.Helper()
-	b, err := Rebuild(context.Background(), k.shelf, t, func(damage error) { k.t.Errorf("told %v", damage) })
+	b, err := Load(context.Background(), k.shelf, t, func(damage error) { k.t.Errorf("told %v", damage) })
 	if err != nil {
 		k.t.Fatalf("to %+v: %v", t, err)
 	}
@@ -163,12 +159,12 @@ func (k *kept) rebuilt(t archive.Target, want fsm.View) *Backup {
 
 func (k *kept) verified(damaged int) {
 	k.t.Helper()
-	lines, err := archive.Lines(context.Background(), k.shelf)
+	lines, err := store.Timelines(context.Background(), k.shelf)
 	if err != nil || len(lines) != 1 {
 		k.t.Fatalf("got %v, %v, want one cluster", lines, err)
 	}
 	var told []error
-	if _, err := VerifyLine(context.Background(), k.shelf, lines[0], func(d error) { told = append(told, d) }); err != nil || len(told) != damaged {
+	if _, err := Verify(context.Background(), k.shelf, lines[0], func(d error) { told = append(told, d) }); err != nil || len(told) != damaged {
 		k.t.Errorf("told %v, %v, want %d damaged", told, err, damaged)
 	}
 }
@@ -181,11 +177,8 @@ func TestBackupsRestoreToAnyIndexAndTime(t *testing.T) {
 		var views []fsm.View
 		for i := range 40 {
 			l := k.leader()
-			k.mustPropose(l, fmt.Sprint("type-", i))
-			v, err := read(l, time.Second)
-			if err != nil {
-				t.Fatal(err)
-			}
+			k.write(fmt.Sprint("type-", i))
+			v := k.view()
 			views = append(views, v)
 			time.Sleep(time.Duration(i%4)*time.Second + 10*time.Millisecond)
 			if i == 20 {
@@ -195,8 +188,8 @@ func TestBackupsRestoreToAnyIndexAndTime(t *testing.T) {
 			}
 		}
 		k.saved()
-		first := archive.Part{}
-		if lines, err := archive.Lines(t.Context(), k.shelf); err == nil && len(lines) == 1 {
+		first := store.Part{}
+		if lines, err := store.Timelines(t.Context(), k.shelf); err == nil && len(lines) == 1 {
 			first = lines[0].Fulls[0]
 		}
 		tried := 0
@@ -205,13 +198,13 @@ func TestBackupsRestoreToAnyIndexAndTime(t *testing.T) {
 				continue
 			}
 			tried++
-			k.rebuilt(archive.Target{Index: v.Index()}, v)
-			k.rebuilt(archive.Target{Time: moment(v.Time())}, v)
+			k.rebuilt(store.Target{Index: v.Index()}, v)
+			k.rebuilt(store.Target{Time: moment(v.Time())}, v)
 		}
 		if tried < 30 {
 			t.Errorf("only %d indexes were tried", tried)
 		}
-		k.rebuilt(archive.Target{}, views[len(views)-1])
+		k.rebuilt(store.Target{}, views[len(views)-1])
 		k.verified(0)
 		if n := len(k.shelf.names("log-")); n > 3 {
 			t.Errorf("the log of two leaders is in %d objects, want few", n)
@@ -226,14 +219,14 @@ func TestBackupsGoOnWhenALeaderDiesOverOne(t *testing.T) {
 		for _, kind := range []string{"full-", "log-"} {
 			k.shelf.set(nil, kind)
 			l := k.leader()
-			k.mustPropose(l, kind)
+			k.write(kind)
 			time.Sleep(3 * archiveEvery)
 			k.runs[l]()
-			l.kill(disk.KeepNone)
+			l.stop()
 			k.shelf.set(nil, "")
-			k.mustPropose(k.leader(), kind+"after")
-			k.rebuilt(archive.Target{}, k.saved())
-			l.restart()
+			k.write(kind + "after")
+			k.rebuilt(store.Target{}, k.saved())
+			l.start()
 			k.run(l)
 		}
 		k.verified(0)
@@ -258,21 +251,20 @@ func TestBackupsOfAClusterAtWorkCanBeReadAndRestored(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		k := keep(newCluster(t, 1))
 		defer k.stop()
-		n := k.leader()
 		k.saved()
-		k.mustPropose(n, "before")
+		k.write("before")
 		v := k.saved()
-		work := &busy{k.shelf, func() { k.mustPropose(n, "meanwhile"); k.saved() }}
-		b, err := Rebuild(t.Context(), work, archive.Target{}, nil)
+		work := &busy{k.shelf, func() { k.write("meanwhile"); k.saved() }}
+		b, err := Load(t.Context(), work, store.Target{}, nil)
 		if err != nil || b.Digest() != v.Digest() || work.first != nil {
 			t.Errorf("got %v, want what was there when it began", err)
 		}
-		lines, err := archive.Lines(t.Context(), k.shelf)
+		lines, err := store.Timelines(t.Context(), k.shelf)
 		if err != nil {
 			t.Fatal(err)
 		}
-		work.first = func() { k.mustPropose(n, "again"); v = k.saved() }
-		if b, err := VerifyLine(t.Context(), work, lines[0], nil); err != nil || b.Digest() != v.Digest() {
+		work.first = func() { k.write("again"); v = k.saved() }
+		if b, err := Verify(t.Context(), work, lines[0], nil); err != nil || b.Digest() != v.Digest() {
 			t.Errorf("got %v, want it verified up to the end", err)
 		}
 	})
@@ -283,16 +275,13 @@ func TestANodeThatStopsSavesItsBackupFirst(t *testing.T) {
 		k := keep(newCluster(t, 1))
 		defer k.stop()
 		n := k.leader()
-		k.mustPropose(n, "before")
+		k.write("before")
 		k.saved()
-		k.mustPropose(n, "last")
-		v, err := read(n, time.Second)
-		if err != nil {
-			t.Fatal(err)
-		}
+		k.write("last")
+		v := k.view()
 		k.runs[n]()
 		k.of[n].Finish(t.Context())
-		k.rebuilt(archive.Target{}, v)
+		k.rebuilt(store.Target{}, v)
 	})
 }
 
@@ -301,11 +290,11 @@ func TestAPlaceForBackupsMayFailForAWhile(t *testing.T) {
 		k := keep(newCluster(t, 1))
 		defer k.stop()
 		n := k.leader()
-		k.mustPropose(n, "before")
+		k.write("before")
 		k.saved()
 		k.shelf.set(errors.New("it is full"), "")
 		for i := range 10 {
-			k.mustPropose(n, fmt.Sprint("meanwhile-", i))
+			k.write(fmt.Sprint("meanwhile-", i))
 			time.Sleep(archiveEvery)
 		}
 		if err := k.of[n].Check(); err == nil || !strings.Contains(err.Error(), "it is full") {
@@ -318,7 +307,7 @@ func TestAPlaceForBackupsMayFailForAWhile(t *testing.T) {
 			t.Errorf("got %v, and an age of %s", f, age)
 		}
 		k.shelf.set(nil, "")
-		k.rebuilt(archive.Target{}, k.saved())
+		k.rebuilt(store.Target{}, k.saved())
 		if err := k.of[n].Check(); err != nil {
 			t.Errorf("the check still tells %v", err)
 		}
@@ -344,34 +333,34 @@ func TestAFullBackupThatFailsIsToldUntilThereIsOne(t *testing.T) {
 		k.shelf.mu.Lock()
 		k.shelf.refuses = ""
 		k.shelf.mu.Unlock()
-		k.rebuilt(archive.Target{}, k.saved())
+		k.rebuilt(store.Target{}, k.saved())
 	})
 }
 
 // TestAFullBackupFollowsALogThatWasCut has the log cut while the place fails.
 func TestAFullBackupFollowsALogThatWasCut(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		k := keep(newCluster(t, 1, func(_ int, n *node) { n.cfg.TrailingLogs, n.cfg.WALKeep = 1, 1 }))
+		k := keep(newCluster(t, 1, shortLog))
 		defer k.stop()
 		n := k.leader()
-		k.mustPropose(n, "before")
+		k.write("before")
 		before := k.saved()
 		k.shelf.set(errors.New("it is gone"), "")
 		for i := range 20 {
-			k.mustPropose(n, fmt.Sprint("meanwhile-", i))
+			k.write(fmt.Sprint("meanwhile-", i))
 		}
 		if err := n.p.Snapshots.Take(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		lost := n.p.Replica.View()
-		k.mustPropose(n, "after")
+		k.write("after")
 		k.shelf.set(nil, "")
-		k.rebuilt(archive.Target{}, k.saved())
-		k.rebuilt(archive.Target{Index: before.Index()}, before)
+		k.rebuilt(store.Target{}, k.saved())
+		k.rebuilt(store.Target{Index: before.Index()}, before)
 		if full := k.shelf.names("full-"); len(full) != 2 {
 			t.Errorf("got %v, want two full backups", full)
 		}
-		if _, err := Rebuild(t.Context(), k.shelf, archive.Target{Index: lost.Index() - 3}, nil); err == nil || !strings.Contains(err.Error(), fmt.Sprint("are missing: one can go to index ", before.Index())) {
+		if _, err := Load(t.Context(), k.shelf, store.Target{Index: lost.Index() - 3}, nil); err == nil || !strings.Contains(err.Error(), fmt.Sprint("are missing: one can go to index ", before.Index())) {
 			t.Errorf("to what was cut: got %v", err)
 		}
 		k.verified(0)
@@ -382,16 +371,15 @@ func TestDamagedBackupsAreNamedAndDoneWithout(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		k := keep(newCluster(t, 1))
 		defer k.stop()
-		n := k.leader()
 		for day := range 3 {
-			k.mustPropose(n, fmt.Sprint("day-", day))
+			k.write(fmt.Sprint("day-", day))
 			k.until(time.Hour, "full backup of the day", func() bool { return len(k.shelf.names("full-")) > day })
 			time.Sleep(testDay)
 		}
 		full := k.shelf.names("full-")
-		k.mustPropose(n, "last")
+		k.write("last")
 		k.until(time.Hour, "full backup", func() bool { return len(k.shelf.names("full-")) > len(full) })
-		k.mustPropose(n, "behind")
+		k.write("behind")
 		v := k.saved()
 		full = k.shelf.names("full-")
 		damage := func(name string) (undo func()) {
@@ -404,7 +392,7 @@ func TestDamagedBackupsAreNamedAndDoneWithout(t *testing.T) {
 		undo := damage(full[len(full)-1])
 		k.verified(1)
 		var told []string
-		b, err := Rebuild(t.Context(), k.shelf, archive.Target{}, func(d error) { told = append(told, d.Error()) })
+		b, err := Load(t.Context(), k.shelf, store.Target{}, func(d error) { told = append(told, d.Error()) })
 		if err != nil || b.Digest() != v.Digest() || len(told) != 1 || !strings.HasPrefix(told[0], full[len(full)-1]+" is damaged: ") {
 			t.Errorf("got %v, told %v, want the same state by way of the full backup before", err, told)
 		}
@@ -412,7 +400,7 @@ func TestDamagedBackupsAreNamedAndDoneWithout(t *testing.T) {
 		logs := k.shelf.names("log-")
 		defer damage(logs[len(logs)-1])()
 		k.verified(1)
-		if _, err := Rebuild(t.Context(), k.shelf, archive.Target{Index: v.Index()}, func(error) {}); err == nil || !strings.Contains(err.Error(), "the backups end before that, with index") {
+		if _, err := Load(t.Context(), k.shelf, store.Target{Index: v.Index()}, func(error) {}); err == nil || !strings.Contains(err.Error(), "the backups end before that, with index") {
 			t.Errorf("with a damaged log: got %v", err)
 		}
 	})
@@ -425,12 +413,12 @@ func TestEachRestoreOfABackupIsAnotherIncarnation(t *testing.T) {
 		k := keep(newCluster(t, 1))
 		defer k.stop()
 		n := k.leader()
-		k.mustPropose(n, "good")
+		k.write("good")
 		good := k.saved()
-		k.mustPropose(n, "bad")
+		k.write("bad")
 		k.saved()
 		for want := uint8(1); want <= 3; want++ {
-			b, err := Rebuild(t.Context(), k.shelf, archive.Target{Index: good.Index(), Cluster: n.p.Cluster}, nil)
+			b, err := Load(t.Context(), k.shelf, store.Target{Index: good.Index(), Cluster: n.p.Cluster}, nil)
 			if err == nil {
 				err = b.leave()
 			}
@@ -444,10 +432,10 @@ func TestEachRestoreOfABackupIsAnotherIncarnation(t *testing.T) {
 			b.Cluster, b.Index = strings.Repeat(fmt.Sprint(want), 32), v.Index()
 			var file bytes.Buffer
 			z := newPacker(&file)
-			if err := errors.Join(WriteBackup(z, b.BackupInfo, v), z.Close()); err != nil {
+			if err := errors.Join(writeState(z, b.Info, v), z.Close()); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := SaveBackup(t.Context(), k.shelf, b, &file); err != nil {
+			if _, err := Save(t.Context(), k.shelf, b, &file); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -458,9 +446,8 @@ func TestOldBackupsAreDeleted(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		k := keep(newCluster(t, 1))
 		defer k.stop()
-		n := k.leader()
 		for day := range 12 {
-			k.mustPropose(n, fmt.Sprint("day-", day))
+			k.write(fmt.Sprint("day-", day))
 			k.saved()
 			time.Sleep(testDay)
 		}

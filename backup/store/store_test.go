@@ -1,4 +1,4 @@
-package archive
+package store
 
 import (
 	"bytes"
@@ -28,7 +28,7 @@ func (b broken) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func open(t *testing.T, text string) Place {
+func open(t *testing.T, text string) Store {
 	t.Helper()
 	p, err := Open(text)
 	if err != nil {
@@ -64,7 +64,7 @@ func TestABucketKeepsObjects(t *testing.T) {
 }
 
 // keepsObjects tries what any place promises.
-func keepsObjects(t *testing.T, p Place) {
+func keepsObjects(t *testing.T, p Store) {
 	t.Helper()
 	large := bytes.Repeat([]byte("0123456789abcdef"), (2*partBytes+1000)/16)
 	all := map[string][]byte{"one/a.gz": []byte("first"), "one/b.gz": large, "two/a.gz": {}}
@@ -115,12 +115,12 @@ func TestNamesOfPlacesAreChecked(t *testing.T) {
 	some := func(name string) string {
 		return map[string]string{"AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b", "AWS_ENDPOINT_URL": "127.0.0.1:1"}[name]
 	}
-	for text, open := range map[string]func() (Place, error){
-		"no place for backups is named":             func() (Place, error) { return Open("") },
-		"a folder is, or s3://BUCKET/PREFIX":        func() (Place, error) { return Open("gs://a") },
-		"want s3://BUCKET/PREFIX":                   func() (Place, error) { return openBucket("/a", some) },
-		"s3://a/b needs credentials: set AWS_ACCES": func() (Place, error) { return openBucket("a/b", none) },
-		"want https://HOST:PORT":                    func() (Place, error) { return openBucket("a", some) },
+	for text, open := range map[string]func() (Store, error){
+		"no place for backups is named":             func() (Store, error) { return Open("") },
+		"a folder is, or s3://BUCKET/PREFIX":        func() (Store, error) { return Open("gs://a") },
+		"want s3://BUCKET/PREFIX":                   func() (Store, error) { return openBucket("/a", some) },
+		"s3://a/b needs credentials: set AWS_ACCES": func() (Store, error) { return openBucket("a/b", none) },
+		"want https://HOST:PORT":                    func() (Store, error) { return openBucket("a", some) },
 	} {
 		if _, err := open(); err == nil || !strings.Contains(err.Error(), text) {
 			t.Errorf("got %v, want %s", err, text)
@@ -131,7 +131,7 @@ func TestNamesOfPlacesAreChecked(t *testing.T) {
 		t.Fatal(err)
 	}
 	for text, want := range map[string]bool{file: false, filepath.Dir(file): true, "new/": true, "new": false, "s3://a": true} {
-		if Named(text) != want {
+		if IsStore(text) != want {
 			t.Errorf("%s: want %t", text, want)
 		}
 	}

@@ -1,16 +1,16 @@
-package cluster
+package backup
 
 import (
 	"bytes"
 	"cmp"
 	"compress/gzip"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 
-	"github.com/hashicorp/raft"
-
+	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -42,30 +42,31 @@ type logPart struct {
 }
 
 // packLog makes a part of the log from an index on. It ends where a View does, or sooner when it gets
-// large. The error is raft.ErrLogNotFound if the log does not reach back that far.
-func packLog(entry func(uint64, *raft.Log) error, cluster string, from uint64, v fsm.View) (p logPart, err error) {
-	var body out
-	for p.to = from - 1; p.to < v.Index() && len(body.b) < partBytes; p.to++ {
-		var l raft.Log
-		if err := entry(p.to+1, &l); err != nil {
+// large. The error is cluster.ErrCompacted if the log does not reach back that far.
+func packLog(read func(uint64) (cluster.LogEntry, error), clusterID string, from uint64, v fsm.View) (p logPart, err error) {
+	var body []byte
+	for p.to = from - 1; p.to < v.Index() && len(body) < partBytes; p.to++ {
+		l, err := read(p.to + 1)
+		if err != nil {
 			return p, err
 		}
-		if l.Type != raft.LogCommand {
+		if l.Data == nil {
 			continue
 		}
-		_, e, err := openEnvelope(l.Index, l.Term, l.Data)
+		e, err := l.Decode()
 		if err != nil {
 			return p, err
 		}
 		if e != nil {
 			p.time = e.Time
 		}
-		body.num(l.Index)
-		body.num(l.Term)
-		body.bytes(l.Data)
+		for _, n := range []uint64{l.Index, l.Term, uint64(len(l.Data))} {
+			body = binary.AppendUvarint(body, n)
+		}
+		body = append(body, l.Data...)
 	}
-	body.num(0)
-	info := partInfo{Format: partFormat, Cluster: cluster, From: from, To: p.to}
+	body = append(body, 0)
+	info := partInfo{Format: partFormat, Cluster: clusterID, From: from, To: p.to}
 	if p.to == v.Index() {
 		info.Digest = v.Digest().String()
 	}
@@ -76,9 +77,9 @@ func packLog(entry func(uint64, *raft.Log) error, cluster string, from uint64, v
 	var packed bytes.Buffer
 	z := newPacker(&packed)
 	_, first := z.Write(append(head, '\n'))
-	_, second := z.Write(body.b)
+	_, second := z.Write(body)
 	err = errors.Join(first, second, z.Close())
-	p.packed, p.bytes = packed.Bytes(), len(body.b)
+	p.packed, p.bytes = packed.Bytes(), len(body)
 	return p, err
 }
 
@@ -91,15 +92,9 @@ func newPacker(w io.Writer) *gzip.Writer {
 	return z
 }
 
-// logged is a command entry of a part of the log.
-type logged struct {
-	index, term uint64
-	data        []byte
-}
-
 // readLog reads what packLog packed. An error means that the part is damaged, or newer than this
 // program.
-func readLog(r io.Reader) (info partInfo, entries []logged, err error) {
+func readLog(r io.Reader) (info partInfo, entries []cluster.LogEntry, err error) {
 	z, err := gzip.NewReader(r)
 	if err != nil {
 		return info, nil, err
@@ -115,10 +110,24 @@ func readLog(r io.Reader) (info partInfo, entries []logged, err error) {
 	if info.Format > partFormat {
 		return info, nil, fmt.Errorf("it has format %d, and this program knows up to %d: use a newer one", info.Format, partFormat)
 	}
-	in := in{b: body}
-	for index := in.num(); index != 0; index = in.num() {
-		// State keeps parts of an entry, and would keep all others with them.
-		entries = append(entries, logged{index: index, term: in.num(), data: bytes.Clone(in.bytes())})
+	entries, err = parseEntries(body)
+	return info, entries, err
+}
+
+func parseEntries(body []byte) (entries []cluster.LogEntry, err error) {
+	for r := bytes.NewReader(body); ; {
+		index, err := binary.ReadUvarint(r)
+		if err == nil && index == 0 {
+			return entries, nil
+		}
+		term, termErr := binary.ReadUvarint(r)
+		size, sizeErr := binary.ReadUvarint(r)
+		if err != nil || termErr != nil || sizeErr != nil || size > uint64(r.Len()) {
+			return nil, errors.New("its entries are truncated")
+		}
+		// State retains slices of an entry, so each entry gets its own buffer.
+		data := make([]byte, size)
+		_, _ = r.Read(data) // the size was checked
+		entries = append(entries, cluster.LogEntry{Index: index, Term: term, Data: data})
 	}
-	return info, entries, in.err
 }

@@ -1,4 +1,4 @@
-package archive
+package store
 
 import (
 	"fmt"
@@ -25,8 +25,8 @@ func (t Target) Reached(p Part) bool {
 }
 
 // Choose finds the line that a target is in.
-func Choose(lines []Line, t Target) (*Line, error) {
-	var found []*Line
+func Choose(lines []Timeline, t Target) (*Timeline, error) {
+	var found []*Timeline
 	for i := range lines {
 		l := &lines[i]
 		if t.Cluster != "" && l.Cluster != t.Cluster || len(l.Fulls) == 0 || t.Beyond(l.Fulls[0].To, l.Fulls[0].Time) {
@@ -53,7 +53,7 @@ func Choose(lines []Line, t Target) (*Line, error) {
 }
 
 // Newest is the part with the newest entry, whether or not anything leads there.
-func (l *Line) Newest() (p Part) {
+func (l *Timeline) Newest() (p Part) {
 	for _, o := range slices.Concat(l.Fulls, l.Logs) {
 		if o.To > p.To {
 			p = o
@@ -64,7 +64,7 @@ func (l *Line) Newest() (p Part) {
 
 // Path lists what leads to a target: a full backup, then parts of the log. Of the last one entries may
 // be beyond the target.
-func (l *Line) Path(t Target) ([]Part, error) {
+func (l *Timeline) Path(t Target) ([]Part, error) {
 	last, most := Part{}, l.Newest()
 	if t.Index > most.To || t.Time.After(most.Time) {
 		return nil, fmt.Errorf("the backups end before that, with index %d, %s", most.To, most.Time.Format(time.RFC3339Nano))
@@ -92,7 +92,7 @@ func (l *Line) Path(t Target) ([]Part, error) {
 }
 
 // Behind lists the parts of the log that follow an index, up to a target.
-func (l *Line) Behind(index uint64, t Target) []Part {
+func (l *Timeline) Behind(index uint64, t Target) []Part {
 	if t.Index > 0 && index >= t.Index {
 		return nil
 	}

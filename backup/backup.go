@@ -1,4 +1,4 @@
-package cluster
+package backup
 
 import (
 	"bufio"
@@ -10,16 +10,14 @@ import (
 	"os"
 	"time"
 
-	"github.com/hashicorp/raft"
-
+	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/cluster/disk"
-	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// BackupInfo is the first line of a backup, as JSON. The stream of a snapshot follows.
-type BackupInfo struct {
+// Info is the first line of a backup, as JSON. The stream of a snapshot follows.
+type Info struct {
 	Format  int       `json:"pawl_backup"`
 	Cluster string    `json:"cluster"`
 	Made    time.Time `json:"made"`
@@ -33,8 +31,8 @@ const (
 	maxBackupLine = 4 << 10
 )
 
-// WriteBackup writes all that a View shows.
-func WriteBackup(w io.Writer, info BackupInfo, v fsm.View) error {
+// writeState writes all that a View shows.
+func writeState(w io.Writer, info Info, v fsm.View) error {
 	info.Format, info.Index = backupFormat, v.Index()
 	b, err := json.Marshal(info)
 	if err != nil {
@@ -43,44 +41,39 @@ func WriteBackup(w io.Writer, info BackupInfo, v fsm.View) error {
 	if _, err := w.Write(append(b, '\n')); err != nil {
 		return err
 	}
-	return writeState(w, v, info.Index)
+	return cluster.WriteState(w, v)
 }
 
 // Backup is one that was read. It is used by one goroutine.
 type Backup struct {
-	BackupInfo
+	Info
 	state *fsm.State
 	next  uint8  // the least incarnation of a cluster that begins with it
-	read  uint64 // what was read of the log of a place, so far
+	read  uint64 // what was read of the log of a dst, so far
 
-	leavers leavers        // nil when nobody wants what has left State
 	left    uint64         // the last entry with which something did, as it was written
 	history *history.Store // nil while there is none
 }
 
-// ReadBackup reads a whole backup. The digest in it has to be that of what was read, so that one
+// Read reads a whole backup. The digest in it has to be that of what was read, so that one
 // that is damaged or cut is an error.
-func ReadBackup(r io.Reader) (*Backup, error) { return readBackup(r, machine{}) }
-
-func readBackup(r io.Reader, l leavers) (*Backup, error) {
-	b := bufio.NewReaderSize(r, streamBuffer)
+func Read(r io.Reader) (*Backup, error) {
+	b := bufio.NewReaderSize(r, cluster.StateBuffer)
 	line, err := b.ReadSlice('\n')
 	if err != nil && !errors.Is(err, bufio.ErrBufferFull) && !errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("the backup is damaged: %w", err)
 	}
-	x := &Backup{leavers: l}
-	if len(line) > maxBackupLine || json.Unmarshal(line, &x.BackupInfo) != nil || x.Format == 0 {
+	x := &Backup{}
+	if len(line) > maxBackupLine || json.Unmarshal(line, &x.Info) != nil || x.Format == 0 {
 		return nil, errors.New("this is no backup")
 	}
 	if x.Format > backupFormat {
 		return nil, fmt.Errorf("the backup has format %d, and this program knows up to %d: use a newer one", x.Format, backupFormat)
 	}
-	if x.state, _, err = readState(b, nil); err != nil {
+	if x.state, err = cluster.ReadState(b); err != nil {
 		return nil, fmt.Errorf("the backup is damaged: %w", err)
 	}
-	if l != nil {
-		x.left = l.last(x.state.View())
-	}
+	x.left = x.state.View().LastLeft()
 	if err := x.readEnded(b); err != nil { // whoever unpacks it has its checksum at the end
 		return nil, errors.Join(fmt.Errorf("the backup is damaged: %w", err), x.Close())
 	}
@@ -106,13 +99,10 @@ func (b *Backup) Executions() (running, ended int) {
 	return running, ended
 }
 
-// seedFile is what a cluster that is about to be founded begins with: the stream of a snapshot.
-const seedFile = "seed"
-
 // returnsAtOnce bounds the leases that one entry gives back.
 const returnsAtOnce = 256
 
-// FitsInto refuses a folder that Plant would refuse, for not being new or empty.
+// FitsInto refuses a folder that Restore would refuse, for not being new or empty.
 func (*Backup) FitsInto(dir string) error {
 	if entries, err := os.ReadDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -122,10 +112,10 @@ func (*Backup) FitsInto(dir string) error {
 	return nil
 }
 
-// Plant makes the backup what a new cluster begins with, whose nodes are started with folders that
+// Restore makes the backup what a new cluster begins with, whose nodes are started with folders that
 // each have it. Its ids and leases differ from all that the old cluster made since, and what was
 // leased is given back: workers of the old cluster are refused. The folder has to be new or empty.
-func (b *Backup) Plant(dir string) error {
+func (b *Backup) Restore(dir string) error {
 	if err := b.FitsInto(dir); err != nil {
 		return err
 	}
@@ -136,18 +126,7 @@ func (b *Backup) Plant(dir string) error {
 	if err := errors.Join(b.leave(), b.plantEnded(dir)); err != nil {
 		return err
 	}
-	f, err := fsys.Open(seedFile+".new", os.O_RDWR|os.O_CREATE|os.O_TRUNC, disk.FilePerm)
-	if err != nil {
-		return err
-	}
-	err = writeState(io.NewOffsetWriter(f, 0), b.state.View(), b.state.Index())
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	return errors.Join(fsys.Rename(seedFile+".new", seedFile), fsys.SyncDir("."))
+	return cluster.WriteSeed(fsys, b.state.View())
 }
 
 // leave takes State out of the old cluster, unless that was done.
@@ -178,55 +157,4 @@ func (b *Backup) leave() error {
 		commands = commands[n:]
 	}
 	return nil
-}
-
-// beginning tells one seed from another.
-type beginning struct {
-	Digest      fsm.Digest // zero without one
-	Incarnation uint8
-}
-
-// readSeed reads the seed of a folder, if it has one.
-func readSeed(fsys disk.FS) (beginning, *fsm.State, error) {
-	f, err := fsys.Open(seedFile, os.O_RDONLY, 0)
-	if errors.Is(err, fs.ErrNotExist) {
-		return beginning{}, nil, nil
-	}
-	if err != nil {
-		return beginning{}, nil, fmt.Errorf("read %s: %w", seedFile, err)
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return beginning{}, nil, fmt.Errorf("read %s: %w", seedFile, err)
-	}
-	s, _, err := readState(io.NewSectionReader(f, 0, size), nil)
-	if err != nil {
-		return beginning{}, nil, &guard.Damaged{File: seedFile, Offset: -1, What: err.Error()}
-	}
-	v := s.View()
-	return beginning{Digest: v.Digest(), Incarnation: v.Incarnation()}, s, nil
-}
-
-// plantTerm is that of the snapshot that a seed becomes, before the first election.
-const plantTerm = 1
-
-// grow makes the first snapshot of a new cluster of its seed. A crash may let it happen twice, with
-// the same result.
-func grow(fsys disk.FS, s *fsm.State, id Identity, members []Member, g *guard.Guard, deps Deps) error {
-	snaps, err := openSnaps(Config{FS: fsys}, id, g, deps.Log)
-	if err == nil {
-		err = snaps.Tidy() // which makes its folder
-	}
-	if err != nil {
-		return err
-	}
-	sink, err := snaps.Create(raft.SnapshotVersionMax, s.Index(), plantTerm, voters(members), s.Index(), nil)
-	if err != nil {
-		return err
-	}
-	if err := writeState(sink, s.View(), s.Index()); err != nil {
-		return errors.Join(err, sink.Cancel())
-	}
-	return sink.Close()
 }

@@ -1,4 +1,4 @@
-package cluster
+package backup
 
 import (
 	"bytes"
@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
-
-	"github.com/pawlhq/pawl/cluster/archive"
+	"github.com/pawlhq/pawl/backup/store"
+	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/meter"
 )
@@ -28,10 +28,10 @@ const (
 	// smallBytes is the size up to which a part of the log is replaced by a longer one, so that a quiet
 	// cluster has a few objects a day and not thousands.
 	smallBytes = 256 << 10
-	// partFor and fullFor bound calls to the place: one that hangs is tried again.
+	// partFor and fullFor bound calls to the dst: one that hangs is tried again.
 	partFor = time.Minute
 	fullFor = 6 * time.Hour
-	// finishFor is what a node that stops waits for the place.
+	// finishFor is what a node that stops waits for the dst.
 	finishFor = 5 * time.Second
 	// fullPause bounds the wait after a full backup that failed; it begins with archiveEvery.
 	fullPause = 5 * time.Minute
@@ -39,17 +39,18 @@ const (
 	archiveTell = time.Minute
 )
 
-// Archiver keeps a place for backups up to date while its node leads: with full backups, and with the
+// Uploader keeps a place for backups up to date while its node leads: with full backups, and with the
 // log behind them. It only reads what the node has applied, so that a place that fails holds up
 // nothing, and what two nodes write that both take themselves for the leader is the same. Check and
 // Figures may be called from any goroutine.
-type Archiver struct {
-	place archive.Place
+type Uploader struct {
+	dst   store.Store
 	keep  time.Duration
 	every time.Duration // between full backups
-	parts *Parts
-	line  archive.Line // without what it has
-	info  BackupInfo
+	parts *cluster.Parts
+	line  store.Timeline // without what it has
+	info  Info
+	log   *slog.Logger
 
 	mu       sync.Mutex
 	leads    bool
@@ -58,18 +59,18 @@ type Archiver struct {
 	failing  error
 }
 
-// NewArchiver makes one for a node. Backups older than keep go, as far as no restore to a time since
+// NewUploader makes one for a node. Backups older than keep go, as far as no restore to a time since
 // then needs them.
-func NewArchiver(p *Parts, place archive.Place, keep time.Duration) *Archiver {
-	return &Archiver{
-		place: place, keep: keep, every: fullEvery, parts: p,
-		line: archive.Line{Cluster: p.Cluster, Incarnation: p.Replica.View().Incarnation()},
-		info: BackupInfo{Cluster: p.Cluster, Version: p.deps.Version},
+func NewUploader(p *cluster.Parts, dst store.Store, keep time.Duration, version string, log *slog.Logger) *Uploader {
+	return &Uploader{
+		dst: dst, keep: keep, every: fullEvery, parts: p, log: log,
+		line: store.Timeline{Cluster: p.Cluster, Incarnation: p.Replica.View().Incarnation()},
+		info: Info{Cluster: p.Cluster, Version: version},
 	}
 }
 
 // Run works until ctx ends.
-func (a *Archiver) Run(ctx context.Context) {
+func (a *Uploader) Run(ctx context.Context) {
 	tick := time.NewTicker(archiveEvery)
 	defer tick.Stop()
 	var c *course
@@ -108,7 +109,7 @@ func (a *Archiver) Run(ctx context.Context) {
 }
 
 // Finish saves what is new before a node that leads is stopped. It is called when Run has ended.
-func (a *Archiver) Finish(ctx context.Context) {
+func (a *Uploader) Finish(ctx context.Context) {
 	if _, leads := a.parts.Leadership.Current(); !leads {
 		return
 	}
@@ -117,18 +118,18 @@ func (a *Archiver) Finish(ctx context.Context) {
 	c := &course{a: a, line: a.line}
 	defer c.end()
 	if err := c.step(ctx); err != nil {
-		a.parts.deps.Log.Warn("the newest changes are not in the place for backups", "place", a.place.String(), "err", err)
+		a.log.Warn("the newest changes are not in the place for backups", "place", a.dst.String(), "err", err)
 	}
 }
 
 // tell logs that the place fails, or does so no more, and remembers it for Check.
-func (a *Archiver) tell(err error, told time.Time) time.Time {
+func (a *Uploader) tell(err error, told time.Time) time.Time {
 	a.mu.Lock()
 	before := a.failing
 	a.failing = err
 	complete := a.complete
 	a.mu.Unlock()
-	log := a.parts.deps.Log.With("place", a.place.String())
+	log := a.log.With("place", a.dst.String())
 	switch {
 	case err != nil && (before == nil || time.Since(told) >= archiveTell):
 		log.Warn("backups are not up to date", "since", complete.UTC().Format(time.RFC3339), "err", err)
@@ -140,7 +141,7 @@ func (a *Archiver) tell(err error, told time.Time) time.Time {
 }
 
 // Check says why the place is not up to date, if this node has to see to that.
-func (a *Archiver) Check() error {
+func (a *Uploader) Check() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.failing == nil {
@@ -150,7 +151,7 @@ func (a *Archiver) Check() error {
 }
 
 // Figures are those of the node that leads; others have none.
-func (a *Archiver) Figures() []meter.Sample {
+func (a *Uploader) Figures() []meter.Sample {
 	if a == nil {
 		return nil
 	}
@@ -162,13 +163,13 @@ func (a *Archiver) Figures() []meter.Sample {
 	return []meter.Sample{meter.BackupAge.Is(time.Since(a.complete).Seconds()), meter.BackupIndex.Is(float64(a.saved))}
 }
 
-// course is what an Archiver does while its node leads. One goroutine uses it.
+// course is what an Uploader does while its node leads. One goroutine uses it.
 type course struct {
-	a      *Archiver
-	line   archive.Line // what the place has of this cluster
+	a      *Uploader
+	line   store.Timeline // what the place has of this cluster
 	loaded bool
-	next   uint64       // the first entry that the place lacks; 0 when a full backup has to come first
-	small  archive.Part // what the next part of the log takes the place of, if there is such a one
+	next   uint64     // the first entry that the place lacks; 0 when a full backup has to come first
+	small  store.Part // what the next part of the log takes the place of, if there is such a one
 
 	full    chan fullDone // of the full backup that is being written; nil without one
 	stop    context.CancelFunc
@@ -178,8 +179,8 @@ type course struct {
 }
 
 type fullDone struct {
-	part  archive.Part
-	ended []archive.Part
+	part  store.Part
+	ended []store.Part
 	err   error
 }
 
@@ -197,7 +198,7 @@ func (c *course) step(ctx context.Context) error {
 	if !c.loaded {
 		listing, cancel := context.WithTimeout(ctx, partFor)
 		defer cancel()
-		if err := c.line.Load(listing, c.a.place); err != nil {
+		if err := c.line.Load(listing, c.a.dst); err != nil {
 			return err
 		}
 		c.loaded = true
@@ -240,19 +241,19 @@ func (c *course) begin(ctx context.Context, v fsm.View) {
 	}
 	ctx, c.stop = context.WithTimeout(ctx, fullFor)
 	c.full = make(chan fullDone, 1)
-	lacks := lacking(c.line.Ended, c.a.parts.History.leavers.last(v))
+	lacks := lacking(c.line.History, v.LastLeft())
 	go func(done chan<- fullDone) {
 		ended, err := c.a.saveEnded(ctx, lacks)
 		if err != nil {
 			done <- fullDone{ended: ended, err: err}
 			return
 		}
-		p := archive.Part{To: v.Index(), Time: moment(v.Time())}
+		p := store.Part{To: v.Index(), Time: moment(v.Time())}
 		p.Name = c.a.line.Name(0, p.To, p.Time)
 		r, w := io.Pipe()
 		var packing sync.WaitGroup
 		packing.Go(func() { w.CloseWithError(c.a.pack(w, v, &p.Size)) }) // ends when r is closed
-		err = c.a.place.Put(ctx, p.Name, r)
+		err = c.a.dst.Put(ctx, p.Name, r)
 		r.Close()
 		packing.Wait()
 		done <- fullDone{p, ended, err}
@@ -260,11 +261,11 @@ func (c *course) begin(ctx context.Context, v fsm.View) {
 }
 
 // pack writes a backup of a View, and counts what it takes.
-func (a *Archiver) pack(w io.Writer, v fsm.View, size *int64) error {
+func (a *Uploader) pack(w io.Writer, v fsm.View, size *int64) error {
 	info := a.info
 	info.Made = time.Now().UTC()
 	z := newPacker(io.MultiWriter(w, (*counter)(size)))
-	return errors.Join(WriteBackup(z, info, v), z.Close())
+	return errors.Join(writeState(z, info, v), z.Close())
 }
 
 type counter int64
@@ -294,9 +295,9 @@ func (c *course) finished(ctx context.Context) error {
 	}
 	c.failed, c.pause = nil, archiveEvery
 	c.line.Add(done.part)
-	c.a.parts.deps.Log.Info("full backup written", "place", c.a.place.String(), "index", done.part.To, "bytes", done.part.Size)
-	begin := c.a.parts.History.store.Begin()
-	expired := slices.DeleteFunc(slices.Clone(c.line.Ended), func(p archive.Part) bool { return p.To > begin })
+	c.a.log.Info("full backup written", "place", c.a.dst.String(), "index", done.part.To, "bytes", done.part.Size)
+	begin := c.a.parts.History.Store().Begin()
+	expired := slices.DeleteFunc(slices.Clone(c.line.History), func(p store.Part) bool { return p.To > begin })
 	for _, p := range append(c.line.Stale(done.part.Time.Add(-c.a.keep)), expired...) {
 		if err := c.drop(ctx, p); err != nil {
 			return err
@@ -312,27 +313,27 @@ func (c *course) copy(ctx context.Context, v fsm.View) error {
 		if before.To+1 == from && before.To > 0 {
 			from = before.From
 		}
-		l, err := packLog(c.a.parts.stores.log.GetLog, c.a.parts.Cluster, from, v)
-		if errors.Is(err, raft.ErrLogNotFound) && from < c.next {
-			c.small = archive.Part{} // it stays as it is
+		l, err := packLog(c.a.parts.ReadLog, c.a.parts.Cluster, from, v)
+		if errors.Is(err, cluster.ErrCompacted) && from < c.next {
+			c.small = store.Part{} // it stays as it is
 			continue
 		}
-		if errors.Is(err, raft.ErrLogNotFound) {
-			c.a.parts.deps.Log.Info("the log was cut before it was saved: a full backup is next", "place", c.a.place.String(), "index", from)
-			c.next, c.small = 0, archive.Part{}
+		if errors.Is(err, cluster.ErrCompacted) {
+			c.a.log.Info("the log was cut before it was saved: a full backup is next", "place", c.a.dst.String(), "index", from)
+			c.next, c.small = 0, store.Part{}
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		p := archive.Part{From: from, To: l.to, Time: moment(cmp.Or(l.time, v.Time()))}
+		p := store.Part{From: from, To: l.to, Time: moment(cmp.Or(l.time, v.Time()))}
 		p.Name, p.Size = c.line.Name(p.From, p.To, p.Time), int64(len(l.packed))
 		if err := c.put(ctx, p, l.packed); err != nil {
 			return err
 		}
 		c.line.Add(p)
 		if c.next, c.small = p.To+1, p; l.bytes > smallBytes {
-			c.small = archive.Part{}
+			c.small = store.Part{}
 		}
 		if from == before.From {
 			if err := c.drop(ctx, before); err != nil {
@@ -343,16 +344,16 @@ func (c *course) copy(ctx context.Context, v fsm.View) error {
 	return nil
 }
 
-func (c *course) put(ctx context.Context, p archive.Part, packed []byte) error {
+func (c *course) put(ctx context.Context, p store.Part, packed []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, partFor)
 	defer cancel()
-	return c.a.place.Put(ctx, p.Name, bytes.NewReader(packed))
+	return c.a.dst.Put(ctx, p.Name, bytes.NewReader(packed))
 }
 
-func (c *course) drop(ctx context.Context, p archive.Part) error {
+func (c *course) drop(ctx context.Context, p store.Part) error {
 	ctx, cancel := context.WithTimeout(ctx, partFor)
 	defer cancel()
-	if err := c.a.place.Delete(ctx, p.Name); err != nil {
+	if err := c.a.dst.Delete(ctx, p.Name); err != nil {
 		return fmt.Errorf("delete an old backup: %w", err)
 	}
 	c.line.Drop(p.Name)

@@ -1,4 +1,4 @@
-package archive
+package store
 
 import (
 	"fmt"
@@ -11,8 +11,8 @@ var noon = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
 
 // line makes one of a cluster; an entry was made each second from noon on. A part is FROM-TO, a full
 // backup -TO.
-func line(incarnation uint8, digit string, parts string) Line {
-	l := Line{Cluster: strings.Repeat(digit, 32), Incarnation: incarnation}
+func line(incarnation uint8, digit string, parts string) Timeline {
+	l := Timeline{Cluster: strings.Repeat(digit, 32), Incarnation: incarnation}
 	for _, text := range strings.Fields(parts) {
 		var from, to uint64
 		before, after, _ := strings.Cut(text, "-")
@@ -78,20 +78,20 @@ func TestPathsLeadToAnIndexOrATime(t *testing.T) {
 func TestTheClusterThatBeganLastIsChosen(t *testing.T) {
 	first, second, other := line(0, "a", "-10 11-40"), line(1, "b", "-30 31-35"), line(1, "c", "-30")
 	for _, c := range []struct {
-		lines  []Line
+		lines  []Timeline
 		target Target
 		want   string
 	}{
-		{[]Line{second, first}, Target{}, second.Cluster},
-		{[]Line{second, first}, Target{Index: 30}, second.Cluster},
-		{[]Line{second, first}, Target{Index: 29}, first.Cluster},
-		{[]Line{second, first}, Target{Index: 38, Cluster: first.Cluster}, first.Cluster},
-		{[]Line{second, first}, Target{Time: noon.Add(20 * time.Second)}, first.Cluster},
-		{[]Line{second, first}, Target{Time: noon}, "the first is of index 10, 2026-12-01T12:00:10Z"},
-		{[]Line{second, first}, Target{Index: 29, Cluster: second.Cluster}, "the first is of index 30"},
-		{[]Line{second, first}, Target{Cluster: other.Cluster}, "no full backup of the cluster ccc"},
-		{[]Line{second, other, first}, Target{}, "name one with --cluster"},
-		{[]Line{second, other, first}, Target{Index: 20}, first.Cluster},
+		{[]Timeline{second, first}, Target{}, second.Cluster},
+		{[]Timeline{second, first}, Target{Index: 30}, second.Cluster},
+		{[]Timeline{second, first}, Target{Index: 29}, first.Cluster},
+		{[]Timeline{second, first}, Target{Index: 38, Cluster: first.Cluster}, first.Cluster},
+		{[]Timeline{second, first}, Target{Time: noon.Add(20 * time.Second)}, first.Cluster},
+		{[]Timeline{second, first}, Target{Time: noon}, "the first is of index 10, 2026-12-01T12:00:10Z"},
+		{[]Timeline{second, first}, Target{Index: 29, Cluster: second.Cluster}, "the first is of index 30"},
+		{[]Timeline{second, first}, Target{Cluster: other.Cluster}, "no full backup of the cluster ccc"},
+		{[]Timeline{second, other, first}, Target{}, "name one with --cluster"},
+		{[]Timeline{second, other, first}, Target{Index: 20}, first.Cluster},
 		{nil, Target{}, "there are no backups"},
 	} {
 		got, err := Choose(c.lines, c.target)

@@ -1,4 +1,4 @@
-package archive
+package store
 
 import (
 	"context"
@@ -15,8 +15,8 @@ type Object struct {
 	Size int64
 }
 
-// Place keeps objects. What it cannot do is an error that names the object and the place.
-type Place interface {
+// Store keeps objects. What it cannot do is an error that names the object and the place.
+type Store interface {
 	// Put stores all that r gives. If r or the place fails, nothing new is there under the name.
 	Put(ctx context.Context, name string, r io.Reader) error
 	// Get reads an object; an error of r is one of the place. The caller closes it. If it is not there,
@@ -30,8 +30,8 @@ type Place interface {
 	String() string
 }
 
-// Named reports whether a text can only be a place, and no file.
-func Named(text string) bool {
+// IsStore reports whether a text can only be a place, and no file.
+func IsStore(text string) bool {
 	if strings.Contains(text, "://") || strings.HasSuffix(text, "/") {
 		return true
 	}
@@ -41,7 +41,7 @@ func Named(text string) bool {
 
 // Open gives the place that a person names: a folder, or s3://BUCKET/PREFIX. It does not look
 // whether the place is there.
-func Open(text string) (Place, error) {
+func Open(text string) (Store, error) {
 	scheme, rest, ok := strings.Cut(text, "://")
 	switch {
 	case text == "":

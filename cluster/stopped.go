@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+
+	"github.com/pawlhq/pawl/cluster/disk"
+	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/cluster/wal"
+	"github.com/pawlhq/pawl/fsm"
+)
+
+// Stopped gives read-only access to the data directory of a stopped node, and locks it until Close.
+type Stopped struct {
+	Node    fsm.NodeID
+	Cluster string
+	Members int
+	// State is that of the newest readable snapshot, and belongs to the caller. Index and Term identify
+	// the last entry in that snapshot.
+	State       *fsm.State
+	Index, Term uint64
+
+	lock io.Closer
+	log  *wal.Log
+}
+
+// OpenStopped loads the newest snapshot of a stopped node and opens its log.
+func OpenStopped(dir string, log *slog.Logger) (*Stopped, error) {
+	fsys, err := disk.Dir(dir)
+	if err != nil {
+		return nil, err
+	}
+	s := &Stopped{}
+	if s.lock, err = fsys.Lock("LOCK"); err != nil {
+		return nil, err
+	}
+	if err := s.open(fsys, log); err != nil {
+		return nil, errors.Join(err, s.lock.Close())
+	}
+	return s, nil
+}
+
+func (s *Stopped) open(fsys disk.FS, log *slog.Logger) error {
+	ids, err := readIdentity(fsys)
+	if err != nil {
+		return err
+	}
+	if !ids.id.Admitted {
+		return errors.New("the folder holds no member of a cluster")
+	}
+	members, err := ids.loadMembers()
+	if err != nil {
+		return err
+	}
+	g := guard.New(guard.Options{Log: log})
+	snaps, err := openSnaps(Config{FS: fsys}, ids.id, g, log)
+	if err != nil {
+		return err
+	}
+	state, at, err := loadNewest(snaps, nil, ids.id.Incarnation, log)
+	if err != nil {
+		return err
+	}
+	s.Node, s.Cluster, s.Members = ids.id.Node, ids.id.ClusterID(), len(members)
+	s.State, s.Index, s.Term = state, at.Index, at.Term
+	s.log, _, err = wal.Open(fsys, wal.Options{ClusterID: ids.id.Cluster, NodeID: ids.id.Node, SnapshotIndex: at.Index, ReadOnly: true}, g)
+	return err
+}
+
+// Replay calls apply for each entry after the snapshot, committed or not, and stops at the first error.
+func (s *Stopped) Replay(apply func(LogEntry) error) error {
+	last, err := s.log.LastIndex()
+	for i := s.Index + 1; err == nil && i <= last; i++ {
+		var e LogEntry
+		if e, err = readLogEntry(s.log, i); err == nil {
+			err = apply(e)
+		}
+	}
+	return err
+}
+
+// Close releases the data directory.
+func (s *Stopped) Close() error { return errors.Join(s.log.Close(), s.lock.Close()) }
