@@ -140,7 +140,8 @@ func (b *Backup) leave() error {
 	}
 	for len(commands) > 0 {
 		n := min(len(commands), returnsAtOnce)
-		e, err := fsm.Decode((&fsm.Entry{Time: b.state.Now(), Work: fsm.MaxWork, Commands: commands[:n]}).AppendTo(nil))
+		// No background work: it could start executions before the new cluster has seeded its ids.
+		e, err := fsm.Decode((&fsm.Entry{Time: b.state.Now(), Commands: commands[:n]}).AppendTo(nil))
 		if err != nil {
 			return err
 		}

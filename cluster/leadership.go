@@ -215,9 +215,13 @@ func (l *Leadership) begin(ctx context.Context, term uint64) {
 	voters := l.members.voters()
 	l.reads.meet(ctx, voters)
 	gap := l.clock.lead(voters, l.raft.LastContact())
-	cs := []*fsm.Command{{Body: &fsm.BeginTerm{Node: l.self, Boot: l.boot, Gap: gap}}}
+	first := &fsm.BeginTerm{Node: l.self, Boot: l.boot, Gap: gap}
+	cs := []*fsm.Command{{Body: first}}
 	if c := l.raise(); c != nil { // so that a new cluster never works by an old version
 		cs = append(cs, c)
+	}
+	if len(cs) > 1 || l.replica.since(fsm.IDsAreSeeded) { // every member can read it
+		first.Seed = newIDSeed()
 	}
 	f, err := l.proposer.prepare(term, cs, func(error) {
 		l.mu.Lock()

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"math/rand/v2"
 
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/fsm"
@@ -31,8 +32,11 @@ func (l *Leadership) raise() *fsm.Command {
 			return nil
 		}
 	}
-	return &fsm.Command{Body: &fsm.RaiseVersion{To: fsm.Newest}}
+	return &fsm.Command{Body: &fsm.RaiseVersion{To: fsm.Newest, Seed: newIDSeed()}}
 }
+
+// newIDSeed returns random bits for execution ids. The result is never 0, which means no seed.
+func newIDSeed() uint64 { return rand.Uint64() | 1<<63 }
 
 // upgrade raises the version of State once the last node was upgraded.
 func (l *Leadership) upgrade() {

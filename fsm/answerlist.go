@@ -15,6 +15,10 @@ type answerList struct {
 	index uint64 // of the entry
 	ids   []byte // of the requests, one behind the other
 	rest  []byte // a field for each
+
+	// The id offsets of the entry, which keep seeded ids as short as others.
+	counter uint64
+	ordinal uint32
 }
 
 const requestIDBytes = len(RequestID{})
@@ -25,12 +29,14 @@ func answerListFields(f *store.Codec, last *uint64, l *answerList) {
 	store.Num(f, 3, &l.index)
 	f.Bytes(4, &l.ids)
 	f.Bytes(5, &l.rest)
+	store.Num(f, 6, &l.counter)
+	store.Num(f, 7, &l.ordinal)
 }
 
 // answerFields writes index and execution by how they differ from those of the entry: of a start hardly
 // anything is left.
 func (l *answerList) answerFields(f *store.Codec, a *answer) {
-	own := newExecID(l.index, 0, 0)
+	own := newExecID(l.index+l.counter, 0, l.ordinal)
 	older, hi, lo := l.index-a.index, a.exec.Hi^own.Hi, bits.RotateLeft64(a.exec.Lo^own.Lo, 32)
 	if f.Reading() {
 		older, hi, lo = 0, 0, 0

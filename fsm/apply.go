@@ -62,8 +62,11 @@ func (s *State) begin(index uint64, e *Entry) {
 	if len(e.Commands) > 0 { // before the timers that the outage made late
 		if c, ok := e.Commands[0].Body.(*BeginTerm); ok && e.Commands[0].malformed == nil {
 			s.spareLeases(c.Gap)
+			s.seedIDs(c.Seed)
 		}
 	}
+	o := s.currentOffsets()
+	s.scratch.answers.counter, s.scratch.answers.ordinal = o.counter, o.ordinal
 	s.expireRequests(len(e.Commands))
 	s.expireUploads()
 	s.forgetPublished(len(e.Commands))

@@ -75,6 +75,7 @@ func everyCommand() []*Command {
 		out = append(out, &Command{RequestID: RequestID{15: byte(i)}, Principal: "me", Body: b})
 	}
 	out[len(out)-1].Outside = Outside{At: 8, Holder: id, Left: 9}
+	out = append(out, &Command{Body: &BeginTerm{Node: NodeID{15: 1}, Seed: 9}}, &Command{Body: &RaiseVersion{To: Version8, Seed: 9}})
 	return append(out, &Command{Body: &AssignTask{Task: task, Assignee: "a"}, Reason: "r"}, &Command{Body: &EscalateTask{Task: task}},
 		&Command{Body: &PlanSchedule{Name: "s", Last: true, Missed: Missed{Count: 2, Last: 5}}},
 		&Command{Body: &Piece{Upload: RequestID{1}, N: 1, Of: 2, Bytes: []byte{1}}})
@@ -196,6 +197,7 @@ func lived(t *testing.T) *twin {
 	w.apply(&Entry{Commands: []*Command{{Body: &PutDefinition{Source: []byte(`{"name":"hooked","version":1,"schemaVersion":2,"tasks":[
  {"name":"h","taskReferenceName":"h","type":"WAIT_FOR_WEBHOOK","inputParameters":{"matches":{"$.a":1}}}]}`)}}, {Body: &StartExecution{Name: "hooked"}}}})
 	w.apply(&Entry{Commands: []*Command{{RequestID: RequestID{2}, Body: &RaiseVersion{To: Newest}}}})
+	w.apply(&Entry{Commands: []*Command{{Body: &BeginTerm{Node: testNode, Seed: 1<<50 | 7}}}})
 	return w
 }
 
@@ -434,7 +436,7 @@ func recordLog(t *testing.T, path string) {
 		c := newChaos(t, seed, met)
 		c.seen = func(entry []byte) { fmt.Fprintf(&b, "%x\n", entry) }
 		c.begin(Blank(1), Blank(1))
-		c.must(&RaiseVersion{To: Newest})
+		c.must(&RaiseVersion{To: Newest, Seed: 0x5eed_1234_5678_9abc})
 		c.setUp()
 		for i := range 190 {
 			c.step()

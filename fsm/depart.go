@@ -215,7 +215,7 @@ func (s *State) goes(e *execution, l *Left) {
 	s.out.Left = append(s.out.Left, l)
 	s.lastLeft = s.index
 	if e.idempotencyKey != "" {
-		s.leftWithKey = max(s.leftWithKey, e.id.Index())
+		s.leftWithKey = max(s.leftWithKey, s.createdAt(e.id))
 	}
 	s.conceal(e)
 }

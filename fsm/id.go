@@ -9,9 +9,10 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// Layout of an id, from the highest bit: index 48, version 4 (always 8), shard 12,
+// Layout of an id, from the highest bit: counter 48, version 4 (always 8), shard 12,
 // variant 2 (binary 10), incarnation 6, ordinal 20, kind 4, serial 32. The text form
 // is therefore a valid version 8 UUID. Only this file and package types may take one apart.
+// The counter is the log index plus the offset of the cluster's seed (seed.go).
 const (
 	maxIDIndex   = 1<<48 - 1
 	maxIDOrdinal = 1<<20 - 1
@@ -31,6 +32,8 @@ func newExecID(index uint64, incarnation uint8, ordinal uint32) ExecID {
 		Lo: types.IDVariant<<62 | uint64(incarnation)<<56 | uint64(ordinal)<<36,
 	}
 }
+
+func idCounter(id ExecID) uint64 { return id.Hi >> 16 }
 
 // Kinds in ids; that of executions and tasks is 0.
 const (

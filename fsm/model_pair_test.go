@@ -76,7 +76,7 @@ func (p *pair) apply(body fsm.Body, offers ...fsm.Offer) fsm.Result {
 // recall brings back all that has left the machine, for verbs to find.
 func (p *pair) recall() {
 	for _, id := range slices.SortedFunc(maps.Keys(p.kept), fsm.ExecID.Compare) {
-		parts, err := Recall(p.kept[id])
+		parts, err := fsm.Recall(p.kept[id])
 		if p.entry(&fsm.Entry{Time: fsm.Millis(p.now()), Commands: parts}); p.kept[id] != nil {
 			p.fault = fmt.Errorf("execution %s does not come back: %v", id, err)
 		}

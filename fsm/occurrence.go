@@ -256,8 +256,7 @@ func (s *State) skipRun(x *schedule, o Occurrence) {
 
 // newScheduleRun numbers a run like an execution, since both come to be at an entry.
 func (s *State) newScheduleRun(x *schedule, o Occurrence) ScheduleRun {
-	id := newExecID(s.index, s.incarnation, s.scratch.executions)
-	s.scratch.executions++
+	id := s.nextID()
 	cron := x.parsed.Crons[min(int(o.Cron), len(x.parsed.Crons)-1)] // there may be fewer since it was planned
 	return ScheduleRun{ID: TaskID{Exec: ExecID{Hi: id.Hi, Lo: id.Lo | kindScheduleRun<<32}}, At: o.At, Executed: s.now,
 		Cron: join(cron.Expression, " ", cron.Zone)}

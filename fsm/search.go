@@ -24,6 +24,9 @@ type Query struct {
 	Count bool   // count all that it selects, as far as the budget goes
 	// Payloads wants the payloads of what is found too.
 	Payloads bool
+	// Reserve, unless nil, is called with the payload size of each record before the search reads its
+	// payloads. An error stops the search and is returned.
+	Reserve func(bytes int) error
 	// Past is where to look besides the View, for what has left State; nil for nowhere. An error
 	// that is no *Rejection is of it.
 	Past Past
@@ -39,7 +42,7 @@ const (
 
 // plain gives the query as package search takes it.
 func (q *Query) plain() *search.Query {
-	p := &search.Query{Where: q.Where, Text: q.Text, Sort: q.Sort, Start: q.Start, After: q.After, Limit: q.Limit, Count: q.Count}
+	p := &search.Query{Where: q.Where, Text: q.Text, Sort: q.Sort, Start: q.Start, After: q.After, Limit: q.Limit, Count: q.Count, Reserve: q.Reserve}
 	if q.Limit == 0 {
 		p.Limit = DefaultPage
 	}
@@ -90,7 +93,9 @@ func (v View) Search(q Query) (Page, error) {
 	l := v.timeline(a.spans, pastQuery(s, keyAt(behind), oldest), q.Past)
 	l.needs = s.Needs()
 	defer l.close()
-	s.Run(rows, l.subjects)
+	if err := s.Run(rows, l.subjects); err != nil {
+		return Page{}, err
+	}
 	page := Page{Total: s.Total, Partial: s.Partial, Next: s.Next(), View: v}
 	for at := range s.Found() {
 		l.add(&page, keyAt(at).exec, q.Payloads)

@@ -35,7 +35,9 @@ func (v View) SearchTasks(q Query) (TaskPage, error) {
 		return TaskPage{}, wrongQuery(err)
 	}
 	x := &taskSearch{Search: s, v: v, access: v.plan(s.Condition(), true), past: q.Past, line: &timeline{v: v}}
-	s.Run(-1, x.tasks)
+	if err := s.Run(-1, x.tasks); err != nil {
+		return TaskPage{}, err
+	}
 	l := x.line
 	page := TaskPage{Total: s.Total, Partial: s.Partial, Next: s.Next(), View: v}
 	for at := range s.Found() {

@@ -89,8 +89,8 @@ func (a *asked) condition(depth int) string {
 	case 2:
 		return f.Name + " BETWEEN " + a.value(f) + " AND " + a.value(f)
 	case 3:
-		if f.Kind != search.OfNumber {
-			return f.Name + " STARTS_WITH " + a.value(f)
+		if prefix := a.value(f); f.Kind != search.OfNumber && prefix != "''" {
+			return f.Name + " STARTS_WITH " + prefix
 		}
 	case 4, 5:
 		return f.Name + []string{"!=", "<", ">", "<=", ">="}[a.r.IntN(5)] + a.value(f)

@@ -14,7 +14,7 @@ import (
 // does not to its end, and neither do the children that it starts.
 func (s *State) names(e *execution) bool {
 	for depth := 0; depth <= MaxDepth; depth++ {
-		if !s.since(Version2) || e.id.Index() <= s.raised && s.raised > 0 {
+		if !s.since(Version2) || s.raised > 0 && s.createdAt(e.id) <= s.raised {
 			return false
 		}
 		parent, ok := s.executions.Get(e.parent.Exec)

@@ -152,7 +152,7 @@ func (s *State) existing(c *StartExecution, old ExecID) (res Result, rej *Reject
 	e, here := s.executions.Get(old) // one that has left State has ended
 	switch {
 	case c.Strategy == ReturnExisting:
-		return Result{Exec: old, Repeated: true, Index: old.Index()}, nil, false
+		return Result{Exec: old, Repeated: true, Index: s.createdAt(old)}, nil, false
 	case c.Strategy == FailOnRunning && (!here || e.status.Terminal()):
 		return Result{}, nil, true
 	}
@@ -195,12 +195,8 @@ func withInputTemplate(defaults []byte, input Data) Data {
 
 // addExecution makes an execution of a plan and its index rows.
 func (s *State) addExecution(p *plan, e *execution) *execution {
-	if s.scratch.executions > maxIDOrdinal {
-		panic("fsm: more executions in one entry than ids")
-	}
 	s.spend(1)
-	e.id = newExecID(s.index, s.incarnation, s.scratch.executions)
-	s.scratch.executions++
+	e.id = s.nextID()
 	e.plan, e.status = p.id, Running
 	e.input = withInputTemplate(s.literal(e, p.compiled.InputDefaults), e.input)
 	e.nextSerial, e.nextSeq = 1, 1

@@ -160,6 +160,8 @@ type tables struct {
 	retention    *store.Rows[retentionKey, retention] // how long those are kept that have left
 	uploads      *store.Rows[RequestID, upload]       // large commands, while they come in pieces
 	answers      *store.Rows[uint64, answerList]      // what requests were told, the oldest first
+
+	seeds *store.Rows[uint64, idOffsets] // one row for each incarnation whose ids are seeded
 }
 
 func newTables(log *store.Log) tables {
@@ -238,6 +240,7 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 50, &t.retention, compareRetention, retentionFields)
 	store.AddRows(set, 51, &t.uploads, compareRequest, uploadFields)
 	store.AddRows(set, 52, &t.answers, cmp.Compare, answerListFields)
+	store.AddRows(set, 57, &t.seeds, cmp.Compare, idOffsetsFields)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered

@@ -112,7 +112,7 @@ func (v View) TallyDefinitions(q Query) (all []DefinitionTally, partial bool, er
 
 // counting reads what of a query matters to a count.
 func (v View) counting(q Query) (*search.Search, error) {
-	q = Query{Definition: q.Definition, Correlation: q.Correlation, Where: q.Where, Text: q.Text}
+	q = Query{Definition: q.Definition, Correlation: q.Correlation, Where: q.Where, Text: q.Text, Reserve: q.Reserve}
 	s, err := search.New(q.plain(), search.Executions, int64(v.Time()), true)
 	return s, wrongQuery(err)
 }
@@ -129,6 +129,9 @@ func (v View) eachSelected(s *search.Search, spans []span, past Past, visit func
 			return ok, l.failed
 		}
 		x := executionSubject{v: l.view(), e: e}
+		if err := s.Reserve(x); err != nil {
+			return true, err
+		}
 		selected, cost := s.Selects(x)
 		if outside != nil && outside.Exec == e.id {
 			cost = max(cost, keptCost+len(outside.Body)/search.SizeUnit)

@@ -21,12 +21,16 @@ type BeginTerm struct {
 	Node NodeID
 	Boot uint32
 	Gap  Millis // how long nobody led, at most MaxGap
+	// Seed is a random number for the ids of the cluster, or 0 before IDsAreSeeded. It takes effect
+	// before the timers of the entry fire, because they can start executions.
+	Seed uint64
 }
 
 func (c *BeginTerm) fields(f *store.Codec) {
 	f.Fixed(1, c.Node[:])
 	store.Num(f, 2, &c.Boot)
 	store.Signed(f, 3, &c.Gap)
+	store.Num(f, 4, &c.Seed)
 }
 
 func (c *BeginTerm) validate() *Rejection {

@@ -71,7 +71,7 @@ func (s *State) verifyAll() error {
 			return err
 		}
 	}
-	return cmp.Or(s.verifyFragments(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads())
+	return cmp.Or(s.verifyFragments(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(), s.verifySeeds())
 }
 
 // recounted is what the records of an execution add up to.

@@ -34,9 +34,15 @@ func (v View) Version() Version { return v.s().version }
 
 // RaiseVersion lets what came with a version hold from here on. Programs that do not know
 // the version stop at the entry.
-type RaiseVersion struct{ To Version }
+type RaiseVersion struct {
+	To   Version
+	Seed uint64 // as in BeginTerm, for a cluster that is upgraded within a term
+}
 
-func (c *RaiseVersion) fields(f *store.Codec) { version(f, 1, &c.To) }
+func (c *RaiseVersion) fields(f *store.Codec) {
+	version(f, 1, &c.To)
+	store.Num(f, 2, &c.Seed)
+}
 
 func (c *RaiseVersion) validate() *Rejection {
 	if c.To <= Version1 || c.To > Newest {
@@ -56,6 +62,9 @@ func (c *RaiseVersion) do(s *State) (Result, *Rejection) {
 		s.push(item{kind: itemDormant})
 	}
 	s.version = c.To
+	if s.since(IDsAreSeeded) {
+		s.seedIDs(c.Seed)
+	}
 	return Result{}, nil
 }
 

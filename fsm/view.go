@@ -30,6 +30,18 @@ func (v View) Time() Millis {
 	return v.s().now
 }
 
+// At returns the View with its clock advanced to now. An idle cluster appends no entries, so reads and
+// dry runs that depend on the time need it. No timer fires. The digest covers the time, so the result
+// must not be used for snapshots, backups or digest checks.
+func (v View) At(now Millis) View {
+	if v.of == nil || now <= v.of.now {
+		return v
+	}
+	s := &State{tables: v.of.tables, scalars: v.of.scalars, log: v.of.log}
+	s.now = now
+	return View{s}
+}
+
 // Incarnation is the cluster's as of the View.
 func (v View) Incarnation() uint8 {
 	return v.s().incarnation

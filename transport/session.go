@@ -238,7 +238,7 @@ func (ss *session) fill(ctx context.Context, goElsewhere bool) (done bool) {
 		ss.fillStarted(started[0], a)
 		started = started[1:]
 		if a.wait {
-			since := a.exec.Index()
+			since := a.at.Index
 			if a.existing {
 				since = 0
 			}

@@ -146,7 +146,7 @@ func (s *Store) falls() (all []ended) {
 			all = append(all, ended{o.of.at, what, o.of})
 		}
 		s.mu.Lock()
-		o.of.what, o.of.sought = what, len(clip(s.missing, Range{o.exec.Index(), o.of.at})) == 0
+		o.of.what, o.of.sought = what, len(clip(s.missing, Range{0, o.of.at})) == 0
 		s.mu.Unlock()
 	}
 	return all

@@ -36,7 +36,7 @@ func (s *Store) Get(id types.ExecID, at uint64) (*types.Kept, error) {
 	if err != nil {
 		return nil, err
 	}
-	since := id.Index() - min(id.Index(), 1)
+	since := uint64(0)
 	var kept *types.Kept
 	if found != nil {
 		since = found.Left

@@ -1,6 +1,9 @@
 package query
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Free is a condition of a free text: what Elasticsearch's query strings say with words,
 // phrases, fields, AND, OR, NOT and parentheses. Words that stand side by side have to be
@@ -31,6 +34,9 @@ func ParseFree(text string) (Free, error) {
 		return Free{}, &Error{At: MaxLength, Found: text[MaxLength:], Want: "a shorter text"}
 	}
 	p := &freeParser{src: text}
+	if p.over() {
+		return Free{}, nil
+	}
 	f := p.either("")
 	if p.err == nil && p.at < len(p.src) {
 		p.fail(p.at, "no ) without its (, or the text in quotes")
@@ -97,9 +103,12 @@ func (p *freeParser) either(field string) Free {
 	return Free{Kind: FreeAny, Kids: kids}
 }
 
-// all reads conditions with AND or nothing between them.
+// all reads conditions with AND or nothing between them. A list without any condition is an error,
+// because it would select everything.
 func (p *freeParser) all(field string) Free {
 	var kids []Free
+	p.blanks()
+	start := p.at
 	for asked := false; ; {
 		if p.over() || strings.HasPrefix(p.src[p.at:], "||") || p.word("OR") {
 			if asked {
@@ -110,6 +119,10 @@ func (p *freeParser) all(field string) Free {
 		kids = append(kids, p.one(field)...)
 		asked = p.operator("AND", "&&")
 	}
+	if len(kids) == 0 {
+		p.fail(start, "a word with letters or digits, or * for everything")
+	}
+	kids = slices.DeleteFunc(kids, func(f Free) bool { return f.Kind == FreeAll && len(f.Kids) == 0 })
 	if len(kids) == 1 {
 		return kids[0]
 	}
@@ -249,6 +262,9 @@ func (p *freeParser) leaf(field string, at int, text string) []Free {
 	if field != "" {
 		value := Value{At: at, Text: text, Parts: strings.Split(text, "*")}
 		return []Free{{Kind: FreeField, Field: Node{Op: Equal, At: at, Field: field, Values: []Value{value}}}}
+	}
+	if text != "" && strings.Trim(text, "*") == "" {
+		return []Free{{Kind: FreeAll}}
 	}
 	phrase := phraseOf(text)
 	if phrase.Empty() {

@@ -37,6 +37,7 @@ func TestFreeTextHasFieldsAndOperators(t *testing.T) {
 		{`correlationId:"o-17"`, "correlationId=o-17", true}, {"correlationId:o-17 paid", "correlationId=o-17", false}, {"status:(FAILED OR TIMED_OUT)", "status=TIMED_OUT", true},
 		{"http://example.org/a", "see http://example.org/a now", true}, {"12:30", "at 12:30", true}, {`"Error: disk"`, "error, disk full", true}, {"or not and", "and or not", true},
 		{`{"k":"v"}`, `{"k": "v"}`, true}, {"ANDROID", "android", true}, {"f(x)", "f x", true},
+		{" ", "x", true}, {"a - b", "a b", true}, {"a *", "b", false}, {"NOT *", "x", false},
 	} {
 		f, err := ParseFree(c.free)
 		if err != nil {
@@ -48,7 +49,7 @@ func TestFreeTextHasFieldsAndOperators(t *testing.T) {
 		}
 	}
 	for _, free := range []string{"(a", "a AND", "a OR", "NOT", "startTime:[1 TO 2]", "version:>3", "wor?d", "word~", "word~2", "word^3", "Error: disk", `"a`,
-		strings.Repeat("(", 40) + "a", strings.Repeat("a ", 65)} {
+		strings.Repeat("(", 40) + "a", strings.Repeat("a ", 65), "???", `""`, `" "`, "()", "a OR ()", "a OR $", "OR a", "NOT #", "-", "status:()", "\u00a0"} {
 		_, err := ParseFree(free)
 		var wrong *Error
 		if !errors.As(err, &wrong) || wrong.At < 0 || wrong.At > len(free) || wrong.Want == "" {

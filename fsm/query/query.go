@@ -183,7 +183,9 @@ func (p *parser) condition() Node {
 		n.Values = []Value{p.value()}
 	case p.keyword("STARTS_WITH"):
 		n.Op = StartsWith
-		p.advance()
+		if p.advance(); p.tok.kind == tokenText && p.tok.text == "" {
+			p.fail("a prefix that is not empty")
+		}
 		n.Values = []Value{p.value()}
 	case p.keyword("IN"):
 		n.Op = In

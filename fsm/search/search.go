@@ -18,6 +18,9 @@ type Query struct {
 	Limit int         // 1 to MaxPage
 	Count bool        // count all that it selects, as far as the budget goes
 	Check uint64      // tells the queries apart that a cursor must not be used for
+
+	// Reserve, unless nil, is called with the size of each record before its payloads are read.
+	Reserve func(bytes int) error
 }
 
 // Bounds of a search.
@@ -138,14 +141,22 @@ func (s *Search) HasText() bool { return !s.f.free.all() }
 // Selects tests one record outside of Run, and tells how many records that counts as.
 func (s *Search) Selects(x Subject) (selected bool, cost int) { return s.f.holds(x), s.cost(x) }
 
+// Reserve calls Query.Reserve for a record, if the query reads payloads.
+func (s *Search) Reserve(x Subject) error {
+	if s.q.Reserve == nil || !s.f.reads() {
+		return nil
+	}
+	return s.q.Reserve(x.Size())
+}
+
 // From says where to begin: behind a position, unless it is zero, and with the oldest record
 // or the newest.
 func (s *Search) From() (behind Position, oldest bool) { return s.from.scan, s.oldest }
 
 // Run looks at records until the page is full, or all has been seen. source gives them in the
 // order of time, from the beginning that From tells. rows is how many satisfy the condition,
-// or -1 when that is not known.
-func (s *Search) Run(rows int, source iter.Seq2[Position, Subject]) {
+// or -1 when that is not known. The error is that of Query.Reserve.
+func (s *Search) Run(rows int, source iter.Seq2[Position, Subject]) error {
 	s.Total = s.from.total
 	if rows >= 0 && s.f.free.all() {
 		s.Total = rows
@@ -157,6 +168,9 @@ func (s *Search) Run(rows int, source iter.Seq2[Position, Subject]) {
 		if len(s.orders) == 0 && s.full() && !s.counting() {
 			s.more, s.stopped = true, true
 			break
+		}
+		if err := s.Reserve(x); err != nil {
+			return err
 		}
 		s.scanned = at
 		s.budget -= s.cost(x)
@@ -179,6 +193,7 @@ func (s *Search) Run(rows int, source iter.Seq2[Position, Subject]) {
 	if !s.stopped && s.Total < 0 && s.q.After == "" {
 		s.Total = s.matched
 	}
+	return nil
 }
 
 // Spent reports whether the budget is used up; if so it stops the search.

@@ -50,9 +50,6 @@ type TaskID struct {
 // IsZero reports whether e names no execution.
 func (e ExecID) IsZero() bool { return e == ExecID{} }
 
-// Index is the index of the entry that made the execution.
-func (e ExecID) Index() uint64 { return e.Hi >> 16 }
-
 // String gives the id as a lower-case UUID.
 func (e ExecID) String() string { return uuid(e.Hi, e.Lo) }
 

@@ -176,7 +176,7 @@ func objectOrNone(raw Payload) []byte {
 // removed, or run anew. Its worker is not to be troubled.
 func (a *API) removed(c *call, id fsm.TaskID) bool {
 	v, err := a.view(c)
-	return err == nil && id.Exec.Index() <= v.Index()
+	return err == nil && v.CreatedAt(id.Exec) <= v.Index()
 }
 
 // updateByRef reports on the newest open task of a reference name. Without one nothing

@@ -1,0 +1,44 @@
+package fsm
+
+import "github.com/pawlhq/pawl/fsm/search"
+
+// recordBytes estimates the encoded size of an execution or a task without its payloads.
+const recordBytes = 1 << 10
+
+// ExecutionSize estimates the bytes that a reader loads for an execution, optionally with its tasks.
+// It reads no payload, so callers can reserve memory first. It returns 0 for an unknown execution.
+func (v View) ExecutionSize(id ExecID, withTasks bool) int {
+	e, ok := v.s().find(id)
+	if !ok {
+		return 0
+	}
+	n := recordBytes + len(v.s().planOf(e).Source) + e.input.size() + e.variables.size() + v.outputSize(e, e.output)
+	if withTasks {
+		for t := range v.recordsOf(e, 0) {
+			n += recordBytes + t.input.size() + t.output.size()
+		}
+	}
+	return n
+}
+
+// TaskSize is ExecutionSize for one task.
+func (v View) TaskSize(id TaskID) int {
+	t, ok := v.s().findTask(id)
+	if !ok {
+		return 0
+	}
+	return recordBytes + t.input.size() + v.outputSize(v.s().execOf(t), t.output)
+}
+
+// outputSize estimates an output, which may be assembled from the outputs of tasks when it is read.
+func (v View) outputSize(e *execution, d Data) int {
+	if d.kind == dataTask {
+		if t, ok := v.s().tasks.Get(TaskID{Exec: e.id, Serial: d.of}); ok {
+			d = t.output
+		}
+	}
+	if d.kind <= dataRaw {
+		return d.size()
+	}
+	return min(search.SizeUnit*v.records(e), MaxPayload)
+}
