@@ -15,7 +15,8 @@ import (
 	"github.com/pawlhq/pawl/builtin/servertest"
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
 )
 
 // soon bounds what a test waits for: a server in this process answers in milliseconds.
@@ -31,47 +32,52 @@ func loopback(t testing.TB) web.Policy {
 	return p
 }
 
-// registry is a machine that holds integrations.
+// registry holds integrations and secrets, and is its own view.
 type registry struct {
-	t testing.TB
-
-	mu    sync.Mutex // only one goroutine at a time may have to do with a State
-	s     *fsm.State
-	index uint64
+	t            testing.TB
+	integrations sync.Map // *def.Integration by name
+	secrets      sync.Map // string by name
 }
 
-func newRegistry(t testing.TB) *registry { return &registry{t: t, s: fsm.New(1)} }
+func newRegistry(t testing.TB) *registry { return &registry{t: t} }
 
-func (r *registry) put(bodies ...fsm.Body) {
+func (r *registry) put(source string) {
 	r.t.Helper()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, b := range bodies {
-		r.index++
-		a := r.s.Apply(r.index, &fsm.Entry{Time: 1000, Commands: []*fsm.Command{{Body: b}}})
-		if refused := a.Results[0].Rejection; refused != nil {
-			r.t.Fatalf("%s %v", refused, refused.Problems)
-		}
+	i, problems := def.ParseIntegration([]byte(source))
+	if i == nil {
+		r.t.Fatal(problems)
 	}
+	r.integrations.Store(i.Name, i)
 }
 
 // integration puts an integration with one line of configuration.
 func (r *registry) integration(name, typ, configuration string) {
 	r.t.Helper()
-	r.put(&fsm.PutIntegration{Source: fmt.Appendf(nil, `{"name":%q,"type":%q,"configuration":{%s}}`, name, typ, configuration)})
+	r.put(fmt.Sprintf(`{"name":%q,"type":%q,"configuration":{%s}}`, name, typ, configuration))
 }
 
-func (r *registry) view() fsm.View {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.s.View()
+func (r *registry) Connect(name string, _ func(name, sealed string) (string, error)) (def.Integration, bool, error) {
+	stored, ok := r.integrations.Load(name)
+	if !ok {
+		return def.Integration{}, false, nil
+	}
+	i := *stored.(*def.Integration)
+	i.Configuration = expr.FillSecrets(i.Configuration, func(name string) (string, bool) {
+		value, ok := r.secrets.Load(name)
+		if !ok {
+			return "", false
+		}
+		i.Secrets = append(i.Secrets, value.(string))
+		return value.(string), true
+	})
+	return i, true, nil
 }
 
-func (r *registry) Stale() (fsm.View, time.Duration) { return r.view(), 0 }
+func (r *registry) Stale() (*registry, time.Duration) { return r, 0 }
 
 func (r *registry) Open(_, sealed string) (string, error) { return sealed, nil }
 
-func (r *registry) Linearizable(context.Context) (fsm.View, error) { return r.view(), nil }
+func (r *registry) Linearizable(context.Context) (*registry, error) { return r, nil }
 
 // freePort gives a port on which nobody listens.
 func freePort(t testing.TB) int {

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/builtin/web"
-	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
 )
 
@@ -49,12 +48,19 @@ type Message struct {
 	Body    []byte // JSON
 }
 
+// View is the part of fsm.View that a Publisher reads. Declaring it here keeps this package
+// from being recompiled with the state machine.
+type View interface {
+	// Connect returns an integration with its secrets filled in by open.
+	Connect(name string, open func(name, sealed string) (string, error)) (i def.Integration, ok bool, err error)
+}
+
 // Views gives what integrations are read from.
-type Views interface {
+type Views[V View] interface {
 	// Linearizable gives a view that includes everything acknowledged before the call.
-	Linearizable(ctx context.Context) (fsm.View, error)
+	Linearizable(ctx context.Context) (V, error)
 	// Stale gives what the node has, and how old it may be.
-	Stale() (fsm.View, time.Duration)
+	Stale() (V, time.Duration)
 	// Open gives the value of a secret from what is stored of it.
 	Open(name, sealed string) (string, error)
 }
@@ -63,9 +69,9 @@ type Views interface {
 // shared, and opened anew when an integration or a secret that it names has changed.
 // All methods may be called at the same time.
 type Publisher struct {
-	views  Views
-	policy web.Policy
-	client *http.Client
+	integration func(ctx context.Context, name string) (def.Integration, error)
+	policy      web.Policy
+	client      *http.Client
 
 	mu     sync.Mutex
 	links  map[string]*shared
@@ -91,8 +97,9 @@ type shared struct {
 }
 
 // NewPublisher makes a publisher that connects to what policy allows.
-func NewPublisher(views Views, policy web.Policy) *Publisher {
-	return &Publisher{views: views, policy: policy, client: web.Client(policy), links: map[string]*shared{}}
+func NewPublisher[V View](views Views[V], policy web.Policy) *Publisher {
+	read := func(ctx context.Context, name string) (def.Integration, error) { return integration(ctx, views, name) }
+	return &Publisher{integration: read, policy: policy, client: web.Client(policy), links: map[string]*shared{}}
 }
 
 // Publish gives a message to a sink, and returns when the sink has it for good. After an
@@ -158,14 +165,14 @@ func (p *Publisher) Close() {
 
 // integration reads an integration as it is now; one that this node does not know yet is
 // asked of the leader.
-func (p *Publisher) integration(ctx context.Context, name string) (def.Integration, error) {
-	v, _ := p.views.Stale()
-	i, ok, err := v.Connect(name, p.views.Open)
+func integration[V View](ctx context.Context, views Views[V], name string) (def.Integration, error) {
+	v, _ := views.Stale()
+	i, ok, err := v.Connect(name, views.Open)
 	if !ok || !i.Enabled {
-		if v, err = p.views.Linearizable(ctx); err != nil {
+		if v, err = views.Linearizable(ctx); err != nil {
 			return i, fmt.Errorf("integration %s: %w", name, err)
 		}
-		i, ok, err = v.Connect(name, p.views.Open)
+		i, ok, err = v.Connect(name, views.Open)
 	}
 	switch {
 	case err != nil:

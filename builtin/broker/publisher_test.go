@@ -19,7 +19,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pawlhq/pawl/builtin/web"
-	"github.com/pawlhq/pawl/fsm"
 )
 
 var paid = Message{ID: "m-1", Index: 42, Key: "order-7", Headers: map[string]string{"Kind": "paid"}, Body: []byte(`{"order":7}`)}
@@ -131,7 +130,7 @@ func TestWebhookIsSignedAndItsRefusalTold(t *testing.T) {
 	}))
 	defer h.Close()
 	r := newRegistry(t)
-	r.put(&fsm.PutSecret{Name: "HOOK", Value: "whsec_" + base64.StdEncoding.EncodeToString([]byte("key"))})
+	r.secrets.Store("HOOK", "whsec_"+base64.StdEncoding.EncodeToString([]byte("key")))
 	r.integration("billing", "webhook", fmt.Sprintf(`"url":%q,"secret":"${workflow.secrets.HOOK}","headers":{"X-Team":"a"}`, h.URL+"/hook"))
 	p := newPublisher(t, r, loopback(t))
 	publish(t, p, "webhook:billing:paid", paid)
@@ -155,7 +154,7 @@ func TestWebhookIsSignedAndItsRefusalTold(t *testing.T) {
 func TestSinkThatCannotTakeAMessageIsNamed(t *testing.T) {
 	r := newRegistry(t)
 	r.integration("orders", "kafka", `"bootstrapServers":"127.0.0.1:1"`)
-	r.put(&fsm.PutIntegration{Source: []byte(`{"name":"off","type":"kafka","enabled":false,"configuration":{"bootstrapServers":"a"}}`)})
+	r.put(`{"name":"off","type":"kafka","enabled":false,"configuration":{"bootstrapServers":"a"}}`)
 	r.integration("lost", "kafka", `"bootstrapServers":"${workflow.secrets.NONE}"`)
 	p := newPublisher(t, r, web.Policy{})
 	for sink, want := range map[string]string{
@@ -238,12 +237,12 @@ func TestMessageWaitsForABrokerThatComesBack(t *testing.T) {
 func TestChangedIntegrationIsConnectedAnew(t *testing.T) {
 	r := newRegistry(t)
 	old, now := kafkaAt(t, 0, "t"), kafkaAt(t, 0, "t")
-	r.put(&fsm.PutSecret{Name: "AT", Value: old})
+	r.secrets.Store("AT", old)
 	r.integration("k", "kafka", `"bootstrapServers":"${workflow.secrets.AT}"`)
 	p := newPublisher(t, r, loopback(t))
 	publish(t, p, "kafka:k:t", Message{ID: "1", Body: []byte("1")})
 	before := p.links["k"]
-	r.put(&fsm.PutSecret{Name: "AT", Value: now})
+	r.secrets.Store("AT", now)
 	publish(t, p, "kafka:k:t", Message{ID: "2", Body: []byte("2")})
 	if got := records(t, now, "t", 1); string(got[0].Value) != "2" {
 		t.Errorf("the new cluster got %s", got[0].Value)

@@ -117,7 +117,7 @@ var (
 	_ builtin.LeaderViews     = (*cluster.Reads)(nil)
 	_ builtin.Events          = (*cluster.Cursor)(nil)
 	_ builtin.AsyncProposer   = (*cluster.Recaller)(nil)
-	_ broker.Views            = desk{}
+	_ broker.Views[fsm.View]  = desk{}
 	_ transport.Integrations  = (*broker.Publisher)(nil)
 )
 
