@@ -1,4 +1,4 @@
-package pawl_test
+package e2e
 
 import (
 	"context"
