@@ -2,16 +2,20 @@ package pawl_test
 
 import (
 	"go/ast"
+	"go/build"
 	"go/importer"
 	"go/parser"
 	"go/token"
 	"go/types"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // anyOrder marks the few loops over maps whose order nobody can see.
@@ -27,6 +31,12 @@ type checked struct {
 
 // machine type-checks the packages of the machine, each once, in the order of use.
 var machine = sync.OnceValues(func() (map[string]*checked, error) {
+	// A test binary built with -trimpath does not know where the standard library is.
+	root, err := exec.Command("go", "env", "GOROOT").Output()
+	if err != nil {
+		return nil, err
+	}
+	build.Default.GOROOT = strings.TrimSpace(string(root))
 	set := token.NewFileSet()
 	from := importer.ForCompiler(set, "source", nil)
 	all := map[string]*checked{}
@@ -61,6 +71,7 @@ var machine = sync.OnceValues(func() (map[string]*checked, error) {
 })
 
 func TestMachineHasNoOrderButThatOfItsTables(t *testing.T) {
+	seed.SkipIfShort(t)
 	all, err := machine()
 	if err != nil {
 		t.Fatal(err)
@@ -94,6 +105,7 @@ const fork = "Lay"
 // run beside the machine on the same tables, and a search or an explanation that changed
 // something would split the replicas.
 func TestViewsReachNothingThatWrites(t *testing.T) {
+	seed.SkipIfShort(t)
 	all, err := machine()
 	if err != nil {
 		t.Fatal(err)

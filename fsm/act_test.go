@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 const ends = `{"name":"ends","version":1,"schemaVersion":2,"tasks":[
@@ -90,6 +92,7 @@ func TestAFaultInWhatIsActedOnIsToldToTheStep(t *testing.T) {
 }
 
 func TestAnExecutionTooLargeToShowFailsTheStep(t *testing.T) {
+	seed.SkipIfShort(t)
 	w := newTwin(t)
 	w.restoreEvery = 1 << 40
 	w.define(wide(20, wideTask), `{"name":"get","version":1,"schemaVersion":2,"tasks":[

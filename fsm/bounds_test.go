@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // changes applies an entry and counts the rows and records that it changed.
@@ -79,6 +81,7 @@ const forkedWide = `{"name":"forked","version":1,"schemaVersion":2,"tasks":[
  {"name":"j","taskReferenceName":"j","type":"JOIN"}]}`
 
 func TestFinishingOneMemberTouchesAFewRecordsHoweverWideTheDynamicFork(t *testing.T) {
+	seed.SkipIfShort(t)
 	for _, width := range []int{10, 1000, 100_000} {
 		w := newTwin(t)
 		w.restoreEvery = 1 << 40
@@ -159,6 +162,7 @@ func TestAWideDynamicForkMayFailPauseAndEndWhileItIsMade(t *testing.T) {
 }
 
 func TestAnIterationTouchesAFewRecordsHoweverManyWereBefore(t *testing.T) {
+	seed.SkipIfShort(t)
 	w := newTwin(t)
 	w.restoreEvery = 1 << 40
 	w.define(`{"name":"loop","version":1,"schemaVersion":2,"tasks":[
@@ -221,6 +225,7 @@ func TestEndOfAWideExecutionIsAtOnceAndItsSweepBounded(t *testing.T) {
 }
 
 func TestEndOfAThousandChildrenIsBoundedAndComplete(t *testing.T) {
+	seed.SkipIfShort(t)
 	w := newTwin(t)
 	w.restoreEvery = 1 << 40
 	w.define(`{"name":"kid","version":1,"schemaVersion":2,"tasks":[{"name":"a","taskReferenceName":"t","type":"SIMPLE"}]}`, wide(1000, wideChild))
@@ -304,6 +309,7 @@ func TestAStormOfTimersIsSpreadOverEntries(t *testing.T) {
 }
 
 func TestStartsAreRefusedWhileTheAgendaIsLong(t *testing.T) {
+	seed.SkipIfShort(t)
 	w := newTwin(t)
 	w.define(twoSteps)
 	s := w.a
@@ -319,6 +325,7 @@ func TestStartsAreRefusedWhileTheAgendaIsLong(t *testing.T) {
 }
 
 func TestOutputsOfReportsStayWithinABound(t *testing.T) {
+	seed.SkipIfShort(t)
 	w := newTwin(t)
 	w.restoreEvery = 1 << 40
 	w.define(twoSteps)

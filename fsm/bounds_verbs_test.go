@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // verbAtOnce gives a command alone and wants the verb to show at once, the entry and
@@ -131,6 +133,7 @@ func TestAnUpgradeOfAWideExecutionIsBounded(t *testing.T) {
 }
 
 func TestVerbsOnATreeAreBoundedAndLeaveNothingBehind(t *testing.T) {
+	seed.SkipIfShort(t)
 	width := envInt(t, "PAWL_WIDTH", 600)
 	w := newTwin(t)
 	w.restoreEvery = 1 << 40

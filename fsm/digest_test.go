@@ -5,11 +5,14 @@ import (
 	"iter"
 	"slices"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // TestAnEntryHashesNoPayloadAnew completes one task of forks of two widths. The input of
 // the execution, and of the fork, holds the whole list.
 func TestAnEntryHashesNoPayloadAnew(t *testing.T) {
+	seed.SkipIfShort(t)
 	hashed := func(width int) uint64 {
 		s := New(1)
 		index, now := uint64(1), Millis(1000)

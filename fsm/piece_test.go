@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // ofBytes is a payload of so many bytes, with p at its end.
@@ -28,6 +30,7 @@ func (w *twin) send(c *Command) (r Result) {
 }
 
 func TestLargestOutputIsReadLeavesAndComesBack(t *testing.T) {
+	seed.SkipIfShort(t)
 	w, o := leavers(t)
 	w.define(`{"name":"w","version":1,"schemaVersion":2,"tasks":[{"name":"a","taskReferenceName":"a","type":"SIMPLE"},
 	 {"name":"b","taskReferenceName":"b","type":"SIMPLE","inputParameters":{"l":["${a.output.p}","${a.output.p}","${a.output.p}"]}}]}`)

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // sized is a machine with one large execution: a dynamic fork of tasks, or of children
@@ -319,12 +321,14 @@ var sizedVerbs = map[string]func(z *sized){
 }
 
 func TestVerbsOnVeryManyOpenTasks(t *testing.T) {
+	seed.SkipIfShort(t)
 	for name, verbs := range sizedVerbs {
 		t.Run(name, func(t *testing.T) { verbs(newSized(t, false)) })
 	}
 }
 
 func TestVerbsOnVeryManyChildren(t *testing.T) {
+	seed.SkipIfShort(t)
 	for name, verbs := range sizedVerbs {
 		t.Run(name, func(t *testing.T) { verbs(newSized(t, true)) })
 	}

@@ -4,9 +4,11 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func TestTallyTakesCountersWhereItCanAndElseHasABudget(t *testing.T) {
+	seed.SkipIfShort(t)
 	const all, each = 50_100, 100
 	m := fsm.New(1)
 	source := []byte(`{"name":"f","version":1,"tasks":[{"name":"a","taskReferenceName":"a","type":"SIMPLE"}]}`)

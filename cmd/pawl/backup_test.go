@@ -12,11 +12,13 @@ import (
 	"github.com/pawlhq/pawl/builtin/servertest"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // TestANewClusterGoesOnWithABackup takes a backup while a worker has a task, and founds three nodes
 // with it. Their worker gets the task again, and the old one is refused.
 func TestANewClusterGoesOnWithABackup(t *testing.T) {
+	seed.SkipIfShort(t)
 	_, old := startDev(t)
 	at := []string{"PAWL_ADDR=" + old[0], "PAWL_OUTPUT=json"}
 	must := func(env []string, args ...string) string {
@@ -86,6 +88,7 @@ func TestANewClusterGoesOnWithABackup(t *testing.T) {
 // TestANewClusterGoesOnFromAPlaceForBackups is the drill: three servers keep backups in a store that
 // speaks S3, and are killed together while a worker has a task. What they had is compared by digest.
 func TestANewClusterGoesOnFromAPlaceForBackups(t *testing.T) {
+	seed.SkipIfShort(t)
 	addrs, err := ports.Free(1)
 	if err != nil {
 		t.Fatal(err)

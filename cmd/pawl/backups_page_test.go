@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // TestPageOfBackupsRuns types each block of docs/backups.md into a shell. One that fails is typed
 // again for a while, as a reader does who is quicker than the servers.
 func TestPageOfBackupsRuns(t *testing.T) {
+	seed.SkipIfShort(t)
 	page, err := os.ReadFile("../../docs/backups.md")
 	if err != nil {
 		t.Fatal(err)

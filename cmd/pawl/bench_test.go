@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/jepsen/load"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // How large the figures are is up to the machine.
 func TestBenchTakesItsFigures(t *testing.T) {
+	seed.SkipIfShort(t)
 	got := runWithin(t, 5*time.Minute, nil, "", "bench", "-o", "json", "--nodes", "1", "--profile", "lan", "--seconds", "1",
 		"--size", "50", "--soak", "1s", "--kills", "0", "--waiting", "0", "--timers", "0", "--flood=false")
 	var f load.Figures

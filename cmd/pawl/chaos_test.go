@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/jepsen/chaos"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // chaosLimit bounds a run of some seconds: its servers start, and everything is read back.
 const chaosLimit = 3 * time.Minute
 
 func TestChaosBreaksACutAndAKilledNodeAndReports(t *testing.T) {
+	seed.SkipIfShort(t)
 	dir := filepath.Join(t.TempDir(), "report")
 	r := runWithin(t, chaosLimit, nil, "", "chaos", "run", "--duration", "8s", "--nemesis", "kill,cut", "--seed", "3", "--report", dir, "-o", "json")
 	if r.code != 0 {
@@ -49,6 +51,7 @@ func TestChaosBreaksACutAndAKilledNodeAndReports(t *testing.T) {
 }
 
 func TestChaosRunsAWorkflowOfOnesOwn(t *testing.T) {
+	seed.SkipIfShort(t)
 	dir := t.TempDir()
 	flow := filepath.Join(dir, "flow.yaml")
 	if err := os.WriteFile(flow, []byte("name: mine\nversion: 1\nownerEmail: me@example.com\nschemaVersion: 2\ntasks:\n- {name: step, taskReferenceName: step, type: SIMPLE}\n"), 0o600); err != nil {

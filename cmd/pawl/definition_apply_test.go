@@ -17,6 +17,7 @@ const everything = `
 `
 
 func TestApplyRegistersEachKindBeforeWhatNeedsIt(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
 	out := s.want(0, "definition", "apply", write(t, "all.yaml", everything)).out

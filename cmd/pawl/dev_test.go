@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -74,6 +75,7 @@ func startsSeen(t *testing.T, addr string) (starts float64, timed bool) {
 }
 
 func TestKilledLeaderComesBackWhileTheFirstAddressAnswers(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t, "--profile", "lan")
 	s, first := shell{t, []string{"PAWL_ADDR=" + addrs[0]}}, addrs[0]
@@ -122,6 +124,7 @@ func TestKilledLeaderComesBackWhileTheFirstAddressAnswers(t *testing.T) {
 }
 
 func TestExampleFailsIsRepairedAndGoesOnAfterARestart(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	args := []string{"--example", "--nodes", "1", "--data", t.TempDir()}
 	dev, addrs := startDev(t, args...)

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 var quickStarts = flag.String("quickstarts", "go", "the quick starts to run, separated by spaces; make quickstarts installs what the others need")
@@ -20,18 +22,21 @@ var quickStarts = flag.String("quickstarts", "go", "the quick starts to run, sep
 const clone = "../.."
 
 func TestQuickStartsRun(t *testing.T) {
+	seed.SkipIfShort(t)
 	for name := range strings.FieldsSeq(*quickStarts) {
 		t.Run(name, func(t *testing.T) { typePage(t, "quickstart/"+name, "examples/quickstart/"+name) })
 	}
 }
 
 func TestExamplesRun(t *testing.T) {
+	seed.SkipIfShort(t)
 	for _, name := range pagesIn(t, "examples") {
 		t.Run(name, func(t *testing.T) { typePage(t, "examples/"+name, "examples/"+name) })
 	}
 }
 
 func TestPagesRunInATerminal(t *testing.T) {
+	seed.SkipIfShort(t)
 	for _, name := range []string{"first-hour", "workflow-language", "search", "events", "schedules", "workers", "testing", "errors"} {
 		t.Run(name, func(t *testing.T) { typePage(t, name, "") })
 	}

@@ -8,6 +8,7 @@ import (
 )
 
 func TestVerbsAreTriedDryAndTracedWithTheirReasons(t *testing.T) {
+	t.Parallel()
 	addr := sdktest.Start(t, 1).Address(0)
 	s := shell{t, []string{"PAWL_ADDR=" + addr}}
 	s.want(0, "definition", "apply", write(t, "a.json", threeSteps("house")))

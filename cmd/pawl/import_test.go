@@ -82,6 +82,7 @@ func planOf(t *testing.T, r ran) (lines string, p importPlan) {
 }
 
 func TestImportTakesWhatConductorServersAnswer(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ","), "PAWL_OUTPUT=json", "CONDUCTOR_AUTH_KEY=key", "CONDUCTOR_AUTH_SECRET=secret",
 		"CONDUCTOR_SERVER_URL=" + playback(t, recorded)}}
@@ -128,6 +129,7 @@ SCHEDULE asleep 0 new is paused there too; its priority acts here
 }
 
 func TestImportFromAnotherClusterTakesAllAndThenNothing(t *testing.T) {
+	t.Parallel()
 	_, from := startDev(t, "--nodes", "1")
 	_, to := startDev(t, "--nodes", "1")
 	old, s := shell{t, []string{"PAWL_ADDR=" + from[0]}}, shell{t, []string{"PAWL_ADDR=" + to[0], "PAWL_OUTPUT=json"}}
@@ -149,6 +151,7 @@ func TestImportFromAnotherClusterTakesAllAndThenNothing(t *testing.T) {
 }
 
 func TestImportSaysWhyItCannotRead(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	closed := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<html>") }))
 	t.Cleanup(closed.Close)

@@ -12,11 +12,13 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // TestPageOfMembersRuns types each block of docs/members.md into a shell, beside three nodes that have
 // the addresses of the page here. Before a block comes what the page says has happened.
 func TestPageOfMembersRuns(t *testing.T) {
+	seed.SkipIfShort(t)
 	page, err := os.ReadFile("../../docs/members.md")
 	if err != nil {
 		t.Fatal(err)

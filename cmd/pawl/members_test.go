@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // While a client starts executions, one node becomes three, the first machine is lost with its disk
 // and replaced, and then another one dies.
 func TestClusterGrowsAndALostMachineIsReplacedUnderLoad(t *testing.T) {
+	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
 	f, err := fleet.New(t.TempDir(), 3, "fast")

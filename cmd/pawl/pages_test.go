@@ -15,12 +15,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
 var rewrite = flag.Bool("rewrite", false, "put what the program prints into the pages of docs")
 
 func TestPagesShowWhatHappens(t *testing.T) {
+	seed.SkipIfShort(t)
 	pages, err := filepath.Glob("../../docs/tasks/*.md")
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("%d pages, %v", len(pages), err)

@@ -22,6 +22,7 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/judge"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -33,6 +34,7 @@ const testLimit = 3 * time.Minute
 // startFleet runs n servers until the test ends.
 func startFleet(t *testing.T, n int) (*fleet.Fleet, context.Context) {
 	t.Helper()
+	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	t.Cleanup(cancel)
 	f, err := fleet.New(t.TempDir(), n, "fast")
@@ -122,6 +124,7 @@ func up(t *testing.T, ctx context.Context, f *fleet.Fleet, ps ...*fleet.Node) {
 }
 
 func TestDemoLosesNothingWhileLeadersAreKilled(t *testing.T) {
+	seed.SkipIfShort(t)
 	r := run(t, nil, "", "demo", "--executions", "40", "--kills", "2", "--seed", "7", "-o", "json")
 	if r.code != 0 {
 		t.Fatalf("exit code %d\n%s%s", r.code, r.out, r.errs)
@@ -139,6 +142,7 @@ func TestDemoLosesNothingWhileLeadersAreKilled(t *testing.T) {
 }
 
 func TestDemoThatIsKeptStaysUp(t *testing.T) {
+	seed.SkipIfShort(t)
 	r := run(t, nil, "", "demo", "--executions", "2", "--kills", "0", "--keep")
 	_, rest, found := strings.Cut(r.errs, "PAWL_ADDR=")
 	addrs, rest, _ := strings.Cut(rest, ", data and logs in ")
@@ -322,6 +326,7 @@ func flipMiddle(t *testing.T, name string) {
 }
 
 func TestNodesThatKnowOneOtherEachFindAllByGossip(t *testing.T) {
+	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
 	f, err := fleet.New(t.TempDir(), 3, "fast")

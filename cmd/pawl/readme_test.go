@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // blocks gives the fenced blocks of a page by what stands behind their fence.
@@ -20,6 +22,7 @@ func blocks(page string) map[string][]string {
 }
 
 func TestTourOfTheReadmeRuns(t *testing.T) {
+	seed.SkipIfShort(t)
 	page, err := os.ReadFile("../../README.md")
 	if err != nil {
 		t.Fatal(err)

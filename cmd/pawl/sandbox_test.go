@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -58,6 +59,7 @@ func lead(t *testing.T, addr string) {
 }
 
 func TestSandboxKillsAndStartsNodesForItsCommand(t *testing.T) {
+	seed.SkipIfShort(t)
 	c := exec.CommandContext(t.Context(), program(t), "sandbox", "sh", "-c",
 		`echo "$PAWL_FAULTS $CONDUCTOR_SERVER_URL $PAWL_ADDR"; read code; exit $code`)
 	var errs strings.Builder

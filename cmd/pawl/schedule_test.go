@@ -6,6 +6,7 @@ import (
 )
 
 func TestScheduleIsSteeredFromTheCommandLine(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
 	s.want(0, "definition", "apply", write(t, "a.json", "["+oneStep("tidy", "1", "paint")+`,{"name":"paint","retryCount":0}]`))

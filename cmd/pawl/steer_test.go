@@ -63,6 +63,7 @@ func (s shell) steer(status, verb, id string, more ...string) string {
 }
 
 func TestEachVerbSteersOneExecution(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ","), "PAWL_OUTPUT=json"}}
 	s.want(0, "definition", "apply", write(t, "a.json", "["+threeSteps("house")+`,{"name":"paint","retryCount":0}]`))
@@ -118,6 +119,7 @@ func TestEachVerbSteersOneExecution(t *testing.T) {
 }
 
 func TestVerbsOnManyExecutionsTellWhatBecameOfEach(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ","), "PAWL_OUTPUT=json"}}
 	s.want(0, "definition", "apply", write(t, "a.json", "["+threeSteps("house")+`,{"name":"paint","retryCount":0,"concurrentExecLimit":2,"rateLimitPerFrequency":5,"rateLimitFrequencyInSeconds":60}]`))
@@ -173,6 +175,7 @@ func TestVerbsOnManyExecutionsTellWhatBecameOfEach(t *testing.T) {
 }
 
 func TestAVerbReachesAllThatAQuerySelects(t *testing.T) {
+	t.Parallel()
 	const many = maxIDs + 100
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
@@ -197,6 +200,7 @@ func TestAVerbReachesAllThatAQuerySelects(t *testing.T) {
 }
 
 func TestTheEndOfATreeIsNoFailure(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
 	s.want(0, "definition", "apply", write(t, "a.json", "["+threeSteps("house")+","+threeSteps("repair")+`,{"name":"street","version":1,"schemaVersion":2,"failureWorkflow":"repair",
@@ -211,6 +215,7 @@ func TestTheEndOfATreeIsNoFailure(t *testing.T) {
 }
 
 func TestWatchTellsAnExecutionToItsEnd(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t)
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
 	s.want(0, "definition", "apply", write(t, "a.json", "["+threeSteps("house")+`,{"name":"paint","retryCount":0}]`))
@@ -262,6 +267,7 @@ func TestWatchTellsAnExecutionToItsEnd(t *testing.T) {
 }
 
 func TestStartWaitsForNamedTasks(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
 	s.want(0, "definition", "apply", write(t, "a.json", `{"name":"pause","version":1,"schemaVersion":2,"tasks":[
@@ -279,6 +285,7 @@ func TestStartWaitsForNamedTasks(t *testing.T) {
 }
 
 func TestDefinitionTestGoesAsFarAsTheMocks(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
 	file := write(t, "a.json", "["+threeSteps("house")+`,{"name":"paint","retryCount":1,"retryDelaySeconds":3600}]`)

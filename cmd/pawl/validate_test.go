@@ -9,6 +9,7 @@ import (
 )
 
 func TestValidateTellsFilesByTheirShapeAndCountsThem(t *testing.T) {
+	t.Parallel()
 	s := shell{t: t}
 	noop := `{"name":"n","taskReferenceName":"n","type":"NOOP"}`
 	good := []string{
@@ -69,6 +70,7 @@ func TestValidateTellsFilesByTheirShapeAndCountsThem(t *testing.T) {
 }
 
 func TestValidatePrintsOneObject(t *testing.T) {
+	t.Parallel()
 	s := shell{t: t}
 	good, bad := write(t, "good.json", `{"name":"a"}`), write(t, "bad.json", `{"name":"b","retryCount":-1}`)
 	want := `{"accepted":1,"rejected":1,"files":[{"file":"` + good + `","ok":true,"problems":[]},` +
@@ -79,6 +81,7 @@ func TestValidatePrintsOneObject(t *testing.T) {
 }
 
 func TestValidateParsesScriptsWithTheirEngines(t *testing.T) {
+	t.Parallel()
 	s := shell{t: t}
 	step := func(ref, typ, more string) string {
 		return `{"name":"` + ref + `","taskReferenceName":"` + ref + `","type":"` + typ + `",` + more + `}`
@@ -117,6 +120,7 @@ func TestValidateParsesScriptsWithTheirEngines(t *testing.T) {
 }
 
 func TestApplyTakesYAML(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ","), "PAWL_OUTPUT=json"}}
 	s.want(0, "definition", "apply", write(t, "w.yaml", "name: w\ntasks:\n  - {name: n, taskReferenceName: n, type: NOOP}\n---\nname: a\nretryCount: 0\n"))
@@ -130,6 +134,7 @@ func TestApplyTakesYAML(t *testing.T) {
 }
 
 func TestValidateSaysWhatWasMeant(t *testing.T) {
+	t.Parallel()
 	s := shell{t: t}
 	for typ, want := range map[string]string{
 		"wait": "WAIT", "SWTCH": "SWITCH", "SIMPLE.": "SIMPLE", "Fork-Join": "FORK_JOIN", "subWorkflow": "SUB_WORKFLOW", "HTTPS": "HTTP",

@@ -72,6 +72,7 @@ func field(t *testing.T, text, name string) string {
 }
 
 func TestVerbsCarryAnExecutionFromStartToEnd(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ","), "PAWL_OUTPUT=json"}}
 	s.want(0, "definition", "apply", write(t, "a.json", "["+oneStep("byhand", "1", "paint")+`,{"name":"paint","retryCount":0}]`))
@@ -202,6 +203,7 @@ func (s shell) integrations() {
 }
 
 func TestWorkerRunsACommandAndStartWaitsForTheEnd(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t)
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
 	s.want(0, "definition", "apply", write(t, "a.json", "["+oneStep("good", "1", "echo")+","+oneStep("bad", "1", "broken")+`,{"name":"broken","retryCount":0}]`))
@@ -227,6 +229,7 @@ func TestWorkerRunsACommandAndStartWaitsForTheEnd(t *testing.T) {
 }
 
 func TestMistakesAreNamedAndNothingIsHalfDone(t *testing.T) {
+	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
 	s.want(0, "definition", "apply", write(t, "there.json", oneStep("there", "1", "t")))

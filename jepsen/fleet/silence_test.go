@@ -316,6 +316,7 @@ var troubles = []trouble{
 }
 
 func TestClientsAndWorkersLeaveANodeThatDoesNotServe(t *testing.T) {
+	seed.SkipIfShort(t)
 	list := slices.Clone(troubles)
 	if !*everyFault {
 		// The first two are what a failing network and a stalled machine do most.

@@ -34,6 +34,15 @@ func Runs(t testing.TB, n uint64) uint64 {
 	return number(t, "PAWL_RUNS", n, "a number")
 }
 
+// SkipIfShort skips a long test under -short, which "make quick" sets. CI runs the packages in
+// the Makefile's CONCURRENT list with -short, so a test there must also match LONG.
+func SkipIfShort(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("long test; run it without -short")
+	}
+}
+
 func number(t testing.TB, name string, otherwise uint64, want string) uint64 {
 	t.Helper()
 	text := os.Getenv(name)

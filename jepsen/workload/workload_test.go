@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/jepsen/judge"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
 // TestEveryPromiseHoldsWhileTheLeaderDies runs all workloads on real nodes. Each judge has to
 // have seen something, to find nothing wrong, and to find the lie that it is told.
 func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
+	seed.SkipIfShort(t)
 	c := sdktest.Start(t, 3)
 	r := &Run{Addresses: []string{c.Address(0), c.Address(1), c.Address(2)}, Kinds: Kinds(), Seed: 1,
 		Own: &Own{Name: "mine", Clients: 1, Input: json.RawMessage(`{"n":1}`), Documents: []string{
