@@ -1,4 +1,4 @@
-# Targets that need only Go: help demo dev test race chaos sim planted upgrade bench fuzz lint generate soak.
+# Targets that need only Go: help demo dev quick test race chaos sim planted upgrade bench fuzz lint generate soak.
 # The conductor targets run Conductor's published SDKs and download them; each says what else it
 # needs. PAWL_OUTAGE_SECONDS=60 makes the outage that workers have to outlive a minute long.
 GO ?= go
@@ -35,7 +35,7 @@ dist: ## archives for Linux, macOS and Windows in dist/; VERSION=1.2.3 names the
 # makes tests take several times as long. What is long of itself is cut short under it, and so
 # runs once without: LONG names those tests. What goes on in transport/conductor and sdk/sdktest is
 # watched in transport and in cmd/pawl/server. CI has vetted all before, so tests are not vetted again.
-CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./transport ./transport/trial ./sdk ./cmd/pawl/server ./jepsen/nemesis
+CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./transport ./transport/trial ./sdk ./sdk/e2e ./cmd/pawl/server ./jepsen/nemesis
 LONG = Hour|EveryTaskFindsASlot|EveryPrefixOfTheTrace|ComesBackWithLess|CrashAnywhere|QuietTenMinutes|AwayForLong|GeneratedScripts
 
 test: ## all tests; RACE=1 has the race detector watch those of packages with goroutines
@@ -46,6 +46,14 @@ ifdef RACE
 else
 	$(GO) test ./...
 endif
+
+.PHONY: quick test-first
+quick: ## lint and short tests for the uncommitted change; SINCE=main adds commits, DEEP=1 tests all dependents
+	@. .ci/env && $(GO) run ./cmd/quick -go '$(GO)' -since '$(SINCE)' $(if $(DEEP),-deep)
+
+# The tests that CI runs first: they start no server. make test RACE=1 reuses their cached results.
+test-first:
+	$(GO) test -vet=off . ./charset ./cmd/quick ./docs/... ./fsm/... ./jepsen/model ./platform ./transport/document
 
 # Compiles what make test RACE=1 needs, and runs nothing.
 .PHONY: compile-tests

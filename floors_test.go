@@ -43,7 +43,7 @@ var floors = map[string][]string{
 	"scheduler":       {"fsm"},
 	"builtin/cron":    {"fsm/def"},
 	"builtin/web":     {"charset"},
-	"builtin/broker":  {"fsm", "fsm/def", "builtin/web"},
+	"builtin/broker":  {"fsm/def", "builtin/web"},
 	"builtin":         {"fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
 	"transport":       {"charset", "meter", "transport/document", "transport/conductor", "transport/trial", "fsm", "fsm/def", "proto/gen"},
 
@@ -55,6 +55,7 @@ var floors = map[string][]string{
 
 	"backup":       {"backup/store", "cluster", "cluster/disk", "cluster/history", "fsm", "fsm/types", "meter"},
 	"backup/store": {"cluster/disk"},
+	"cmd/quick":    nil,
 	"cmd/dist":     nil,
 	"platform":     nil,
 

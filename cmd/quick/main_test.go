@@ -1,0 +1,126 @@
+package main
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// newRepository commits a small module. In it, api imports fsm, fsm imports def, def imports
+// expr, and the tests of manual import docs.
+func newRepository(t *testing.T) repository {
+	t.Helper()
+	r := repository{dir: t.TempDir(), goCommand: "go", out: io.Discard}
+	for name, content := range map[string]string{
+		"go.mod":                "module m\n\ngo 1.26\n",
+		"root_test.go":          "package m\n",
+		"expr/expr.go":          "package expr\n\ntype Value int\n",
+		"def/def.go":            "package def\n\nimport \"m/expr\"\n\nvar Zero expr.Value\n",
+		"fsm/fsm.go":            "package fsm\n\nimport \"m/def\"\n\nvar Zero = def.Zero\n",
+		"fsm/testdata/a.txt":    "",
+		"api/api.go":            "package api\n\nimport \"m/fsm\"\n\nvar zero = fsm.Zero\n",
+		"api/export_test.go":    "package api\n\nvar Zero = zero\n",
+		"api/api_test.go":       "package api_test\n\nimport \"m/api\"\n\nvar _ = api.Zero + 1\n",
+		"docs/docs.go":          "package docs\n\nimport _ \"embed\"\n\n//go:embed page.md\nvar Page string\n",
+		"docs/page.md":          "",
+		"manual/manual_test.go": "package manual\n\nimport _ \"m/docs\"\n",
+	} {
+		write(t, r, name, content)
+	}
+	git(t, r, "init", "-q")
+	commit(t, r)
+	return r
+}
+
+func write(t *testing.T, r repository, name, content string) {
+	t.Helper()
+	file := filepath.Join(r.dir, name)
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func git(t *testing.T, r repository, args ...string) {
+	t.Helper()
+	if _, err := r.output("git", args...); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func commit(t *testing.T, r repository) {
+	t.Helper()
+	git(t, r, "add", ".")
+	git(t, r, "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false", "commit", "-qm", "change")
+}
+
+func TestPlanSelectsAffectedPackages(t *testing.T) {
+	t.Parallel()
+	g, err := newRepository(t).packages()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		file                  string
+		deep                  bool
+		lint, test, typeCheck string
+	}{
+		{"expr/expr.go", false, "./expr", ". ./def ./expr", "m/api m/def m/expr m/fsm"},
+		{"expr/expr.go", true, "./expr", ". ./api ./def ./expr ./fsm", "m/api m/def m/expr m/fsm"},
+		{"def/def.go", false, "./def", ". ./def", "m/api m/def m/fsm"},
+		{"fsm/fsm.go", false, "./fsm", ". ./fsm", "m/api m/fsm"},
+		{"expr/expr_test.go", true, "./expr", ". ./expr", "m/expr"},
+		{"fsm/testdata/a.txt", true, "", ". ./fsm", "m/fsm"},
+		{"fsm/testdata/a.go", true, "", ". ./fsm", "m/fsm"},
+		{"docs/page.md", false, "", ". ./docs ./manual", "m/docs m/manual"},
+		{"README.md", false, "", ".", "m"},
+		{"tools/other/module.go", false, "", ".", ""},
+		{"go.mod", false, "", ".", "m m/api m/def m/docs m/expr m/fsm m/manual"},
+	} {
+		p := newPlan(g, []string{c.file}, c.deep)
+		got := []string{strings.Join(p.lint, " "), strings.Join(p.test, " "), strings.Join(p.typeCheck, " ")}
+		if want := []string{c.lint, c.test, c.typeCheck}; !slices.Equal(got, want) {
+			t.Errorf("%s, deep %t: got %q, want %q", c.file, c.deep, got, want)
+		}
+	}
+}
+
+func TestChangedFilesIncludeUntrackedRenamedAndCommittedFiles(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	write(t, r, "docs/page.md", "committed")
+	commit(t, r)
+	write(t, r, "new file.txt", "")
+	git(t, r, "mv", "expr/expr.go", "def/expr.go")
+	for since, want := range map[string][]string{
+		"":       {"def/expr.go", "expr/expr.go", "new file.txt"},
+		"HEAD~1": {"def/expr.go", "docs/page.md", "expr/expr.go", "new file.txt"},
+	} {
+		if got, err := r.changedFiles(since); err != nil || !slices.Equal(got, want) {
+			t.Errorf("since %q: got %q, %v; want %q", since, got, err, want)
+		}
+	}
+	if _, err := r.changedFiles("nowhere"); err == nil || !strings.Contains(err.Error(), "SINCE=nowhere must name a commit") {
+		t.Errorf("got %v, want an error that names SINCE", err)
+	}
+}
+
+func TestCheckFindsFaultsInPackagesThatItDoesNotTest(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(repository){
+		"api_test.go:5":           func(r repository) { write(t, r, "expr/expr.go", "package expr\n\ntype Value string\n") },
+		"could not import m/expr": func(r repository) { git(t, r, "rm", "-rq", "expr") },
+		"gofmt -w expr/expr.go":   func(r repository) { write(t, r, "expr/expr.go", "package expr\ntype  Value int\n") },
+	} {
+		r := newRepository(t)
+		change(r)
+		if err := r.check("", false); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want an error with %q", err, want)
+		}
+	}
+}
