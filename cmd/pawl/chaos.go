@@ -93,7 +93,7 @@ when a fault was not seen at work, and 1 when it could not be done.`,
 	c.Flags().IntVar(&f.nodes, "nodes", f.nodes, "3 or 5 nodes")
 	c.Flags().DurationVar(&f.duration, "duration", f.duration, "how long the cluster is used and broken")
 	c.Flags().DurationVar(&f.patience, "patience", f.patience, "how long a client may wait while a majority of the nodes is whole")
-	c.Flags().DurationVar(&f.memory, "memory", 0, "how long executions stay in memory after their end, 1s to 24h; 0 for the usual")
+	c.Flags().DurationVar(&f.memory, "memory", 0, "how long executions stay in memory after their end, 1s to 24h; 0 for 1s with the history workload, else the usual")
 	c.Flags().StringSliceVar(&f.nemesis, "nemesis", f.nemesis, "what goes wrong, comma separated")
 	c.Flags().StringSliceVar(&f.workload, "workload", f.workload, "what clients do, comma separated, or none")
 	c.Flags().Uint32Var(&f.footprint, "footprint", usualFootprint(), "how many `MiB` of memory a node may take; 0 for any number")
@@ -207,6 +207,9 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 	if f.swarm {
 		random := rand.New(rand.NewPCG(f.seed, 1))
 		f.nemesis, f.workload = some(random, f.nemesis), some(random, f.workload)
+	}
+	if f.memory == 0 && slices.Contains(f.workload, workload.HistoryKind) {
+		f.memory = workload.ArchiveAfter
 	}
 	dir, err := os.MkdirTemp("", chaosFolder)
 	if err != nil {

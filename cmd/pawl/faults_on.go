@@ -21,6 +21,6 @@ func breakable(cfg server.Config, opts *server.Options) error {
 	if err != nil {
 		return err
 	}
-	opts.FS, opts.Wall = b.FS, b.Wall
+	opts.FS, opts.Wall, opts.ShortLog = b.FS, b.Wall, b.ShortLog
 	return nil
 }

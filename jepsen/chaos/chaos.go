@@ -134,12 +134,13 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	}
 	seen, unseen := context.WithCancel(ctx)
 	defer unseen()
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
-		r.watchLeaders(seen)
-	}()
-	part(func() error { return r.strike(ctx, load) })
+	var watching sync.WaitGroup
+	watching.Go(func() { r.watchLeaders(seen) })
+	healed := make(chan struct{})
+	part(func() error {
+		defer close(healed)
+		return r.strike(ctx, load)
+	})
 	if r.Orders != nil {
 		part(func() (err error) {
 			_, err = r.Orders.Judge(ctx)
@@ -148,7 +149,7 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 		})
 	}
 	if r.Clients != nil {
-		r.Clients.Addresses = r.Fleet.Addresses()
+		r.Clients.Addresses, r.Clients.Healed = r.Fleet.Addresses(), healed
 		part(func() (err error) {
 			e.Workloads, e.Own = r.Clients.Kinds, r.Clients.Own
 			e.History, err = r.Clients.Drive(ctx, load)
@@ -164,18 +165,21 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.checksHistory() {
+		e.History.Listings = append(e.History.Listings, r.listRestored(ctx))
+	}
 	r.weigh()
 	e.Memory, e.Footprint = r.memory, r.Footprint
 	e.Equal, err = equal(ctx, r.Fleet)
 	unseen()
-	<-watched
+	watching.Wait()
 	e.Leaders, e.Faults, e.Seconds = r.leaders, r.struck, time.Since(e.Began).Seconds()
 	return e, err
 }
 
 // start brings the fleet up behind its wires.
 func (r *Run) start(ctx context.Context) error {
-	if err := r.Fleet.Wire(r.Net); err != nil {
+	if err := errors.Join(r.prepare(r.Faults), r.Fleet.Wire(r.Net)); err != nil {
 		return err
 	}
 	if err := r.Fleet.Start(ctx); err != nil || r.Stay == 0 {
@@ -216,6 +220,9 @@ func (r *Run) strike(ctx, load context.Context) error {
 		}
 		r.weigh() // a process that is killed forgets it
 		b := r.draw(random, leader)
+		if b[0].loss && !r.awaitHistory(load) {
+			return ctx.Err()
+		}
 		var both sync.WaitGroup
 		failed := make(chan error, len(b))
 		for _, one := range b {
@@ -321,6 +328,13 @@ func (r *Run) hit(ctx context.Context, b blow) error {
 		f.Nodes, struck = []string{workersName}, []*fleet.Node{nil}
 	}
 	r.now.Store(strings.Join(f.Nodes, ", ") + " " + b.what)
+	if b.brief {
+		b.long = 0
+	}
+	before := 0
+	if b.count != nil {
+		before = b.count(struck[0])
+	}
 	var heal []func() error
 	for _, p := range struck {
 		h, err := b.begin(r, p)
@@ -339,6 +353,21 @@ func (r *Run) hit(ctx context.Context, b blow) error {
 		return err
 	}
 	f.Ended = time.Now().UnixMilli()
+	if err := b.awaitRecovery(ctx); err != nil {
+		return err
+	}
+	f.Back = time.Now().UnixMilli()
+	if b.count != nil {
+		f.Confirmed = b.count(struck[0]) != before
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.struck = append(r.struck, f)
+	return nil
+}
+
+// awaitRecovery waits until the nodes serve again after their fault.
+func (b blow) awaitRecovery(ctx context.Context) error {
 	back, cancel := context.WithTimeout(ctx, backWithin)
 	defer cancel()
 	for _, p := range b.nodes {
@@ -355,9 +384,5 @@ func (r *Run) hit(ctx context.Context, b blow) error {
 			return err
 		}
 	}
-	f.Back = time.Now().UnixMilli()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.struck = append(r.struck, f)
 	return nil
 }

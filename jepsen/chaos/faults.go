@@ -26,12 +26,18 @@ type kind struct {
 	worker bool
 	// order is what the server is told to have, for which it was built to be broken.
 	order string
+	// shortLog is set if the servers must compact their logs early, which also needs such a build.
+	shortLog bool
+	// brief is set if the fault takes effect at once, so that recovery begins without a wait.
+	brief bool
+	// count returns a number that changes when the node has had the fault. It replaces the probe.
+	count func(node *fleet.Node) int
 	// do begins the fault, and gives what ends it.
 	do func(r *Run, node *fleet.Node) (heal func() error, err error)
 }
 
 // kinds are all faults, in the order in which they are told.
-var kinds = slices.Concat(processes, losses, insides, wires)
+var kinds = slices.Concat(processes, losses, archiveFaults, insides, wires)
 
 var processes = []kind{
 	{name: "kill", what: "killed", many: true, do: func(_ *Run, p *fleet.Node) (func() error, error) {
@@ -107,6 +113,9 @@ var wires = []kind{
 	})},
 }
 
+// needsBuild reports whether the fault needs a program that was built with the tag "faults".
+func (k *kind) needsBuild() bool { return k.order != "" || k.shortLog }
+
 // begin begins the fault of one node, and gives what ends it.
 func (k *kind) begin(r *Run, p *fleet.Node) (heal func() error, err error) {
 	if k.order == "" {
@@ -179,7 +188,7 @@ func find(name string) *kind {
 func Kinds(inside bool) []string {
 	var names []string
 	for _, k := range kinds {
-		if inside || k.order == "" {
+		if inside || !k.needsBuild() {
 			names = append(names, k.name)
 		}
 	}
@@ -194,7 +203,7 @@ func About(inside bool) string {
 		if k.worker {
 			who = "workers are "
 		}
-		if inside || k.order == "" {
+		if inside || !k.needsBuild() {
 			fmt.Fprintf(&b, "  %-13s%s%s\n", k.name, who, k.what)
 		}
 	}

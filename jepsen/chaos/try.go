@@ -23,7 +23,7 @@ const tryFor = 2 * time.Second
 // Try starts the fleet, and lets one node have each fault. Workers are not there to be broken.
 // What needs servers that can be broken from inside is tried if they can.
 func (r *Run) Try(ctx context.Context, inside bool) (tried []Tried, err error) {
-	if err := r.Fleet.Wire(r.Net); err != nil {
+	if err := errors.Join(r.prepare(Kinds(inside)), r.Fleet.Wire(r.Net)); err != nil {
 		return nil, err
 	}
 	if err := r.Fleet.Start(ctx); err != nil {
@@ -43,13 +43,16 @@ func (r *Run) Try(ctx context.Context, inside bool) (tried []Tried, err error) {
 		if k.worker {
 			continue
 		}
-		if k.order != "" && !inside {
+		if k.needsBuild() && !inside {
 			out = append(out, Tried{Kind: k.name, Why: "the program has to be built with -tags faults"})
 			continue
 		}
 		leader, err := r.Fleet.Leader(ctx)
 		if err != nil {
 			return nil, err
+		}
+		if k.loss && !r.awaitHistory(ctx) {
+			return nil, ctx.Err()
 		}
 		x := Tried{Kind: k.name}
 		if err := r.hit(ctx, blow{kind: k, nodes: []*fleet.Node{leader}, leads: true, long: tryFor}); err != nil {

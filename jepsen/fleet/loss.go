@@ -28,7 +28,7 @@ func (f *Fleet) Replace(ctx context.Context, p *Node) error {
 // Grow lets nodes join that have nothing stored, and waits until they vote.
 func (f *Fleet) Grow(ctx context.Context, nodes ...*Node) error {
 	for _, p := range nodes {
-		if err := f.join(ctx, p); err != nil {
+		if err := f.join(ctx, p, p); err != nil {
 			return err
 		}
 	}
@@ -40,14 +40,14 @@ func (f *Fleet) Grow(ctx context.Context, nodes ...*Node) error {
 	return nil
 }
 
-// join starts a node that takes the place of the member at its address, if there is one.
-func (f *Fleet) join(ctx context.Context, p *Node) error {
+// join starts a node that takes the place of the member at the address of old, if there is one.
+func (f *Fleet) join(ctx context.Context, p, old *Node) error {
 	c, err := f.beside(ctx, p)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	id, err := memberAt(ctx, c, p)
+	id, err := memberAt(ctx, c, old)
 	if err != nil {
 		return err
 	}

@@ -23,6 +23,9 @@ type Op struct {
 	// Stale says that a read did not ask for the newest, but for AtLeast, or for anything.
 	Stale   bool   `json:"stale,omitempty"`
 	AtLeast string `json:"at_least,omitempty"`
+	// Node is the address that was called and Code the code of the error, in the history workload.
+	Node string `json:"node,omitempty"`
+	Code string `json:"code,omitempty"`
 }
 
 // doStart is the Do of all operations that start an execution.
@@ -43,6 +46,8 @@ type History struct {
 	Began int64        `json:"began"` // Unix milliseconds
 	Ops   []Op         `json:"ops"`
 	Seen  []judge.Seen `json:"seen"` // each execution that was started, by each node
+	// Listings are the final listings of the history workload.
+	Listings []Listing `json:"listings,omitempty"`
 	// Stall is the longest time for which the machine of the clients stood still, in
 	// milliseconds.
 	Stall int64 `json:"stall_ms"`
@@ -84,7 +89,7 @@ func (f *Finding) trace(ops ...Op) {
 
 // of gives the part of a history that belongs to a kind.
 func (h *History) of(name string) *History {
-	part := &History{Began: h.Began, Stall: h.Stall, Full: h.Full}
+	part := &History{Began: h.Began, Stall: h.Stall, Full: h.Full, Listings: h.Listings}
 	mine := map[string]bool{}
 	for _, o := range h.Ops {
 		if o.Kind == name {
@@ -136,10 +141,16 @@ func (h *History) Judge(kinds []string, own *Own) ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := []Finding{examine(h, "all", "What was started is there on every node, has ended, and has one end", kept, lose)}
+	var out []Finding
+	if len(chosen) != 1 || chosen[0].name != HistoryKind { // that workload deletes executions, and has its own ledger
+		out = append(out, examine(h, "all", "What was started is there on every node, has ended, and has one end", kept, lose))
+	}
 	for _, k := range chosen {
 		if k.judge != nil {
 			out = append(out, examine(h.of(k.name), k.name, k.promise, k.judge, k.lie))
+		}
+		for _, c := range k.checks {
+			out = append(out, examine(h.of(k.name), k.name, c.promise, c.judge, c.lie))
 		}
 	}
 	return out, nil
@@ -193,11 +204,14 @@ func lose(h *History) bool {
 
 // Patient says that the operation takes as long as it has to, or is for one node only.
 func (o *Op) Patient() bool {
+	if o.Kind == HistoryKind {
+		return o.Do != doTerminate // the others need archived history, or call a single node
+	}
 	return slices.Contains([]string{doEnd, doRead, doAppend, doClose, doGet, doFind}, o.Do)
 }
 
 // Call says that the operation was asked of the cluster as a whole. The others are notes for a judge,
 // and reads that a node answers by itself.
 func (o *Op) Call() bool {
-	return !o.Stale && !slices.Contains([]string{doEffect, doFound, doWait, doExpect, doKeyed}, o.Do)
+	return !o.Stale && !slices.Contains([]string{doEffect, doFound, doWait, doExpect, doKeyed, doAbandon}, o.Do)
 }

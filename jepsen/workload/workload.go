@@ -42,10 +42,19 @@ type kind struct {
 	// lie changes a history in which the promise held into one in which it did not, and
 	// reports whether it could.
 	lie func(h *History) bool
+	// checks replace promise, judge and lie in a kind that tests several promises.
+	checks []check
+}
+
+// check is a promise with its judge and lie, as in kind.
+type check struct {
+	promise string
+	judge   func(h *History) Finding
+	lie     func(h *History) bool
 }
 
 // kinds are all of them, in the order in which they are told.
-var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists}
+var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists, archived}
 
 // Kinds names all ways of use.
 func Kinds() []string {
@@ -71,10 +80,14 @@ type Run struct {
 	Kinds     []string // what is run, see Kinds
 	Own       *Own     // a workflow of the user's, if any
 	Seed      uint64
+	// Healed is closed when the last fault is over. If it is not nil, the final listings wait for it.
+	Healed <-chan struct{}
 
 	began   time.Time
 	numbers atomic.Int64 // for values that no other client writes
 	outside outside
+	// listings are written after all clients have stopped.
+	listings []Listing
 
 	mu   sync.Mutex
 	ops  []Op
@@ -87,6 +100,8 @@ type client struct {
 	run    *Run
 	kind   *kind
 	random *rand.Rand
+	index  int       // among the clients of its kind
+	owner  *keyOwner // in the history workload
 }
 
 // quiet keeps what clients tell of nodes that are down out of the log.
@@ -140,7 +155,7 @@ func (r *Run) Drive(ctx, load context.Context) (*History, error) {
 		return nil, err
 	}
 	r.mu.Lock()
-	h.Ops, h.Full = r.ops, r.full
+	h.Ops, h.Full, h.Listings = r.ops, r.full, r.listings
 	r.mu.Unlock()
 	return h, r.readBack(ctx, c, h)
 }
@@ -174,7 +189,7 @@ func (r *Run) clients(whole, load context.Context, c *pawl.Client, chosen []*kin
 	var all sync.WaitGroup
 	for i, k := range chosen {
 		for n := range k.clients {
-			one := &client{Client: c, run: r, kind: k, random: rand.New(rand.NewPCG(r.Seed, uint64(i*100+n)))}
+			one := &client{Client: c, run: r, kind: k, index: n, random: rand.New(rand.NewPCG(r.Seed, uint64(i*100+n)))}
 			all.Go(func() {
 				for load.Err() == nil {
 					if err := one.live(ctx); err != nil {
@@ -251,6 +266,22 @@ func definite(err error) bool {
 		detail, _ := m.(*apiv1.ErrorDetail)
 		return detail.GetDefinite()
 	})
+}
+
+// errorCode returns the API's code for an error, or an empty string if it has none.
+func errorCode(err error) string {
+	if told, ok := errors.AsType[*pawl.Error](err); ok {
+		return told.Code
+	}
+	if told, ok := errors.AsType[*connect.Error](err); ok {
+		for _, d := range told.Details() {
+			m, _ := d.Value() // fails for a detail of an unknown type
+			if detail, ok := m.(*apiv1.ErrorDetail); ok {
+				return detail.Code
+			}
+		}
+	}
+	return ""
 }
 
 // maxOps bounds what a run writes down: some hours of all kinds.

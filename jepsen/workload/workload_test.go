@@ -4,12 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"net/http"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/pawlhq/pawl/jepsen/judge"
 	"github.com/pawlhq/pawl/jepsen/seed"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -21,6 +24,10 @@ func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 	r := &Run{Addresses: []string{c.Address(0), c.Address(1), c.Address(2)}, Kinds: Kinds(), Seed: 1,
 		Own: &Own{Name: "mine", Clients: 1, Input: json.RawMessage(`{"n":1}`), Documents: []string{
 			`{"name":"mine","version":1,"ownerEmail":"me@example.com","schemaVersion":2,"tasks":[{"name":"n","taskReferenceName":"n","type":"SET_VARIABLE","inputParameters":{"n":"${workflow.input.n}"}}]}`}}}
+	retention := apiv1connect.NewRetentionServiceClient(http.DefaultClient, "http://"+c.Address(c.Leader()))
+	if _, err := retention.SetMemory(t.Context(), &apiv1.SetMemoryRequest{Seconds: int64(ArchiveAfter / time.Second)}); err != nil {
+		t.Fatal(err)
+	}
 	load, stop := context.WithTimeout(t.Context(), 5*time.Second)
 	defer stop()
 	go func() {
@@ -47,8 +54,8 @@ func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(found) != 1+len(kinds) {
-		t.Errorf("%d promises were judged, want %d", len(found), 1+len(kinds))
+	if want := len(kinds) + len(archiveChecks); len(found) != want {
+		t.Errorf("%d promises were judged, want %d", len(found), want)
 	}
 	for _, f := range found {
 		t.Logf("%s: %d checked, %s", f.Workload, f.Checked, f.Note)

@@ -44,6 +44,9 @@ type Options struct {
 	Version string
 	// Quick makes log files small, for nodes that live in memory or in a test.
 	Quick bool
+	// ShortLog makes the node take a snapshot and compact its log after a few entries, so that a peer
+	// that was down for seconds needs a snapshot. It is for tests.
+	ShortLog bool
 	// Evaluator starts a child that evaluates scripts: a program that calls
 	// builtin.ServeChild, and its arguments. This program with builtin.ChildArgument
 	// when empty.
@@ -69,6 +72,9 @@ const (
 
 // quickSegment is the size of a log file of a quick node: small enough to open at once.
 const quickSegment = 4 << 20
+
+// shortLogBytes is the size of a log file, and of the log between two snapshots, with Options.ShortLog.
+const shortLogBytes = 32 << 10
 
 // Node is one running node.
 type Node struct {
@@ -307,6 +313,9 @@ func clusterConfig(cfg Config, opts Options, ln net.Listener) cluster.Config {
 	}
 	if opts.Quick {
 		c.WALSegment = quickSegment
+	}
+	if opts.ShortLog {
+		c.WALSegment, c.SnapshotMin, c.SnapshotMax, c.WALKeep, c.TrailingLogs = shortLogBytes, shortLogBytes, shortLogBytes, 1, 1
 	}
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
 		c.JournalBytes = min(max(limit/16, leastJournal), mostJournal)

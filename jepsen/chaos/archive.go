@@ -1,0 +1,148 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/pawlhq/pawl/jepsen/breaker"
+	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/workload"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+)
+
+// archiveFaults leave a node without a part of its archived history.
+var archiveFaults = []kind{
+	{name: "snapshot", what: "down until the log is compacted, and returns by snapshot", loss: true, shortLog: true,
+		do: (*Run).missLog, count: (*fleet.Node).SnapshotsInstalled},
+	{name: "turnover", what: "replaced while it runs, and then every other node, without a pause", loss: true, brief: true,
+		do: func(r *Run, p *fleet.Node) (func() error, error) {
+			return mending(func(ctx context.Context) error { return r.Fleet.Turnover(ctx, p) }), nil
+		}, count: (*fleet.Node).PID},
+	{name: "corrupt", what: "restarted with flipped bits in its history files", loss: true, brief: true,
+		do: func(r *Run, p *fleet.Node) (func() error, error) { return r.spoilHistory(p, flipBits) }},
+	{name: "unlink", what: "restarted without its history files", loss: true, brief: true,
+		do: func(r *Run, p *fleet.Node) (func() error, error) { return r.spoilHistory(p, os.Remove) }},
+}
+
+const (
+	// historyPoll is the time between two checks of a node's log or history.
+	historyPoll = 100 * time.Millisecond
+	// compactWithin bounds the wait for log compaction. An idle cluster never compacts its log.
+	compactWithin = 20 * time.Second
+	// restoreWithin bounds the wait for the continuous backup and the start of the restored cluster.
+	restoreWithin = 45 * time.Second
+)
+
+// prepare configures the nodes for the faults and workloads of the run, before they are started.
+func (r *Run) prepare(faults []string) error {
+	if slices.ContainsFunc(faults, func(name string) bool { return find(name).shortLog }) {
+		r.Fleet.Set("--log-level", "info") // the level at which nodes log the snapshots that they receive
+		if err := breaker.ShortenLogs(r.Fleet.Dir); err != nil {
+			return err
+		}
+	}
+	if r.checksHistory() {
+		return r.Fleet.EnableBackup()
+	}
+	return nil
+}
+
+func (r *Run) checksHistory() bool {
+	return r.Clients != nil && slices.Contains(r.Clients.Kinds, workload.HistoryKind)
+}
+
+// missLog kills a node. It is restarted once the other nodes have deleted log entries that it lacks.
+func (r *Run) missLog(p *fleet.Node) (heal func() error, err error) {
+	p.Kill()
+	return func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), compactWithin)
+		defer cancel()
+		var missed uint64
+		if leader, err := r.Fleet.Leader(ctx); err == nil {
+			missed, _ = leader.Committed(ctx) // without it the node returns too early, and the fault counts as not seen
+		}
+		keepsEntry := func(o *fleet.Node) bool {
+			start, err := o.LogStart()
+			return o != p && (err != nil || start <= missed)
+		}
+		for slices.ContainsFunc(r.Fleet.Nodes, keepsEntry) && workload.Pause(ctx, historyPoll) == nil {
+		}
+		return p.Start()
+	}, nil
+}
+
+// spoilHistory kills a node and damages each of its history files. After the restart the node has to
+// read its whole history, so that no damage stays hidden when another node loses its copy.
+func (r *Run) spoilHistory(p *fleet.Node, spoil func(path string) error) (heal func() error, err error) {
+	p.Kill()
+	files, err := p.HistoryFiles()
+	for _, path := range files {
+		err = errors.Join(err, spoil(path))
+	}
+	return mending(func(ctx context.Context) error {
+		if err := r.Fleet.Start(ctx, p); err != nil {
+			return err
+		}
+		node := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+p.Client)
+		for req := (&apiv1.ListExecutionsRequest{Limit: 5000}); ; {
+			res, err := node.List(ctx, req)
+			switch {
+			case err == nil && res.Next == "":
+				return nil
+			case err == nil:
+				req.Cursor = res.Next
+			case workload.Pause(ctx, historyPoll) != nil:
+				return err
+			}
+		}
+	}), err
+}
+
+// flips is the number of bits that flipBits changes in a file.
+const flips = 8
+
+// flipBits flips random bits of a file, in bytes that are not zero: most of a small file is unused.
+func flipBits(path string) error {
+	data, err := os.ReadFile(path)
+	if err != nil || !slices.ContainsFunc(data, func(b byte) bool { return b != 0 }) {
+		return err
+	}
+	for flipped := 0; flipped < flips; {
+		if at := rand.IntN(len(data)); data[at] != 0 {
+			data[at] ^= 1 << rand.IntN(8)
+			flipped++
+		}
+	}
+	return os.WriteFile(path, data, 0o600)
+}
+
+// awaitHistory waits until every node has its complete history, so that the next fault cannot destroy
+// the last copy. It returns false if ctx ends first.
+func (r *Run) awaitHistory(ctx context.Context) bool {
+	for slices.ContainsFunc(r.Fleet.Nodes, func(p *fleet.Node) bool { return !p.HasHistory(ctx) }) {
+		if workload.Pause(ctx, historyPoll) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// listRestored restores a cluster from the continuous backup, and lists its history.
+func (r *Run) listRestored(ctx context.Context) workload.Listing {
+	const source = "the restored cluster"
+	r.now.Store("restoring the backup")
+	restoring, cancel := context.WithTimeout(ctx, restoreWithin)
+	defer cancel()
+	p, err := r.Fleet.Restore(restoring)
+	if err != nil {
+		return workload.Listing{Source: source, Error: err.Error()}
+	}
+	defer p.Kill()
+	return workload.ListHistory(ctx, source, p.Client)
+}
