@@ -62,7 +62,7 @@ func (p *Parts) openHistory(v fsm.View) error {
 	if p.cfg.Dir != "" {
 		dir = filepath.Join(p.cfg.Dir, historyFolder)
 	}
-	s, err := history.Open(history.Options{Dir: dir, Log: p.deps.Log, Guard: p.Guard})
+	s, err := history.Open(history.Options{Dir: dir, FS: p.cfg.FS, Log: p.deps.Log, Guard: p.Guard})
 	if err != nil {
 		return err
 	}

@@ -6,5 +6,7 @@
 // short writes, syncs that lie, flipped bits, a full disk, and the loss of
 // whatever was not synced when the power goes.
 //
+// Files that a library opens by path are covered by Direct.
+//
 // Paths are slash-separated and relative to one folder; they never leave it.
 package disk

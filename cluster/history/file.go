@@ -51,6 +51,7 @@ type file struct {
 	path  string
 	first uint64 // it has no block that begins before
 	guard *guard.Guard
+	dir   *disk.Direct // nil for a temporary or read-only file
 
 	// By Store.mu:
 	number int          // of executions written to it
@@ -68,20 +69,39 @@ type row struct {
 
 func key(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
 
-// openFile opens or makes a file. What is written to one that does not last is not synced.
-func openFile(path string, first uint64, lasting bool, g *guard.Guard) (*file, error) {
-	return openBy(os.OpenFile, path, first, lasting, g)
+// openFile opens or creates a file in the directory of the store.
+func (s *Store) openFile(path string, first uint64) (*file, error) {
+	return openBy(os.OpenFile, path, first, s.direct, s.guard)
 }
 
-func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, first uint64, lasting bool, g *guard.Guard) (f *file, err error) {
+// createFile creates a file and makes its name durable. A disk error or a hang stops the node.
+func (s *Store) createFile(first uint64) (f *file, err error) {
+	path, err := fileName(s.dir, first)
+	if err != nil {
+		return nil, err
+	}
+	err = s.guard.Do(guard.OpArchive, func() (err error) {
+		if f, err = s.openFile(path, first); err != nil {
+			return err
+		}
+		return s.direct.Sync()
+	})
+	if err != nil && f != nil {
+		return nil, errors.Join(err, f.close())
+	}
+	return f, err
+}
+
+// openBy opens or creates a file. A file without a directory is temporary and is never synced.
+func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, first uint64, dir *disk.Direct, g *guard.Guard) (f *file, err error) {
 	mapped := 0
 	if platform.MapsBeyondEnd {
 		mapped = fileMapped
 	}
-	f = &file{path: path, first: first, guard: g}
+	f = &file{path: path, first: first, guard: g, dir: dir}
 	defer f.rescue(&err, debug.SetPanicOnFault(true))
 	f.db, err = bbolt.Open(path, disk.FilePerm, &bbolt.Options{
-		Timeout: lockWait, FreelistType: bbolt.FreelistMapType, OpenFile: open, InitialMmapSize: mapped, NoSync: !lasting, NoGrowSync: !lasting,
+		Timeout: lockWait, FreelistType: bbolt.FreelistMapType, OpenFile: open, InitialMmapSize: mapped, NoSync: dir == nil, NoGrowSync: dir == nil,
 	})
 	if err != nil {
 		return nil, f.damage(err)
@@ -91,7 +111,7 @@ func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, 
 	if whole { // so a start on a full disk writes nothing
 		return f, nil
 	}
-	err = f.db.Update(func(tx *bbolt.Tx) error {
+	err = f.change(func(tx *bbolt.Tx) error {
 		for _, name := range [][]byte{headRows, termRows, blockRows, backRows, goneRows, damagedRows} {
 			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 				return err
@@ -100,14 +120,14 @@ func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, 
 		return nil
 	})
 	if err != nil {
-		return nil, errors.Join(f.damage(err), f.db.Close())
+		return nil, errors.Join(err, f.db.Close())
 	}
 	return f, nil
 }
 
 // lookAtFile opens a file that stays as it is.
-func lookAtFile(path string, first uint64, _ bool, g *guard.Guard) (f *file, err error) {
-	f = &file{path: path, first: first, guard: g}
+func (s *Store) lookAtFile(path string, first uint64) (f *file, err error) {
+	f = &file{path: path, first: first, guard: s.guard}
 	defer f.rescue(&err, debug.SetPanicOnFault(true))
 	f.db, err = bbolt.Open(path, disk.FilePerm, &bbolt.Options{Timeout: lockWait, ReadOnly: true})
 	return f, f.damage(err)
@@ -122,7 +142,7 @@ func openTemporary(first uint64, g *guard.Guard) (*file, error) {
 	if err := temp.Close(); err != nil {
 		return nil, errors.Join(err, os.Remove(temp.Name()))
 	}
-	return openBy(platform.OpenTemporary, temp.Name(), first, false, g)
+	return openBy(platform.OpenTemporary, temp.Name(), first, nil, g)
 }
 
 // rescue turns a panic into damage: bbolt maps the file and follows what its pages say, so a bad
@@ -179,8 +199,11 @@ func (f *file) update(do func(*bbolt.Tx) error) error {
 
 func (f *file) change(do func(*bbolt.Tx) error) (err error) {
 	defer f.rescue(&err, debug.SetPanicOnFault(true))
-	return f.damage(f.db.Update(do))
+	return f.damage(f.dir.Write(f.path, !f.db.NoSync, func() error { return f.db.Update(do) }))
 }
+
+// sync makes the transactions durable that were committed with NoSync.
+func (f *file) sync() error { return f.dir.Write(f.path, true, f.db.Sync) }
 
 // put writes a block within a transaction.
 func (r *row) put(tx *bbolt.Tx) error {
@@ -259,12 +282,4 @@ func firstOf(name string) (first uint64, ok bool) {
 	}
 	_, err := fmt.Sscanf(name, "%016x-", &first)
 	return first, err == nil
-}
-
-func syncFolder(dir string) error {
-	folder, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(folder.Sync(), folder.Close())
 }

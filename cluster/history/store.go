@@ -26,6 +26,8 @@ type Options struct {
 	// Dir is its folder, made when it is missing. Without one the store is in files that are
 	// gone with the process, made once something is kept.
 	Dir string
+	// FS is the parent directory of Dir, and may be nil. If it injects faults, they also apply to Dir.
+	FS  disk.FS
 	Log *slog.Logger // nil: silent
 	// Guard watches the disk, and ends the node if it fails; nil leaves that to the caller.
 	Guard *guard.Guard
@@ -40,6 +42,7 @@ type Options struct {
 // Skip belong to the one who applies the log.
 type Store struct {
 	dir    string
+	direct *disk.Direct // of dir; nil if the store is temporary or read-only
 	log    *slog.Logger
 	guard  *guard.Guard
 	looks  bool // it was opened to read only
@@ -99,7 +102,7 @@ func Open(o Options) (*Store, error) {
 	}
 	through := uint64(0)
 	if s.dir != "" {
-		if err := s.load(); err != nil {
+		if err := s.load(o.FS); err != nil {
 			return nil, errors.Join(fmt.Errorf("open the history: %w", err), s.closeFiles())
 		}
 		for _, b := range s.blocks {
@@ -116,9 +119,9 @@ func Open(o Options) (*Store, error) {
 }
 
 // load reads what the folder holds.
-func (s *Store) load() error {
+func (s *Store) load(parent disk.FS) (err error) {
 	if !s.looks {
-		if err := errors.Join(os.MkdirAll(s.dir, disk.FolderPerm), syncFolder(filepath.Dir(s.dir))); err != nil {
+		if s.direct, err = disk.OpenDirect(parent, s.dir); err != nil {
 			return err
 		}
 	}
@@ -159,11 +162,11 @@ func (s *Store) load() error {
 
 // loadFile reads the heads of a file, and which files it says are given up.
 func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file, []*block, error) {
-	open := openFile
+	open := s.openFile
 	if s.looks {
-		open = lookAtFile
+		open = s.lookAtFile
 	}
-	f, err := open(path, first, true, s.guard)
+	f, err := open(path, first)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -182,7 +182,7 @@ func (s *Store) drop(f *file, blocks []*block, c *cull) (freed int, err error) {
 	s.replace(f, nil, left, c, useless)
 	err = f.close()
 	if s.dir != "" {
-		err = errors.Join(err, disk.DiscardAfter(f.path, func() error { return os.Remove(f.path) }), syncFolder(s.dir))
+		err = errors.Join(err, disk.DiscardAfter(f.path, func() error { return os.Remove(f.path) }), s.direct.Sync())
 	}
 	return freed, err
 }
@@ -285,7 +285,7 @@ func (s *Store) renew(f *file, blocks []*block, c *cull) (freed int, err error) 
 	}
 	next.db.NoSync = false
 	return freed, disk.DiscardAfter(f.path, func() error {
-		if err := errors.Join(next.db.Sync(), os.Rename(next.path, f.path), syncFolder(s.dir)); err != nil {
+		if err := errors.Join(next.sync(), s.direct.Rename(next.path, f.path), s.direct.Sync()); err != nil {
 			return err
 		}
 		next.path = f.path
@@ -320,7 +320,7 @@ func (s *Store) renewSome(next *file, blocks, left []*block, c *cull) (freed int
 		return nil
 	})
 	if err == nil && s.dir != "" {
-		err = next.db.Sync()
+		err = next.sync()
 	}
 	return freed, blocks, left, err
 }
@@ -346,7 +346,7 @@ func (s *Store) draft(f *file) (*file, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	return openFile(path, f.first, true, s.guard)
+	return s.openFile(path, f.first)
 }
 
 // renewed gives a block without what is gone. Its filter stays: it may have more than there is.

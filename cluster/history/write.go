@@ -229,13 +229,7 @@ func (s *Store) makeFile(first uint64, b *batch) (f *file, err error) {
 	if s.dir == "" {
 		f, err = openTemporary(first, s.guard)
 	} else {
-		var path string
-		if path, err = fileName(s.dir, first); err != nil {
-			return nil, err
-		}
-		if f, err = openFile(path, first, true, s.guard); err == nil {
-			err = syncFolder(s.dir)
-		}
+		f, err = s.createFile(first)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("make a file: %w", err)

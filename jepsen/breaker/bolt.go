@@ -8,13 +8,9 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 )
 
-// bolted reports whether bbolt writes a file or folder, past the server's disk.FS and with a sync for
-// each change. Such are kept out of what is broken: a power cut would give them back as they were when
-// the server began.
-func bolted(name string) bool {
-	name = path.Clean(name)
-	return name == "raft/stable.db" || name == "history" || path.Dir(name) == "history"
-}
+// bolted reports whether bbolt writes a file without the server's disk.FS or a disk.Direct, and syncs
+// each change. Faults skip such a file: a power loss would reset it to its content at the server's start.
+func bolted(name string) bool { return path.Clean(name) == "raft/stable.db" }
 
 // withoutBolt is a data folder that does not show them.
 type withoutBolt struct{ disk.FS }
@@ -27,7 +23,7 @@ func (w withoutBolt) ReadDir(name string) ([]fs.DirEntry, error) {
 
 // withBolt is the broken folder, with them as they are.
 type withBolt struct {
-	disk.FS
+	*disk.FaultFS
 	whole disk.FS
 }
 
@@ -36,5 +32,5 @@ func (w withBolt) Open(name string, flag int, perm fs.FileMode) (disk.File, erro
 	if bolted(name) {
 		return w.whole.Open(name, flag, perm)
 	}
-	return w.FS.Open(name, flag, perm)
+	return w.FaultFS.Open(name, flag, perm)
 }

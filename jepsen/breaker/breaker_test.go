@@ -54,8 +54,8 @@ func TestDiskAndClockAreBrokenAsOrderedAndHealed(t *testing.T) {
 	eventually(t, "the clock is right", func() bool { return time.Until(b.Wall()) < time.Minute })
 }
 
-func TestPowerCutSparesWhatBoltHasSynced(t *testing.T) {
-	for _, name := range []string{"raft/stable.db", "history/1.history"} {
+func TestPowerLossSkipsOnlyTheVoteStore(t *testing.T) {
+	for name, want := range map[string]string{"raft/stable.db": "kept", "history/1.history": ""} {
 		data := filepath.Join(t.TempDir(), "n1")
 		if err := os.MkdirAll(filepath.Join(data, "raft"), disk.FolderPerm); err != nil {
 			t.Fatal(err)
@@ -66,8 +66,8 @@ func TestPowerCutSparesWhatBoltHasSynced(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.fs.Crash(disk.KeepNone)
-		if got, err := os.ReadFile(file); string(got) != "kept" {
-			t.Errorf("%s: got %q and %v, want it kept", name, got, err)
+		if got, err := os.ReadFile(file); string(got) != want {
+			t.Errorf("%s: got %q and %v, want %q", name, got, err, want)
 		}
 	}
 }
