@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
@@ -95,6 +96,9 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 			return nil, err
 		}
 	}
+	if _, err := p.Replica.At(ctx, o.Position.Index); err != nil { // authorize finds the new member in this View
+		return nil, err
+	}
 	poke(p.Members.changed)
 	id := p.Members.store.id
 	members := slices.DeleteFunc(p.Members.stored(), func(m Member) bool { return m.ID == from })
@@ -122,7 +126,7 @@ func (p *Parts) unfit(from fsm.NodeID, a *application, replaces fsm.NodeID) stri
 	case !p.Net.Book().Believes(from, a.Member.Key):
 		return "its key is not the one that it has shown"
 	case a.Token != "":
-		return ""
+		return p.wrongReplacement(from, replaces)
 	}
 	old, ok := p.Replica.View().Member(replaces)
 	switch {
@@ -134,4 +138,28 @@ func (p *Parts) unfit(from fsm.NodeID, a *application, replaces fsm.NodeID) stri
 		return "it does not prove that it was node " + replaces.String()
 	}
 	return ""
+}
+
+// wrongReplacement refuses to replace a healthy member while another voter is down, which usually
+// means that the operator named the wrong node. It returns the reason, or "" to go ahead.
+func (p *Parts) wrongReplacement(from, replaces fsm.NodeID) string {
+	v := p.Replica.View()
+	if _, admitted := v.Member(from); admitted {
+		return ""
+	}
+	s := p.Members.shape(slices.Collect(v.Members()), p.Members.servers(), nil)
+	if old := s.seat(replaces); old == nil || !old.up {
+		return ""
+	}
+	var down []string
+	for _, at := range s.seats {
+		if at.votes && !at.up && !s.replaced(at.id) && s.member(at.id).Role != fsm.Removed {
+			down = append(down, p.Members.describe(at.id))
+		}
+	}
+	if len(down) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("replaces: node %s is healthy, while these voters are down: %s. Name one of them in --replaces. "+
+		"Otherwise this node waits, and replaces the healthy node once they are back or removed", p.Members.describe(replaces), strings.Join(down, ", "))
 }

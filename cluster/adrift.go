@@ -79,8 +79,14 @@ func (l *Leadership) serves() bool {
 	if id, _ := l.Leader(); id.IsZero() || id == l.self || l.raft.State() != raft.Follower {
 		return false
 	}
-	behind := l.raft.CommitIndex() > l.replica.Applied()+farBehind || l.replica.Term() != l.raft.CurrentTerm()
+	behind := l.raft.CommitIndex() > l.replica.Applied()+farBehind || !l.inTerm()
 	return !behind && time.Since(l.raft.LastContact()) < l.timing.Heartbeat
+}
+
+// inTerm reports whether State includes an entry of the current term. A node that started from a
+// snapshot of this term must also have heard from the leader how much of its log is committed.
+func (l *Leadership) inTerm() bool {
+	return l.replica.Term() == l.raft.CurrentTerm() && l.raft.CommitIndex() > 0
 }
 
 // watch answers those who wait here once nothing can come of it.

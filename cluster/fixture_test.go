@@ -17,6 +17,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -198,6 +200,8 @@ type node struct {
 	cfg  Config
 	now  func() time.Time
 	wall func() time.Time
+	// beginTerms, if not nil, keeps the node from beginning a term as leader until it is closed.
+	beginTerms chan struct{}
 
 	p      *Parts
 	exits  []string
@@ -306,6 +310,9 @@ func (n *node) open(within time.Duration) error {
 	run, stop := context.WithCancel(context.Background())
 	n.cancel = stop
 	h := n.host
+	if n.beginTerms != nil {
+		p.Leadership.raft = &lateLeader{p.Raft, n.beginTerms}
+	}
 	go func() {
 		defer close(n.done)
 		if err := Run(run, p, Host{Leader: h, Stamper: h, SlotHost: h, Deliver: h.deliver}); err != nil {
@@ -313,6 +320,21 @@ func (n *node) open(within time.Duration) error {
 		}
 	}()
 	return nil
+}
+
+// lateLeader hides an election victory from Leadership until begin is closed.
+type lateLeader struct {
+	consensus
+	begin chan struct{}
+}
+
+func (l *lateLeader) State() raft.RaftState {
+	select {
+	case <-l.begin:
+		return l.consensus.State()
+	default:
+		return raft.Follower
+	}
 }
 
 // stop stops a node in order.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -42,8 +43,9 @@ type network interface {
 
 // founder brings a node into its first cluster. A fixed number of nodes find each
 // other; the one with the lowest id asks all of them to promise that no other founds a
-// cluster with them, and only with every promise makes it. A promise is kept for ever,
-// so two clusters would need twice as many disks.
+// cluster with them, and only with every promise makes it. A promise is kept until its
+// founder has promised itself to another node, and so can never found a cluster. Two clusters
+// would therefore need twice as many disks. No node takes part while it sees an existing cluster.
 type founder struct {
 	cfg     Config
 	net     network
@@ -59,6 +61,8 @@ type founder struct {
 	admitted bool
 	former   former
 	began    genesis               // of the cluster that it has entered since it started
+	older    map[fsm.NodeID]bool   // nodes that have connected with an older binary than this one
+	looked   bool                  // one look is complete; seen, hosts and silent are from the last
 	seen     map[fsm.NodeID]string // where nodes without a cluster were met
 	hosts    map[string]string     // addresses of nodes that have one, with its id
 	silent   []string              // addresses where nobody answered the last look
@@ -69,6 +73,8 @@ type founder struct {
 type promise struct {
 	Founder fsm.NodeID
 	Seed    fsm.Digest // what the cluster is to begin with
+	// Pledged are the nodes that have already promised themselves to Founder; none from an older binary.
+	Pledged []fsm.NodeID
 }
 
 // pledge answers it.
@@ -90,7 +96,7 @@ type genesis struct {
 func newFounder(cfg Config, net network, ids *identities, was former, seed beginning, self func() Member, deps Deps) *founder {
 	f := &founder{
 		cfg: cfg, net: net, log: deps.Log, ids: ids, former: was, seed: seed, self: self, suggest: deps.Suggest, waiting: deps.Waiting,
-		founded: make(chan struct{}), seen: map[fsm.NodeID]string{}, hosts: map[string]string{}, admitted: ids.id.Admitted,
+		founded: make(chan struct{}), seen: map[fsm.NodeID]string{}, hosts: map[string]string{}, older: map[fsm.NodeID]bool{}, admitted: ids.id.Admitted,
 	}
 	if f.admitted {
 		close(f.founded)
@@ -149,7 +155,8 @@ func (f *founder) run(ctx context.Context) error {
 func (f *founder) tellWait(err error) {
 	var without *foundedError
 	var unwanted *unwantedError
-	if errors.As(err, &without) || errors.As(err, &unwanted) {
+	var lost *lostFounderError
+	if errors.As(err, &without) || errors.As(err, &unwanted) || errors.As(err, &lost) {
 		f.log.Error("waiting for a cluster", "expect", f.cfg.Expect, "err", err)
 	}
 }
@@ -162,6 +169,9 @@ func (f *founder) look(ctx context.Context) error {
 	f.find(ctx)
 	if f.joins() {
 		return f.join(ctx)
+	}
+	if err := f.blocked(); err != nil {
+		return err
 	}
 	group := f.group()
 	if len(group) < f.cfg.Expect || f.cfg.Expect == 0 {
@@ -184,44 +194,76 @@ func (f *founder) find(ctx context.Context) {
 	if len(addrs) > maxCandidates {
 		addrs = addrs[:maxCandidates]
 	}
-	f.mu.Lock()
-	f.silent = nil
-	clear(f.hosts)
-	f.mu.Unlock()
+	answers := make([]peer.Hello, len(addrs))
 	var wg sync.WaitGroup
-	for _, a := range addrs {
+	for i, a := range addrs {
 		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, probeTime)
 			defer cancel()
-			h, err := f.net.Probe(ctx, a)
-			f.met(a, h, err)
+			answers[i], _ = f.net.Probe(ctx, a) // zero if nobody answers
 		})
 	}
 	wg.Wait()
-}
-
-// met notes who answered at an address, if anybody did.
-func (f *founder) met(addr string, h peer.Hello, err error) {
-	self := f.self().ID
+	if ctx.Err() != nil {
+		return // a probe that was cut short says nothing about its address
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.looked, f.silent = true, nil
+	clear(f.hosts)
+	clear(f.seen) // a node that lost its disk returns with another id
+	for i, a := range addrs {
+		f.metLocked(a, answers[i])
+	}
+}
+
+// metLocked notes who answered at an address, if anybody did.
+func (f *founder) metLocked(addr string, h peer.Hello) {
 	switch {
-	case err != nil || h.From.IsZero():
+	case h.From.IsZero():
 		f.silent = append(f.silent, addr)
-	case h.From == self:
+	case h.From == f.ids.id.Node:
 	case h.Genesis != [16]byte{}: // it has a cluster, and does not found another
-		delete(f.seen, h.From)
 		f.hosts[addr] = h.ClusterID
 		f.without = &foundedError{cluster: h.ClusterID, addr: addr}
 	default:
-		if len(f.seen) < maxCandidates {
-			f.seen[h.From] = addr
-		}
+		f.seen[h.From] = addr
 		if f.without != nil && f.without.addr == addr {
 			f.without = nil
 		}
 	}
 }
+
+// blocked returns the reason why this node must not bootstrap a cluster now, however many nodes it found.
+func (f *founder) blocked() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	promised := f.ids.id.Promised
+	bound := !promised.IsZero() && promised != f.ids.id.Node
+	switch {
+	case bound && f.seen[promised] == "" && !f.net.Connected(promised):
+		return &lostFounderError{promised}
+	case bound && len(f.hosts) > 0:
+		return fmt.Errorf("node %s founds the cluster, and has not told yet that it is done", promised)
+	case len(f.hosts) > 0:
+		addr := slices.Min(slices.Collect(maps.Keys(f.hosts)))
+		return fmt.Errorf("%w. To bootstrap another cluster, stop that one or remove its nodes from --join", &foundedError{cluster: f.hosts[addr], addr: addr})
+	}
+	return nil
+}
+
+// lostFounderError says that the node to which this one is promised does not answer. The promise
+// cannot expire: that node may have founded the cluster already.
+type lostFounderError struct{ founder fsm.NodeID }
+
+// Error names the remedy.
+func (e *lostFounderError) Error() string {
+	return fmt.Sprintf("this node agreed to bootstrap a cluster with node %s, which does not answer. Start that node. If it has lost its data directory, %s",
+		e.founder, promiseRemedy)
+}
+
+// promiseRemedy releases a node from its promise. Such a node has stored no workflows of its own.
+const promiseRemedy = "stop the waiting node, empty its data directory (restore the backup again if it started from one), and start it again"
 
 // sought takes note of a node that looks for another one where this one is: the node
 // that was here before belonged to a cluster.
@@ -304,15 +346,15 @@ func (f *founder) group() []fsm.NodeID {
 // found collects the promises and makes the cluster.
 func (f *founder) found(ctx context.Context, group []fsm.NodeID) error {
 	self := f.self()
-	g := genesis{Members: []Member{self}, Version: or(f.cfg.speaks, fsm.Newest)}
-	if p := f.promiseTo(self.ID); !p.Given {
+	g := genesis{Members: []Member{self}, Version: f.cfg.newest()}
+	if p := f.promiseTo(self.ID, nil); !p.Given {
 		return errors.New(p.Reason)
 	}
-	for _, id := range group {
+	for i, id := range group {
 		if id == self.ID {
 			continue
 		}
-		m, err := f.ask(ctx, id)
+		m, err := f.ask(ctx, id, group[:i])
 		if err != nil {
 			return fmt.Errorf("promise of %s: %w", id, err)
 		}
@@ -324,20 +366,20 @@ func (f *founder) found(ctx context.Context, group []fsm.NodeID) error {
 			return fmt.Errorf("make genesis: %w", err)
 		}
 	}
-	if err := f.enter(g, f.seed.Incarnation); err != nil {
+	if err := f.enter(g, f.seed.Incarnation, self.ID); err != nil {
 		return err
 	}
 	f.log.Info("cluster founded", "members", len(g.Members))
 	return nil
 }
 
-func (f *founder) ask(ctx context.Context, id fsm.NodeID) (Member, error) {
+func (f *founder) ask(ctx context.Context, id fsm.NodeID, pledged []fsm.NodeID) (Member, error) {
 	ctx, cancel := context.WithTimeout(ctx, promiseTime)
 	defer cancel()
 	if err := f.net.Await(ctx, id); err != nil {
 		return Member{}, err
 	}
-	b, err := pack(promise{Founder: f.self().ID, Seed: f.seed.Digest})
+	b, err := pack(promise{Founder: f.self().ID, Seed: f.seed.Digest, Pledged: pledged})
 	if err != nil {
 		return Member{}, err
 	}
@@ -366,23 +408,33 @@ func (f *founder) pledge(_ context.Context, from fsm.NodeID, b []byte) ([]byte, 
 	if q.Seed != f.seed.Digest {
 		return pack(pledge{Reason: "the two do not begin with the same backup: restore it into the folder of each node, or of none"})
 	}
-	return pack(f.promiseTo(from))
+	return pack(f.promiseTo(from, q.Pledged))
 }
 
-// promiseTo gives the one promise of this node, durably, or says why not.
-func (f *founder) promiseTo(id fsm.NodeID) pledge {
+// promiseTo gives the one promise of this node, durably, or says why not. An earlier promise moves
+// to id if its founder is among pledged, or if this node is that founder and id is lower: a node that
+// has promised itself to another one never founds a cluster.
+func (f *founder) promiseTo(id fsm.NodeID, pledged []fsm.NodeID) pledge {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	self, before := f.ids.id.Node, f.ids.id.Promised
+	released := before == self && bytes.Compare(id[:], self[:]) < 0 || before != self && id != self && slices.Contains(pledged, before)
 	switch {
 	case f.admitted:
 		return pledge{Reason: "it belongs to a cluster"}
-	case f.ids.id.Promised == id:
-	case !f.ids.id.Promised.IsZero():
-		return pledge{Reason: "it promised itself to " + f.ids.id.Promised.String()}
+	case f.joins():
+		return pledge{Reason: "it is configured to join an existing cluster"}
+	case !f.looked:
+		return pledge{Reason: "it is still checking its --join addresses for an existing cluster"}
+	case len(f.hosts) > 0:
+		return pledge{Reason: "it sees an existing cluster at " + strings.Join(slices.Sorted(maps.Keys(f.hosts)), ", ")}
+	case before == id:
+	case !before.IsZero() && !released:
+		return pledge{Reason: "it promised itself to " + before.String() + ". If that node has lost its data directory, " + promiseRemedy}
 	default:
 		f.ids.id.Promised = id
 		if err := f.ids.save(); err != nil {
-			f.ids.id.Promised = fsm.NodeID{}
+			f.ids.id.Promised = before
 			return pledge{Reason: err.Error()}
 		}
 	}
@@ -390,8 +442,9 @@ func (f *founder) promiseTo(id fsm.NodeID) pledge {
 }
 
 // enter makes this node a member of a cluster, durably. The members are stored first:
-// a node that knows its genesis knows them.
-func (f *founder) enter(g genesis, incarnation uint8) error {
+// a node that knows its genesis knows them. by is the founder, which must still have this node's
+// promise, or zero for a node that joins.
+func (f *founder) enter(g genesis, incarnation uint8, by fsm.NodeID) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.admitted {
@@ -399,6 +452,9 @@ func (f *founder) enter(g genesis, incarnation uint8) error {
 			return nil
 		}
 		return errors.New("it belongs to another cluster")
+	}
+	if !by.IsZero() && f.ids.id.Promised != by {
+		return errors.New("it did not promise itself to this node")
 	}
 	if err := f.ids.saveMembers(g.Members); err != nil {
 		return err
@@ -418,16 +474,24 @@ func (f *founder) enter(g genesis, incarnation uint8) error {
 	return nil
 }
 
-// upToDate gives the nodes that have just founded the cluster, if all did so with the newest version.
-func (f *founder) upToDate() (ids []fsm.NodeID) {
+// noteVersion records the highest State version of a node whose link came up.
+func (f *founder) noteVersion(id fsm.NodeID, v fsm.Version) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.began.Version >= fsm.Newest {
-		for _, m := range f.began.Members {
-			ids = append(ids, m.ID)
-		}
+	if v < f.cfg.newest() && len(f.older) < maxCandidates {
+		f.older[id] = true
 	}
-	return ids
+}
+
+// bootstrappedWith returns the version that all founders supported, if id and this process founded the
+// cluster together. It returns 0 for other nodes, and for a founder that was seen with an older binary.
+func (f *founder) bootstrappedWith(id fsm.NodeID) fsm.Version {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.older[id] || !slices.ContainsFunc(f.began.Members, func(m Member) bool { return m.ID == id }) {
+		return 0
+	}
+	return f.began.Version
 }
 
 // accept takes the genesis from the node that this one promised itself to.
@@ -436,10 +500,10 @@ func (f *founder) accept(_ context.Context, from fsm.NodeID, b []byte) ([]byte, 
 	if err := unpack(b, &g); err != nil {
 		return nil, err
 	}
-	if !f.isAdmitted() && !f.allows(from) {
-		return nil, errors.New("it did not promise itself to this node")
+	if from.IsZero() {
+		return nil, errShort
 	}
-	return nil, f.enter(g, f.seed.Incarnation)
+	return nil, f.enter(g, f.seed.Incarnation, from)
 }
 
 // spread tells the members of the cluster that they are, until each has answered or ctx

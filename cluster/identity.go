@@ -22,7 +22,7 @@ import (
 const (
 	identityFile    = "identity"
 	identityMagic   = "PAWLID01"
-	identityVersion = 1
+	identityVersion = uint16(fsm.Newest) // the highest that this binary reads; see identities.require
 	membersFile     = "members"
 	membersMagic    = "PAWLMB01"
 	membersVersion  = 1
@@ -72,13 +72,16 @@ type identities struct {
 	id    Identity
 	fresh bool     // made in this start
 	nonce [16]byte // of this start
+
+	format uint16 // version in the header of the identity file; 0 stands for 1
 }
 
 // readIdentity reads the identity of a folder, or makes one for an empty folder. It
 // changes nothing: raise comes when all else in the folder is found to be right.
 func readIdentity(fsys disk.FS) (*identities, error) {
 	s := &identities{fs: fsys}
-	body, err := readSealed(fsys, identityFile, identityMagic, identityVersion)
+	body, format, err := readSealedVersion(fsys, identityFile, identityMagic, identityVersion)
+	s.format = format
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		if err = s.create(); err != nil {
@@ -156,7 +159,22 @@ func (s *identities) create() error {
 
 // save makes the identity durable.
 func (s *identities) save() error {
-	return writeSealed(s.fs, identityFile, identityMagic, identityVersion, s.id.encode())
+	return writeSealed(s.fs, identityFile, identityMagic, max(s.format, 1), s.id.encode())
+}
+
+// require makes binaries that do not support a State version refuse the identity file. The layout of
+// the file stays the same. Binaries up to Version7 read format 1 only, so lower versions are not recorded.
+func (s *identities) require(v fsm.Version) error {
+	before := s.format
+	if v <= fsm.Version7 || uint16(v) <= before {
+		return nil
+	}
+	s.format = uint16(v)
+	err := s.save()
+	if err != nil {
+		s.format = before
+	}
+	return err
 }
 
 func (i *Identity) encode() []byte {
@@ -246,11 +264,20 @@ func writeSealed(fsys disk.FS, name, magic string, version uint16, body []byte) 
 // readSealed reads what writeSealed wrote. The error is a *guard.Newer, a
 // *guard.Damaged or that of the file system.
 func readSealed(fsys disk.FS, name, magic string, known uint16) ([]byte, error) {
+	body, _, err := readSealedVersion(fsys, name, magic, known)
+	return body, err
+}
+
+// readSealedVersion is readSealed that also returns the version in the file's header.
+func readSealedVersion(fsys disk.FS, name, magic string, known uint16) (body []byte, version uint16, err error) {
 	b, err := disk.ReadFile(fsys, name)
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
+		return nil, 0, fmt.Errorf("read %s: %w", name, err)
 	}
-	return unseal(name, magic, known, b)
+	if body, err = unseal(name, magic, known, b); err != nil {
+		return nil, 0, err
+	}
+	return body, binary.BigEndian.Uint16(b[len(magic):]), nil
 }
 
 // unseal gives the body of what seal made. The name is for errors.

@@ -129,7 +129,7 @@ func (f *founder) apply(ctx context.Context, addr string) (elsewhere string, err
 	case !a.Admitted:
 		return a.Ask, nil
 	}
-	if err := f.enter(a.Cluster, a.Incarnation); err != nil {
+	if err := f.enter(a.Cluster, a.Incarnation, fsm.NodeID{}); err != nil {
 		return "", err
 	}
 	f.log.Info("joined a cluster", "cluster", f.ids.id.ClusterID(), "members", len(a.Cluster.Members))

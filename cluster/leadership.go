@@ -50,7 +50,7 @@ type Leadership struct {
 	host     Leader
 	timing   Timing
 	drift    drift
-	founders []fsm.NodeID // that are known to have the newest version without a link to them
+	founder  *founder
 
 	nudge   chan struct{} // capacity 1: look at the role now
 	newest  atomic.Uint64 // the newest term seen anywhere
@@ -67,7 +67,8 @@ type Leadership struct {
 	leader notice // who is known to lead
 
 	// Only for Run.
-	led uint64 // the term that host was told of
+	led      uint64       // the term that host was told of
+	blockers []fsm.NodeID // members that hold the State version back, as last logged
 }
 
 // notice says who leads.
@@ -345,6 +346,13 @@ func (l *Leadership) nodeOf(term uint64) fsm.NodeID {
 	defer l.mu.Unlock()
 	if l.leader.Term == term {
 		return l.leader.Node
+	}
+	// A node that caught up by a snapshot has applied no entry of the term, and may have dropped the
+	// announcement of a leader that it did not know yet.
+	if _, id := l.raft.LeaderWithID(); l.replica.Term() == term && l.raft.CurrentTerm() == term {
+		if node, err := fsm.ParseNodeID(string(id)); err == nil && node != l.self {
+			return node
+		}
 	}
 	return fsm.NodeID{}
 }

@@ -109,6 +109,8 @@ type MemberStatus struct {
 	Snapshot   SnapshotMark
 	Role       fsm.Role // what it is to be
 	Waits      string   // why it is not yet that, as the rest of a sentence
+
+	NewestVersion fsm.Version // highest State version that it supports; 0 while it is not connected
 }
 
 // servers is the latest configuration.
@@ -191,6 +193,7 @@ func (m *Members) Run(ctx context.Context) error {
 	defer tick.Stop()
 	often := time.NewTicker(appliedEvery)
 	defer often.Stop()
+	defer m.fenceOlderBinaries()
 	m.tell(m.others()...)
 	m.keep()
 	var told uint64
@@ -199,6 +202,7 @@ func (m *Members) Run(ctx context.Context) error {
 		case <-tick.C:
 			m.tell(m.others()...)
 			m.keep()
+			m.fenceOlderBinaries()
 		case <-often.C:
 			if applied := m.replica.Applied(); applied != told {
 				told = applied
@@ -338,7 +342,7 @@ func (m *Members) Status() Status {
 		e := MemberStatus{
 			ID: id, ClientAddr: k.ClientAddr, PeerAddr: k.PeerAddr, Version: h.Version, Voter: v.Suffrage == raft.Voter,
 			Leader: id == leader, Self: id == m.self, Alive: !h.at.IsZero() && now.Sub(h.at) < aliveFor, Applied: h.Applied,
-			Room: h.Room, Snapshot: h.Snapshot, Role: wanted.member(id).Role, Waits: wanted.waits[id],
+			Room: h.Room, Snapshot: h.Snapshot, Role: wanted.member(id).Role, Waits: wanted.waits[id], NewestVersion: m.supported(id),
 		}
 		if e.Self {
 			e.ClientAddr, e.PeerAddr, e.Version = m.ownClientAddr(), m.peerAddr(), m.version

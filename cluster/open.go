@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -68,6 +69,8 @@ type Parts struct {
 	closing  chan struct{}      // closed to end Run
 	ended    chan struct{}      // closed when Run has ended
 	once     sync.Once          // of Close
+
+	authorizer atomic.Pointer[authorizer] // nil until Raft runs
 }
 
 // Open builds a node from what its folder holds. A node that belongs to no cluster yet
@@ -143,6 +146,9 @@ func (p *Parts) begin(ids *identities) (err error) {
 			return err
 		}
 	}
+	if err := p.checkPeerAddr(ids.id.Admitted); err != nil {
+		return err
+	}
 	if !ids.id.Admitted {
 		if p.witness.held.Stored {
 			return &guard.Missing{File: identityFile, What: "is from before the node belonged to a cluster"}
@@ -208,10 +214,11 @@ func (p *Parts) connect(ids *identities) error {
 	p.Net, err = peer.New(peer.Config{
 		Identity: pid, Book: book, Log: p.deps.Log, Addr: p.cfg.PeerListen,
 		Listen: p.deps.Listen, Dial: p.deps.Dial, Heartbeat: p.cfg.Timing.Heartbeat,
-		MinVersion: uint16(fsm.Version1), MaxVersion: uint16(or(p.cfg.speaks, fsm.Newest)),
-		Admitted: func() bool { return p.founder.isAdmitted() },
-		Allow:    func(from fsm.NodeID) bool { return p.founder.allows(from) },
-		Met:      p.witness.met,
+		MinVersion: uint16(fsm.Version1), MaxVersion: uint16(p.cfg.newest()),
+		Admitted:  func() bool { return p.founder.isAdmitted() },
+		Allow:     func(from fsm.NodeID) bool { return p.founder.allows(from) },
+		Authorize: p.authorize,
+		Met:       p.witness.met,
 		End: func() (term, lastTerm, lastIndex uint64) {
 			term, last := p.end()
 			return term, last.Term, last.Index
@@ -233,8 +240,25 @@ func (p *Parts) connect(ids *identities) error {
 		return m
 	}
 	p.founder = newFounder(p.cfg, p.Net, ids, p.former, p.seed, self, p.deps)
+	p.watchLinks()
+	var ctx context.Context
+	ctx, p.stop = context.WithCancel(context.Background())
+	p.wg.Go(func() {
+		if err := p.Net.Run(ctx); err != nil {
+			p.deps.Log.Error("peer network ended", "err", err)
+		}
+	})
+	p.wg.Go(func() { _ = p.Guard.Run(ctx) }) // it only ends with ctx
+	return nil
+}
+
+// watchLinks tells the parts of each link that comes up or goes down.
+func (p *Parts) watchLinks() {
 	p.Net.OnUp(func(id fsm.NodeID) {
-		if p.driven.Load() {
+		if h, up := p.Net.Remote(id); up {
+			p.founder.noteVersion(id, fsm.Version(h.MaxVersion))
+		}
+		if p.driven.Load() && p.Members.member(id).ID == id {
 			if leader, _ := p.Leadership.Leader(); id == leader {
 				p.Proposer.calls.doubt()
 			}
@@ -252,15 +276,6 @@ func (p *Parts) connect(ids *identities) error {
 			p.quick.dead(id)
 		}
 	})
-	var ctx context.Context
-	ctx, p.stop = context.WithCancel(context.Background())
-	p.wg.Go(func() {
-		if err := p.Net.Run(ctx); err != nil {
-			p.deps.Log.Error("peer network ended", "err", err)
-		}
-	})
-	p.wg.Go(func() { _ = p.Guard.Run(ctx) }) // it only ends with ctx
-	return nil
 }
 
 func (p *Parts) peerAddr() string {
@@ -268,6 +283,25 @@ func (p *Parts) peerAddr() string {
 		return p.cfg.PeerAddr()
 	}
 	return p.Net.Addr().String()
+}
+
+// checkPeerAddr refuses a new node of a larger cluster that would advertise a wildcard address: each
+// peer that dials it reaches itself. An existing member only gets a warning, so that it still starts.
+func (p *Parts) checkPeerAddr(member bool) error {
+	addr := p.cfg.PeerListen
+	if p.cfg.PeerAddr != nil {
+		addr = p.cfg.PeerAddr()
+	}
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil || host != "" && !net.ParseIP(host).IsUnspecified() {
+		return nil
+	}
+	problem := fmt.Sprintf("other nodes cannot connect to the wildcard address %q: set peer_advertise to a HOST:PORT at which they reach this node", addr)
+	if member || p.cfg.Expect == 1 || !p.former.node.IsZero() {
+		p.deps.Log.Warn("the peer address is not usable", "problem", problem)
+		return nil
+	}
+	return &FieldError{"peer_advertise", problem}
 }
 
 func (p *Parts) alarm(a peer.Alarm) {
@@ -355,6 +389,7 @@ func (p *Parts) build(ids *identities) error {
 	if err := p.start(id, members); err != nil {
 		return err
 	}
+	p.authorizer.Store(&authorizer{raft: p.Raft, replica: p.Replica, members: p.Members, timing: p.cfg.Timing, started: time.Now()})
 	share := 0.2 * float64(id.Node[0]) / math.MaxUint8
 	p.Snapshots = &Snapshots{raft: p.Raft, store: p.stores.snaps, replica: p.Replica, space: p.Space, cfg: p.cfg, share: share, log: log}
 	return nil
@@ -374,7 +409,7 @@ func (p *Parts) learn(members []Member) []fsm.NodeID {
 
 // join connects the parts that tell each other things.
 func (p *Parts) join() {
-	p.Leadership.reads, p.Leadership.members, p.Leadership.founders = p.Reads, p.Members, p.founder.upToDate()
+	p.Leadership.reads, p.Leadership.members, p.Leadership.founder = p.Reads, p.Members, p.founder
 	p.Proposer.lead, p.Proposer.post, p.Proposer.where = p.Leadership, p.exchange, p.Replica.position
 	p.Proposer.knows = p.Reads.knows
 	p.Replica.onApplied = func(done []landed) {
@@ -383,8 +418,21 @@ func (p *Parts) join() {
 	}
 	p.commits = &commits{links: p.Net, lead: p.Leadership, log: p.deps.Log, wake: make(chan struct{}, 1), asked: map[fsm.NodeID]time.Time{}}
 	p.Replica.onCommit = p.commits.reached
-	p.Replica.onRestored, p.Replica.onMark = p.Proposer.restored, p.Digests.note
+	p.Replica.onRestored = func(index uint64) {
+		p.adoptSnapshotTerm()
+		p.Proposer.restored(index)
+	}
+	p.adoptSnapshotTerm()
+	p.Replica.onMark = p.Digests.note
 	p.Replica.adrift = p.Leadership.Adrift
+}
+
+// adoptSnapshotTerm sets the term of a Replica that has just loaded the newest snapshot. In an idle
+// cluster no entry follows that would set it.
+func (p *Parts) adoptSnapshotTerm() {
+	if list, err := p.stores.snaps.List(); err == nil && len(list) > 0 && list[0].Index <= p.Replica.Applied() {
+		p.Replica.term.Store(list[0].Term)
+	}
 }
 
 // start makes raft of the parts, with the first configuration if there is none.

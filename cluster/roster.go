@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,6 +37,14 @@ func (m *Members) member(id fsm.NodeID) Member {
 	return m.known[id]
 }
 
+// describe names a member in a message, by id and peer address.
+func (m *Members) describe(id fsm.NodeID) string {
+	if addr := m.member(id).PeerAddr; addr != "" {
+		return id.String() + " (" + addr + ")"
+	}
+	return id.String()
+}
+
 // learn takes a member that State has, and reports whether it was not known. Where it is, it
 // tells itself from then on.
 func (m *Members) learn(x fsm.Member) bool {
@@ -56,6 +65,23 @@ func (m *Members) forget(id fsm.NodeID) {
 	delete(m.known, id)
 	delete(m.heard, id)
 	m.dirty = true
+}
+
+// awaitsVote returns an error while this node is due to become a voter and has no vote yet. A
+// supervisor that took it for ready would restart the next node, and the cluster could lose its quorum.
+// A standby is not due, nor is a node that waits for an odd number of voters.
+func (m *Members) awaitsVote() error {
+	if slices.Contains(m.voters(), m.self) {
+		return nil
+	}
+	s := m.shape(slices.Collect(m.replica.View().Members()), m.servers(), nil)
+	if x := s.member(m.self); x != nil && x.Role == fsm.Standby {
+		return nil
+	}
+	if s.ahead(); strings.HasPrefix(s.waits[m.self], waitsForOddCount) {
+		return nil
+	}
+	return errors.New("joining: this node has no vote yet; `pawl cluster members` shows the reason")
 }
 
 // Find gives the node that a person means: by its id, the beginning of one, or one of its

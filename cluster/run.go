@@ -107,7 +107,7 @@ func (p *Parts) steer(ctx context.Context) {
 const Applying = "applying the log: "
 
 // Ready reports what keeps a node from serving: nil when a leader is known, this node
-// has applied what it knows to be committed, and its storage works.
+// has applied what it knows to be committed, its storage works, and no promotion is pending.
 func Ready(p *Parts) error {
 	if err := p.Guard.Err(); err != nil {
 		return fmt.Errorf("storage: %w", err)
@@ -128,14 +128,14 @@ func Ready(p *Parts) error {
 	// A node that starts does not know what is committed until a leader has told, and
 	// applies its whole log then: until it has come to the leader's own entries it can
 	// neither serve nor stand in for another node.
-	if p.Replica.Term() != p.Raft.CurrentTerm() {
+	if !p.Leadership.inTerm() {
 		return errors.New("catching up: no entry of the leader's term is applied yet")
 	}
 	commit, applied := p.Raft.CommitIndex(), p.Replica.Applied()
 	if commit > applied+readyLag {
 		return fmt.Errorf("catching up: %d entries behind", commit-applied)
 	}
-	return nil
+	return p.Members.awaitsVote()
 }
 
 // Close stops a node: it hands leadership over, answers what waits, and closes its

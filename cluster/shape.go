@@ -93,6 +93,9 @@ func (s *shape) next() move {
 	return move{}
 }
 
+// waitsForOddCount begins the reason of a member that would make the number of voters even.
+const waitsForOddCount = "votes once one more node has joined"
+
 // promotion gives a vote to a member that has caught up. An even number of voters bears no
 // more failures than one less, and needs one more for each commit: so it is passed through,
 // and not stayed at.
@@ -119,7 +122,7 @@ func (s *shape) promotion() move {
 	for _, m := range ready {
 		switch {
 		case m.Replaces.IsZero() && lasting%2 == 1 && s.joining(ready) < 2:
-			s.waits[m.ID] = fmt.Sprintf("votes once one more node has joined: %d voters bear no more failures than %d", lasting+1, lasting)
+			s.waits[m.ID] = fmt.Sprintf(waitsForOddCount+": %d voters bear no more failures than %d", lasting+1, lasting)
 		case !s.bears(m.ID, true):
 			s.waits[m.ID] = "votes once a majority is in contact with it"
 		default:

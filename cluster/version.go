@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
+	"strings"
 
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/fsm"
@@ -19,20 +21,46 @@ func (e *newerError) Unwrap() error { return e.err }
 // ExitCode is guard.ExitVersion.
 func (e *newerError) ExitCode() int { return guard.ExitVersion }
 
-// raise is the command that lets what came with this program hold, nil unless State is of
-// an older version and every member is there and knows the new one. One that is away may
-// come back as an old program, which would have to stop at the entry; not so one that has
-// just founded the cluster with a new one.
+// newest is the highest State version that this node supports.
+func (c Config) newest() fsm.Version { return or(c.speaks, fsm.Newest) }
+
+// raise returns the command that raises State to this node's version, or nil if State has that
+// version or a member holds it back.
 func (l *Leadership) raise() *fsm.Command {
-	if l.replica.since(fsm.Newest) {
+	to := l.members.cfg.newest()
+	if l.replica.since(to) {
 		return nil
 	}
-	for _, id := range l.members.others() {
-		if h, up := l.links.Remote(id); up && h.MaxVersion < uint16(fsm.Newest) || !up && !contains(l.founders, id) {
-			return nil
+	blockers := l.upgradeBlockers(to)
+	if len(blockers) > 0 && !slices.Equal(blockers, l.blockers) {
+		var names []string
+		for _, id := range blockers {
+			names = append(names, l.members.describe(id))
+		}
+		l.log.Info("the state version is not raised: members are down or run an older version", "version", to, "members", strings.Join(names, ", "))
+	}
+	if l.blockers = blockers; len(blockers) > 0 {
+		return nil
+	}
+	return &fsm.Command{Body: &fsm.RaiseVersion{To: to, Seed: newIDSeed()}}
+}
+
+// upgradeBlockers lists the members, standbys included, that run an older binary or are not connected.
+// One that is not connected may return with an older binary, which would have to stop at the entry.
+// The exception is a node that has just bootstrapped the cluster with a new binary.
+func (l *Leadership) upgradeBlockers(to fsm.Version) []fsm.NodeID {
+	ids := l.members.others()
+	for m := range l.replica.View().Members() { // an admitted node enters Raft's configuration later
+		if m.Role != fsm.Removed && m.ID != l.self && !slices.Contains(ids, m.ID) {
+			ids = append(ids, m.ID)
 		}
 	}
-	return &fsm.Command{Body: &fsm.RaiseVersion{To: fsm.Newest, Seed: newIDSeed()}}
+	return slices.DeleteFunc(ids, func(id fsm.NodeID) bool {
+		if h, up := l.links.Remote(id); up {
+			return fsm.Version(h.MaxVersion) >= to
+		}
+		return l.founder.bootstrappedWith(id) >= to
+	})
 }
 
 // newIDSeed returns random bits for execution ids. The result is never 0, which means no seed.
@@ -40,7 +68,7 @@ func newIDSeed() uint64 { return rand.Uint64() | 1<<63 }
 
 // upgrade raises the version of State once the last node was upgraded.
 func (l *Leadership) upgrade() {
-	if l.replica.since(fsm.Newest) || !l.raising.CompareAndSwap(false, true) {
+	if l.replica.since(l.members.cfg.newest()) || !l.raising.CompareAndSwap(false, true) {
 		return
 	}
 	c := l.raise()
@@ -63,4 +91,21 @@ func (r *Reads) knows(ctx context.Context, version fsm.Version) (bool, error) {
 	}
 	v, err := r.Linearizable(ctx)
 	return err == nil && v.Version() >= version, err
+}
+
+// supported is the highest State version that a member supports, or 0 if it is not connected.
+func (m *Members) supported(id fsm.NodeID) fsm.Version {
+	if id == m.self {
+		return m.cfg.newest()
+	}
+	h, _ := m.links.Remote(id)
+	return fsm.Version(h.MaxVersion)
+}
+
+// fenceOlderBinaries records the State version in the identity file. An older binary reads that file
+// first and exits, instead of serving clients until it reaches the entry that raised the version.
+func (m *Members) fenceOlderBinaries() {
+	if err := m.store.require(fsm.Version(m.replica.version.Load())); err != nil {
+		m.log.Warn("the state version is not recorded in the identity file", "err", err)
+	}
 }

@@ -3,7 +3,9 @@ package cluster
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -77,7 +79,7 @@ func TestSnapshotOfANewerProgramIsNotCalledDamaged(t *testing.T) {
 
 // A client may come before the leader has a link to each of the others.
 func TestNewClusterBeginsWithTheVersionOfItsFounders(t *testing.T) {
-	for third, want := range map[fsm.Version]fsm.Version{fsm.Newest: fsm.Newest, fsm.Version4: fsm.Version1} {
+	for _, third := range []fsm.Version{fsm.Newest, fsm.Version4} {
 		inBubble(t, func(t *testing.T) {
 			c := newCluster(t, 3, func(i int, n *node) {
 				if i == 2 {
@@ -90,9 +92,146 @@ func TestNewClusterBeginsWithTheVersionOfItsFounders(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if v.Version() != want {
-				t.Errorf("with a founder of version %d that is away: got version %d, want %d", third, v.Version(), want)
+			if got := v.Version(); got > third || third == fsm.Newest && got != third {
+				t.Errorf("with a founder of version %d that is away: got version %d", third, got)
 			}
 		})
 	}
+}
+
+// transferTo makes a node the leader.
+func (c *testCluster) transferTo(n *node) {
+	c.t.Helper()
+	c.until(20*time.Second, "transfer to "+n.name, func() bool {
+		l := c.leader()
+		if l != n {
+			_, _ = l.p.Members.Transfer(c.t.Context(), n.p.Node) // repeated until it succeeds
+		}
+		return l == n
+	})
+}
+
+func (n *node) stateVersion() fsm.Version { return n.p.Replica.View().Version() }
+
+func TestLeaderDoesNotRaiseTheVersionAboveItsOwn(t *testing.T) {
+	for _, released := range []fsm.Version{fsm.Version1, fsm.Version7} {
+		inBubble(t, func(t *testing.T) {
+			c := newCluster(t, 3, func(i int, n *node) {
+				if i == 0 {
+					n.cfg.speaks = released
+				}
+			})
+			defer c.stopAll()
+			c.transferTo(c.nodes[0])
+			time.Sleep(2 * time.Second)
+			if got := c.nodes[0].stateVersion(); got != released {
+				t.Errorf("got version %d, want the leader's %d", got, released)
+			}
+		})
+	}
+}
+
+// All founders run the new binary, but one is rolled back before the first term begins.
+func TestAbsentFounderThatWasSeenWithAnOldBinaryHoldsTheVersionBack(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := &testCluster{t: t, net: newWires(), log: testLog(t)}
+		begin := make(chan struct{})
+		var wg sync.WaitGroup
+		for i := range 3 {
+			n := c.emptyNode(fmt.Sprint("n", i), "n0", "n1", "n2")
+			n.beginTerms = begin
+			c.nodes = append(c.nodes, n)
+			wg.Go(n.start)
+		}
+		wg.Wait()
+		defer c.stopAll()
+		old := c.nodes[0]
+		old.stop()
+		old.cfg.speaks = fsm.Version7
+		old.restart()
+		c.until(10*time.Second, "links to the old binary", func() bool {
+			return c.nodes[1].p.Net.Connected(old.p.Node) && c.nodes[2].p.Net.Connected(old.p.Node)
+		})
+		time.Sleep(time.Second)
+		old.stop()
+		time.Sleep(5 * time.Second)
+		close(begin)
+		l := c.leader()
+		time.Sleep(2 * time.Second)
+		if got := l.stateVersion(); got > fsm.Version7 {
+			t.Errorf("got version %d, want at most 7", got)
+		}
+	})
+}
+
+// upgrade restarts a node with this binary.
+func (n *node) upgrade() {
+	n.stop()
+	n.cfg.speaks = 0
+	n.restart()
+}
+
+func TestStandbyThatIsDownHoldsTheVersionBackAndIsNamed(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1, func(_ int, n *node) { n.cfg.speaks = fsm.Version7 })
+		defer func() { c.stopAll() }()
+		l, standby := c.nodes[0], c.join("s", withToken(c.token()), func(c *Config) { c.Standby = true })
+		c.agree()
+		l.upgrade()
+		supported := func() fsm.Version {
+			members := l.p.Members.Status().Members
+			return members[slices.IndexFunc(members, func(m MemberStatus) bool { return !m.Self })].NewestVersion
+		}
+		time.Sleep(5 * time.Second)
+		if l.stateVersion() != fsm.Version7 || supported() != fsm.Version7 {
+			t.Errorf("with an old standby: got state version %d and standby version %d, want 7 and 7", l.stateVersion(), supported())
+		}
+		standby.stop()
+		time.Sleep(5 * time.Second)
+		if l.stateVersion() != fsm.Version7 || supported() != 0 {
+			t.Errorf("with a standby that is down: got state version %d and standby version %d, want 7 and 0", l.stateVersion(), supported())
+		}
+		standby.upgrade()
+		c.until(10*time.Second, "raised version", func() bool { return l.stateVersion() == fsm.Newest })
+	})
+}
+
+// Both released binaries read the identity file first, and know its format 1 only.
+func TestReleasedBinariesRefuseTheDataDirectoryOnceTheVersionIsRaised(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1, func(_ int, n *node) { n.cfg.speaks = fsm.Version7 })
+		defer c.stopAll()
+		n := c.nodes[0]
+		expect := func(when string, want int) {
+			t.Helper()
+			if _, err := readSealed(n.fs, identityFile, identityMagic, 1); guard.Code(err) != want {
+				t.Errorf("%s: got %v, want exit code %d", when, err, want)
+			}
+		}
+		c.mustPropose(c.leader(), "old")
+		n.stop()
+		expect("at version 7", guard.ExitOK)
+		n.upgrade()
+		c.mustPropose(c.leader(), "new")
+		n.stop()
+		expect("after the raise", guard.ExitVersion)
+		n.restart()
+		expect("while the next start replays the log", guard.ExitVersion)
+	})
+}
+
+func TestNodeWithATooOldBinaryCannotForwardCommands(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.stopAll()
+		c.agree()
+		old := c.others(c.leader())[0]
+		old.stop()
+		old.cfg.speaks = fsm.Version7
+		old.restart()
+		time.Sleep(3 * time.Second)
+		if _, err := propose(old, "late", 3*time.Second); err == nil || has(c.leader().p.Replica.View(), "late") {
+			t.Errorf("the command of the old binary was committed: %v", err)
+		}
+	})
 }

@@ -367,7 +367,7 @@ func TestNodeComesBackAfterAnOlderProgramWasRefused(t *testing.T) {
 			}
 			now, then := binary.AppendUvarint(nil, uint64(ids.id.Boot)|witnessed), binary.AppendUvarint(nil, uint64(ids.id.Boot)+1)
 			body := bytes.Replace(ids.id.encode(), now, then, 1)
-			if err := writeSealed(n.fs, identityFile, identityMagic, identityVersion, body); err != nil {
+			if err := writeSealed(n.fs, identityFile, identityMagic, 1, body); err != nil {
 				t.Fatal(err)
 			}
 			n.restart()

@@ -51,6 +51,7 @@ type record struct {
 	bound     promised // by what it may have promised to this node
 	expelled  bool
 	member    bool // learnt as a fact
+	pinned    bool // key comes from a fact, not from a handshake
 }
 
 // promised is a start of a node in which it could vote and store entries for this one. The
@@ -96,7 +97,7 @@ func (b *Book) Learn(f Fact) {
 		r.good, r.moved = "", false
 	}
 	if !f.Key.IsZero() {
-		r.key = f.Key
+		r.key, r.pinned = f.Key, true
 	}
 	if f.Boot > r.boot {
 		r.boot, r.nonce = f.Boot, [16]byte{}
@@ -337,4 +338,12 @@ func (b *Book) Believes(id types.NodeID, key Fingerprint) bool {
 	defer b.mu.Unlock()
 	r := b.records[id]
 	return r != nil && r.key == key && !r.expelled
+}
+
+// IsMember reports whether Learn named id with this key, and id was not expelled since.
+func (b *Book) IsMember(id types.NodeID, key Fingerprint) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	r := b.records[id]
+	return r != nil && r.member && r.pinned && r.key == key
 }

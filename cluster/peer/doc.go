@@ -18,5 +18,6 @@
 //   - Probe asks an address who listens there.
 //
 // The package knows no membership. Book holds what is known about each id, and
-// Hold says which peers to keep a link with.
+// Hold says which peers to keep a link with. Config.Authorize decides who may
+// send Raft traffic and link messages other than those for admission.
 package peer

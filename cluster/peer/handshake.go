@@ -229,6 +229,7 @@ func (n *Net) judge(c *conn, want types.NodeID) Refusal {
 	if err != nil || cert.node != h.From {
 		return RefusedKey
 	}
+	c.key = cert.key
 	probe := want.IsZero() && c.dialed || !c.dialed && h.To.IsZero()
 	switch {
 	case h.Protocol != protocol:
@@ -263,6 +264,9 @@ func (n *Net) judge(c *conn, want types.NodeID) Refusal {
 	}
 	if !c.class.consensus() {
 		return 0
+	}
+	if !c.dialed && !c.authorized() {
+		return RefusedNotMember
 	}
 	if err := n.cfg.Met(h.From, h.Boot, h.Nonce); err != nil {
 		n.log.Error("start of a peer not remembered", "peer", h.From, "err", err)

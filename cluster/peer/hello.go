@@ -74,6 +74,7 @@ const (
 	RefusedClass                          // nothing listens to the class, yet
 	RefusedDuplicate                      // the pair has a link already
 	RefusedBusy                           // too many connections
+	RefusedNotMember                      // Config.Authorize does not allow the sender
 )
 
 var refusals = map[Refusal]string{
@@ -91,6 +92,7 @@ var refusals = map[Refusal]string{
 	RefusedClass:       "starting: nothing listens yet",
 	RefusedDuplicate:   "the two nodes have a link already",
 	RefusedBusy:        "too many connections",
+	RefusedNotMember:   "the sender is not a known member of the cluster",
 }
 
 // String says the refusal in words.

@@ -409,6 +409,8 @@ func (l *link) dispatch(h head, payload []byte) error {
 		l.turnAway(h, "nobody handles this")
 	case !h.kind.admission() && (l.foreign.Load() || !l.net.listens(l.peer.id)):
 		l.turnAway(h, RefusedUnadmitted.String())
+	case !h.kind.admission() && !l.conn.authorized():
+		l.turnAway(h, RefusedNotMember.String())
 	case f.inline:
 		l.handle(l.ctx, f, h, payload)
 	case !l.net.acquire():

@@ -63,6 +63,11 @@ type Config struct {
 	Admitted func() bool
 	Allow    func(from types.NodeID) bool
 
+	// Authorize reports whether the process that sent h, and proved to hold key, may use a
+	// class of connections. It is asked for each link message other than those for admission,
+	// and for each read from an inbound Raft connection, so it must be fast. Nil allows all.
+	Authorize func(h *Hello, key Fingerprint, class Class) bool
+
 	// Met is told of each start of a peer before votes or entries pass with it, so that
 	// a later process can tell the Book; on its error none pass. It may be nil, and be
 	// told the same again.
@@ -161,6 +166,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Met == nil {
 		c.Met = func(types.NodeID, uint32, [16]byte) error { return nil }
+	}
+	if c.Authorize == nil {
+		c.Authorize = func(*Hello, Fingerprint, Class) bool { return true }
 	}
 	if c.Sought == nil {
 		c.Sought = func(Hello) {}

@@ -25,7 +25,20 @@ type conn struct {
 	class  Class
 	addr   string // where the other side is, or came from
 	dialed bool
-	hello  Hello // of the other side
+	hello  Hello       // of the other side
+	key    Fingerprint // that the other side proved in the handshake
+}
+
+// authorized reports whether the other side may use the connection now.
+func (c *conn) authorized() bool { return c.net.cfg.Authorize(&c.hello, c.key, c.class) }
+
+// Read fails on an inbound Raft connection whose sender is no longer authorized.
+func (c *conn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 && c.class.consensus() && !c.dialed && !c.authorized() {
+		return 0, &RefusedError{Peer: c.hello.From, Addr: c.addr, Reason: RefusedNotMember, Hello: c.hello}
+	}
+	return n, err
 }
 
 // Close closes the connection at once. It sends no farewell: that would wait
