@@ -38,10 +38,14 @@ type Store struct {
 
 	last, bytes atomic.Int64
 	failing     atomic.Bool
+	marks       atomic.Uint64 // the latest Mark
+
+	removeMu sync.Mutex // held while files are removed
 
 	mu      sync.Mutex
-	waiting []weak.Pointer[blob] // to be written
-	unused  []file               // to be removed
+	waiting []weak.Pointer[blob]        // to be written
+	files   map[file]weak.Pointer[blob] // written and not released
+	unused  []file                      // to be removed
 }
 
 type file struct{ number, size int64 }
@@ -54,6 +58,9 @@ type blob struct {
 	held  atomic.Pointer[[]byte] // until they are written, which sets the next two
 	file  file
 	sum   uint64
+	used  atomic.Uint64 // the latest Mark when the blob was last read or created
+	// fileMu keeps the file from being erased while it is read.
+	fileMu sync.RWMutex
 	// cached serves all who read before the next collection of garbage.
 	cached atomic.Pointer[weak.Pointer[[]byte]]
 }
@@ -69,13 +76,14 @@ func Open(fsys disk.FS, g *guard.Guard, log *slog.Logger) (*Store, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("empty %s: %w", Folder, err)
 	}
-	return &Store{fs: fsys, guard: g, log: log}, nil
+	return &Store{fs: fsys, guard: g, log: log, files: map[file]weak.Pointer[blob]{}}, nil
 }
 
 // Later is an fsm.Spill that does not wait for the disk: the bytes leave memory with a Flush.
 func (s *Store) Later(data []byte) func() []byte {
 	b := &blob{store: s}
 	b.held.Store(&data)
+	b.used.Store(s.marks.Load())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiting = append(s.waiting, weak.Make(b))
@@ -90,14 +98,11 @@ func (s *Store) Now(data []byte) func() []byte {
 
 // Flush removes the files that nobody uses and writes what waits, as far as the disk takes it.
 func (s *Store) Flush() {
+	_ = s.removeUnused() // The next Flush tries again.
 	s.mu.Lock()
-	waiting, unused := s.waiting, s.unused
-	s.waiting, s.unused = nil, nil
+	waiting := s.waiting
+	s.waiting = nil
 	s.mu.Unlock()
-	for _, f := range unused {
-		_ = s.fs.Remove(f.name()) // else the next start does
-		s.bytes.Add(-f.size)
-	}
 	for i, w := range waiting {
 		b := w.Value()
 		if b == nil {
@@ -129,7 +134,31 @@ func (s *Store) Bytes() int64 { return s.bytes.Load() }
 func (s *Store) release(f file) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.unused = append(s.unused, f)
+	if _, ok := s.files[f]; ok {
+		delete(s.files, f)
+		s.unused = append(s.unused, f)
+	}
+}
+
+// removeUnused removes the released files. A file that cannot be removed stays on the list.
+func (s *Store) removeUnused() (failed error) {
+	s.removeMu.Lock()
+	defer s.removeMu.Unlock()
+	s.mu.Lock()
+	unused := s.unused
+	s.unused = nil
+	s.mu.Unlock()
+	for _, f := range unused {
+		if err := s.fs.Remove(f.name()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			failed = fmt.Errorf("remove a spill file: %w", err)
+			s.mu.Lock()
+			s.unused = append(s.unused, f)
+			s.mu.Unlock()
+			continue
+		}
+		s.bytes.Add(-f.size)
+	}
+	return failed
 }
 
 func (b *blob) write() error {
@@ -152,10 +181,14 @@ func (b *blob) write() error {
 	s.bytes.Add(b.file.size)
 	runtime.AddCleanup(b, s.release, b.file)
 	b.held.Store(nil)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.files[b.file] = weak.Make(b)
 	return nil
 }
 
 func (b *blob) read() []byte {
+	b.used.Store(b.store.marks.Load())
 	have := b.held.Load()
 	if w := b.cached.Load(); w != nil {
 		have = w.Value()
@@ -167,8 +200,22 @@ func (b *blob) read() []byte {
 }
 
 func (b *blob) load() []byte {
-	var data []byte
-	err := b.store.guard.Do(guard.OpBlob, func() (err error) {
+	b.fileMu.RLock()
+	defer b.fileMu.RUnlock()
+	if held := b.held.Load(); held != nil { // The file has been erased.
+		return *held
+	}
+	data, err := b.readFile()
+	if err != nil {
+		panic(fsm.Lost{Err: err})
+	}
+	w := weak.Make(&data)
+	b.cached.Store(&w)
+	return data
+}
+
+func (b *blob) readFile() (data []byte, err error) {
+	err = b.store.guard.Do(guard.OpBlob, func() (err error) {
 		if data, err = disk.ReadFile(b.store.fs, b.file.name()); err == nil && xxh3.Hash(data) != b.sum {
 			err = errors.New("its checksum does not hold")
 		}
@@ -177,10 +224,5 @@ func (b *blob) load() []byte {
 		}
 		return nil
 	})
-	if err != nil {
-		panic(fsm.Lost{Err: err})
-	}
-	w := weak.Make(&data)
-	b.cached.Store(&w)
-	return data
+	return data, err
 }

@@ -101,7 +101,9 @@ type op struct {
 // nextOp draws a call that is legal in the model.
 func nextOp(rng *rand.Rand, m *model, term uint64) op {
 	held := m.next - m.first
-	switch k := rng.IntN(10); {
+	switch k := rng.IntN(11); {
+	case k == 10:
+		return eraseOp(m, term)
 	case k < 6 || held == 0:
 		from := m.next
 		if held == 0 && rng.IntN(3) == 0 {

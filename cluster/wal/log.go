@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -72,6 +73,8 @@ type Log struct {
 	guard *guard.Guard
 
 	spares spares
+	// recycleFrom is the number of the oldest segment that may become a spare. See Rotate.
+	recycleFrom atomic.Uint64
 
 	// Writing. wmu is held for the length of an append or delete, its sync
 	// included, and is taken before mu.
@@ -106,6 +109,7 @@ type writer struct {
 	previous uint32 // header crc of the last record
 	epoch    uint64 // of the next write
 	next     uint64 // index of the next entry
+	rotate   bool   // the next record goes into a new segment
 }
 
 // IsMonotonic says that entries must follow each other without a gap.
@@ -249,7 +253,7 @@ func (l *Log) appendLocked(records []record) error {
 func (l *Log) appendToSegment(records []record) (int, error) {
 	w, buf, locs := l.w, l.buf[:0], l.locs[:0]
 	start, n := w.offset, 0
-	for n < len(records) && w.offset+records[n].size()+recordHeader <= w.segment.size {
+	for !w.rotate && n < len(records) && w.offset+records[n].size()+recordHeader <= w.segment.size {
 		locs = append(locs, loc{
 			segment: uint32(w.segment.number),
 			offset:  uint32(w.offset),
@@ -300,7 +304,7 @@ func (l *Log) show(records []record, locs []loc, w writer, following *segment) {
 	w.segment.used = w.offset
 	if following != nil {
 		l.segments = append(l.segments, following)
-		w.segment, w.offset = following, segmentHeader
+		w.segment, w.offset, w.rotate = following, segmentHeader, false
 	}
 	l.w = w
 }

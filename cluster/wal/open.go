@@ -191,7 +191,7 @@ func (l *Log) recover(segments []*segment) (Report, error) {
 		if err := seg.close(); err != nil {
 			return s.report, err
 		}
-		if err := l.retireFile(seg.name, seg.size); err != nil {
+		if err := l.retireFile(seg); err != nil {
 			return s.report, err
 		}
 	}

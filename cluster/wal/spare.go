@@ -50,6 +50,14 @@ func (s *spares) take() (name string) {
 	return name
 }
 
+// takeAll removes all spares.
+func (s *spares) takeAll() (names []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	names, s.names = s.names, nil
+	return names
+}
+
 func (s *spares) put(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -125,11 +133,12 @@ func (l *Log) retire(s *segment) error {
 	if err := s.file.Close(); err != nil {
 		return fmt.Errorf("close segment %s: %w", s.name, err)
 	}
-	return l.retireFile(s.name, s.size)
+	return l.retireFile(s)
 }
 
-func (l *Log) retireFile(name string, size int64) error {
-	if size != l.opts.SegmentBytes || l.spares.count() >= maxSpares {
+func (l *Log) retireFile(s *segment) error {
+	name := s.name
+	if s.size != l.opts.SegmentBytes || l.spares.count() >= maxSpares || s.number < l.recycleFrom.Load() {
 		if err := disk.Discard(l.fsys, l.opts.path(name)); err != nil {
 			return fmt.Errorf("remove segment: %w", err)
 		}
