@@ -150,6 +150,13 @@ func (a *Uploader) Check() error {
 	return fmt.Errorf("not up to date since %s: %w", a.complete.UTC().Format(time.RFC3339), a.failing)
 }
 
+// Saved returns the index of the last entry that this node has seen saved in the store.
+func (a *Uploader) Saved() uint64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.saved
+}
+
 // Figures are those of the node that leads; others have none.
 func (a *Uploader) Figures() []meter.Sample {
 	if a == nil {

@@ -37,6 +37,7 @@ type Parts struct {
 	Clock      *Clock
 	Slots      *Slots
 	Snapshots  *Snapshots
+	Eraser     *Eraser
 	Space      *Space
 	Digests    *Digests
 	History    *History
@@ -392,6 +393,7 @@ func (p *Parts) build(ids *identities) error {
 	p.authorizer.Store(&authorizer{raft: p.Raft, replica: p.Replica, members: p.Members, timing: p.cfg.Timing, started: time.Now()})
 	share := 0.2 * float64(id.Node[0]) / math.MaxUint8
 	p.Snapshots = &Snapshots{raft: p.Raft, store: p.stores.snaps, replica: p.Replica, space: p.Space, cfg: p.cfg, share: share, log: log}
+	p.Eraser = newEraser(p)
 	return nil
 }
 

@@ -95,6 +95,7 @@ var (
 	SnapshotBytes    = figure(Gauge, "pawl_snapshot_bytes", "Size of the newest snapshot.")
 	SnapshotTimes    = figure(Durations, "pawl_snapshot_seconds", "Snapshots that were written since the start.")
 	SnapshotFailures = figure(Counter, "pawl_snapshot_failures_total", "Snapshots that were not written.")
+	ErasureAge       = figure(Gauge, "pawl_erasure_age_seconds", "Time since the start of the last completed erasure. Executions that were deleted earlier are no longer on the disk of this node.")
 )
 
 // The figures of room.

@@ -42,6 +42,9 @@ const (
 	HandOver                   // asks the leader to hand over to a node
 )
 
+// Erase requests an erasure of deleted data from a member and returns its progress.
+const Erase Kind = 48
+
 // What nodes say before they are members of one cluster.
 const (
 	Promise Kind = 64 + iota // asks for, or withdraws, the promise to one initiator

@@ -1,0 +1,314 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/pawlhq/pawl/cluster/wal"
+	"github.com/pawlhq/pawl/fsm"
+)
+
+const (
+	// eraseEvery is the longest time between the starts of two routine erasures. The log is cut
+	// eraseDeadline after the start of the previous one at the latest, even if a member or the
+	// backup is behind. The rest of the documented 24 hours is left for retries.
+	eraseEvery    = 12 * time.Hour
+	eraseDeadline = 18 * time.Hour
+	// eraseCheck is how often a node checks whether an erasure is due or was requested elsewhere.
+	eraseCheck = 10 * time.Second
+	// eraseRetryMax bounds the delay after a failed erasure. The delay starts at eraseCheck.
+	eraseRetryMax = 30 * time.Minute
+	// erasePoll is the first interval at which a condition is checked again.
+	erasePoll = 50 * time.Millisecond
+	// purgeWait bounds the wait for State to purge deleted executions.
+	purgeWait = time.Minute
+	// logReaderWait is how long a requested or overdue erasure waits for members and the backup.
+	logReaderWait = 20 * time.Second
+	// noopAttempts bounds the proposals of one empty entry: a failover can lose a proposal.
+	noopAttempts = 3
+
+	erasureFile    = "erasure"
+	erasureMagic   = "PAWLER01"
+	erasureVersion = 1
+)
+
+var (
+	errEraseSuperseded = errors.New("a newer erasure was requested")
+	errPurgeUnfinished = fmt.Errorf("background work was still running after %s, so snapshots may keep parts of a very large deleted execution; erase again later", purgeWait)
+)
+
+// Eraser removes the bytes of deleted and expired executions from the log, snapshots, spill files
+// and history of one node. It does so routinely and on request. Its methods may be called from any
+// goroutine.
+type Eraser struct {
+	p        *Parts
+	interval time.Duration // between routine erasures; it differs by node, so that they take turns
+	wake     chan struct{} // capacity 1: an erasure was requested
+
+	mu       sync.Mutex
+	backedUp func() uint64 // nil without a continuous backup
+	last     erasureRecord
+	// requested is the highest index that an operator has asked any member to erase up to.
+	requested uint64
+	// failure is why the latest attempt failed, or nil. It answers requests up to failedIndex.
+	failure     error
+	failedIndex uint64
+	warnings    []string // of the last completed erasure
+}
+
+// erasureRecord describes the last completed erasure. It is stored in the data directory.
+type erasureRecord struct {
+	Index     uint64 // data deleted up to this log index is erased; 0 before the first erasure
+	Requested uint64 // see Eraser.requested
+	Started   int64  // Unix milliseconds; before the first erasure, the first start of the node
+}
+
+// erasureRound is an erasure in progress. A retry continues it, so that repeated failures do not
+// fill the disk with new log segments.
+type erasureRound struct {
+	started  time.Time
+	index    uint64 // of the State whose deletions are erased
+	purged   bool   // State had purged those executions before the log was rotated
+	boundary wal.Boundary
+	keep     uint64 // an entry after the boundary, which keeps the log from becoming empty
+}
+
+func newEraser(p *Parts) *Eraser {
+	e := &Eraser{p: p, wake: make(chan struct{}, 1), interval: eraseEvery - time.Hour*time.Duration(p.Node[0])/math.MaxUint8}
+	body, err := readSealed(p.cfg.FS, erasureFile, erasureMagic, erasureVersion)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		e.last.Started = time.Now().UnixMilli()
+		err = e.save(e.last)
+	case err == nil:
+		err = unpack(body, &e.last)
+	}
+	if err != nil {
+		e.last = erasureRecord{}
+		p.deps.Log.Warn("the time of the last erasure is unknown, so an erasure is due", "err", err)
+	}
+	e.requested = e.last.Requested
+	return e
+}
+
+// WaitForBackup makes erasures keep log entries until the continuous backup has saved them.
+// backedUp returns the last saved index. It is called only while this node is the leader.
+func (e *Eraser) WaitForBackup(backedUp func() uint64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.backedUp = backedUp
+}
+
+// run performs erasures until ctx ends.
+func (e *Eraser) run(ctx context.Context) {
+	tick := time.NewTicker(eraseCheck)
+	defer tick.Stop()
+	var round *erasureRound
+	var retryAt time.Time
+	var attempted uint64 // the highest request that an attempt has covered
+	for delay := eraseCheck; ; {
+		select {
+		case <-tick.C:
+			e.learnRequests(ctx)
+		case <-e.wake:
+		case <-ctx.Done():
+			return
+		}
+		last, requested := e.progress()
+		age := time.Since(time.UnixMilli(last.Started))
+		due := requested > last.Index || age >= e.interval || age < -eraseEvery // or the clock was set back
+		if !due || requested <= attempted && time.Now().Before(retryAt) {
+			continue
+		}
+		attempted = requested
+		var err error
+		if round == nil || round.index < requested {
+			round, err = e.begin(ctx)
+		}
+		if err == nil {
+			err = e.finish(ctx, round)
+		}
+		switch {
+		case err == nil:
+			round, delay = nil, eraseCheck
+		case errors.Is(err, errEraseSuperseded):
+			poke(e.wake)
+		case ctx.Err() == nil:
+			e.mu.Lock()
+			e.failure, e.failedIndex = err, attempted
+			e.mu.Unlock()
+			e.p.deps.Log.Warn("erasure failed", "err", err, "retry", delay)
+			retryAt, delay = time.Now().Add(delay), min(2*delay, eraseRetryMax)
+		}
+	}
+}
+
+func (e *Eraser) progress() (last erasureRecord, requested uint64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.last, e.requested
+}
+
+// request asks for the erasure of all data that was deleted up to a committed index.
+func (e *Eraser) request(index uint64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if index > e.requested {
+		e.requested = index
+		poke(e.wake)
+	}
+}
+
+// begin waits until State has purged the deleted executions, and then rotates the log.
+func (e *Eraser) begin(ctx context.Context) (*erasureRound, error) {
+	r := &erasureRound{started: time.Now()}
+	limited, cancel := context.WithTimeout(ctx, purgeWait)
+	defer cancel()
+	v, err := e.p.Reads.Linearizable(limited)
+	if err != nil {
+		return nil, fmt.Errorf("catch up with the leader: %w", err)
+	}
+	r.index = v.Index()
+	for v.More() && pauseFor(limited, erasePoll) {
+		v = e.p.Replica.View()
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	r.purged = !v.More()
+	if r.boundary, err = e.p.stores.log.Rotate(); err != nil {
+		return nil, err
+	}
+	if r.keep, err = e.appendNoop(ctx); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// finish replaces the files that may hold deleted data. It cuts the log last, because that step
+// may have to wait for other nodes.
+func (e *Eraser) finish(ctx context.Context, r *erasureRound) error {
+	mark := e.p.stores.spill.Mark()
+	if err := e.replaceSnapshots(ctx); err != nil {
+		return err
+	}
+	// A failure in these files must not keep the data in the log.
+	filesErr := e.p.stores.spill.EraseUnread(mark)
+	warnings, err := e.awaitLogReaders(ctx, r)
+	if err == nil {
+		err = e.p.stores.log.EraseBefore(r.boundary, r.keep)
+	}
+	if err = errors.Join(filesErr, err); err != nil {
+		return err
+	}
+	_, requested := e.progress()
+	record := erasureRecord{Index: r.index, Requested: min(requested, r.index), Started: r.started.UnixMilli()}
+	if err := e.save(record); err != nil {
+		return err
+	}
+	e.mu.Lock()
+	e.last, e.warnings, e.failure = record, warnings, nil
+	if !r.purged {
+		e.failure, e.failedIndex = errPurgeUnfinished, r.index
+		warnings = append([]string{errPurgeUnfinished.Error()}, warnings...)
+	}
+	e.mu.Unlock()
+	e.p.deps.Log.Info("deleted data erased", "index", r.index, "took", time.Since(r.started).Round(time.Millisecond))
+	for _, w := range warnings {
+		e.p.deps.Log.Warn("erasure completed with a warning", "warning", w)
+	}
+	return nil
+}
+
+// replaceSnapshots takes two snapshots. The store keeps two and deletes all older ones, so the
+// node still has a fallback if the newest snapshot is damaged.
+func (e *Eraser) replaceSnapshots(ctx context.Context) error {
+	const why = "deleted data is being erased"
+	if err := e.p.Snapshots.take(ctx, why); err != nil {
+		return fmt.Errorf("replace snapshots: %w", err)
+	}
+	if _, err := e.appendNoop(ctx); err != nil { // A snapshot at the same index would replace the first.
+		return err
+	}
+	if err := e.p.Snapshots.take(ctx, why); err != nil {
+		return fmt.Errorf("replace snapshots: %w", err)
+	}
+	return e.p.cfg.FS.SyncDir("raft/snap")
+}
+
+// appendNoop commits an entry that only advances the time of State, waits until this node has
+// applied it, and returns its index. Every version of Pawl rejects an empty ExtendLeases without
+// side effects, so this also works during a rolling upgrade.
+func (e *Eraser) appendNoop(ctx context.Context) (index uint64, err error) {
+	for range noopAttempts {
+		var out fsm.Outcome
+		if out, err = e.p.Proposer.Propose(ctx, &fsm.Command{Body: &fsm.ExtendLeases{}}); err == nil {
+			_, err = e.p.Replica.At(ctx, out.Position.Index)
+			return out.Position.Index, err
+		}
+	}
+	return 0, fmt.Errorf("append a log entry: %w", err)
+}
+
+// awaitLogReaders waits until no member and no backup needs the entries before r.keep. If the time
+// runs out, it returns a warning for each reader that is still behind.
+func (e *Eraser) awaitLogReaders(ctx context.Context, r *erasureRound) (warnings []string, err error) {
+	soon := time.Now().Add(logReaderWait)
+	for pause := erasePoll; ; pause = min(2*pause, time.Second) {
+		e.learnRequests(ctx)
+		last, requested := e.progress()
+		if requested > r.index {
+			return nil, errEraseSuperseded
+		}
+		age := time.Since(time.UnixMilli(last.Started))
+		urgent := requested > last.Index || age >= eraseDeadline || age < 0
+		// Only an operator's request skips members that are down. After a full restart they return soon.
+		warnings = e.laggingReaders(ctx, r.keep, requested > last.Index)
+		if len(warnings) == 0 || urgent && time.Now().After(soon) {
+			return warnings, nil
+		}
+		if !pauseFor(ctx, pause) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// laggingReaders describes the members and the backup that have not reached an index.
+func (e *Eraser) laggingReaders(ctx context.Context, index uint64, skipUnreachable bool) (warnings []string) {
+	st := e.p.Members.Status()
+	for _, m := range st.Members {
+		if !m.Self && m.Applied < index && (!skipUnreachable || e.p.Net.Connected(m.ID)) {
+			warnings = append(warnings, fmt.Sprintf("node %s is behind and will catch up from a snapshot", m.ID))
+		}
+	}
+	switch leader, err := e.ask(ctx, st.Leader, 0); {
+	case err != nil:
+		warnings = append(warnings, "the leader did not report the progress of the continuous backup, so point-in-time restore may have a gap")
+	case leader.HasBackup && leader.BackedUp < index:
+		warnings = append(warnings, "the continuous backup is behind, so point-in-time restore has a gap until its next full backup")
+	}
+	return warnings
+}
+
+func (e *Eraser) save(r erasureRecord) error {
+	body, err := pack(r)
+	if err != nil {
+		return err
+	}
+	return writeSealed(e.p.cfg.FS, erasureFile, erasureMagic, erasureVersion, body)
+}
+
+// pauseFor waits for d, and reports false if ctx ends first.
+func pauseFor(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
