@@ -26,6 +26,8 @@ const (
 	// that fails it costs little.
 	tryTime  = 10 * time.Second
 	firstTry = 2500 * time.Millisecond
+	// longTry bounds one try of a call whose duration grows with the data. A node allows no more.
+	longTry = time.Minute
 	// lookTime is the same for a question that a node answers from what it knows.
 	lookTime = 2 * time.Second
 	// waitSlack is added to the time that a long poll asks for.
@@ -82,6 +84,10 @@ func traitsOf(req connect.AnyRequest) traits {
 		// A lost answer costs the response timeout of its tasks, no more.
 		t.change, t.repeatable = false, true
 		t.limit = time.Duration(m.TimeoutMillis)*time.Millisecond + waitSlack
+	case *apiv1.EraseRequest:
+		t.repeatable, t.limit = true, longTry // A second erasure does no harm.
+	case *apiv1.DeleteExecutionTreeRequest:
+		t.limit = longTry
 	case *apiv1.WaitExecutionRequest:
 		t.limit = waitTime + waitSlack
 		if m.TimeoutMillis > 0 {

@@ -37,6 +37,7 @@ const (
 type verbOptions struct {
 	apiv1.BulkExecutionsRequest
 	task, taskInput string
+	tree            bool
 	given           []string // names of the options
 	err             error
 }
@@ -132,6 +133,12 @@ func WithAppend() VerbOption {
 // WithForce deletes executions that have not ended too.
 func WithForce() VerbOption {
 	return option("WithForce", func(o *verbOptions) { o.Force = true })
+}
+
+// WithTree makes Execution.Delete also delete all descendants: sub-workflows at every depth, in
+// memory or archived, including those of earlier attempts. If the call is interrupted, repeat it.
+func WithTree() VerbOption {
+	return option("WithTree", func(o *verbOptions) { o.tree = true })
 }
 
 func option(name string, set func(*verbOptions)) VerbOption {
@@ -335,11 +342,13 @@ func (e *Execution[Out]) Decide(ctx context.Context) error {
 }
 
 // Delete removes the execution with all its tasks. One that has not ended is ErrConflict,
-// unless WithForce is given.
+// unless WithForce is given. WithTree also deletes its descendants.
 func (e *Execution[Out]) Delete(ctx context.Context, opts ...VerbOption) error {
-	o := optionsOf(DeleteVerb, opts)
+	o := optionsOf(DeleteVerb, opts, "WithTree")
 	err := o.err
-	if err == nil {
+	if err == nil && o.tree {
+		_, err = e.client.executions.DeleteTree(ctx, &apiv1.DeleteExecutionTreeRequest{ExecutionId: e.ID, Force: o.Force})
+	} else if err == nil {
 		_, err = e.client.executions.Delete(ctx, &apiv1.DeleteExecutionRequest{ExecutionId: e.ID, Force: o.Force})
 	}
 	return e.did("delete", err)

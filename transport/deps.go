@@ -208,6 +208,7 @@ type Deps struct {
 	Scripts  Scripts
 	Secrets  Secrets
 	Schemas  Schemas
+	Eraser   Eraser
 	// Integrations connects to what the cluster has names for.
 	Integrations Integrations
 	// Events opens a cursor at the node's present: it gives every entry that is

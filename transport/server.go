@@ -105,6 +105,8 @@ func (s *Server) routes() {
 		patient: map[string]bool{
 			apiv1connect.ExecutionServiceWaitProcedure:         true,
 			apiv1connect.ExecutionServiceStartAndWaitProcedure: true,
+			apiv1connect.ExecutionServiceDeleteTreeProcedure:   true,
+			apiv1connect.RetentionServiceEraseProcedure:        true,
 			apiv1connect.TaskServicePollProcedure:              true,
 		},
 	}))

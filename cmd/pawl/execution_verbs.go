@@ -32,6 +32,7 @@ type steering struct {
 	apiv1.BulkExecutionsRequest
 	task, taskInput string // rerun of one
 	query           string
+	tree            bool // delete descendants too
 }
 
 // steer asks for a verb on one execution.
@@ -83,7 +84,13 @@ func (v verb) command(g *globals) *cobra.Command {
 			if err := s.read(cmd); err != nil {
 				return err
 			}
+			if s.tree {
+				g.allowLongCall(cmd)
+			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				if s.tree {
+					return deleteTrees(ctx, g, cmd, c, args, s)
+				}
 				if len(args) == 1 && (!s.DryRun || v.tries) {
 					return v.steerOne(ctx, g, cmd, c, args[0], s)
 				}
@@ -419,10 +426,11 @@ func verbsOfEnded() []verb {
 				WorkflowInput: s.Input, Correlation: s.Correlation, DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "delete", short: "Remove executions that have ended, with all their tasks", example: "  pawl execution delete 00000000-0000-8…",
+		name: "delete", short: "Remove executions that have ended, with all their tasks", example: "  pawl execution delete 00000000-0000-8…\n  pawl execution delete 00000000-0000-8… --tree --dry-run",
 		done: "deleted", kind: apiv1.BulkExecutionsRequest_DELETE, traceless: true, oldest: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
 			f.BoolVar(&s.Force, "force", false, "also those that have not ended: they are terminated first")
+			f.BoolVar(&s.tree, "tree", false, "also delete all sub-workflows, at every depth and of every attempt; stops at the first tree that is refused")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Delete(ctx, &apiv1.DeleteExecutionRequest{ExecutionId: id, Force: s.Force, RequestId: s.RequestId})

@@ -17,7 +17,7 @@ import (
 func newRetention(g *globals) *cobra.Command {
 	return group("retention", "How long executions that have ended are kept",
 		"  pawl retention set --age 90d\n  pawl retention set --definition order --status FAILED --age 1y --dry-run", nil,
-		newRetentionList(g), newRetentionSet(g), newRetentionRemove(g), newRetentionMemory(g))
+		newRetentionList(g), newRetentionSet(g), newRetentionRemove(g), newRetentionMemory(g), newRetentionErase(g))
 }
 
 func newRetentionList(g *globals) *cobra.Command {

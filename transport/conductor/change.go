@@ -9,9 +9,12 @@ import (
 // change takes a command to the machine. Its request id makes it safe to ask again when the
 // outcome of a try is not known.
 func (a *API) change(c *call, body fsm.Body) (fsm.Outcome, error) {
-	command := &fsm.Command{Body: body}
-	_, _ = rand.Read(command.RequestID[:]) // it never fails
-	return a.deps.Changes.Change(c.ctx, command)
+	return a.deps.Changes.Change(c.ctx, &fsm.Command{RequestID: newRequestID(), Body: body})
+}
+
+func newRequestID() (id fsm.RequestID) {
+	_, _ = rand.Read(id[:]) // it never fails
+	return id
 }
 
 // report is change for what does no harm when it is done twice.

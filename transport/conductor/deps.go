@@ -18,6 +18,9 @@ type Changes interface {
 	// error. While the machine is busy, nobody leads or the outcome is not known, it asks
 	// again by itself: c has a request id, or does no harm when it is done twice.
 	Change(ctx context.Context, c *fsm.Command) (fsm.Outcome, error)
+	// DeleteTree deletes an execution with all of its descendants. With force it first terminates
+	// those that are running.
+	DeleteTree(ctx context.Context, requestID fsm.RequestID, root fsm.ExecID, force bool) error
 	// Parsed refuses a workflow definition with scripts that no engine can parse.
 	Parsed(ctx context.Context, source []byte, mayBeEmpty bool) error
 	// Faults finds the programs that no engine can parse. An error says that it is not

@@ -29,12 +29,10 @@ func verbRoutes() []route {
 			does: verb(func(c *call, id fsm.ExecID) fsm.Body {
 				return &fsm.TerminateExecution{Exec: id, Reason: c.text("reason"), TriggerFailureWorkflow: c.flag("triggerFailureWorkflow")}
 			})},
-		{method: "DELETE", path: "/workflow/{workflowId}/remove", about: "Remove a workflow", query: []param{flag("archiveWorkflow", true)},
-			does: verb(func(c *call, id fsm.ExecID) fsm.Body {
-				return &fsm.DeleteExecution{Exec: id, Force: !c.flag("archiveWorkflow")}
-			})},
+		{method: "DELETE", path: "/workflow/{workflowId}/remove", about: "Remove a workflow",
+			query: []param{flag("archiveWorkflow", true), flag("tree", false)}, does: does((*API).remove)},
 		{method: "DELETE", path: "/workflow/{workflowId}/terminate-remove", about: "Terminate a workflow and remove it",
-			query: []param{reason, flag("archiveWorkflow", true)}, does: does((*API).terminateAndRemove)},
+			query: []param{reason, flag("archiveWorkflow", true), flag("tree", false)}, does: does((*API).terminateAndRemove)},
 		{method: "PUT", path: "/workflow/{workflowId}/skiptask/{taskReferenceName}", about: "Let a workflow pass over a task",
 			does: reads((*API).skip)},
 		{method: "POST", path: "/workflow/{workflowId}/jump/{taskReferenceName}", about: "Let a workflow go on at a task",
@@ -85,8 +83,24 @@ func (a *API) terminateAndRemove(c *call) (any, error) {
 	if _, err := a.change(c, &fsm.TerminateExecution{Exec: id, Reason: c.text("reason")}); err != nil {
 		return nil, err
 	}
-	_, err = a.change(c, &fsm.DeleteExecution{Exec: id, Force: true})
-	return empty{}, err
+	return empty{}, a.delete(c, id, true)
+}
+
+func (a *API) remove(c *call) (any, error) {
+	id, err := c.workflow()
+	if err != nil {
+		return nil, err
+	}
+	return empty{}, a.delete(c, id, !c.flag("archiveWorkflow"))
+}
+
+// delete deletes an execution. With the query parameter tree, it also deletes the descendants.
+func (a *API) delete(c *call, id fsm.ExecID, force bool) error {
+	if c.flag("tree") {
+		return a.deps.Changes.DeleteTree(c.ctx, newRequestID(), id, force)
+	}
+	_, err := a.change(c, &fsm.DeleteExecution{Exec: id, Force: force})
+	return err
 }
 
 // RerunWorkflowRequest says from where a workflow is run again.

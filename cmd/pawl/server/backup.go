@@ -40,7 +40,9 @@ func newUploader(p *cluster.Parts, dst store.Store, cfg Config, version string, 
 	if dst == nil {
 		return nil
 	}
-	return backup.NewUploader(p, dst, time.Duration(cfg.BackupKeepDays)*24*time.Hour, version, log)
+	u := backup.NewUploader(p, dst, time.Duration(cfg.BackupKeepDays)*24*time.Hour, version, log)
+	p.Eraser.WaitForBackup(u.Saved)
+	return u
 }
 
 // save keeps backups, if a place for them is named, until what it gives is called. That saves what is new,

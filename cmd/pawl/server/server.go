@@ -223,7 +223,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 		Events:   func() (transport.Events, error) { return n.parts.Journal.Now(), nil },
 		Evaluate: n.pool.Answer, Upcoming: builtin.Upcoming, Now: n.parts.Clock.Present,
 		Figures: n.figures, Past: n.parts.History.Past, History: ended{n.parts.History}, Backup: backups(n.parts, opts.Version),
-		Checks: n.checks(cfg, views),
+		Checks: n.checks(cfg, views), Eraser: eraser{n.parts.Eraser},
 	})
 	return n, nil
 }

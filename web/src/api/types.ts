@@ -34,6 +34,7 @@ export interface Calls {
   'Execution.ResetCallbacks': [ResetExecutionCallbacksRequest, ResetExecutionCallbacksResponse]
   'Execution.Decide': [DecideExecutionRequest, DecideExecutionResponse]
   'Execution.Delete': [DeleteExecutionRequest, DeleteExecutionResponse]
+  'Execution.DeleteTree': [DeleteExecutionTreeRequest, DeleteExecutionTreeResponse]
   'Execution.Bulk': [BulkExecutionsRequest, BulkExecutionsResponse]
   'Execution.Explain': [ExplainExecutionRequest, ExplainExecutionResponse]
   'Execution.Inspect': [InspectExecutionRequest, InspectExecutionResponse]
@@ -76,6 +77,7 @@ export interface Calls {
   'Retention.Set': [SetRetentionRequest, SetRetentionResponse]
   'Retention.Remove': [RemoveRetentionRequest, RemoveRetentionResponse]
   'Retention.SetMemory': [SetMemoryRequest, SetMemoryResponse]
+  'Retention.Erase': [EraseRequest, EraseResponse]
   'Schedule.Put': [PutScheduleRequest, PutScheduleResponse]
   'Schedule.Get': [GetScheduleRequest, GetScheduleResponse]
   'Schedule.List': [ListSchedulesRequest, ListSchedulesResponse]
@@ -187,6 +189,8 @@ export interface DecideExecutionRequest { executionId?: string; requestId?: stri
 export interface DecideExecutionResponse { position?: string; }
 export interface DeleteExecutionRequest { executionId?: string; force?: boolean; requestId?: string; }
 export interface DeleteExecutionResponse { position?: string; }
+export interface DeleteExecutionTreeRequest { executionId?: string; force?: boolean; dryRun?: boolean; requestId?: string; }
+export interface DeleteExecutionTreeResponse { deleted?: number; executionIds?: string[]; position?: string; }
 export interface BulkExecutionsRequest { verb?: BulkExecutionsRequestVerb; executionIds?: string[]; reason?: string; triggerFailureWorkflow?: boolean; latest?: boolean; resumeSubworkflows?: boolean; force?: boolean; ref?: string; input?: string; output?: string; append?: boolean; correlation?: string; requestId?: string; version?: number; dryRun?: boolean; }
 export type BulkExecutionsRequestVerb = 'VERB_UNSPECIFIED' | 'PAUSE' | 'RESUME' | 'RESTART' | 'RETRY' | 'TERMINATE' | 'DELETE' | 'TERMINATE_DELETE' | 'RERUN' | 'SKIP' | 'JUMP' | 'SET_VARIABLES' | 'RESET_CALLBACKS' | 'DECIDE' | 'UPGRADE'
 export interface BulkExecutionsResponse { results?: BulkResult[]; position?: string; }
@@ -300,6 +304,10 @@ export interface RemoveRetentionRequest { definition?: string; status?: Executio
 export interface RemoveRetentionResponse { executions?: string; bytes?: string; position?: string; }
 export interface SetMemoryRequest { seconds?: string; requestId?: string; }
 export interface SetMemoryResponse { position?: string; }
+export interface EraseRequest { dryRun?: boolean; position?: string; }
+export interface EraseResponse { nodes?: NodeErasure[]; position?: string; }
+export interface NodeErasure { nodeId?: string; name?: string; clientAddress?: string; state?: NodeErasureState; error?: string; warnings?: string[]; erasedUntil?: string; oldDirectories?: string[]; }
+export type NodeErasureState = 'STATE_UNSPECIFIED' | 'READY' | 'RUNNING' | 'ERASED' | 'FAILED' | 'UNREACHABLE'
 export interface Schedule { name?: string; source?: string; created?: string; updated?: string; paused?: boolean; pausedReason?: string; nextRun?: string; missed?: string; lastMissed?: string; }
 export interface PutScheduleRequest { source?: string; requestId?: string; }
 export interface PutScheduleResponse { position?: string; }

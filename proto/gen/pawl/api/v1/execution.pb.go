@@ -221,7 +221,7 @@ func (x BulkExecutionsRequest_Verb) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BulkExecutionsRequest_Verb.Descriptor instead.
 func (BulkExecutionsRequest_Verb) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44, 0}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46, 0}
 }
 
 // Execution is one run of a definition.
@@ -3399,6 +3399,140 @@ func (x *DeleteExecutionResponse) GetPosition() string {
 	return ""
 }
 
+type DeleteExecutionTreeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The root of the tree. If it no longer exists, its remaining descendants are deleted.
+	ExecutionId string `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	// Terminate the executions of the tree that have not ended, instead of refusing the call.
+	Force bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	// Only report which executions would be deleted.
+	DryRun        bool   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteExecutionTreeRequest) Reset() {
+	*x = DeleteExecutionTreeRequest{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteExecutionTreeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteExecutionTreeRequest) ProtoMessage() {}
+
+func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteExecutionTreeRequest.ProtoReflect.Descriptor instead.
+func (*DeleteExecutionTreeRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *DeleteExecutionTreeRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *DeleteExecutionTreeRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *DeleteExecutionTreeRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *DeleteExecutionTreeRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type DeleteExecutionTreeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of deleted executions. It excludes descendants that an earlier call has deleted.
+	Deleted uint32 `protobuf:"varint,1,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// The first 1,000 of them, parents before their children.
+	ExecutionIds []string `protobuf:"bytes,2,rep,name=execution_ids,json=executionIds,proto3" json:"execution_ids,omitempty"`
+	// Empty after a dry run.
+	Position      string `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteExecutionTreeResponse) Reset() {
+	*x = DeleteExecutionTreeResponse{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteExecutionTreeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteExecutionTreeResponse) ProtoMessage() {}
+
+func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteExecutionTreeResponse.ProtoReflect.Descriptor instead.
+func (*DeleteExecutionTreeResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *DeleteExecutionTreeResponse) GetDeleted() uint32 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
+func (x *DeleteExecutionTreeResponse) GetExecutionIds() []string {
+	if x != nil {
+		return x.ExecutionIds
+	}
+	return nil
+}
+
+func (x *DeleteExecutionTreeResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
 type BulkExecutionsRequest struct {
 	state protoimpl.MessageState     `protogen:"open.v1"`
 	Verb  BulkExecutionsRequest_Verb `protobuf:"varint,1,opt,name=verb,proto3,enum=pawl.api.v1.BulkExecutionsRequest_Verb" json:"verb,omitempty"`
@@ -3436,7 +3570,7 @@ type BulkExecutionsRequest struct {
 
 func (x *BulkExecutionsRequest) Reset() {
 	*x = BulkExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3448,7 +3582,7 @@ func (x *BulkExecutionsRequest) String() string {
 func (*BulkExecutionsRequest) ProtoMessage() {}
 
 func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3461,7 +3595,7 @@ func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *BulkExecutionsRequest) GetVerb() BulkExecutionsRequest_Verb {
@@ -3580,7 +3714,7 @@ type BulkExecutionsResponse struct {
 
 func (x *BulkExecutionsResponse) Reset() {
 	*x = BulkExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3592,7 +3726,7 @@ func (x *BulkExecutionsResponse) String() string {
 func (*BulkExecutionsResponse) ProtoMessage() {}
 
 func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3605,7 +3739,7 @@ func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *BulkExecutionsResponse) GetResults() []*BulkResult {
@@ -3634,7 +3768,7 @@ type BulkResult struct {
 
 func (x *BulkResult) Reset() {
 	*x = BulkResult{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3646,7 +3780,7 @@ func (x *BulkResult) String() string {
 func (*BulkResult) ProtoMessage() {}
 
 func (x *BulkResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3659,7 +3793,7 @@ func (x *BulkResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkResult.ProtoReflect.Descriptor instead.
 func (*BulkResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *BulkResult) GetExecutionId() string {
@@ -3690,7 +3824,7 @@ type ExplainExecutionRequest struct {
 
 func (x *ExplainExecutionRequest) Reset() {
 	*x = ExplainExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3702,7 +3836,7 @@ func (x *ExplainExecutionRequest) String() string {
 func (*ExplainExecutionRequest) ProtoMessage() {}
 
 func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3715,7 +3849,7 @@ func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ExplainExecutionRequest) GetId() string {
@@ -3753,7 +3887,7 @@ type ExplainExecutionResponse struct {
 
 func (x *ExplainExecutionResponse) Reset() {
 	*x = ExplainExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3765,7 +3899,7 @@ func (x *ExplainExecutionResponse) String() string {
 func (*ExplainExecutionResponse) ProtoMessage() {}
 
 func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3778,7 +3912,7 @@ func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ExplainExecutionResponse) GetStatus() Execution_Status {
@@ -3843,7 +3977,7 @@ type WaitReason struct {
 
 func (x *WaitReason) Reset() {
 	*x = WaitReason{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3855,7 +3989,7 @@ func (x *WaitReason) String() string {
 func (*WaitReason) ProtoMessage() {}
 
 func (x *WaitReason) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3868,7 +4002,7 @@ func (x *WaitReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitReason.ProtoReflect.Descriptor instead.
 func (*WaitReason) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *WaitReason) GetTaskId() string {
@@ -3958,7 +4092,7 @@ type InspectExecutionRequest struct {
 
 func (x *InspectExecutionRequest) Reset() {
 	*x = InspectExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3970,7 +4104,7 @@ func (x *InspectExecutionRequest) String() string {
 func (*InspectExecutionRequest) ProtoMessage() {}
 
 func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3983,7 +4117,7 @@ func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionRequest.ProtoReflect.Descriptor instead.
 func (*InspectExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *InspectExecutionRequest) GetExecutionId() string {
@@ -4026,7 +4160,7 @@ type InspectExecutionResponse struct {
 
 func (x *InspectExecutionResponse) Reset() {
 	*x = InspectExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4038,7 +4172,7 @@ func (x *InspectExecutionResponse) String() string {
 func (*InspectExecutionResponse) ProtoMessage() {}
 
 func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4051,7 +4185,7 @@ func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionResponse.ProtoReflect.Descriptor instead.
 func (*InspectExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *InspectExecutionResponse) GetExecution() *Execution {
@@ -4133,7 +4267,7 @@ type Fold struct {
 
 func (x *Fold) Reset() {
 	*x = Fold{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4145,7 +4279,7 @@ func (x *Fold) String() string {
 func (*Fold) ProtoMessage() {}
 
 func (x *Fold) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4158,7 +4292,7 @@ func (x *Fold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fold.ProtoReflect.Descriptor instead.
 func (*Fold) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Fold) GetSerial() uint32 {
@@ -4204,7 +4338,7 @@ type Intervention struct {
 
 func (x *Intervention) Reset() {
 	*x = Intervention{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4216,7 +4350,7 @@ func (x *Intervention) String() string {
 func (*Intervention) ProtoMessage() {}
 
 func (x *Intervention) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4229,7 +4363,7 @@ func (x *Intervention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Intervention.ProtoReflect.Descriptor instead.
 func (*Intervention) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Intervention) GetVerb() string {
@@ -4279,7 +4413,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4291,7 +4425,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4304,7 +4438,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SessionRequest) GetStarts() []*SessionStart {
@@ -4334,7 +4468,7 @@ type SessionStart struct {
 
 func (x *SessionStart) Reset() {
 	*x = SessionStart{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4346,7 +4480,7 @@ func (x *SessionStart) String() string {
 func (*SessionStart) ProtoMessage() {}
 
 func (x *SessionStart) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4359,7 +4493,7 @@ func (x *SessionStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStart.ProtoReflect.Descriptor instead.
 func (*SessionStart) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SessionStart) GetCall() uint64 {
@@ -4393,7 +4527,7 @@ type SessionWait struct {
 
 func (x *SessionWait) Reset() {
 	*x = SessionWait{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4405,7 +4539,7 @@ func (x *SessionWait) String() string {
 func (*SessionWait) ProtoMessage() {}
 
 func (x *SessionWait) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4418,7 +4552,7 @@ func (x *SessionWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionWait.ProtoReflect.Descriptor instead.
 func (*SessionWait) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SessionWait) GetCall() uint64 {
@@ -4446,7 +4580,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4458,7 +4592,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4471,7 +4605,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SessionResponse) GetStarted() []*SessionStarted {
@@ -4510,7 +4644,7 @@ type SessionStarted struct {
 
 func (x *SessionStarted) Reset() {
 	*x = SessionStarted{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4522,7 +4656,7 @@ func (x *SessionStarted) String() string {
 func (*SessionStarted) ProtoMessage() {}
 
 func (x *SessionStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4535,7 +4669,7 @@ func (x *SessionStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStarted.ProtoReflect.Descriptor instead.
 func (*SessionStarted) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SessionStarted) GetCall() uint64 {
@@ -4590,7 +4724,7 @@ type SessionEnded struct {
 
 func (x *SessionEnded) Reset() {
 	*x = SessionEnded{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4602,7 +4736,7 @@ func (x *SessionEnded) String() string {
 func (*SessionEnded) ProtoMessage() {}
 
 func (x *SessionEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4615,7 +4749,7 @@ func (x *SessionEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionEnded.ProtoReflect.Descriptor instead.
 func (*SessionEnded) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SessionEnded) GetCall() uint64 {
@@ -4677,7 +4811,7 @@ type ExportExecutionsRequest struct {
 
 func (x *ExportExecutionsRequest) Reset() {
 	*x = ExportExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4689,7 +4823,7 @@ func (x *ExportExecutionsRequest) String() string {
 func (*ExportExecutionsRequest) ProtoMessage() {}
 
 func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4702,7 +4836,7 @@ func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExportExecutionsRequest) GetBehind() string {
@@ -4727,7 +4861,7 @@ type ExportExecutionsResponse struct {
 
 func (x *ExportExecutionsResponse) Reset() {
 	*x = ExportExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4739,7 +4873,7 @@ func (x *ExportExecutionsResponse) String() string {
 func (*ExportExecutionsResponse) ProtoMessage() {}
 
 func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4752,7 +4886,7 @@ func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ExportExecutionsResponse) GetData() []byte {
@@ -5070,7 +5204,17 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\"5\n" +
 	"\x17DeleteExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\xd5\x05\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\x8d\x01\n" +
+	"\x1aDeleteExecutionTreeRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\"x\n" +
+	"\x1bDeleteExecutionTreeResponse\x12\x18\n" +
+	"\adeleted\x18\x01 \x01(\rR\adeleted\x12#\n" +
+	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x1a\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\"\xd5\x05\n" +
 	"\x15BulkExecutionsRequest\x12;\n" +
 	"\x04verb\x18\x01 \x01(\x0e2'.pawl.api.v1.BulkExecutionsRequest.VerbR\x04verb\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x16\n" +
@@ -5200,7 +5344,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x18ExportExecutionsResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12.\n" +
-	"\x04left\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04left2\xd2\x11\n" +
+	"\x04left\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04left2\xb3\x12\n" +
 	"\x10ExecutionService\x12P\n" +
 	"\x05Start\x12\".pawl.api.v1.StartExecutionRequest\x1a#.pawl.api.v1.StartExecutionResponse\x12O\n" +
 	"\x03Get\x12 .pawl.api.v1.GetExecutionRequest\x1a!.pawl.api.v1.GetExecutionResponse\"\x03\x90\x02\x01\x12T\n" +
@@ -5223,7 +5367,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\fSetVariables\x12).pawl.api.v1.SetExecutionVariablesRequest\x1a*.pawl.api.v1.SetExecutionVariablesResponse\x12k\n" +
 	"\x0eResetCallbacks\x12+.pawl.api.v1.ResetExecutionCallbacksRequest\x1a,.pawl.api.v1.ResetExecutionCallbacksResponse\x12S\n" +
 	"\x06Decide\x12#.pawl.api.v1.DecideExecutionRequest\x1a$.pawl.api.v1.DecideExecutionResponse\x12S\n" +
-	"\x06Delete\x12#.pawl.api.v1.DeleteExecutionRequest\x1a$.pawl.api.v1.DeleteExecutionResponse\x12O\n" +
+	"\x06Delete\x12#.pawl.api.v1.DeleteExecutionRequest\x1a$.pawl.api.v1.DeleteExecutionResponse\x12_\n" +
+	"\n" +
+	"DeleteTree\x12'.pawl.api.v1.DeleteExecutionTreeRequest\x1a(.pawl.api.v1.DeleteExecutionTreeResponse\x12O\n" +
 	"\x04Bulk\x12\".pawl.api.v1.BulkExecutionsRequest\x1a#.pawl.api.v1.BulkExecutionsResponse\x12[\n" +
 	"\aExplain\x12$.pawl.api.v1.ExplainExecutionRequest\x1a%.pawl.api.v1.ExplainExecutionResponse\"\x03\x90\x02\x01\x12[\n" +
 	"\aInspect\x12$.pawl.api.v1.InspectExecutionRequest\x1a%.pawl.api.v1.InspectExecutionResponse\"\x03\x90\x02\x01\x12H\n" +
@@ -5242,7 +5388,7 @@ func file_pawl_api_v1_execution_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_execution_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 65)
+var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(Execution_Status)(0),                   // 0: pawl.api.v1.Execution.Status
 	(StartExecutionRequest_Strategy)(0),     // 1: pawl.api.v1.StartExecutionRequest.Strategy
@@ -5291,93 +5437,95 @@ var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(*DecideExecutionResponse)(nil),         // 44: pawl.api.v1.DecideExecutionResponse
 	(*DeleteExecutionRequest)(nil),          // 45: pawl.api.v1.DeleteExecutionRequest
 	(*DeleteExecutionResponse)(nil),         // 46: pawl.api.v1.DeleteExecutionResponse
-	(*BulkExecutionsRequest)(nil),           // 47: pawl.api.v1.BulkExecutionsRequest
-	(*BulkExecutionsResponse)(nil),          // 48: pawl.api.v1.BulkExecutionsResponse
-	(*BulkResult)(nil),                      // 49: pawl.api.v1.BulkResult
-	(*ExplainExecutionRequest)(nil),         // 50: pawl.api.v1.ExplainExecutionRequest
-	(*ExplainExecutionResponse)(nil),        // 51: pawl.api.v1.ExplainExecutionResponse
-	(*WaitReason)(nil),                      // 52: pawl.api.v1.WaitReason
-	(*InspectExecutionRequest)(nil),         // 53: pawl.api.v1.InspectExecutionRequest
-	(*InspectExecutionResponse)(nil),        // 54: pawl.api.v1.InspectExecutionResponse
-	(*Fold)(nil),                            // 55: pawl.api.v1.Fold
-	(*Intervention)(nil),                    // 56: pawl.api.v1.Intervention
-	(*SessionRequest)(nil),                  // 57: pawl.api.v1.SessionRequest
-	(*SessionStart)(nil),                    // 58: pawl.api.v1.SessionStart
-	(*SessionWait)(nil),                     // 59: pawl.api.v1.SessionWait
-	(*SessionResponse)(nil),                 // 60: pawl.api.v1.SessionResponse
-	(*SessionStarted)(nil),                  // 61: pawl.api.v1.SessionStarted
-	(*SessionEnded)(nil),                    // 62: pawl.api.v1.SessionEnded
-	(*ExportExecutionsRequest)(nil),         // 63: pawl.api.v1.ExportExecutionsRequest
-	(*ExportExecutionsResponse)(nil),        // 64: pawl.api.v1.ExportExecutionsResponse
-	nil,                                     // 65: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	nil,                                     // 66: pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	nil,                                     // 67: pawl.api.v1.Fold.CountsEntry
-	(*timestamppb.Timestamp)(nil),           // 68: google.protobuf.Timestamp
-	(*Read)(nil),                            // 69: pawl.api.v1.Read
-	(*Task)(nil),                            // 70: pawl.api.v1.Task
-	(*GoElsewhere)(nil),                     // 71: pawl.api.v1.GoElsewhere
-	(Task_Status)(0),                        // 72: pawl.api.v1.Task.Status
-	(*ErrorDetail)(nil),                     // 73: pawl.api.v1.ErrorDetail
+	(*DeleteExecutionTreeRequest)(nil),      // 47: pawl.api.v1.DeleteExecutionTreeRequest
+	(*DeleteExecutionTreeResponse)(nil),     // 48: pawl.api.v1.DeleteExecutionTreeResponse
+	(*BulkExecutionsRequest)(nil),           // 49: pawl.api.v1.BulkExecutionsRequest
+	(*BulkExecutionsResponse)(nil),          // 50: pawl.api.v1.BulkExecutionsResponse
+	(*BulkResult)(nil),                      // 51: pawl.api.v1.BulkResult
+	(*ExplainExecutionRequest)(nil),         // 52: pawl.api.v1.ExplainExecutionRequest
+	(*ExplainExecutionResponse)(nil),        // 53: pawl.api.v1.ExplainExecutionResponse
+	(*WaitReason)(nil),                      // 54: pawl.api.v1.WaitReason
+	(*InspectExecutionRequest)(nil),         // 55: pawl.api.v1.InspectExecutionRequest
+	(*InspectExecutionResponse)(nil),        // 56: pawl.api.v1.InspectExecutionResponse
+	(*Fold)(nil),                            // 57: pawl.api.v1.Fold
+	(*Intervention)(nil),                    // 58: pawl.api.v1.Intervention
+	(*SessionRequest)(nil),                  // 59: pawl.api.v1.SessionRequest
+	(*SessionStart)(nil),                    // 60: pawl.api.v1.SessionStart
+	(*SessionWait)(nil),                     // 61: pawl.api.v1.SessionWait
+	(*SessionResponse)(nil),                 // 62: pawl.api.v1.SessionResponse
+	(*SessionStarted)(nil),                  // 63: pawl.api.v1.SessionStarted
+	(*SessionEnded)(nil),                    // 64: pawl.api.v1.SessionEnded
+	(*ExportExecutionsRequest)(nil),         // 65: pawl.api.v1.ExportExecutionsRequest
+	(*ExportExecutionsResponse)(nil),        // 66: pawl.api.v1.ExportExecutionsResponse
+	nil,                                     // 67: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	nil,                                     // 68: pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	nil,                                     // 69: pawl.api.v1.Fold.CountsEntry
+	(*timestamppb.Timestamp)(nil),           // 70: google.protobuf.Timestamp
+	(*Read)(nil),                            // 71: pawl.api.v1.Read
+	(*Task)(nil),                            // 72: pawl.api.v1.Task
+	(*GoElsewhere)(nil),                     // 73: pawl.api.v1.GoElsewhere
+	(Task_Status)(0),                        // 74: pawl.api.v1.Task.Status
+	(*ErrorDetail)(nil),                     // 75: pawl.api.v1.ErrorDetail
 }
 var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
-	68, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
-	68, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
-	68, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
+	70, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
+	70, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
+	70, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
 	1,  // 4: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
-	65, // 5: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	69, // 6: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
+	67, // 5: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	71, // 6: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
 	3,  // 7: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	70, // 8: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	72, // 8: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
 	0,  // 9: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
-	69, // 10: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
+	71, // 10: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
 	3,  // 11: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
-	66, // 12: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	68, // 12: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
 	3,  // 13: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	70, // 14: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
+	72, // 14: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
 	4,  // 15: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
 	3,  // 16: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
-	70, // 17: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
+	72, // 17: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
 	3,  // 18: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	70, // 19: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	72, // 19: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
 	16, // 20: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
-	71, // 21: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	68, // 22: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
+	73, // 21: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	70, // 22: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
 	0,  // 23: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
-	72, // 24: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
-	72, // 25: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
+	74, // 24: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
+	74, // 25: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
 	2,  // 26: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
-	49, // 27: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
-	73, // 28: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
-	69, // 29: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
+	51, // 27: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
+	75, // 28: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
+	71, // 29: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
 	0,  // 30: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
-	52, // 31: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	68, // 32: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
-	69, // 33: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	54, // 31: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	70, // 32: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
+	71, // 33: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
 	3,  // 34: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	68, // 35: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
-	70, // 36: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	55, // 37: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
-	52, // 38: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	56, // 39: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
-	67, // 40: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
-	68, // 41: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
-	58, // 42: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	59, // 43: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	70, // 35: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	72, // 36: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	57, // 37: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	54, // 38: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	58, // 39: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	69, // 40: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	70, // 41: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	60, // 42: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	61, // 43: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
 	4,  // 44: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	61, // 45: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	62, // 46: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	71, // 47: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	73, // 48: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	63, // 45: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	64, // 46: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	73, // 47: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	75, // 48: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
 	0,  // 49: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	73, // 50: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	68, // 51: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	75, // 50: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	70, // 51: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
 	4,  // 52: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
 	6,  // 53: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
 	8,  // 54: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
 	12, // 55: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
 	10, // 56: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	63, // 57: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	65, // 57: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
 	14, // 58: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
 	17, // 59: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
 	19, // 60: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
@@ -5394,38 +5542,40 @@ var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	41, // 71: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
 	43, // 72: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
 	45, // 73: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	47, // 74: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	50, // 75: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	53, // 76: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
-	57, // 77: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	5,  // 78: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	7,  // 79: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	9,  // 80: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	13, // 81: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	11, // 82: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	64, // 83: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	15, // 84: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	18, // 85: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	20, // 86: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	22, // 87: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	24, // 88: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	26, // 89: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	28, // 90: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	30, // 91: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	32, // 92: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	34, // 93: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	36, // 94: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	38, // 95: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	40, // 96: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	42, // 97: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	44, // 98: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	46, // 99: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	48, // 100: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	51, // 101: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	54, // 102: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
-	60, // 103: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	78, // [78:104] is the sub-list for method output_type
-	52, // [52:78] is the sub-list for method input_type
+	47, // 74: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
+	49, // 75: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	52, // 76: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	55, // 77: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	59, // 78: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	5,  // 79: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	7,  // 80: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	9,  // 81: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	13, // 82: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	11, // 83: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	66, // 84: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	15, // 85: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	18, // 86: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	20, // 87: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	22, // 88: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	24, // 89: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	26, // 90: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	28, // 91: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	30, // 92: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	32, // 93: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	34, // 94: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	36, // 95: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	38, // 96: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	40, // 97: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	42, // 98: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	44, // 99: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	46, // 100: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	48, // 101: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
+	50, // 102: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	53, // 103: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	56, // 104: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	62, // 105: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	79, // [79:106] is the sub-list for method output_type
+	52, // [52:79] is the sub-list for method input_type
 	52, // [52:52] is the sub-list for extension type_name
 	52, // [52:52] is the sub-list for extension extendee
 	0,  // [0:52] is the sub-list for field type_name
@@ -5444,7 +5594,7 @@ func file_pawl_api_v1_execution_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_execution_proto_rawDesc), len(file_pawl_api_v1_execution_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   65,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -9,6 +9,7 @@ package apiv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -20,6 +21,66 @@ const (
 	// Verify that runtime/protoimpl is sufficiently up-to-date.
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
+
+type NodeErasure_State int32
+
+const (
+	NodeErasure_STATE_UNSPECIFIED NodeErasure_State = 0
+	// In a dry run: the member is reachable and would erase.
+	NodeErasure_READY   NodeErasure_State = 1
+	NodeErasure_RUNNING NodeErasure_State = 2
+	NodeErasure_ERASED  NodeErasure_State = 3
+	NodeErasure_FAILED  NodeErasure_State = 4
+	// The member did not answer. It erases by itself after it has rejoined the cluster.
+	NodeErasure_UNREACHABLE NodeErasure_State = 5
+)
+
+// Enum value maps for NodeErasure_State.
+var (
+	NodeErasure_State_name = map[int32]string{
+		0: "STATE_UNSPECIFIED",
+		1: "READY",
+		2: "RUNNING",
+		3: "ERASED",
+		4: "FAILED",
+		5: "UNREACHABLE",
+	}
+	NodeErasure_State_value = map[string]int32{
+		"STATE_UNSPECIFIED": 0,
+		"READY":             1,
+		"RUNNING":           2,
+		"ERASED":            3,
+		"FAILED":            4,
+		"UNREACHABLE":       5,
+	}
+)
+
+func (x NodeErasure_State) Enum() *NodeErasure_State {
+	p := new(NodeErasure_State)
+	*p = x
+	return p
+}
+
+func (x NodeErasure_State) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (NodeErasure_State) Descriptor() protoreflect.EnumDescriptor {
+	return file_pawl_api_v1_retention_proto_enumTypes[0].Descriptor()
+}
+
+func (NodeErasure_State) Type() protoreflect.EnumType {
+	return &file_pawl_api_v1_retention_proto_enumTypes[0]
+}
+
+func (x NodeErasure_State) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use NodeErasure_State.Descriptor instead.
+func (NodeErasure_State) EnumDescriptor() ([]byte, []int) {
+	return file_pawl_api_v1_retention_proto_rawDescGZIP(), []int{11, 0}
+}
 
 // RetentionRule is how long some executions are kept, once they have left memory.
 type RetentionRule struct {
@@ -556,11 +617,224 @@ func (x *SetMemoryResponse) GetPosition() string {
 	return ""
 }
 
+type EraseRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only report which members would erase.
+	DryRun bool `protobuf:"varint,1,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Empty to start an erasure. To wait for an earlier one, the position that it returned.
+	Position      string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseRequest) Reset() {
+	*x = EraseRequest{}
+	mi := &file_pawl_api_v1_retention_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseRequest) ProtoMessage() {}
+
+func (x *EraseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_retention_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseRequest.ProtoReflect.Descriptor instead.
+func (*EraseRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_retention_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *EraseRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *EraseRequest) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
+type EraseResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Nodes []*NodeErasure         `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// The erasure covers all deletions before this position. Empty after a dry run.
+	Position      string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseResponse) Reset() {
+	*x = EraseResponse{}
+	mi := &file_pawl_api_v1_retention_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseResponse) ProtoMessage() {}
+
+func (x *EraseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_retention_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseResponse.ProtoReflect.Descriptor instead.
+func (*EraseResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_retention_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *EraseResponse) GetNodes() []*NodeErasure {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *EraseResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
+// NodeErasure is the state of an erasure on one member.
+type NodeErasure struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	NodeId        string                 `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	ClientAddress string                 `protobuf:"bytes,3,opt,name=client_address,json=clientAddress,proto3" json:"client_address,omitempty"`
+	State         NodeErasure_State      `protobuf:"varint,4,opt,name=state,proto3,enum=pawl.api.v1.NodeErasure_State" json:"state,omitempty"`
+	// The reason for FAILED or UNREACHABLE.
+	Error string `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	// Side effects of the erasure, such as a gap in the continuous backup.
+	Warnings []string `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Executions that were deleted before this time are no longer on the member's disk. Unset before
+	// the member's first erasure.
+	ErasedUntil *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=erased_until,json=erasedUntil,proto3" json:"erased_until,omitempty"`
+	// Directories with the member's data from before a rebuild. They are not erased.
+	OldDirectories []string `protobuf:"bytes,8,rep,name=old_directories,json=oldDirectories,proto3" json:"old_directories,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *NodeErasure) Reset() {
+	*x = NodeErasure{}
+	mi := &file_pawl_api_v1_retention_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeErasure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeErasure) ProtoMessage() {}
+
+func (x *NodeErasure) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_retention_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeErasure.ProtoReflect.Descriptor instead.
+func (*NodeErasure) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_retention_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *NodeErasure) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *NodeErasure) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *NodeErasure) GetClientAddress() string {
+	if x != nil {
+		return x.ClientAddress
+	}
+	return ""
+}
+
+func (x *NodeErasure) GetState() NodeErasure_State {
+	if x != nil {
+		return x.State
+	}
+	return NodeErasure_STATE_UNSPECIFIED
+}
+
+func (x *NodeErasure) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+func (x *NodeErasure) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *NodeErasure) GetErasedUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ErasedUntil
+	}
+	return nil
+}
+
+func (x *NodeErasure) GetOldDirectories() []string {
+	if x != nil {
+		return x.OldDirectories
+	}
+	return nil
+}
+
 var File_pawl_api_v1_retention_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_retention_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/retention.proto\x12\vpawl.api.v1\x1a\x18pawl/api/v1/common.proto\x1a\x1bpawl/api/v1/execution.proto\"\xb5\x01\n" +
+	"\x1bpawl/api/v1/retention.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1bpawl/api/v1/execution.proto\"\xb5\x01\n" +
 	"\rRetentionRule\x12\x1e\n" +
 	"\n" +
 	"definition\x18\x01 \x01(\tR\n" +
@@ -606,12 +880,37 @@ const file_pawl_api_v1_retention_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tR\trequestId\"/\n" +
 	"\x11SetMemoryResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition2\xd3\x02\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"C\n" +
+	"\fEraseRequest\x12\x17\n" +
+	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"[\n" +
+	"\rEraseResponse\x12.\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x18.pawl.api.v1.NodeErasureR\x05nodes\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\x92\x03\n" +
+	"\vNodeErasure\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12%\n" +
+	"\x0eclient_address\x18\x03 \x01(\tR\rclientAddress\x124\n" +
+	"\x05state\x18\x04 \x01(\x0e2\x1e.pawl.api.v1.NodeErasure.StateR\x05state\x12\x14\n" +
+	"\x05error\x18\x05 \x01(\tR\x05error\x12\x1a\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12=\n" +
+	"\ferased_until\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\verasedUntil\x12'\n" +
+	"\x0fold_directories\x18\b \x03(\tR\x0eoldDirectories\"_\n" +
+	"\x05State\x12\x15\n" +
+	"\x11STATE_UNSPECIFIED\x10\x00\x12\t\n" +
+	"\x05READY\x10\x01\x12\v\n" +
+	"\aRUNNING\x10\x02\x12\n" +
+	"\n" +
+	"\x06ERASED\x10\x03\x12\n" +
+	"\n" +
+	"\x06FAILED\x10\x04\x12\x0f\n" +
+	"\vUNREACHABLE\x10\x052\x93\x03\n" +
 	"\x10RetentionService\x12R\n" +
 	"\x04List\x12!.pawl.api.v1.ListRetentionRequest\x1a\".pawl.api.v1.ListRetentionResponse\"\x03\x90\x02\x01\x12J\n" +
 	"\x03Set\x12 .pawl.api.v1.SetRetentionRequest\x1a!.pawl.api.v1.SetRetentionResponse\x12S\n" +
 	"\x06Remove\x12#.pawl.api.v1.RemoveRetentionRequest\x1a$.pawl.api.v1.RemoveRetentionResponse\x12J\n" +
-	"\tSetMemory\x12\x1d.pawl.api.v1.SetMemoryRequest\x1a\x1e.pawl.api.v1.SetMemoryResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
+	"\tSetMemory\x12\x1d.pawl.api.v1.SetMemoryRequest\x1a\x1e.pawl.api.v1.SetMemoryResponse\x12>\n" +
+	"\x05Erase\x12\x19.pawl.api.v1.EraseRequest\x1a\x1a.pawl.api.v1.EraseResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
 var (
 	file_pawl_api_v1_retention_proto_rawDescOnce sync.Once
@@ -625,39 +924,50 @@ func file_pawl_api_v1_retention_proto_rawDescGZIP() []byte {
 	return file_pawl_api_v1_retention_proto_rawDescData
 }
 
-var file_pawl_api_v1_retention_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_pawl_api_v1_retention_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+var file_pawl_api_v1_retention_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_pawl_api_v1_retention_proto_goTypes = []any{
-	(*RetentionRule)(nil),           // 0: pawl.api.v1.RetentionRule
-	(*ListRetentionRequest)(nil),    // 1: pawl.api.v1.ListRetentionRequest
-	(*ListRetentionResponse)(nil),   // 2: pawl.api.v1.ListRetentionResponse
-	(*SetRetentionRequest)(nil),     // 3: pawl.api.v1.SetRetentionRequest
-	(*SetRetentionResponse)(nil),    // 4: pawl.api.v1.SetRetentionResponse
-	(*RemoveRetentionRequest)(nil),  // 5: pawl.api.v1.RemoveRetentionRequest
-	(*RemoveRetentionResponse)(nil), // 6: pawl.api.v1.RemoveRetentionResponse
-	(*SetMemoryRequest)(nil),        // 7: pawl.api.v1.SetMemoryRequest
-	(*SetMemoryResponse)(nil),       // 8: pawl.api.v1.SetMemoryResponse
-	(Execution_Status)(0),           // 9: pawl.api.v1.Execution.Status
-	(*Read)(nil),                    // 10: pawl.api.v1.Read
+	(NodeErasure_State)(0),          // 0: pawl.api.v1.NodeErasure.State
+	(*RetentionRule)(nil),           // 1: pawl.api.v1.RetentionRule
+	(*ListRetentionRequest)(nil),    // 2: pawl.api.v1.ListRetentionRequest
+	(*ListRetentionResponse)(nil),   // 3: pawl.api.v1.ListRetentionResponse
+	(*SetRetentionRequest)(nil),     // 4: pawl.api.v1.SetRetentionRequest
+	(*SetRetentionResponse)(nil),    // 5: pawl.api.v1.SetRetentionResponse
+	(*RemoveRetentionRequest)(nil),  // 6: pawl.api.v1.RemoveRetentionRequest
+	(*RemoveRetentionResponse)(nil), // 7: pawl.api.v1.RemoveRetentionResponse
+	(*SetMemoryRequest)(nil),        // 8: pawl.api.v1.SetMemoryRequest
+	(*SetMemoryResponse)(nil),       // 9: pawl.api.v1.SetMemoryResponse
+	(*EraseRequest)(nil),            // 10: pawl.api.v1.EraseRequest
+	(*EraseResponse)(nil),           // 11: pawl.api.v1.EraseResponse
+	(*NodeErasure)(nil),             // 12: pawl.api.v1.NodeErasure
+	(Execution_Status)(0),           // 13: pawl.api.v1.Execution.Status
+	(*Read)(nil),                    // 14: pawl.api.v1.Read
+	(*timestamppb.Timestamp)(nil),   // 15: google.protobuf.Timestamp
 }
 var file_pawl_api_v1_retention_proto_depIdxs = []int32{
-	9,  // 0: pawl.api.v1.RetentionRule.status:type_name -> pawl.api.v1.Execution.Status
-	10, // 1: pawl.api.v1.ListRetentionRequest.read:type_name -> pawl.api.v1.Read
-	0,  // 2: pawl.api.v1.ListRetentionResponse.rules:type_name -> pawl.api.v1.RetentionRule
-	0,  // 3: pawl.api.v1.SetRetentionRequest.rule:type_name -> pawl.api.v1.RetentionRule
-	9,  // 4: pawl.api.v1.RemoveRetentionRequest.status:type_name -> pawl.api.v1.Execution.Status
-	1,  // 5: pawl.api.v1.RetentionService.List:input_type -> pawl.api.v1.ListRetentionRequest
-	3,  // 6: pawl.api.v1.RetentionService.Set:input_type -> pawl.api.v1.SetRetentionRequest
-	5,  // 7: pawl.api.v1.RetentionService.Remove:input_type -> pawl.api.v1.RemoveRetentionRequest
-	7,  // 8: pawl.api.v1.RetentionService.SetMemory:input_type -> pawl.api.v1.SetMemoryRequest
-	2,  // 9: pawl.api.v1.RetentionService.List:output_type -> pawl.api.v1.ListRetentionResponse
-	4,  // 10: pawl.api.v1.RetentionService.Set:output_type -> pawl.api.v1.SetRetentionResponse
-	6,  // 11: pawl.api.v1.RetentionService.Remove:output_type -> pawl.api.v1.RemoveRetentionResponse
-	8,  // 12: pawl.api.v1.RetentionService.SetMemory:output_type -> pawl.api.v1.SetMemoryResponse
-	9,  // [9:13] is the sub-list for method output_type
-	5,  // [5:9] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	13, // 0: pawl.api.v1.RetentionRule.status:type_name -> pawl.api.v1.Execution.Status
+	14, // 1: pawl.api.v1.ListRetentionRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 2: pawl.api.v1.ListRetentionResponse.rules:type_name -> pawl.api.v1.RetentionRule
+	1,  // 3: pawl.api.v1.SetRetentionRequest.rule:type_name -> pawl.api.v1.RetentionRule
+	13, // 4: pawl.api.v1.RemoveRetentionRequest.status:type_name -> pawl.api.v1.Execution.Status
+	12, // 5: pawl.api.v1.EraseResponse.nodes:type_name -> pawl.api.v1.NodeErasure
+	0,  // 6: pawl.api.v1.NodeErasure.state:type_name -> pawl.api.v1.NodeErasure.State
+	15, // 7: pawl.api.v1.NodeErasure.erased_until:type_name -> google.protobuf.Timestamp
+	2,  // 8: pawl.api.v1.RetentionService.List:input_type -> pawl.api.v1.ListRetentionRequest
+	4,  // 9: pawl.api.v1.RetentionService.Set:input_type -> pawl.api.v1.SetRetentionRequest
+	6,  // 10: pawl.api.v1.RetentionService.Remove:input_type -> pawl.api.v1.RemoveRetentionRequest
+	8,  // 11: pawl.api.v1.RetentionService.SetMemory:input_type -> pawl.api.v1.SetMemoryRequest
+	10, // 12: pawl.api.v1.RetentionService.Erase:input_type -> pawl.api.v1.EraseRequest
+	3,  // 13: pawl.api.v1.RetentionService.List:output_type -> pawl.api.v1.ListRetentionResponse
+	5,  // 14: pawl.api.v1.RetentionService.Set:output_type -> pawl.api.v1.SetRetentionResponse
+	7,  // 15: pawl.api.v1.RetentionService.Remove:output_type -> pawl.api.v1.RemoveRetentionResponse
+	9,  // 16: pawl.api.v1.RetentionService.SetMemory:output_type -> pawl.api.v1.SetMemoryResponse
+	11, // 17: pawl.api.v1.RetentionService.Erase:output_type -> pawl.api.v1.EraseResponse
+	13, // [13:18] is the sub-list for method output_type
+	8,  // [8:13] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_retention_proto_init() }
@@ -672,13 +982,14 @@ func file_pawl_api_v1_retention_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_retention_proto_rawDesc), len(file_pawl_api_v1_retention_proto_rawDesc)),
-			NumEnums:      0,
-			NumMessages:   9,
+			NumEnums:      1,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_pawl_api_v1_retention_proto_goTypes,
 		DependencyIndexes: file_pawl_api_v1_retention_proto_depIdxs,
+		EnumInfos:         file_pawl_api_v1_retention_proto_enumTypes,
 		MessageInfos:      file_pawl_api_v1_retention_proto_msgTypes,
 	}.Build()
 	File_pawl_api_v1_retention_proto = out.File

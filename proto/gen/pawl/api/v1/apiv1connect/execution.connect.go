@@ -84,6 +84,9 @@ const (
 	ExecutionServiceDecideProcedure = "/pawl.api.v1.ExecutionService/Decide"
 	// ExecutionServiceDeleteProcedure is the fully-qualified name of the ExecutionService's Delete RPC.
 	ExecutionServiceDeleteProcedure = "/pawl.api.v1.ExecutionService/Delete"
+	// ExecutionServiceDeleteTreeProcedure is the fully-qualified name of the ExecutionService's
+	// DeleteTree RPC.
+	ExecutionServiceDeleteTreeProcedure = "/pawl.api.v1.ExecutionService/DeleteTree"
 	// ExecutionServiceBulkProcedure is the fully-qualified name of the ExecutionService's Bulk RPC.
 	ExecutionServiceBulkProcedure = "/pawl.api.v1.ExecutionService/Bulk"
 	// ExecutionServiceExplainProcedure is the fully-qualified name of the ExecutionService's Explain
@@ -174,6 +177,11 @@ type ExecutionServiceClient interface {
 	// Delete removes an execution that has ended with all its tasks; with force, one that
 	// runs too, which is terminated first. Errors: conflict when it runs, busy.
 	Delete(context.Context, *v1.DeleteExecutionRequest) (*v1.DeleteExecutionResponse, error)
+	// DeleteTree deletes an execution and all of its descendants, in memory or archived, including
+	// the children of earlier attempts. It deletes children first, so a repeated call completes an
+	// interrupted one. Errors: conflict if an execution of the tree is running and force is not set,
+	// not_found, malformed for more than 100,000 descendants, busy.
+	DeleteTree(context.Context, *v1.DeleteExecutionTreeRequest) (*v1.DeleteExecutionTreeResponse, error)
 	// Bulk does one verb to many executions. Each is judged for itself: the answer says
 	// for each whether it was done, and is no error when some were not.
 	Bulk(context.Context, *v1.BulkExecutionsRequest) (*v1.BulkExecutionsResponse, error)
@@ -336,6 +344,12 @@ func NewExecutionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(executionServiceMethods.ByName("Delete")),
 			connect.WithClientOptions(opts...),
 		),
+		deleteTree: connect.NewClient[v1.DeleteExecutionTreeRequest, v1.DeleteExecutionTreeResponse](
+			httpClient,
+			baseURL+ExecutionServiceDeleteTreeProcedure,
+			connect.WithSchema(executionServiceMethods.ByName("DeleteTree")),
+			connect.WithClientOptions(opts...),
+		),
 		bulk: connect.NewClient[v1.BulkExecutionsRequest, v1.BulkExecutionsResponse](
 			httpClient,
 			baseURL+ExecutionServiceBulkProcedure,
@@ -389,6 +403,7 @@ type executionServiceClient struct {
 	resetCallbacks *connect.Client[v1.ResetExecutionCallbacksRequest, v1.ResetExecutionCallbacksResponse]
 	decide         *connect.Client[v1.DecideExecutionRequest, v1.DecideExecutionResponse]
 	delete         *connect.Client[v1.DeleteExecutionRequest, v1.DeleteExecutionResponse]
+	deleteTree     *connect.Client[v1.DeleteExecutionTreeRequest, v1.DeleteExecutionTreeResponse]
 	bulk           *connect.Client[v1.BulkExecutionsRequest, v1.BulkExecutionsResponse]
 	explain        *connect.Client[v1.ExplainExecutionRequest, v1.ExplainExecutionResponse]
 	inspect        *connect.Client[v1.InspectExecutionRequest, v1.InspectExecutionResponse]
@@ -585,6 +600,15 @@ func (c *executionServiceClient) Delete(ctx context.Context, req *v1.DeleteExecu
 	return nil, err
 }
 
+// DeleteTree calls pawl.api.v1.ExecutionService.DeleteTree.
+func (c *executionServiceClient) DeleteTree(ctx context.Context, req *v1.DeleteExecutionTreeRequest) (*v1.DeleteExecutionTreeResponse, error) {
+	response, err := c.deleteTree.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // Bulk calls pawl.api.v1.ExecutionService.Bulk.
 func (c *executionServiceClient) Bulk(ctx context.Context, req *v1.BulkExecutionsRequest) (*v1.BulkExecutionsResponse, error) {
 	response, err := c.bulk.CallUnary(ctx, connect.NewRequest(req))
@@ -694,6 +718,11 @@ type ExecutionServiceHandler interface {
 	// Delete removes an execution that has ended with all its tasks; with force, one that
 	// runs too, which is terminated first. Errors: conflict when it runs, busy.
 	Delete(context.Context, *v1.DeleteExecutionRequest) (*v1.DeleteExecutionResponse, error)
+	// DeleteTree deletes an execution and all of its descendants, in memory or archived, including
+	// the children of earlier attempts. It deletes children first, so a repeated call completes an
+	// interrupted one. Errors: conflict if an execution of the tree is running and force is not set,
+	// not_found, malformed for more than 100,000 descendants, busy.
+	DeleteTree(context.Context, *v1.DeleteExecutionTreeRequest) (*v1.DeleteExecutionTreeResponse, error)
 	// Bulk does one verb to many executions. Each is judged for itself: the answer says
 	// for each whether it was done, and is no error when some were not.
 	Bulk(context.Context, *v1.BulkExecutionsRequest) (*v1.BulkExecutionsResponse, error)
@@ -852,6 +881,12 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 		connect.WithSchema(executionServiceMethods.ByName("Delete")),
 		connect.WithHandlerOptions(opts...),
 	)
+	executionServiceDeleteTreeHandler := connect.NewUnaryHandlerSimple(
+		ExecutionServiceDeleteTreeProcedure,
+		svc.DeleteTree,
+		connect.WithSchema(executionServiceMethods.ByName("DeleteTree")),
+		connect.WithHandlerOptions(opts...),
+	)
 	executionServiceBulkHandler := connect.NewUnaryHandlerSimple(
 		ExecutionServiceBulkProcedure,
 		svc.Bulk,
@@ -924,6 +959,8 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 			executionServiceDecideHandler.ServeHTTP(w, r)
 		case ExecutionServiceDeleteProcedure:
 			executionServiceDeleteHandler.ServeHTTP(w, r)
+		case ExecutionServiceDeleteTreeProcedure:
+			executionServiceDeleteTreeHandler.ServeHTTP(w, r)
 		case ExecutionServiceBulkProcedure:
 			executionServiceBulkHandler.ServeHTTP(w, r)
 		case ExecutionServiceExplainProcedure:
@@ -1027,6 +1064,10 @@ func (UnimplementedExecutionServiceHandler) Decide(context.Context, *v1.DecideEx
 
 func (UnimplementedExecutionServiceHandler) Delete(context.Context, *v1.DeleteExecutionRequest) (*v1.DeleteExecutionResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Delete is not implemented"))
+}
+
+func (UnimplementedExecutionServiceHandler) DeleteTree(context.Context, *v1.DeleteExecutionTreeRequest) (*v1.DeleteExecutionTreeResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.DeleteTree is not implemented"))
 }
 
 func (UnimplementedExecutionServiceHandler) Bulk(context.Context, *v1.BulkExecutionsRequest) (*v1.BulkExecutionsResponse, error) {

@@ -42,6 +42,8 @@ const (
 	// RetentionServiceSetMemoryProcedure is the fully-qualified name of the RetentionService's
 	// SetMemory RPC.
 	RetentionServiceSetMemoryProcedure = "/pawl.api.v1.RetentionService/SetMemory"
+	// RetentionServiceEraseProcedure is the fully-qualified name of the RetentionService's Erase RPC.
+	RetentionServiceEraseProcedure = "/pawl.api.v1.RetentionService/Erase"
 )
 
 // RetentionServiceClient is a client for the pawl.api.v1.RetentionService service.
@@ -57,6 +59,11 @@ type RetentionServiceClient interface {
 	Remove(context.Context, *v1.RemoveRetentionRequest) (*v1.RemoveRetentionResponse, error)
 	// SetMemory says how long executions stay in memory after their end.
 	SetMemory(context.Context, *v1.SetMemoryRequest) (*v1.SetMemoryResponse, error)
+	// Erase removes the bytes of deleted and expired executions from the log, snapshots, spill files
+	// and history files of every member. It waits for up to 25 seconds. While a member is RUNNING,
+	// repeat the call with the returned position. Check the state of every member: the call also
+	// succeeds if some are unreachable.
+	Erase(context.Context, *v1.EraseRequest) (*v1.EraseResponse, error)
 }
 
 // NewRetentionServiceClient constructs a client for the pawl.api.v1.RetentionService service. By
@@ -95,6 +102,12 @@ func NewRetentionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(retentionServiceMethods.ByName("SetMemory")),
 			connect.WithClientOptions(opts...),
 		),
+		erase: connect.NewClient[v1.EraseRequest, v1.EraseResponse](
+			httpClient,
+			baseURL+RetentionServiceEraseProcedure,
+			connect.WithSchema(retentionServiceMethods.ByName("Erase")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -104,6 +117,7 @@ type retentionServiceClient struct {
 	set       *connect.Client[v1.SetRetentionRequest, v1.SetRetentionResponse]
 	remove    *connect.Client[v1.RemoveRetentionRequest, v1.RemoveRetentionResponse]
 	setMemory *connect.Client[v1.SetMemoryRequest, v1.SetMemoryResponse]
+	erase     *connect.Client[v1.EraseRequest, v1.EraseResponse]
 }
 
 // List calls pawl.api.v1.RetentionService.List.
@@ -142,6 +156,15 @@ func (c *retentionServiceClient) SetMemory(ctx context.Context, req *v1.SetMemor
 	return nil, err
 }
 
+// Erase calls pawl.api.v1.RetentionService.Erase.
+func (c *retentionServiceClient) Erase(ctx context.Context, req *v1.EraseRequest) (*v1.EraseResponse, error) {
+	response, err := c.erase.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // RetentionServiceHandler is an implementation of the pawl.api.v1.RetentionService service.
 type RetentionServiceHandler interface {
 	// List gives the rules, and how long executions stay in memory. What no rule is for is kept for
@@ -155,6 +178,11 @@ type RetentionServiceHandler interface {
 	Remove(context.Context, *v1.RemoveRetentionRequest) (*v1.RemoveRetentionResponse, error)
 	// SetMemory says how long executions stay in memory after their end.
 	SetMemory(context.Context, *v1.SetMemoryRequest) (*v1.SetMemoryResponse, error)
+	// Erase removes the bytes of deleted and expired executions from the log, snapshots, spill files
+	// and history files of every member. It waits for up to 25 seconds. While a member is RUNNING,
+	// repeat the call with the returned position. Check the state of every member: the call also
+	// succeeds if some are unreachable.
+	Erase(context.Context, *v1.EraseRequest) (*v1.EraseResponse, error)
 }
 
 // NewRetentionServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -189,6 +217,12 @@ func NewRetentionServiceHandler(svc RetentionServiceHandler, opts ...connect.Han
 		connect.WithSchema(retentionServiceMethods.ByName("SetMemory")),
 		connect.WithHandlerOptions(opts...),
 	)
+	retentionServiceEraseHandler := connect.NewUnaryHandlerSimple(
+		RetentionServiceEraseProcedure,
+		svc.Erase,
+		connect.WithSchema(retentionServiceMethods.ByName("Erase")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/pawl.api.v1.RetentionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case RetentionServiceListProcedure:
@@ -199,6 +233,8 @@ func NewRetentionServiceHandler(svc RetentionServiceHandler, opts ...connect.Han
 			retentionServiceRemoveHandler.ServeHTTP(w, r)
 		case RetentionServiceSetMemoryProcedure:
 			retentionServiceSetMemoryHandler.ServeHTTP(w, r)
+		case RetentionServiceEraseProcedure:
+			retentionServiceEraseHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -222,4 +258,8 @@ func (UnimplementedRetentionServiceHandler) Remove(context.Context, *v1.RemoveRe
 
 func (UnimplementedRetentionServiceHandler) SetMemory(context.Context, *v1.SetMemoryRequest) (*v1.SetMemoryResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.RetentionService.SetMemory is not implemented"))
+}
+
+func (UnimplementedRetentionServiceHandler) Erase(context.Context, *v1.EraseRequest) (*v1.EraseResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.RetentionService.Erase is not implemented"))
 }

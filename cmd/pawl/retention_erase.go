@@ -1,0 +1,135 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// longTimeout replaces the default timeout for commands whose duration grows with the data.
+const longTimeout = 30 * time.Minute
+
+// allowLongCall extends the timeout unless the user has set one.
+func (g *globals) allowLongCall(cmd *cobra.Command) {
+	if _, set := os.LookupEnv("PAWL_TIMEOUT"); !set && !cmd.Flags().Changed("timeout") {
+		g.timeout = longTimeout
+	}
+}
+
+func newRetentionErase(g *globals) *cobra.Command {
+	return withDryRun(&cobra.Command{
+		Use: "erase", Short: "Remove the bytes of deleted and expired executions from all nodes now",
+		Long: `Remove the bytes of deleted and expired executions from the Raft log, the snapshots, the spill files
+and the history files of all nodes. Each node also does this by itself within 24 hours.
+
+The command waits for all nodes, by default for up to 30 minutes. It exits with 5 if a node is unreachable,
+with 1 if an erasure failed, and with 6 if one is still running. It does not change backups, or the
+before-* directories that "pawl node rebuild" leaves behind; the output lists those directories.`,
+		Example: "  pawl retention erase --dry-run\n  pawl retention erase", Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !isDryRun(cmd) {
+				g.allowLongCall(cmd)
+			}
+			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				res, err := erase(ctx, c, isDryRun(cmd))
+				if err != nil {
+					return err
+				}
+				if g.json() {
+					err = printJSON(cmd, res)
+				} else {
+					err = printErasure(cmd, res)
+				}
+				if err != nil {
+					return err
+				}
+				return erasureError(res)
+			})
+		},
+	})
+}
+
+// erase starts an erasure and waits until it has ended on every node. If ctx ends first, it
+// returns the last known states.
+func erase(ctx context.Context, c *pawl.Client, dryRun bool) (*apiv1.EraseResponse, error) {
+	res, err := c.Retention().Erase(ctx, &apiv1.EraseRequest{DryRun: dryRun})
+	for err == nil && len(nodesIn(res, apiv1.NodeErasure_RUNNING)) > 0 {
+		next, err := c.Retention().Erase(ctx, &apiv1.EraseRequest{Position: res.Position})
+		if err != nil && ctx.Err() != nil {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		res = next
+	}
+	return res, err
+}
+
+func printErasure(cmd *cobra.Command, res *apiv1.EraseResponse) error {
+	var notes []string
+	t := newTable(cmd.OutOrStdout(), "NODE", "ADDRESS", "RESULT", "ERASED UNTIL")
+	for _, n := range res.Nodes {
+		result := strings.ToLower(n.State.String())
+		if n.State == apiv1.NodeErasure_READY {
+			result = "would erase"
+		}
+		t.row(n.Name, n.ClientAddress, result, when(n.ErasedUntil))
+		if n.Error != "" {
+			notes = append(notes, n.Name+": "+n.Error)
+		}
+		for _, w := range n.Warnings {
+			notes = append(notes, n.Name+": warning: "+w)
+		}
+		for _, dir := range n.OldDirectories {
+			notes = append(notes, n.Name+": warning: "+dir+" holds the data from before a rebuild and is not erased; delete it manually")
+		}
+	}
+	if err := t.flush(); err != nil || len(notes) == 0 {
+		return err
+	}
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", strings.Join(notes, "\n"))
+	return err
+}
+
+// erasureError names the nodes that may still hold deleted data. It returns nil if there are none.
+func erasureError(res *apiv1.EraseResponse) error {
+	var problems []string
+	code := 0
+	for _, p := range []struct {
+		state  apiv1.NodeErasure_State
+		code   int
+		format string
+	}{
+		{apiv1.NodeErasure_RUNNING, exitUnknown, "the erasure is still running on %s"},
+		{apiv1.NodeErasure_UNREACHABLE, exitUnreachable, "could not reach %s"},
+		{apiv1.NodeErasure_FAILED, exitFailed, "the erasure failed on %s"},
+	} {
+		if names := nodesIn(res, p.state); len(names) > 0 {
+			problems, code = append(problems, fmt.Sprintf(p.format, strings.Join(names, ", "))), p.code
+		}
+	}
+	if code == 0 {
+		return nil
+	}
+	slices.Reverse(problems) // The problem that determines the exit code comes first.
+	return &codedError{code, fmt.Errorf("%s; deleted data may remain there", strings.Join(problems, "; "))}
+}
+
+// nodesIn names the nodes whose erasure is in a state.
+func nodesIn(res *apiv1.EraseResponse, state apiv1.NodeErasure_State) (names []string) {
+	for _, n := range res.Nodes {
+		if n.State == state {
+			names = append(names, fmt.Sprintf("node %s (%s)", n.Name, n.ClientAddress))
+		}
+	}
+	return names
+}

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
+
+// filesContaining lists the files below a directory that contain a text.
+func filesContaining(dir, text string) (names []string) {
+	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // The node deletes files during the walk.
+		if data, _ := os.ReadFile(path); bytes.Contains(data, []byte(text)) {
+			names = append(names, strings.TrimPrefix(path, dir))
+		}
+		return nil
+	})
+	return names
+}
+
+func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.T) {
+	seed.SkipIfShort(t)
+	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+	defer cancel()
+	f, err := fleet.New(t.TempDir(), 3, "lan")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(f.Stop)
+	backups := t.TempDir()
+	for _, n := range f.Nodes {
+		n.Args = append(n.Args, "--backup", backups)
+	}
+	if err := f.Start(ctx); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PAWL_ADDR", strings.Join(f.Addresses(), ","))
+	d := &desk{reader{t: t, vars: map[string]string{}}}
+	until := func(what string, holds func() bool) {
+		t.Helper()
+		for !holds() {
+			if ctx.Err() != nil {
+				t.Fatalf("timed out waiting until %s", what)
+			}
+		}
+	}
+	until("a full backup exists", func() bool { return inProcess(ctx, "backup", "restore", backups, "--check").code == 0 })
+	d.want(0, "definition apply "+write(t, "waits.yaml", "---\n"+deskFiles["waits.yaml"]))
+	start := func(size int) (id, marker string) {
+		marker = rand.Text()
+		input := write(t, "input.json", fmt.Sprintf(`{"name":%q,"padding":%q}`, marker, strings.Repeat("x", size)))
+		return field(t, d.want(0, "execution start waits -o json --input @"+input).out, "executionId"), marker
+	}
+	kept, keptMarker := start(0)
+	small, smallMarker := start(0)
+	large, largeMarker := start(2 << 20)
+	for _, n := range f.Nodes {
+		until("the large input is in a spill file", func() bool { return len(filesContaining(n.Dir+"/spill", largeMarker)) > 0 })
+	}
+	d.want(0, "execution delete --force "+small+" "+large)
+	deletedAt := field(t, d.want(0, "cluster status -o json").out, "applied")
+	old := filepath.Join(f.Nodes[0].Dir, "before-20260101T000000")
+	if err := os.Mkdir(old, 0o700); err != nil {
+		t.Fatal(err)
+	}
+
+	d.want(0, "retention erase --dry-run", "would erase", old)
+	if len(filesContaining(f.Nodes[0].Dir, smallMarker)) == 0 {
+		t.Fatal("the dry run has erased data")
+	}
+	if out := d.want(0, "retention erase", old).out; strings.Count(out, " erased  ") != 3 || strings.Contains(out, "gap") {
+		t.Errorf("got\n%swant three erased nodes and no gap in the backup", out)
+	}
+	for _, n := range f.Nodes {
+		if got := append(filesContaining(n.Dir, smallMarker), filesContaining(n.Dir, largeMarker)...); len(got) > 0 {
+			t.Errorf("%s: got deleted data in %v, want none", n.Name, got)
+		}
+		if len(filesContaining(n.Dir, keptMarker)) == 0 {
+			t.Errorf("%s: the search does not find the execution that was kept", n.Name)
+		}
+	}
+	d.want(0, "backup restore "+backups+" --check --index "+deletedAt)
+
+	away := f.Nodes[2]
+	away.Stop()
+	r := d.want(exitUnreachable, "retention erase -o json", "could not reach node", away.Client)
+	var report struct {
+		Nodes []struct{ ClientAddress, State string }
+	}
+	if err := json.Unmarshal([]byte(r.out), &report); err != nil || len(report.Nodes) != 3 {
+		t.Fatalf("got %s, %v; want three nodes", r.out, err)
+	}
+	for _, n := range report.Nodes {
+		if want := map[bool]string{true: "UNREACHABLE", false: "ERASED"}[n.ClientAddress == away.Client]; n.State != want {
+			t.Errorf("%s: got %s, want %s", n.ClientAddress, n.State, want)
+		}
+	}
+	d.want(0, "execution get "+kept, keptMarker)
+}
