@@ -62,8 +62,8 @@ func (c *cluster) countFailing(ctx context.Context) *apiv1.ActivityResponse {
 	ctx, cancel := context.WithTimeout(ctx, countWithin)
 	defer cancel()
 	v, _ := c.s.deps.Views.Stale()
-	// The time of a View stands still while the cluster is idle, so -1h would not do.
-	since := time.UnixMilli(int64(c.s.clusterTime(v))).Add(-failingFor).Truncate(time.Minute)
+	v = c.s.present(v)
+	since := time.UnixMilli(int64(v.Time())).Add(-failingFor).Truncate(time.Minute)
 	query := "status IN (FAILED, TIMED_OUT) AND endTime >= " + since.UTC().Format(time.RFC3339)
 	all, partial, err := v.TallyDefinitions(fsm.Query{Where: query, Past: c.s.past(ctx, v)})
 	// A history that cannot be read now is no reason to keep the rest from who looks for the cause.

@@ -138,7 +138,7 @@ func (p pieces) Write(b []byte) (int, error) {
 
 // Backup gives all that is stored. A View stands still meanwhile, and nobody waits for it.
 func (c *cluster) Backup(ctx context.Context, req *apiv1.BackupRequest, conn *connect.ServerStream[apiv1.BackupResponse]) error {
-	v, err := c.s.view(ctx, req.Read)
+	v, err := c.s.appliedView(ctx, req.Read)
 	if err != nil {
 		return err
 	}

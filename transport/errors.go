@@ -24,6 +24,7 @@ const (
 	CodeCanceled       fsm.Code = "canceled"
 	CodeDraining       fsm.Code = "draining"
 	CodeForeign        fsm.Code = "foreign"
+	CodeWrongCluster   fsm.Code = "wrong_cluster"
 	CodeLateBody       fsm.Code = "late_body"
 	CodeInternal       fsm.Code = "internal"
 )
@@ -70,6 +71,7 @@ var table = map[fsm.Code]wire{
 	CodeDraining:          {connect.CodeUnavailable, http.StatusServiceUnavailable, retrySoon},
 	CodeLateBody:          {connect.CodeDeadlineExceeded, http.StatusRequestTimeout, 0},
 	CodeForeign:           {connect.CodePermissionDenied, http.StatusForbidden, 0},
+	CodeWrongCluster:      {connect.CodeFailedPrecondition, http.StatusConflict, 0},
 	CodeInternal:          {connect.CodeInternal, http.StatusInternalServerError, 0},
 }
 

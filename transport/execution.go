@@ -11,6 +11,8 @@ import (
 const (
 	// maxTasks bounds the tasks of one answer.
 	maxTasks = 1000
+	// maxTaskBytes bounds the payloads of those tasks. An answer has at least one task.
+	maxTaskBytes = 16 << 20
 	// defaultWaitMillis is how long Wait waits when the request does not say.
 	defaultWaitMillis = 30_000
 )
@@ -84,10 +86,18 @@ func (x *executions) Get(ctx context.Context, req *apiv1.GetExecutionRequest) (*
 	if limit == 0 {
 		limit = maxTasks
 	}
-	for t := range v.Tasks(id, max(req.FirstSerial, 1)) {
-		if len(resp.Tasks) == limit {
+	own, size, first := v.ExecutionSize(id, false), 0, max(req.FirstSerial, 1)
+	if err := reserve(ctx, own+v.TaskSize(fsm.TaskID{Exec: id, Serial: first})); err != nil {
+		return nil, readError(err)
+	}
+	for t := range v.Tasks(id, first) {
+		if size += len(t.Input) + len(t.Output); len(resp.Tasks) == limit || len(resp.Tasks) > 0 && size > maxTaskBytes {
 			resp.NextSerial = t.ID.Serial
 			break
+		}
+		next := v.TaskSize(fsm.TaskID{Exec: id, Serial: t.ID.Serial + 1}) // which the loop loads next
+		if err := reserve(ctx, own+size+next); err != nil {
+			return nil, readError(err)
 		}
 		resp.Tasks = append(resp.Tasks, task(&t))
 	}

@@ -23,16 +23,17 @@ func (x *executions) Export(ctx context.Context, req *apiv1.ExportExecutionsRequ
 	if err != nil {
 		return err
 	}
+	release, err := hold(ctx, historyRead)
+	if err != nil {
+		return readError(err)
+	}
+	defer release()
 	out := lines{conn: conn, view: v}
 	for k, err := range x.s.deps.History.Leavings(ctx, v, behind.Index) {
 		if err != nil {
 			return readError(x.s.noted(err))
 		}
-		line, err := conductor.Document(v, k)
-		if err != nil {
-			return readError(x.s.noted(err))
-		}
-		if err := out.add(k, line); err != nil {
+		if err := x.exportOne(ctx, &out, k); err != nil {
 			return err
 		}
 	}
@@ -41,6 +42,20 @@ func (x *executions) Export(ctx context.Context, req *apiv1.ExportExecutionsRequ
 	}
 	out.left = v.Index()
 	return out.send(true)
+}
+
+// exportOne sends one execution. An export can run for long, so it returns the memory after each one.
+func (x *executions) exportOne(ctx context.Context, out *lines, k *fsm.Kept) error {
+	release, err := hold(ctx, readCopies*len(k.Body))
+	if err != nil {
+		return readError(err)
+	}
+	defer release()
+	line, err := conductor.Document(out.view, k)
+	if err != nil {
+		return readError(x.s.noted(err))
+	}
+	return out.add(k, line)
 }
 
 // lines sends documents in messages. Who takes one whole goes on behind its last entry.

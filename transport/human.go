@@ -28,8 +28,15 @@ func (x *humans) List(ctx context.Context, req *apiv1.ListHumanTasksRequest) (*a
 	if err != nil {
 		return nil, err
 	}
-	q.Now = x.s.clusterTime(v)
+	q.Now = v.Time()
 	page, next := v.HumanTasks(q)
+	size := 0
+	for i := range page {
+		size += len(page[i].Task.Input) + len(page[i].Task.Output) + len(page[i].Schema)
+	}
+	if err := reserve(ctx, size); err != nil {
+		return nil, readError(err)
+	}
 	resp := &apiv1.ListHumanTasksResponse{Next: taskIDText(next), Position: position(v).String()}
 	for i := range page {
 		resp.Tasks = append(resp.Tasks, humanTask(&page[i]))
@@ -62,7 +69,7 @@ func (x *humans) Escalate(ctx context.Context, req *apiv1.EscalateHumanTaskReque
 	}
 	resp := &apiv1.EscalateHumanTaskResponse{Position: out.Position.String()}
 	if v, err := x.s.deps.Views.AtLeast(ctx, out.Position); err == nil { // it is done, so no error may follow
-		h, _ := v.HumanTask(id, v.Time())
+		h, _ := v.HumanTask(id, x.s.present(v).Time())
 		resp.Assignee = validText(h.Assignee)
 	}
 	return resp, nil

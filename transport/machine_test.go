@@ -32,6 +32,8 @@ type machine struct {
 	instead func(c *fsm.Command) (fsm.Outcome, bool)
 	// after, when set, is the server's clock.
 	after func(time.Duration) <-chan time.Time
+	// now, when set, is the cluster time between entries.
+	now func() fsm.Millis
 	// readFail, when set, answers linearizable reads.
 	readFail error
 	// lapped counts how often all cursors were overtaken.

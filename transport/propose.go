@@ -56,7 +56,7 @@ func (s *Server) dryRun(ctx context.Context, body fsm.Body) (fsm.Outcome, error)
 	if err != nil {
 		return fsm.Outcome{}, err
 	}
-	res, err := fsm.DryRun(v, s.past(ctx, v), body)
+	res, err := fsm.DryRun(v, s.meteredPast(ctx, v), body)
 	out, err := refused(fsm.Outcome{Position: position(v), Result: res}, err)
 	if err != nil {
 		return out, readError(s.noted(clientFields(err)))
@@ -162,8 +162,14 @@ func (s *Server) noted(err error) error {
 	return err
 }
 
-// view gives the state that a read asks for, or an error that is ready for the client.
+// view gives the state that a read asks for, at the current time, or an error that is ready for the client.
 func (s *Server) view(ctx context.Context, r *apiv1.Read) (fsm.View, error) {
+	v, err := s.appliedView(ctx, r)
+	return s.present(v), err
+}
+
+// appliedView is view at the time of the last entry, whose digest is that of the replicas.
+func (s *Server) appliedView(ctx context.Context, r *apiv1.Read) (fsm.View, error) {
 	stale := r.GetConsistency() == apiv1.Read_STALE
 	switch c := r.GetConsistency(); {
 	case c != apiv1.Read_LINEARIZABLE && !stale:
@@ -183,12 +189,12 @@ func (s *Server) view(ctx context.Context, r *apiv1.Read) (fsm.View, error) {
 	return v, nil
 }
 
-// clusterTime is the time now, which goes on after the last entry of v.
-func (s *Server) clusterTime(v fsm.View) fsm.Millis {
+// present advances a view to the current cluster time, because an idle cluster appends no entries.
+func (s *Server) present(v fsm.View) fsm.View {
 	if s.deps.Now == nil {
-		return v.Time()
+		return v
 	}
-	return max(v.Time(), s.deps.Now())
+	return v.At(s.deps.Now())
 }
 
 // past is where to look for what v does not show any more.
@@ -205,7 +211,10 @@ func (s *Server) viewOf(ctx context.Context, r *apiv1.Read, id fsm.ExecID) (fsm.
 	if err != nil {
 		return v, err
 	}
-	if v, err = v.With(id, s.past(ctx, v)); err != nil {
+	if v, err = v.With(id, s.meteredPast(ctx, v)); err == nil {
+		err = reserve(ctx, v.ExecutionSize(id, false))
+	}
+	if err != nil {
 		return v, readError(s.noted(err))
 	}
 	return v, nil

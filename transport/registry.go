@@ -4,6 +4,8 @@ import (
 	"context"
 	"iter"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/transport/document"
@@ -52,8 +54,16 @@ func listed[T, M any](ctx context.Context, s *Server, r *apiv1.Read, all func(fs
 	if err != nil {
 		return nil, "", err
 	}
+	size := 0
 	for x := range all(v) {
-		list = append(list, message(&x))
+		m := message(&x)
+		if encoded, ok := any(m).(proto.Message); ok {
+			size += proto.Size(encoded)
+		}
+		if err := reserve(ctx, size); err != nil {
+			return nil, "", readError(err)
+		}
+		list = append(list, m)
 	}
 	return list, position(v).String(), nil
 }

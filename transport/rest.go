@@ -20,7 +20,7 @@ func (s *Server) conductor() *conductor.API {
 	return conductor.New(conductor.Deps{
 		Changes: r, Views: r, Waits: r, Polls: r, Trials: r, Describe: restFault, Own: checkPage, Ready: r.ready,
 		Upcoming: s.deps.Upcoming, Node: r.node, Others: r.others, Version: s.deps.Version, Log: s.deps.Log,
-		Calls: &s.calls, Refusals: &s.refusals, Figures: s.figures, Local: func() fsm.View { v, _ := s.deps.Views.Stale(); return v },
+		Calls: &s.calls, Refusals: &s.refusals, Figures: s.figures, Local: func() fsm.View { v, _ := s.deps.Views.Stale(); return s.present(v) },
 	})
 }
 
@@ -86,11 +86,14 @@ func (r rest) Linearizable(ctx context.Context) (v fsm.View, err error) {
 		v, err = r.s.deps.Views.Linearizable(ctx)
 		return fsm.Outcome{}, err
 	})
-	return v, err
+	return r.s.present(v), err
 }
 
 // Past is where executions are that have left State.
-func (r rest) Past(ctx context.Context, v fsm.View) fsm.Past { return r.s.past(ctx, v) }
+func (r rest) Past(ctx context.Context, v fsm.View) fsm.Past { return r.s.meteredPast(ctx, v) }
+
+// Reserve reserves memory for a read.
+func (r rest) Reserve(ctx context.Context, payloadBytes int) error { return reserve(ctx, payloadBytes) }
 
 // At gives a view that has an entry.
 func (r rest) At(ctx context.Context, index uint64) (fsm.View, error) {
@@ -123,13 +126,13 @@ func (r rest) ready(ctx context.Context) error {
 	return nil
 }
 
-func (r rest) others() (addresses []string) {
+func (r rest) others() (cluster string, addresses []string) {
 	for _, m := range r.s.deps.Cluster.Status().Members {
 		if !m.Self && m.ClientAddr != "" {
 			addresses = append(addresses, m.ClientAddr)
 		}
 	}
-	return addresses
+	return r.s.clusterID(), addresses
 }
 
 // node names this node in errors: by the address that clients know it by.

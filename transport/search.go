@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -16,6 +17,10 @@ func (x *executions) List(ctx context.Context, req *apiv1.ListExecutionsRequest)
 	q := fsm.Query{
 		Definition: req.Definition, Status: fsm.Status(req.Status), Correlation: req.Correlation,
 		Where: req.Query, Text: req.Text, Sort: req.Sort, After: req.Cursor, Limit: int(req.Limit), Count: req.Count,
+		Reserve: reserver(ctx),
+	}
+	if err := refuseBlank(&q); err != nil {
+		return nil, readError(err)
 	}
 	if _, err := (fsm.View{}).Search(q); err != nil { // before the leader is asked for the state
 		return nil, readError(err)
@@ -24,7 +29,7 @@ func (x *executions) List(ctx context.Context, req *apiv1.ListExecutionsRequest)
 	if err != nil {
 		return nil, err
 	}
-	q.Past = x.s.past(ctx, v)
+	q.Past = x.s.meteredPast(ctx, v)
 	page, err := v.Search(q)
 	if err != nil {
 		return nil, readError(err)
@@ -43,6 +48,17 @@ func (x *executions) List(ctx context.Context, req *apiv1.ListExecutionsRequest)
 	return resp, nil
 }
 
+// refuseBlank refuses a query or text that is only white space. Clients pass the result of a search to
+// bulk operations, so a selector that lost its content must not select everything.
+func refuseBlank(q *fsm.Query) error {
+	for _, f := range [][2]string{{"query", q.Where}, {"text", q.Text}} {
+		if f[1] != "" && strings.TrimSpace(f[1]) == "" {
+			return badField(f[0], "contains only white space; give a condition, or omit the field to select everything")
+		}
+	}
+	return nil
+}
+
 // countWithin bounds how long a count reads executions from the disk: pages ask again and again.
 const countWithin = time.Second
 
@@ -50,7 +66,7 @@ const countWithin = time.Second
 func (s *Server) tally(ctx context.Context, v fsm.View, q fsm.Query) (statuses map[string]int64, partial bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, countWithin)
 	defer cancel()
-	q.Past = s.past(ctx, v)
+	q.Past = s.meteredPast(ctx, v)
 	t, err := v.Tally(q)
 	late := ctx.Err() != nil
 	if err != nil && !late {
@@ -65,7 +81,10 @@ func (s *Server) tally(ctx context.Context, v fsm.View, q fsm.Query) (statuses m
 
 // List gives a page of the tasks that are asked for.
 func (t *tasks) List(ctx context.Context, req *apiv1.ListTasksRequest) (*apiv1.ListTasksResponse, error) {
-	q := fsm.Query{Where: req.Query, Text: req.Text, Sort: req.Sort, After: req.Cursor, Limit: int(req.Limit), Count: req.Count}
+	q := fsm.Query{Where: req.Query, Text: req.Text, Sort: req.Sort, After: req.Cursor, Limit: int(req.Limit), Count: req.Count, Reserve: reserver(ctx)}
+	if err := refuseBlank(&q); err != nil {
+		return nil, readError(err)
+	}
 	if _, err := (fsm.View{}).SearchTasks(q); err != nil {
 		return nil, readError(err)
 	}
@@ -73,7 +92,7 @@ func (t *tasks) List(ctx context.Context, req *apiv1.ListTasksRequest) (*apiv1.L
 	if err != nil {
 		return nil, err
 	}
-	q.Past = t.s.past(ctx, v)
+	q.Past = t.s.meteredPast(ctx, v)
 	page, err := v.SearchTasks(q)
 	if err != nil {
 		return nil, readError(err)

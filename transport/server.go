@@ -71,7 +71,9 @@ type Server struct {
 	refusals   meter.Reasons
 	clients    atomic.Int64           // connections
 	ownAddr    atomic.Pointer[string] // for clients, once it is known
+	ownCluster atomic.Pointer[string] // its id, once it is known
 	uploads    *budget
+	reads      *readBudget
 	reclaimer  *reclaimer
 	failures   *failures
 }
@@ -85,6 +87,7 @@ func New(d Deps) *Server {
 	if d.After == nil {
 		s.deps.After = time.After
 	}
+	s.reads = newReadBudget(s.deps.After)
 	s.reclaimer = newReclaimer(&s.deps)
 	s.failures = &failures{turn: make(chan struct{}, 1)}
 	streams := map[string]bool{
@@ -93,7 +96,7 @@ func New(d Deps) *Server {
 	}
 	s.routes()
 	s.rest = s.conductor()
-	s.handler = s.bodies(s.guard(restPaths(s.rest, s.limitBody(s.mux))), streams)
+	s.handler = s.bodies(s.guard(s.pinned(s.reads.metered(restPaths(s.rest, s.limitBody(s.mux))))), streams)
 	return s
 }
 

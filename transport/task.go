@@ -33,6 +33,9 @@ func (t *tasks) Get(ctx context.Context, req *apiv1.GetTaskRequest) (*apiv1.GetT
 	if err != nil {
 		return nil, err
 	}
+	if err := reserve(ctx, v.TaskSize(id)); err != nil {
+		return nil, readError(err)
+	}
 	info, ok := v.Task(id)
 	if !ok {
 		return nil, readError(notFound("task", req.TaskId))

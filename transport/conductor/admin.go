@@ -101,12 +101,13 @@ func (a *API) openTasks(c *call) (any, error) {
 		return nil, err
 	}
 	page, err := v.SearchTasks(fsm.Query{Where: "status IN (SCHEDULED, IN_PROGRESS) AND taskType IN " + quotedList([]string{c.path["taskType"]}),
-		Start: int(c.number("start")), Limit: int(c.number("count")), Payloads: true})
+		Start: int(c.number("start")), Limit: int(c.number("count"))})
 	if err != nil {
 		return nil, err
 	}
-	r, err := shapeTasks(&page, nil, showTask)
-	return r.Results, err
+	r := a.newList(c)
+	err = r.addTasks(&page, (*rows).addTask)
+	return r.end("]"), err
 }
 
 func (a *API) sweep(c *call) (any, error) {

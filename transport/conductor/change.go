@@ -31,5 +31,13 @@ func (a *API) viewOf(c *call, id fsm.ExecID) (fsm.View, error) {
 	if err != nil {
 		return v, err
 	}
-	return v.With(id, a.deps.Views.Past(c.ctx, v))
+	if v, err = v.With(id, a.deps.Views.Past(c.ctx, v)); err != nil {
+		return v, err
+	}
+	return v, a.deps.Views.Reserve(c.ctx, v.ExecutionSize(id, false))
+}
+
+// reserver is Views.Reserve for fsm.Query.
+func (a *API) reserver(c *call) func(int) error {
+	return func(payloadBytes int) error { return a.deps.Views.Reserve(c.ctx, payloadBytes) }
 }

@@ -1,6 +1,7 @@
 package conductor
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -23,28 +24,33 @@ func (a *API) correlated(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.correlatedBy(v, c, c.path["name"], c.path["correlationId"])
+	r := a.newList(c)
+	err = r.addCorrelated(v, c.path["name"], c.path["correlationId"])
+	return r.end("]"), err
 }
 
 // maxCorrelated bounds the workflows of one correlation id in an answer.
 const maxCorrelated = 1000
 
-func (a *API) correlatedBy(v fsm.View, c *call, name, correlation string) ([]Workflow, error) {
-	q := fsm.Query{Definition: name, Correlation: correlation, Payloads: true, Limit: maxCorrelated, Past: a.deps.Views.Past(c.ctx, v)}
-	if !c.flag("includeClosed") {
+// addCorrelated appends the workflows of a definition that have a correlation id. An empty name or id
+// matches nothing; in an fsm.Query it would match everything.
+func (r *rows) addCorrelated(v fsm.View, name, correlation string) error {
+	if name == "" || correlation == "" {
+		return nil
+	}
+	r.past = r.a.deps.Views.Past(r.c.ctx, v)
+	q := fsm.Query{Definition: name, Correlation: correlation, Limit: maxCorrelated, Past: r.past}
+	if !r.c.flag("includeClosed") {
 		q.Status = fsm.Running
 	}
 	page, err := v.Search(q)
-	found := []Workflow{}
-	for i := range page.Items {
-		if c.flag("includeTasks") {
-			if v, err = page.View.With(page.Items[i].ID, q.Past); err != nil {
-				return nil, err
-			}
-		}
-		found = append(found, showWorkflow(v, &page.Items[i], c.flag("includeTasks")))
+	if err != nil {
+		return err
 	}
-	return found, err
+	if r.c.flag("includeTasks") {
+		return r.addWorkflows(&page, asWorkflowWithTasks)
+	}
+	return r.addWorkflows(&page, asWorkflow)
 }
 
 // CorrelationBatch asks for workflows of several definitions.
@@ -68,16 +74,17 @@ func (a *API) correlatedOfNames(c *call, b CorrelationBatch) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	found := map[string][]Workflow{}
-	for _, id := range b.CorrelationIDs {
-		found[string(id)] = []Workflow{}
+	r := &rows{a: a, c: c, out: []byte("{")}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(b.CorrelationIDs))) {
+		key, _ := encode(string(id)) // a string always encodes
+		r.separate()
+		r.out = append(append(r.out, key...), ":["...)
 		for _, name := range b.WorkflowNames {
-			of, err := a.correlatedBy(v, c, name, string(id))
-			if err != nil {
+			if err := r.addCorrelated(v, name, string(id)); err != nil {
 				return nil, err
 			}
-			found[string(id)] = append(found[string(id)], of...)
 		}
+		r.out = append(r.out, ']')
 	}
-	return found, nil
+	return r.end("}"), nil
 }

@@ -37,6 +37,9 @@ type Views interface {
 	At(ctx context.Context, index uint64) (fsm.View, error)
 	// Past is where executions are that have left State, as of a view; nil for nowhere.
 	Past(ctx context.Context, v fsm.View) fsm.Past
+	// Reserve ensures that the call has memory for payloads of this size until its answer is written.
+	// The largest request of a call counts. It fails when the node is overloaded.
+	Reserve(ctx context.Context, payloadBytes int) error
 }
 
 // Waits wakes those who wait for something to happen in executions.
@@ -86,8 +89,8 @@ type Deps struct {
 	// Upcoming gives the next times of a schedule after one, at most n, ascending.
 	Upcoming func(v fsm.View, s *def.Schedule, after fsm.Millis, n int) ([]fsm.Occurrence, error)
 	Node     func() string // name of the node, for errors
-	// Others gives the client addresses of the other nodes, as far as they are known.
-	Others  func() []string
+	// Others gives the cluster id and the client addresses of the other nodes, as far as they are known.
+	Others  func() (cluster string, addresses []string)
 	Version string // of the program
 	Log     *slog.Logger
 	// Figures gives what the node counts, and Local the state that it has: both are told while

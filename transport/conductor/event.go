@@ -195,15 +195,20 @@ func (a *API) handled(c *call, wanted func(*fsm.HandledInfo) bool) (found []fsm.
 	if err != nil {
 		return nil, err
 	}
+	size := 0
 	for h := range v.Handled() {
 		if int64(h.Created) >= c.number("from") && wanted(&h) {
+			if size+len(h.Output) > pageBytes {
+				h.Output = omitted(h.Output)
+			}
+			size += len(h.Output)
 			found = append(found, h)
 		}
 		if len(found) == maxHandled {
 			break
 		}
 	}
-	return found, nil
+	return found, a.deps.Views.Reserve(c.ctx, size)
 }
 
 func (a *API) handledBy(c *call) (any, error) {

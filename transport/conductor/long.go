@@ -12,7 +12,7 @@ import (
 // kilobyte each, a hundred thousand are not to be held in memory for one answer.
 const longFrom = 1000
 
-// long is a workflow with many tasks.
+// long is a workflow with many or large tasks.
 type long struct {
 	v fsm.View
 	e fsm.ExecutionInfo
@@ -29,15 +29,15 @@ func (l long) send(w http.ResponseWriter, asked *http.Request) error {
 	to, end := packing(w, asked)
 	out := bufio.NewWriterSize(to, 64<<10)
 	separator := bytes.TrimSuffix(head, []byte("]}"))
-	n := 0
+	sent := 0 // since the deadline was set
 	for t := range l.v.Tasks(l.e.ID, 1) {
-		if n%longFrom == 0 { // a client that goes on reading has time for all of it
-			hurry(w)
-		}
-		n++
 		raw, err := encode(showTask(l.v, &l.e, &t))
 		if err != nil {
 			return err
+		}
+		if sent += len(raw); sent >= 1<<20 { // a client that goes on reading has time for all of it
+			hurry(w)
+			sent = 0
 		}
 		_, _ = out.Write(separator) // Flush tells of errors
 		if _, err := out.Write(raw); err != nil {

@@ -174,12 +174,13 @@ func (a *API) definitions(c *call, wanted func(*fsm.DefinitionInfo) bool) ([]fsm
 		return nil, err
 	}
 	var all []fsm.DefinitionInfo
+	size := 0
 	for d := range v.Definitions() {
 		if wanted(&d) {
-			all = append(all, d)
+			all, size = append(all, d), size+len(d.Source)
 		}
 	}
-	return all, nil
+	return all, a.deps.Views.Reserve(c.ctx, size)
 }
 
 func every(*fsm.DefinitionInfo) bool { return true }

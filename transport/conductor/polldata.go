@@ -59,9 +59,10 @@ func (a *API) polledElsewhere(ctx context.Context) (all []PollData) {
 	defer cancel()
 	var mu sync.Mutex
 	var asked sync.WaitGroup
-	for _, address := range a.deps.Others() {
+	cluster, addresses := a.deps.Others()
+	for _, address := range addresses {
 		asked.Go(func() {
-			found, err := askPolled(ctx, address)
+			found, err := askPolled(ctx, address, cluster)
 			if err != nil {
 				a.deps.Log.Debug("polls of another node are not known", "address", address, "err", err)
 				return
@@ -75,11 +76,12 @@ func (a *API) polledElsewhere(ctx context.Context) (all []PollData) {
 	return all
 }
 
-func askPolled(ctx context.Context, address string) (found []PollData, err error) {
+func askPolled(ctx context.Context, address, cluster string) (found []PollData, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/api/tasks/queue/polldata/all?local=true", nil)
 	if err != nil {
 		return nil, err
 	}
+	r.Header.Set("Pawl-Cluster", cluster) // another cluster at that address refuses
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return nil, err

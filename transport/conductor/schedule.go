@@ -141,9 +141,13 @@ func (a *API) schedules(c *call, wanted func(*fsm.ScheduleInfo) bool) ([]Payload
 	if err != nil {
 		return nil, err
 	}
-	all := []Payload{}
+	all, size := []Payload{}, 0
 	for s := range v.Schedules("") {
 		if wanted(&s) {
+			size += len(s.Source)
+			if err := a.deps.Views.Reserve(c.ctx, size); err != nil {
+				return nil, err
+			}
 			all = append(all, a.showSchedule(v, &s))
 		}
 	}
@@ -182,11 +186,11 @@ func (a *API) searchSchedules(c *call) (any, error) {
 	}
 	found, total, err := v.SearchSchedules(q)
 	found = shown(c, found)
-	r := SearchResult[Payload]{TotalHits: total, Results: []Payload{}}
-	for i := range found {
-		r.Results = append(r.Results, a.showSchedule(v, &found[i]))
+	r := a.newPage(c, total)
+	for i := 0; i < len(found) && err == nil; i++ {
+		err = r.add(a.showSchedule(v, &found[i]))
 	}
-	return r, err
+	return r.end("]}"), err
 }
 
 // page says which page of what a search for schedules or their runs is to give.
@@ -295,8 +299,8 @@ func (a *API) searchRuns(c *call) (any, error) {
 	}
 	found, total, err := v.SearchRuns(q)
 	found = shown(c, found)
-	r := SearchResult[ScheduleExecution]{TotalHits: total, Results: []ScheduleExecution{}}
-	for i := range found {
+	r := a.newPage(c, total)
+	for i := 0; i < len(found) && err == nil; i++ {
 		x := &found[i]
 		run := ScheduleExecution{ExecutionID: x.ID.String(), ScheduleName: x.Schedule.Name, ScheduledTime: int64(x.At), ExecutionTime: int64(x.Executed),
 			Reason: x.Reason, State: x.State.String(), ZoneID: x.Cron[strings.LastIndexByte(x.Cron, ' ')+1:]}
@@ -306,9 +310,12 @@ func (a *API) searchRuns(c *call) (any, error) {
 		if !x.Exec.IsZero() {
 			run.WorkflowID = x.Exec.String()
 		}
-		r.Results = append(r.Results, run)
+		if !r.fit(len(run.StartWorkflowRequest)) {
+			run.StartWorkflowRequest = ifSmall(run.StartWorkflowRequest)
+		}
+		err = r.add(run)
 	}
-	return r, err
+	return r.end("]}"), err
 }
 
 // runsAsked is a query as clients send it: they ask for all with a *, and for the runs of one

@@ -35,7 +35,7 @@ func searchRoutes() []route {
 // search says what the parameters ask for. The query is the machine's own language.
 func (c *call) search() fsm.Query {
 	q := fsm.Query{Where: c.text("query"), Text: c.text("freeText"), Sort: c.text("sort"), Start: int(c.number("start")),
-		Limit: int(c.number("size")), Count: true, Payloads: true}
+		Limit: int(c.number("size")), Count: true}
 	if classifiers := c.list("classifier"); len(classifiers) > 0 {
 		q.Where = both(q.Where, "classifier IN "+quotedList(classifiers))
 	}
@@ -74,7 +74,7 @@ func quotedList(values []string) string {
 func total(counted, shown int) int { return max(counted, shown) }
 
 // found gives a page in the shape of an endpoint.
-func found[T any](a *API, c *call, search func(fsm.View, fsm.Query) (fsm.Page, error), show func(fsm.View, *fsm.ExecutionInfo) T) (any, error) {
+func (a *API) found(c *call, search func(fsm.View, fsm.Query) (fsm.Page, error), shape workflowShape) (any, error) {
 	q := c.search()
 	if _, err := search(fsm.View{}, q); err != nil { // before the leader is asked for the state
 		return nil, err
@@ -83,38 +83,31 @@ func found[T any](a *API, c *call, search func(fsm.View, fsm.Query) (fsm.Page, e
 	if err != nil {
 		return nil, err
 	}
-	q.Past = a.deps.Views.Past(c.ctx, v)
+	q.Past, q.Reserve = a.deps.Views.Past(c.ctx, v), a.reserver(c)
 	page, err := search(v, q)
 	if err != nil {
 		return nil, err
 	}
-	r := SearchResult[T]{TotalHits: total(page.Total, len(page.Items)), Results: []T{}}
-	for i := range shown(c, page.Items) {
-		r.Results = append(r.Results, show(page.View, &page.Items[i]))
-	}
-	return r, nil
+	r := a.newPage(c, total(page.Total, len(page.Items)))
+	r.past, page.Items = q.Past, shown(c, page.Items)
+	err = r.addWorkflows(&page, shape)
+	return r.end("]}"), err
 }
 
-func summary(_ fsm.View, e *fsm.ExecutionInfo) WorkflowSummary { return Summarize(e) }
-func whole(v fsm.View, e *fsm.ExecutionInfo) Workflow          { return showWorkflow(v, e, false) }
-
-func (a *API) searchWorkflows(c *call) (any, error) { return found(a, c, fsm.View.Search, summary) }
-func (a *API) searchWhole(c *call) (any, error)     { return found(a, c, fsm.View.Search, whole) }
+func (a *API) searchWorkflows(c *call) (any, error) { return a.found(c, fsm.View.Search, asSummary) }
+func (a *API) searchWhole(c *call) (any, error)     { return a.found(c, fsm.View.Search, asWorkflow) }
 func (a *API) searchByTasks(c *call) (any, error) {
-	return found(a, c, fsm.View.SearchByTasks, summary)
+	return a.found(c, fsm.View.SearchByTasks, asSummary)
 }
 func (a *API) searchWholeByTasks(c *call) (any, error) {
-	return found(a, c, fsm.View.SearchByTasks, whole)
+	return a.found(c, fsm.View.SearchByTasks, asWorkflow)
 }
 
-func (a *API) searchTasks(c *call) (any, error) {
-	return foundTasks(a, c, func(_ fsm.View, e *fsm.ExecutionInfo, t *fsm.TaskInfo) TaskSummary { return SummarizeTask(e, t) })
-}
-
-func (a *API) searchWholeTasks(c *call) (any, error) { return foundTasks(a, c, showTask) }
+func (a *API) searchTasks(c *call) (any, error)      { return a.foundTasks(c, (*rows).addTaskSummary) }
+func (a *API) searchWholeTasks(c *call) (any, error) { return a.foundTasks(c, (*rows).addTask) }
 
 // foundTasks is found for tasks.
-func foundTasks[T any](a *API, c *call, show taskShape[T]) (any, error) {
+func (a *API) foundTasks(c *call, shape taskShape) (any, error) {
 	q := c.search()
 	if _, err := (fsm.View{}).SearchTasks(q); err != nil {
 		return nil, err
@@ -123,30 +116,13 @@ func foundTasks[T any](a *API, c *call, show taskShape[T]) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q.Past = a.deps.Views.Past(c.ctx, v)
+	q.Past, q.Reserve = a.deps.Views.Past(c.ctx, v), a.reserver(c)
 	page, err := v.SearchTasks(q)
 	if err != nil {
 		return nil, err
 	}
-	page.Total, page.Items = total(page.Total, len(page.Items)), shown(c, page.Items)
-	return shapeTasks(&page, q.Past, show)
-}
-
-type taskShape[T any] = func(fsm.View, *fsm.ExecutionInfo, *fsm.TaskInfo) T
-
-func shapeTasks[T any](page *fsm.TaskPage, past fsm.Past, show taskShape[T]) (r SearchResult[T], err error) {
-	r = SearchResult[T]{TotalHits: total(page.Total, len(page.Items)), Results: []T{}}
-	var v fsm.View
-	var e fsm.ExecutionInfo
-	for i := range page.Items {
-		hit := &page.Items[i]
-		if e.ID != hit.ID.Exec { // tasks of one come together
-			if v, err = page.View.With(hit.ID.Exec, past); err != nil {
-				return r, err
-			}
-			e, _ = v.Execution(hit.ID.Exec)
-		}
-		r.Results = append(r.Results, show(v, &e, &hit.TaskInfo))
-	}
-	return r, nil
+	r := a.newPage(c, total(page.Total, len(page.Items)))
+	r.past, page.Items = q.Past, shown(c, page.Items)
+	err = r.addTasks(&page, shape)
+	return r.end("]}"), err
 }

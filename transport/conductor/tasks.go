@@ -229,6 +229,9 @@ func (a *API) getTask(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := a.deps.Views.Reserve(c.ctx, v.ExecutionSize(id.Exec, false)+v.TaskSize(id)); err != nil {
+		return nil, err
+	}
 	t, ok := v.Task(id)
 	if !ok {
 		return nil, missing

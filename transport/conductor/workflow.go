@@ -132,10 +132,17 @@ func (a *API) getWorkflow(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.flag("includeTasks") && e.Tasks > longFrom {
+	if !c.flag("includeTasks") {
+		return showWorkflow(v, &e, false), nil
+	}
+	size := v.ExecutionSize(e.ID, true)
+	if err := a.deps.Views.Reserve(c.ctx, min(size, v.ExecutionSize(e.ID, false)+maxTaskBytes)); err != nil {
+		return nil, err
+	}
+	if e.Tasks > longFrom || size > pageBytes {
 		return long{v, e}, nil
 	}
-	return showWorkflow(v, &e, c.flag("includeTasks")), nil
+	return showWorkflow(v, &e, true), nil
 }
 
 func (a *API) getStatus(c *call) (any, error) {
@@ -162,11 +169,13 @@ func (a *API) listTasks(c *call) (any, error) {
 	if statuses := c.list("status"); len(statuses) > 0 {
 		where += " AND status IN " + quotedList(statuses)
 	}
-	page, err := v.SearchTasks(fsm.Query{Where: where, Start: int(c.number("start")), Limit: int(c.number("count")), Count: true, Payloads: true})
+	page, err := v.SearchTasks(fsm.Query{Where: where, Start: int(c.number("start")), Limit: int(c.number("count")), Count: true})
 	if err != nil {
 		return nil, err
 	}
-	return shapeTasks(&page, nil, showTask)
+	r := a.newPage(c, total(page.Total, len(page.Items)))
+	err = r.addTasks(&page, (*rows).addTask)
+	return r.end("]}"), err
 }
 
 // listRunning gives the ids of running executions, in pages until there are no more.

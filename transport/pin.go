@@ -1,0 +1,44 @@
+package transport
+
+import (
+	"net/http"
+	"strconv"
+
+	"github.com/pawlhq/pawl/fsm"
+)
+
+// clusterHeader carries a cluster id: in a request the one that the client expects, and in a response
+// the node's own.
+const clusterHeader = "Pawl-Cluster"
+
+// pinned refuses requests that are meant for another cluster. An address can lead to a different cluster
+// behind a tunnel, after a restore, or when it is reused. Requests without the header are served.
+func (s *Server) pinned(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		own, want := s.clusterID(), r.Header.Get(clusterHeader)
+		if own != "" {
+			w.Header().Set(clusterHeader, own)
+		}
+		switch {
+		case want == "" || want == own:
+			next.ServeHTTP(w, r)
+		case own == "": // the node could still join any cluster
+			s.refuse(w, r, fsm.ErrNoLeader)
+		default:
+			s.refuse(w, r, &fsm.Rejection{Code: CodeWrongCluster,
+				Message: "this node belongs to cluster " + own + ", but the request is for cluster " + strconv.Quote(want[:min(len(want), maxShownID)])})
+		}
+	})
+}
+
+// clusterID returns the id of the node's cluster, or "" before it has one. The id never changes.
+func (s *Server) clusterID() string {
+	if id := s.ownCluster.Load(); id != nil {
+		return *id
+	}
+	id := s.deps.Cluster.Status().ClusterID
+	if id != "" {
+		s.ownCluster.Store(&id)
+	}
+	return id
+}

@@ -1,0 +1,229 @@
+package transport
+
+import (
+	"context"
+	"net/http"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+)
+
+const (
+	// Bounds of the memory that all reads share, which is a quarter of the process's limit.
+	minReadBudget = 64 << 20
+	maxReadBudget = 1 << 30
+	// readCopies is how many copies of a payload a read holds: loaded, masked, encoded and compressed.
+	readCopies = 4
+	// freeRead is the memory that a read may use without being counted, so that small reads never wait.
+	freeRead = 512 << 10
+	// historyRead is reserved while the history is read. The size of an archived execution is unknown
+	// until it is loaded, and a scan also holds blocks.
+	historyRead = 24 << 20
+	// readWait bounds the wait for memory. It is below the deadline of a call.
+	readWait = 5 * time.Second
+	// retryRead is the Retry-After of a read that got no memory.
+	retryRead fsm.Millis = 1000
+)
+
+// readBudget bounds the memory of all reads of a node. One read at a time may exceed the budget, so
+// reads that wait for each other always make progress, and a read larger than the budget still succeeds.
+type readBudget struct {
+	limit int
+	after func(time.Duration) <-chan time.Time
+
+	mu       sync.Mutex
+	used     int           // by all reads except oversize
+	oversize *reservation  // the read that does not fit, or nil
+	freed    chan struct{} // closed when memory is returned; nil while no read waits
+}
+
+func newReadBudget(after func(time.Duration) <-chan time.Time) *readBudget {
+	return &readBudget{limit: int(min(max(debug.SetMemoryLimit(-1)/4, minReadBudget), maxReadBudget)), after: after}
+}
+
+// reservation is the memory of one request. Only the request's goroutine may use it.
+type reservation struct {
+	budget *readBudget
+	gone   <-chan struct{} // closed when the client has left
+	peak   int             // kept until the request ends
+	extra  int             // kept until hold's release
+	held   int             // counted by the budget
+}
+
+type reservationKey struct{}
+
+// metered gives each request a reservation, and returns its memory after the response has been written.
+func (b *readBudget) metered(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		res := &reservation{budget: b, gone: r.Context().Done()}
+		defer res.shrink(0)
+		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), reservationKey{}, res)))
+	})
+}
+
+// reserve ensures that the request has memory for payloads of this size until it ends. Calls do not add
+// up: the largest one counts. The error is an *fsm.OverloadedError or context.Canceled.
+func reserve(ctx context.Context, payloadBytes int) error {
+	r, ok := ctx.Value(reservationKey{}).(*reservation)
+	n := payloadBytes * readCopies
+	if !ok || n <= r.peak {
+		return nil
+	}
+	if err := r.grow(n + r.extra); err != nil {
+		return err
+	}
+	r.peak = n
+	return nil
+}
+
+// reserver is reserve for fsm.Query.
+func reserver(ctx context.Context) func(int) error {
+	return func(payloadBytes int) error { return reserve(ctx, payloadBytes) }
+}
+
+// hold reserves additional memory until release is called. It fails like reserve.
+func hold(ctx context.Context, bytes int) (release func(), err error) {
+	r, ok := ctx.Value(reservationKey{}).(*reservation)
+	if !ok {
+		return func() {}, nil
+	}
+	if err := r.grow(r.peak + r.extra + bytes); err != nil {
+		return nil, err
+	}
+	r.extra += bytes
+	return func() {
+		r.extra -= bytes
+		r.shrink(r.peak + r.extra)
+	}, nil
+}
+
+func (r *reservation) grow(total int) error {
+	if total <= max(r.held, freeRead) {
+		return nil
+	}
+	var late <-chan time.Time
+	for {
+		freed := r.budget.resize(r, total)
+		if freed == nil {
+			return nil
+		}
+		if late == nil {
+			late = r.budget.after(readWait)
+		}
+		select {
+		case <-freed:
+		case <-r.gone:
+			return context.Canceled
+		case <-late:
+			return &fsm.OverloadedError{Reason: "other reads are using all the memory for reads on this node", RetryAfter: retryRead}
+		}
+	}
+}
+
+func (r *reservation) shrink(total int) {
+	if total <= freeRead {
+		total = 0
+	}
+	if total < r.held {
+		r.budget.resize(r, total) // a smaller size always fits
+	}
+}
+
+// resize sets the memory of a read and returns nil, or returns a channel to wait on before a retry.
+func (b *readBudget) resize(r *reservation, total int) <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	before, wasOversize := b.used, b.oversize == r
+	others := b.used
+	if !wasOversize {
+		others -= r.held
+	}
+	switch {
+	case others+total <= b.limit:
+		if b.used = others + total; wasOversize {
+			b.oversize = nil
+		}
+	case b.oversize == nil || wasOversize:
+		b.used, b.oversize = others, r
+	default:
+		if b.freed == nil {
+			b.freed = make(chan struct{})
+		}
+		return b.freed
+	}
+	r.held = total
+	if b.freed != nil && (b.used < before || wasOversize && b.oversize == nil) {
+		close(b.freed)
+		b.freed = nil
+	}
+	return nil
+}
+
+// meteredPast is past for a short read: loading from the history counts against the read budget.
+func (s *Server) meteredPast(ctx context.Context, v fsm.View) fsm.Past {
+	past := s.past(ctx, v)
+	if past == nil {
+		return nil
+	}
+	return meteredHistory{past, reserver(ctx), func() (func(), error) { return hold(ctx, historyRead) }}
+}
+
+type meteredHistory struct {
+	fsm.Past
+	reserve func(payloadBytes int) error
+	hold    func() (release func(), err error)
+}
+
+// Kept loads one execution and reserves memory for decoding it.
+func (h meteredHistory) Kept(id fsm.ExecID) (*fsm.Kept, error) {
+	release, err := h.hold()
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return h.loaded(h.Past.Kept(id))
+}
+
+func (h meteredHistory) loaded(k *fsm.Kept, err error) (*fsm.Kept, error) {
+	if k != nil && err == nil {
+		if err := h.reserve(len(k.Body)); err != nil {
+			return nil, err
+		}
+	}
+	return k, err
+}
+
+// Scan holds memory until the cursor is closed.
+func (h meteredHistory) Scan(q fsm.PastQuery) fsm.PastCursor {
+	c := &meteredCursor{history: h}
+	if c.release, c.err = h.hold(); c.err == nil {
+		c.cursor = h.Past.Scan(q)
+	}
+	return c
+}
+
+type meteredCursor struct {
+	history meteredHistory
+	cursor  fsm.PastCursor // nil after Close, and when err is set
+	release func()
+	err     error
+}
+
+// Next returns the next execution.
+func (c *meteredCursor) Next() (*fsm.Kept, error) {
+	if c.cursor == nil {
+		return nil, c.err
+	}
+	return c.history.loaded(c.cursor.Next())
+}
+
+// Close ends the scan.
+func (c *meteredCursor) Close() {
+	if c.cursor != nil {
+		c.cursor.Close()
+		c.release()
+		c.cursor = nil
+	}
+}
