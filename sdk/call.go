@@ -40,14 +40,24 @@ const (
 // leaderHeader names the client address of the leading node in every answer.
 const leaderHeader = "Pawl-Leader"
 
-// targetKey is the context key of the node that a request goes to.
+// targetKey is the context key of the node that a request goes to, or of the *Error that says why
+// there is none.
 type targetKey struct{}
 
 // router sends each request to the node that its context names.
-type router struct{ client *http.Client }
+type router struct {
+	client *http.Client
+	nodes  *nodes
+}
 
 // Do sends the request.
 func (r *router) Do(req *http.Request) (*http.Response, error) {
+	if e, ok := req.Context().Value(targetKey{}).(*Error); ok {
+		if req.Body != nil {
+			_ = req.Body.Close() // unblocks the sender of a stream
+		}
+		return nil, e
+	}
 	n, ok := req.Context().Value(targetKey{}).(*node)
 	if !ok {
 		return nil, errors.New("request without a node")
@@ -55,8 +65,21 @@ func (r *router) Do(req *http.Request) (*http.Response, error) {
 	u := *req.URL
 	u.Scheme, u.Host = n.scheme, n.host
 	req.URL, req.Host = &u, n.host
+	if id := r.nodes.clusterID(); id != "" {
+		req.Header.Set(clusterHeader, id)
+	}
 	sendWhole(req)
-	return r.client.Do(req)
+	resp, err := r.client.Do(req)
+	if err != nil || resp.Header.Get(clusterHeader) == "" {
+		return resp, err
+	}
+	if e := r.nodes.identify(n, resp.Header.Get(clusterHeader)); e != nil {
+		_ = resp.Body.Close() // it holds the refusal
+		// A request without the id was sent before the client was pinned, and the node has served it.
+		e.Definite = req.Header.Get(clusterHeader) != ""
+		return nil, e
+	}
+	return resp, nil
 }
 
 // caller is the interceptor around every call: it picks the node, repeats what may be
@@ -157,6 +180,9 @@ func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			if ctx.Err() != nil {
 				return nil, gaveUp(ctx, e, unknown)
 			}
+			if e.Code == codeWrongCluster { // that node cannot know the outcome of earlier tries
+				e.Definite = !unknown
+			}
 			if !e.passes() || !e.Definite && !t.repeatable {
 				return nil, e
 			}
@@ -174,17 +200,25 @@ func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 // try asks one node once.
 func (c *caller) try(ctx context.Context, limit time.Duration, t *traits, next connect.UnaryFunc, req connect.AnyRequest) (connect.AnyResponse, *Error) {
 	n := c.pick()
+	if _, status := req.Any().(*apiv1.ClusterStatusRequest); !status {
+		if e := c.verify(ctx, n); e != nil {
+			return nil, e
+		}
+	}
 	once, cancel := context.WithTimeout(context.WithValue(ctx, targetKey{}, n), limit)
 	defer cancel()
 	resp, err := next(once, req)
 	if err == nil {
-		c.outage.answered(n)
 		leader := resp.Header().Get(leaderHeader)
 		if st, ok := resp.Any().(*apiv1.ClusterStatusResponse); ok {
+			if e := c.nodes.identify(n, st.ClusterId); e != nil {
+				return nil, e
+			}
 			c.nodes.told(n, leader, st.Members)
 		} else {
 			c.nodes.heard(n, leader)
 		}
+		c.outage.answered(n)
 		return resp, nil
 	}
 	e := c.note(n, err, ctx.Err() != nil)
@@ -211,12 +245,17 @@ func (c *caller) ask(n *node) {
 		c.nodes.failed(n)
 		return
 	}
-	c.nodes.told(n, "", st.Members)
+	if c.nodes.identify(n, st.ClusterId) == nil {
+		c.nodes.told(n, "", st.Members)
+	}
 }
 
 // note classifies err and remembers what it tells about n. own says that the caller
 // ended the call, which tells nothing.
 func (c *caller) note(n *node, err error, own bool) *Error {
+	if noted := (*Error)(nil); errors.As(err, &noted) { // by the router
+		return noted
+	}
 	e := fault(err)
 	leader := ""
 	var ce *connect.Error
@@ -245,8 +284,12 @@ func (c *caller) note(n *node, err error, own bool) *Error {
 // WrapStreamingClient sends a stream to one node; whoever holds it opens another.
 func (c *caller) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
 	return func(ctx context.Context, spec connect.Spec) connect.StreamingClientConn {
-		n := c.pick()
-		conn := next(context.WithValue(ctx, targetKey{}, n), spec)
+		n, e := c.pickVerified(ctx)
+		target := any(n)
+		if e != nil {
+			target = e
+		}
+		conn := next(context.WithValue(ctx, targetKey{}, target), spec)
 		// The transport looks at the context only while it waits for the answer to
 		// begin; after that a stream ends by closing what is read from.
 		context.AfterFunc(ctx, func() { _ = conn.CloseResponse() })

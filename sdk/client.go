@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -60,6 +61,7 @@ type Option func(*options)
 
 type options struct {
 	addrs []string
+	fixed bool
 	tls   *tls.Config
 	dial  dialer
 	log   *slog.Logger
@@ -74,6 +76,11 @@ type dialer func(ctx context.Context, network, addr string) (net.Conn, error)
 func WithAddresses(addrs ...string) Option {
 	return func(o *options) { o.addrs = addrs }
 }
+
+// WithDiscovery sets whether the client also uses the addresses that nodes advertise, which is the
+// default unless PAWL_DISCOVERY is false. Turn it off behind a proxy or a tunnel: the client then
+// connects only to the addresses that it was given.
+func WithDiscovery(on bool) Option { return func(o *options) { o.fixed = !on } }
 
 // WithTLS sets what connections to https:// addresses use.
 func WithTLS(c *tls.Config) Option { return func(o *options) { o.tls = c } }
@@ -92,6 +99,9 @@ func WithLogger(l *slog.Logger) Option { return func(o *options) { o.log = l } }
 // Dial gives a client after one node has answered, which it waits for until ctx ends. After
 // a second without any it says so in the log.
 // ctx does not bound the life of the client.
+//
+// The client stays with the cluster that answered first. When its addresses lead only to another
+// cluster, calls fail with ErrWrongCluster.
 func Dial(ctx context.Context, opts ...Option) (*Client, error) {
 	c, err := newClient(opts)
 	if err != nil {
@@ -106,6 +116,13 @@ func Dial(ctx context.Context, opts ...Option) (*Client, error) {
 
 func newClient(opts []Option) (*Client, error) {
 	o := options{dial: new(net.Dialer).DialContext, log: slog.Default()}
+	if text := os.Getenv("PAWL_DISCOVERY"); text != "" {
+		on, err := strconv.ParseBool(text)
+		if err != nil {
+			return nil, fmt.Errorf("PAWL_DISCOVERY: found %q, want true or false", text)
+		}
+		o.fixed = !on
+	}
 	for _, opt := range opts {
 		opt(&o)
 	}
@@ -119,6 +136,7 @@ func newClient(opts []Option) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	ns.fixed = o.fixed
 	c := &Client{nodes: ns, log: o.log, outage: &outageLog{log: o.log, nodes: ns}, transport: newTransport(ns, &o)}
 	c.connect()
 	return c, nil
@@ -146,7 +164,7 @@ func newTransport(ns *nodes, o *options) *http.Transport {
 
 func (c *Client) connect() {
 	const base = "http://pawl" // the router puts the node's address in its place
-	via := &router{client: &http.Client{Transport: c.transport}}
+	via := &router{client: &http.Client{Transport: c.transport}, nodes: c.nodes}
 	look := apiv1connect.NewClusterServiceClient(via, base)
 	opts := connect.WithClientOptions(
 		connect.WithInterceptors(&caller{nodes: c.nodes, look: look, outage: c.outage}),

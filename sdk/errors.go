@@ -30,12 +30,16 @@ var (
 	// ErrLeaseLost: the task belongs to another attempt by now, or has ended
 	// otherwise. It is also the cause of the context of a handler whose lease is lost.
 	ErrLeaseLost = errors.New("lease lost")
+	// ErrWrongCluster: the client's addresses now lead to another cluster, for example after a restore
+	// from a backup. A client never switches clusters: call Dial again to use the new one.
+	ErrWrongCluster = errors.New("wrong cluster")
 )
 
 // Codes of errors that this package makes itself; the others come from the cluster.
 const (
-	codeUnreachable = "unreachable" // no answer from the node
-	codeMalformed   = "malformed"   // does not fit into a message
+	codeUnreachable  = "unreachable"   // no answer from the node
+	codeMalformed    = "malformed"     // does not fit into a message
+	codeWrongCluster = "wrong_cluster" // nodes use it too
 )
 
 // Error is how every call of this package and of the raw clients fails.
@@ -90,7 +94,7 @@ func (e *Error) Is(target error) bool {
 	switch target {
 	case ErrUnknownOutcome:
 		return !e.Definite
-	case ErrNotFound, ErrAlreadyExists, ErrConflict, ErrOverloaded, ErrUnavailable, ErrLeaseLost:
+	case ErrNotFound, ErrAlreadyExists, ErrConflict, ErrOverloaded, ErrUnavailable, ErrLeaseLost, ErrWrongCluster:
 		return kinds[e.Code] == target
 	}
 	return false
@@ -113,6 +117,7 @@ var kinds = map[string]error{
 	"draining":          ErrUnavailable,
 	"unavailable":       ErrUnavailable,
 	codeUnreachable:     ErrUnavailable,
+	codeWrongCluster:    ErrWrongCluster,
 }
 
 // passes reports whether the cause of e goes away by itself, so that the same call may

@@ -63,6 +63,8 @@ type fakeNode struct {
 	frozen atomic.Bool
 	// members is what the node knows of others.
 	members []*apiv1.Member
+	// cluster is the id in its status. Like a server of release 0.2.0, it ignores the id in requests.
+	cluster string
 
 	mu     sync.Mutex
 	leader string
@@ -234,7 +236,7 @@ func (f workHandler) List(ctx context.Context, req *apiv1.ListWorkersRequest) (*
 type clusterHandler struct{ *fakeNode }
 
 func (f clusterHandler) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv1.ClusterStatusResponse, error) {
-	return &apiv1.ClusterStatusResponse{Members: append(f.members, &apiv1.Member{Leader: true})}, nil
+	return &apiv1.ClusterStatusResponse{ClusterId: f.cluster, Members: append(f.members, &apiv1.Member{Leader: true})}, nil
 }
 
 func (f clusterHandler) Transfer(context.Context, *apiv1.TransferLeadershipRequest) (*apiv1.TransferLeadershipResponse, error) {

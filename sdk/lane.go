@@ -73,6 +73,10 @@ func (l *lane) add(h *handler, domain string) {
 func (l *lane) run(ctx context.Context) error {
 	err := l.keep(ctx)
 	l.leave()
+	if errors.Is(err, ErrWrongCluster) { // nobody can accept the results
+		l.cancelJobs(ErrLeaseLost)
+		return err
+	}
 	drainErr := l.drain(context.WithoutCancel(ctx))
 	return cmp.Or(err, drainErr)
 }
@@ -145,7 +149,7 @@ func refused(err error) bool {
 		return false
 	}
 	switch e.Code {
-	case "malformed", connect.CodeUnimplemented.String(), connect.CodeInvalidArgument.String(),
+	case "malformed", codeWrongCluster, connect.CodeUnimplemented.String(), connect.CodeInvalidArgument.String(),
 		connect.CodeUnauthenticated.String(), connect.CodePermissionDenied.String():
 		return true
 	}

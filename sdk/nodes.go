@@ -26,6 +26,7 @@ const (
 // node is one address of the cluster.
 type node struct {
 	scheme, host string
+	given        bool // by the user, not learned from a node
 
 	// Guarded by the mutex of nodes.
 	downUntil time.Time
@@ -34,17 +35,22 @@ type node struct {
 	silent    bool          // it takes what it is sent, and does not answer
 	asked     bool          // a call that finds out whether it still is under way
 	patience  time.Duration // 0: the usual one
+	verified  bool          // it has reported the id of the client's cluster
+	foreign   string        // the id of another cluster that it reported last
 }
 
 // nodes knows the addresses of the cluster and which of them to ask.
 type nodes struct {
 	scheme string // of addresses that the cluster names
+	fixed  bool   // only the given addresses are used
 
 	mu     sync.Mutex
 	all    []*node
 	byHost map[string]*node
 	leader *node // nil when unknown
 	at     int   // of the node to ask while no leader is known
+
+	cluster string // id of the cluster that answered first
 }
 
 func newNodes(addrs []string) (*nodes, error) {
@@ -64,7 +70,9 @@ func newNodes(addrs []string) (*nodes, error) {
 		if ns.scheme == "" {
 			ns.scheme = scheme
 		}
-		ns.addLocked(scheme, host)
+		if n := ns.addLocked(scheme, host); n != nil {
+			n.given = true
+		}
 	}
 	if len(ns.all) == 0 {
 		return nil, errors.New("no address of the cluster is given")
@@ -87,7 +95,7 @@ func (ns *nodes) addLocked(scheme, host string) *node {
 	if n := ns.byHost[host]; n != nil {
 		return n
 	}
-	if len(ns.all) >= maxNodes {
+	if ns.fixed || len(ns.all) >= maxNodes {
 		return nil
 	}
 	n := &node{scheme: scheme, host: host, wait: backoff{first: downFirst, most: downMost}}

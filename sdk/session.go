@@ -204,10 +204,14 @@ func (p *Pending) Ended(ctx context.Context) (Ended, error) {
 // run keeps the session connected until it is over.
 func (s *Session) run(ctx context.Context) {
 	defer close(s.done)
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
 	defer s.fail(ctx)
 	pause := backoff{first: reconnectFirst, most: reconnectMost}
 	for ctx.Err() == nil && !s.finished() {
-		if s.client.locate(ctx) == nil {
+		if err := s.client.locate(ctx); errors.Is(err, ErrWrongCluster) {
+			stop(err)
+		} else if err == nil {
 			began := time.Now()
 			err := s.serve(ctx)
 			if time.Since(began) > reconnectMost {

@@ -228,7 +228,8 @@ func (w *Worker) add(h *handler) {
 // the cluster what became of them. A handler that stops with an error because its
 // context ended with the drain time gives its task back for another worker.
 //
-// Run returns nil after such a stop. It fails when the cluster refuses the worker, and
+// Run returns nil after such a stop. It fails when the cluster refuses the worker, with
+// ErrWrongCluster when another cluster has taken over the client's addresses, and
 // when handlers outlive the drain time: their tasks are handed out again once their
 // leases have run out.
 func (w *Worker) Run(ctx context.Context) error {
