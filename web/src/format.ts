@@ -42,6 +42,8 @@ export const words = (name = ''): string =>
 
 /** The part of an id that tells executions apart. */
 export function shortId(id = ''): string {
+  // A seeded id has no leading zeros to drop: show the ends of its counter and of its ordinal.
+  if (id && !id.startsWith('0000')) return `${id.slice(6, 13)}…${id.slice(24, 27)}`
   const [entry, within] = [id.slice(0, 13), id.slice(14, 28)]
   return entry.replace(/^[0-]{1,9}/, '') + within.replace(/^(8000-)*0*/, '…').replace(/…$/, '')
 }

@@ -32,8 +32,9 @@ test('durations, ids and reasons are short', () => {
       '00000000-001c-8000-8000-000000000000',
       '00000010-8000-8000-8000-001000000000',
       '00000010-8000-8000-8000-000000000000',
+      '01a2b3c4-d5e6-8000-8005-f17000000000',
     ].map(shortId),
-  ).toEqual(['001c', '10-8000…10', '10-8000'])
+  ).toEqual(['001c', '10-8000…10', '10-8000', 'c4-d5e6…f17'])
   expect(cause("Task 1 failed with status: FAILED and reason: 'it's down'")).toBe("it's down")
 })
 

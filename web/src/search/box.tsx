@@ -20,7 +20,7 @@ export function SearchBox({ fields, example }: { fields: (definitions: string[])
   function submit(event: Event) {
     event.preventDefault()
     const id = query.trim()
-    if (!/^[0-9a-f]{8}-[0-9a-f-]{27}$/.test(id)) go(here({ query: id, text, cursor: '' }))
+    if (!/^[0-9a-f]{8}-[0-9a-f-]{27}$/.test(id)) go(here({ query: id, text: text.trim(), cursor: '' }))
     else go(id === executionOf(id) ? href(['executions', id]) : taskHref(id))
   }
   return (
