@@ -34,7 +34,7 @@ broken.`,
 			if g.unaddressed != nil {
 				return g.unaddressed
 			}
-			return tellReport(cmd, g, doctor.Cluster(cmd.Context(), strings.Split(g.address, ",")))
+			return tellReport(cmd, g, doctor.Cluster(cmd.Context(), strings.Split(g.address, ","), g.discovery))
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "data folder of a node that does not run")

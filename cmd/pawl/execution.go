@@ -211,7 +211,7 @@ func newExecutionGet(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: tasks})
+				res, err := withFirstTasks(ctx, c, id, tasks)
 				if err != nil {
 					return err
 				}

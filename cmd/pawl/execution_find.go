@@ -80,11 +80,7 @@ func (o *oneExecution) id(ctx context.Context, c *pawl.Client, args []string) (s
 // warnOfEmptyList tells of names in a search that look mistyped. They are no error: Conductor takes
 // any status in a query, and executions outlive their definition.
 func warnOfEmptyList(ctx context.Context, cmd *cobra.Command, c *pawl.Client, req *apiv1.ListExecutionsRequest) {
-	if req.Definition != "" {
-		if _, err := c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: req.Definition}); errors.Is(err, pawl.ErrNotFound) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: no definition %q is registered\n", req.Definition)
-		}
-	}
+	warnOfUnknownDefinition(ctx, cmd, c, req.Definition)
 	tree, _ := query.Parse(req.Query) // the cluster has taken it
 	for nodes := []query.Node{tree}; len(nodes) > 0; nodes = append(nodes[1:], nodes[0].Kids...) {
 		for _, v := range nodes[0].Values {
@@ -93,5 +89,15 @@ func warnOfEmptyList(ctx context.Context, cmd *cobra.Command, c *pawl.Client, re
 				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %q is no status; there are %s\n", v.Text, strings.Join(executionStatuses, ", "))
 			}
 		}
+	}
+}
+
+// warnOfUnknownDefinition warns about a name that is probably mistyped. It does nothing for an empty name.
+func warnOfUnknownDefinition(ctx context.Context, cmd *cobra.Command, c *pawl.Client, name string) {
+	if name == "" {
+		return
+	}
+	if _, err := c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: name}); errors.Is(err, pawl.ErrNotFound) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no definition %q is registered\n", name)
 	}
 }

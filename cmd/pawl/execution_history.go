@@ -60,6 +60,22 @@ func withAllTasks(ctx context.Context, c *pawl.Client, id string) (*apiv1.GetExe
 	}
 }
 
+// shownTasks is the number of tasks that "execution get --tasks" shows.
+const shownTasks = 1000
+
+// withFirstTasks reads an execution and, if asked, up to shownTasks tasks. Large tasks take several pages.
+func withFirstTasks(ctx context.Context, c *pawl.Client, id string, tasks bool) (*apiv1.GetExecutionResponse, error) {
+	res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: tasks})
+	for err == nil && res.NextSerial != 0 && len(res.Tasks) < shownTasks {
+		before := res.Tasks
+		req := &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true, FirstSerial: res.NextSerial, TaskLimit: int32(shownTasks - len(before))}
+		if res, err = c.Executions().Get(ctx, req); err == nil {
+			res.Tasks = append(before, res.Tasks...)
+		}
+	}
+	return res, err
+}
+
 func timeBetween(from, to *timestamppb.Timestamp) string {
 	if when(from) == "" || when(to) == "" {
 		return "-"

@@ -19,9 +19,10 @@ import (
 // globals are the flags of every command that talks to a cluster. Each has a twin in
 // the environment.
 type globals struct {
-	address string
-	output  string
-	timeout time.Duration
+	address   string
+	output    string
+	timeout   time.Duration
+	discovery bool
 
 	// unaddressed is why there is no address. It stops only commands that need one.
 	unaddressed error
@@ -36,7 +37,13 @@ func (g *globals) flags(root *cobra.Command) {
 	f.StringVarP(&g.output, "output", "o", env("PAWL_OUTPUT", "table"), "output format: table or json (PAWL_OUTPUT)")
 	g.timeout = defaultTimeout
 	f.DurationVar(&g.timeout, "timeout", g.timeout, "how long a call may take (PAWL_TIMEOUT)")
-	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
+	f.BoolVar(&g.discovery, "discovery", true, "also use the addresses that nodes advertise; set to false behind a proxy or tunnel (PAWL_DISCOVERY)")
+	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
+		if v := os.Getenv("PAWL_DISCOVERY"); v != "" && !cmd.Flags().Changed("discovery") {
+			if cmd.Root().PersistentFlags().Set("discovery", v) != nil {
+				return usagef("PAWL_DISCOVERY: found %q, want true or false", v)
+			}
+		}
 		if v, ok := os.LookupEnv("PAWL_TIMEOUT"); ok && !cmd.Flags().Changed("timeout") {
 			d, err := time.ParseDuration(v)
 			if err != nil {
@@ -52,6 +59,9 @@ func (g *globals) flags(root *cobra.Command) {
 		}
 		if cmd.Name() == cobra.ShellCompRequestCmd { // its flags are still to be read
 			return nil
+		}
+		if err := refuseEmptySelectors(cmd, args); err != nil {
+			return err
 		}
 		d, err := destinationOf(cmd)
 		g.address, g.unaddressed = d.Address, err
@@ -114,7 +124,7 @@ func (g *globals) connect(ctx context.Context, log pawl.Option) (*pawl.Client, e
 		})
 		defer told.Stop()
 	}
-	c, err := pawl.Dial(ctx, pawl.WithAddresses(strings.Split(g.address, ",")...), log)
+	c, err := pawl.Dial(ctx, pawl.WithAddresses(strings.Split(g.address, ",")...), pawl.WithDiscovery(g.discovery), log)
 	var silent *pawl.Error
 	switch {
 	case err == nil:

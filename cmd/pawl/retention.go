@@ -136,6 +136,7 @@ What a rule lets go of is gone for good. --dry-run says how much that is.`,
 				return err
 			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				warnOfUnknownDefinition(ctx, cmd, c, r.definition)
 				res, err := c.Retention().Set(ctx, &apiv1.SetRetentionRequest{DryRun: r.dry,
 					Rule: &apiv1.RetentionRule{Definition: r.definition, Status: status, AgeSeconds: seconds, Number: number, Bytes: bytes}})
 				if err != nil {
@@ -178,7 +179,8 @@ func newRetentionMemory(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
 		Use: "memory TIME", Short: "Say how long executions stay in memory after their end",
 		Long: `Say how long executions stay in memory after their end, from 1s to 24h; 0 is the usual 5m. There they
-are read and tried again without going to the disk. While more than 10,000 wait to leave, the oldest go after 5s.`,
+are read and tried again without going to the disk. When many executions wait to be archived, the oldest
+are archived sooner; docs/retention.md has the thresholds.`,
 		Example: "  pawl retention memory 1m", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			stay, err := time.ParseDuration(args[0])

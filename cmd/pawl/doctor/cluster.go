@@ -19,25 +19,31 @@ const (
 	unserved = time.Minute
 )
 
-// Cluster asks the nodes at these addresses, and all others that they name.
-func Cluster(ctx context.Context, addrs []string) *Report {
+// Cluster asks the nodes at these addresses, and with discovery all others that they name.
+func Cluster(ctx context.Context, addrs []string, discovery bool) *Report {
 	r := &Report{}
 	nodes := askAll(ctx, addrs)
 	var more []string
 	for _, n := range nodes {
 		for _, m := range n.status.GetMembers() {
-			if a := like(n.addr, m.ClientAddress); m.ClientAddress != "" && !m.Self && !known(nodes, m, a) && !slices.Contains(more, a) {
+			if a := like(n.addr, m.ClientAddress); discovery && m.ClientAddress != "" && !m.Self && !known(nodes, m, a) && !slices.Contains(more, a) {
 				more = append(more, a)
 			}
 		}
 	}
 	slices.Sort(more)
-	nodes = append(nodes, askAll(ctx, more)...)
+	own := furthest(nodes)
+	for _, n := range askAll(ctx, more) {
+		if id := n.status.GetClusterId(); id != "" && id != own.status.ClusterId { // behind a tunnel, for example
+			n = &node{addr: n.addr, silent: fmt.Errorf("the address leads to another cluster, %s", id)}
+		}
+		nodes = append(nodes, n)
+	}
 	best := furthest(nodes)
 	r.Of = "no cluster"
 	if best != nil {
 		r.Of = "a cluster of " + count(len(best.status.Members), "node")
-		r.members(best, nodes)
+		r.members(best, nodes, discovery)
 		r.versions(best)
 		r.waiting(ctx, best)
 	}
@@ -102,7 +108,7 @@ func member(n *node, addr string) *apiv1.Member {
 }
 
 // members adds what is wrong with the nodes as the others see them.
-func (r *Report) members(best *node, nodes []*node) {
+func (r *Report) members(best *node, nodes []*node, discovery bool) {
 	voters, gone := 0, 0
 	for _, m := range best.status.Members {
 		if m.Voter {
@@ -132,7 +138,7 @@ func (r *Report) members(best *node, nodes []*node) {
 		case !m.Alive && nodes[i].ready(): // it has just started
 		case !m.Alive:
 			r.add(Broken, name, "it answers, but the other nodes do not hear of it", "let the nodes reach each other at their --peer-listen addresses")
-		case !answers:
+		case !answers && (discovery || i >= 0):
 			r.add(Warning, name, "it runs, but cannot be reached from here", "clients need its address too: --advertise, firewalls")
 		case m.Applied+behind < best.status.Committed:
 			r.add(Warning, name, fmt.Sprintf("it is %d entries behind", best.status.Committed-m.Applied), "wait; if that grows, its disk or machine is too slow")
