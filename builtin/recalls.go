@@ -3,50 +3,108 @@ package builtin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
+	"time"
 
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// Recaller brings executions back that have left State. One that is nowhere is no error.
-type Recaller interface {
-	// Recall brings one back by its id.
-	Recall(ctx context.Context, id fsm.ExecID) error
-	// RecallHolder brings back the one of a definition that has an idempotency key.
-	RecallHolder(ctx context.Context, definition, key string) error
+// Archive looks up archived executions for the state machine, which cannot read them itself.
+type Archive interface {
+	// Load loads an execution into State, if it exists as of an index or later. The evidence names
+	// it as Holder then. A *fsm.Rejection means that it can never be loaded.
+	Load(ctx context.Context, index uint64, id fsm.ExecID) (fsm.Outside, error)
+	// Holder returns the evidence about an idempotency key as of a View.
+	Holder(ctx context.Context, v fsm.View, key fsm.StartKey) (fsm.Outside, error)
 }
 
-// recallRoom is how many steps a node looks things up for at a time.
-const recallRoom = 16
+const (
+	// recallRoom is how many steps a node looks things up for at a time.
+	recallRoom = 16
+	// recallPause is the wait before a step asks again after the archive could not be read.
+	recallPause = time.Second
+)
 
-// Recalls is the kind of steps that name what may have left State.
-func Recalls(r Recaller, log *slog.Logger) Kind {
+// lookup is the input of a job of fsm.RecallQueue.
+type lookup struct {
+	Execution, Definition, Key string
+	Evidence                   bool // the step reads the result, and asks again without one
+	KeyOnly                    bool // the step does not need the holder of the key in State
+}
+
+// Recalls is the kind of steps that name an execution or a key that may be archived.
+func Recalls(a Archive, views Views, log *slog.Logger) Kind {
+	failure := func(l fsm.Leased, why string) fsm.Body { return finish(l, failed(fsm.JobThrew, why)) }
 	return Kind{
-		Queues: []fsm.Queue{fsm.RecallQueue}, Room: recallRoom,
+		Queues: []fsm.Queue{fsm.RecallQueue}, Room: recallRoom, Failure: failure,
 		Do: func(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
-			if err := recall(ctx, r, l); err != nil { // another node may be able to
-				log.Warn("what a step names could not be looked up", "task", l.Task.String(), "err", err)
-				return nil, false
+			var job struct{ Input lookup }
+			if err := json.Unmarshal(l.Input, &job); err != nil {
+				return failure(l, err.Error()), true
 			}
-			return &fsm.FinishJob{Task: l.Task, Lease: l.Lease, Result: []byte("true")}, true
+			evidence, err := job.Input.run(ctx, a, views, l.Index)
+			if errors.As(err, new(*fsm.Rejection)) {
+				return failure(l, err.Error()), true
+			}
+			if err != nil {
+				log.Debug("lookup in the archive failed; the task waits", "task", l.Task.String(), "err", err)
+				if evidence = (fsm.Outside{}); !job.Input.Evidence || !pause(ctx, recallPause) {
+					return nil, false
+				}
+			}
+			return &fsm.FinishJob{Task: l.Task, Lease: l.Lease, Result: fsm.LookupResult(evidence)}, true
 		},
-		Failure: func(l fsm.Leased, why string) fsm.Body { return finish(l, failed(fsm.JobThrew, why)) },
 	}
 }
 
-func recall(ctx context.Context, r Recaller, l fsm.Leased) error {
-	var j struct {
-		Input struct{ Execution, Definition, Key string }
+func (q *lookup) run(ctx context.Context, a Archive, views Views, index uint64) (fsm.Outside, error) {
+	if q.Key == "" {
+		id, _ := fsm.ParseExecID(q.Execution) // no execution has the zero id
+		return a.Load(ctx, index, id)
 	}
-	if err := json.Unmarshal(l.Input, &j); err != nil {
-		return err
-	}
-	if j.Input.Key != "" {
-		return r.RecallHolder(ctx, j.Input.Definition, j.Input.Key)
-	}
-	id, err := fsm.ParseExecID(j.Input.Execution)
+	here, _ := views.Stale()
+	v, err := views.AtLeast(ctx, fsm.Position{Incarnation: here.Incarnation(), Index: index})
 	if err != nil {
-		return nil //nolint:nilerr // nothing has that id
+		return fsm.Outside{}, err
 	}
-	return r.Recall(ctx, id)
+	evidence, err := a.Holder(ctx, v, fsm.StartKey{Definition: q.Definition, Key: q.Key})
+	if err == nil && !q.KeyOnly && !evidence.Holder.IsZero() {
+		_, err = a.Load(ctx, v.Index(), evidence.Holder)
+	}
+	return evidence, err
+}
+
+// KeyLookups is the duty to look up the idempotency keys that event handlers and schedules wait for.
+func KeyLookups(a Archive, proposer Proposer) Duty {
+	return Duty{
+		Name:  "look up idempotency keys in the archive",
+		Asked: func(applied *fsm.Applied) bool { return applied.KeysPending },
+		Do:    func(ctx context.Context, v fsm.View) error { return resolveKeys(ctx, v, a, proposer) },
+	}
+}
+
+// resolveKeys answers the first pending keys. A definition whose history is incomplete holds up no other.
+func resolveKeys(ctx context.Context, v fsm.View, a Archive, proposer Proposer) (failed error) {
+	c := &fsm.ResolveKeys{At: v.Index()}
+	seen, unavailable := map[fsm.StartKey]bool{}, map[string]bool{}
+	for key := range v.PendingKeys() {
+		if len(seen) == fsm.MaxKeyLookups {
+			break
+		}
+		if seen[key] || unavailable[key.Definition] {
+			continue
+		}
+		seen[key] = true
+		evidence, err := a.Holder(ctx, v, key)
+		if err != nil {
+			failed, unavailable[key.Definition] = err, true
+			continue
+		}
+		c.Holders = append(c.Holders, fsm.KeyHolder{Key: key.Term(), Exec: evidence.Holder})
+	}
+	if len(c.Holders) == 0 {
+		return failed
+	}
+	return errors.Join(failed, ask(ctx, proposer, c))
 }

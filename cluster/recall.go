@@ -118,7 +118,7 @@ func lacksSome(rej *fsm.Rejection) bool {
 
 // provide sees to what a refused command needs, and reports whether it is worth another try.
 func (r *Recaller) provide(ctx context.Context, c *fsm.Command, rej *fsm.Rejection) (next *fsm.Command, found bool, err error) {
-	if rej.Code == fsm.Unsearched {
+	if rej.Exec.IsZero() {
 		next, err = r.searched(ctx, c)
 		return next, true, err
 	}
@@ -128,76 +128,69 @@ func (r *Recaller) provide(ctx context.Context, c *fsm.Command, rej *fsm.Rejecti
 	}
 	k, err := r.history.Past(ctx, v).Kept(rej.Exec)
 	if err != nil || k == nil {
-		return c, false, err
+		without := *c
+		without.Outside = fsm.Outside{}
+		return &without, err == nil && rej.Code == fsm.Unsearched, err
 	}
 	if _, deletes := c.Body.(*fsm.DeleteExecution); deletes && v.Recalled(k.Exec) == 0 {
 		next := *c
-		next.Outside.Left = k.Left
-		return &next, true, nil
+		next.Outside, err = v.CopyEvidence(k)
+		return &next, true, err
 	}
 	if again := revives(c.Body); len(again) > 0 { // its relatives may have left with it
 		return c, true, r.recall(ctx, again)
 	}
-	return c, true, r.bring(ctx, k)
+	return c, true, r.bring(ctx, v, k)
 }
 
-// Recall brings an execution back, if it has left State.
-func (r *Recaller) Recall(ctx context.Context, id fsm.ExecID) error {
-	v := r.replica.View()
+// Load implements builtin.Archive.
+func (r *Recaller) Load(ctx context.Context, index uint64, id fsm.ExecID) (fsm.Outside, error) {
+	v, err := r.replica.At(ctx, index)
+	if err != nil {
+		return fsm.Outside{}, err
+	}
+	found := fsm.Outside{At: v.Index(), Holder: id}
 	if _, here := v.Execution(id); here {
-		return nil
+		return found, nil
 	}
 	k, err := r.history.Past(ctx, v).Kept(id)
 	if err != nil || k == nil {
-		return err
+		return fsm.Outside{At: v.Index()}, err
 	}
-	return r.bring(ctx, k)
-}
-
-// RecallHolder brings back what has left State and has an idempotency key.
-func (r *Recaller) RecallHolder(ctx context.Context, definition, key string) error {
-	k, err := r.holder(ctx, r.replica.View(), definition, key)
-	if err != nil || k == nil {
-		return err
-	}
-	return r.bring(ctx, k)
+	return found, r.bring(ctx, v, k)
 }
 
 // searched looks for the idempotency key of a start among the executions that have left State.
-func (r *Recaller) searched(ctx context.Context, c *fsm.Command) (*fsm.Command, error) {
-	start, ok := c.Body.(*fsm.StartExecution)
-	if !ok || start.Key == "" {
-		return c, nil
-	}
+func (r *Recaller) searched(ctx context.Context, c *fsm.Command) (_ *fsm.Command, err error) {
 	v := r.replica.View()
-	if v.LastLeft() == 0 {
+	key, needed := v.KeyToLookUp(c.Body)
+	if !needed {
 		return c, nil
 	}
 	next := *c
-	next.Outside = fsm.Outside{At: v.Index()}
-	name := start.Name
-	if len(start.Definition) > 0 {
-		name = fsm.DefinitionName(start.Definition)
-	}
-	k, err := r.holder(ctx, v, name, start.Key)
-	if err != nil {
-		return nil, err
-	}
-	if k != nil {
-		next.Outside.Holder = k.Exec
-	}
-	return &next, nil
+	next.Outside, err = r.Holder(ctx, v, key)
+	return &next, err
 }
 
-// holder gives the newest execution outside of State that has an idempotency key, nil when none has.
-func (r *Recaller) holder(ctx context.Context, v fsm.View, definition, key string) (*fsm.Kept, error) {
-	term := fsm.KeyTerm(definition, key)
+// Holder implements builtin.Archive.
+func (r *Recaller) Holder(ctx context.Context, v fsm.View, key fsm.StartKey) (fsm.Outside, error) {
+	term := key.Term()
 	cursor := r.history.Past(ctx, v).Scan(fsm.PastQuery{Any: [][]uint64{{term}}, Key: term, From: -1 << 63, To: 1<<63 - 1})
 	defer cursor.Close()
+	var newest fsm.ExecID
 	for {
 		k, err := cursor.Next()
-		if err != nil || k == nil || fsm.HasKey(k, definition, key) {
-			return k, err
+		if err != nil || k == nil {
+			return v.KeyEvidence(key, newest), err
+		}
+		if !fsm.HasKey(k, key.Definition, key.Key) {
+			continue
+		}
+		if k.Exec.Compare(newest) > 0 {
+			newest = k.Exec
+		}
+		if !fsm.MayHaveRestarted(k) { // the scan is by start time, so all that follow have lower ids
+			return v.KeyEvidence(key, newest), nil
 		}
 	}
 }
@@ -249,7 +242,7 @@ func (r *Recaller) recall(ctx context.Context, ids []fsm.ExecID) error {
 			if k == nil {
 				continue
 			}
-			if err := errors.Join(shelf.Lay(k), r.bring(ctx, k)); err != nil {
+			if err := errors.Join(shelf.Lay(k), r.bring(ctx, v, k)); err != nil {
 				return err
 			}
 		}
@@ -259,8 +252,8 @@ func (r *Recaller) recall(ctx context.Context, ids []fsm.ExecID) error {
 }
 
 // bring takes the commands to the log that bring an execution back.
-func (r *Recaller) bring(ctx context.Context, k *fsm.Kept) error {
-	list, err := fsm.Recall(k)
+func (r *Recaller) bring(ctx context.Context, v fsm.View, k *fsm.Kept) error {
+	list, err := v.Recall(k)
 	if err != nil {
 		return err
 	}

@@ -52,14 +52,15 @@ func TestRecallThatWasBrokenOffIsFinishedByTheNextVerb(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				parts, err := fsm.Recall(k)
+				parts, err := n.p.Replica.View().Recall(k)
 				if len(parts) != 2 {
 					t.Fatalf("got %d parts and %v, want 2", len(parts), err)
 				}
-				for _, b := range []fsm.Body{parts[0].Body, verb(id)} { // the part as if its request id were forgotten by now
-					if rej := do(n, b).Rejection; rej != nil {
-						t.Errorf("%T: got %v, want it done", b, rej)
-					}
+				if out, err := n.p.Proposer.Propose(t.Context(), parts[0]); err != nil || out.Result.Rejection != nil {
+					t.Fatal(out.Result.Rejection, err)
+				}
+				if rej := do(n, verb(id)).Rejection; rej != nil {
+					t.Errorf("got %v, want it done", rej)
 				}
 			})
 		})

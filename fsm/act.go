@@ -30,12 +30,13 @@ func (s *State) actMore(e *execution, i item) (again bool) {
 	case def.TerminateWorkflow:
 		return s.terminateMore(e, t, i)
 	case def.UpdateTask:
+		s.scratch.fetched = i.done == 1
 		s.updateByTask(e, t)
 	default:
 		s.scratch.fetched = i.done == 1
 		s.startByTask(e, t)
-		s.scratch.fetched = false
 	}
+	s.scratch.fetched = false
 	return false
 }
 

@@ -6,22 +6,29 @@ import (
 )
 
 // act does one action of a handler on a message, and keeps a record of it. What goes
-// wrong is the action's own: the next is done all the same.
-func (s *State) act(d *delivery, h *def.EventHandler, i int) {
+// wrong is the action's own: the next is done all the same. It returns false if the
+// action needs the lookup of an idempotency key first.
+func (s *State) act(d *delivery, h *def.EventHandler, i int) bool {
 	a, row := &h.Actions[i], s.begun(d, h, i)
 	s.spend(1)
+	unsearched := false
 	failure := s.ask(func() *Rejection {
 		body, rej := s.fill(d, a)
 		if rej == nil {
 			row.output, rej = s.perform(d, a, body)
 		}
+		unsearched = rej.unsearched()
 		return rej
 	})
+	if unsearched {
+		return false
+	}
 	row.status = HandledCompleted
 	if failure != "" {
 		row = row.failed(failure)
 	}
 	s.keepHandled(d.number, h.Name, i, row)
+	return true
 }
 
 // fill makes what an action says of the message.

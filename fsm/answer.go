@@ -43,24 +43,34 @@ func (c *AnswerCondition) do(s *State) (Result, *Rejection) {
 	if !ok || row.revision != c.Revision {
 		return Result{Repeated: true}, nil
 	}
+	a := judged{verdict: verdictOf(c.Holds)}
+	if c.Failure != JobDone {
+		a = judged{failure: finding{failure: c.Failure, message: c.Message, line: c.Line}.scriptError()}
+	}
+	s.continueDelivery(key, row, a)
+	return Result{}, nil
+}
+
+// continueDelivery lets a handler that has waited with a message act on the verdict of its condition.
+func (s *State) continueDelivery(key handledKey, row handled, a judged) {
 	s.handled.Drop(key)
-	row.revision = 0
-	x, known := s.receivers.Get(receiverKey{list: receiveHandler, name: c.Handler})
-	m, kept := s.published.Get(c.Number)
-	d := &delivery{s: s, published: m, number: c.Number}
+	x, known := s.receivers.Get(receiverKey{list: receiveHandler, name: key.handler})
+	m, kept := s.published.Get(key.message)
+	d, revision := &delivery{s: s, published: m, number: key.message, keys: row.keys}, row.revision
+	row.revision, row.keys = 0, nil
 	switch {
 	case !known, !x.handler.Active:
 		row.status, row.output = HandledSkipped, noted("reason", "the event handler acts no more")
-		s.keepHandled(c.Number, c.Handler, 0, row)
+		s.keepHandled(key.message, key.handler, 0, row)
+	case !kept && key.list == handledLookup:
+		s.keepHandled(key.message, key.handler, 0, row.failed("the idempotency key could not be looked up in the archive within a day"))
 	case !kept:
-		s.keepHandled(c.Number, c.Handler, 0, row.failed("the condition was not judged within a day"))
-	case x.revision != c.Revision: // it has changed since: as if the message came now
-		s.consider(d, c.Handler)
-	case c.Failure != JobDone:
-		s.decided(d, x.handler, judged{failure: finding{failure: c.Failure, message: c.Message, line: c.Line}.scriptError()})
+		s.keepHandled(key.message, key.handler, 0, row.failed("the condition was not judged within a day"))
+	case x.revision != revision: // it has changed since: as if the message came now
+		d.keys = nil
+		s.consider(d, key.handler)
 	default:
-		s.decided(d, x.handler, judged{verdict: verdictOf(c.Holds)})
+		s.decided(d, x.handler, a)
 	}
-	s.settlePublished(c.Number, 1)
-	return Result{}, nil
+	s.settlePublished(key.message, 1)
 }

@@ -37,6 +37,7 @@ func (s *State) work(e *Entry) {
 		s.out.Results = append(s.out.Results, s.step(s.assembled(c)))
 		s.runSoon()
 		s.Commit()
+		s.scratch.holders = nil
 		s.scratch.left = max(0, s.scratch.left-(budget-s.scratch.steps))
 	}
 	s.out.Spent = MaxEntrySteps - s.scratch.left
@@ -76,6 +77,9 @@ func (s *State) begin(index uint64, e *Entry) {
 func (s *State) step(c *Command) Result {
 	var res Result
 	s.scratch.proof, s.scratch.outside = c.Proof, c.Outside
+	if o := &c.Outside; o.Key != 0 && o.Left == 0 {
+		s.scratch.holders, s.scratch.holdersAt = []KeyHolder{{Key: o.Key, Exec: o.Holder}}, o.At
+	}
 	refused, fault := s.guarded(func() *Rejection {
 		if c.malformed != nil {
 			return reject(Malformed, c.malformed.Error())

@@ -147,6 +147,10 @@ type Applied struct {
 	// Back, what was kept before holds no more: they are in State again, or deleted.
 	Left []*Left
 	Back []ExecID
+	// NewSegment says that the entry began a segment of the manifest.
+	NewSegment bool
+	// KeysPending says that View.PendingKeys has something to look up.
+	KeysPending bool
 }
 
 // Behind reports whether the entry had more to do in the background than it could.
@@ -268,6 +272,12 @@ type OverloadedError struct {
 
 func (e *OverloadedError) Error() string { return "overloaded: " + e.Reason }
 
+// IncompleteHistoryError says that a call depends on archived executions that no reachable node has.
+// The call has changed nothing.
+type IncompleteHistoryError struct{ Reason string }
+
+func (e *IncompleteHistoryError) Error() string { return "history is incomplete: " + e.Reason }
+
 // Definite reports whether err proves that the command has not been applied and will
 // never be. It says false for errors it does not know, context errors among them.
 func Definite(err error) bool {
@@ -278,5 +288,5 @@ func Definite(err error) bool {
 	var notLeader *NotLeaderError
 	var overloaded *OverloadedError
 	return errors.As(err, &rejected) || errors.As(err, &notLeader) || errors.As(err, &overloaded) ||
-		errors.Is(err, ErrNoLeader)
+		errors.Is(err, ErrNoLeader) || errors.As(err, new(*IncompleteHistoryError))
 }

@@ -19,7 +19,11 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 		s.failInline(r, t, TaskStatusFailed, failure)
 		return
 	}
-	if args.key != "" && !s.keys.Has(startKey{name: p.compiled.Name, key: args.key}) && s.fetches(t) {
+	if args.lookUp {
+		s.beginJob(t, jobRecall)
+		return
+	}
+	if args.key != "" && !s.since(oneKeyRule) && s.waitsForKey(t, startKey{name: p.compiled.Name, key: args.key}, FailExisting) {
 		return
 	}
 	if !args.join.IsZero() {
@@ -39,9 +43,7 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 	t.input = raw(args.shown)
 	c := s.addExecution(p, x)
 	s.askInput(c)
-	if args.key != "" {
-		s.keys.Put(startKey{name: p.compiled.Name, key: args.key}, c.id)
-	}
+	s.indexKey(c)
 	t.child = c.id
 	t.status, t.start = TaskStatusInProgress, s.now
 	t.output = raw(childOutput(c.id))
@@ -62,6 +64,7 @@ type childArgs struct {
 	domains  []Domain
 	key      string // idempotency key
 	join     ExecID // the execution that has the key, when that is to be waited for
+	lookUp   bool   // the holder of the key must be looked up in the archive, and loaded, first
 }
 
 // childArgs resolves definition and input of a child.
@@ -166,6 +169,12 @@ func (s *State) childKey(e *execution, t *task, n *def.Node, p *plan, a *childAr
 		return strategy, ""
 	}
 	old, taken := s.keys.Get(startKey{name: p.compiled.Name, key: a.key})
+	if s.since(oneKeyRule) {
+		var rej *Rejection
+		old, rej = s.holderOf(startKey{name: p.compiled.Name, key: a.key}, st)
+		_, taken = s.find(old)
+		a.lookUp = rej != nil || !old.IsZero() && !taken
+	}
 	if !taken || old == e.id {
 		return strategy, ""
 	}

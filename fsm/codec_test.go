@@ -78,7 +78,9 @@ func everyCommand() []*Command {
 	out = append(out, &Command{Body: &BeginTerm{Node: NodeID{15: 1}, Seed: 9}}, &Command{Body: &RaiseVersion{To: Version8, Seed: 9}})
 	return append(out, &Command{Body: &AssignTask{Task: task, Assignee: "a"}, Reason: "r"}, &Command{Body: &EscalateTask{Task: task}},
 		&Command{Body: &PlanSchedule{Name: "s", Last: true, Missed: Missed{Count: 2, Last: 5}}},
-		&Command{Body: &Piece{Upload: RequestID{1}, N: 1, Of: 2, Bytes: []byte{1}}})
+		&Command{Body: &Piece{Upload: RequestID{1}, N: 1, Of: 2, Bytes: []byte{1}}},
+		&Command{Body: &AcceptLoss{From: 3, To: 4}}, &Command{Body: &ResolveKeys{At: 3, Holders: []KeyHolder{{Key: 4, Exec: id}}}},
+		&Command{Body: &DeleteExecution{Exec: id}, Outside: Outside{At: 8, Key: 7, Left: 6, LeftAt: 5, Definition: "w", Status: Failed}})
 }
 
 // golden compares lines with a file of testdata; -rewrite writes it.
@@ -198,6 +200,17 @@ func lived(t *testing.T) *twin {
  {"name":"h","taskReferenceName":"h","type":"WAIT_FOR_WEBHOOK","inputParameters":{"matches":{"$.a":1}}}]}`)}}, {Body: &StartExecution{Name: "hooked"}}}})
 	w.apply(&Entry{Commands: []*Command{{RequestID: RequestID{2}, Body: &RaiseVersion{To: Newest}}}})
 	w.apply(&Entry{Commands: []*Command{{Body: &BeginTerm{Node: testNode, Seed: 1<<50 | 7}}}})
+	for _, s := range []*State{w.a, w.b} { // the agenda is too long for anything to be archived
+		s.Begin()
+		s.out = &Applied{}
+		s.addCopy(archivedCopy{exec: kept, index: s.index, at: 5, definition: "w", status: Completed, keyTerm: 7})
+		s.lastLeft, s.out, s.scratch.unsearched = s.index, nil, StartKey{Definition: "w", Key: "k"}
+		s.deferredRuns.Put("s", deferredRuns{key: s.scratch.unsearched, runs: []Occurrence{{At: 5}}})
+		s.Settle()
+	}
+	shared := &Command{Body: &StartExecution{Key: "k", Strategy: FailOnRunning,
+		Definition: []byte(`{"name":"n","schemaVersion":2,"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`)}}
+	w.apply(&Entry{Commands: []*Command{shared, shared}})
 	return w
 }
 

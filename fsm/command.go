@@ -43,13 +43,6 @@ type Command struct {
 	malformed error
 }
 
-// Outside is what whoever proposes a command has found among the executions that have left State.
-type Outside struct {
-	At     uint64 // index as of which an idempotency key was looked for
-	Holder ExecID // who has the key, zero when nobody there has
-	Left   uint64 // Kept.Left of the execution that is to be deleted
-}
-
 // Body is what a command asks for: one of the command types of this package.
 type Body interface {
 	fields(f *store.Codec)
@@ -147,6 +140,8 @@ var commands = [...]func() Body{
 	81: empty[AssignTask],
 	82: empty[EscalateTask],
 	83: empty[Piece],
+	84: empty[AcceptLoss],
+	85: empty[ResolveKeys],
 }
 
 func empty[T any, B interface {

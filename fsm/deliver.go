@@ -14,6 +14,7 @@ type delivery struct {
 	number   uint64
 	expanded []byte // the payload with the documents in its texts; made when it is needed
 	s        *State
+	keys     []StartKey // that the handler at hand has waited for
 }
 
 // plain is the payload as it came.
@@ -120,8 +121,13 @@ func (s *State) decide(d *delivery, h *def.EventHandler) judged {
 func (s *State) decided(d *delivery, h *def.EventHandler, a judged) {
 	switch a.verdict {
 	case verdictYes:
+		before := s.save()
 		for i := range h.Actions {
-			s.act(d, h, i)
+			if !s.act(d, h, i) {
+				s.rollback(before)
+				s.deferDelivery(d, h.Name)
+				return
+			}
 		}
 	case verdictNo:
 		row := s.begun(d, h, 0)

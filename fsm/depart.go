@@ -162,11 +162,12 @@ func (s *State) dismiss(spent int) {
 // depart lets an execution leave, unless its parent may still go on with it.
 func (s *State) depart(e *execution) {
 	s.rests(e, 0)
-	if e.sweep != sweepNone || e.faulted || e.failing || !e.status.Terminal() {
-		return // what ends that lets it rest anew
+	if e.loaded() {
+		s.unload(e)
+		return
 	}
-	if t, ok := s.findTask(e.parent); ok && t.child == e.id && !t.retried && !t.status.Successful() {
-		return // it rests again once that record goes
+	if e.sweep != sweepNone || e.faulted || e.failing || !e.status.Terminal() || s.parentHolds(e) {
+		return // what ends that lets it rest anew
 	}
 	if s.hurries(e) && s.now < e.endTime+min(s.stayTime(), longStay) { // many rest, and it only looks the oldest
 		s.lingers(e)
@@ -210,11 +211,13 @@ func (s *State) manyRecords(e *execution) int {
 
 // goes tells that an execution leaves, and hides it from readers of State.
 func (s *State) goes(e *execution, l *Left) {
-	s.leftAt = max(s.now.Micros(), s.leftAt+1)
-	l.Exec, l.index, l.at, l.plans = e.id, s.index, s.leftAt, s.plansOf(e)
+	l.Exec, l.index, l.at, l.plans = e.id, s.index, s.archivedAge(e), s.plansOf(e)
 	s.out.Left = append(s.out.Left, l)
 	s.lastLeft = s.index
-	if e.idempotencyKey != "" {
+	if s.since(historyManifest) {
+		e.retainFrom = l.at
+		s.addCopy(s.copyOf(e, s.index))
+	} else if e.idempotencyKey != "" {
 		s.leftWithKey = max(s.leftWithKey, s.createdAt(e.id))
 	}
 	s.conceal(e)
@@ -253,7 +256,16 @@ func (s *State) restsAlone(t *task) {
 	if t.child.IsZero() || !s.since(Version3) {
 		return
 	}
-	if c, ok := s.find(t.child); ok && c.parent == t.id && c.status.Terminal() && c.sweep == sweepNone && c.dormant == 0 {
+	c, ok := s.executions.Get(t.child)
+	if !ok || c.gone || c.parent != t.id || !c.status.Terminal() || c.sweep != sweepNone {
+		return
+	}
+	t, _ = s.tasks.Get(t.id) // the caller may have changed it since it listed it
+	if s.since(ageFromEnd) && !c.loaded() && !s.execOf(t).loaded() && !t.retried && !t.status.Successful() {
+		c = s.executions.Mut(c)
+		s.startAge(c) // a retry of the parent needs it, so it must not expire first
+	}
+	if c.dormant == 0 {
 		s.rests(s.executions.Mut(c), s.now)
 	}
 }

@@ -101,7 +101,7 @@ func leavers(t *testing.T) (*twin, *outside) {
 // recall brings an execution back.
 func (w *twin) recall(k *Kept) {
 	w.t.Helper()
-	list, err := Recall(k)
+	list, err := w.a.View().Recall(k)
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -344,6 +344,9 @@ func TestRandomDepartures(t *testing.T) {
 			before = c.a.View()
 			c.tick(300)
 			checkSignatures(t, c.b)
+			if err := o.checkAgainst(c.a); err != nil {
+				t.Fatalf("PAWL_SEED=%d index %d: %v", first+i, c.index, err)
+			}
 		}
 		before = View{}
 		searchPast(t, c, o)

@@ -188,6 +188,7 @@ func (s *State) lastTask(e *execution) (*task, bool) {
 // swept tells the parent's sweep, if it waits, that nothing of this execution is left to do.
 func (s *State) swept(e *execution) {
 	e.sweep = sweepNone
+	s.startAge(e)
 	switch {
 	case e.gone:
 		s.beginPurge(e)

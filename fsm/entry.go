@@ -103,6 +103,10 @@ func (c *Command) fields(f *store.Codec) {
 	execID(f, 8, &c.Outside.Holder)
 	store.Num(f, 9, &c.Outside.Left)
 	store.Str(f, 10, &c.Reason)
+	store.Num(f, 11, &c.Outside.Key)
+	store.Signed(f, 12, &c.Outside.LeftAt)
+	store.Str(f, 13, &c.Outside.Definition)
+	store.Num(f, 14, &c.Outside.Status)
 }
 
 // kindField tells the kind of the body, and makes one of it.

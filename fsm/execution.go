@@ -21,6 +21,7 @@ type execution struct {
 	unfilled   bool // it is paused, and its records have not passed on by the version it went over to
 	gone       bool // it is deleted: no reader finds it, and a purge is under way or follows
 	bulky      bool // a task of it has had a payload above largePayload
+	keyShared  bool // a newer execution may have its idempotency key, and may be archived
 	quotaState quotaState
 
 	// Counters of records, equal to a recount but while uncounted says otherwise.
@@ -66,6 +67,10 @@ type execution struct {
 	// parts is how many it has of the parts in which it comes back, while it does.
 	parts uint32
 	trace *trace
+	// retainFrom is the time from which its age counts, once it has finished; see startAge.
+	retainFrom Micros
+	// copyIndex is Kept.Left of the archived copy that it was loaded from, and 0 unless it is loaded.
+	copyIndex uint64
 }
 
 // sweep is background work on an execution that other verbs wait for. Stored.
@@ -154,4 +159,7 @@ func (e *execution) Fields(f *store.Codec) {
 	store.Signed(f, 57, &e.turn)
 	store.Optional(f, 58, &e.trace, (*trace).fields)
 	f.Flag(59, &e.bulky)
+	store.Signed(f, 60, &e.retainFrom)
+	store.Num(f, 61, &e.copyIndex)
+	f.Flag(62, &e.keyShared)
 }

@@ -14,6 +14,8 @@ func (x *explainer) job(t *task) {
 		what = "a jq worker"
 	case jobTime:
 		what = "a worker that knows time zones"
+	case jobRecall:
+		what = "a lookup in the archive"
 	}
 	r := Reason{Kind: WhyJob, Queue: t.job.queue(), Count: int(t.grants)}
 	if t.place != placeLeased {

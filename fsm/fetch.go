@@ -21,6 +21,42 @@ func (s *State) fetches(t *task) bool {
 	return true
 }
 
+// waitsForKey lets a record wait if the holder of a key must be looked up in the archive first.
+func (s *State) waitsForKey(t *task, key startKey, strategy Strategy) bool {
+	if !s.since(oneKeyRule) {
+		return !s.keys.Has(key) && s.fetches(t)
+	}
+	_, rej := s.holderOf(key, strategy)
+	if rej != nil {
+		s.beginJob(t, jobRecall)
+	}
+	return rej != nil
+}
+
+// LookupResult returns the result of a job of RecallQueue. For a key, evidence is that of KeyEvidence. For
+// an id, it has the Holder if the execution exists and was loaded. Evidence without At means that the
+// archive could not be read: the step asks again. Versions before 8 ignore the result.
+func LookupResult(evidence Outside) []byte {
+	b := appendInt([]byte(`{"at":`), int64(evidence.At))
+	b = appendInt(append(b, `,"key":`...), int64(evidence.Key>>32))
+	b = appendInt(append(b, `,"keyLow":`...), int64(uint32(evidence.Key)))
+	return append(expr.AppendString(append(b, `,"holder":`...), evidence.Holder.String()), '}')
+}
+
+// readLookup reads a LookupResult.
+func readLookup(result []byte) (evidence Outside) {
+	number := func(field string) uint64 {
+		v, _ := expr.Get(result, field)
+		n, _ := atoi(v)
+		return uint64(n)
+	}
+	v, _ := expr.Get(result, "holder")
+	holder, _ := expr.Unquote(v)
+	evidence.Holder, _ = ParseExecID(holder) // zero if there is none
+	evidence.At, evidence.Key = number("at"), number("key")<<32|number("keyLow")
+	return evidence
+}
+
 // fetched does a step again whose record has waited.
 func (s *State) fetched(r *run, t *task, n *def.Node, a finding) {
 	if a.failure != JobDone {
@@ -28,11 +64,21 @@ func (s *State) fetched(r *run, t *task, n *def.Node, a finding) {
 		return
 	}
 	s.rest(t)
-	if n.Kind == def.StartWorkflow { // which acts by an item of its own
-		s.scratch.soon = append(s.scratch.soon, item{kind: itemAct, exec: r.e.id, serial: t.id.Serial, done: 1})
+	final := true // an execution that State lacks now does not exist
+	if s.since(oneKeyRule) {
+		o := readLookup(a.result)
+		s.scratch.holders, s.scratch.holdersAt = []KeyHolder{{Key: o.Key, Exec: o.Holder}}, o.At
+		final = o.At != 0 && o.Holder.IsZero()
+	}
+	if acts(n.Kind) { // by an item of its own
+		i := item{kind: itemAct, exec: r.e.id, serial: t.id.Serial}
+		if final {
+			i.done = 1
+		}
+		s.scratch.soon = append(s.scratch.soon, i)
 		return
 	}
-	s.scratch.fetched = true
+	s.scratch.fetched = final
 	s.execute(r, t)
 	s.scratch.fetched = false
 }
@@ -43,6 +89,10 @@ func (s *State) recallInput(e *execution, t *task, n *def.Node) []byte {
 	switch n.Kind {
 	case def.GetWorkflow:
 		id, _ = textInput(t, "id")
+	case def.UpdateTask:
+		if c, failure := s.updateRequest(e, t); failure == "" {
+			id = c.target().String()
+		}
 	case def.SubWorkflow:
 		if p, _, failure := s.childPlan(e, t, n); failure == "" {
 			name = p.compiled.Name
@@ -56,7 +106,14 @@ func (s *State) recallInput(e *execution, t *task, n *def.Node) []byte {
 	}
 	b := expr.AppendString([]byte(`{"execution":`), id)
 	b = expr.AppendString(append(b, `,"definition":`...), name)
-	return append(expr.AppendString(append(b, `,"key":`...), key), '}')
+	b = expr.AppendString(append(b, `,"key":`...), key)
+	if s.since(oneKeyRule) { // the step reads the result, and only a START_WORKFLOW can do without the execution
+		b = append(b, `,"evidence":true`...)
+		if n.Kind == def.StartWorkflow {
+			b = append(b, `,"keyOnly":true`...)
+		}
+	}
+	return append(b, '}')
 }
 
 // definitionName is the name of the definition that is started.

@@ -18,6 +18,7 @@ var derived = []string{
 	"answer].val.rest.task", "answer].val.serial", "answer.rest.task", "answer.serial", // two forms of one field
 	"Lines[0].N",                    // its place among the record's lines
 	"ZoneRules].key", "Member].key", // the name in the value
+	"Segment.From", "Groups[0].Expir", // the key; derived from the rules
 }
 
 func TestNoFieldOfAStoredStructIsForgotten(t *testing.T) {

@@ -54,6 +54,7 @@ type handledList uint8
 const (
 	handledDone handledList = 1 + iota
 	handledAsked
+	handledLookup // the handler waits for the lookup of an idempotency key
 	handledEnd
 )
 
@@ -64,7 +65,8 @@ type handled struct {
 	action    string
 	status    HandledStatus
 	output    []byte
-	revision  uint64 // of the handler whose condition is being judged
+	revision  uint64     // of the handler whose condition is being judged
+	keys      []StartKey // that the handler waits for
 }
 
 func compareHandled(a, b handledKey) int {
@@ -83,6 +85,7 @@ func handledFields(f *store.Codec, k *handledKey, x *handled) {
 	store.Num(f, 9, &x.status)
 	f.Bytes(10, &x.output)
 	store.Num(f, 11, &x.revision)
+	store.List(f, 12, &x.keys, (*StartKey).fields)
 }
 
 // begun is the record of an action before anything is known of it.
@@ -162,6 +165,9 @@ type Question struct {
 func (v View) Questions() iter.Seq[Question] {
 	return func(yield func(Question) bool) {
 		for k, row := range v.s().handled.From(handledKey{list: handledAsked}) {
+			if k.list != handledAsked {
+				return
+			}
 			q := Question{Number: k.message, Handler: k.handler, Revision: row.revision, Now: row.at}
 			x, known := v.s().receivers.Get(receiverKey{list: receiveHandler, name: k.handler})
 			m, kept := v.s().published.Get(k.message)

@@ -6,7 +6,7 @@ package fsm
 // find gives an execution that has not been deleted.
 func (s *State) find(id ExecID) (*execution, bool) {
 	e, ok := s.executions.Get(id)
-	return e, ok && !e.gone
+	return e, ok && !s.hidden(e)
 }
 
 // findTask gives a record that has not been deleted, of an execution that has not.
@@ -15,7 +15,7 @@ func (s *State) findTask(id TaskID) (*task, bool) {
 	if !ok {
 		return nil, false
 	}
-	if e := s.execOf(t); e.gone || s.hides(e, id.Serial) {
+	if e := s.execOf(t); s.hidden(e) || s.hides(e, id.Serial) {
 		return nil, false
 	}
 	return t, true

@@ -136,7 +136,7 @@ func (c *UpdateTask) intervenes(t *task) bool {
 
 func (s *State) intervened(id ExecID, i Intervention) {
 	if e, ok := s.find(id); ok {
-		e = s.executions.Mut(e)
+		e = s.executions.Mut(s.changing(e))
 		e.trace = e.trace.with(i)
 		s.spend(len(e.trace.bytes()) / payloadUnit)
 	}

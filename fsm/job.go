@@ -57,7 +57,7 @@ func ownWorker(name string) bool { return ownQueue(name) }
 // evaluates says whether records of a kind may wait for a job. Workers never have them.
 func evaluates(k def.Kind) bool {
 	switch k {
-	case def.Switch, def.Join, def.DoWhile, def.Wait, def.Inline, def.Lambda, def.Jq, def.GetWorkflow, def.SubWorkflow, def.StartWorkflow:
+	case def.Switch, def.Join, def.DoWhile, def.Wait, def.Inline, def.Lambda, def.Jq, def.GetWorkflow, def.SubWorkflow, def.StartWorkflow, def.UpdateTask:
 		return true
 	}
 	return false
@@ -157,7 +157,7 @@ func (s *State) jobSource(e *execution, t *task, n *def.Node) jobSource {
 		j.input, _ = s.loopInput(e, t, n)
 	case def.Join:
 		j.input, _ = s.joinInput(e, t, n)
-	case def.GetWorkflow, def.SubWorkflow, def.StartWorkflow:
+	case def.GetWorkflow, def.SubWorkflow, def.StartWorkflow, def.UpdateTask:
 		j.language, j.source, j.input = "recall", "", s.recallInput(e, t, n)
 	case def.Wait:
 		j.language, j.input = "zone", []byte(emptyObject)
@@ -284,7 +284,7 @@ func (s *State) answer(r *run, t *task, a finding) {
 		s.answerJoin(r, t, a)
 	case def.Wait:
 		s.answerWait(r, t, a)
-	case def.GetWorkflow, def.SubWorkflow, def.StartWorkflow:
+	case def.GetWorkflow, def.SubWorkflow, def.StartWorkflow, def.UpdateTask:
 		s.fetched(r, t, n, a)
 	default:
 		panic("fsm: job of a step that has none")

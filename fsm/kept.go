@@ -114,6 +114,7 @@ func (s *State) remainsOf(e *execution) remains {
 func (e *execution) asKept() *execution {
 	own := *e
 	own.Meta, own.dormant = store.Meta{}, 0
+	own.retainFrom, own.copyIndex, own.keyShared = 0, 0, false
 	return &own
 }
 
@@ -143,6 +144,13 @@ func (s *State) plansOf(e *execution) []*def.Plan {
 func HasKey(k *Kept, definition, key string) bool {
 	r, err := decodeKept(k)
 	return err == nil && r.exec != nil && r.exec.idempotencyKey == key && k.Definition == definition
+}
+
+// MayHaveRestarted reports whether Kept.Created of an archived execution may be later than the time at
+// which it got its id.
+func MayHaveRestarted(k *Kept) bool {
+	r, err := decodeKept(k)
+	return err != nil || len(r.tasks) == 0 || r.tasks[0].id.Serial > 1
 }
 
 // startKeyText is what an execution is found by that has an idempotency key.

@@ -60,6 +60,7 @@ func (c *AppendLogs) do(s *State) (Result, *Rejection) {
 		return Result{}, noTask(c.Task)
 	}
 	s.spend(len(c.Lines))
+	s.changing(s.execOf(t))
 	next := s.lastLine(t.id) + 1
 	for _, l := range c.Lines {
 		if l.At == 0 {

@@ -76,8 +76,9 @@ func (p *pair) apply(body fsm.Body, offers ...fsm.Offer) fsm.Result {
 // recall brings back all that has left the machine, for verbs to find.
 func (p *pair) recall() {
 	for _, id := range slices.SortedFunc(maps.Keys(p.kept), fsm.ExecID.Compare) {
-		parts, err := fsm.Recall(p.kept[id])
-		if p.entry(&fsm.Entry{Time: fsm.Millis(p.now()), Commands: parts}); p.kept[id] != nil {
+		parts, err := p.state.View().Recall(p.kept[id])
+		p.entry(&fsm.Entry{Time: fsm.Millis(p.now()), Commands: parts})
+		if _, ok := p.state.View().Execution(id); !ok {
 			p.fault = fmt.Errorf("execution %s does not come back: %v", id, err)
 		}
 	}

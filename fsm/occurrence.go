@@ -275,6 +275,9 @@ func (s *State) startScheduled(x *schedule, o Occurrence) *schedule {
 		r.Exec, rej = s.startRun(x, &r)
 		return rej
 	})
+	if refused.unsearched() && s.deferRun(x.parsed.Name, o) {
+		return s.schedules.Mut(x)
+	}
 	r.State = RunExecuted
 	if fault || refused != nil {
 		r.State, r.Exec, r.Reason = RunFailed, ExecID{}, "the machine caught a fault of its own"
@@ -297,10 +300,8 @@ func (s *State) startScheduled(x *schedule, o Occurrence) *schedule {
 
 // startRun starts an execution that has in its input what it is started for.
 func (s *State) startRun(x *schedule, r *ScheduleRun) (ExecID, *Rejection) {
-	in, _ := expr.Get(x.source.raw, "startWorkflowRequest")
-	q := request{in: in, of: "StartWorkflowRequest"}
-	c := &StartExecution{Definition: q.object("workflowDef")}
-	if failure := q.start(c); failure != "" {
+	c, failure := x.startRequest()
+	if failure != "" {
 		return ExecID{}, reject(Malformed, failure)
 	}
 	b := expr.AppendString([]byte(`{"_startedByScheduler":`), x.parsed.Name)
@@ -317,6 +318,14 @@ func (s *State) startRun(x *schedule, r *ScheduleRun) (ExecID, *Rejection) {
 	}
 	res, rej := s.startAsked(c)
 	return res.Exec, rej
+}
+
+// startRequest reads the start that a schedule makes.
+func (x *schedule) startRequest() (c *StartExecution, failure string) {
+	in, _ := expr.Get(x.source.raw, "startWorkflowRequest")
+	q := request{in: in, of: "StartWorkflowRequest"}
+	c = &StartExecution{Definition: q.object("workflowDef")}
+	return c, q.start(c)
 }
 
 // reasonOf is a rejection with all that it says.

@@ -67,6 +67,10 @@ type PastQuery struct {
 	From, To Millis
 	// LeftFrom is when it left State at the earliest.
 	LeftFrom Millis
+	// Definitions and Statuses, unless nil, list the only ones that the search can select. They decide
+	// whether a gap in the history matters; a scan may still return others.
+	Definitions []string
+	Statuses    []Status
 	// Behind is the execution behind which to begin, zero for the beginning; BehindAt is when it
 	// was created.
 	Behind   ExecID
@@ -97,8 +101,9 @@ type timeline struct {
 func (v View) timeline(spans []span, q PastQuery, past Past) *timeline {
 	behind := timeKey{created: q.BehindAt, exec: q.Behind}
 	l := &timeline{v: v, inside: v.walkSpans(spans, q.Oldest, behind), oldest: q.Oldest, past: past}
+	finished := q.Statuses == nil || len(q.Statuses) > 0
 	l.next, l.more = l.inside.next()
-	if past != nil {
+	if past != nil && finished {
 		l.cursor = past.Scan(q)
 		l.fetch()
 	}
@@ -114,6 +119,30 @@ func pastQuery(s *search.Search, behind timeKey, oldest bool) PastQuery {
 		}
 	}
 	return q
+}
+
+// narrowTo notes the definitions and statuses that a condition on executions allows.
+func (q PastQuery) narrowTo(c *search.Condition) PastQuery {
+	for _, part := range partsOf(c) {
+		if names, listed := textsOf(&part); listed && part.Field == search.WorkflowType {
+			q.Definitions = names
+		}
+		for status := Completed; part.Field == search.Status && status <= Terminated; status++ {
+			if q.Statuses == nil {
+				q.Statuses = []Status{Completed, Failed, TimedOut, Terminated}
+			}
+			if excludesStatus(&part, status) {
+				q.Statuses = slices.DeleteFunc(q.Statuses, func(s Status) bool { return s == status })
+			}
+		}
+	}
+	return q
+}
+
+// excludesStatus reports whether a condition on the status is certain to be false for a status.
+func excludesStatus(c *search.Condition, status Status) bool {
+	allowed, listed := statusesOf(c)
+	return listed && !slices.Contains(allowed, status)
 }
 
 // startTimes gives the bounds that a condition sets to when executions were created.
@@ -198,7 +227,7 @@ func (l *timeline) take() (timeKey, *execution, bool) {
 		if len(l.needs) > 0 && !search.Signature(l.v.s().executions.Note(k.exec)).Meets(l.needs) {
 			continue
 		}
-		if e, found := l.v.s().find(k.exec); found {
+		if e, found := l.v.s().find(k.exec); found && !e.loaded() { // the archive has a loaded one
 			return k, e, true
 		}
 	}

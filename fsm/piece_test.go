@@ -47,7 +47,7 @@ func TestLargestOutputIsReadLeavesAndComesBack(t *testing.T) {
 	if w.tick(2 * MinStay); w.a.executions.Len() != 0 {
 		t.Fatal("the execution stays in State")
 	}
-	parts, err := Recall(o.kept[id])
+	parts, err := w.a.View().Recall(o.kept[id])
 	for _, c := range parts {
 		err = errors.Join(err, Validate(c))
 		w.send(c)

@@ -26,12 +26,14 @@ func (c *DeleteExecution) do(s *State) (Result, *Rejection) {
 		if x, hidden := s.executions.Get(c.Exec); hidden && x.faulted { // nobody can resume it
 			s.redo(s.executions.Mut(x))
 			return Result{Exec: x.id}, nil
-		} else if left := s.scratch.outside.Left; !hidden && left != 0 && s.since(Version3) {
+		} else if left := s.scratch.outside.Left; !hidden && left != 0 && s.since(historyManifest) {
+			return s.deleteArchived(c.Exec)
+		} else if !hidden && left != 0 && s.since(Version3) {
 			return s.forgetOutside(c.Exec, left), nil
 		}
 		return Result{}, noExecution(c.Exec)
 	}
-	e = s.settleFailure(e)
+	e = s.settleFailure(s.changing(e))
 	if !e.status.Terminal() {
 		if !c.Force {
 			return Result{}, reject(Conflict, "Cannot archive workflow: ", e.id.String(), " with status: ", e.status.String())
@@ -45,7 +47,18 @@ func (c *DeleteExecution) do(s *State) (Result, *Rejection) {
 	return Result{Exec: c.Exec}, nil
 }
 
-// forgetOutside deletes an execution that has left State. Whoever brings it back after this has
+// deleteArchived deletes an execution that is only in the archive.
+func (s *State) deleteArchived(id ExecID) (Result, *Rejection) {
+	c, rej := s.provenCopy(id)
+	if rej != nil {
+		return Result{}, rej
+	}
+	s.removeCopy(c)
+	s.emit(Event{Kind: ExecutionDeleted, Exec: id})
+	return Result{Exec: id}, nil
+}
+
+// forgetOutside is deleteArchived before historyManifest. Whoever brings it back after this has
 // read it before, and comes too late.
 func (s *State) forgetOutside(id ExecID, left uint64) Result {
 	recall := &Command{RequestID: recallID(id, left, 1), Body: &RecallExecution{Exec: id}}
@@ -78,11 +91,7 @@ func (s *State) conceal(e *execution) {
 	e.gone = true
 	s.rests(e, 0)
 	s.unindexExecution(e)
-	if key := (startKey{name: s.planOf(e).Name, key: e.idempotencyKey}); e.idempotencyKey != "" {
-		if id, ok := s.keys.Get(key); ok && id == e.id {
-			s.keys.Drop(key)
-		}
-	}
+	s.unindexKey(e)
 }
 
 func (s *State) beginPurge(e *execution) {

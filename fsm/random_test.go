@@ -401,7 +401,7 @@ func (c *chaos) output() []byte {
 
 func (c *chaos) command() *Command {
 	if k := c.past.kept[c.exec()]; k != nil && c.r.IntN(3) == 0 {
-		if list, err := Recall(k); err == nil {
+		if list, err := c.a.View().Recall(k); err == nil {
 			return list[c.r.IntN(len(list))]
 		}
 	}
@@ -409,11 +409,11 @@ func (c *chaos) command() *Command {
 	switch b := cmd.Body.(type) {
 	case *StartExecution:
 		if b.Key != "" && c.r.IntN(4) > 0 {
-			cmd.Outside.At = c.index
+			cmd = c.past.withEvidence(c.a.View(), b)
 		}
 	case *DeleteExecution:
 		if k := c.past.kept[b.Exec]; k != nil {
-			cmd.Outside.Left = k.Left
+			cmd.Outside, _ = c.a.View().CopyEvidence(k)
 		}
 	}
 	if c.r.IntN(5) == 0 {
@@ -427,6 +427,10 @@ func (c *chaos) body() Body {
 	switch x := c.r.IntN(100); {
 	case x < 3:
 		return c.schema()
+	case x < 4 && c.r.IntN(8) == 0:
+		return &AcceptLoss{From: c.r.Uint64N(c.index), To: c.r.Uint64N(c.index)}
+	case x < 4:
+		return c.past.resolution(c.a.View())
 	case x < 17:
 		return c.startBody()
 	case x < 24:

@@ -6,8 +6,16 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// RecallExecution brings an execution back that has left State, so that verbs find it. One that is
-// large comes in several parts, and is seen with the last.
+// A command works on an archived execution by first loading it into State. A loaded execution is a
+// cache of its archived copy: commands find it by id, but it is in no index, and searches, counts, keys
+// and retention still use the copy. If nothing changes it, State drops it again and nobody can tell that
+// it was loaded. The first change unarchives it: the copy gets a tombstone, and State is the authority.
+
+// loadsAreInvisible is the version from which that holds. Before, loading unarchived an execution.
+const loadsAreInvisible = Version8
+
+// RecallExecution loads an archived execution into State. A large one comes in several parts, and can
+// be found with the last.
 type RecallExecution struct {
 	Exec   ExecID
 	Left   uint64   // Kept.Left: when what is brought back has left
@@ -39,9 +47,12 @@ func (c *RecallExecution) validate() *Rejection {
 	return checkExec("execution", c.Exec)
 }
 
-// Recall gives the commands that bring an execution back, in their order. Each does so once for
-// every time that the execution has left, whoever proposes it again.
-func Recall(k *Kept) ([]*Command, error) {
+// Recall returns the commands, in order, that load an execution which is archived as of the View.
+func (v View) Recall(k *Kept) ([]*Command, error) {
+	var evidence Outside
+	if v.s().since(loadsAreInvisible) {
+		evidence = Outside{At: v.Index(), Left: k.Left, LeftAt: k.LeftAt, Status: k.Status}
+	}
 	r, err := decodeKept(k)
 	if err != nil {
 		return nil, err
@@ -55,7 +66,7 @@ func Recall(k *Kept) ([]*Command, error) {
 		if i == 0 {
 			c.Shared = k.Shared
 		}
-		list[i] = &Command{RequestID: recallID(k.Exec, k.Left, c.Part), Body: c}
+		list[i] = &Command{RequestID: recallID(k.Exec, k.Left+evidence.At, c.Part), Body: c, Outside: evidence}
 	}
 	return list, nil
 }
@@ -102,8 +113,15 @@ func (c *RecallExecution) do(s *State) (Result, *Rejection) {
 		return Result{Exec: c.Exec, Repeated: true}, nil
 	case here && e.sweep == sweepPurging:
 		return Result{}, busy(e)
-	case here && e.parts+1 != c.Part || !here && c.Part != 1:
+	case here && (e.parts+1 != c.Part || e.loaded() && e.copyIndex != c.Left) || !here && c.Part != 1:
 		return Result{}, reject(Busy, "execution ", c.Exec.String(), " comes back: ask again shortly")
+	}
+	var from archivedCopy
+	if s.since(loadsAreInvisible) && !(here && e.loaded()) {
+		var rej *Rejection
+		if from, rej = s.provenCopy(c.Exec); rej != nil {
+			return Result{}, rej
+		}
 	}
 	k := &Kept{Exec: c.Exec, Body: c.Body, Shared: c.Shared}
 	r, err := decodeKept(k)
@@ -118,6 +136,9 @@ func (c *RecallExecution) do(s *State) (Result, *Rejection) {
 	s.spend(len(r.tasks) + len(r.logs))
 	e = s.executions.Mut(e)
 	e.parts++
+	if !e.loaded() {
+		e.copyIndex, e.retainFrom = from.index, from.at
+	}
 	s.putRecords(e, r)
 	if c.Part < c.Parts {
 		return Result{Exec: c.Exec}, nil
@@ -150,12 +171,61 @@ func (s *State) comes(k *Kept, r *remains) (*execution, error) {
 func (s *State) isBack(e *execution) {
 	e.gone, e.sweep, e.parts = false, sweepNone, 0
 	s.lingers(e)
+	if e.loaded() {
+		return
+	}
 	s.indexExecution(e)
 	if key := (startKey{name: s.planOf(e).Name, key: e.idempotencyKey}); e.idempotencyKey != "" && !s.keys.Has(key) {
 		s.keys.Put(key, e.id)
 	}
 	s.out.Back = append(s.out.Back, e.id)
 	s.lastLeft = s.index
+}
+
+// loaded reports whether an execution in State is only a cache of its archived copy.
+func (e *execution) loaded() bool { return e.copyIndex != 0 }
+
+// hidden reports whether no reader or command may find an execution that State still has.
+func (s *State) hidden(e *execution) bool { return e.gone || e.loaded() && s.copyIsGone(e) }
+
+// copyIsGone reports whether the copy of a loaded execution has expired or is lost.
+func (s *State) copyIsGone(e *execution) bool {
+	x, ok := s.segmentAt(e.copyIndex)
+	return !ok || x.Lost || e.retainFrom <= View{s}.goneUntil(s.planOf(e).Name, e.status)
+}
+
+// changing must be called before a finished execution is changed. It returns the record to use.
+func (s *State) changing(e *execution) *execution {
+	if e.loaded() {
+		e = s.executions.Mut(e)
+		s.unarchive(e)
+	}
+	return e
+}
+
+// unarchive makes State the authority on an execution, if that is loaded. It keeps its age. The caller
+// may change e.
+func (s *State) unarchive(e *execution) {
+	if !e.loaded() {
+		return
+	}
+	s.removeCopy(s.copyOf(e, e.copyIndex))
+	e.copyIndex, e.keyShared = 0, e.idempotencyKey != ""
+	s.indexExecution(e)
+	s.indexKey(e)
+}
+
+// unload drops a loaded execution from State, or the parts of one that never came whole. A child that
+// its parent may continue stays with the parent.
+func (s *State) unload(e *execution) {
+	if !s.hidden(e) && s.parentHolds(e) {
+		if parent, _ := s.find(e.parent.Exec); !parent.loaded() {
+			s.unarchive(e)
+		}
+		return
+	}
+	e.gone, e.parts = true, 0
+	s.beginPurge(e)
 }
 
 // recallID is the request id of a part: a body that was read long ago cannot undo what happened

@@ -72,8 +72,7 @@ func (c *RerunExecution) do(s *State) (Result, *Rejection) {
 		at = s.beginAt(at, t, c.TaskInput)
 	}
 	s.emit(Event{Kind: ExecutionReran, Exec: at.id, Status: Running})
-	s.reviveAbove(at, true)
-	return Result{Exec: c.Exec}, nil
+	return Result{Exec: c.Exec}, s.reviveAbove(at, true)
 }
 
 // taskBelow finds a record in an execution or in one that it reports to.

@@ -11,7 +11,7 @@ func (s *State) again(id ExecID, verb string) (*execution, *Rejection) {
 	if !e.status.Terminal() {
 		return nil, reject(Conflict, "Workflow: ", s.named(e), ".", e.status.String(), " is not in terminal state, unable to ", verb, ".")
 	}
-	return s.settleFailure(e), nil
+	return s.settleFailure(s.changing(e)), nil
 }
 
 // RestartExecution runs an execution that has ended from its first step, under its id:
@@ -51,8 +51,7 @@ func (c *RestartExecution) do(s *State) (Result, *Rejection) {
 	e.variables = raw(s.literal(e, s.planOf(e).Variables))
 	e = s.beginAgain(e, reviveRestart)
 	s.emit(Event{Kind: ExecutionRestarted, Exec: e.id, Status: Running})
-	s.reviveAbove(e, true)
-	return Result{Exec: e.id}, nil
+	return Result{Exec: e.id}, s.reviveAbove(e, true)
 }
 
 // takeLatest gives an execution the newest version of its definition.

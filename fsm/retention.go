@@ -25,7 +25,7 @@ const (
 
 // Retain is how long executions are kept, once they have left State.
 type Retain struct {
-	Age    Millis // since they left; 0: for ever
+	Age    Millis // since they finished; 0: for ever
 	Number uint64 // only so many, the newest; 0: however many
 	Bytes  uint64 // only so many on the disk of a node, of the newest; 0: however many
 }
@@ -92,6 +92,7 @@ func (c *SetRetention) do(s *State) (Result, *Rejection) {
 		return Result{}, notFound("No such rule of retention")
 	}
 	s.settleRetention()
+	s.noteRetentionChange()
 	if !s.retention.Has(retentionKey{c.Definition, Completed}) {
 		if s.retention.Len() >= MaxRetentions*retentionRows {
 			return Result{}, crowded(MaxRetentions, "definitions with rules of retention")
@@ -167,6 +168,7 @@ func (c *CutRetention) do(s *State) (Result, *Rejection) {
 		return Result{Repeated: true}, nil // the rule has changed meanwhile
 	}
 	s.cutRetention(k, c.Cut)
+	s.noteRetentionChange()
 	return Result{}, nil
 }
 

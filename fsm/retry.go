@@ -47,8 +47,7 @@ func (c *RetryExecution) do(s *State) (Result, *Rejection) {
 	}
 	e = s.revive(e, reviveRetry, phaseMark)
 	s.emit(Event{Kind: ExecutionRetried, Exec: e.id, Status: Running})
-	s.reviveAbove(e, false)
-	return Result{Exec: c.Exec}, nil
+	return Result{Exec: c.Exec}, s.reviveAbove(e, false)
 }
 
 func anyFailed(*task) bool { return true }

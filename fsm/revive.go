@@ -73,6 +73,9 @@ func (s *State) revive(e *execution, mode revivalMode, phase revivalPhase) *exec
 	e = s.executions.Mut(s.settleFailure(e))
 	s.takeFaults(e)
 	s.moveStatus(e, Running)
+	if e.retainFrom = 0; s.since(oneKeyRule) && s.keyConflict(e) == nil {
+		s.indexKey(e)
+	}
 	e.updated, e.endTime, e.endIndex = s.now, 0, 0
 	e.reason, e.failedTask, e.output, e.ended, e.before = "", 0, Data{}, false, 0
 	e.begun, e.turn = 0, 0
@@ -408,6 +411,8 @@ func (s *State) retryChild(e *execution, i item) (again bool) {
 	case e.sweep != sweepNone:
 		s.push(i)
 		return true
+	case s.keyConflict(e) != nil: // it cannot continue, so its parent sees it fail again
+		s.push(item{kind: itemReport, exec: e.id})
 	default:
 		s.emit(Event{Kind: ExecutionRetried, Exec: e.id, Status: Running})
 		s.revive(e, reviveBelow, phaseMark)
@@ -418,28 +423,33 @@ func (s *State) retryChild(e *execution, i item) (again bool) {
 // reviveAbove lets the ancestors of an execution go on that does, all in this step: were
 // one revived later, the execution below it could end first, and the parent would wait
 // for ever. What else there is to do on each level follows in its sweep.
-func (s *State) reviveAbove(e *execution, completedToo bool) {
+// It refuses if the idempotency key of any of them is in use; the caller must roll back then.
+func (s *State) reviveAbove(e *execution, completedToo bool) *Rejection {
 	for range MaxDepth {
+		if rej := s.keyConflict(e); rej != nil {
+			return rej
+		}
 		t, ok := s.findTask(e.parent)
 		if !ok || t.child != e.id || t.retried || t.open() {
-			return
+			return nil
 		}
 		p := s.execOf(t)
 		if s.nodeOf(p, t.node).Optional || !s.current(p, t) || t.id.Serial < p.jumped {
-			return // the parent does not wait for it
+			return nil // the parent does not wait for it
 		}
 		switch {
 		case !p.status.Terminal() && !t.passedOn: // its failure has not been judged
 			s.reopenUnjudged(p, t)
-			return
+			return nil
 		case !p.status.Terminal() || p.status == Completed && !completedToo:
-			return
+			return nil
 		}
 		p = s.revive(p, reviveBelow, phaseMark)
 		s.emit(Event{Kind: ExecutionRevived, Exec: p.id, Serial: t.id.Serial, Ref: t.ref, Status: Running})
 		s.openAgain(p, t, t.retry)
 		e = p
 	}
+	return nil
 }
 
 // reopenUnjudged opens the record of a child again in a parent whose flow has not come to the

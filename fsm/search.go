@@ -90,7 +90,7 @@ func (v View) Search(q Query) (Page, error) {
 		}
 	}
 	behind, oldest := s.From()
-	l := v.timeline(a.spans, pastQuery(s, keyAt(behind), oldest), q.Past)
+	l := v.timeline(a.spans, pastQuery(s, keyAt(behind), oldest).narrowTo(s.Condition()), q.Past)
 	l.needs = s.Needs()
 	defer l.close()
 	if err := s.Run(rows, l.subjects); err != nil {

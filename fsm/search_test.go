@@ -178,6 +178,9 @@ func TestSearchFindsWhatAFullScanFinds(t *testing.T) {
 		v := c.a.View()
 		var executions, tasks []search.Subject
 		for _, e := range v.s().executions.All() {
+			if e.loaded() { // a search finds it in the archive
+				continue
+			}
 			executions = append(executions, executionSubject{v: v, e: e})
 			for _, k := range v.s().tasks.From(TaskID{Exec: e.id}) {
 				if k.id.Exec != e.id {

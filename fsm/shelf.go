@@ -20,7 +20,12 @@ func (x *Shelf) View() View { return View{x.s} }
 
 // Lay adds an execution, unless it is there. The error says that what was kept of it cannot be read.
 func (x *Shelf) Lay(k *Kept) error {
-	if _, ok := x.s.find(k.Exec); ok { // what State still has of one that left, or has again, is covered
+	if e, ok := x.s.find(k.Exec); ok { // what State still has of one that left, or has again, is covered
+		if e.loaded() {
+			e = x.s.executions.Mut(e)
+			e.copyIndex = 0
+			x.s.indexExecution(e)
+		}
 		return nil
 	}
 	r, err := decodeKept(k)

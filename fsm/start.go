@@ -108,14 +108,10 @@ func (s *State) start(c *StartExecution, proven bool) (Result, *Rejection) {
 	if rej != nil {
 		return Result{}, rej
 	}
-	key := startKey{name: compiled.Name, key: c.Key}
 	if c.Key != "" {
-		old, taken := s.keys.Get(key)
-		if !taken && proven { // what executions start themselves is not looked up
-			if s.scratch.outside.At < s.leftWithKey {
-				return Result{}, reject(Unsearched, "whether an execution has this idempotency key is to be looked up outside of State")
-			}
-			old = s.scratch.outside.Holder
+		old, rej := s.holderForStart(startKey{name: compiled.Name, key: c.Key}, c.Strategy, proven)
+		if rej != nil {
+			return Result{}, rej
 		}
 		if !old.IsZero() {
 			if res, rej, anew := s.existing(c, old); !anew {
@@ -139,11 +135,24 @@ func (s *State) start(c *StartExecution, proven bool) (Result, *Rejection) {
 	if !proven {
 		s.askInput(e)
 	}
-	if c.Key != "" {
-		s.keys.Put(key, e.id)
-	}
+	s.indexKey(e)
 	s.beginExecution(e)
 	return Result{Exec: e.id}, nil
+}
+
+// holderForStart is holderOf, except in entries from before oneKeyRule. Those looked in the archive only
+// for starts by clients.
+func (s *State) holderForStart(key startKey, strategy Strategy, byClient bool) (ExecID, *Rejection) {
+	if s.since(oneKeyRule) {
+		return s.holderOf(key, strategy)
+	}
+	if old, taken := s.keys.Get(key); taken || !byClient {
+		return old, nil
+	}
+	if s.scratch.outside.At < s.leftWithKey {
+		return ExecID{}, reject(Unsearched, "whether an execution has this idempotency key is to be looked up outside of State")
+	}
+	return s.scratch.outside.Holder, nil
 }
 
 // existing answers a start whose idempotency key is taken, unless the strategy lets

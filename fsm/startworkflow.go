@@ -11,7 +11,7 @@ import (
 // child: nothing is heard of it.
 func (s *State) startByTask(e *execution, t *task) {
 	c, failure := s.startRequest(e, t)
-	if failure == "" && c.Key != "" && !s.keys.Has(startKey{name: c.definitionName(), key: c.Key}) && s.fetches(t) {
+	if failure == "" && c.Key != "" && s.waitsForKey(t, startKey{name: c.definitionName(), key: c.Key}, c.Strategy) {
 		return
 	}
 	var res Result

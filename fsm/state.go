@@ -50,10 +50,12 @@ type scalars struct {
 	schedulesHeld, schedulesFull bool
 	stay                         Millis // SetStay; 0: as long as is usual
 	lastLeft                     uint64 // entry with which executions left State or came back last
-	leftAt                       Micros // when the last one left
-	// leftWithKey is the newest entry that made an execution with an idempotency key which has
-	// left State since: who has looked outside at a later one knows all keys that are there.
+	leftAt                       Micros // the last result of nextStamp
+	// leftWithKey outdates evidence about any idempotency key from before this index. It is 0 if no
+	// execution with a key was archived before oneKeyRule, from which archiveChanges takes over.
 	leftWithKey uint64
+	// evidenceFrom outdates evidence about any archived execution from before this index.
+	evidenceFrom uint64
 }
 
 // scratch is what one entry needs while it is applied. It is empty between entries.
@@ -78,6 +80,11 @@ type scratch struct {
 	proof      Proof // this and the next are of the command at hand
 	outside    Outside
 	fetched    bool // what the step at hand names has been looked for outside of State
+	// holders is the evidence about idempotency keys that came with the command at hand, as of holdersAt.
+	holders   []KeyHolder
+	holdersAt uint64
+	// unsearched is the key that holderOf last had no evidence for.
+	unsearched StartKey
 }
 
 // New makes an empty State of the newest version.
@@ -203,6 +210,7 @@ func (s *scalars) fields(f *store.Codec) {
 	store.Num(f, 27, &s.lastLeft)
 	store.Num(f, 28, &s.leftWithKey)
 	store.Signed(f, 29, &s.leftAt)
+	store.Num(f, 30, &s.evidenceFrom)
 }
 
 // planOf is the compiled plan of an execution.

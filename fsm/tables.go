@@ -161,7 +161,11 @@ type tables struct {
 	uploads      *store.Rows[RequestID, upload]       // large commands, while they come in pieces
 	answers      *store.Rows[uint64, answerList]      // what requests were told, the oldest first
 
-	seeds *store.Rows[uint64, idOffsets] // one row for each incarnation whose ids are seeded
+	manifest       *store.Rows[uint64, segment]      // the history that must exist, by Segment.From
+	archiveChanges *store.Rows[uint32, uint64]       // when the archive last changed, by bucket
+	sharedKeys     *store.Rows[sharedKey, none]      // executions whose idempotency key another one has in keys
+	deferredRuns   *store.Rows[string, deferredRuns] // runs of schedules that wait for the lookup of a key
+	seeds          *store.Rows[uint64, idOffsets]    // one row for each incarnation whose ids are seeded
 }
 
 func newTables(log *store.Log) tables {
@@ -240,6 +244,10 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 50, &t.retention, compareRetention, retentionFields)
 	store.AddRows(set, 51, &t.uploads, compareRequest, uploadFields)
 	store.AddRows(set, 52, &t.answers, cmp.Compare, answerListFields)
+	store.AddRows(set, 53, &t.manifest, cmp.Compare, segmentFields)
+	store.AddRows(set, 54, &t.archiveChanges, cmp.Compare, archiveChangeFields)
+	store.AddRows(set, 55, &t.sharedKeys, compareSharedKey, sharedKeyFields)
+	store.AddRows(set, 56, &t.deferredRuns, cmp.Compare, deferredRunsFields)
 	store.AddRows(set, 57, &t.seeds, cmp.Compare, idOffsetsFields)
 }
 

@@ -119,7 +119,7 @@ func (v View) counting(q Query) (*search.Search, error) {
 
 // eachSelected visits what a search selects of spans and of past, newest first, within tallyBudget.
 func (v View) eachSelected(s *search.Search, spans []span, past Past, visit func(executionSubject)) (partial bool, err error) {
-	l := v.timeline(spans, pastQuery(s, timeKey{}, false), past)
+	l := v.timeline(spans, pastQuery(s, timeKey{}, false).narrowTo(s.Condition()), past)
 	l.needs = s.Needs()
 	defer l.close()
 	for budget := tallyBudget; ; {

@@ -6,6 +6,11 @@ import "github.com/pawlhq/pawl/fsm/expr"
 // outside would.
 func (s *State) updateByTask(e *execution, t *task) {
 	c, failure := s.updateRequest(e, t)
+	if failure == "" && s.since(loadsAreInvisible) {
+		if _, here := s.find(c.target()); !here && s.fetches(t) {
+			return
+		}
+	}
 	var res Result
 	if failure == "" {
 		failure = s.ask(func() (rej *Rejection) {
@@ -22,6 +27,14 @@ func (s *State) updateByTask(e *execution, t *task) {
 		out = append(append(out, `,"taskOutput":`...), c.Output...)
 	}
 	s.acted(t.id, append(out, '}'), "")
+}
+
+// target is the execution of the task that c updates.
+func (c *UpdateTask) target() ExecID {
+	if c.Task.IsZero() {
+		return c.Exec
+	}
+	return c.Task.Exec
 }
 
 // updateRequest reads what an UPDATE_TASK record reports. A task without its workflow is

@@ -71,7 +71,8 @@ func (s *State) verifyAll() error {
 			return err
 		}
 	}
-	return cmp.Or(s.verifyFragments(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(), s.verifySeeds())
+	return cmp.Or(s.verifyFragments(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
+		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys())
 }
 
 // recounted is what the records of an execution add up to.
@@ -420,7 +421,7 @@ func (s *State) verifyRows() error {
 func (s *State) verifyIndexes() error {
 	byStatus, byCorr, byParent := 0, 0, 0
 	for _, e := range s.executions.All() {
-		if e.gone {
+		if e.gone || e.loaded() {
 			continue
 		}
 		name := s.planOf(e).Name

@@ -61,6 +61,9 @@ func (c *RaiseVersion) do(s *State) (Result, *Rejection) {
 	if s.version < Version3 && c.To >= Version3 {
 		s.push(item{kind: itemDormant})
 	}
+	if s.version < historyManifest && c.To >= historyManifest {
+		s.beginManifest()
+	}
 	s.version = c.To
 	if s.since(IDsAreSeeded) {
 		s.seedIDs(c.Seed)

@@ -33,6 +33,9 @@ const (
 // election takes about a second, a sweep less.
 const retrySoon fsm.Millis = 200
 
+// retryHistory is the wait after a call that needs history which is being copied, or is on a node that is down.
+const retryHistory fsm.Millis = 2_000
+
 // wire is how one code is shown.
 type wire struct {
 	connect connect.Code
@@ -112,6 +115,8 @@ func Describe(err error) Fault {
 		f.Code, f.LeaderAddr = CodeNotLeader, notLeader.Addr
 	case errors.As(err, &overloaded):
 		f.Code, retry = CodeOverloaded, overloaded.RetryAfter
+	case errors.As(err, new(*fsm.IncompleteHistoryError)):
+		f.Code, retry = fsm.Unsearched, retryHistory
 	case errors.Is(err, fsm.ErrUnknown):
 		f.Code = CodeUnknownOutcome
 	case errors.Is(err, fsm.ErrNoLeader):

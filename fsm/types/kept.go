@@ -10,7 +10,7 @@ type Kept struct {
 	Definition string
 	Status     Status
 	Created    Millis
-	LeftAt     Micros // when it left
+	LeftAt     Micros // the time from which its age counts: its end, or before State version 8 when it left
 	Body       []byte
 	// Shared are parts of it that many executions have: the source of its definition, and before
 	// that those of the versions that it has gone over from.

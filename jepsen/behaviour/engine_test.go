@@ -90,7 +90,7 @@ func (w *world) evaluate(l fsm.Leased) fsm.Body {
 		w.t.Fatalf("job %s: %v", l.Input, err)
 	}
 	if l.Queue == fsm.RecallQueue { // all that has left is back before any answer is given
-		return &fsm.FinishJob{Task: l.Task, Lease: l.Lease, Result: []byte("true")}
+		return &fsm.FinishJob{Task: l.Task, Lease: l.Lease, Result: fsm.LookupResult(w.lookUp(l))}
 	}
 	if j.Now == 0 {
 		j.Now = int64(w.now)
@@ -101,4 +101,24 @@ func (w *world) evaluate(l fsm.Leased) fsm.Body {
 	}
 	return &fsm.FinishJob{Task: l.Task, Lease: l.Lease, Result: out.Result,
 		Failure: fsm.JobFailure(out.Failure), Message: out.Message, Line: out.Line}
+}
+
+// lookUp returns the evidence for a job of fsm.RecallQueue.
+func (w *world) lookUp(l fsm.Leased) fsm.Outside {
+	w.t.Helper()
+	var job struct{ Input fsm.StartKey }
+	if err := json.Unmarshal(l.Input, &job); err != nil {
+		w.t.Fatal(err)
+	}
+	return w.keyEvidence(job.Input)
+}
+
+func (w *world) keyEvidence(key fsm.StartKey) fsm.Outside {
+	var holder fsm.ExecID
+	for id, k := range w.kept {
+		if key.Key != "" && fsm.HasKey(k, key.Definition, key.Key) && id.Compare(holder) > 0 {
+			holder = id
+		}
+	}
+	return w.a.View().KeyEvidence(key, holder)
 }

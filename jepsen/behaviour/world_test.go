@@ -143,7 +143,7 @@ func (w *world) at() fsm.View {
 func (w *world) recall() {
 	w.t.Helper()
 	for _, id := range slices.SortedFunc(maps.Keys(w.kept), fsm.ExecID.Compare) {
-		list, err := fsm.Recall(w.kept[id])
+		list, err := w.a.View().Recall(w.kept[id])
 		if err != nil {
 			w.t.Fatal(err)
 		}
@@ -166,6 +166,9 @@ func (w *world) send(bodies ...fsm.Body) []fsm.Result {
 	w.recall()
 	for i, b := range bodies {
 		c := &fsm.Command{Body: b}
+		if key, ok := w.a.View().KeyToLookUp(b); ok {
+			c.Outside = w.keyEvidence(key)
+		}
 		if err := fsm.Validate(c); err != nil {
 			r, ok := err.(*fsm.Rejection)
 			if !ok {

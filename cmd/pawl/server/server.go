@@ -215,7 +215,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 	n.work = builtin.NewWorkers("$builtin@"+n.parts.Node.String(), n.sched, checker, opts.Log, kinds...)
 	n.duties = builtin.NewDuties(n.parts.Reads, func() (builtin.Events, error) { return n.parts.Journal.Now(), nil }, opts.Log,
 		checker.SchemaChecks(), builtin.Planner(n.parts.Proposer), builtin.Corrector(n.parts.Proposer, n.parts.Reads), builtin.Judge(n.pool, n.parts.Proposer), n.taken.Duty(),
-		n.told.Duty())
+		n.told.Duty(), builtin.KeyLookups(recaller, n.parts.Proposer))
 	n.uploader = newUploader(n.parts, backupStore, cfg, opts.Version, n.log)
 	n.api = transport.New(transport.Deps{
 		Proposer: checker, Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
@@ -268,7 +268,7 @@ func (n *Node) kinds(views builtin.Views, recaller *cluster.Recaller) []builtin.
 		builtin.KafkaPublish(n.broker, views, n.log),
 		builtin.Models(n.calls, views),
 		builtin.Tools(n.calls, views),
-		builtin.Recalls(recaller, n.log),
+		builtin.Recalls(recaller, views, n.log),
 	}
 }
 

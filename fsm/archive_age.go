@@ -1,0 +1,60 @@
+package fsm
+
+// The age of a finished execution counts from its end. Only running again resets it: archiving, and
+// loading from the archive, do not.
+
+const (
+	// ageFromEnd is the version from which that holds. Before, the age counted from archiving.
+	ageFromEnd = Version8
+	// childrenStay is the version from which children stay in State while their parent runs.
+	childrenStay = Version8
+	// smallState is the number of executions up to which State keeps every child of a running parent.
+	// That many take about 150 MB.
+	smallState = 100_000
+)
+
+// nextStamp returns the time, made unique so that a rule by number can tell any two executions apart.
+func (s *State) nextStamp() Micros {
+	s.leftAt = max(s.now.Micros(), s.leftAt+1)
+	return s.leftAt
+}
+
+// startAge starts the age of an execution that has finished.
+func (s *State) startAge(e *execution) {
+	if s.since(ageFromEnd) {
+		e.retainFrom = s.nextStamp()
+	}
+}
+
+// archivedAge returns the time from which the age of an execution counts in the archive.
+func (s *State) archivedAge(e *execution) Micros {
+	if e.retainFrom == 0 {
+		return s.nextStamp()
+	}
+	// A rule that was removed or extended while the execution was in State must not expire it now.
+	v, name := View{s}, s.planOf(e).Name
+	rule := v.RetentionOf(name, e.status)
+	young := rule.Age == 0 || e.retainFrom > (s.now-rule.Age).Micros()
+	if young && rule.Number == 0 && rule.Bytes == 0 && e.retainFrom <= v.goneUntil(name, e.status) {
+		return s.nextStamp()
+	}
+	return e.retainFrom
+}
+
+// parentHolds reports whether a finished child has to stay in State for its parent. It becomes
+// eligible for archiving again when the parent's task goes; see restsAlone.
+func (s *State) parentHolds(e *execution) bool {
+	t, ok := s.findTask(e.parent)
+	if !ok || t.child != e.id {
+		return false
+	}
+	if !t.retried && !t.status.Successful() { // a retry of the parent may continue the child
+		return true
+	}
+	if !s.since(childrenStay) || e.loaded() || s.execOf(t).status.Terminal() {
+		return false
+	}
+	// A large State archives those children that no rule expires early, to bound its memory.
+	rule := View{s}.RetentionOf(s.planOf(e).Name, e.status)
+	return s.executions.Len() <= smallState || rule.Number != 0 || rule.Bytes != 0 || rule.Age != 0 && rule.Age < usualRetention
+}
