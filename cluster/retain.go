@@ -57,7 +57,7 @@ func (p *Parts) cut(ctx context.Context, v fsm.View) {
 // trim frees the disk, a little at a time.
 func (h *History) trim(ctx context.Context, expiry fsm.Expiry) {
 	for ctx.Err() == nil {
-		freed, err := h.store.Trim(expiry.Expired)
+		freed, err := h.store.Trim(history.Retention{Expired: expiry.Expired, At: h.store.Through()})
 		switch {
 		case errors.Is(err, history.ErrClosed):
 			return

@@ -114,7 +114,7 @@ func TestEverybodyAtOnce(t *testing.T) {
 	loop(func() error { s.Count(s.Through(), 0, "orders-1", Never); s.Usage(); return nil })
 	loop(func() error {
 		before := types.Micros(10 * s.Through() / 2)
-		_, err := s.Trim(func(_ string, _ types.Status, left types.Micros) bool { return left < before })
+		_, err := s.Trim(Retention{At: s.Through(), Expired: func(_ string, _ types.Status, left types.Micros) bool { return left < before }})
 		return err
 	})
 	loop(func() error {

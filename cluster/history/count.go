@@ -1,8 +1,6 @@
 package history
 
 import (
-	"slices"
-
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
@@ -10,6 +8,8 @@ import (
 type Sum struct {
 	Number int
 	Bytes  int64
+	// Inexact means that a block could not be read, so that the numbers may be wrong.
+	Inexact bool
 }
 
 // packed is how many times smaller an execution is on the disk than in memory, about: what is not
@@ -22,7 +22,16 @@ func (s *Store) Count(at uint64, status types.Status, definition string, expired
 	c := count{at: at, expired: expired, is: func(name string, st types.Status) bool {
 		return (status == 0 || st == status) && (definition == "" || name == definition)
 	}}
-	now := s.still()
+	for tries := 3; ; tries-- {
+		generation := s.Generation()
+		if sum := s.count(c); generation == s.Generation() || tries == 0 {
+			return sum
+		}
+	}
+}
+
+func (s *Store) count(c count) Sum {
+	at, now := c.at, s.still()
 	for _, items := range now.fresh {
 		for _, i := range items {
 			if i.left <= at {
@@ -36,7 +45,9 @@ func (s *Store) Count(at uint64, status types.Status, definition string, expired
 			s.countBlocks(&c, g.blocks)
 		}
 	}
-	for _, fall := range s.falls() {
+	falls, complete := s.falls()
+	c.sum.Inexact = c.sum.Inexact || !complete
+	for _, fall := range falls {
 		if fall.at <= at && c.wants(fall.what) {
 			c.sum.Number--
 		}
@@ -49,10 +60,13 @@ func (s *Store) countBlocks(c *count, blocks []*block) {
 		if b.span.From >= c.at || c.whole(&b.head) {
 			continue
 		}
-		if d, err := s.open(b); err == nil {
-			for i := range d.records {
-				c.add(&d.records[i], b.share(&d.records[i]))
-			}
+		d, err := s.open(b)
+		if err != nil {
+			c.sum.Inexact = true
+			continue
+		}
+		for i := range d.records {
+			c.add(&d.records[i], b.share(&d.records[i]))
 		}
 	}
 }
@@ -104,50 +118,4 @@ func (h *head) share(r *record) int {
 		}
 	}
 	return 0
-}
-
-// ended is a copy that holds no more, with the index from which on it does not.
-type ended struct {
-	at   uint64
-	what *record
-	by   *fall
-}
-
-// falls gives every copy that came back or was deleted. Each is sought once, in the order of ids,
-// in which neighbours are in one block.
-func (s *Store) falls() (all []ended) {
-	type sought struct {
-		exec types.ExecID
-		of   *fall
-	}
-	var open []sought
-	s.mu.Lock()
-	for id, falls := range s.backs {
-		for _, f := range falls {
-			if !f.sought {
-				open = append(open, sought{id, f})
-			} else if f.what != nil {
-				all = append(all, ended{f.at, f.what, f})
-			}
-		}
-	}
-	s.mu.Unlock()
-	slices.SortFunc(open, func(a, b sought) int { return a.exec.Compare(b.exec) })
-	for _, o := range open {
-		what, err := s.newest(o.exec, o.of.at-1)
-		if err != nil {
-			continue // it is sought again
-		}
-		if what != nil && !s.shown(what, o.of.at-1) {
-			what = nil // an earlier entry ended it
-		}
-		if what != nil {
-			what = &record{Kept: types.Kept{Exec: what.Exec, Left: what.Left, Definition: what.Definition, Status: what.Status, LeftAt: what.LeftAt}}
-			all = append(all, ended{o.of.at, what, o.of})
-		}
-		s.mu.Lock()
-		o.of.what, o.of.sought = what, len(clip(s.missing, Range{0, o.of.at})) == 0
-		s.mu.Unlock()
-	}
-	return all
 }

@@ -71,7 +71,7 @@ func TestInterruptedTrimIsEnded(t *testing.T) {
 		t.Fatal(err)
 	}
 	expired := func(_ string, _ types.Status, left types.Micros) bool { return left < 3500 }
-	if _, err := s.Trim(expired); err != nil {
+	if _, err := s.Trim(Retention{Expired: expired, At: s.Through()}); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Close(); err != nil {

@@ -66,8 +66,8 @@ func (s *Store) spoil(f *file, b *block, why error) error {
 	s.blocks = slices.DeleteFunc(slices.Clone(s.blocks), func(o *block) bool { return o == b })
 	s.damages++
 	s.recount()
-	s.seekAgain()
-	s.log.Error("a block of ended executions is damaged: they are missing here", "err", why, "from", b.span.From, "to", b.span.To)
+	s.seekAgain([]*block{b})
+	s.log.Error("a block of archived executions is damaged and must be copied from another node", "err", why, "from", b.span.From, "to", b.span.To)
 	return nil
 }
 
@@ -88,6 +88,7 @@ func (s *Store) setAside(f *file, why error) error {
 	}
 	f.gone = true
 	s.files = slices.DeleteFunc(slices.Clone(s.files), func(o *file) bool { return o == f })
+	lost := slices.DeleteFunc(slices.Clone(s.blocks), func(b *block) bool { return b.file != f })
 	s.blocks = slices.DeleteFunc(slices.Clone(s.blocks), func(b *block) bool { return b.file == f })
 	if s.current == f {
 		s.current = nil
@@ -100,7 +101,7 @@ func (s *Store) setAside(f *file, why error) error {
 		}
 	}
 	s.recount()
-	s.seekAgain()
+	s.seekAgain(lost)
 	err := s.lose(f.path, why)
 	s.mu.Unlock()
 	return errors.Join(err, f.close())

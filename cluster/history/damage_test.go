@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/zeebo/xxh3"
-	"go.etcd.io/bbolt"
 )
 
 func TestDamagedBlockBecomesAHoleThatAnotherStoreFills(t *testing.T) {
@@ -19,15 +18,7 @@ func TestDamagedBlockBecomesAHoleThatAnotherStoreFills(t *testing.T) {
 		e.add(t, whole, uint64(i+1))
 	}
 	b := s.still().blocks[3]
-	err := b.file.update(func(tx *bbolt.Tx) error {
-		rows := tx.Bucket(blockRows)
-		bad := append([]byte(nil), rows.Get(key(b.span.From))...)
-		bad[len(bad)/2] ^= 4
-		return rows.Put(key(b.span.From), bad)
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	flip(t, b)
 	var hole *HoleError
 	for _, err := range s.Scan(Scan{At: m.index()}) {
 		if err != nil && !errors.As(err, &hole) {
@@ -45,7 +36,7 @@ func TestDamagedBlockBecomesAHoleThatAnotherStoreFills(t *testing.T) {
 }
 
 func TestFileThatCannotBeReadIsPutAside(t *testing.T) {
-	for _, how := range []string{"overwritten", "cut", "empty", "its pages"} {
+	for _, how := range []string{"overwritten", "cut", "one page", "empty", "its pages"} {
 		t.Run(how, func(t *testing.T) {
 			m, o, s := full(t, 200)
 			whole := open(t, small(""))
@@ -91,6 +82,8 @@ func ruin(t *testing.T, path, how string) {
 		copy(data, make([]byte, 2*page))
 	case "cut":
 		data = data[:3*page]
+	case "one page":
+		data = data[:page]
 	case "empty":
 		data = nil
 	case "its pages":

@@ -29,7 +29,7 @@ const (
 	fileExecutions = 250_000
 	fileBytes      = 512 << 20
 	fileSpan       = types.Micros(24 * time.Hour / time.Microsecond)
-	// fileMapped is mapped from the start, and twice as much whenever a file has outgrown that, which
+	// fileMapped is mapped for a new file, its own size for any other, and twice as much whenever a file has outgrown that, which
 	// has to wait until nobody reads: a few times in the life of a file. Only addresses are taken.
 	fileMapped = 64 << 20
 	// lockWait bounds the wait for a file's lock: only a person with a tool can be in the way.
@@ -81,6 +81,9 @@ func (s *Store) createFile(first uint64) (f *file, err error) {
 		return nil, err
 	}
 	err = s.guard.Do(guard.OpArchive, func() (err error) {
+		if err := s.makeDir(); err != nil {
+			return err
+		}
 		if f, err = s.openFile(path, first); err != nil {
 			return err
 		}
@@ -95,7 +98,7 @@ func (s *Store) createFile(first uint64) (f *file, err error) {
 // openBy opens or creates a file. A file without a directory is temporary and is never synced.
 func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, first uint64, dir *disk.Direct, g *guard.Guard) (f *file, err error) {
 	mapped := 0
-	if platform.MapsBeyondEnd {
+	if info, err := os.Stat(path); platform.MapsBeyondEnd && (err != nil || info.Size() == 0) {
 		mapped = fileMapped
 	}
 	f = &file{path: path, first: first, guard: g, dir: dir}
@@ -164,6 +167,9 @@ func (f *file) damage(err error) error {
 		if errors.Is(err, bad) {
 			return f.damaged(bad.Error())
 		}
+	}
+	if err != nil && strings.HasPrefix(err.Error(), "file size too small") { // bbolt has no error value for it
+		return f.damaged(err.Error())
 	}
 	return err
 }

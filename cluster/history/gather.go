@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -110,6 +111,29 @@ func (s *Store) Add(index uint64, left []Leaving, backs []types.ExecID) error {
 	return nil
 }
 
+// StartBlock ends the current block before the entry at an index is added. With one block boundary for each
+// segment of the manifest, Check reads no block.
+func (s *Store) StartBlock(index uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if b := s.last(); index > b.span.To && len(b.items) > 0 {
+		s.begin(b.span.To)
+	}
+}
+
+// seal returns once all that was added before the call is in blocks that the writer no longer changes.
+func (s *Store) seal() error {
+	s.mu.Lock()
+	through := s.last().span.To
+	if !s.last().span.Empty() {
+		s.begin(through)
+	}
+	s.sealing = max(s.sealing, through)
+	s.stir()
+	s.mu.Unlock()
+	return s.until(context.Background(), func() bool { return s.batches[0].span.From >= through })
+}
+
 // begin starts the next block. The caller holds mu.
 func (s *Store) begin(from uint64) *batch {
 	b := &batch{span: Range{from, from}, saved: from}
@@ -126,6 +150,7 @@ func (s *Store) Skip(to uint64) error {
 		return s.failed
 	}
 	s.begin(to)
+	s.generation++
 	s.recount()
 	s.stir()
 	return nil
@@ -187,6 +212,13 @@ func (s *Store) until(ctx context.Context, so func() bool) error {
 		}
 		select {
 		case <-wrote:
+		case <-s.ended:
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			if so() {
+				return s.failed
+			}
+			return cmp.Or(s.failed, ErrClosed)
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -20,6 +20,9 @@ type head struct {
 	// keys are half of each Kept.Key, sorted, and may be more than the block still has. They are nil in
 	// the heads of older programs, which leave them aside.
 	keys []uint32
+	// archived is the smallest range that contains Kept.Left of its executions. It is empty, and the tallies
+	// have no checksums, in heads from before State version 8.
+	archived Range
 }
 
 // tally is how many executions of a block have one definition and status.
@@ -29,6 +32,7 @@ type tally struct {
 	number      int
 	bytes       int          // about what they take of the file
 	first, last types.Micros // when they left State
+	checksum    uint64       // the sum of their types.CopyChecksum
 }
 
 // idTerm is an id as filters take it.
@@ -48,8 +52,12 @@ func headOf(span Range, records []record, keys []uint32, bytes int) head {
 		r := &records[i]
 		h.ids.add(idTerm(r.Exec))
 		h.include(&head{number: 1, oldest: r.Created, newest: r.Created, least: r.Exec, most: r.Exec, tallies: []tally{
-			{definition: r.Definition, status: r.Status, number: 1, bytes: len(r.Body), first: r.LeftAt, last: r.LeftAt},
+			{definition: r.Definition, status: r.Status, number: 1, bytes: len(r.Body), first: r.LeftAt, last: r.LeftAt, checksum: types.CopyChecksum(r.Exec, r.Left)},
 		}}, places)
+		if i == 0 {
+			h.archived.From = r.Left - 1
+		}
+		h.archived = Range{min(h.archived.From, r.Left-1), max(h.archived.To, r.Left)}
 		all += len(r.Body)
 	}
 	for i := range h.tallies {
@@ -79,7 +87,7 @@ func (h *head) include(o *head, places map[kind]int) {
 			continue
 		}
 		t := &h.tallies[at]
-		t.number, t.bytes = t.number+more.number, t.bytes+more.bytes
+		t.number, t.bytes, t.checksum = t.number+more.number, t.bytes+more.bytes, t.checksum+more.checksum
 		t.first, t.last = min(t.first, more.first), max(t.last, more.last)
 	}
 }
@@ -134,6 +142,12 @@ func (h *head) encode() []byte {
 			b = binary.AppendUvarint(b, uint64(key))
 		}
 	}
+	if h.keys != nil && !h.archived.Empty() { // older programs ignore the rest of a head
+		b = binary.AppendUvarint(binary.AppendUvarint(b, h.archived.From), h.archived.To)
+		for _, t := range h.tallies {
+			b = binary.BigEndian.AppendUint64(b, t.checksum)
+		}
+	}
 	return sealed(b, h.span.From)
 }
 
@@ -161,6 +175,12 @@ func decodeHead(from uint64, b []byte, intern func([]byte) string) (h head, ok b
 		h.keys = make([]uint32, c.count())
 		for i := range h.keys {
 			h.keys[i] = uint32(c.uint())
+		}
+	}
+	if len(c.rest) > 0 {
+		h.archived = Range{c.uint(), c.uint()}
+		for i := range h.tallies {
+			h.tallies[i].checksum = c.fixed()
 		}
 	}
 	return h, !c.bad && !h.span.Empty()

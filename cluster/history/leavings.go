@@ -15,7 +15,7 @@ func (s *Store) Leavings(r Range) iter.Seq2[*types.Kept, error] {
 		at := r.From
 		for _, from := range s.sources(r) {
 			span := from.span.and(r)
-			if span.From > at && !yield(nil, &HoleError{Range{at, span.From}}) {
+			if span.From > at && !yield(nil, &HoleError{Missing: Range{at, span.From}}) {
 				return
 			}
 			at = max(at, span.To)
@@ -30,7 +30,7 @@ func (s *Store) Leavings(r Range) iter.Seq2[*types.Kept, error] {
 			}
 		}
 		if at < r.To {
-			yield(nil, &HoleError{Range{at, r.To}})
+			yield(nil, &HoleError{Missing: Range{at, r.To}})
 		}
 	}
 }

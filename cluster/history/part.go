@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 
 	"go.etcd.io/bbolt"
@@ -21,10 +22,28 @@ type Part struct {
 	Data  []byte
 }
 
-// ReadPart gives the part whose Data these bytes are.
+// ReadPart returns the part whose Data these bytes are, and verifies the checksum of each of its blocks. If
+// only blocks are damaged it returns the part as well as the error, and Import takes the intact ones.
 func ReadPart(data []byte) (Part, error) {
-	span, _, _, err := readPart(data)
+	span, rows, _, err := readPart(data)
+	for i := range rows {
+		if _, bad := rows[i].verify(func(name []byte) string { return string(name) }); bad != nil {
+			return Part{span, data}, bad
+		}
+	}
 	return Part{span, data}, err
+}
+
+// verify checks the rows of a block that came from elsewhere, and returns its head.
+func (r *row) verify(intern func([]byte) string) (head, error) {
+	h, ok := decodeHead(r.from, r.head, intern)
+	if !ok {
+		return h, fmt.Errorf("%w: the head of the block after log index %d cannot be read", ErrPart, r.from)
+	}
+	if err := checkBlock(r.from, r.block); h.number > 0 && err != nil {
+		return h, fmt.Errorf("%w: %w", ErrPart, err)
+	}
+	return h, nil
 }
 
 // source is a block to export, in a file or in memory.
@@ -35,8 +54,18 @@ type source struct {
 }
 
 // Export gives what the store has of a range, from the first index on that it covers: about as many
-// bytes as wanted, but one block at least. A part without a range says that it has nothing.
-func (s *Store) Export(r Range, most int) (Part, error) {
+// bytes as wanted, but one block at least. A part without a range says that it has nothing. The part
+// ends before a damaged block; if that is the first, the error is a *HoleError.
+func (s *Store) Export(r Range, most int) (Part, error) { return s.export(r, most, nil) }
+
+// ExportLive is Export without the executions that have expired or have a tombstone as of an index. The
+// part is complete only for readers at that index or later.
+func (s *Store) ExportLive(r Range, most int, at uint64, expired Expired) (Part, error) {
+	return s.export(r, most, func(one *record) bool { return s.isLive(one, max(at, one.Left), expired) })
+}
+
+// export leaves out the executions that keep, unless it is nil, refuses.
+func (s *Store) export(r Range, most int, keep func(*record) bool) (Part, error) {
 	var rows []row
 	var all Range
 	size := 0
@@ -48,7 +77,10 @@ func (s *Store) Export(r Range, most int) (Part, error) {
 		if span.From != all.To || len(rows) > 0 && size >= most {
 			break
 		}
-		made, err := s.exported(from, span)
+		made, err := s.exported(from, span, keep)
+		if len(rows) > 0 && errors.As(err, new(*HoleError)) {
+			break
+		}
 		if err != nil {
 			return Part{}, err
 		}
@@ -91,71 +123,65 @@ func (s *Store) sources(r Range) (all []source) {
 	return all
 }
 
-// exported gives the rows of what a block has within a range.
-func (s *Store) exported(from source, span Range) (r row, err error) {
-	if from.block == nil {
-		p := piece{of: &batch{}, span: span}
-		for _, i := range from.items {
-			if span.has(i.left) {
-				p.items = append(p.items, i)
-			}
-		}
-		p.encode()
-		return p.row, nil
-	}
-	r.from = from.span.From
-	r.head = from.block.encode()
-	if from.block.number > 0 {
-		err = errors.Join(
-			s.look(from.block, blockRows, func(value []byte) error { r.block = slices.Clone(value); return nil }),
-			s.look(from.block, termRows, func(value []byte) error { r.terms = slices.Clone(value); return nil }))
-	}
-	if err != nil || from.span == span && len(r.block) > 0 {
+// exported returns the rows of the executions that a source has within a range.
+func (s *Store) exported(from source, span Range, keep func(*record) bool) (row, error) {
+	if from.block != nil {
+		r, _, err := s.rowsOf(from.block, span, keep)
 		return r, err
 	}
-	r, _, err = r.cut(span, from.block.keys) // of what has expired meanwhile nothing is left
-	return r, err
+	p := piece{of: &batch{}, span: span}
+	for _, i := range from.items {
+		if span.has(i.left) && (keep == nil || keep(i.get())) {
+			p.items = append(p.items, i)
+		}
+	}
+	p.encode()
+	return p.row, nil
 }
 
-// cut gives what of a block is within a range. Its filter may have more than there is.
-func (r row) cut(span Range, keys []uint32) (row, head, error) {
-	some := row{from: span.From}
-	var records []record
-	if len(r.block) > 0 {
-		d, err := decodeRecords(r.from, r.block)
-		if err != nil {
-			return row{}, head{}, errors.Join(ErrPart, err)
-		}
-		records = slices.DeleteFunc(d.records, func(r record) bool { return !span.has(r.Left) })
+// rowsOf reads and verifies a block, and returns the rows of its executions within a range that keep,
+// unless it is nil, accepts.
+func (s *Store) rowsOf(b *block, span Range, keep func(*record) bool) (r row, h head, err error) {
+	r.from = b.span.From
+	d := &decoded{}
+	if b.number > 0 {
+		err = s.look(b, blockRows, func(value []byte) (err error) {
+			r.block = slices.Clone(value)
+			d, err = decodeRecords(r.from, value)
+			return err
+		})
 	}
+	if err == nil && len(r.block) > 0 {
+		err = s.look(b, termRows, func(value []byte) error { r.terms = slices.Clone(value); return nil })
+	}
+	if err != nil {
+		return row{}, head{}, err
+	}
+	r, h = r.narrowed(d.records, span, b.keys, keep)
+	return r, h, nil
+}
+
+// narrowed returns the rows of those executions of a block that are within a range and that keep, unless it
+// is nil, accepts. The filter of terms stays, and may match more than the block has.
+func (r row) narrowed(all []record, span Range, keys []uint32, keep func(*record) bool) (row, head) {
+	before := len(all)
+	records := slices.DeleteFunc(all, func(one record) bool { return !span.has(one.Left) || keep != nil && !keep(&one) })
+	some := row{from: span.From}
 	if len(records) > 0 {
 		terms, ok := unsealed(r.terms, r.from)
 		if !ok {
-			terms = nil // it may have any
+			terms = nil // an empty filter matches everything
 		}
-		some.terms = sealed(slices.Clone(terms), span.From)
-		some.block = encodeRecords(span.From, records)
+		some.terms, some.block = sealed(slices.Clone(terms), span.From), r.block
+		if len(records) < before || span.From != r.from {
+			some.block = encodeRecords(span.From, records)
+		}
+	} else {
+		keys = nil
 	}
 	h := headOf(span, records, keys, len(some.block)+len(some.terms))
 	some.head = h.encode()
-	return some, h, nil
-}
-
-// backsWithin gives the entries of a range with which executions came back, and those that ended
-// what left State within it.
-func (s *Store) backsWithin(r Range) (all []back) {
-	s.falls()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for id, falls := range s.backs {
-		for _, f := range falls {
-			if r.has(f.at) || f.what != nil && r.has(f.what.Left) {
-				all = append(all, back{id, f.at})
-			}
-		}
-	}
-	slices.SortFunc(all, func(a, b back) int { return cmp.Or(a.exec.Compare(b.exec), cmp.Compare(a.at, b.at)) })
-	return all // in order, so that the same part has the same bytes
+	return some, h
 }
 
 func readPart(data []byte) (span Range, rows []row, backs []back, err error) {
@@ -180,7 +206,8 @@ func readPart(data []byte) (span Range, rows []row, backs []back, err error) {
 	return span, rows, backs, nil
 }
 
-// Import fills what a part has of the holes. What is there already stays as it is.
+// Import fills the holes that a part covers; all else stays as it is. It skips damaged blocks, and returns
+// an ErrPart for them after it has taken the others.
 func (s *Store) Import(p Part) error {
 	_, rows, backs, err := readPart(p.Data)
 	if err != nil {
@@ -192,24 +219,35 @@ func (s *Store) Import(p Part) error {
 	defer s.upkeep.Unlock()
 	var blocks []*block
 	var wanted []row
+	var damage error
 	for _, r := range rows {
-		h, ok := decodeHead(r.from, r.head, s.internLocked)
-		if !ok {
-			return ErrPart
+		h, err := r.verify(s.internLocked)
+		if err != nil {
+			damage = err
+			continue
 		}
 		for _, hole := range s.holes(h.span) {
 			some, has := r, h
 			if hole != h.span {
-				if some, has, err = r.cut(hole, h.keys); err != nil {
-					return err
+				d := &decoded{}
+				if h.number > 0 {
+					if d, err = decodeRecords(r.from, r.block); err != nil {
+						return errors.Join(ErrPart, err)
+					}
 				}
+				some, has = r.narrowed(d.records, hole, h.keys, nil)
 			}
 			blocks, wanted = append(blocks, &block{head: has}), append(wanted, some)
 		}
 	}
 	if len(blocks) == 0 {
-		return nil
+		return damage
 	}
+	return cmp.Or(s.fill(blocks, wanted, backs), damage)
+}
+
+// fill stores blocks that cover holes, with their rows and tombstones. The caller holds upkeep.
+func (s *Store) fill(blocks []*block, wanted []row, backs []back) error {
 	f, err := s.room(blocks[0].span.From)
 	if err != nil {
 		return err
@@ -261,18 +299,8 @@ func (s *Store) took(f *file, blocks []*block, rows []row, backs []back) error {
 		s.fell(b)
 	}
 	s.recount()
-	s.seekAgain()
+	s.seekAgain(blocks)
 	return nil
-}
-
-// seekAgain has those sought that came back, as copies of them may have come or gone. The caller
-// holds mu.
-func (s *Store) seekAgain() {
-	for _, falls := range s.backs {
-		for _, f := range falls {
-			f.sought, f.what = false, nil
-		}
-	}
 }
 
 func (s *Store) internLocked(name []byte) string {

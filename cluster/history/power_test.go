@@ -76,7 +76,7 @@ func TestPowerLossAfterATrimKeepsTheRemainingExecutions(t *testing.T) {
 		return left < 1900 || definition == "orders-1"
 	}
 	for trims := 0; ; trims++ {
-		freed, err := s.Trim(expired)
+		freed, err := s.Trim(Retention{Expired: expired, At: s.Through()})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -19,12 +19,27 @@ func (r Range) and(o Range) Range { return Range{max(r.From, o.From), min(r.To, 
 
 func (r Range) has(index uint64) bool { return r.From < index && index <= r.To }
 
-// HoleError says that an execution may have left State while this store was not told.
-type HoleError struct{ Missing Range }
+// HoleError says that a read may be wrong, because the store lacks some ranges of the log.
+type HoleError struct {
+	Missing Range   // the first of them
+	More    []Range // the others
+}
 
-// Error names the range.
+func holeError(holes []Range) *HoleError { return &HoleError{Missing: holes[0], More: holes[1:]} }
+
+// Ranges returns all ranges that are missing.
+func (e *HoleError) Ranges() []Range { return append([]Range{e.Missing}, e.More...) }
+
+// Error names the first range.
 func (e *HoleError) Error() string {
-	return fmt.Sprintf("ended executions of the log behind %d up to %d are missing here", e.Missing.From, e.Missing.To)
+	return fmt.Sprintf("the executions archived by log entries %d to %d are missing", e.Missing.From+1, e.Missing.To)
+}
+
+// Without returns the parts of r that none of some ranges contains.
+func (r Range) Without(others []Range) (rest []Range) {
+	others = clip(others, r)
+	slices.SortFunc(others, compareRanges)
+	return clip(between(append(others, Range{r.To, r.To})), r)
 }
 
 // clip gives what of ranges is within another.
@@ -71,3 +86,6 @@ func (k Key) IsZero() bool { return k == Key{} }
 func place(blocks []*block, from uint64) (int, bool) {
 	return slices.BinarySearchFunc(blocks, from, func(b *block, from uint64) int { return cmp.Compare(b.span.From, from) })
 }
+
+// Overlap returns the part that two ranges have in common; it may be empty.
+func (r Range) Overlap(o Range) Range { return r.and(o) }

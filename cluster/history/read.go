@@ -14,14 +14,16 @@ import (
 
 // still is what a store has at a moment. Blocks are read from their files when they are wanted.
 type still struct {
-	blocks []*block
-	fresh  [][]*item
+	blocks  []*block
+	fresh   [][]*item
+	missing []Range
+	through uint64
 }
 
 func (s *Store) still() still {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := still{blocks: s.blocks, fresh: make([][]*item, 0, len(s.batches))}
+	now := still{blocks: s.blocks, fresh: make([][]*item, 0, len(s.batches)), missing: s.missing, through: s.last().span.To}
 	for _, b := range s.batches {
 		now.fresh = append(now.fresh, b.items)
 	}
@@ -32,7 +34,8 @@ func (s *Store) still() still {
 // The error is a *HoleError when that cannot be said, beside what is known. What it gives belongs
 // to the caller, but for the Shared parts, and may lack Terms and Key.
 func (s *Store) Get(id types.ExecID, at uint64) (*types.Kept, error) {
-	found, err := s.newest(id, at)
+	now := s.still()
+	found, err := s.newest(now, id, at)
 	if err != nil {
 		return nil, err
 	}
@@ -44,8 +47,8 @@ func (s *Store) Get(id types.ExecID, at uint64) (*types.Kept, error) {
 			kept = found.own()
 		}
 	}
-	if holes := s.holes(Range{since, at}); len(holes) > 0 {
-		return kept, &HoleError{holes[0]}
+	if holes := clip(now.missing, Range{since, at}); len(holes) > 0 {
+		return kept, holeError(holes)
 	}
 	return kept, nil
 }
@@ -57,8 +60,7 @@ func (s *Store) holes(within Range) []Range {
 }
 
 // newest gives the last copy that was made of an execution up to an index.
-func (s *Store) newest(id types.ExecID, at uint64) (last *record, err error) {
-	now := s.still()
+func (s *Store) newest(now still, id types.ExecID, at uint64) (last *record, err error) {
 	for _, items := range now.fresh {
 		for _, i := range items {
 			if i.exec == id && i.left <= at {
@@ -83,7 +85,7 @@ func (s *Store) newest(id types.ExecID, at uint64) (last *record, err error) {
 			return nil, err
 		}
 		for i := range d.records {
-			if r := &d.records[i]; r.Exec == id && r.Left <= at {
+			if r := &d.records[i]; r.Exec == id && r.Left <= at && (last == nil || r.Left > last.Left) {
 				last = r
 			}
 		}
@@ -98,27 +100,9 @@ func (s *Store) shown(r *record, at uint64) bool {
 	return s.lasts(r, at)
 }
 
-// lasts is shown, for callers with mu.
-func (s *Store) lasts(r *record, at uint64) bool {
-	if r.Left > at {
-		return false
-	}
-	for _, f := range s.backs[r.Exec] {
-		if r.Left < f.at && f.at <= at {
-			return false
-		}
-	}
-	return true
-}
-
-// fell notes that copies made before an entry hold no more from there on. The caller has mu.
-func (s *Store) fell(b back) {
-	for _, f := range s.backs[b.exec] {
-		if f.at == b.at {
-			return
-		}
-	}
-	s.backs[b.exec] = append(s.backs[b.exec], &fall{at: b.at})
+// isLive reports whether a copy has neither a tombstone as of an index nor expired.
+func (s *Store) isLive(r *record, at uint64, expired Expired) bool {
+	return s.shown(r, at) && !expired(r.Definition, r.Status, r.LeftAt)
 }
 
 // open reads the executions of a block. A block that is damaged becomes a hole, and the error is
@@ -176,17 +160,17 @@ func (s *Store) look(b *block, rows []byte, show func(value []byte) error) error
 			f = f.next
 			s.mu.Unlock()
 			if lost {
-				return &HoleError{b.span}
+				return &HoleError{Missing: b.span}
 			}
 			continue
 		case errors.As(err, &damaged):
 			s.suspect(f, nil, err)
-			return &HoleError{b.span}
+			return &HoleError{Missing: b.span}
 		case err != nil:
 			return fmt.Errorf("read ended executions: %w", err)
 		case bad != nil:
 			s.suspect(f, b, f.damaged(bad.Error()))
-			return &HoleError{b.span}
+			return &HoleError{Missing: b.span}
 		}
 		return nil
 	}

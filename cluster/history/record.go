@@ -116,13 +116,20 @@ type decoded struct {
 	bytes   int
 }
 
+// checkBlock verifies the checksum of a block.
+func checkBlock(from uint64, b []byte) error {
+	if _, ok := unsealed(b, from); !ok {
+		return fmt.Errorf("the block after log index %d has a wrong checksum", from)
+	}
+	return nil
+}
+
 // decodeRecords reads a block, and says what is wrong with one that is damaged.
 func decodeRecords(from uint64, b []byte) (*decoded, error) {
-	b, ok := unsealed(b, from)
-	if !ok {
-		return nil, fmt.Errorf("the checksum of the block behind %d does not hold", from)
+	if err := checkBlock(from, b); err != nil {
+		return nil, err
 	}
-	raw, err := s2.Decode(nil, b)
+	raw, err := s2.Decode(nil, b[:len(b)-sumBytes])
 	if err != nil {
 		return nil, fmt.Errorf("decompress the block behind %d: %w", from, err)
 	}

@@ -36,11 +36,12 @@ func (s *Store) Scan(q Scan) iter.Seq2[*types.Kept, error] {
 		q.To = math.MaxInt64
 	}
 	return func(yield func(*types.Kept, error) bool) {
-		if holes := s.holes(Range{0, q.At}); len(holes) > 0 && !yield(nil, &HoleError{holes[0]}) {
+		now := s.still()
+		if holes := clip(now.missing, Range{0, q.At}); len(holes) > 0 && !yield(nil, holeError(holes)) {
 			return
 		}
 		w := &walk{Scan: q, store: s}
-		w.begin()
+		w.begin(now)
 		for len(w.steps) > 0 {
 			next := heap.Pop(w).(step)
 			if next.group != nil {
@@ -85,8 +86,7 @@ type copyKey struct {
 	left uint64
 }
 
-func (w *walk) begin() {
-	now := w.store.still()
+func (w *walk) begin(now still) {
 	for _, items := range now.fresh {
 		for _, i := range items {
 			if i.left > w.At {

@@ -42,6 +42,7 @@ type Options struct {
 // Skip belong to the one who applies the log.
 type Store struct {
 	dir    string
+	parent disk.FS
 	direct *disk.Direct // of dir; nil if the store is temporary or read-only
 	log    *slog.Logger
 	guard  *guard.Guard
@@ -51,22 +52,25 @@ type Store struct {
 
 	upkeep sync.Mutex // held by who changes files behind the writer: Trim and Import
 
-	mu       sync.Mutex
-	files    []*file  // by first index
-	current  *file    // which the writer fills
-	blocks   []*block // by range; the slice and what it holds stay as they are
-	batches  []*batch // what is still in memory, never none
-	missing  []Range  // what neither covers
-	backs    map[types.ExecID][]*fall
-	names    map[string]string // each definition once
-	raw      []*item           // whose form is to be made
-	waiting  int               // executions that are not on the disk
-	unsaved  int               // their bytes
-	asked    uint64            // Sync waits for it
-	damages  int
-	suspects []suspect
-	failed   error
-	wrote    chan struct{} // closed and replaced when the writer did something
+	mu         sync.Mutex
+	files      []*file  // by first index
+	current    *file    // which the writer fills
+	blocks     []*block // by range; the slice and what it holds stay as they are
+	batches    []*batch // what is still in memory, never none
+	missing    []Range  // what neither covers
+	backs      map[types.ExecID][]*fall
+	spent      []back // sorted tombstones whose copies this store does not have
+	generation uint64
+	sealing    uint64            // seal waits until no batch in memory begins before it
+	names      map[string]string // each definition once
+	raw        []*item           // whose form is to be made
+	waiting    int               // executions that are not on the disk
+	unsaved    int               // their bytes
+	asked      uint64            // Sync waits for it
+	damages    int
+	suspects   []suspect
+	failed     error
+	wrote      chan struct{} // closed and replaced when the writer did something
 
 	wake, closing, ended chan struct{}
 	blockMost, fileMost  int    // blockExecutions and fileExecutions, but in tests
@@ -81,18 +85,10 @@ type block struct {
 	maybe bool      // it has no filter that holds
 }
 
-// fall is an entry with which an execution came back into State or was deleted. What it ended is
-// sought when somebody counts.
-type fall struct {
-	at     uint64
-	sought bool
-	what   *record // without a body; nil when nothing was kept
-}
-
 // Open opens a store, or makes one. Files that cannot be read are put aside and told in the log.
 func Open(o Options) (*Store, error) {
 	s := &Store{
-		dir: o.Dir, log: o.Log, guard: o.Guard, looks: o.ReadOnly, blockMost: cmp.Or(o.blockMost, blockExecutions), fileMost: cmp.Or(o.fileMost, fileExecutions),
+		dir: o.Dir, parent: o.FS, log: o.Log, guard: o.Guard, looks: o.ReadOnly, blockMost: cmp.Or(o.blockMost, blockExecutions), fileMost: cmp.Or(o.fileMost, fileExecutions),
 		backs: map[types.ExecID][]*fall{}, names: map[string]string{}, committed: func() {},
 		wrote: make(chan struct{}), wake: make(chan struct{}, 1), closing: make(chan struct{}), ended: make(chan struct{}),
 	}
@@ -102,7 +98,7 @@ func Open(o Options) (*Store, error) {
 	}
 	through := uint64(0)
 	if s.dir != "" {
-		if err := s.load(o.FS); err != nil {
+		if err := s.load(); err != nil {
 			return nil, errors.Join(fmt.Errorf("open the history: %w", err), s.closeFiles())
 		}
 		for _, b := range s.blocks {
@@ -119,9 +115,9 @@ func Open(o Options) (*Store, error) {
 }
 
 // load reads what the folder holds.
-func (s *Store) load(parent disk.FS) (err error) {
+func (s *Store) load() (err error) {
 	if !s.looks {
-		if s.direct, err = disk.OpenDirect(parent, s.dir); err != nil {
+		if s.direct, err = disk.OpenDirect(s.parent, s.dir); err != nil {
 			return err
 		}
 	}
@@ -149,7 +145,7 @@ func (s *Store) load(parent disk.FS) (err error) {
 			continue
 		}
 		if err != nil {
-			return err
+			return fmt.Errorf("%s: %w", entry.Name(), err)
 		}
 		s.files, s.blocks = append(s.files, f), append(s.blocks, blocks...)
 	}
@@ -157,7 +153,24 @@ func (s *Store) load(parent disk.FS) (err error) {
 		return err
 	}
 	slices.SortStableFunc(s.blocks, func(a, b *block) int { return compareRanges(a.span, b.span) })
+	end := uint64(0)
+	s.blocks = slices.DeleteFunc(s.blocks, func(b *block) bool { // of a file that somebody copied in
+		overlaps := b.span.From < end
+		if !overlaps {
+			end = b.span.To
+		}
+		return overlaps
+	})
 	return nil
+}
+
+// makeDir creates the directory again if it was deleted.
+func (s *Store) makeDir() error {
+	if _, err := os.Stat(s.dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	_, err := disk.OpenDirect(s.parent, s.dir)
+	return err
 }
 
 // loadFile reads the heads of a file, and which files it says are given up.

@@ -262,7 +262,7 @@ func story(t *testing.T, of uint64) {
 			expiry = max(expiry, 1000+10*types.Micros(m.rand.IntN(int(m.index()))))
 			for freed := 1; freed > 0; {
 				var err error
-				if freed, err = s.Trim(expired); err != nil {
+				if freed, err = s.Trim(Retention{Expired: expired, At: s.Through()}); err != nil {
 					t.Fatal(err)
 				}
 			}

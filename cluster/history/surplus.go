@@ -1,6 +1,9 @@
 package history
 
 import (
+	"cmp"
+	"errors"
+	"math"
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/types"
@@ -9,94 +12,100 @@ import (
 // Quota is room for the newest of some executions.
 type Quota struct {
 	Number, Bytes uint64 // 0: however many
-	// Cut is what Surplus finds: those that left State until then are too many. It is 0 when all have
-	// room.
+	// Cut is the result of Surplus: the executions whose LeftAt is at or before it exceed the quota. It is
+	// 0 when all fit.
 	Cut types.Micros
-
-	number, bytes uint64
-	next          Sum // what a block has for it
 }
 
-// Surplus finds what has no room in the quotas of executions; of gives that for a definition and
-// status, nil for none. What has expired takes no room.
+// share is some executions that count against a quota: one, or those of a tally of a block.
+type share struct {
+	first, last   types.Micros
+	number, bytes uint64
+	expiring      bool // some of them have expired, so number and bytes are upper bounds
+	block         *block
+	kind          kind
+}
+
+// Surplus sets Cut of the quotas that of returns for a definition and status; nil means no quota. Expired
+// executions take no room. Executions are not archived in the order of their age, so it narrows the cut
+// down by the heads, and reads only the blocks around it.
 func (s *Store) Surplus(of func(definition string, status types.Status) *Quota, expired Expired) error {
-	dead, died := map[copyKey]bool{}, map[*block]map[string]uint64{}
-	falls, now := s.falls(), s.still()
-	for _, e := range falls {
-		dead[copyKey{e.what.Exec, e.what.Left}] = true
-		if at, _ := place(now.blocks, e.what.Left); at > 0 && now.blocks[at-1].span.has(e.what.Left) {
-			b := now.blocks[at-1]
-			if died[b] == nil {
-				died[b] = map[string]uint64{}
-			}
-			died[b][e.what.Definition+"\x00"+e.what.Status.String()]++
-		}
+	c, complete := s.cullOf(Retention{Expired: expired, At: math.MaxUint64})
+	if !complete {
+		return errors.New("count archived executions: a block is damaged")
 	}
-	each := func(r *record, bytes int) {
-		if q := of(r.Definition, r.Status); q != nil && !dead[copyKey{r.Exec, r.Left}] && !expired(r.Definition, r.Status, r.LeftAt) {
-			q.add(1, uint64(bytes), r.LeftAt)
+	dead := map[*block]map[kind]int{}
+	for _, d := range c.dead {
+		if dead[d.block] == nil {
+			dead[d.block] = map[kind]int{}
 		}
+		dead[d.block][d.kind]++
 	}
-	for _, items := range slices.Backward(now.fresh) {
-		for _, i := range slices.Backward(items) {
+	now, shares := s.still(), map[*Quota][]share{}
+	for _, items := range now.fresh {
+		for _, i := range items {
 			r := i.get()
-			each(r, len(r.Body)/packed)
+			if q := of(r.Definition, r.Status); q != nil && s.isLive(r, math.MaxUint64, expired) {
+				shares[q] = append(shares[q], share{first: r.LeftAt, last: r.LeftAt, number: 1, bytes: uint64(len(r.Body) / packed)})
+			}
 		}
 	}
-	for _, b := range slices.Backward(now.blocks) {
-		if b.fit(of, died[b], expired) {
-			continue
+	for _, b := range now.blocks {
+		for _, t := range b.tallies {
+			k := kind{t.definition, t.status}
+			live := t.number - dead[b][k]
+			if q := of(t.definition, t.status); q != nil && live > 0 && !expired(t.definition, t.status, t.last) {
+				shares[q] = append(shares[q], share{first: t.first, last: t.last, number: uint64(live), bytes: uint64(t.bytes / t.number * live),
+					expiring: expired(t.definition, t.status, t.first), block: b, kind: k})
+			}
 		}
-		d, err := s.open(b)
-		if err != nil {
+	}
+	for q, all := range shares {
+		if err := s.findCut(q, all, expired); err != nil {
 			return err
-		}
-		for i := range slices.Backward(d.records) {
-			each(&d.records[i], b.share(&d.records[i]))
 		}
 	}
 	return nil
 }
 
-// fit counts a block by its head, unless some of it may have no room or may have expired.
-func (h *head) fit(of func(string, types.Status) *Quota, died map[string]uint64, expired Expired) bool {
-	for _, t := range h.tallies {
-		if q := of(t.definition, t.status); q != nil {
-			q.next = Sum{}
+func (s *Store) findCut(q *Quota, all []share, expired Expired) error {
+	latest := q.overflow(all, func(x share) types.Micros { return x.last })
+	if latest == 0 {
+		return nil
+	}
+	certain := slices.DeleteFunc(slices.Clone(all), func(x share) bool { return x.expiring })
+	earliest := q.overflow(certain, func(x share) types.Micros { return x.first })
+	var exact []share
+	for _, x := range all {
+		switch {
+		case x.last < earliest:
+		case x.block == nil || x.first > latest && !x.expiring:
+			exact = append(exact, x)
+		default:
+			d, err := s.open(x.block)
+			if err != nil {
+				return err
+			}
+			for i := range d.records {
+				if r := &d.records[i]; x.kind == (kind{r.Definition, r.Status}) && s.isLive(r, math.MaxUint64, expired) {
+					exact = append(exact, share{first: r.LeftAt, last: r.LeftAt, number: 1, bytes: uint64(x.block.share(r))})
+				}
+			}
 		}
 	}
-	for _, t := range h.tallies {
-		q := of(t.definition, t.status)
-		if q == nil || q.Cut != 0 || expired(t.definition, t.status, t.last) {
-			continue
-		}
-		q.next.Number += t.number
-		q.next.Bytes += int64(t.bytes)
-		if expired(t.definition, t.status, t.first) || !q.has(uint64(q.next.Number), uint64(q.next.Bytes)) {
-			return false
-		}
-	}
-	for _, t := range h.tallies {
-		if q := of(t.definition, t.status); q != nil && !expired(t.definition, t.status, t.last) {
-			n := uint64(t.number)
-			live := n - min(n, died[t.definition+"\x00"+t.status.String()])
-			q.add(live, uint64(t.bytes)*live/n, t.first)
-		}
-	}
-	return true
+	q.Cut = q.overflow(exact, func(x share) types.Micros { return x.last })
+	return nil
 }
 
-func (q *Quota) has(number, bytes uint64) bool {
-	return (q.Number == 0 || q.number+number <= q.Number) && (q.Bytes == 0 || q.bytes+bytes <= q.Bytes)
-}
-
-// add takes the next older ones, of which one that has no room comes alone, with when it left.
-func (q *Quota) add(number, bytes uint64, left types.Micros) {
-	switch {
-	case q.Cut != 0 || number == 0:
-	case q.has(number, bytes):
-		q.number, q.bytes = q.number+number, q.bytes+bytes
-	default:
-		q.Cut = left
+// overflow adds shares from the newest on, and returns the time of the first that does not fit, or 0.
+func (q *Quota) overflow(all []share, time func(share) types.Micros) types.Micros {
+	slices.SortFunc(all, func(a, b share) int { return cmp.Compare(time(b), time(a)) })
+	var number, bytes uint64
+	for _, x := range all {
+		number, bytes = number+x.number, bytes+x.bytes
+		if q.Number != 0 && number > q.Number || q.Bytes != 0 && bytes > q.Bytes {
+			return time(x)
+		}
 	}
+	return 0
 }

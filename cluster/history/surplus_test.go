@@ -22,6 +22,10 @@ func TestQuotasKeepTheNewest(t *testing.T) {
 			made++
 			k := kept(made, index)
 			k.Left, k.LeftAt = index, types.Micros(made)
+			if r.IntN(3) == 0 { // executions are not archived in the order of their age
+				other := r.IntN(made)
+				k.LeftAt = types.Micros(max(1, made-other%40))
+			}
 			all, e.left = append(all, k), append(e.left, k)
 		}
 		if len(all) > 100 && r.IntN(5) == 0 {
@@ -31,6 +35,7 @@ func TestQuotasKeepTheNewest(t *testing.T) {
 		}
 		e.add(t, s, index)
 	}
+	slices.SortFunc(all, func(a, b *types.Kept) int { return int(a.LeftAt - b.LeftAt) })
 	for range 200 {
 		number, before := 1+r.IntN(len(all)), types.Micros(r.IntN(300))
 		expired := func(definition string, _ types.Status, left types.Micros) bool {

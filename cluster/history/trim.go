@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -33,25 +34,49 @@ type Expired func(definition string, status types.Status, left types.Micros) boo
 // Never has expired.
 func Never(string, types.Status, types.Micros) bool { return false }
 
-// cull is what a call of Trim goes by.
+// Retention says which executions and tombstones a store may erase.
+type Retention struct {
+	Expired Expired
+	// At is an index before which nobody reads any more. Only copies with a tombstone up to it are erased.
+	At uint64
+	// Manifest, unless nil, is the one as of At. A tombstone outside its segments is erased too.
+	Manifest *types.Manifest
+}
+
+func (k Retention) needs(b back) bool {
+	if k.Manifest == nil || b.at > k.At {
+		return true
+	}
+	all := k.Manifest.Segments
+	i, _ := slices.BinarySearchFunc(all, b.at, func(x types.Segment, at uint64) int { return cmp.Compare(x.To, at) })
+	return i < len(all) && all[i].From < b.at
+}
+
+// cull is the executions that one call may erase.
 type cull struct {
-	expired Expired
-	dead    map[copyKey]dead // came back or were deleted, and are in a file
-	number  map[*block]int   // how many of these a block has that did not expire besides
+	Retention
+	dead   map[copyKey]dead // have a tombstone, and are in a file
+	number map[*block]int   // how many of these a block has that did not expire besides
 }
 
 type dead struct {
-	by   *fall
-	file *file
+	by    *fall
+	file  *file
+	block *block
+	kind  kind
 }
 
 // Trim frees the disk of what has expired, came back or was deleted, and says how many executions
 // that were. Each call drops the oldest file of which nothing is left, or writes one anew without what
 // is gone, in small steps with pauses. Call it again while it frees something.
-func (s *Store) Trim(expired Expired) (freed int, err error) {
+func (s *Store) Trim(keep Retention) (freed int, err error) {
 	s.upkeep.Lock()
 	defer s.upkeep.Unlock()
-	c := s.cullOf(expired)
+	c, _ := s.cullOf(keep) // a copy that was not found is erased by a later call
+	if err := s.pin(c); err != nil {
+		return 0, fmt.Errorf("write tombstones: %w", err)
+	}
+	s.retire(keep)
 	f, blocks, whole := s.worst(c)
 	switch {
 	case f == nil:
@@ -67,24 +92,30 @@ func (s *Store) Trim(expired Expired) (freed int, err error) {
 	return freed, nil
 }
 
-func (s *Store) cullOf(expired Expired) *cull {
-	c := &cull{expired: expired, dead: map[copyKey]dead{}, number: map[*block]int{}}
-	falls := s.falls()
+func (s *Store) cullOf(keep Retention) (c *cull, complete bool) {
+	c = &cull{Retention: keep, dead: map[copyKey]dead{}, number: map[*block]int{}}
+	falls, complete := s.falls()
 	s.mu.Lock()
 	blocks := s.blocks
 	s.mu.Unlock()
 	for _, e := range falls {
 		at, _ := place(blocks, e.what.Left)
-		if at == 0 || !blocks[at-1].span.has(e.what.Left) {
-			continue // it is still in memory
+		if e.at > keep.At || at == 0 || !blocks[at-1].span.has(e.what.Left) {
+			continue // somebody may still read it, or it is still in memory
 		}
 		b := blocks[at-1]
-		c.dead[copyKey{e.what.Exec, e.what.Left}] = dead{e.by, b.file}
-		if !expired(e.what.Definition, e.what.Status, e.what.LeftAt) {
+		c.dead[copyKey{e.what.Exec, e.what.Left}] = dead{e.by, b.file, b, kind{e.what.Definition, e.what.Status}}
+		if !c.Expired(e.what.Definition, e.what.Status, e.what.LeftAt) {
 			c.number[b]++
 		}
 	}
-	return c
+	return c, complete
+}
+
+// touches reports whether a block may hold an execution that is gone.
+func (c *cull) touches(b *block) bool {
+	_, any := c.gone(b)
+	return any
 }
 
 // gone is how many executions of a block are known to be gone, and whether any may be.
@@ -92,17 +123,17 @@ func (c *cull) gone(b *block) (n int, any bool) {
 	n = c.number[b]
 	any = n > 0
 	for _, t := range b.tallies {
-		if c.expired(t.definition, t.status, t.last) {
+		if c.Expired(t.definition, t.status, t.last) {
 			n += t.number
 		}
-		any = any || c.expired(t.definition, t.status, t.first)
+		any = any || c.Expired(t.definition, t.status, t.first)
 	}
 	return n, any
 }
 
 func (c *cull) keeps(r *record) bool {
 	_, dead := c.dead[copyKey{r.Exec, r.Left}]
-	return !dead && !c.expired(r.Definition, r.Status, r.LeftAt)
+	return !dead && !c.Expired(r.Definition, r.Status, r.LeftAt)
 }
 
 // worst finds the oldest file that is worth the work, with its blocks. The writer's are not: if
@@ -166,7 +197,7 @@ func (s *Store) drop(f *file, blocks []*block, c *cull) (freed int, err error) {
 		freed += b.number
 		left = cover(left, b.span, heir)
 	}
-	needed, useless, err := s.backsOf(f, c)
+	needed, err := s.backsOf(f, c.Retention)
 	if err != nil {
 		return 0, err
 	}
@@ -179,7 +210,7 @@ func (s *Store) drop(f *file, blocks []*block, c *cull) (freed int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	s.replace(f, nil, left, c, useless)
+	s.replace(f, nil, left, c)
 	err = f.close()
 	if s.dir != "" {
 		err = errors.Join(err, disk.DiscardAfter(f.path, func() error { return os.Remove(f.path) }), s.direct.Sync())
@@ -200,33 +231,6 @@ func putCovered(tx *bbolt.Tx, blocks []*block, backs []back) error {
 		}
 	}
 	return nil
-}
-
-// backsOf gives what a file says of executions that came back: needed while a copy is in another
-// file, or may be in a hole.
-func (s *Store) backsOf(f *file, c *cull) (needed, useless []back, err error) {
-	err = f.view(func(tx *bbolt.Tx) error {
-		return tx.Bucket(backRows).ForEach(func(k, _ []byte) error {
-			b, _ := backOf(k)
-			needed = append(needed, b)
-			return nil
-		})
-	})
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	needed = slices.DeleteFunc(needed, func(b back) bool {
-		for _, fall := range s.backs[b.exec] {
-			if fall.at != b.at || !fall.sought {
-				continue
-			}
-			if fall.what == nil || c.dead[copyKey{b.exec, fall.what.Left}].file == f {
-				useless = append(useless, b)
-				return true
-			}
-		}
-		return false
-	})
-	return needed, useless, err
 }
 
 // cover adds a range in which nothing is left, to the one before if they join.
@@ -263,21 +267,17 @@ func (s *Store) renew(f *file, blocks []*block, c *cull) (freed int, err error) 
 			}
 		}
 	}
-	needed, useless, err := s.backsOf(f, c)
+	needed, err := s.backsOf(f, c.Retention)
 	if err != nil {
 		return 0, err
 	}
 	covered := slices.DeleteFunc(slices.Clone(left), func(b *block) bool { return b.number > 0 })
-	err = next.update(func(tx *bbolt.Tx) error {
-		return errors.Join(putCovered(tx, covered, needed), f.view(func(old *bbolt.Tx) error {
-			return old.Bucket(damagedRows).ForEach(tx.Bucket(damagedRows).Put)
-		}))
-	})
+	err = next.update(func(tx *bbolt.Tx) error { return putCovered(tx, covered, needed) })
 	if err != nil {
 		return 0, err
 	}
 	succeed := func() error {
-		s.replace(f, next, left, c, useless)
+		s.replace(f, next, left, c)
 		return f.close()
 	}
 	if s.dir == "" {
@@ -351,39 +351,15 @@ func (s *Store) draft(f *file) (*file, error) {
 
 // renewed gives a block without what is gone. Its filter stays: it may have more than there is.
 func (s *Store) renewed(b *block, c *cull) (r row, kept head, err error) {
-	r.from = b.span.From
-	if _, any := c.gone(b); !any && b.number > 0 {
-		err = errors.Join(
-			s.look(b, blockRows, func(value []byte) error { r.block = slices.Clone(value); return nil }),
-			s.look(b, termRows, func(value []byte) error { r.terms = slices.Clone(value); return nil }))
-		r.head = b.encode()
-		return r, b.head, err
-	}
-	if !slices.ContainsFunc(b.tallies, func(t tally) bool { return !c.expired(t.definition, t.status, t.last) }) {
+	if !slices.ContainsFunc(b.tallies, func(t tally) bool { return !c.Expired(t.definition, t.status, t.last) }) {
 		return row{}, head{}, nil
 	}
-	d, err := s.open(b)
-	if err != nil {
-		return row{}, head{}, err
-	}
-	var records []record
-	for i := range d.records {
-		if c.keeps(&d.records[i]) {
-			records = append(records, d.records[i])
-		}
-	}
-	if len(records) > 0 {
-		err = s.look(b, termRows, func(value []byte) error { r.terms = slices.Clone(value); return nil })
-		r.block = encodeRecords(r.from, records)
-	}
-	kept = headOf(b.span, records, b.keys, len(r.block)+len(r.terms))
-	r.head = kept.encode()
-	return r, kept, err
+	return s.rowsOf(b, b.span, c.keeps)
 }
 
 // replace puts other blocks in the place of those of a file. What readers still hold of it is read
 // from the next one.
-func (s *Store) replace(f, next *file, blocks []*block, c *cull, useless []back) {
+func (s *Store) replace(f, next *file, blocks []*block, c *cull) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	all := slices.DeleteFunc(slices.Clone(s.blocks), func(b *block) bool { return b.file == f })
@@ -403,10 +379,5 @@ func (s *Store) replace(f, next *file, blocks []*block, c *cull, useless []back)
 			d.by.what = nil
 		}
 	}
-	for _, b := range useless {
-		rest := slices.DeleteFunc(s.backs[b.exec], func(fall *fall) bool { return fall.at == b.at })
-		if s.backs[b.exec] = rest; len(rest) == 0 {
-			delete(s.backs, b.exec)
-		}
-	}
+	s.generation++
 }

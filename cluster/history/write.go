@@ -41,7 +41,7 @@ func (s *Store) write() {
 		err := s.giveUp()
 		s.mu.Lock()
 		done := len(s.batches) > flushBlocks || s.waiting >= waitingMost/2 || s.unsaved >= waitingBytes/2
-		all = all || done && s.full(s.last()) || s.asked > s.synced()
+		all = all || done && s.full(s.last()) || s.asked > s.synced() || s.batches[0].span.From < s.sealing
 		waits := s.synced() < s.last().span.To
 		s.mu.Unlock()
 		if err == nil && (done || all) {

@@ -1,0 +1,144 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/types"
+)
+
+// Gap is a range of the log for which a store does not hold the history that a manifest requires.
+type Gap struct {
+	Range
+	// Differs means that the store covers the range, but with other executions than the manifest lists.
+	// Otherwise the range is missing.
+	Differs bool
+}
+
+// Check compares the store with a manifest, as of the manifest's index, and returns the gaps in log order.
+// It reads the heads in memory, and only those blocks that span several segments; Scrub reads all blocks.
+//
+// Each group of a segment must match in count and checksum. A group that has begun to expire, and an
+// unverified segment, must only be covered: nodes erase expired executions at different times.
+func (s *Store) Check(m types.Manifest) (gaps []Gap) {
+	falls, _ := s.falls() // a copy that was not found shows as a difference
+	slices.SortFunc(falls, func(a, b ended) int { return cmp.Compare(a.what.Left, b.what.Left) })
+	now := s.still()
+	missing := append(slices.Clone(now.missing), Range{now.through, m.Index})
+	for i := range m.Segments {
+		a := newAudit(&m.Segments[i])
+		if holes := clip(missing, a.span); a.Required() && len(holes) > 0 {
+			for _, hole := range holes {
+				gaps = append(gaps, Gap{Range: hole})
+			}
+			continue
+		}
+		if a.Unverified && !a.Lost {
+			continue
+		}
+		if damaged := a.count(s, now); len(damaged) > 0 {
+			gaps = append(gaps, damaged...)
+			continue
+		}
+		first, _ := slices.BinarySearchFunc(falls, a.From+1, func(e ended, left uint64) int { return cmp.Compare(e.what.Left, left) })
+		for _, e := range falls[first:] {
+			if e.what.Left > a.To {
+				break
+			}
+			if e.at <= m.Index {
+				a.add(e.what.Definition, e.what.Status, -1, -types.CopyChecksum(e.what.Exec, e.what.Left))
+			}
+		}
+		if !a.matches() {
+			gaps = append(gaps, Gap{Range: a.span, Differs: true})
+		}
+	}
+	return gaps
+}
+
+// audit is the check of one segment.
+type audit struct {
+	*types.Segment
+	span   Range
+	counts []int // by group, and last of executions that fit no group
+	sums   []uint64
+}
+
+func newAudit(x *types.Segment) *audit {
+	return &audit{Segment: x, span: Range{x.From, x.To}, counts: make([]int, len(x.Groups)+1), sums: make([]uint64, len(x.Groups)+1)}
+}
+
+func (a *audit) add(definition string, status types.Status, n int, sum uint64) {
+	i := a.GroupOf(definition, status)
+	if i < 0 {
+		i = len(a.Groups)
+	}
+	a.counts[i] += n
+	a.sums[i] += sum
+}
+
+func (a *audit) addRecord(r *record) {
+	if a.span.has(r.Left) {
+		a.add(r.Definition, r.Status, 1, types.CopyChecksum(r.Exec, r.Left))
+	}
+}
+
+// count adds all copies in the segment, and returns the ranges of blocks that cannot be read.
+func (a *audit) count(s *Store, now still) (damaged []Gap) {
+	for _, items := range now.fresh {
+		for _, i := range items {
+			if a.span.has(i.left) {
+				a.addRecord(i.get())
+			}
+		}
+	}
+	first, _ := place(now.blocks, a.From)
+	for _, b := range now.blocks[max(first-1, 0):] {
+		switch {
+		case b.span.From >= a.To:
+			return damaged
+		case b.number == 0 || b.span.To <= a.From:
+		case b.archived.and(a.span) == b.archived && !b.archived.Empty():
+			for _, t := range b.tallies {
+				a.add(t.definition, t.status, t.number, t.checksum)
+			}
+		case b.archived.Empty() || !b.archived.and(a.span).Empty():
+			d, err := s.open(b)
+			if err != nil {
+				damaged = append(damaged, Gap{Range: b.span.and(a.span)})
+				continue
+			}
+			for i := range d.records {
+				a.addRecord(&d.records[i])
+			}
+		}
+	}
+	return damaged
+}
+
+func (a *audit) matches() bool {
+	for i, g := range a.Groups {
+		switch {
+		case g.Expired:
+		case a.Lost:
+			if a.counts[i] != 0 {
+				return false
+			}
+		case g.Expiring:
+			if a.counts[i] > int(g.Live) {
+				return false
+			}
+		case a.counts[i] != int(g.Live) || a.sums[i] != g.Checksum:
+			return false
+		}
+	}
+	return a.counts[len(a.Groups)] == 0
+}
+
+// Generation changes whenever the store gains or loses a range other than by Add, so that an earlier
+// result of Check may no longer hold.
+func (s *Store) Generation() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.generation
+}
