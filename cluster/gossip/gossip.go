@@ -7,6 +7,7 @@ import (
 	"log"
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,9 +41,9 @@ type Config struct {
 	// peer listener, as UDP. Port 0 takes a free one.
 	Bind string
 	Port int
-	// Advertise is the IP address others send packets to; empty takes Bind, or
-	// an address of an interface when that names none.
-	Advertise string
+	// Advertise is the IP address and port that others send packets to. The zero
+	// value takes Bind, or an address of an interface when that names none.
+	Advertise netip.AddrPort
 	// Label is the cluster id. Packets of others are dropped. It is empty for a
 	// node in no cluster yet.
 	Label string
@@ -101,7 +102,9 @@ func Start(c Config) (*Gossip, error) {
 	mc.Label = c.Label
 	mc.Transport = t
 	mc.BindAddr, mc.BindPort = c.Bind, g.port
-	mc.AdvertiseAddr, mc.AdvertisePort = c.Advertise, g.port
+	if c.Advertise.IsValid() {
+		mc.AdvertiseAddr, mc.AdvertisePort = c.Advertise.Addr().WithZone("").String(), int(c.Advertise.Port())
+	}
 	mc.Delegate, mc.Events = delegate{g}, delegate{g}
 	mc.Logger = log.New(logWriter{c.Log}, "", 0)
 	mc.MsgpackUseNewTimeFormat = true
@@ -219,7 +222,7 @@ func (d delegate) heard(n *memberlist.Node) {
 	case err != nil:
 		d.g.cfg.Log.Debug("gossip not understood", "err", err)
 	case m.Node != d.g.cfg.Meta.Node && m.Node != types.NodeID{}:
-		d.g.cfg.OnPeer(m)
+		d.g.cfg.OnPeer(m.withHost(n.Addr))
 	}
 }
 

@@ -249,3 +249,12 @@ func TestLogLines(t *testing.T) {
 		t.Errorf("got %q, want the warning alone", got)
 	}
 }
+
+func TestWildcardPeerAddressIsReplacedByTheSendersAddress(t *testing.T) {
+	a, heard := begin(t, Config{Meta: metaOf(1)})
+	m := metaOf(2)
+	m.Peer = "[::]:7401"
+	begin(t, Config{Meta: m, Seeds: []string{hostPort("127.0.0.1", a.Port())}})
+	m.Peer = "127.0.0.1:7401"
+	heard.wait(t, m)
+}

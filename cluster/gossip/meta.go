@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"fmt"
+	"net"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/memberlist"
@@ -16,6 +17,15 @@ type Meta struct {
 	Peer        string       `codec:"p"` // host:port for other nodes
 	Client      string       `codec:"c"` // host:port for clients
 	Version     string       `codec:"v"` // of the binary
+}
+
+// withHost replaces a wildcard host in Peer, at which each node would reach itself, by the address
+// that the sender takes packets at.
+func (m Meta) withHost(ip net.IP) Meta {
+	if host, port, err := net.SplitHostPort(m.Peer); err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {
+		m.Peer = net.JoinHostPort(ip.String(), port)
+	}
+	return m
 }
 
 // encode gives the msgpack form, which must fit what memberlist carries.

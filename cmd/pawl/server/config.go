@@ -280,6 +280,9 @@ func (c *Config) Check() error {
 			return bad(a.name, fmt.Sprintf("%q is not a loopback address, and nothing is encrypted yet: set listen_without_tls to accept that", a.addr))
 		}
 	}
+	if _, _, err := net.SplitHostPort(c.PeerAdvertise); c.PeerAdvertise != "" && err != nil {
+		return bad("peer_advertise", fmt.Sprintf("%q is not HOST:PORT", c.PeerAdvertise))
+	}
 	if c.SecretKey != "" && c.SecretKeyFile != "" {
 		return bad("secret_key", "and secret_key_file cannot both be given")
 	}

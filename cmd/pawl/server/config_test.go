@@ -60,6 +60,7 @@ func TestBadSettingsAreNamedWithTheirOrigin(t *testing.T) {
 		{"profile", "expect: 1\nprofile: moon", nil, []string{"profile", "node.yaml", "lan, fast or wan"}},
 		{"open to the world", "expect: 1\nlisten: 0.0.0.0:80", nil, []string{"listen", "node.yaml", "listen_without_tls"}},
 		{"peers open to the world", "expect: 1\npeer_listen: ':80'", nil, []string{"peer_listen", "listen_without_tls"}},
+		{"advertised without a port", "expect: 1\npeer_advertise: pawl-0", nil, []string{"peer_advertise", "node.yaml", "HOST:PORT"}},
 		{"no port", "expect: 1\nlisten: localhost", nil, []string{"listen", "HOST:PORT"}},
 		{"range", "expect: 1\nallow_addresses: 127.0.0.1,home", nil, []string{"allow_addresses", "node.yaml", `"home"`, "10.0.0.0/8"}},
 		{"place for backups", "expect: 1\nbackup: gs://a", nil, []string{"backup", "node.yaml", "s3://BUCKET/PREFIX"}},

@@ -3,6 +3,7 @@ package server
 import (
 	"log/slog"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"sync"
@@ -36,9 +37,11 @@ func (f *finder) connected(n *peer.Net, self peer.Identity) {
 		f.log.Warn("gossip is off: the peer address has no port", "addr", n.Addr())
 		return
 	}
+	// Packets need an IP address. If peer_advertise is a host name, they go to the listener's address.
+	packets, _ := netip.ParseAddrPort(f.cfg.PeerAdvertise)
 	g, err := gossip.Start(gossip.Config{
-		Bind: host, Port: number, Label: self.ClusterID, Seeds: f.cfg.Seeds(), Log: f.log,
-		Meta:    gossip.Meta{Node: self.Node, Incarnation: self.Incarnation, Peer: n.Addr().String()},
+		Bind: host, Port: number, Advertise: packets, Label: self.ClusterID, Seeds: f.cfg.Seeds(), Log: f.log,
+		Meta:    gossip.Meta{Node: self.Node, Incarnation: self.Incarnation, Peer: advertised(f.cfg.PeerAdvertise, n.Addr().String())},
 		Streams: n.Stream(peer.ClassGossip),
 		OnPeer: func(m gossip.Meta) {
 			n.Book().Suggest(m.Node, m.Peer)
