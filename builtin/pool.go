@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"runtime"
 	"sync"
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/platform"
 )
 
 const (
@@ -38,6 +38,9 @@ type PoolConfig struct {
 	// Children bounds the sources evaluated at once, each in a child: the number of
 	// processors when 0, and never more than that. Checks have one more.
 	Children int
+	// Memory is how many bytes all children may take together, or 0 for no bound. It lowers their
+	// number, down to one for sources and one for checks.
+	Memory int64
 	// Limit is how long a source may take; the constant Limit when 0.
 	Limit time.Duration
 	// Log may be nil.
@@ -71,7 +74,7 @@ func NewPool(c PoolConfig) (*Pool, error) {
 		if IsChild() {
 			return nil, errors.New("this program was started as a child and does not call ServeChild")
 		}
-		self, err := os.Executable()
+		self, err := platform.Executable()
 		if err != nil {
 			return nil, fmt.Errorf("find this program: %w", err)
 		}
@@ -86,6 +89,9 @@ func NewPool(c PoolConfig) (*Pool, error) {
 	n := min(runtime.GOMAXPROCS(0), maxChildren)
 	if c.Children > 0 {
 		n = min(n, c.Children)
+	}
+	if c.Memory > 0 {
+		n = int(max(1, min(int64(n), c.Memory/maxMemory-1))) // one share is for the child that checks
 	}
 	p.room, p.prompt = make(chan struct{}, n), make(chan struct{}, 1)
 	p.closing, p.all = make(chan struct{}), map[*process]struct{}{}

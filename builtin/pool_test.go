@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -200,5 +201,19 @@ func TestWantOfMemoryIsTold(t *testing.T) {
 		if got := ranOut(words); got != want {
 			t.Errorf("%q: got %v, want %v", words, got, want)
 		}
+	}
+}
+
+func TestMemoryBoundsTheNumberOfChildren(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(maxChildren))
+	for memory, want := range map[int64]int{0: maxChildren, 1: 1, 2 * maxMemory: 1, 4 * maxMemory: 3, 1 << 40: maxChildren} {
+		p, err := NewPool(PoolConfig{Memory: memory})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := p.Children(); got != want {
+			t.Errorf("%d MiB: got %d children, want %d", memory>>20, got, want)
+		}
+		p.Close()
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/pawlhq/pawl/builtin/zone"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/platform"
 )
 
 const (
@@ -38,6 +39,9 @@ type process struct {
 // start makes a child and waits for its first word.
 func start(command []string) (*process, error) {
 	p := &process{cmd: exec.Command(command[0], command[1:]...), last: &lastWords{}, dead: make(chan struct{})}
+	if command[0] == platform.SelfLink {
+		p.cmd.Args[0] = os.Args[0] // the name that ps shows
+	}
 	childIn, in, err := os.Pipe()
 	if err != nil {
 		return nil, fmt.Errorf("start a child: %w", err)

@@ -5,6 +5,9 @@ package platform
 
 import "errors"
 
+// SelfLink is the path that Executable returns on Linux.
+const SelfLink = "/proc/self/exe"
+
 // ErrLocked says that somebody else has the lock of a file.
 var ErrLocked = errors.New("already locked")
 

@@ -61,7 +61,7 @@ func SpaceOf(path string) (Space, error) {
 	if err := syscall.Statfs(path, &st); err != nil {
 		return Space{}, err
 	}
-	block := uint64(st.Bsize)
+	block := blockSize(&st)
 	return Space{Free: st.Bavail * block, Total: st.Blocks * block, FreeInodes: st.Ffree}, nil
 }
 
