@@ -112,7 +112,10 @@ func New(o Options) *Guard {
 		o.Exit = func(code int, _ string) { os.Exit(code) }
 	}
 	if o.Kill == nil {
-		o.Kill = func() { _ = platform.Kill(os.Getpid()) }
+		o.Kill = func() {
+			_ = platform.Kill(os.Getpid())
+			os.Exit(ExitWatchdog) // Linux drops the signal if this is process 1, as in a container without an init
+		}
 	}
 	if o.Now == nil {
 		o.Now = time.Now
