@@ -27,6 +27,7 @@ func (p *Parts) raftFigures() []meter.Sample {
 		meter.AppliedIndex.Is(float64(st.Applied)),
 		meter.Lag.Is(float64(st.Committed - min(st.Committed, st.Applied))),
 		meter.Apply.Took(&p.Replica.took),
+		meter.StateVersion.Is(float64(p.Replica.version.Load())),
 		meter.ClockOffset.Is(p.Clock.offset().Seconds()),
 	}
 	for _, r := range []raft.RaftState{raft.Leader, raft.Follower, raft.Candidate} {
@@ -34,7 +35,8 @@ func (p *Parts) raftFigures() []meter.Sample {
 	}
 	connected := 0
 	for _, m := range st.Members {
-		all = append(all, meter.MemberAlive.Holds(m.Alive, m.ID.String()), meter.MemberLag.Is(float64(m.Lag), m.ID.String()))
+		all = append(all, meter.MemberAlive.Holds(m.Alive, m.ID.String()), meter.MemberLag.Is(float64(m.Lag), m.ID.String()),
+			meter.MemberVersion.Is(float64(m.NewestVersion), m.ID.String()))
 		if !m.Self && p.Net.Connected(m.ID) {
 			connected++
 		}

@@ -70,6 +70,8 @@ var (
 	Lag           = figure(Gauge, "pawl_raft_lag_entries", "Committed entries that are not applied here.")
 	MemberAlive   = figure(Gauge, "pawl_member_alive", "1 for a member that was heard of lately.", "node")
 	MemberLag     = figure(Gauge, "pawl_member_lag_entries", "Committed entries that a member has not applied, as this node knows it.", "node")
+	StateVersion  = figure(Gauge, "pawl_state_version", "The version of the replicated state.")
+	MemberVersion = figure(Gauge, "pawl_member_supported_state_version", "The highest state version that a member's binary supports; 0 while it is not connected to this node.", "node")
 	ClockOffset   = figure(Gauge, "pawl_clock_offset_seconds", "How far this node's clock is ahead of what the nodes agree on.")
 	Queued        = figure(Gauge, "pawl_commands_waiting", "Commands that wait to be written to the log by this node.", "queue")
 	Commit        = figure(Durations, "pawl_commit_seconds", "Entries of the node that leads, from when they were handed to the log until they were applied.")

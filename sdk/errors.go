@@ -183,9 +183,14 @@ func fault(err error) *Error {
 	if strings.HasPrefix(ce.Message(), "marshal message") {
 		return &Error{Code: codeMalformed, Message: ce.Message(), Definite: true, cause: err}
 	}
+	if ce.Code() == connect.CodeUnimplemented { // HTTP 404: nothing was done, and another node may have the call
+		return &Error{Code: codeUnreachable, Message: ce.Message() + notImplemented, Definite: true, cause: err}
+	}
 	var dial *dialError
 	return &Error{Code: codeUnreachable, Message: ce.Message(), Definite: errors.As(err, &dial), cause: err}
 }
+
+const notImplemented = ": the server does not have this call. It runs an older version and has to be upgraded, or it is not a Pawl node"
 
 func surelyRefused(c connect.Code) bool {
 	switch c {

@@ -58,6 +58,7 @@ func (c *cluster) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv1.C
 			Waits:         m.Waits,
 			SnapshotIndex: m.SnapshotIndex,
 			SnapshotTime:  instant(m.SnapshotTime),
+			NewestVersion: uint32(m.NewestVersion),
 		})
 	}
 	return resp, nil

@@ -105,6 +105,8 @@ type Member struct {
 	// SnapshotIndex and SnapshotTime are of its newest snapshot, 0 when unknown.
 	SnapshotIndex uint64
 	SnapshotTime  fsm.Millis
+	// NewestVersion is the highest State version that it supports, 0 while it is not connected.
+	NewestVersion fsm.Version
 }
 
 // Overview knows what goes on at all nodes and is no part of State. It is called by many goroutines

@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/cmd/pawl/doctor"
+	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -24,6 +27,9 @@ func newClusterStatus(g *globals) *cobra.Command {
 				res, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
 				if err != nil {
 					return err
+				}
+				if res.NewestVersion < uint32(fsm.Newest) { // the client follows the leader, which is upgraded last
+					res = doctor.NewestStatus(ctx, strings.Split(g.address, ","), res)
 				}
 				if g.json() {
 					return printJSON(cmd, res)
@@ -48,6 +54,9 @@ func newClusterStatus(g *globals) *cobra.Command {
 				}
 				if res.StateVersion < res.NewestVersion {
 					fmt.Fprintf(cmd.OutOrStdout(), "\nwhat is new waits until all nodes are upgraded: the state has version %d, of %d\n", res.StateVersion, res.NewestVersion)
+					for _, blocker := range doctor.UpgradeBlockers(res) {
+						fmt.Fprintln(cmd.OutOrStdout(), "  "+inLine(blocker))
+					}
 				}
 				for _, m := range res.Members {
 					for _, w := range m.Warnings {

@@ -3,7 +3,9 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"io/fs"
+	"log/slog"
 	"math"
 	"os"
 	"path"
@@ -71,31 +73,99 @@ func tuneHeap() {
 }
 
 // tuneMemory sets both, unless GOGC and GOMEMLIMIT do. The heap is held to what is live once
-// loaded is called: reading a snapshot leaves hardly any garbage to look for.
-func tuneMemory() (loaded func()) {
+// loaded is called: reading a snapshot leaves hardly any garbage to look for. The memory limit is
+// kept current until ctx ends.
+func tuneMemory(ctx context.Context, log *slog.Logger) (loaded func()) {
 	loaded = func() {}
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 		loaded = func() { go tuneHeap() }
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		if n := min(memory(os.DirFS("/")), platform.AddressSpace()); n < math.MaxInt64 {
-			debug.SetMemoryLimit(int64(float64(n) * memoryShare))
+		current := func() int64 { return heapLimit(os.DirFS("/"), platform.AddressSpace(), runtimeBytes()) }
+		limit := current()
+		debug.SetMemoryLimit(limit)
+		if limit < smallHeap {
+			log.Warn("the memory limit leaves little for the heap; `ulimit -v` also counts up to 2 GiB of reserved addresses", "heap_mib", limit>>20)
 		}
+		go followLimit(ctx, current, debug.SetMemoryLimit)
 	}
 	return loaded
+}
+
+const (
+	// limitEvery is how often the limits are read again: a container can be resized while it runs, and
+	// threads and mapped files take addresses.
+	limitEvery = 2 * time.Second
+	// leastHeap is the lowest heap limit. Below it the garbage collector would run all the time.
+	leastHeap = 32 << 20
+	// smallHeap is a limit that deserves a warning: a few large payloads fill it.
+	smallHeap = 128 << 20
+)
+
+// followLimit sets the heap limit to its current value until ctx ends.
+func followLimit(ctx context.Context, current func() int64, set func(int64) int64) {
+	for tick := time.Tick(limitEvery); ; {
+		select {
+		case <-tick:
+			set(current())
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// heapLimit is the limit for the Go runtime, or math.MaxInt64 if the system tells none. addresses is the
+// value of `ulimit -v`. That also counts reservations, thread stacks and mapped files, so all mappings
+// other than the runtime's own runtimeBytes are deducted.
+func heapLimit(root fs.FS, addresses, runtimeBytes int64) int64 {
+	if addresses < math.MaxInt64 {
+		addresses -= max(0, kilobytes(root, "proc/self/status", "VmSize:")<<10-runtimeBytes)
+	}
+	available := min(memory(root), addresses)
+	if available == math.MaxInt64 {
+		return available
+	}
+	return max(leastHeap, int64(float64(available)*memoryShare))
+}
+
+// runtimeBytes is the memory that the Go runtime has mapped for its use.
+func runtimeBytes() int64 {
+	sample := []metrics.Sample{{Name: "/memory/classes/total:bytes"}}
+	metrics.Read(sample)
+	return int64(sample[0].Value.Uint64()) //nolint:gosec // far below 2^63
+}
+
+// childMemory is what the heap limit leaves for the child processes that evaluate scripts, or 0 if that
+// is unknown. `ulimit -v` does not count here, because it applies to each process separately.
+func childMemory(root fs.FS, heapLimit int64) int64 {
+	total := memory(root)
+	if total == math.MaxInt64 {
+		return 0
+	}
+	if heapLimit >= total { // GOMEMLIMIT does not fit the machine
+		heapLimit = int64(float64(total) * memoryShare)
+	}
+	return total - heapLimit
+}
+
+// kilobytes reads a line such as "MemTotal: 16 kB". It returns 0 if the file has no such line.
+func kilobytes(root fs.FS, file, label string) int64 {
+	for fields := range linesOf(root, file) {
+		if len(fields) >= 2 && fields[0] == label {
+			kb, _ := strconv.ParseInt(fields[1], 10, 64)
+			return kb
+		}
+	}
+	return 0
 }
 
 // memory is what the machine, or the control group of the process, has; math.MaxInt64 if
 // the system does not tell. root is the machine's file system.
 func memory(root fs.FS) int64 {
 	least := groupMemory(root)
-	for fields := range linesOf(root, "proc/meminfo") {
-		if len(fields) >= 2 && fields[0] == "MemTotal:" {
-			if kb, err := strconv.ParseInt(fields[1], 10, 64); err == nil {
-				least = min(least, kb<<10)
-			}
-		}
+	if kb := kilobytes(root, "proc/meminfo", "MemTotal:"); kb > 0 {
+		least = min(least, kb<<10)
 	}
 	return least
 }

@@ -5,6 +5,8 @@ import (
 	"math"
 	"testing"
 	"testing/fstest"
+	"testing/synctest"
+	"time"
 )
 
 const (
@@ -104,5 +106,49 @@ func TestHeapOfALargeStateGrowsByLittle(t *testing.T) {
 		if got := heapPercent(live); got != want {
 			t.Errorf("%d MiB live: got %d %%, want %d", live>>20, got, want)
 		}
+	}
+}
+
+func TestHeapLimitDeductsReservedAddressesFromUlimit(t *testing.T) {
+	const mib, runtime = 1 << 20, 20 << 20
+	root := machineOf(map[string]string{"proc/self/status": fmt.Sprintf("Name:\tpawl\nVmSize:\t %d kB\n", 1920<<10)})
+	for addresses, want := range map[int64]int64{math.MaxInt64: 12 << 30, 3100 * mib: 900 * mib, 2048 * mib: 111 * mib, 1024 * mib: leastHeap} {
+		if got := heapLimit(root, addresses, runtime); got != want {
+			t.Errorf("ulimit -v of %d MiB: got %d MiB, want %d", addresses/mib, got/mib, want/mib)
+		}
+	}
+	if got := heapLimit(fstest.MapFS{}, math.MaxInt64, runtime); got != math.MaxInt64 {
+		t.Errorf("a system that tells nothing: got %d", got)
+	}
+}
+
+func TestHeapLimitFollowsAResizedContainer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sizes := []int64{1 << 30, 4 << 30, 2 << 30}
+		container := make(chan int64, len(sizes))
+		for _, size := range sizes {
+			container <- size
+		}
+		limits := make(chan int64, len(sizes))
+		go followLimit(t.Context(), func() int64 {
+			return heapLimit(machineOf(map[string]string{"sys/fs/cgroup/memory.max": fmt.Sprintln(<-container)}), math.MaxInt64, 0)
+		}, func(n int64) int64 { limits <- n; return 0 })
+		for _, size := range sizes {
+			began := time.Now()
+			if got, want := <-limits, size/4*3; got != want || time.Since(began) > limitEvery {
+				t.Errorf("got %d MiB after %s, want %d", got>>20, time.Since(began), want>>20)
+			}
+		}
+	})
+}
+
+func TestChildrenGetTheMemoryThatTheHeapLeaves(t *testing.T) {
+	for heap, want := range map[int64]int64{12 << 30: 4 << 30, 1 << 30: 15 << 30, math.MaxInt64: 4 << 30} {
+		if got := childMemory(machineOf(nil), heap); got != want {
+			t.Errorf("heap limit of %d MiB: got %d MiB, want %d", heap>>20, got>>20, want>>20)
+		}
+	}
+	if got := childMemory(fstest.MapFS{}, math.MaxInt64); got != 0 {
+		t.Errorf("a system that tells nothing: got %d, want 0", got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"runtime/debug"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,8 +26,9 @@ While a node waits for the others, /livez and /readyz answer, and say for what i
 
 Exit codes: 0 asked to, 64 bad configuration, 65 damaged data, 66 wrong cluster or
 identity, 70 broken invariant, 71 an error of the storage or the system, such as a port
-in use, 72 a write that hung, 73 no space, 74 data of a newer version. A supervisor may
-restart a node on 70 to 73.`,
+in use, 72 a write that hung, 73 no space, 74 data of a newer version. After a write
+that hung, the node usually kills itself, which shows as 137. A supervisor may restart
+a node on 70 to 73 and on 137.`,
 		Example: `  pawl server --data /var/lib/pawl --expect 1
   pawl server --config node1.yaml --expect 3 --join 10.0.0.2:7401,10.0.0.3:7401`,
 		Args: noArgs,
@@ -107,8 +109,8 @@ func serve(ctx context.Context, cmd *cobra.Command, cfg server.Config) error {
 	if cfg.Data == "" {
 		log.Warn("no --data: this node keeps all work in memory and forgets it when its process ends; give it a folder to keep it")
 	}
-	loaded := tuneMemory()
-	opts := server.Options{Log: log, Version: version, Site: mountSite}
+	loaded := tuneMemory(ctx, log)
+	opts := server.Options{Log: log, Version: version, Site: mountSite, ChildMemory: childMemory(os.DirFS("/"), debug.SetMemoryLimit(-1))}
 	if err := breakable(cfg, &opts); err != nil {
 		return err
 	}

@@ -45,6 +45,7 @@ func Cluster(ctx context.Context, addrs []string, discovery bool) *Report {
 		r.Of = "a cluster of " + count(len(best.status.Members), "node")
 		r.members(best, nodes, discovery)
 		r.versions(best)
+		r.upgrade(best, nodes)
 		r.waiting(ctx, best)
 	}
 	for _, n := range nodes {
@@ -148,6 +149,10 @@ func (r *Report) members(best *node, nodes []*node, discovery bool) {
 				r.add(Warning, name, w, "docs/operations.md#room")
 			}
 		}
+	}
+	if voters > 0 && voters%2 == 0 {
+		r.add(Warning, "", fmt.Sprintf("the cluster has %d voters, which tolerate no more failures than %d and need a larger quorum", voters, voters-1),
+			"add a node, or take one vote away with `pawl cluster demote`; during a replacement this is temporary: docs/members.md")
 	}
 	if best.status.LeaderId == "" {
 		r.add(Broken, "", fmt.Sprintf("nobody leads, so nothing is taken: %d of %d nodes are there, and %d are needed", voters-gone, voters, voters/2+1),

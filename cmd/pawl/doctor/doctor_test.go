@@ -96,3 +96,38 @@ func TestNodeThatIsUpForLongMaySeeLeadersChange(t *testing.T) {
 		expect(t, r, want...)
 	}
 }
+
+func TestEvenNumberOfVotersIsAWarning(t *testing.T) {
+	st := &apiv1.ClusterStatusResponse{LeaderId: "a"}
+	var nodes []*node
+	for _, id := range []string{"a", "b", "c", "d"} {
+		st.Members = append(st.Members, &apiv1.Member{NodeId: id, ClientAddress: id, Voter: true, Alive: true})
+		nodes = append(nodes, &node{addr: id, status: st})
+	}
+	r := &Report{}
+	r.members(nodes[0], nodes)
+	expect(t, r, "warning : the cluster has 4 voters, which tolerate no more failures than 3")
+	st.Members[3].Voter = false
+	r = &Report{}
+	r.members(nodes[0], nodes)
+	expect(t, r)
+}
+
+func TestUnfinishedUpgradeIsFoundWhileAnOldBinaryLeads(t *testing.T) {
+	// The first release reports no versions at all.
+	for state, old := range map[uint32]*apiv1.ClusterStatusResponse{1: {ClusterId: "x"}, 7: {ClusterId: "x", StateVersion: 7, NewestVersion: 7}} {
+		upgraded := &apiv1.ClusterStatusResponse{ClusterId: "x", StateVersion: state, NewestVersion: 8, Members: []*apiv1.Member{
+			{NodeId: "a", PeerAddress: "a:1", Voter: true, NewestVersion: state}, {NodeId: "b", Voter: true, NewestVersion: 8}, {NodeId: "s", PeerAddress: "s:1"},
+		}}
+		nodes := []*node{{status: old}, {silent: errors.New("refused")}, {status: upgraded}, {status: &apiv1.ClusterStatusResponse{ClusterId: "other", NewestVersion: 9}}}
+		r := &Report{}
+		r.upgrade(nodes[0], nodes)
+		v := strconv.Itoa(int(state))
+		expect(t, r, "warning : the upgrade is not finished: the state has version "+v+", of 8; node a (a:1) supports state versions up to "+v+
+			"; non-voting node s (s:1) is not connected")
+		upgraded.StateVersion = 8
+		r = &Report{}
+		r.upgrade(nodes[2], nodes)
+		expect(t, r)
+	}
+}

@@ -51,6 +51,8 @@ type Options struct {
 	// builtin.ServeChild, and its arguments. This program with builtin.ChildArgument
 	// when empty.
 	Evaluator []string
+	// ChildMemory is how many bytes those children may take together, or 0 for no bound.
+	ChildMemory int64
 	// Site mounts what browsers get. The program brings it, so that a change to a page compiles
 	// neither this package again nor the tests that run nodes.
 	Site func(handle func(pattern string, h http.Handler))
@@ -197,7 +199,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 		n.finder.stop()
 		return nil, errors.Join(err, cluster.Close(ctx, n.parts))
 	}
-	if n.pool, err = builtin.NewPool(builtin.PoolConfig{Command: opts.Evaluator, Log: opts.Log}); err != nil {
+	if n.pool, err = builtin.NewPool(builtin.PoolConfig{Command: opts.Evaluator, Memory: opts.ChildMemory, Log: opts.Log}); err != nil {
 		n.finder.stop()
 		return nil, errors.Join(err, cluster.Close(ctx, n.parts))
 	}
@@ -485,7 +487,7 @@ func (m *members) Status() transport.ClusterStatus {
 			ID: x.ID, ClientAddr: x.ClientAddr, PeerAddr: x.PeerAddr, Version: x.Version, Voter: x.Voter,
 			Leader: x.Leader, Self: x.Self, Alive: x.Alive, Applied: x.Applied,
 			DiskFree: x.Room.Free, DiskTotal: x.Room.Total, Warnings: x.Room.Warnings(), Role: x.Role, Waits: x.Waits,
-			Name: nameOf(x.ID), SnapshotIndex: x.Snapshot.Index, SnapshotTime: x.Snapshot.Written,
+			Name: nameOf(x.ID), SnapshotIndex: x.Snapshot.Index, SnapshotTime: x.Snapshot.Written, NewestVersion: x.NewestVersion,
 		})
 	}
 	return out

@@ -112,6 +112,9 @@ type Member struct {
 	// not known.
 	SnapshotIndex uint64                 `protobuf:"varint,16,opt,name=snapshot_index,json=snapshotIndex,proto3" json:"snapshot_index,omitempty"`
 	SnapshotTime  *timestamppb.Timestamp `protobuf:"bytes,17,opt,name=snapshot_time,json=snapshotTime,proto3" json:"snapshot_time,omitempty"`
+	// The highest state version that its binary supports; 0 while it is not connected to the node that
+	// answered, or if that node runs a version without this field.
+	NewestVersion uint32 `protobuf:"varint,30,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -263,6 +266,13 @@ func (x *Member) GetSnapshotTime() *timestamppb.Timestamp {
 		return x.SnapshotTime
 	}
 	return nil
+}
+
+func (x *Member) GetNewestVersion() uint32 {
+	if x != nil {
+		return x.NewestVersion
+	}
+	return 0
 }
 
 type ClusterStatusRequest struct {
@@ -1203,7 +1213,7 @@ var File_pawl_api_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x19pawl/api/v1/cluster.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\x8e\x04\n" +
+	"\x19pawl/api/v1/cluster.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xb5\x04\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1223,7 +1233,8 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\x04role\x18\x0e \x01(\x0e2\x17.pawl.api.v1.MemberRoleR\x04role\x12\x14\n" +
 	"\x05waits\x18\x0f \x01(\tR\x05waits\x12%\n" +
 	"\x0esnapshot_index\x18\x10 \x01(\x04R\rsnapshotIndex\x12?\n" +
-	"\rsnapshot_time\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\fsnapshotTime\"\x16\n" +
+	"\rsnapshot_time\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\fsnapshotTime\x12%\n" +
+	"\x0enewest_version\x18\x1e \x01(\rR\rnewestVersion\"\x16\n" +
 	"\x14ClusterStatusRequest\"\xfe\x02\n" +
 	"\x15ClusterStatusResponse\x12\x1d\n" +
 	"\n" +
