@@ -65,13 +65,13 @@ func TestMembersTellWhatIsWrongWithTheOthers(t *testing.T) {
 		t.Errorf("%+v knows most", got)
 	}
 	r := &Report{}
-	r.members(a, []*node{a, b, c})
+	r.members(a, []*node{a, b, c}, true)
 	r.versions(a)
 	expect(t, r, "broken c: the other nodes do not hear of it; the cluster cannot do without one more", "warning b: it is 49900 entries behind")
 
 	a.status.LeaderId, a.status.Members[1].Alive, a.status.Members[1].Version = "", false, "0.9"
 	r = &Report{}
-	r.members(a, []*node{a, {addr: "b", silent: errors.New("refused")}, c})
+	r.members(a, []*node{a, {addr: "b", silent: errors.New("refused")}, c}, true)
 	r.versions(a)
 	expect(t, r, "broken b: the other nodes do not hear of it", "broken c: the other nodes do not hear of it",
 		"broken : nobody leads, so nothing is taken: 1 of 3 nodes are there, and 2 are needed", "warning : nodes run different versions: 0.9 at b; 1.0 at a")
@@ -79,7 +79,7 @@ func TestMembersTellWhatIsWrongWithTheOthers(t *testing.T) {
 	b.checks = []string{"[-] cluster: nobody leads"}
 	a.status.LeaderId, a.status.Members[2] = "a", &apiv1.Member{NodeId: "c", ClientAddress: "c", Voter: true, Alive: true, Applied: 50_000, Warnings: []string{"its disk is full"}}
 	r = &Report{}
-	r.members(a, []*node{a, b, c})
+	r.members(a, []*node{a, b, c}, true)
 	expect(t, r, "broken b: it answers, but the other nodes do not hear of it", "warning c: it runs, but cannot be reached from here", "warning c: its disk is full")
 }
 
@@ -105,11 +105,11 @@ func TestEvenNumberOfVotersIsAWarning(t *testing.T) {
 		nodes = append(nodes, &node{addr: id, status: st})
 	}
 	r := &Report{}
-	r.members(nodes[0], nodes)
+	r.members(nodes[0], nodes, true)
 	expect(t, r, "warning : the cluster has 4 voters, which tolerate no more failures than 3")
 	st.Members[3].Voter = false
 	r = &Report{}
-	r.members(nodes[0], nodes)
+	r.members(nodes[0], nodes, true)
 	expect(t, r)
 }
 
