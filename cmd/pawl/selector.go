@@ -19,7 +19,7 @@ var selectorFlags = []string{
 var valueFlags = map[string][]string{
 	"execution start": {"correlation", "key"},
 	"execution rerun": {"correlation"},
-	"handler publish":   {"id"},
+	"handler publish": {"id"},
 	"task update":     {"status"},
 	"worker run":      {"name"},
 }
