@@ -40,7 +40,7 @@ func (c *ExtendLeases) do(s *State) (Result, *Rejection) {
 	for _, x := range c.Items {
 		t, ok := s.findTask(x.Task)
 		if !ok {
-			refused = notFound("No such task found by id: ", x.Task.String())
+			refused = noTask(x.Task)
 			continue
 		}
 		if e := s.execOf(t); t.lease != x.Lease || e.over(t) {

@@ -38,6 +38,8 @@ type machine struct {
 	readFail error
 	// lapped counts how often all cursors were overtaken.
 	lapped int
+	// archive has the executions that have left State; nil if there are none.
+	archive fsm.Past
 	// scriptFail, when set, answers questions about scripts.
 	scriptFail error
 	leader     string

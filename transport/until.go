@@ -34,6 +34,9 @@ func (s *Server) until(ctx context.Context, id fsm.ExecID, from uint64, look fun
 		if err != nil {
 			return v, nil //nolint:nilerr // the time is up
 		}
+		if next, err = next.With(id, s.past(context.WithoutCancel(ctx), next)); err != nil {
+			return v, err
+		}
 		v = next
 		more, enough := look(v)
 		if enough {

@@ -206,7 +206,7 @@ func (ws *waiters) follow(ctx context.Context, open func() (Events, error)) erro
 		return err
 	}
 	v, _ := ws.views.Stale()
-	ws.recheck(v)
+	ws.recheck(ctx, v)
 	ws.watchers.lap(v.Index())
 	for {
 		b, err := events.Next(ctx)
@@ -263,16 +263,7 @@ func (ws *waiters) wake(ctx context.Context, index uint64, ids []fsm.ExecID) err
 	if err != nil {
 		return err
 	}
-	at := position(v)
-	for _, id := range ids {
-		x, ok := v.Execution(id)
-		if !ok || !x.Status.Terminal() {
-			continue
-		}
-		for _, w := range ws.take(id, false) {
-			w.ended(&x, at)
-		}
-	}
+	ws.tellEnded(ctx, v, ids)
 	return nil
 }
 
@@ -291,7 +282,7 @@ func (ws *waiters) take(id fsm.ExecID, brief bool) []*waiter {
 
 // recheck looks at everything that is waited for, when a cursor has been opened before v
 // was taken.
-func (ws *waiters) recheck(v fsm.View) {
+func (ws *waiters) recheck(ctx context.Context, v fsm.View) {
 	ws.mu.Lock()
 	ws.seen = max(ws.seen, v.Index())
 	ws.ends.reset(v.Index())
@@ -300,9 +291,23 @@ func (ws *waiters) recheck(v fsm.View) {
 		ids = append(ids, id)
 	}
 	ws.mu.Unlock()
+	ws.tellEnded(ctx, v, ids)
+}
+
+// tellEnded wakes the waiters of those executions that have ended as of v. If this node was
+// behind, some of them may already be archived.
+func (ws *waiters) tellEnded(ctx context.Context, v fsm.View, ids []fsm.ExecID) {
+	ctx, cancel := context.WithTimeout(ctx, defaultDeadline)
+	defer cancel()
 	at := position(v)
 	for _, id := range ids {
-		if x, ok := v.Execution(id); ok && x.Status.Terminal() {
+		x, ok := v.Execution(id)
+		if !ok {
+			if with, err := v.With(id, ws.past(ctx, v)); err == nil { // After an error, the waiter keeps waiting.
+				x, ok = with.Execution(id)
+			}
+		}
+		if ok && x.Status.Terminal() {
 			for _, w := range ws.take(id, false) {
 				w.ended(&x, at)
 			}

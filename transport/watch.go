@@ -278,6 +278,9 @@ func (o *watch) send(ctx context.Context, changes []change, lapped bool) (ended 
 		index = max(index, changes[n-1].index)
 	}
 	v, err := o.s.waiters.viewAt(ctx, index)
+	if err == nil { // The execution may have been archived while this node or the client was behind.
+		v, err = v.With(o.w.exec, o.s.past(ctx, v))
+	}
 	if err != nil {
 		return false, readError(o.s.noted(err))
 	}

@@ -177,7 +177,36 @@ func (a *API) await(c *call, id fsm.ExecID, from uint64, wait time.Duration, str
 	if err != nil {
 		return nil, err
 	}
+	if len(c.awaited()) > 0 {
+		if v, err = a.withChildren(c, v, id); err != nil {
+			return nil, err
+		}
+	}
 	return tellRun(v, id, strategy, c, !reached)
+}
+
+// withChildren returns a view that also shows the archived sub-workflows in which an awaited task
+// is looked for.
+func (a *API) withChildren(c *call, v fsm.View, id fsm.ExecID) (_ fsm.View, err error) {
+	past := a.deps.Views.Past(c.ctx, v)
+	family := []fsm.ExecID{id}
+	for n := 0; n < len(family); n++ {
+		if v, err = v.With(family[n], past); err != nil {
+			return v, err
+		}
+		family = appendChildren(family, v, family[n])
+	}
+	return v, nil
+}
+
+// appendChildren appends the sub-workflows of an execution, up to a total of maxBelow.
+func appendChildren(family []fsm.ExecID, v fsm.View, id fsm.ExecID) []fsm.ExecID {
+	for t := range v.Tasks(id, 1) {
+		if !t.Child.IsZero() && t.Type == "SUB_WORKFLOW" && len(family) < maxBelow {
+			family = append(family, t.Child)
+		}
+	}
+	return family
 }
 
 // follow waits until the execution has ended, a task that the call names has, or it waits
@@ -222,11 +251,7 @@ func ended(v fsm.View, id fsm.ExecID, refs []string) fsm.TaskID {
 				}
 			}
 		}
-		for t := range v.Tasks(family[n], 1) {
-			if !t.Child.IsZero() && t.Type == "SUB_WORKFLOW" && len(family) < maxBelow {
-				family = append(family, t.Child)
-			}
-		}
+		family = appendChildren(family, v, family[n])
 	}
 	return fsm.TaskID{}
 }

@@ -197,6 +197,9 @@ func (a *API) setVariables(c *call, variables Object) (any, error) {
 // shownAfter gives an execution with its tasks as a change has left it.
 func (a *API) shownAfter(c *call, out fsm.Outcome, id fsm.ExecID) (any, error) {
 	v, err := a.deps.Views.At(c.ctx, out.Position.Index)
+	if err == nil {
+		v, err = v.With(id, a.deps.Views.Past(c.ctx, v))
+	}
 	if err != nil {
 		return nil, err
 	}
