@@ -100,7 +100,7 @@ func (f *field) overlay(b *bug) (string, error) {
 
 // build makes the test program of a package.
 func (f *field) build(ctx context.Context, pkg, program string, flags ...string) error {
-	c := exec.CommandContext(ctx, "go", append(append([]string{"test", "-c", "-o", program}, flags...), pkg)...)
+	c := exec.CommandContext(ctx, "go", append(append([]string{"test", "-c", "-vet=off", "-o", program}, flags...), pkg)...)
 	c.Dir = f.root
 	if out, err := c.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the tests of %s: %w\n%s", pkg, err, out)

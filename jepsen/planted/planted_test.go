@@ -2,6 +2,12 @@ package main
 
 import (
 	"errors"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -17,13 +23,52 @@ func TestEveryBugFitsTheSource(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, b := range bugs {
-		if _, err := b.change(f.root); err != nil {
+		changed, err := b.change(f.root)
+		if err != nil {
 			t.Error(err)
+		}
+		for file, source := range changed {
+			if _, err := parser.ParseFile(token.NewFileSet(), file, source, parser.SkipObjectResolution); err != nil {
+				t.Errorf("%s: %v", b.name, err)
+			}
+		}
+		if slices.ContainsFunc(b.places, func(p place) bool { return p.old == p.now }) {
+			t.Errorf("%s has a patch that changes nothing", b.name)
+		}
+		for _, l := range b.layers {
+			names := testNames(t, filepath.Join(f.root, l.pkg))
+			for pattern := range strings.SplitSeq(l.tests, "|") {
+				top, _, _ := strings.Cut(pattern, "/")
+				if !slices.ContainsFunc(names, regexp.MustCompile(top).MatchString) {
+					t.Errorf("%s: %s has no test that matches %q", b.name, l.pkg, pattern)
+				}
+			}
 		}
 	}
 	if len(bugs) < 20 {
 		t.Errorf("%d bugs, want 20 or more", len(bugs))
 	}
+}
+
+var testFunction = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+
+// testNames lists the tests of the package in dir.
+func testNames(t *testing.T, dir string) (names []string) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(dir, "*_test.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range testFunction.FindAllSubmatch(source, -1) {
+			names = append(names, string(m[1]))
+		}
+	}
+	return names
 }
 
 // quick are bugs that are found within seconds, in packages that are built as fast.
