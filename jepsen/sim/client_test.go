@@ -61,7 +61,11 @@ func (q *request) send() {
 	boot := n.boot
 	w.carry(func() {
 		if n.up && n.boot == boot {
-			n.proposer.propose(q.cmd, limit, func(o fsm.Outcome, err error) { w.carry(func() { q.answered(try, o, err) }) })
+			propose := n.proposer.propose
+			if w.sc.archives() {
+				propose = n.proposeWithArchive
+			}
+			propose(q.cmd, limit, func(o fsm.Outcome, err error) { w.carry(func() { q.answered(try, o, err) }) })
 		}
 	})
 }
@@ -103,6 +107,10 @@ func (q *request) answered(try int, o fsm.Outcome, err error) {
 
 // operate lets a client do one operation of the scenario.
 func (w *world) operate(i int, o operation) {
+	if o.name == archivedDefinition {
+		w.useArchive(o)
+		return
+	}
 	mark := fmt.Sprintf("op%d", i)
 	start := &fsm.StartExecution{Name: o.name, Correlation: mark}
 	cmd := w.command(start)

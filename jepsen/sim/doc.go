@@ -7,6 +7,11 @@
 // links lose, delay and double messages; clocks jump and drift; workers freeze, die and report
 // late. When the last fault is over, all has to come to its end with nobody's help.
 //
+// Other scenarios archive executions after a second, and start, delete, restart and expire them by a
+// few idempotency keys. Each node has a model of its history files, which loses entries by a crash, by
+// damage and by a snapshot from the leader. A node checks that model against the real manifest, asks a
+// peer if it does not match, and proposes evidence that may be outdated by the time it is applied.
+//
 // Each State is compared with those of the other nodes, and looked over by Verify after every
 // entry and at the end. The ledger holds what clients and workers were told against what
 // became of it.

@@ -85,6 +85,9 @@ func (l *ledger) applied(n *node, e *fsm.Entry, b fsm.Batch) {
 			l.spared = max(l.spared, b.Time+c.Gap)
 		}
 	}
+	if l.w.sc.archives() {
+		l.w.history.applied(n.state.View(), e, b)
+	}
 	for j := range b.Applied.Events {
 		l.event(&b.Applied.Events[j], b.Time)
 	}
@@ -120,6 +123,9 @@ func (l *ledger) event(e *fsm.Event, now fsm.Millis) {
 	case fsm.ExecutionStarted:
 		l.running++
 		l.made = append(l.made, e.Exec)
+	case fsm.ExecutionRestarted:
+		l.running++
+		delete(l.ended, e.Exec)
 	case fsm.ExecutionCompleted, fsm.ExecutionFailed, fsm.ExecutionTimedOut, fsm.ExecutionTerminated:
 		if was, ok := l.ended[e.Exec]; ok {
 			l.w.fail("execution %v ended as %v, and before as %v", e.Exec, e.Status, was)

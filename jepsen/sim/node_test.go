@@ -12,7 +12,7 @@ import (
 )
 
 // node is a server: its part in consensus, its machine, its scheduler and its proposer. A
-// crash leaves raft.term, raft.log and snap.
+// crash leaves raft.term, raft.log, snap and the synced part of archive.
 type node struct {
 	w    *world
 	at   int // index in nodes
@@ -24,6 +24,7 @@ type node struct {
 	boot    uint32
 	raft    raft
 	snap    *snapshot
+	archive archive
 
 	state    *fsm.State
 	applied  int
@@ -86,6 +87,9 @@ func (n *node) start() {
 	n.steps = n.sched.Steps()
 	n.steps.Follow(n.state.View(), n.snap.term, false)
 	n.refresh(n.boot)
+	if n.w.sc.archives() {
+		n.maintainArchive(n.boot)
+	}
 }
 
 // load makes State of a snapshot.
@@ -123,6 +127,7 @@ func (n *node) restore(s *snapshot) {
 // crash ends a start of a node. Who waits for it hears nothing.
 func (n *node) crash() {
 	n.up = false
+	n.archive.crash()
 	n.raft.leads = false
 	for _, p := range n.parked {
 		p.cancel()
@@ -166,6 +171,9 @@ func (n *node) apply() {
 		a := n.state.Apply(uint64(n.applied), decoded)
 		b := fsm.Batch{Index: uint64(n.applied), Term: e.term, Time: n.state.Now(), Applied: a}
 		n.w.ledger.applied(n, decoded, b)
+		if n.w.sc.archives() {
+			n.archive.put(n.applied, a)
+		}
 		n.journal = append(n.journal, b)
 		n.clock.applied(b.Time)
 		n.proposer.applied(e, b)
@@ -184,6 +192,9 @@ func (n *node) snapshot() {
 	view := n.state.View()
 	if n.w.wrong == oldSnapshot && n.snap.index > 0 {
 		view = n.snap.view
+	}
+	if n.w.wrong != unsyncedArchive {
+		n.archive.sync()
 	}
 	n.snap = &snapshot{index: n.applied, term: n.raft.log[n.applied].term, view: view}
 	n.raft.floor = max(n.raft.floor, n.applied-n.w.sc.snapshots/2)

@@ -29,7 +29,7 @@ type scenario struct {
 // operation is something that a client asks for, at a time in milliseconds.
 type operation struct {
 	at   int
-	what string // start, bare, key, terminate, pause or domain
+	what string // start, bare, key, terminate, pause or domain; or one of archiveOperations
 	name string // of the definition
 	n    int    // key: which; terminate and pause: after how many milliseconds
 }
@@ -207,7 +207,7 @@ func trace(t *testing.T, sc scenario, wrong mistake) (f figures, way string, err
 }
 
 func (w *world) play() {
-	w.ledger = newLedger(w)
+	w.ledger, w.history = newLedger(w), newHistory(w)
 	for i := range w.sc.nodes {
 		w.links = append(w.links, make([]link, w.sc.nodes))
 		w.nodes = append(w.nodes, newNode(w, i))
@@ -217,7 +217,11 @@ func (w *world) play() {
 	}
 	w.elect(w.nodes[0])
 	w.after(lookAbout, w.watch)
-	for _, c := range documents {
+	initial := documents
+	if w.sc.archives() {
+		initial = archiveDocuments
+	}
+	for _, c := range initial {
 		w.request(c, func(r fsm.Result) bool { return r.Rejection == nil || w.refused(r) })
 	}
 	for w.asks > 0 || w.ledger.top == 0 {
@@ -258,11 +262,21 @@ func (w *world) rest() {
 		}
 		w.step()
 	}
+	for w.sc.archives() && (!w.level() || w.history.pending() != "") {
+		if w.now > limit {
+			w.fail("%v after the last fault, with nodes at %v: %s", bound, w.indexes(), w.history.pending())
+		}
+		w.step()
+	}
 	v := w.nodes[0].state.View()
 	if err := v.Verify(); err != nil {
 		w.fail("in the end: %v", err)
 	}
-	w.ledger.settled(v)
+	if w.sc.archives() {
+		w.history.settled()
+	} else {
+		w.ledger.settled(v)
+	}
 }
 
 func (w *world) indexes() (at []int) {
@@ -322,6 +336,8 @@ func (w *world) strike(f fault) (end func()) {
 			ends = append(ends, w.cut(f.node, i), w.cut(i, f.node))
 		}
 		return all(ends)
+	case "damage":
+		w.nodes[f.node].damageArchive()
 	case "noise":
 		w.noisy++
 		return func() { w.noisy-- }

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 // TestEverySeedHolds plays a short scenario for each of many seeds.
 func TestEverySeedHolds(t *testing.T) {
 	first, runs := seed.Of(t), seed.Runs(t, 2000)
-	total := many(t, first, func(i uint64) bool { return i < runs })
+	total := many(t, random, first, func(i uint64) bool { return i < runs })
 	t.Logf("%d seeds: %+v", runs, total)
 	if runs >= 1000 && (total.voids == 0 || total.lost == 0 || total.restored == 0 || total.restarts == 0 || total.expired == 0 || total.unknown == 0) {
 		t.Error("the seeds did not meet every fault")
@@ -56,7 +56,7 @@ func TestNewSeeds(t *testing.T) {
 		load.commands, load.entries, float64(load.commands)/(processor()-used).Seconds())
 	first, begin, used := seed.Of(t), time.Now(), processor()
 	var seeds atomic.Uint64
-	total := many(t, first, func(uint64) bool {
+	total := many(t, mixed, first, func(uint64) bool {
 		more := time.Since(begin) < time.Duration(seconds)*time.Second
 		if more {
 			seeds.Add(1)
@@ -67,6 +67,14 @@ func TestNewSeeds(t *testing.T) {
 	n := float64(seeds.Load())
 	fmt.Printf("%.0f seeds from %d, %d commands in %.0f s: %.0f seeds and %.0f commands a second, %.0f commands a second of processor time\n",
 		n, first, total.commands, wall, n/wall, float64(total.commands)/wall, float64(total.commands)/cpu)
+}
+
+// mixed returns a scenario that archives for every fourth seed, and an ordinary one for the others.
+func mixed(seed uint64) scenario {
+	if seed%4 == 0 {
+		return archiving(seed)
+	}
+	return random(seed)
 }
 
 // processor is the time that this process has had of all cores.
@@ -80,7 +88,7 @@ func processor() time.Duration {
 
 // many plays the scenarios of seeds from first on, on each core one, as long as more says so.
 // It stops at the first that fails, with the smallest that was found to fail as well.
-func many(t *testing.T, first uint64, more func(i uint64) bool) (total figures) {
+func many(t *testing.T, scenarioOf func(seed uint64) scenario, first uint64, more func(i uint64) bool) (total figures) {
 	var next atomic.Uint64
 	var stop atomic.Bool
 	var mu sync.Mutex
@@ -93,7 +101,7 @@ func many(t *testing.T, first uint64, more func(i uint64) bool) (total figures) 
 					if !more(i) {
 						return
 					}
-					sc := random(first + i)
+					sc := scenarioOf(first + i)
 					f, err := run(t, sc, none)
 					mu.Lock()
 					total.add(f)
@@ -148,7 +156,7 @@ func TestScenarioIsReadBack(t *testing.T) {
 func TestASeedRepeats(t *testing.T) {
 	first, runs := seed.Of(t), seed.Runs(t, 50)
 	for i := range runs {
-		sc := random(first + i)
+		sc := mixed(first + i)
 		_, one, _ := trace(t, sc, none)
 		_, other, _ := trace(t, sc, none)
 		if one != other {
@@ -175,6 +183,9 @@ func seen(t *testing.T, wrong mistake) (scenario, error) {
 	const most = 500
 	for i := uint64(1); i <= most; i++ {
 		sc := random(i)
+		if wrong >= uncheckedArchive {
+			sc = archiving(i)
+		}
 		if _, err := run(t, sc, wrong); err != nil {
 			return sc, err
 		}

@@ -27,12 +27,14 @@ type world struct {
 	workers []*worker
 	asks    int // requests of clients that are not over
 	ledger  ledger
+	history history
 	figures figures
 }
 
 // figures says how much a run was.
 type figures struct {
 	commands, entries, terms, voids, lost, restored, restarts, expired, repeated, unknown int
+	archived, unarchived, outdated, peerReads, backfilled                                 int
 }
 
 func (f *figures) add(o figures) {
@@ -46,6 +48,11 @@ func (f *figures) add(o figures) {
 	f.expired += o.expired
 	f.repeated += o.repeated
 	f.unknown += o.unknown
+	f.archived += o.archived
+	f.unarchived += o.unarchived
+	f.outdated += o.outdated
+	f.peerReads += o.peerReads
+	f.backfilled += o.backfilled
 }
 
 // grid is the step of virtual time: what happens within one shares a moment.
@@ -185,9 +192,14 @@ const (
 	lonelyCommit         // an entry counts as committed when the leader alone has it
 	looseVote            // a node votes for a log that is behind its own
 	newRequestID         // a client repeats its request under another id
-	mistakes             // how many there are
+	// The following mistakes need a scenario that archives.
+	uncheckedArchive  // a node reads its archive without comparing it with the manifest
+	postdatedEvidence // evidence from the archive claims to be as new as the log
+	unsyncedArchive   // a snapshot does not wait for the sync of the archive
+	mistakes          // how many there are
 )
 
 func (m mistake) String() string {
-	return [...]string{"none", "early answer", "early no", "late yes", "old snapshot", "lonely commit", "loose vote", "new request id"}[m]
+	return [...]string{"none", "early answer", "early no", "late yes", "old snapshot", "lonely commit", "loose vote", "new request id",
+		"unchecked archive", "postdated evidence", "unsynced archive"}[m]
 }
