@@ -132,9 +132,10 @@ chaos: ## real servers under four kinds of faults, each for CHAOS_FOR; only a br
 	$(GO) build -tags faults -ldflags='$(STAMP)' -o bin/pawl-faults ./cmd/pawl
 	for faults in $(CHAOS); do bin/pawl-faults chaos run --duration $(CHAOS_FOR) --nemesis $$faults --seed 1 --patience 15s --memory 1s --footprint 1024 --workload $(CHAOS_WORK) || [ $$? != 8 ] || exit 1; done
 
-RELEASED = 897863e
+# The commits of 0.1.0 and 0.2.0. Their binaries are cached in the user's cache directory, below pawl/released.
+RELEASED = 897863e,6a53815
 
-upgrade: ## three nodes of the first release under load, upgraded one by one, and back: two minutes, and some to build both
+upgrade: ## rolling upgrades from each release under load, and back: two minutes, and several more to build each release once
 	$(GO) test -vet=off -count=1 -v -timeout 40m -run Upgraded ./jepsen/upgrade -released $(RELEASED)
 
 planted: ## plant bugs, each in turn, and say which test finds it; BUGS="no-sync lose-a-join" for some

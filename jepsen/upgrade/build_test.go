@@ -2,12 +2,15 @@ package upgrade
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/json"
-	"flag"
+	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -17,8 +20,6 @@ type program struct {
 	pawl     string
 	customer string // of its SDK
 }
-
-var built = flag.String("built", "", "folder whose old and new have pawl and customer already, built as here")
 
 // customer is the package of the customer.
 const customer = "jepsen/upgrade/customer"
@@ -34,25 +35,69 @@ var small = []struct{ file, name, value string }{
 	{"cluster/snapshots.go", "snapshotLook", "time.Second"},
 }
 
-// checkout gives the root of this checkout, and a folder with the released one. It skips the
-// test where there is no history to take that from.
-func checkout(t *testing.T, ctx context.Context, commit string) (root, old string) {
+// moduleRoot returns the root directory of this checkout.
+func moduleRoot(t *testing.T) string {
 	t.Helper()
-	out, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}").Output()
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}").Output()
 	if err != nil {
 		t.Fatal(err)
 	}
-	root, old = strings.TrimSpace(string(out)), t.TempDir()
-	if out, err := exec.CommandContext(ctx, "git", "-C", root, "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
-		t.Skipf("NOT RUN: the history has no commit %s to upgrade from: %v %s", commit, err, out)
+	return strings.TrimSpace(string(out))
+}
+
+// currentProgram builds this checkout.
+func currentProgram(t *testing.T) program {
+	t.Helper()
+	return build(t, t.Context(), moduleRoot(t), t.TempDir())
+}
+
+// releasedProgram returns the binaries of a released commit from the user's cache directory, and
+// builds them if they are not there. It skips the test if the repository lacks the commit.
+func releasedProgram(t *testing.T, commit string) program {
+	t.Helper()
+	ctx, root := t.Context(), moduleRoot(t)
+	dir := cacheDir(t, root, commit)
+	if _, err := os.Stat(dir); err == nil {
+		return programIn(dir)
 	}
-	archive := filepath.Join(t.TempDir(), "released.tar")
+	if out, err := exec.CommandContext(ctx, "git", "-C", root, "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
+		t.Skipf("NOT RUN: the repository has no commit %s to upgrade from: %v %s", commit, err, out)
+	}
+	source, archive := t.TempDir(), filepath.Join(t.TempDir(), "released.tar")
 	command(t, ctx, root, "git", "archive", "--output", archive, commit)
-	command(t, ctx, old, "tar", "-xf", archive)
-	if err := os.CopyFS(filepath.Join(old, customer), os.DirFS(filepath.Join(root, customer))); err != nil {
+	command(t, ctx, source, "tar", "-xf", archive)
+	if err := errors.Join(os.RemoveAll(filepath.Join(source, customer)),
+		os.CopyFS(filepath.Join(source, customer), os.DirFS(filepath.Join(root, customer))),
+		os.MkdirAll(filepath.Dir(dir), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	return root, old
+	draft, err := os.MkdirTemp(filepath.Dir(dir), "building-") // an interrupted build must not look complete
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(draft)
+	build(t, ctx, source, draft)
+	if err := os.Rename(draft, dir); err != nil && !errors.Is(err, os.ErrExist) { // another run may have been faster
+		t.Fatal(err)
+	}
+	return programIn(dir)
+}
+
+// cacheDir returns the directory for the binaries of a commit. Its name includes a hash of the other
+// inputs of the build.
+func cacheDir(t *testing.T, root, commit string) string {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		t.Logf("released binaries are not cached: %v", err)
+		cache = t.TempDir()
+	}
+	source, err := os.ReadFile(filepath.Join(root, customer, "main.go"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	inputs := sha256.Sum256(fmt.Append(source, small, runtime.Version(), runtime.GOOS, runtime.GOARCH))
+	return filepath.Join(cache, "pawl", "released", fmt.Sprintf("%s-%x", commit, inputs[:6]))
 }
 
 // command runs a command in a folder and wants it to succeed.
@@ -65,28 +110,17 @@ func command(t *testing.T, ctx context.Context, dir, name string, args ...string
 	}
 }
 
-// programs builds the released program and today's.
-func programs(t *testing.T, ctx context.Context, commit string) (old, now program) {
-	t.Helper()
-	if *built != "" {
-		return programIn(filepath.Join(*built, "old")), programIn(filepath.Join(*built, "new"))
-	}
-	root, before := checkout(t, ctx, commit)
-	return build(t, ctx, before), build(t, ctx, root)
-}
-
 func programIn(dir string) program {
 	return program{pawl: filepath.Join(dir, "pawl"), customer: filepath.Join(dir, "customer")}
 }
 
-// build builds what is in a checkout.
-func build(t *testing.T, ctx context.Context, root string) program {
+// build builds the checkout at root into dir.
+func build(t *testing.T, ctx context.Context, root, dir string) program {
 	t.Helper()
-	dir := t.TempDir()
 	p := programIn(dir)
 	flags := []string{"build", "-buildvcs=false", "-o"}
 	command(t, ctx, root, "go", append(flags, p.customer, "./"+customer)...)
-	command(t, ctx, root, "go", append(flags, p.pawl, "-overlay", limited(t, root, dir), "./cmd/pawl")...)
+	command(t, ctx, root, "go", append(flags, p.pawl, "-overlay", limited(t, root, t.TempDir()), "./cmd/pawl")...)
 	return p
 }
 

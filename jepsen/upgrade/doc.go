@@ -1,9 +1,9 @@
-// Package upgrade takes a cluster of the first released program to today's, node by node, and
-// back, while clients and workers of both go on. It promises, as its test, that nothing which
-// was acknowledged is lost or done twice, that nobody is refused anything, and that a node
-// with the older program is refused once it cannot take part any more.
+// Package upgrade tests rolling upgrades from each released version to this one, and back, while
+// clients and workers of both versions are at work. The test checks that nothing acknowledged is lost
+// or done twice, that no call is refused, that archived history and its backup stay complete, and that
+// a node with the older version is refused once it can no longer take part.
 //
-// The released program is built from the history of the repository, and both with limits so
-// small that nodes which come back are sent snapshots: `make upgrade`. The package has no
-// code but its test, and the customer that both versions of the SDK build.
+// `make upgrade` builds the released versions from the repository's history and caches the binaries.
+// All versions are built with limits so small that a returning node needs a snapshot. The package also
+// records the fixtures of released data that the tests of cmd/pawl open; Ledger is for those tests.
 package upgrade

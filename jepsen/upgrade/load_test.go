@@ -29,14 +29,29 @@ func until(t *testing.T, ctx context.Context, what string, cond func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
+	if !holds(ctx, cond) {
+		t.Fatalf("%s: %v", what, ctx.Err())
+	}
+}
+
+// holds polls a condition until it is true or ctx ends.
+func holds(ctx context.Context, cond func() bool) bool {
 	next := time.NewTicker(tick)
 	defer next.Stop()
 	for !cond() {
 		select {
 		case <-next.C:
 		case <-ctx.Done():
-			t.Fatalf("%s: %v", what, ctx.Err())
+			return false
 		}
+	}
+	return true
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 

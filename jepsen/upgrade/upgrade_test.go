@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/binary"
 	"flag"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,9 +15,14 @@ import (
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/jepsen/fleet"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-var released = flag.String("released", "", "the commit to upgrade from; without one there is no test")
+var released = flag.String("released", "", "the commits to upgrade from, comma separated; without one there is no test")
+
+// firstRelease is the commit of 0.1.0, which keeps all executions in memory.
+const firstRelease = "897863e"
 
 const (
 	// testLimit bounds the run without the builds, which takes a minute or so.
@@ -33,6 +38,9 @@ const (
 type journey struct {
 	*fleet.Fleet
 	load *load
+	// These are nil if the released version does not archive executions.
+	client *pawl.Client
+	ledger *Ledger
 }
 
 // to gives nodes another program, one by one. Each is away for as long as its log would do to
@@ -49,43 +57,25 @@ func (j *journey) to(t *testing.T, ctx context.Context, p program, nodes ...*fle
 				continue
 			}
 			missed := status(t, ctx, other).Committed
-			until(t, ctx, other.Name+" keeps its whole log", func() bool { return first(t, other) > missed })
+			until(t, ctx, other.Name+" keeps its whole log", func() bool { return logStart(t, other) > missed })
 		}
-		before := restored(t, n)
+		before := n.SnapshotsInstalled()
 		n.Program = p.pawl
 		if err := j.Start(ctx, n); err != nil {
 			t.Fatal(err)
 		}
-		if restored(t, n) == before {
+		if n.SnapshotsInstalled() == before {
 			t.Errorf("%s was sent no snapshot", n.Name)
 		}
 		j.load.more(t, ctx, between)
 	}
 }
 
-// first is the index from which on a node has its log: its files are named after theirs.
-func first(t *testing.T, n *fleet.Node) uint64 {
+func logStart(t *testing.T, n *fleet.Node) uint64 {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(n.Dir, "raft", "wal", "0*.wal"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("the log of %s: %v, %v", n.Name, files, err)
-	}
-	index, _, _ := strings.Cut(filepath.Base(slices.Min(files)), "-")
-	at, err := strconv.ParseUint(index, 10, 64)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return at
-}
-
-// restored counts the snapshots that a node was sent.
-func restored(t *testing.T, n *fleet.Node) int {
-	t.Helper()
-	b, err := os.ReadFile(n.Dir + ".log")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return strings.Count(string(b), "state restored from a snapshot")
+	start, err := n.LogStart()
+	must(t, err)
+	return start
 }
 
 // version waits until all nodes have a version of the state.
@@ -110,30 +100,103 @@ func written(t *testing.T, n *fleet.Node) bool {
 	})
 }
 
+// newFleet prepares nodes that run a program. It does not start them.
+func newFleet(t *testing.T, nodes int, p program) *fleet.Fleet {
+	t.Helper()
+	f, err := fleet.New(t.TempDir(), nodes, "fast")
+	must(t, err)
+	t.Cleanup(f.Stop)
+	f.Set("--log-level", "info")
+	for _, n := range f.Nodes {
+		n.Program = p.pawl
+	}
+	return f
+}
+
+func dial(t *testing.T, ctx context.Context, f *fleet.Fleet) *pawl.Client {
+	t.Helper()
+	c, err := pawl.Dial(ctx, pawl.WithAddresses(f.Addresses()...), pawl.WithLogger(slog.New(slog.DiscardHandler)))
+	must(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
+// archiveEarly makes the cluster archive an execution one second after its end.
+func archiveEarly(t *testing.T, ctx context.Context, c *pawl.Client) {
+	t.Helper()
+	_, err := c.Retention().SetMemory(ctx, &apiv1.SetMemoryRequest{Seconds: 1})
+	must(t, err)
+}
+
+// changeHistory deletes and restarts archived executions and adds new ones, and then checks every node.
+func (j *journey) changeHistory(t *testing.T, ctx context.Context) {
+	t.Helper()
+	if j.ledger == nil {
+		return
+	}
+	must(t, j.ledger.Change(ctx, j.client, 4, 2))
+	must(t, j.ledger.Add(ctx, j.client, 6))
+	// Older versions can start a second execution for a key while the first is being archived.
+	j.load.more(t, ctx, 2*between)
+	for _, n := range j.Nodes {
+		if err := j.ledger.Check(ctx, n.Client); err != nil {
+			t.Fatalf("%s: %v", n.Name, err)
+		}
+	}
+}
+
+// restore checks a cluster that is restored from the backup, which both versions have written.
+func (j *journey) restore(t *testing.T, ctx context.Context, now program) {
+	t.Helper()
+	if j.ledger == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	j.Program = now.pawl
+	restored, err := j.Restore(ctx)
+	must(t, err)
+	defer restored.Kill()
+	if err := j.ledger.Check(ctx, restored.Client); err != nil {
+		t.Errorf("the restored cluster: %v", err)
+	}
+}
+
 func TestNodesAreUpgradedOneByOneAndGoBack(t *testing.T) {
 	if *released == "" {
-		t.Skip("it builds the program of a commit, -released COMMIT: make upgrade")
+		t.Skip("builds released commits, -released COMMIT,COMMIT: make upgrade")
 	}
-	old, now := programs(t, t.Context(), *released)
+	now := currentProgram(t)
+	for commit := range strings.SplitSeq(*released, ",") {
+		t.Run(commit, func(t *testing.T) {
+			old := releasedProgram(t, commit)
+			t.Parallel() // after the build, which would slow the servers of the other commits down
+			upgradeFrom(t, old, now, !strings.HasPrefix(commit, firstRelease))
+		})
+	}
+}
+
+// upgradeFrom upgrades a cluster, downgrades it and upgrades it again. archives states whether the old
+// program has archived history and backups.
+func upgradeFrom(t *testing.T, old, now program, archives bool) {
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
-
-	f, err := fleet.New(t.TempDir(), 3, "fast")
-	if err != nil {
-		t.Fatal(err)
+	f := newFleet(t, 3, old)
+	if archives {
+		must(t, f.EnableBackup())
 	}
-	t.Cleanup(f.Stop)
-	for _, n := range f.Nodes {
-		n.Program = old.pawl
-		n.Args[slices.Index(n.Args, "--log-level")+1] = "info"
-	}
-	if err := f.Start(ctx); err != nil {
-		t.Fatal(err)
-	}
+	must(t, f.Start(ctx))
 	j := &journey{Fleet: f, load: begin(t, f, map[string]program{"old": old, "new": now})}
+	if archives {
+		j.client, j.ledger = dial(t, ctx, f), &Ledger{}
+		archiveEarly(t, ctx, j.client)
+		must(t, j.ledger.Add(ctx, j.client, 30))
+	}
 	j.load.more(t, ctx, between)
+	j.changeHistory(t, ctx)
 
 	j.to(t, ctx, now, f.Nodes[:2]...)
+	j.changeHistory(t, ctx)
 	j.to(t, ctx, old, f.Nodes[2]) // which one of the new nodes leads meanwhile
 	leader, err := f.Leader(ctx)
 	if err != nil {
@@ -154,7 +217,9 @@ func TestNodesAreUpgradedOneByOneAndGoBack(t *testing.T) {
 	for range 2 { // and people try again
 		j.refused(t, ctx, old)
 	}
+	j.changeHistory(t, ctx)
 	j.load.judge(t, ctx, longestWait)
+	j.restore(t, ctx, now)
 }
 
 // refused starts a node with the program that it cannot go back to, which has to do no harm.

@@ -1,0 +1,130 @@
+package upgrade
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/fleet"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+var record = flag.String("record", "", "absolute path of a directory for fixtures of the one commit in -released")
+
+// recorder is a single node of a released version, with the ledger of its executions.
+type recorder struct {
+	*fleet.Fleet
+	t      *testing.T
+	ctx    context.Context
+	client *pawl.Client
+	ledger Ledger
+}
+
+func newRecorder(t *testing.T, old program, backup bool) *recorder {
+	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+	t.Cleanup(cancel)
+	f := newFleet(t, 1, old)
+	if backup {
+		must(t, f.EnableBackup())
+	}
+	must(t, f.Start(ctx))
+	r := &recorder{Fleet: f, t: t, ctx: ctx, client: dial(t, ctx, f)}
+	_, err := r.client.Retention().Set(ctx, &apiv1.SetRetentionRequest{Rule: &apiv1.RetentionRule{}}) // fixtures must not expire
+	must(t, err)
+	archiveEarly(t, ctx, r.client)
+	return r
+}
+
+// awaitArchived waits until the node's history files hold n executions. A deleted execution counts
+// until its file is trimmed, which takes a minute.
+func (r *recorder) awaitArchived(n int) {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(r.ctx, 2*patience)
+	defer cancel()
+	held := func() uint64 { return status(r.t, r.ctx, r.Nodes[0]).History.Executions }
+	if !holds(ctx, func() bool { return held() == uint64(n) }) {
+		r.t.Fatalf("the history holds %d executions, want %d", held(), n)
+	}
+}
+
+// compactLog writes entries until the log no longer holds those that were there before.
+func (r *recorder) compactLog() {
+	end := status(r.t, r.ctx, r.Nodes[0]).Committed
+	until(r.t, r.ctx, "the log is not compacted", func() bool {
+		// The start is refused, so it fills the log and leaves nothing in State.
+		_, _ = r.client.Executions().Start(r.ctx, &apiv1.StartExecutionRequest{Name: "unknown", Input: `{"x":"` + strings.Repeat("x", 8<<10) + `"}`})
+		return logStart(r.t, r.Nodes[0]) > end
+	})
+}
+
+// startWaiting starts an execution that keeps running.
+func (r *recorder) startWaiting() {
+	_, err := r.client.Executions().Start(r.ctx, &apiv1.StartExecutionRequest{
+		Definition: `{"name":"waiting","schemaVersion":2,"tasks":[{"name":"hold","taskReferenceName":"hold","type":"WAIT"}]}`})
+	must(r.t, err)
+}
+
+// save writes the ledger and packs it with other files of the fleet's directory.
+func (r *recorder) save(name string, files ...string) {
+	ledger, err := json.Marshal(r.ledger)
+	must(r.t, errors.Join(err, os.WriteFile(filepath.Join(r.Dir, "ledger.json"), ledger, 0o600), os.MkdirAll(*record, 0o755)))
+	command(r.t, r.ctx, r.Dir, "tar", append([]string{"--exclude", "reserve", "-czf", filepath.Join(*record, name+".tar.gz"), "ledger.json", "secret.key"}, files...)...)
+}
+
+// TestRecordFixtures records data and backups of a released version for cmd/pawl/released_test.go.
+func TestRecordFixtures(t *testing.T) {
+	if *record == "" {
+		t.Skip("records fixtures: -released COMMIT -record DIRECTORY")
+	}
+	old := releasedProgram(t, *released)
+	t.Run("complete", func(t *testing.T) {
+		t.Parallel()
+		r := newRecorder(t, old, true)
+		r.startWaiting()
+		must(t, r.ledger.Add(r.ctx, r.client, 30))
+		r.awaitArchived(30)
+		must(t, r.ledger.Change(r.ctx, r.client, 10, 2))
+		r.awaitArchived(32)
+		r.Nodes[0].Stop() // closes the open block, which is not trimmed
+		must(t, r.Start(r.ctx))
+		r.awaitArchived(20) // these deletions have been trimmed from the files
+		must(t, r.ledger.Add(r.ctx, r.client, 10))
+		r.awaitArchived(30)
+		must(t, r.ledger.Change(r.ctx, r.client, 2, 1)) // and these are tombstones
+		r.awaitArchived(31)
+		r.compactLog()
+		must(t, r.ledger.Change(r.ctx, r.client, 1, 1)) // and these are still in the log
+		must(t, r.ledger.Add(r.ctx, r.client, 2))
+		must(t, r.ledger.Check(r.ctx, r.Nodes[0].Client))
+		command(t, r.ctx, r.Dir, old.pawl, "backup", "create", "full.pawl", "--address", r.Nodes[0].Client)
+		r.Nodes[0].Stop()
+		r.save("complete", "n1", "backups", "full.pawl")
+	})
+	t.Run("gap", func(t *testing.T) {
+		t.Parallel()
+		r := newRecorder(t, old, false)
+		r.startWaiting()
+		must(t, r.ledger.Add(r.ctx, r.client, 10))
+		r.awaitArchived(10)
+		r.compactLog()
+		r.Nodes[0].Stop()
+		must(t, os.RemoveAll(filepath.Join(r.Nodes[0].Dir, "history")))
+		must(t, r.Start(r.ctx))
+		r.ledger.Live, r.ledger.Lost = nil, r.ledger.Live
+		must(t, r.ledger.Add(r.ctx, r.client, 12))
+		r.awaitArchived(12)
+		must(t, r.ledger.Change(r.ctx, r.client, 2, 0))
+		r.compactLog()
+		if status(t, r.ctx, r.Nodes[0]).History.Missing == 0 {
+			t.Fatal("the history has no gap")
+		}
+		r.Nodes[0].Kill()
+		r.save("gap", "n1")
+	})
+}
