@@ -161,6 +161,7 @@ func (n *node) apply() {
 		e := n.raft.log[n.applied]
 		if e.meant != e.term && n.w.wrong != lateYes { // its callers were told no, and tried again
 			n.w.figures.voids++
+			n.w.ledger.top = max(n.w.ledger.top, n.applied)
 			n.proposer.passed(n.applied, e.term)
 			continue
 		}
