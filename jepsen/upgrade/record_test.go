@@ -63,6 +63,14 @@ func (r *recorder) compactLog() {
 	})
 }
 
+// awaitBackup waits until the released version can restore the ledger from its continuous backup.
+func (r *recorder) awaitBackup() {
+	restored, err := r.Restore(r.ctx)
+	must(r.t, err)
+	defer restored.Kill()
+	must(r.t, r.ledger.Check(r.ctx, restored.Client))
+}
+
 // startWaiting starts an execution that keeps running.
 func (r *recorder) startWaiting() {
 	_, err := r.client.Executions().Start(r.ctx, &apiv1.StartExecutionRequest{
@@ -99,9 +107,10 @@ func TestRecordFixtures(t *testing.T) {
 		must(t, r.ledger.Change(r.ctx, r.client, 2, 1)) // and these are tombstones
 		r.awaitArchived(31)
 		r.compactLog()
+		r.awaitBackup()
 		must(t, r.ledger.Change(r.ctx, r.client, 1, 1)) // and these are still in the log
 		must(t, r.ledger.Add(r.ctx, r.client, 2))
-		must(t, r.ledger.Check(r.ctx, r.Nodes[0].Client))
+		r.awaitBackup()
 		command(t, r.ctx, r.Dir, old.pawl, "backup", "create", "full.pawl", "--address", r.Nodes[0].Client)
 		r.Nodes[0].Stop()
 		r.save("complete", "n1", "backups", "full.pawl")

@@ -106,6 +106,7 @@ func newFleet(t *testing.T, nodes int, p program) *fleet.Fleet {
 	f, err := fleet.New(t.TempDir(), nodes, "fast")
 	must(t, err)
 	t.Cleanup(f.Stop)
+	f.Program = p.pawl
 	f.Set("--log-level", "info")
 	for _, n := range f.Nodes {
 		n.Program = p.pawl

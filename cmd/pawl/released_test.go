@@ -1,0 +1,168 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/seed"
+	"github.com/pawlhq/pawl/jepsen/upgrade"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// releasedNode is a node on files that release 0.2.0 wrote. TestRecordFixtures in jepsen/upgrade
+// records them, together with the ledger of their executions.
+type releasedNode struct {
+	*fleet.Fleet
+	node   *fleet.Node
+	ledger upgrade.Ledger
+	client *pawl.Client
+}
+
+// unpackReleased unpacks a fixture. It does not start the node.
+func unpackReleased(t *testing.T, name string) (*releasedNode, context.Context) {
+	t.Helper()
+	seed.SkipIfShort(t)
+	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+	t.Cleanup(cancel)
+	f, err := fleet.New(t.TempDir(), 1, "fast")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(f.Stop)
+	if out, err := exec.CommandContext(ctx, "tar", "-xzf", filepath.Join("testdata", "0.2.0", name+".tar.gz"), "-C", f.Dir).CombinedOutput(); err != nil {
+		t.Fatalf("unpack %s: %v: %s", name, err, out)
+	}
+	r := &releasedNode{Fleet: f, node: f.Nodes[0]}
+	text, err := os.ReadFile(filepath.Join(f.Dir, "ledger.json"))
+	if err == nil {
+		err = json.Unmarshal(text, &r.ledger)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r, ctx
+}
+
+// start starts the node, and waits until it has raised the version of its State.
+func (r *releasedNode) start(t *testing.T, ctx context.Context) {
+	t.Helper()
+	up(t, ctx, r.Fleet)
+	var err error
+	if r.client, err = pawl.Dial(ctx, pawl.WithAddresses(r.node.Client), quiet); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.client.Close)
+	r.awaitStatus(t, ctx, "the newest State version", func(st *apiv1.ClusterStatusResponse) bool { return st.StateVersion == st.NewestVersion })
+}
+
+func (r *releasedNode) awaitStatus(t *testing.T, ctx context.Context, goal string, reached func(*apiv1.ClusterStatusResponse) bool) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(ctx, runLimit)
+	defer cancel()
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for ; ; <-tick.C {
+		st, err := r.client.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
+		if err != nil {
+			t.Fatalf("waiting for %s: %v: %s", goal, err, r.node.LastLog())
+		}
+		if reached(st) {
+			return
+		}
+	}
+}
+
+// check compares the node with the ledger, before and after changes to archived executions.
+func (r *releasedNode) check(t *testing.T, ctx context.Context) {
+	t.Helper()
+	if err := r.ledger.Check(ctx, r.node.Client); err != nil {
+		t.Fatal(err)
+	}
+	r.checkRunning(t, ctx)
+	if err := errors.Join(r.ledger.Change(ctx, r.client, 2, 2), r.ledger.Add(ctx, r.client, 2), r.ledger.Check(ctx, r.node.Client)); err != nil {
+		t.Fatalf("after changes: %v", err)
+	}
+	for _, e := range slices.Concat(r.ledger.Deleted, r.ledger.Lost) {
+		if res, err := r.client.Executions().Start(ctx, upgrade.StartRequest(e.Key)); err != nil || res.Existing {
+			t.Errorf("a start with the free key %s: got %v and %v, want a new execution", e.Key, res, err)
+		}
+	}
+}
+
+// checkRunning finds the one execution of the fixture that is still running.
+func (r *releasedNode) checkRunning(t *testing.T, ctx context.Context) {
+	t.Helper()
+	node := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+r.node.Client)
+	if page, err := node.List(ctx, &apiv1.ListExecutionsRequest{Query: "status = RUNNING"}); len(page.GetExecutions()) != 1 {
+		t.Errorf("running executions: got %v and %v, want one", page, err)
+	}
+}
+
+// The fixture has deletions in three stages: trimmed from the history files, as tombstones, and in the log.
+func TestDataOfRelease020OpensComplete(t *testing.T) {
+	t.Parallel()
+	r, ctx := unpackReleased(t, "complete")
+	r.start(t, ctx)
+	r.check(t, ctx)
+}
+
+func TestBackupsOfRelease020RestoreComplete(t *testing.T) {
+	t.Parallel()
+	for _, source := range []string{"backups", "full.pawl"} {
+		t.Run(source, func(t *testing.T) {
+			t.Parallel()
+			r, ctx := unpackReleased(t, "complete")
+			if err := os.RemoveAll(r.node.Dir); err != nil {
+				t.Fatal(err)
+			}
+			s, path := shell{t: t}, filepath.Join(r.Dir, source)
+			s.want(0, "backup", "verify", path)
+			s.want(0, "backup", "restore", path, "--data", r.node.Dir)
+			r.start(t, ctx)
+			r.check(t, ctx)
+		})
+	}
+}
+
+func TestGapInDataOfRelease020IsReportedUntilItsLossIsAccepted(t *testing.T) {
+	t.Parallel()
+	r, ctx := unpackReleased(t, "gap")
+	r.start(t, ctx)
+	r.awaitStatus(t, ctx, "the report of the gap", func(st *apiv1.ClusterStatusResponse) bool { return st.History.GetMissing() > 0 })
+	r.checkRunning(t, ctx)
+	lost := r.ledger.Lost[0]
+	for _, call := range []struct{ method, path, body string }{
+		{http.MethodGet, "/api/workflow/" + lost.ID, ""},
+		{http.MethodGet, "/api/workflow/search?query=workflowType%3D" + upgrade.Definition, ""},
+		{http.MethodPost, "/api/workflow", `{"name":"` + upgrade.Definition + `","idempotencyKey":"` + lost.Key + `","idempotencyStrategy":"RETURN_EXISTING"}`},
+	} {
+		req, err := http.NewRequestWithContext(ctx, call.method, "http://"+r.node.Client+call.path, strings.NewReader(call.body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		req.Header.Set("Content-Type", "application/json")
+		res, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		res.Body.Close()
+		if res.StatusCode != http.StatusServiceUnavailable || res.Header.Get("Retry-After") == "" {
+			t.Errorf("%s %s: got %s with Retry-After %q, want 503 with a time", call.method, call.path, res.Status, res.Header.Get("Retry-After"))
+		}
+	}
+	shell{t, []string{"PAWL_ADDR=" + r.node.Client}}.want(0, "cluster", "accept-loss", "--yes")
+	r.awaitStatus(t, ctx, "the end of the gap", func(st *apiv1.ClusterStatusResponse) bool { return st.History.GetMissing() == 0 })
+	r.check(t, ctx)
+}
