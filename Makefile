@@ -122,14 +122,18 @@ soak: ## random tests with new seeds, up to the first failure, which says how to
 CHAOS = kill,restart,pause,lost,gutted,old-disk,dismissed cut,deaf,mute,link,flap,reset,slow,jitter,narrow away,zombie,storm \
   disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,clock-ahead,clock-behind,clock-drift
 
-CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists
+CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,history
 
 # Promises about time depend on the machine, so that no build fails for them: clients may wait for
 # long, and timers are left out.
 CHAOS_FOR = 1m
 
-chaos: ## real servers under four kinds of faults, each for CHAOS_FOR; only a broken promise is a failure
+# The faults of archived history get a shorter run of their own. With this seed, each of them occurs in it.
+CHAOS_HISTORY = --duration 30s --nemesis snapshot,turnover,corrupt,unlink --workload history
+
+chaos: ## real servers under five kinds of faults, four of them for CHAOS_FOR each; only a broken promise is a failure
 	$(GO) build -tags faults -ldflags='$(STAMP)' -o bin/pawl-faults ./cmd/pawl
+	bin/pawl-faults chaos run $(CHAOS_HISTORY) --seed 1 --patience 15s || [ $$? != 8 ]
 	for faults in $(CHAOS); do bin/pawl-faults chaos run --duration $(CHAOS_FOR) --nemesis $$faults --seed 1 --patience 15s --memory 1s --footprint 1024 --workload $(CHAOS_WORK) || [ $$? != 8 ] || exit 1; done
 
 # The commits of 0.1.0 and 0.2.0. Their binaries are cached in the user's cache directory, below pawl/released.
