@@ -39,7 +39,8 @@ var floors = map[string][]string{
 	"cluster/gossip":  {"cluster/disk", "cluster/guard", "fsm/types"},
 	"cluster/spill":   {"cluster/disk", "cluster/guard", "fsm"},
 	"cluster/history": {"cluster/disk", "cluster/guard", "fsm/types"},
-	"cluster":         {"fsm", "meter", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "cluster/history", "cluster/spill"},
+	"cluster/archive": {"cluster/history", "fsm", "fsm/types", "meter"},
+	"cluster":         {"cluster/archive", "fsm", "meter", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "cluster/history", "cluster/spill"},
 	"scheduler":       {"fsm"},
 	"builtin/cron":    {"fsm/def"},
 	"builtin/web":     {"charset"},
@@ -53,7 +54,7 @@ var floors = map[string][]string{
 
 	"jepsen/behaviour": {"fsm", "fsm/def", "fsm/expr", "builtin", "builtin/broker"},
 
-	"backup":       {"backup/store", "cluster", "cluster/disk", "cluster/history", "fsm", "fsm/types", "meter"},
+	"backup":       {"cluster/archive", "backup/store", "cluster", "cluster/disk", "cluster/history", "fsm", "fsm/types", "meter"},
 	"backup/store": {"cluster/disk"},
 	"cmd/quick":    nil,
 	"cmd/dist":     nil,
@@ -84,7 +85,7 @@ var floors = map[string][]string{
 	"cmd/pawl/local":  {"cmd/pawl/server"},
 	"cmd/pawl/shop":   {"sdk", "proto/gen"},
 	"cmd/pawl/ports":  nil,
-	"cmd/pawl/server": {"charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
+	"cmd/pawl/server": {"cluster/archive", "charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"cmd/pawl/server", "cluster/disk", "cluster/guard", "meter", "proto/gen"},
 	"cmd/pawl":        {"backup", "backup/store", "charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "cluster/guard", "transport/document"},
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster"
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -223,7 +224,7 @@ func (c *testCluster) do(body fsm.Body) fsm.Result {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
 		var err error
-		out, err = cluster.NewRecaller(c.leader().p, quiet).Propose(ctx, &fsm.Command{Body: body})
+		out, err = archive.NewProposer(c.leader().p.Archive).Propose(ctx, &fsm.Command{Body: body})
 		return err == nil
 	})
 	if rej := out.Result.Rejection; rej != nil {

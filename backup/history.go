@@ -14,6 +14,7 @@ import (
 
 	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/cluster"
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -42,7 +43,7 @@ func lacking(have []store.Part, to uint64) (ranges []history.Range) {
 func (a *Uploader) saveEnded(ctx context.Context, lacks []history.Range) (saved []store.Part, err error) {
 	for _, r := range lacks {
 		for !r.Empty() {
-			p, err := a.parts.History.Store().Export(r, endedBytes)
+			p, err := a.parts.Archive.Store().Export(r, endedBytes)
 			if err != nil {
 				return saved, err
 			}
@@ -189,7 +190,7 @@ func (b *Backup) step(index uint64, e *fsm.Entry) (*fsm.Applied, error) {
 	if err := b.keep(); err != nil {
 		return nil, err
 	}
-	return applied, cluster.AddToHistory(b.history, index, applied)
+	return applied, archive.Replay(b.history, index, applied)
 }
 
 // plantEnded writes the history into the folder of a node that is to begin with the backup.

@@ -50,7 +50,7 @@ func (c *testCluster) backupFile(v fsm.View) []byte {
 	c.t.Helper()
 	p := c.leader().p
 	var file bytes.Buffer
-	if err := Write(&file, Info{Cluster: p.Cluster}, v, p.History.Store()); err != nil {
+	if err := Write(&file, Info{Cluster: p.Cluster}, v, p.Archive.Store()); err != nil {
 		c.t.Fatal(err)
 	}
 	return file.Bytes()
@@ -115,7 +115,7 @@ func TestRestoredClusterHasTheHistory(t *testing.T) {
 		c := newCluster(t, 1, func(cfg *cluster.Config) { cfg.Dir = dir })
 		defer c.stopAll()
 		ids = append(ids, c.archive("new", 3)...)
-		if got := archived(t, c.leader().p.History.Store(), c.view()); !slices.Equal(sorted(got), sorted(ids)) {
+		if got := archived(t, c.leader().p.Archive.Store(), c.view()); !slices.Equal(sorted(got), sorted(ids)) {
 			t.Errorf("got the executions %v, want %v", got, ids)
 		}
 	})

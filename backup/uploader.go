@@ -303,7 +303,7 @@ func (c *course) finished(ctx context.Context) error {
 	c.failed, c.pause = nil, archiveEvery
 	c.line.Add(done.part)
 	c.a.log.Info("full backup written", "place", c.a.dst.String(), "index", done.part.To, "bytes", done.part.Size)
-	begin := c.a.parts.History.Store().Begin()
+	begin := c.a.parts.Archive.Store().Begin()
 	expired := slices.DeleteFunc(slices.Clone(c.line.History), func(p store.Part) bool { return p.To > begin })
 	for _, p := range append(c.line.Stale(done.part.Time.Add(-c.a.keep)), expired...) {
 		if err := c.drop(ctx, p); err != nil {

@@ -44,10 +44,8 @@ type Config struct {
 	Dir string
 	// FS is the data folder as the node sees it; nil opens Dir.
 	FS disk.FS
-	// history is the folder of ended executions when Dir is empty, and leavers stands for the
-	// machine that lets them go, in tests.
+	// history is the directory of archived executions when Dir is empty.
 	history string
-	leavers leavers
 	// planted says that the node begins with a snapshot, and has no log yet.
 	planted bool
 	// speaks stands for an older program, in tests; zero is this one.

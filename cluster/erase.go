@@ -198,7 +198,7 @@ func (e *Eraser) finish(ctx context.Context, r *erasureRound) error {
 		return err
 	}
 	// A failure in these files must not keep the data in the log.
-	filesErr := e.p.stores.spill.EraseUnread(mark)
+	filesErr := errors.Join(e.p.stores.spill.EraseUnread(mark), e.p.Archive.Erase(ctx, e.p.Replica.View()))
 	warnings, err := e.awaitLogReaders(ctx, r)
 	if err == nil {
 		err = e.p.stores.log.EraseBefore(r.boundary, r.keep)

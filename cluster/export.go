@@ -8,7 +8,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/cluster/wal"
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -61,9 +60,3 @@ func readLogEntry(log *wal.Log, index uint64) (LogEntry, error) {
 
 // HistoryDir returns the directory in which a node with this data directory keeps its history.
 func HistoryDir(dataDir string) string { return filepath.Join(dataDir, historyFolder) }
-
-// AddToHistory records in s the executions that an entry archived, restored or deleted, as a replica does.
-func AddToHistory(s *history.Store, index uint64, a *fsm.Applied) error {
-	left, back := machine{}.of(index, a)
-	return errors.Join(s.Room(), s.Add(index, left, back))
-}

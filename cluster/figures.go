@@ -12,7 +12,7 @@ import (
 
 // Figures gives what an operator watches of a node: consensus, log, snapshots and room.
 func Figures(p *Parts) []meter.Sample {
-	return slices.Concat(p.raftFigures(), p.Proposer.figures(), p.storeFigures(), p.Eraser.figures(), p.History.figures(), p.Space.figures())
+	return slices.Concat(p.raftFigures(), p.Proposer.figures(), p.storeFigures(), p.Eraser.figures(), p.Archive.Figures(), p.Space.figures())
 }
 
 func (p *Parts) raftFigures() []meter.Sample {

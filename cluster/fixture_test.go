@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -532,3 +533,23 @@ func stateBytes(t *testing.T, n *node) (state []byte, index uint64) {
 	}
 	return b.Bytes(), v.Index()
 }
+
+// snapshots has all nodes but some write one, behind which their logs are cut.
+func (c *testCluster) snapshots(but ...*node) {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		if slices.Contains(but, n) {
+			continue
+		}
+		if err := n.p.Snapshots.Take(context.Background()); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+}
+
+func (c *testCluster) work(name string, n int) {
+	for i := range n {
+		c.mustPropose(c.leader(), fmt.Sprint(name, i))
+	}
+}
+

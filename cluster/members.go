@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/cluster/snap"
 	"github.com/pawlhq/pawl/fsm"
@@ -45,6 +46,7 @@ type Members struct {
 	cluster  string
 	space    *Space
 	snaps    *snap.Store
+	archive  *archive.Archive
 
 	config atomic.Pointer[[]raft.Server] // as last asked of raft
 
@@ -64,10 +66,12 @@ type health struct {
 	ClientAddr string
 	PeerAddr   string
 	Version    string
-	Room       Room         // none from nodes before it was told
-	Met        []meeting    // the other members that it has links with
-	Snapshot   SnapshotMark // none from nodes before it was told
+	Room       Room              // none from nodes before it was told
+	Met        []meeting         // the other members that it has links with
+	Snapshot   SnapshotMark      // none from nodes before it was told
+	History    *archive.Coverage // none from release 0.2.0
 	at         time.Time
+	current    bool // keepsUp, when it reported
 }
 
 // SnapshotMark names the newest snapshot of a node. What is not known is 0.
@@ -107,8 +111,9 @@ type MemberStatus struct {
 	Lag        uint64 // entries behind this node's commit index
 	Room       Room
 	Snapshot   SnapshotMark
-	Role       fsm.Role // what it is to be
-	Waits      string   // why it is not yet that, as the rest of a sentence
+	Role       fsm.Role       // what it is to be
+	Waits      string         // why it is not yet that, as the rest of a sentence
+	History    archive.Status // that it lacks
 
 	NewestVersion fsm.Version // highest State version that it supports; 0 while it is not connected
 }
@@ -219,7 +224,7 @@ func (m *Members) tell(others ...fsm.NodeID) {
 	b, err := pack(health{
 		Wall: m.clock.wall().UnixMilli(), Applied: m.replica.Applied(),
 		ClientAddr: m.ownClientAddr(), PeerAddr: m.peerAddr(), Version: m.version, Room: m.space.Room(), Met: m.met(),
-		Snapshot: m.snapshot(),
+		Snapshot: m.snapshot(), History: m.archive.Coverage(m.replica.Applied()),
 	})
 	if err != nil {
 		m.log.Error("health not told", "err", err)
@@ -278,6 +283,7 @@ func (m *Members) hear(_ context.Context, from fsm.NodeID, b []byte) ([]byte, er
 		return nil, err
 	}
 	h.at = time.Now()
+	h.current = h.History != nil && m.keepsUp(h.History.Through)
 	m.clock.sample(from, time.UnixMilli(h.Wall), 0)
 	m.suggest(from, h.PeerAddr) // it may have moved, and found this node first
 	for _, x := range h.Met {
@@ -329,7 +335,7 @@ func (m *Members) Status() Status {
 	servers := m.servers()
 	wanted := m.shape(slices.Collect(m.replica.View().Members()), servers, nil)
 	wanted.ahead()
-	own := m.snapshot()
+	own, holdings := m.snapshot(), m.archive.Holdings()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()
@@ -344,6 +350,7 @@ func (m *Members) Status() Status {
 			Leader: id == leader, Self: id == m.self, Alive: !h.at.IsZero() && now.Sub(h.at) < aliveFor, Applied: h.Applied,
 			Room: h.Room, Snapshot: h.Snapshot, Role: wanted.member(id).Role, Waits: wanted.waits[id], NewestVersion: m.supported(id),
 		}
+		e.History = holdings.Of(id)
 		if e.Self {
 			e.ClientAddr, e.PeerAddr, e.Version = m.ownClientAddr(), m.peerAddr(), m.version
 			e.Alive, e.Applied, e.Room, e.Snapshot = true, s.Applied, m.space.Room(), own

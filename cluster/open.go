@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/peer"
@@ -40,7 +41,7 @@ type Parts struct {
 	Eraser     *Eraser
 	Space      *Space
 	Digests    *Digests
-	History    *History
+	Archive    *archive.Archive
 	Activity   *Activity
 	Guard      *guard.Guard
 	Net        *peer.Net
@@ -361,7 +362,7 @@ func (p *Parts) build(ids *identities) error {
 	p.replay = replay{from: at.Index, to: last, begun: p.deps.Now()}
 	p.Replica = newReplica(state, at.Index, p.Journal, p.Clock, log, p.deps.Exit)
 	p.Replica.spill = p.stores.spill
-	if err := p.openHistory(state.View()); err != nil {
+	if err := p.openArchive(state.View(), max(last, at.Index)); err != nil {
 		return err
 	}
 	p.Proposer = newProposer(id.Node, id.Boot, p.cfg, nil, p.Clock, log)
@@ -381,7 +382,7 @@ func (p *Parts) build(ids *identities) error {
 		exit: p.deps.Exit, log: log, wake: p.Members.changed,
 	}
 	p.exchange = newExchange(id.Node, id.Boot, p.Net, p.Proposer, log)
-	p.History.members = p.Members
+	p.Members.archive = p.Archive
 	p.Space = &Space{cfg: p.cfg, members: p.Members, logs: p.stores.log, snaps: p.stores.snaps, log: log}
 	p.Members.space, p.Proposer.refuses = p.Space, p.Space.Refuses
 	p.Digests = &Digests{self: id.Node, cfg: p.cfg, links: p.Net, members: p.Members, log: log, exit: p.deps.Exit, heard: map[fsm.NodeID]*marks{}}

@@ -47,7 +47,7 @@ func TestPowerLossAfterASnapshotKeepsTheArchivedExecutions(t *testing.T) {
 		n.kill(disk.KeepNone)
 		n.restart()
 		c.agree()
-		if k, err := n.p.History.Past(t.Context(), n.p.Replica.View()).Kept(id); k == nil || err != nil {
+		if k, err := n.p.Archive.Past(t.Context(), n.p.Replica.View()).Kept(id); k == nil || err != nil {
 			t.Errorf("after the power loss: got %v and %v, want the archived execution", k, err)
 		}
 	})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/spill"
 	"github.com/pawlhq/pawl/fsm"
@@ -43,7 +44,7 @@ type Replica struct {
 	onRestored func(index uint64)
 	onConfig   func(index uint64, c raft.Configuration)
 	onMark     func(index uint64, d fsm.Digest)
-	history    *History // nil keeps nothing
+	archive    *archive.Archive // nil stores nothing
 	spill      *spill.Store
 	// adrift ends the waits for entries that do not come, as Leadership.Adrift.
 	adrift func() <-chan struct{}
@@ -145,7 +146,7 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 	}
 	last := logs[len(logs)-1]
 	r.onCommit(last.Index, last.Term)
-	if r.history.await() != nil {
+	if r.archive.Await() != nil {
 		r.dead.Store(true) // the guard ends the process
 		return answers
 	}
@@ -212,7 +213,7 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 	applied := r.state.Apply(l.Index, e)
 	took := time.Since(begun)
 	r.took.Observe(took)
-	r.history.take(l.Index, applied)
+	r.archive.Add(l.Index, applied)
 	applied.Left = nil // the journal would keep them in memory
 	r.version.Store(uint32(r.state.Version()))
 	r.behind.Store(applied.Behind())
@@ -294,7 +295,7 @@ func (s *still) Persist(sink raft.SnapshotSink) error {
 		return errors.Join(fmt.Errorf("write snapshot %d: %w", s.index, err), sink.Cancel())
 	}
 	// Behind the snapshot the log may go, from which a start would take what left State.
-	if err := s.replica.history.sync(s.index); err != nil {
+	if err := s.replica.archive.Sync(s.index); err != nil {
 		return errors.Join(fmt.Errorf("snapshot %d: %w", s.index, err), sink.Cancel())
 	}
 	if err := sink.Close(); err != nil {
@@ -323,7 +324,7 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 	r.mu.Lock()
 	r.state, r.mark = s, index/markEvery
 	v := s.View()
-	r.history.jump(v)
+	r.archive.Jump(v)
 	r.mu.Unlock()
 	r.incarnation.Store(uint32(v.Incarnation()))
 	r.version.Store(uint32(v.Version()))

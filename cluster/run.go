@@ -51,7 +51,7 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	p.Net.Handle(peer.ReadIndex, p.commits.noting(p.Reads.serveIndex))
 	p.Net.Handle(peer.HandOver, p.Members.serveHandOver)
 	p.Net.Handle(peer.Join, p.admit)
-	p.Net.Handle(peer.History, p.History.serve)
+	p.Net.Handle(peer.History, p.Archive.Serve)
 	p.Net.Handle(peer.Erase, p.Eraser.serve)
 	p.driven.Store(true)
 	ctx, cancel := context.WithCancel(ctx)
@@ -84,8 +84,7 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	wg.Go(func() { p.Eraser.run(ctx) })
 	wg.Go(func() { p.Replica.pack(ctx) })
 	wg.Go(func() { p.steward.run(ctx) })
-	wg.Go(func() { p.History.refill(ctx) })
-	wg.Go(func() { p.retain(ctx) })
+	wg.Go(func() { p.Archive.Run(ctx) })
 	wg.Go(func() { p.replay.run(ctx, p.Replica.Applied, p.Replica.each, p.deps.Log) })
 	wg.Wait()
 	return nil
@@ -222,8 +221,8 @@ func (p *Parts) release() error {
 	p.wg.Wait()
 	var errs []error
 	var kept error
-	if p.History != nil {
-		kept = p.History.store.Close()
+	if p.Archive != nil {
+		kept = p.Archive.Store().Close()
 	}
 	if p.stores.log != nil {
 		errs = append(errs, p.stores.log.Close())

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -16,6 +17,8 @@ type shape struct {
 	want  []fsm.Member
 	seats []seat
 	waits map[fsm.NodeID]string // why a member is not what it is to be, as the end of a sentence
+	// history tells who holds which archived executions; nil if nobody has to stay for them.
+	history func() *archive.Holdings
 }
 
 // seat is a node of Raft's configuration as the leader sees it.
@@ -81,7 +84,7 @@ func (s *shape) next() move {
 		}
 	}
 	for _, m := range s.want {
-		if old := s.member(m.Replaces); old != nil && old.Role != fsm.Removed && m.Role == fsm.Voter && s.seat(m.ID).votes {
+		if old := s.member(m.Replaces); old != nil && old.Role != fsm.Removed && m.Role == fsm.Voter && s.seat(m.ID).votes && !s.staysForHistory(old.ID) {
 			return move{do: retire, id: old.ID}
 		}
 	}
@@ -160,6 +163,7 @@ func (s *shape) departure() move {
 		switch {
 		case at.votes && !s.bears(at.id, false):
 			s.waits[at.id] = s.lack(at.id)
+		case m.Role == fsm.Removed && s.staysForHistory(at.id):
 		case at.id != s.self:
 			return leaves
 		case !slices.ContainsFunc(s.seats, func(o seat) bool { return o.id != s.self && o.votes && o.up }):
@@ -169,6 +173,29 @@ func (s *shape) departure() move {
 		}
 	}
 	return move{}
+}
+
+// staysForHistory reports whether a member holds history that too few remaining members have, and notes
+// that as the reason why it waits.
+func (s *shape) staysForHistory(id fsm.NodeID) bool {
+	if s.history == nil {
+		return false
+	}
+	var staying []fsm.NodeID
+	voters := 0
+	for _, m := range s.want {
+		if at := s.seat(m.ID); at != nil && m.ID != id && m.Role != fsm.Removed && !s.replaced(m.ID) {
+			staying = append(staying, m.ID)
+			if at.votes {
+				voters++
+			}
+		}
+	}
+	why := s.history().Keeps(id, staying, voters/2+1)
+	if why != "" {
+		s.waits[id] = why
+	}
+	return why != ""
 }
 
 // standIn lets a standby that is asked to take the place of a voter that is gone.

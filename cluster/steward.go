@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -249,7 +250,7 @@ func (s *steward) tell(waits map[fsm.NodeID]string) {
 // shape is the cluster as this node sees it. contact remembers when each voter was last in
 // contact; nil counts nobody as gone. Each of the servers is among those that are wanted then.
 func (m *Members) shape(want []fsm.Member, servers []raft.Server, contact map[fsm.NodeID]time.Time) *shape {
-	s := &shape{self: m.self, want: slices.Clone(want)}
+	s := &shape{self: m.self, want: slices.Clone(want), history: sync.OnceValue(m.archive.Holdings)}
 	if id, _ := m.lead.Leader(); !id.IsZero() {
 		s.self = id
 	}

@@ -137,7 +137,7 @@ func (s *State) currentGroup(c archivedCopy) (segment, *types.Group) {
 
 // dropExpiredSegments bounds the manifest by the retention of the history itself.
 func (s *State) dropExpiredSegments() {
-	expiry := View{s}.Expiry().forGroups()
+	expiry := View{s}.groupExpiry()
 	var expired []uint64
 	for from, x := range s.manifest.All() {
 		if !slices.ContainsFunc(x.Groups, func(g types.Group) bool { return !expiry(g).Expired }) {
@@ -149,11 +149,18 @@ func (s *State) dropExpiredSegments() {
 	}
 }
 
-// forGroups returns a function that sets Expiring and Expired of a group.
-func (x Expiry) forGroups() func(types.Group) types.Group {
+// groupExpiry returns a function that sets Expiring and Expired of a group.
+func (v View) groupExpiry() func(types.Group) types.Group {
+	x := v.Expiry()
 	earliest, latest := Micros(1<<63-1), Micros(0)
-	for _, until := range x { // a minimum and a maximum do not depend on the order
-		earliest, latest = min(earliest, until), max(latest, until)
+	note := func(k retentionKey) { earliest, latest = min(earliest, x[k]), max(latest, x[k]) }
+	for status := Completed; status <= Terminated; status++ {
+		note(retentionKey{status: status})
+	}
+	for k := range v.s().retention.All() {
+		if k.status != 0 {
+			note(k)
+		}
 	}
 	return func(g types.Group) types.Group {
 		if g.Mixed() {
@@ -184,7 +191,7 @@ func (s *State) beginManifest() {
 
 // Manifest lists the history that must exist as of the View and its time. The caller owns the result.
 func (v View) Manifest() types.Manifest {
-	s, expiry := v.s(), v.Expiry().forGroups()
+	s, expiry := v.s(), v.groupExpiry()
 	m := types.Manifest{Index: s.index}
 	add := func(x types.Segment) {
 		x.Groups = slices.Clone(x.Groups)
@@ -267,4 +274,14 @@ func (s *State) verifyManifest() error {
 		end = x.To
 	}
 	return nil
+}
+
+// ManifestEpoch changes whenever an operator accepts a loss or the retention rules change. Otherwise the
+// manifest changes only together with the history of every node that applies the log.
+func (v View) ManifestEpoch() uint64 { return v.s().evidenceFrom }
+
+// IsLost reports whether the loss of the executions that the entry at an index archived was accepted.
+func (v View) IsLost(index uint64) bool {
+	x, ok := v.s().segmentAt(index)
+	return ok && x.Lost
 }

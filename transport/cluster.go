@@ -56,6 +56,7 @@ func (c *cluster) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv1.C
 			Warnings:      m.Warnings,
 			Role:          apiv1.MemberRole(m.Role),
 			Waits:         m.Waits,
+			History:       m.History.message(),
 			SnapshotIndex: m.SnapshotIndex,
 			SnapshotTime:  instant(m.SnapshotTime),
 			NewestVersion: uint32(m.NewestVersion),
@@ -110,6 +111,25 @@ func (c *cluster) ChangeMember(ctx context.Context, req *apiv1.ChangeMemberReque
 		return nil, changeError(c.s.noted(err))
 	}
 	return &apiv1.ChangeMemberResponse{Steps: steps, Waits: waits}, nil
+}
+
+// AcceptHistoryLoss gives up the archived executions that no reachable member has.
+func (c *cluster) AcceptHistoryLoss(ctx context.Context, req *apiv1.AcceptHistoryLossRequest) (*apiv1.AcceptHistoryLossResponse, error) {
+	if _, err := c.s.view(ctx, nil); err != nil { // a node that is behind would see gaps that are none
+		return nil, err
+	}
+	lost, err := c.s.deps.History.AcceptLoss(ctx, req.Force, req.DryRun)
+	if err != nil {
+		return nil, changeError(c.s.noted(err))
+	}
+	return &apiv1.AcceptHistoryLossResponse{Lost: lost.message()}, nil
+}
+
+func (h HistoryStatus) message() *apiv1.HistoryStatus {
+	if h.State == "" {
+		return nil
+	}
+	return &apiv1.HistoryStatus{State: h.State, Entries: h.Entries, Executions: h.Executions, Exact: h.Exact, Extent: h.Extent}
 }
 
 // seconds is a time as clients give it. One that is out of range stays so.

@@ -107,6 +107,7 @@ type Member struct {
 	SnapshotTime  fsm.Millis
 	// NewestVersion is the highest State version that it supports, 0 while it is not connected.
 	NewestVersion fsm.Version
+	History       HistoryStatus // the archived executions that it lacks
 }
 
 // Overview knows what goes on at all nodes and is no part of State. It is called by many goroutines
@@ -175,10 +176,21 @@ type History interface {
 	// Leavings gives those that left behind an index, up to a view, in that order. An error ends it.
 	Leavings(ctx context.Context, v fsm.View, behind uint64) iter.Seq2[*fsm.Kept, error]
 	// Frees says what a change of the rules lets go of at once, and gives what besides it lets go of
-	// what the new rule has no room for; nil when there is room.
+	// what the new rule has no room for; nil when there is room. With a *fsm.IncompleteHistoryError
+	// it still counts the executions that the node has.
 	Frees(v fsm.View, c *fsm.SetRetention) (HistoryUsage, *fsm.CutRetention, error)
 	// Usage is what all of them take.
 	Usage() HistoryUsage
+	// AcceptLoss gives up the executions that no reachable member has, and describes them.
+	AcceptLoss(ctx context.Context, force, dryRun bool) (HistoryStatus, error)
+}
+
+// HistoryStatus describes archived executions that are missing. See apiv1.HistoryStatus for the fields.
+type HistoryStatus struct {
+	State               string
+	Entries, Executions uint64
+	Exact               bool
+	Extent              string
 }
 
 // HistoryUsage is what some executions take on the disk of a node.

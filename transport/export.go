@@ -72,12 +72,12 @@ type lines struct {
 const exportMinute fsm.Millis = 60_000
 
 func (l *lines) add(k *fsm.Kept, line []byte) error {
-	if k.Left != l.left && (len(l.data) >= maxPiece || k.LeftAt.Millis()/exportMinute != l.at/exportMinute) {
+	if k.Left != l.left && (len(l.data) >= maxPiece || k.LeftAt.Millis()/exportMinute > l.at/exportMinute) {
 		if err := l.send(true); err != nil {
 			return err
 		}
 	}
-	l.left, l.at = k.Left, k.LeftAt.Millis()
+	l.left, l.at = k.Left, max(l.at, k.LeftAt.Millis()) // executions are not archived in the order of their ends
 	l.data = append(append(l.data, line...), '\n')
 	if len(l.data) > 2*maxPiece {
 		return l.send(false)

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"errors"
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -36,7 +37,7 @@ func (x *retention) Set(ctx context.Context, req *apiv1.SetRetentionRequest) (*a
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.SetRetentionResponse{Executions: freed.Executions, Bytes: freed.Bytes, Position: at}, nil
+	return &apiv1.SetRetentionResponse{Executions: freed.Executions, Bytes: freed.Bytes, Position: at, Incomplete: freed.Missing > 0}, nil
 }
 
 // statusOf is a status that the machine takes, or refuses.
@@ -49,7 +50,7 @@ func (x *retention) Remove(ctx context.Context, req *apiv1.RemoveRetentionReques
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.RemoveRetentionResponse{Executions: freed.Executions, Bytes: freed.Bytes, Position: at}, nil
+	return &apiv1.RemoveRetentionResponse{Executions: freed.Executions, Bytes: freed.Bytes, Position: at, Incomplete: freed.Missing > 0}, nil
 }
 
 // change looks what a change of the rules lets go of, and makes it unless that is all that is asked.
@@ -59,6 +60,9 @@ func (x *retention) change(ctx context.Context, c *fsm.SetRetention, dry bool, r
 		return freed, "", err
 	}
 	freed, cut, err := x.s.deps.History.Frees(v, c)
+	if !dry && errors.As(err, new(*fsm.IncompleteHistoryError)) { // a shorter rule is one way to end a gap
+		freed.Missing, err = 1, nil
+	}
 	if err != nil {
 		return freed, "", changeError(x.s.noted(err))
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,6 +32,9 @@ type Options struct {
 	Log *slog.Logger // nil: silent
 	// Guard watches the disk, and ends the node if it fails; nil leaves that to the caller.
 	Guard *guard.Guard
+	// Before, unless 0, is an index that the log has not reached. A file with history from there on belongs to
+	// another cluster, and is put aside like a damaged one.
+	Before uint64
 	// ReadOnly changes nothing in the folder. Nothing can be added then.
 	ReadOnly bool
 
@@ -43,6 +47,7 @@ type Options struct {
 type Store struct {
 	dir    string
 	parent disk.FS
+	before uint64       // Options.Before
 	direct *disk.Direct // of dir; nil if the store is temporary or read-only
 	log    *slog.Logger
 	guard  *guard.Guard
@@ -88,7 +93,7 @@ type block struct {
 // Open opens a store, or makes one. Files that cannot be read are put aside and told in the log.
 func Open(o Options) (*Store, error) {
 	s := &Store{
-		dir: o.Dir, parent: o.FS, log: o.Log, guard: o.Guard, looks: o.ReadOnly, blockMost: cmp.Or(o.blockMost, blockExecutions), fileMost: cmp.Or(o.fileMost, fileExecutions),
+		dir: o.Dir, parent: o.FS, before: cmp.Or(o.Before, math.MaxUint64), log: o.Log, guard: o.Guard, looks: o.ReadOnly, blockMost: cmp.Or(o.blockMost, blockExecutions), fileMost: cmp.Or(o.fileMost, fileExecutions),
 		backs: map[types.ExecID][]*fall{}, names: map[string]string{}, committed: func() {},
 		wrote: make(chan struct{}), wake: make(chan struct{}, 1), closing: make(chan struct{}), ended: make(chan struct{}),
 	}
@@ -203,6 +208,9 @@ func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file
 			h, ok := decodeHead(c.fixed(), v, s.intern)
 			if !ok || c.bad {
 				return f.damaged("the head of a block cannot be read")
+			}
+			if h.span.To >= s.before {
+				return f.damaged("it is ahead of the log, so it belongs to another cluster or to a later state")
 			}
 			blocks = append(blocks, &block{head: h, file: f})
 			f.wrote(h.number, 0, h.newestLeft())

@@ -16,7 +16,8 @@ import (
 
 func newCluster(g *globals) *cobra.Command {
 	return group("cluster", "The nodes and who leads", "  pawl cluster status\n  pawl cluster token\n  pawl cluster remove 10.0.0.3:7401 --dry-run", nil,
-		newClusterStatus(g), newClusterMembers(g), newClusterToken(g), newClusterPromote(g), newClusterDemote(g), newClusterRemove(g), newClusterTransfer(g))
+		newClusterStatus(g), newClusterMembers(g), newClusterToken(g), newClusterPromote(g), newClusterDemote(g), newClusterRemove(g), newClusterTransfer(g),
+		newClusterAcceptLoss(g))
 }
 
 func newClusterStatus(g *globals) *cobra.Command {
@@ -49,9 +50,7 @@ func newClusterStatus(g *globals) *cobra.Command {
 					}
 					fmt.Fprintln(cmd.OutOrStdout())
 				}
-				if h := res.History; h != nil && h.Missing > 0 {
-					fmt.Fprintf(cmd.OutOrStdout(), "\nhistory: it still gets those of %d entries from other nodes\n", h.Missing)
-				}
+				printMissingHistory(cmd, res.Members)
 				if res.StateVersion < res.NewestVersion {
 					fmt.Fprintf(cmd.OutOrStdout(), "\nwhat is new waits until all nodes are upgraded: the state has version %d, of %d\n", res.StateVersion, res.NewestVersion)
 					for _, blocker := range doctor.UpgradeBlockers(res) {

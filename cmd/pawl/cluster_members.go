@@ -25,9 +25,9 @@ func newClusterMembers(g *globals) *cobra.Command {
 				if g.json() {
 					return printJSON(cmd, res)
 				}
-				t := newTable(cmd.OutOrStdout(), "NODE", "ROLE", "ALIVE", "BEHIND", "PEER", "VERSION", "WAITS")
+				t := newTable(cmd.OutOrStdout(), "NODE", "ROLE", "ALIVE", "BEHIND", "HISTORY", "PEER", "VERSION", "WAITS")
 				for _, m := range res.Members {
-					t.wide(m.NodeId, role(m), yesNo(m.Alive), fmt.Sprint(res.Committed-min(res.Committed, m.Applied)), m.PeerAddress, m.Version, m.Waits)
+					t.wide(m.NodeId, role(m), yesNo(m.Alive), fmt.Sprint(res.Committed-min(res.Committed, m.Applied)), historyCell(m.History), m.PeerAddress, m.Version, m.Waits)
 				}
 				return t.flush()
 			})
@@ -77,7 +77,7 @@ func newClusterDemote(g *globals) *cobra.Command {
 
 func newClusterRemove(g *globals) *cobra.Command {
 	return changeMember(g, "remove", "Take a node out of the cluster for good", apiv1.MemberRole_MEMBER_ROLE_REMOVED,
-		"Its process ends with code 66, and its data folder is not taken back: it can join as a new node.")
+		"Its process ends with code 66, and its data folder is not taken back: it can join as a new node.\nA node is refused while it has archived executions that too few of the others have copied.")
 }
 
 func changeMember(g *globals, verb, short string, role apiv1.MemberRole, long string) *cobra.Command {

@@ -96,10 +96,13 @@ func (r *rule) ended() (apiv1.Execution_Status, error) {
 }
 
 // told says what a change lets go of, and what has become of it.
-func (r *rule) told(executions, bytes uint64, position string) string {
+func (r *rule) told(executions, bytes uint64, position string, incomplete bool) string {
 	what := "lets go of nothing now"
 	if executions > 0 {
 		what = fmt.Sprintf("lets go of %s, about %s", count(int(executions), "execution"), sizeText(bytes))
+	}
+	if incomplete {
+		what += ", not counting the history that this node lacks"
 	}
 	if r.dry {
 		return "it " + what
@@ -113,7 +116,7 @@ func newRetentionSet(g *globals) *cobra.Command {
 	var number uint64
 	c := &cobra.Command{
 		Use: "set", Short: "Say how long executions are kept once they have left memory",
-		Long: `Say how long executions are kept once they have left memory: by age, by number, and by what they take
+		Long: `Say how long executions are kept after they have finished: by age, by number, and by what they take
 on the disk of a node. What is not given has no limit. Of several rules the closest counts: that of a
 definition and status, of a definition, of a status, of all. Without any, executions are kept for 30 days.
 
@@ -142,7 +145,7 @@ What a rule lets go of is gone for good. --dry-run says how much that is.`,
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, r.told(res.Executions, res.Bytes, res.Position))
+				return done(g, cmd, res, r.told(res.Executions, res.Bytes, res.Position, res.Incomplete))
 			})
 		},
 	}
@@ -167,7 +170,7 @@ func newRetentionRemove(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, r.told(res.Executions, res.Bytes, res.Position))
+				return done(g, cmd, res, r.told(res.Executions, res.Bytes, res.Position, res.Incomplete))
 			})
 		},
 	}

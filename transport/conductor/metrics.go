@@ -27,7 +27,10 @@ func (a *API) metrics(c *call) (any, error) {
 	for s := fsm.Running; s.String() != ""; s++ {
 		n := v.Count(s, "")
 		if past != nil && s.Terminal() {
-			left, _ := past.Count(s, "")
+			left, known := past.Count(s, "")
+			if !known {
+				continue // no sample is better than a wrong one
+			}
 			n += left
 		}
 		all = append(all, meter.Workflows.Is(float64(n), s.String()))

@@ -112,6 +112,7 @@ var mends = map[string]string{
 	"secrets": "start it with the keys that the other nodes have: --secret-key-file",
 	"room":    "docs/operations.md#room",
 	"backup":  "docs/backups.md",
+	"history": "docs/history.md#missing-history",
 	"data":    "give it a folder: --data DIR",
 }
 
@@ -133,6 +134,12 @@ func (r *Report) examine(n *node) {
 			level = Broken
 		}
 		name, what, _ := strings.Cut(c[len("[-] "):], ": ")
+		if name == "history" && !strings.HasPrefix(what, "copying") {
+			level = Broken // it does not pass by itself, and calls fail meanwhile
+		}
+		if name == "history" {
+			what = "history: " + what
+		}
 		r.add(level, n.addr, what, cmp.Or(mends[name], "docs/operations.md#probes"))
 	}
 	f := n.figures
@@ -150,7 +157,7 @@ func (r *Report) examine(n *node) {
 		r.add(Warning, n.addr, fmt.Sprintf("it saw the leader change %.0f times in %s", changes, up.Round(time.Minute)),
 			"look for a slow disk or network: docs/metrics.md; or use --profile wan")
 	}
-	if lacks := f.Value(meter.HistoryHoles); lacks > 0 {
+	if lacks := f.Value(meter.HistoryHoles); lacks > 0 && n.self().GetHistory() == nil { // release 0.2.0 has no such check
 		r.add(Warning, n.addr, fmt.Sprintf("it lacks the ended executions of %.0f entries", lacks), "it gets them from the other nodes while these have them; its log says how far it is")
 	}
 	if damages := f.Value(meter.HistoryDamages); damages > 0 {

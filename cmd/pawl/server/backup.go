@@ -17,7 +17,7 @@ import (
 // backups gives what writes backups of a cluster.
 func backups(p *cluster.Parts, version string) func(w io.Writer, v fsm.View) error {
 	return func(w io.Writer, v fsm.View) error {
-		return backup.Write(w, backup.Info{Cluster: p.Cluster, Made: time.Now().UTC(), Version: version}, v, p.History.Store())
+		return backup.Write(w, backup.Info{Cluster: p.Cluster, Made: time.Now().UTC(), Version: version}, v, p.Archive.Store())
 	}
 }
 

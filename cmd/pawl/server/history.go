@@ -1,22 +1,47 @@
 package server
 
 import (
-	"github.com/pawlhq/pawl/cluster"
+	"context"
+	"errors"
+
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/transport"
 )
 
-// ended shows the executions that have left State to the API.
-type ended struct{ *cluster.History }
+// apiHistory adapts an Archive to transport.History.
+type apiHistory struct{ *archive.Archive }
 
-// Frees says what a change of the rules of retention lets go of.
-func (e ended) Frees(v fsm.View, c *fsm.SetRetention) (transport.HistoryUsage, *fsm.CutRetention, error) {
-	sum, cut, err := e.History.Frees(v, c)
+// Frees returns the executions that a change of the retention rules expires.
+func (h apiHistory) Frees(v fsm.View, c *fsm.SetRetention) (transport.HistoryUsage, *fsm.CutRetention, error) {
+	sum, cut, err := h.Archive.Frees(v, c)
 	return transport.HistoryUsage{Executions: uint64(max(0, sum.Number)), Bytes: uint64(max(0, sum.Bytes))}, cut, err
 }
 
-// Usage is what they take.
-func (e ended) Usage() transport.HistoryUsage {
-	u, missing := e.History.Usage()
-	return transport.HistoryUsage{Executions: uint64(u.Executions), Bytes: uint64(u.Bytes), Oldest: u.Oldest, Missing: missing, Damages: uint64(u.Damages)}
+// Usage returns the disk space of this node's history.
+func (h apiHistory) Usage() transport.HistoryUsage {
+	u, own := h.Archive.Usage()
+	return transport.HistoryUsage{Executions: uint64(u.Executions), Bytes: uint64(u.Bytes), Oldest: u.Oldest, Missing: own.Entries, Damages: uint64(u.Damages)}
+}
+
+// AcceptLoss gives up the history that no reachable member has.
+func (h apiHistory) AcceptLoss(ctx context.Context, force, dryRun bool) (transport.HistoryStatus, error) {
+	s, err := h.Archive.AcceptLoss(ctx, force, dryRun)
+	return historyStatus(s), err
+}
+
+// check is the check "history" of /readyz.
+func (h apiHistory) check(context.Context) error {
+	if s := h.Status(); s.State != archive.Complete {
+		return errors.New(s.String())
+	}
+	return nil
+}
+
+func historyStatus(s archive.Status) transport.HistoryStatus {
+	status := transport.HistoryStatus{State: string(s.State), Entries: s.Entries, Executions: s.Executions, Exact: s.Exact}
+	if len(s.Ranges) > 0 {
+		status.Extent = s.Extent()
+	}
+	return status
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/broker"
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/cluster"
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/scheduler"
@@ -124,7 +125,7 @@ var (
 	_ transport.Secrets       = (*builtin.Keys)(nil)
 	_ builtin.LeaderViews     = (*cluster.Reads)(nil)
 	_ builtin.Events          = (*cluster.Cursor)(nil)
-	_ builtin.AsyncProposer   = (*cluster.Recaller)(nil)
+	_ builtin.AsyncProposer   = (*archive.Proposer)(nil)
 	_ broker.Views[fsm.View]  = desk{}
 	_ transport.Integrations  = (*broker.Publisher)(nil)
 )
@@ -204,7 +205,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 		return nil, errors.Join(err, cluster.Close(ctx, n.parts))
 	}
 	views := desk{n.parts.Reads, keys}
-	recaller := cluster.NewRecaller(n.parts, opts.Log)
+	recaller := archive.NewProposer(n.parts.Archive)
 	checker := builtin.NewSchemaChecker(n.pool, recaller, views, opts.Log)
 	n.broker = broker.NewPublisher(views, policy)
 	n.taken = builtin.NewSubscriptions(n.parts.Cluster, n.parts.Proposer, keys.Open, policy, opts.Log)
@@ -224,7 +225,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.broker, Log: opts.Log, Version: opts.Version, Hosts: hosts,
 		Events:   func() (transport.Events, error) { return n.parts.Journal.Now(), nil },
 		Evaluate: n.pool.Answer, Upcoming: builtin.Upcoming, Now: n.parts.Clock.Present,
-		Figures: n.figures, Past: n.parts.History.Past, History: ended{n.parts.History}, Backup: backups(n.parts, opts.Version),
+		Figures: n.figures, Past: n.parts.Archive.Past, History: apiHistory{n.parts.Archive}, Backup: backups(n.parts, opts.Version),
 		Checks: n.checks(cfg, views), Eraser: eraser{n.parts.Eraser},
 	})
 	return n, nil
@@ -236,6 +237,7 @@ func (n *Node) checks(cfg Config, views desk) []transport.Check {
 		{Name: "cluster", Run: func(context.Context) error { return cluster.Ready(n.parts) }},
 		{Name: "secrets", Run: func(context.Context) error { return views.ready() }},
 		{Name: "room", Run: func(context.Context) error { return room(n.parts.Space.Room()) }, Warns: true},
+		{Name: "history", Run: apiHistory{n.parts.Archive}.check, Warns: true},
 		{Name: "data", Run: func(context.Context) error { return kept(cfg.Data) }, Warns: true},
 	}
 	if n.uploader != nil {
@@ -261,7 +263,7 @@ func kept(folder string) error {
 }
 
 // kinds lists the work that the machine leases to the server itself.
-func (n *Node) kinds(views builtin.Views, recaller *cluster.Recaller) []builtin.Kind {
+func (n *Node) kinds(views builtin.Views, recaller *archive.Proposer) []builtin.Kind {
 	return []builtin.Kind{
 		builtin.Scripts(n.pool, views, n.log),
 		builtin.HTTP(n.calls, views),
@@ -277,7 +279,7 @@ func (n *Node) kinds(views builtin.Views, recaller *cluster.Recaller) []builtin.
 // tell takes a notice to the sink of a listener. One that is too large for it goes without
 // its values: it would hold up all that follow.
 func (n *Node) tell(ctx context.Context, v fsm.View, sink string, x *fsm.Notice) error {
-	v, err := v.With(x.Exec, n.parts.History.Past(ctx, v))
+	v, err := v.With(x.Exec, n.parts.Archive.Past(ctx, v))
 	if err != nil {
 		return err
 	}
@@ -357,7 +359,7 @@ func (n *Node) Leads() bool {
 func (n *Node) View() fsm.View { return n.parts.Replica.View() }
 
 // Past has what left State before a View of the node.
-func (n *Node) Past(ctx context.Context, v fsm.View) fsm.Past { return n.parts.History.Past(ctx, v) }
+func (n *Node) Past(ctx context.Context, v fsm.View) fsm.Past { return n.parts.Archive.Past(ctx, v) }
 
 // Nudge makes the node look at its clock now; a clock that is skipped calls it.
 func (n *Node) Nudge() { n.sched.Nudge() }
@@ -487,7 +489,7 @@ func (m *members) Status() transport.ClusterStatus {
 			ID: x.ID, ClientAddr: x.ClientAddr, PeerAddr: x.PeerAddr, Version: x.Version, Voter: x.Voter,
 			Leader: x.Leader, Self: x.Self, Alive: x.Alive, Applied: x.Applied,
 			DiskFree: x.Room.Free, DiskTotal: x.Room.Total, Warnings: x.Room.Warnings(), Role: x.Role, Waits: x.Waits,
-			Name: nameOf(x.ID), SnapshotIndex: x.Snapshot.Index, SnapshotTime: x.Snapshot.Written, NewestVersion: x.NewestVersion,
+			Name: nameOf(x.ID), History: historyStatus(x.History), SnapshotIndex: x.Snapshot.Index, SnapshotTime: x.Snapshot.Written, NewestVersion: x.NewestVersion,
 		})
 	}
 	return out

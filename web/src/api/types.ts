@@ -6,6 +6,7 @@ export interface Calls {
   'Cluster.Transfer': [TransferLeadershipRequest, TransferLeadershipResponse]
   'Cluster.CreateToken': [CreateTokenRequest, CreateTokenResponse]
   'Cluster.ChangeMember': [ChangeMemberRequest, ChangeMemberResponse]
+  'Cluster.AcceptHistoryLoss': [AcceptHistoryLossRequest, AcceptHistoryLossResponse]
   'Task.Get': [GetTaskRequest, GetTaskResponse]
   'Task.List': [ListTasksRequest, ListTasksResponse]
   'Task.Logs': [TaskLogsRequest, TaskLogsResponse]
@@ -106,7 +107,8 @@ export interface ErrorDetail { code?: string; field?: string; problems?: Problem
 export interface Problem { path?: string; message?: string; }
 export interface GoElsewhere { reason?: string; leaderAddress?: string; }
 export type MemberRole = 'MEMBER_ROLE_UNSPECIFIED' | 'MEMBER_ROLE_VOTER' | 'MEMBER_ROLE_STANDBY' | 'MEMBER_ROLE_REMOVED'
-export interface Member { nodeId?: string; name?: string; voter?: boolean; leader?: boolean; self?: boolean; clientAddress?: string; peerAddress?: string; alive?: boolean; applied?: string; version?: string; diskFree?: string; diskTotal?: string; warnings?: string[]; role?: MemberRole; waits?: string; snapshotIndex?: string; snapshotTime?: string; newestVersion?: number; }
+export interface Member { nodeId?: string; name?: string; voter?: boolean; leader?: boolean; self?: boolean; clientAddress?: string; peerAddress?: string; alive?: boolean; applied?: string; version?: string; diskFree?: string; diskTotal?: string; warnings?: string[]; role?: MemberRole; waits?: string; snapshotIndex?: string; snapshotTime?: string; newestVersion?: number; history?: HistoryStatus; }
+export interface HistoryStatus { state?: string; entries?: string; executions?: string; exact?: boolean; extent?: string; }
 export interface ClusterStatusRequest { }
 export interface ClusterStatusResponse { clusterId?: string; leaderId?: string; term?: string; members?: Member[]; applied?: string; committed?: string; position?: string; digest?: string; stateVersion?: number; newestVersion?: number; history?: History; }
 export interface History { executions?: string; bytes?: string; oldest?: string; missing?: string; damages?: string; }
@@ -120,6 +122,8 @@ export interface CreateTokenRequest { ttlSeconds?: string; }
 export interface CreateTokenResponse { token?: string; }
 export interface ChangeMemberRequest { node?: string; role?: MemberRole; takeOverSeconds?: string; dryRun?: boolean; }
 export interface ChangeMemberResponse { steps?: string[]; waits?: string; }
+export interface AcceptHistoryLossRequest { force?: boolean; dryRun?: boolean; }
+export interface AcceptHistoryLossResponse { lost?: HistoryStatus; }
 export interface BackupRequest { read?: Read; }
 export interface BackupResponse { data?: string; }
 export interface Task { id?: string; executionId?: string; serial?: number; ref?: string; name?: string; type?: string; kind?: string; status?: TaskStatus; seq?: number; retry?: number; iteration?: number; retriedOf?: string; retried?: boolean; executed?: boolean; scheduled?: string; started?: string; ended?: string; updated?: string; input?: string; output?: string; reason?: string; worker?: string; lease?: string; doneLease?: string; unfenced?: boolean; queue?: string; childId?: string; polls?: number; startDelaySeconds?: string; callbackSeconds?: string; due?: string; within?: number; step?: string; }
@@ -299,9 +303,9 @@ export interface RetentionRule { definition?: string; status?: ExecutionStatus; 
 export interface ListRetentionRequest { read?: Read; }
 export interface ListRetentionResponse { rules?: RetentionRule[]; memorySeconds?: string; position?: string; }
 export interface SetRetentionRequest { rule?: RetentionRule; dryRun?: boolean; requestId?: string; }
-export interface SetRetentionResponse { executions?: string; bytes?: string; position?: string; }
+export interface SetRetentionResponse { executions?: string; bytes?: string; position?: string; incomplete?: boolean; }
 export interface RemoveRetentionRequest { definition?: string; status?: ExecutionStatus; dryRun?: boolean; requestId?: string; }
-export interface RemoveRetentionResponse { executions?: string; bytes?: string; position?: string; }
+export interface RemoveRetentionResponse { executions?: string; bytes?: string; position?: string; incomplete?: boolean; }
 export interface SetMemoryRequest { seconds?: string; requestId?: string; }
 export interface SetMemoryResponse { position?: string; }
 export interface EraseRequest { dryRun?: boolean; position?: string; }

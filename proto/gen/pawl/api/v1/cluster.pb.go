@@ -115,6 +115,8 @@ type Member struct {
 	// The highest state version that its binary supports; 0 while it is not connected to the node that
 	// answered, or if that node runs a version without this field.
 	NewestVersion uint32 `protobuf:"varint,30,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"`
+	// The archived executions that it lacks.
+	History       *HistoryStatus `protobuf:"bytes,31,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -275,6 +277,96 @@ func (x *Member) GetNewestVersion() uint32 {
 	return 0
 }
 
+func (x *Member) GetHistory() *HistoryStatus {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+// HistoryStatus describes archived executions that are missing.
+type HistoryStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "complete": none are missing. "copying": a reachable member has them. "unavailable": only a member
+	// that is down or behind can have them. "lost": no member has them. "unknown": the member does not report.
+	State string `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"`
+	// The number of log entries that archived them.
+	Entries uint64 `protobuf:"varint,2,opt,name=entries,proto3" json:"entries,omitempty"`
+	// Their number if exact is set. Otherwise it is an upper bound, which leaves out executions that were
+	// archived before state version 8.
+	Executions uint64 `protobuf:"varint,3,opt,name=executions,proto3" json:"executions,omitempty"`
+	Exact      bool   `protobuf:"varint,4,opt,name=exact,proto3" json:"exact,omitempty"`
+	// Their number and the times at which they finished, in words; empty if none are missing.
+	Extent        string `protobuf:"bytes,5,opt,name=extent,proto3" json:"extent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HistoryStatus) Reset() {
+	*x = HistoryStatus{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HistoryStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HistoryStatus) ProtoMessage() {}
+
+func (x *HistoryStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HistoryStatus.ProtoReflect.Descriptor instead.
+func (*HistoryStatus) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *HistoryStatus) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *HistoryStatus) GetEntries() uint64 {
+	if x != nil {
+		return x.Entries
+	}
+	return 0
+}
+
+func (x *HistoryStatus) GetExecutions() uint64 {
+	if x != nil {
+		return x.Executions
+	}
+	return 0
+}
+
+func (x *HistoryStatus) GetExact() bool {
+	if x != nil {
+		return x.Exact
+	}
+	return false
+}
+
+func (x *HistoryStatus) GetExtent() string {
+	if x != nil {
+		return x.Extent
+	}
+	return ""
+}
+
 type ClusterStatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -283,7 +375,7 @@ type ClusterStatusRequest struct {
 
 func (x *ClusterStatusRequest) Reset() {
 	*x = ClusterStatusRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -295,7 +387,7 @@ func (x *ClusterStatusRequest) String() string {
 func (*ClusterStatusRequest) ProtoMessage() {}
 
 func (x *ClusterStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -308,7 +400,7 @@ func (x *ClusterStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusRequest.ProtoReflect.Descriptor instead.
 func (*ClusterStatusRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{1}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{2}
 }
 
 type ClusterStatusResponse struct {
@@ -336,7 +428,7 @@ type ClusterStatusResponse struct {
 
 func (x *ClusterStatusResponse) Reset() {
 	*x = ClusterStatusResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -348,7 +440,7 @@ func (x *ClusterStatusResponse) String() string {
 func (*ClusterStatusResponse) ProtoMessage() {}
 
 func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -361,7 +453,7 @@ func (x *ClusterStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStatusResponse.ProtoReflect.Descriptor instead.
 func (*ClusterStatusResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ClusterStatusResponse) GetClusterId() string {
@@ -447,7 +539,7 @@ type History struct {
 	Executions uint64                 `protobuf:"varint,1,opt,name=executions,proto3" json:"executions,omitempty"`
 	// What they take on its disk.
 	Bytes uint64 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// When the oldest of them left memory.
+	// When the oldest of them finished.
 	Oldest *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=oldest,proto3" json:"oldest,omitempty"`
 	// Entries of the log whose executions it still has to get from other nodes.
 	Missing uint64 `protobuf:"varint,4,opt,name=missing,proto3" json:"missing,omitempty"`
@@ -459,7 +551,7 @@ type History struct {
 
 func (x *History) Reset() {
 	*x = History{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -471,7 +563,7 @@ func (x *History) String() string {
 func (*History) ProtoMessage() {}
 
 func (x *History) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -484,7 +576,7 @@ func (x *History) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use History.ProtoReflect.Descriptor instead.
 func (*History) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *History) GetExecutions() uint64 {
@@ -530,7 +622,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -542,7 +634,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -555,7 +647,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 type ActivityResponse struct {
@@ -577,7 +669,7 @@ type ActivityResponse struct {
 
 func (x *ActivityResponse) Reset() {
 	*x = ActivityResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -589,7 +681,7 @@ func (x *ActivityResponse) String() string {
 func (*ActivityResponse) ProtoMessage() {}
 
 func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -602,7 +694,7 @@ func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityResponse.ProtoReflect.Descriptor instead.
 func (*ActivityResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ActivityResponse) GetSamples() []*ActivitySample {
@@ -664,7 +756,7 @@ type ActivitySample struct {
 
 func (x *ActivitySample) Reset() {
 	*x = ActivitySample{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +768,7 @@ func (x *ActivitySample) String() string {
 func (*ActivitySample) ProtoMessage() {}
 
 func (x *ActivitySample) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +781,7 @@ func (x *ActivitySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivitySample.ProtoReflect.Descriptor instead.
 func (*ActivitySample) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ActivitySample) GetTime() *timestamppb.Timestamp {
@@ -768,7 +860,7 @@ type FailingDefinition struct {
 
 func (x *FailingDefinition) Reset() {
 	*x = FailingDefinition{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -780,7 +872,7 @@ func (x *FailingDefinition) String() string {
 func (*FailingDefinition) ProtoMessage() {}
 
 func (x *FailingDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -793,7 +885,7 @@ func (x *FailingDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailingDefinition.ProtoReflect.Descriptor instead.
 func (*FailingDefinition) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FailingDefinition) GetName() string {
@@ -827,7 +919,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -839,7 +931,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -852,7 +944,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TransferLeadershipRequest) GetTo() string {
@@ -871,7 +963,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -883,7 +975,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -896,7 +988,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TransferLeadershipResponse) GetLeaderId() string {
@@ -916,7 +1008,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -928,7 +1020,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -941,7 +1033,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CreateTokenRequest) GetTtlSeconds() int64 {
@@ -960,7 +1052,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -972,7 +1064,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -985,7 +1077,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -1010,7 +1102,7 @@ type ChangeMemberRequest struct {
 
 func (x *ChangeMemberRequest) Reset() {
 	*x = ChangeMemberRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1114,7 @@ func (x *ChangeMemberRequest) String() string {
 func (*ChangeMemberRequest) ProtoMessage() {}
 
 func (x *ChangeMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1127,7 @@ func (x *ChangeMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMemberRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMemberRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ChangeMemberRequest) GetNode() string {
@@ -1078,7 +1170,7 @@ type ChangeMemberResponse struct {
 
 func (x *ChangeMemberResponse) Reset() {
 	*x = ChangeMemberResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1090,7 +1182,7 @@ func (x *ChangeMemberResponse) String() string {
 func (*ChangeMemberResponse) ProtoMessage() {}
 
 func (x *ChangeMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1103,7 +1195,7 @@ func (x *ChangeMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMemberResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMemberResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ChangeMemberResponse) GetSteps() []string {
@@ -1120,6 +1212,104 @@ func (x *ChangeMemberResponse) GetWaits() string {
 	return ""
 }
 
+type AcceptHistoryLossRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Also give up executions that a member which is down or behind may still have.
+	Force bool `protobuf:"varint,1,opt,name=force,proto3" json:"force,omitempty"`
+	// Only report the executions that would be given up.
+	DryRun        bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptHistoryLossRequest) Reset() {
+	*x = AcceptHistoryLossRequest{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptHistoryLossRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptHistoryLossRequest) ProtoMessage() {}
+
+func (x *AcceptHistoryLossRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptHistoryLossRequest.ProtoReflect.Descriptor instead.
+func (*AcceptHistoryLossRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *AcceptHistoryLossRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
+func (x *AcceptHistoryLossRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type AcceptHistoryLossResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lost          *HistoryStatus         `protobuf:"bytes,1,opt,name=lost,proto3" json:"lost,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptHistoryLossResponse) Reset() {
+	*x = AcceptHistoryLossResponse{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptHistoryLossResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptHistoryLossResponse) ProtoMessage() {}
+
+func (x *AcceptHistoryLossResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptHistoryLossResponse.ProtoReflect.Descriptor instead.
+func (*AcceptHistoryLossResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *AcceptHistoryLossResponse) GetLost() *HistoryStatus {
+	if x != nil {
+		return x.Lost
+	}
+	return nil
+}
+
 type BackupRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Read          *Read                  `protobuf:"bytes,1,opt,name=read,proto3" json:"read,omitempty"`
@@ -1129,7 +1319,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1141,7 +1331,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1154,7 +1344,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BackupRequest) GetRead() *Read {
@@ -1174,7 +1364,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1186,7 +1376,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1199,7 +1389,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -1213,7 +1403,7 @@ var File_pawl_api_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x19pawl/api/v1/cluster.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xb5\x04\n" +
+	"\x19pawl/api/v1/cluster.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xeb\x04\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1234,7 +1424,16 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\x05waits\x18\x0f \x01(\tR\x05waits\x12%\n" +
 	"\x0esnapshot_index\x18\x10 \x01(\x04R\rsnapshotIndex\x12?\n" +
 	"\rsnapshot_time\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\fsnapshotTime\x12%\n" +
-	"\x0enewest_version\x18\x1e \x01(\rR\rnewestVersion\"\x16\n" +
+	"\x0enewest_version\x18\x1e \x01(\rR\rnewestVersion\x124\n" +
+	"\ahistory\x18\x1f \x01(\v2\x1a.pawl.api.v1.HistoryStatusR\ahistory\"\x8d\x01\n" +
+	"\rHistoryStatus\x12\x14\n" +
+	"\x05state\x18\x01 \x01(\tR\x05state\x12\x18\n" +
+	"\aentries\x18\x02 \x01(\x04R\aentries\x12\x1e\n" +
+	"\n" +
+	"executions\x18\x03 \x01(\x04R\n" +
+	"executions\x12\x14\n" +
+	"\x05exact\x18\x04 \x01(\bR\x05exact\x12\x16\n" +
+	"\x06extent\x18\x05 \x01(\tR\x06extent\"\x16\n" +
 	"\x14ClusterStatusRequest\"\xfe\x02\n" +
 	"\x15ClusterStatusResponse\x12\x1d\n" +
 	"\n" +
@@ -1294,7 +1493,12 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"B\n" +
 	"\x14ChangeMemberResponse\x12\x14\n" +
 	"\x05steps\x18\x01 \x03(\tR\x05steps\x12\x14\n" +
-	"\x05waits\x18\x02 \x01(\tR\x05waits\"6\n" +
+	"\x05waits\x18\x02 \x01(\tR\x05waits\"I\n" +
+	"\x18AcceptHistoryLossRequest\x12\x14\n" +
+	"\x05force\x18\x01 \x01(\bR\x05force\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"K\n" +
+	"\x19AcceptHistoryLossResponse\x12.\n" +
+	"\x04lost\x18\x01 \x01(\v2\x1a.pawl.api.v1.HistoryStatusR\x04lost\"6\n" +
 	"\rBackupRequest\x12%\n" +
 	"\x04read\x18\x01 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"$\n" +
 	"\x0eBackupResponse\x12\x12\n" +
@@ -1304,13 +1508,14 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11MEMBER_ROLE_VOTER\x10\x01\x12\x17\n" +
 	"\x13MEMBER_ROLE_STANDBY\x10\x02\x12\x17\n" +
-	"\x13MEMBER_ROLE_REMOVED\x10\x032\xfd\x03\n" +
+	"\x13MEMBER_ROLE_REMOVED\x10\x032\xe1\x04\n" +
 	"\x0eClusterService\x12T\n" +
 	"\x06Status\x12!.pawl.api.v1.ClusterStatusRequest\x1a\".pawl.api.v1.ClusterStatusResponse\"\x03\x90\x02\x01\x12L\n" +
 	"\bActivity\x12\x1c.pawl.api.v1.ActivityRequest\x1a\x1d.pawl.api.v1.ActivityResponse\"\x03\x90\x02\x01\x12[\n" +
 	"\bTransfer\x12&.pawl.api.v1.TransferLeadershipRequest\x1a'.pawl.api.v1.TransferLeadershipResponse\x12P\n" +
 	"\vCreateToken\x12\x1f.pawl.api.v1.CreateTokenRequest\x1a .pawl.api.v1.CreateTokenResponse\x12S\n" +
-	"\fChangeMember\x12 .pawl.api.v1.ChangeMemberRequest\x1a!.pawl.api.v1.ChangeMemberResponse\x12C\n" +
+	"\fChangeMember\x12 .pawl.api.v1.ChangeMemberRequest\x1a!.pawl.api.v1.ChangeMemberResponse\x12b\n" +
+	"\x11AcceptHistoryLoss\x12%.pawl.api.v1.AcceptHistoryLossRequest\x1a&.pawl.api.v1.AcceptHistoryLossResponse\x12C\n" +
 	"\x06Backup\x12\x1a.pawl.api.v1.BackupRequest\x1a\x1b.pawl.api.v1.BackupResponse0\x01B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
 var (
@@ -1326,56 +1531,63 @@ func file_pawl_api_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pawl_api_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_pawl_api_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_pawl_api_v1_cluster_proto_goTypes = []any{
 	(MemberRole)(0),                    // 0: pawl.api.v1.MemberRole
 	(*Member)(nil),                     // 1: pawl.api.v1.Member
-	(*ClusterStatusRequest)(nil),       // 2: pawl.api.v1.ClusterStatusRequest
-	(*ClusterStatusResponse)(nil),      // 3: pawl.api.v1.ClusterStatusResponse
-	(*History)(nil),                    // 4: pawl.api.v1.History
-	(*ActivityRequest)(nil),            // 5: pawl.api.v1.ActivityRequest
-	(*ActivityResponse)(nil),           // 6: pawl.api.v1.ActivityResponse
-	(*ActivitySample)(nil),             // 7: pawl.api.v1.ActivitySample
-	(*FailingDefinition)(nil),          // 8: pawl.api.v1.FailingDefinition
-	(*TransferLeadershipRequest)(nil),  // 9: pawl.api.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 10: pawl.api.v1.TransferLeadershipResponse
-	(*CreateTokenRequest)(nil),         // 11: pawl.api.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),        // 12: pawl.api.v1.CreateTokenResponse
-	(*ChangeMemberRequest)(nil),        // 13: pawl.api.v1.ChangeMemberRequest
-	(*ChangeMemberResponse)(nil),       // 14: pawl.api.v1.ChangeMemberResponse
-	(*BackupRequest)(nil),              // 15: pawl.api.v1.BackupRequest
-	(*BackupResponse)(nil),             // 16: pawl.api.v1.BackupResponse
-	(*timestamppb.Timestamp)(nil),      // 17: google.protobuf.Timestamp
-	(*Read)(nil),                       // 18: pawl.api.v1.Read
+	(*HistoryStatus)(nil),              // 2: pawl.api.v1.HistoryStatus
+	(*ClusterStatusRequest)(nil),       // 3: pawl.api.v1.ClusterStatusRequest
+	(*ClusterStatusResponse)(nil),      // 4: pawl.api.v1.ClusterStatusResponse
+	(*History)(nil),                    // 5: pawl.api.v1.History
+	(*ActivityRequest)(nil),            // 6: pawl.api.v1.ActivityRequest
+	(*ActivityResponse)(nil),           // 7: pawl.api.v1.ActivityResponse
+	(*ActivitySample)(nil),             // 8: pawl.api.v1.ActivitySample
+	(*FailingDefinition)(nil),          // 9: pawl.api.v1.FailingDefinition
+	(*TransferLeadershipRequest)(nil),  // 10: pawl.api.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 11: pawl.api.v1.TransferLeadershipResponse
+	(*CreateTokenRequest)(nil),         // 12: pawl.api.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),        // 13: pawl.api.v1.CreateTokenResponse
+	(*ChangeMemberRequest)(nil),        // 14: pawl.api.v1.ChangeMemberRequest
+	(*ChangeMemberResponse)(nil),       // 15: pawl.api.v1.ChangeMemberResponse
+	(*AcceptHistoryLossRequest)(nil),   // 16: pawl.api.v1.AcceptHistoryLossRequest
+	(*AcceptHistoryLossResponse)(nil),  // 17: pawl.api.v1.AcceptHistoryLossResponse
+	(*BackupRequest)(nil),              // 18: pawl.api.v1.BackupRequest
+	(*BackupResponse)(nil),             // 19: pawl.api.v1.BackupResponse
+	(*timestamppb.Timestamp)(nil),      // 20: google.protobuf.Timestamp
+	(*Read)(nil),                       // 21: pawl.api.v1.Read
 }
 var file_pawl_api_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Member.role:type_name -> pawl.api.v1.MemberRole
-	17, // 1: pawl.api.v1.Member.snapshot_time:type_name -> google.protobuf.Timestamp
-	1,  // 2: pawl.api.v1.ClusterStatusResponse.members:type_name -> pawl.api.v1.Member
-	4,  // 3: pawl.api.v1.ClusterStatusResponse.history:type_name -> pawl.api.v1.History
-	17, // 4: pawl.api.v1.History.oldest:type_name -> google.protobuf.Timestamp
-	7,  // 5: pawl.api.v1.ActivityResponse.samples:type_name -> pawl.api.v1.ActivitySample
-	8,  // 6: pawl.api.v1.ActivityResponse.failing:type_name -> pawl.api.v1.FailingDefinition
-	17, // 7: pawl.api.v1.ActivitySample.time:type_name -> google.protobuf.Timestamp
-	0,  // 8: pawl.api.v1.ChangeMemberRequest.role:type_name -> pawl.api.v1.MemberRole
-	18, // 9: pawl.api.v1.BackupRequest.read:type_name -> pawl.api.v1.Read
-	2,  // 10: pawl.api.v1.ClusterService.Status:input_type -> pawl.api.v1.ClusterStatusRequest
-	5,  // 11: pawl.api.v1.ClusterService.Activity:input_type -> pawl.api.v1.ActivityRequest
-	9,  // 12: pawl.api.v1.ClusterService.Transfer:input_type -> pawl.api.v1.TransferLeadershipRequest
-	11, // 13: pawl.api.v1.ClusterService.CreateToken:input_type -> pawl.api.v1.CreateTokenRequest
-	13, // 14: pawl.api.v1.ClusterService.ChangeMember:input_type -> pawl.api.v1.ChangeMemberRequest
-	15, // 15: pawl.api.v1.ClusterService.Backup:input_type -> pawl.api.v1.BackupRequest
-	3,  // 16: pawl.api.v1.ClusterService.Status:output_type -> pawl.api.v1.ClusterStatusResponse
-	6,  // 17: pawl.api.v1.ClusterService.Activity:output_type -> pawl.api.v1.ActivityResponse
-	10, // 18: pawl.api.v1.ClusterService.Transfer:output_type -> pawl.api.v1.TransferLeadershipResponse
-	12, // 19: pawl.api.v1.ClusterService.CreateToken:output_type -> pawl.api.v1.CreateTokenResponse
-	14, // 20: pawl.api.v1.ClusterService.ChangeMember:output_type -> pawl.api.v1.ChangeMemberResponse
-	16, // 21: pawl.api.v1.ClusterService.Backup:output_type -> pawl.api.v1.BackupResponse
-	16, // [16:22] is the sub-list for method output_type
-	10, // [10:16] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	20, // 1: pawl.api.v1.Member.snapshot_time:type_name -> google.protobuf.Timestamp
+	2,  // 2: pawl.api.v1.Member.history:type_name -> pawl.api.v1.HistoryStatus
+	1,  // 3: pawl.api.v1.ClusterStatusResponse.members:type_name -> pawl.api.v1.Member
+	5,  // 4: pawl.api.v1.ClusterStatusResponse.history:type_name -> pawl.api.v1.History
+	20, // 5: pawl.api.v1.History.oldest:type_name -> google.protobuf.Timestamp
+	8,  // 6: pawl.api.v1.ActivityResponse.samples:type_name -> pawl.api.v1.ActivitySample
+	9,  // 7: pawl.api.v1.ActivityResponse.failing:type_name -> pawl.api.v1.FailingDefinition
+	20, // 8: pawl.api.v1.ActivitySample.time:type_name -> google.protobuf.Timestamp
+	0,  // 9: pawl.api.v1.ChangeMemberRequest.role:type_name -> pawl.api.v1.MemberRole
+	2,  // 10: pawl.api.v1.AcceptHistoryLossResponse.lost:type_name -> pawl.api.v1.HistoryStatus
+	21, // 11: pawl.api.v1.BackupRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 12: pawl.api.v1.ClusterService.Status:input_type -> pawl.api.v1.ClusterStatusRequest
+	6,  // 13: pawl.api.v1.ClusterService.Activity:input_type -> pawl.api.v1.ActivityRequest
+	10, // 14: pawl.api.v1.ClusterService.Transfer:input_type -> pawl.api.v1.TransferLeadershipRequest
+	12, // 15: pawl.api.v1.ClusterService.CreateToken:input_type -> pawl.api.v1.CreateTokenRequest
+	14, // 16: pawl.api.v1.ClusterService.ChangeMember:input_type -> pawl.api.v1.ChangeMemberRequest
+	16, // 17: pawl.api.v1.ClusterService.AcceptHistoryLoss:input_type -> pawl.api.v1.AcceptHistoryLossRequest
+	18, // 18: pawl.api.v1.ClusterService.Backup:input_type -> pawl.api.v1.BackupRequest
+	4,  // 19: pawl.api.v1.ClusterService.Status:output_type -> pawl.api.v1.ClusterStatusResponse
+	7,  // 20: pawl.api.v1.ClusterService.Activity:output_type -> pawl.api.v1.ActivityResponse
+	11, // 21: pawl.api.v1.ClusterService.Transfer:output_type -> pawl.api.v1.TransferLeadershipResponse
+	13, // 22: pawl.api.v1.ClusterService.CreateToken:output_type -> pawl.api.v1.CreateTokenResponse
+	15, // 23: pawl.api.v1.ClusterService.ChangeMember:output_type -> pawl.api.v1.ChangeMemberResponse
+	17, // 24: pawl.api.v1.ClusterService.AcceptHistoryLoss:output_type -> pawl.api.v1.AcceptHistoryLossResponse
+	19, // 25: pawl.api.v1.ClusterService.Backup:output_type -> pawl.api.v1.BackupResponse
+	19, // [19:26] is the sub-list for method output_type
+	12, // [12:19] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_cluster_proto_init() }
@@ -1390,7 +1602,7 @@ func file_pawl_api_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_cluster_proto_rawDesc), len(file_pawl_api_v1_cluster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -335,7 +335,9 @@ type SetRetentionResponse struct {
 	Executions uint64 `protobuf:"varint,1,opt,name=executions,proto3" json:"executions,omitempty"`
 	Bytes      uint64 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// Empty after a dry run.
-	Position      string `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	Position string `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	// The history of the node has a gap, so executions and bytes are too low. A dry run fails then.
+	Incomplete    bool `protobuf:"varint,4,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -389,6 +391,13 @@ func (x *SetRetentionResponse) GetPosition() string {
 		return x.Position
 	}
 	return ""
+}
+
+func (x *SetRetentionResponse) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
 }
 
 type RemoveRetentionRequest struct {
@@ -465,6 +474,7 @@ type RemoveRetentionResponse struct {
 	Executions    uint64                 `protobuf:"varint,1,opt,name=executions,proto3" json:"executions,omitempty"`
 	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	Position      string                 `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
+	Incomplete    bool                   `protobuf:"varint,4,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -518,6 +528,13 @@ func (x *RemoveRetentionResponse) GetPosition() string {
 		return x.Position
 	}
 	return ""
+}
+
+func (x *RemoveRetentionResponse) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
 }
 
 type SetMemoryRequest struct {
@@ -854,13 +871,16 @@ const file_pawl_api_v1_retention_proto_rawDesc = "" +
 	"\x04rule\x18\x01 \x01(\v2\x1a.pawl.api.v1.RetentionRuleR\x04rule\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"h\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\"\x88\x01\n" +
 	"\x14SetRetentionResponse\x12\x1e\n" +
 	"\n" +
 	"executions\x18\x01 \x01(\x04R\n" +
 	"executions\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"\xa7\x01\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x04 \x01(\bR\n" +
+	"incomplete\"\xa7\x01\n" +
 	"\x16RemoveRetentionRequest\x12\x1e\n" +
 	"\n" +
 	"definition\x18\x01 \x01(\tR\n" +
@@ -868,13 +888,16 @@ const file_pawl_api_v1_retention_proto_rawDesc = "" +
 	"\x06status\x18\x02 \x01(\x0e2\x1d.pawl.api.v1.Execution.StatusR\x06status\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId\"k\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\"\x8b\x01\n" +
 	"\x17RemoveRetentionResponse\x12\x1e\n" +
 	"\n" +
 	"executions\x18\x01 \x01(\x04R\n" +
 	"executions\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"K\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\x12\x1e\n" +
+	"\n" +
+	"incomplete\x18\x04 \x01(\bR\n" +
+	"incomplete\"K\n" +
 	"\x10SetMemoryRequest\x12\x18\n" +
 	"\aseconds\x18\x01 \x01(\x03R\aseconds\x12\x1d\n" +
 	"\n" +

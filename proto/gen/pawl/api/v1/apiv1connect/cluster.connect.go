@@ -45,6 +45,9 @@ const (
 	// ClusterServiceChangeMemberProcedure is the fully-qualified name of the ClusterService's
 	// ChangeMember RPC.
 	ClusterServiceChangeMemberProcedure = "/pawl.api.v1.ClusterService/ChangeMember"
+	// ClusterServiceAcceptHistoryLossProcedure is the fully-qualified name of the ClusterService's
+	// AcceptHistoryLoss RPC.
+	ClusterServiceAcceptHistoryLossProcedure = "/pawl.api.v1.ClusterService/AcceptHistoryLoss"
 	// ClusterServiceBackupProcedure is the fully-qualified name of the ClusterService's Backup RPC.
 	ClusterServiceBackupProcedure = "/pawl.api.v1.ClusterService/Backup"
 )
@@ -65,6 +68,9 @@ type ClusterServiceClient interface {
 	// that is begun; Status shows how far it is. What would leave no majority of the voters in
 	// contact is refused.
 	ChangeMember(context.Context, *v1.ChangeMemberRequest) (*v1.ChangeMemberResponse, error)
+	// AcceptHistoryLoss gives up the archived executions that no reachable member has. Calls that
+	// depend on them fail until then, or until they expire.
+	AcceptHistoryLoss(context.Context, *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error)
 	// Backup gives everything that the cluster stores, as of now, as one file in pieces. Any
 	// node does it, while work goes on.
 	Backup(context.Context, *v1.BackupRequest) (*connect.ServerStreamForClient[v1.BackupResponse], error)
@@ -113,6 +119,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("ChangeMember")),
 			connect.WithClientOptions(opts...),
 		),
+		acceptHistoryLoss: connect.NewClient[v1.AcceptHistoryLossRequest, v1.AcceptHistoryLossResponse](
+			httpClient,
+			baseURL+ClusterServiceAcceptHistoryLossProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("AcceptHistoryLoss")),
+			connect.WithClientOptions(opts...),
+		),
 		backup: connect.NewClient[v1.BackupRequest, v1.BackupResponse](
 			httpClient,
 			baseURL+ClusterServiceBackupProcedure,
@@ -124,12 +136,13 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 
 // clusterServiceClient implements ClusterServiceClient.
 type clusterServiceClient struct {
-	status       *connect.Client[v1.ClusterStatusRequest, v1.ClusterStatusResponse]
-	activity     *connect.Client[v1.ActivityRequest, v1.ActivityResponse]
-	transfer     *connect.Client[v1.TransferLeadershipRequest, v1.TransferLeadershipResponse]
-	createToken  *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
-	changeMember *connect.Client[v1.ChangeMemberRequest, v1.ChangeMemberResponse]
-	backup       *connect.Client[v1.BackupRequest, v1.BackupResponse]
+	status            *connect.Client[v1.ClusterStatusRequest, v1.ClusterStatusResponse]
+	activity          *connect.Client[v1.ActivityRequest, v1.ActivityResponse]
+	transfer          *connect.Client[v1.TransferLeadershipRequest, v1.TransferLeadershipResponse]
+	createToken       *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
+	changeMember      *connect.Client[v1.ChangeMemberRequest, v1.ChangeMemberResponse]
+	acceptHistoryLoss *connect.Client[v1.AcceptHistoryLossRequest, v1.AcceptHistoryLossResponse]
+	backup            *connect.Client[v1.BackupRequest, v1.BackupResponse]
 }
 
 // Status calls pawl.api.v1.ClusterService.Status.
@@ -177,6 +190,15 @@ func (c *clusterServiceClient) ChangeMember(ctx context.Context, req *v1.ChangeM
 	return nil, err
 }
 
+// AcceptHistoryLoss calls pawl.api.v1.ClusterService.AcceptHistoryLoss.
+func (c *clusterServiceClient) AcceptHistoryLoss(ctx context.Context, req *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error) {
+	response, err := c.acceptHistoryLoss.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // Backup calls pawl.api.v1.ClusterService.Backup.
 func (c *clusterServiceClient) Backup(ctx context.Context, req *v1.BackupRequest) (*connect.ServerStreamForClient[v1.BackupResponse], error) {
 	return c.backup.CallServerStream(ctx, connect.NewRequest(req))
@@ -198,6 +220,9 @@ type ClusterServiceHandler interface {
 	// that is begun; Status shows how far it is. What would leave no majority of the voters in
 	// contact is refused.
 	ChangeMember(context.Context, *v1.ChangeMemberRequest) (*v1.ChangeMemberResponse, error)
+	// AcceptHistoryLoss gives up the archived executions that no reachable member has. Calls that
+	// depend on them fail until then, or until they expire.
+	AcceptHistoryLoss(context.Context, *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error)
 	// Backup gives everything that the cluster stores, as of now, as one file in pieces. Any
 	// node does it, while work goes on.
 	Backup(context.Context, *v1.BackupRequest, *connect.ServerStream[v1.BackupResponse]) error
@@ -242,6 +267,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("ChangeMember")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceAcceptHistoryLossHandler := connect.NewUnaryHandlerSimple(
+		ClusterServiceAcceptHistoryLossProcedure,
+		svc.AcceptHistoryLoss,
+		connect.WithSchema(clusterServiceMethods.ByName("AcceptHistoryLoss")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceBackupHandler := connect.NewServerStreamHandlerSimple(
 		ClusterServiceBackupProcedure,
 		svc.Backup,
@@ -260,6 +291,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceCreateTokenHandler.ServeHTTP(w, r)
 		case ClusterServiceChangeMemberProcedure:
 			clusterServiceChangeMemberHandler.ServeHTTP(w, r)
+		case ClusterServiceAcceptHistoryLossProcedure:
+			clusterServiceAcceptHistoryLossHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupProcedure:
 			clusterServiceBackupHandler.ServeHTTP(w, r)
 		default:
@@ -289,6 +322,10 @@ func (UnimplementedClusterServiceHandler) CreateToken(context.Context, *v1.Creat
 
 func (UnimplementedClusterServiceHandler) ChangeMember(context.Context, *v1.ChangeMemberRequest) (*v1.ChangeMemberResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ClusterService.ChangeMember is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) AcceptHistoryLoss(context.Context, *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ClusterService.AcceptHistoryLoss is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) Backup(context.Context, *v1.BackupRequest, *connect.ServerStream[v1.BackupResponse]) error {

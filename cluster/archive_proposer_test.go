@@ -2,11 +2,11 @@ package cluster
 
 import (
 	"context"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -23,7 +23,7 @@ func recalling(t *testing.T) (*testCluster, func(*node, fsm.Body) fsm.Result) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		out, err := NewRecaller(n.p, slog.New(slog.DiscardHandler)).Propose(ctx, &fsm.Command{Body: b})
+		out, err := archive.NewProposer(n.p.Archive).Propose(ctx, &fsm.Command{Body: b})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +48,7 @@ func TestRecallThatWasBrokenOffIsFinishedByTheNextVerb(t *testing.T) {
 				time.Sleep(2 * time.Second)
 				do(n, &fsm.SetStay{For: fsm.MinStay})
 				c.until(time.Second, "its leaving", func() bool { return n.p.Replica.View().LastLeft() > 0 })
-				k, err := n.p.History.Past(t.Context(), n.p.Replica.View()).Kept(id)
+				k, err := n.p.Archive.Past(t.Context(), n.p.Replica.View()).Kept(id)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -122,7 +122,7 @@ func TestRepeatedBulkAsksAgainForWhatItHadMissed(t *testing.T) {
 		if _, err := n.p.Proposer.Propose(t.Context(), bulk); err != nil { // as if it had left just before
 			t.Fatal(err)
 		}
-		out, err := NewRecaller(n.p, slog.New(slog.DiscardHandler)).Propose(t.Context(), bulk)
+		out, err := archive.NewProposer(n.p.Archive).Propose(t.Context(), bulk)
 		if err != nil || !out.Result.Repeated || out.Result.Items[0].Rejection.Code != fsm.Busy {
 			t.Errorf("got %+v and %v, want it busy", out.Result, err)
 		}
