@@ -22,7 +22,7 @@ import (
 // archivingCluster is a cluster that archives after a second, and whose logs can be compacted entirely.
 func archivingCluster(t *testing.T, size int) *testCluster {
 	c := newCluster(t, size, func(_ int, n *node) {
-		n.cfg.TrailingLogs, n.cfg.WALKeep, n.cfg.WALSegment, n.cfg.history = 1, 1, 4<<10, t.TempDir()
+		n.cfg.TrailingLogs, n.cfg.WALKeep, n.cfg.WALSegment, n.cfg.history = 1, 1, 6<<10, t.TempDir()
 	})
 	c.token() // waits for the newest State version
 	c.must(&fsm.SetStay{For: fsm.MinStay})
@@ -177,7 +177,10 @@ func TestDeletionsReachANodeThatReturnsByASnapshot(t *testing.T) {
 		c.must(&fsm.RestartExecution{Exec: ids[20]})
 		ids = append(ids[20:], c.archiveSome("b", 5)...)
 		for _, n := range c.others(away) {
-			c.until(5*time.Minute, "erased copies", func() bool { return n.p.Archive.Store().Usage().Executions == len(ids) })
+			c.wantListed(ids, n)
+			if err := n.p.Archive.Erase(t.Context(), n.p.Replica.View()); err != nil || n.p.Archive.Store().Usage().Executions != len(ids) {
+				t.Fatalf("got %+v and %v, want the deleted copies erased", n.p.Archive.Store().Usage(), err)
+			}
 		}
 		c.compact()
 		away.restart()

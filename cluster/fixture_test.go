@@ -552,4 +552,3 @@ func (c *testCluster) work(name string, n int) {
 		c.mustPropose(c.leader(), fmt.Sprint(name, i))
 	}
 }
-

@@ -192,7 +192,7 @@ func (s *State) beginManifest() {
 // Manifest lists the history that must exist as of the View and its time. The caller owns the result.
 func (v View) Manifest() types.Manifest {
 	s, expiry := v.s(), v.groupExpiry()
-	m := types.Manifest{Index: s.index}
+	m := types.Manifest{Index: s.index, Expired: v.Expiry().Expired}
 	add := func(x types.Segment) {
 		x.Groups = slices.Clone(x.Groups)
 		expired := true
@@ -280,8 +280,9 @@ func (s *State) verifyManifest() error {
 // manifest changes only together with the history of every node that applies the log.
 func (v View) ManifestEpoch() uint64 { return v.s().evidenceFrom }
 
-// IsLost reports whether the loss of the executions that the entry at an index archived was accepted.
-func (v View) IsLost(index uint64) bool {
+// InManifest reports whether executions that the entry at an index archived may exist. It is false if
+// they have all expired, if their loss was accepted, or if the entry archived none.
+func (v View) InManifest(index uint64) bool {
 	x, ok := v.s().segmentAt(index)
-	return ok && x.Lost
+	return ok && !x.Lost || !v.s().since(historyManifest)
 }

@@ -56,19 +56,19 @@ func (b *backfiller) round(ctx context.Context) error {
 	return nil
 }
 
-// discardWrong deletes the ranges whose loss was accepted, and those that differ from the manifest if a
+// discardWrong deletes the ranges in which no execution may exist, and those that differ from the manifest if a
 // peer has them right.
 func (b *backfiller) discardWrong(c *check) (err error) {
-	since, lost := b.differing, c.lost()
+	since, surplus := b.differing, c.surplus()
 	b.differing = map[history.Range]time.Time{}
 	for _, r := range c.ranges(true) {
 		first, known := since[r]
-		if !known || c.manifest.Index < b.store.Through() && b.node.View().Index() < b.store.Through() { // it still replays its log
+		if !known || b.node.View().Index() < b.store.Through() { // it still replays its log
 			first = time.Now()
 		}
 		b.differing[r] = first
 		replaceable := slices.ContainsFunc(b.peers(), func(m Member) bool { return m.Coverage != nil && m.has(r) })
-		if slices.Contains(lost, r) || replaceable && time.Since(first) >= differsFor {
+		if slices.Contains(surplus, r) || replaceable && time.Since(first) >= differsFor {
 			b.log.Warn("history that State does not list is deleted", "from", r.From+1, "to", r.To)
 			err = errors.Join(err, b.store.Discard(r))
 		}

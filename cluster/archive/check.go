@@ -123,13 +123,11 @@ func required(m types.Manifest, r history.Range) (parts []history.Range) {
 	return parts
 }
 
-// lost returns the ranges whose loss was accepted and of which the store still holds executions.
-func (c *check) lost() (all []history.Range) {
-	for _, r := range c.ranges(true) {
-		for x := range overlapping(c.manifest, r) {
-			if x.Lost {
-				all = append(all, r)
-			}
+// surplus returns the ranges in which the store holds executions although none may exist.
+func (c *check) surplus() (all []history.Range) {
+	for _, g := range c.gaps {
+		if g.Surplus {
+			all = append(all, g.Range)
 		}
 	}
 	return all

@@ -41,7 +41,7 @@ func (r *reader) expired(definition string, status fsm.Status, left fsm.Micros) 
 // visible reports whether a stored copy exists for callers. A node that was away may still hold
 // executions whose loss was accepted.
 func (r *reader) visible(k *fsm.Kept) bool {
-	return k != nil && !r.expired(k.Definition, k.Status, k.LeftAt) && !r.view.IsLost(k.Left)
+	return k != nil && !r.expired(k.Definition, k.Status, k.LeftAt) && r.view.InManifest(k.Left)
 }
 
 func (r *reader) affected(n *need, ranges []history.Range) bool {
@@ -109,7 +109,7 @@ func (r *reader) Count(status fsm.Status, definition string) (int, bool) {
 		n.Definitions = []string{definition}
 	}
 	c := r.current()
-	if r.affected(n, append(r.store.Holes(r.index), c.ranges(true)...)) || len(c.lost()) > 0 {
+	if r.affected(n, append(r.store.Holes(r.index), c.ranges(true)...)) || len(c.surplus()) > 0 {
 		return 0, false
 	}
 	sum := r.store.Count(r.index, status, definition, r.expired)

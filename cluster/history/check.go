@@ -13,6 +13,8 @@ type Gap struct {
 	// Differs means that the store covers the range, but with other executions than the manifest lists.
 	// Otherwise the range is missing.
 	Differs bool
+	// Surplus means that it differs because the manifest lists no execution there at all, or only lost ones.
+	Surplus bool
 }
 
 // Check compares the store with a manifest, as of the manifest's index, and returns the gaps in log order.
@@ -33,7 +35,7 @@ func (s *Store) Check(m types.Manifest) (gaps []Gap) {
 			}
 			continue
 		}
-		if a.Unverified && !a.Lost {
+		if a.Unverified || a.Lost {
 			continue
 		}
 		if damaged := a.count(s, now); len(damaged) > 0 {
@@ -51,6 +53,43 @@ func (s *Store) Check(m types.Manifest) (gaps []Gap) {
 		}
 		if !a.matches() {
 			gaps = append(gaps, Gap{Range: a.span, Differs: true})
+		}
+	}
+	gaps = append(gaps, s.surplusOf(now, m)...)
+	slices.SortFunc(gaps, func(a, b Gap) int { return compareRanges(a.Range, b.Range) })
+	return gaps
+}
+
+// surplusOf returns the ranges between the segments of a manifest in which the store has live executions.
+func (s *Store) surplusOf(now still, m types.Manifest) (gaps []Gap) {
+	expired := m.Expired
+	if expired == nil {
+		expired = Never
+	}
+	var listed []Range
+	for _, x := range m.Segments {
+		if !x.Lost {
+			listed = append(listed, Range{x.From, x.To})
+		}
+	}
+	for _, r := range (Range{0, m.Index}).Without(listed) {
+		stray := func(one *record) bool { return r.has(one.Left) && s.isLive(one, m.Index, expired) }
+		found := slices.ContainsFunc(now.fresh, func(items []*item) bool {
+			return slices.ContainsFunc(items, func(i *item) bool { return r.has(i.left) && stray(i.get()) })
+		})
+		first, _ := place(now.blocks, r.From)
+		for i := max(first-1, 0); !found && i < len(now.blocks) && now.blocks[i].span.From < r.To; i++ {
+			b := now.blocks[i]
+			live := slices.ContainsFunc(b.tallies, func(t tally) bool { return !expired(t.definition, t.status, t.last) })
+			if !live || cmp.Or(b.archived, b.span).and(r).Empty() {
+				continue
+			}
+			if d, err := s.open(b); err == nil { // a damaged block becomes a hole
+				found = slices.ContainsFunc(d.records, func(one record) bool { return stray(&one) })
+			}
+		}
+		if found {
+			gaps = append(gaps, Gap{Range: r, Differs: true, Surplus: true})
 		}
 	}
 	return gaps
@@ -120,10 +159,6 @@ func (a *audit) matches() bool {
 	for i, g := range a.Groups {
 		switch {
 		case g.Expired:
-		case a.Lost:
-			if a.counts[i] != 0 {
-				return false
-			}
 		case g.Expiring:
 			if a.counts[i] > int(g.Live) {
 				return false

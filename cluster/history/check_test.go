@@ -135,18 +135,20 @@ func TestPinnedTombstoneSurvivesTheLossOfItsFile(t *testing.T) {
 func TestCheckFindsWhatDiffersFromTheManifest(t *testing.T) {
 	m := grown(200)
 	_, s := storeOf(t, m, 200)
+	differs := []Gap{{Range: Range{50, 100}, Differs: true}}
 	for name, x := range map[string]struct {
 		change func(*types.Segment)
 		want   []Gap
 	}{
 		"the same":          {func(*types.Segment) {}, nil},
-		"one more":          {func(x *types.Segment) { x.Groups[0].Live++ }, []Gap{{Range{50, 100}, true}}},
-		"another":           {func(x *types.Segment) { x.Groups[0].Checksum++ }, []Gap{{Range{50, 100}, true}}},
-		"another kind":      {func(x *types.Segment) { x.Groups[0].Status = types.TimedOut }, []Gap{{Range{50, 100}, true}}},
+		"one more":          {func(x *types.Segment) { x.Groups[0].Live++ }, differs},
+		"another":           {func(x *types.Segment) { x.Groups[0].Checksum++ }, differs},
+		"another kind":      {func(x *types.Segment) { x.Groups[0].Status = types.TimedOut }, differs},
 		"one more, expired": {func(x *types.Segment) { x.Groups[0].Live, x.Groups[0].Expiring = x.Groups[0].Live+1, true }, nil},
-		"one less, expired": {func(x *types.Segment) { x.Groups[0].Live, x.Groups[0].Expiring = x.Groups[0].Live-1, true }, []Gap{{Range{50, 100}, true}}},
+		"one less, expired": {func(x *types.Segment) { x.Groups[0].Live, x.Groups[0].Expiring = x.Groups[0].Live-1, true }, differs},
 		"unverified":        {func(x *types.Segment) { x.Groups[0].Live, x.Unverified = 0, true }, nil},
-		"accepted as lost":  {func(x *types.Segment) { x.Lost, x.Unverified = true, true }, []Gap{{Range{50, 100}, true}}},
+		"not listed":        {func(x *types.Segment) { x.From, x.Unverified = 90, true }, []Gap{{Range{50, 90}, true, true}}},
+		"accepted as lost":  {func(x *types.Segment) { x.Lost, x.Unverified = true, true }, []Gap{{Range{50, 100}, true, true}}},
 	} {
 		manifest := m.manifest(200)
 		x.change(&manifest.Segments[1])

@@ -14,6 +14,8 @@ import (
 type Manifest struct {
 	Index    uint64 // the manifest is as of this entry
 	Segments []Segment
+	// Expired reports whether an execution has expired, given its Kept.LeftAt. If it is nil, none has.
+	Expired func(definition string, status Status, at Micros) bool
 }
 
 // Segment describes the executions that were archived, and the tombstones that were written, by the

@@ -190,8 +190,7 @@ func (s *State) hidden(e *execution) bool { return e.gone || e.loaded() && s.cop
 
 // copyIsGone reports whether the copy of a loaded execution has expired or is lost.
 func (s *State) copyIsGone(e *execution) bool {
-	x, ok := s.segmentAt(e.copyIndex)
-	return !ok || x.Lost || e.retainFrom <= View{s}.goneUntil(s.planOf(e).Name, e.status)
+	return !View{s}.InManifest(e.copyIndex) || e.retainFrom <= View{s}.goneUntil(s.planOf(e).Name, e.status)
 }
 
 // changing must be called before a finished execution is changed. It returns the record to use.
