@@ -147,13 +147,14 @@ export interface ExtendTaskRequest { taskId?: string; lease?: string; requestId?
 export interface ExtendTaskResponse { position?: string; }
 export interface PollTasksRequest { worker?: string; types?: string[]; domain?: string; count?: number; timeoutMillis?: number; }
 export interface PollTasksResponse { tasks?: LeasedTask[]; }
-export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; }
+export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; }
 export type ExecutionStatus = 'STATUS_UNSPECIFIED' | 'RUNNING' | 'PAUSED' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'TERMINATED'
+export interface UnreadMessage { id?: string; received?: string; body?: string; }
 export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; }
 export type StartExecutionRequestStrategy = 'FAIL' | 'RETURN_EXISTING' | 'FAIL_ON_RUNNING'
 export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; }
-export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; }
-export interface GetExecutionResponse { execution?: Execution; tasks?: Task[]; nextSerial?: number; position?: string; }
+export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; messages?: boolean; }
+export interface GetExecutionResponse { execution?: Execution; tasks?: Task[]; nextSerial?: number; position?: string; unreadMessages?: UnreadMessage[]; }
 export interface ListExecutionsRequest { definition?: string; status?: ExecutionStatus; correlation?: string; cursor?: string; limit?: number; read?: Read; query?: string; text?: string; sort?: string; count?: boolean; tally?: boolean; }
 export interface ListExecutionsResponse { executions?: Execution[]; next?: string; total?: string; position?: string; partial?: boolean; statuses?: Record<string, string>; statusesPartial?: boolean; }
 export interface WaitExecutionRequest { executionId?: string; timeoutMillis?: number; atLeast?: string; untilRefs?: string[]; }
@@ -174,11 +175,11 @@ export interface ResumeExecutionResponse { position?: string; }
 export interface TerminateExecutionRequest { executionId?: string; reason?: string; requestId?: string; triggerFailureWorkflow?: boolean; }
 export interface TerminateExecutionResponse { position?: string; }
 export interface RestartExecutionRequest { executionId?: string; latest?: boolean; requestId?: string; reason?: string; }
-export interface RestartExecutionResponse { position?: string; }
+export interface RestartExecutionResponse { position?: string; warning?: string; }
 export interface RetryExecutionRequest { executionId?: string; resumeSubworkflows?: boolean; requestId?: string; reason?: string; }
-export interface RetryExecutionResponse { position?: string; }
+export interface RetryExecutionResponse { position?: string; warning?: string; }
 export interface RerunExecutionRequest { executionId?: string; taskId?: string; taskInput?: string; workflowInput?: string; correlation?: string; requestId?: string; reason?: string; dryRun?: boolean; }
-export interface RerunExecutionResponse { position?: string; }
+export interface RerunExecutionResponse { position?: string; warning?: string; }
 export interface SkipExecutionRequest { executionId?: string; ref?: string; input?: string; output?: string; requestId?: string; reason?: string; }
 export interface SkipExecutionResponse { taskId?: string; position?: string; }
 export interface JumpExecutionRequest { executionId?: string; ref?: string; input?: string; requestId?: string; reason?: string; }
@@ -198,12 +199,12 @@ export interface DeleteExecutionTreeResponse { deleted?: number; executionIds?: 
 export interface BulkExecutionsRequest { verb?: BulkExecutionsRequestVerb; executionIds?: string[]; reason?: string; triggerFailureWorkflow?: boolean; latest?: boolean; resumeSubworkflows?: boolean; force?: boolean; ref?: string; input?: string; output?: string; append?: boolean; correlation?: string; requestId?: string; version?: number; dryRun?: boolean; }
 export type BulkExecutionsRequestVerb = 'VERB_UNSPECIFIED' | 'PAUSE' | 'RESUME' | 'RESTART' | 'RETRY' | 'TERMINATE' | 'DELETE' | 'TERMINATE_DELETE' | 'RERUN' | 'SKIP' | 'JUMP' | 'SET_VARIABLES' | 'RESET_CALLBACKS' | 'DECIDE' | 'UPGRADE'
 export interface BulkExecutionsResponse { results?: BulkResult[]; position?: string; }
-export interface BulkResult { executionId?: string; error?: ErrorDetail; }
+export interface BulkResult { executionId?: string; error?: ErrorDetail; warning?: string; }
 export interface ExplainExecutionRequest { id?: string; read?: Read; ref?: string; }
 export interface ExplainExecutionResponse { status?: ExecutionStatus; reasons?: WaitReason[]; position?: string; more?: boolean; }
 export interface WaitReason { taskId?: string; ref?: string; kind?: string; text?: string; depth?: number; until?: string; count?: string; queue?: string; taskType?: string; of?: string[]; names?: string[]; }
 export interface InspectExecutionRequest { executionId?: string; read?: Read; }
-export interface InspectExecutionResponse { execution?: Execution; position?: string; now?: string; definition?: string; tasks?: Task[]; folds?: Fold[]; more?: boolean; reasons?: WaitReason[]; interventions?: Intervention[]; }
+export interface InspectExecutionResponse { execution?: Execution; position?: string; now?: string; definition?: string; tasks?: Task[]; folds?: Fold[]; more?: boolean; reasons?: WaitReason[]; interventions?: Intervention[]; unreadMessages?: UnreadMessage[]; }
 export interface Fold { serial?: number; counts?: Record<string, number>; hidden?: number; }
 export interface Intervention { verb?: string; reason?: string; time?: string; ref?: string; assignee?: string; }
 export interface SessionRequest { starts?: SessionStart[]; waits?: SessionWait[]; }
@@ -218,9 +219,9 @@ export type DefinitionKind = 'DEFINITION_KIND_UNSPECIFIED' | 'WORKFLOW' | 'TASK_
 export interface Definition { name?: string; version?: number; created?: string; updated?: string; source?: string; }
 export interface TaskType { name?: string; created?: string; updated?: string; source?: string; }
 export interface ApplyDefinitionRequest { source?: string; overwrite?: boolean; requestId?: string; }
-export interface ApplyDefinitionResponse { name?: string; version?: number; kind?: DefinitionKind; position?: string; }
+export interface ApplyDefinitionResponse { name?: string; version?: number; kind?: DefinitionKind; position?: string; warnings?: Problem[]; }
 export interface ValidateDefinitionRequest { source?: string; }
-export interface ValidateDefinitionResponse { problems?: Problem[]; kind?: DefinitionKind; name?: string; version?: number; }
+export interface ValidateDefinitionResponse { problems?: Problem[]; kind?: DefinitionKind; name?: string; version?: number; warnings?: Problem[]; }
 export interface TestDefinitionRequest { sources?: string[]; start?: StartExecutionRequest; mocks?: TestMocks; read?: Read; }
 export interface TestMocks { tasks?: Record<string, TestAttempts>; children?: Record<string, TestMocks>; }
 export interface TestAttempts { attempts?: TestAttempt[]; }

@@ -286,9 +286,12 @@ type ApplyDefinitionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// 0 for a task type.
-	Version       int32          `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	Kind          DefinitionKind `protobuf:"varint,3,opt,name=kind,proto3,enum=pawl.api.v1.DefinitionKind" json:"kind,omitempty"`
-	Position      string         `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
+	Version  int32          `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	Kind     DefinitionKind `protobuf:"varint,3,opt,name=kind,proto3,enum=pawl.api.v1.DefinitionKind" json:"kind,omitempty"`
+	Position string         `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
+	// Probable mistakes that do not prevent registration, such as a failureWorkflow that is not
+	// registered.
+	Warnings      []*Problem `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -351,6 +354,13 @@ func (x *ApplyDefinitionResponse) GetPosition() string {
 	return ""
 }
 
+func (x *ApplyDefinitionResponse) GetWarnings() []*Problem {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 type ValidateDefinitionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
@@ -398,10 +408,12 @@ func (x *ValidateDefinitionRequest) GetSource() string {
 type ValidateDefinitionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty when Apply would take the document.
-	Problems      []*Problem     `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
-	Kind          DefinitionKind `protobuf:"varint,2,opt,name=kind,proto3,enum=pawl.api.v1.DefinitionKind" json:"kind,omitempty"`
-	Name          string         `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
-	Version       int32          `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	Problems []*Problem     `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	Kind     DefinitionKind `protobuf:"varint,2,opt,name=kind,proto3,enum=pawl.api.v1.DefinitionKind" json:"kind,omitempty"`
+	Name     string         `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	Version  int32          `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	// The warnings that Apply would return.
+	Warnings      []*Problem `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -462,6 +474,13 @@ func (x *ValidateDefinitionResponse) GetVersion() int32 {
 		return x.Version
 	}
 	return 0
+}
+
+func (x *ValidateDefinitionResponse) GetWarnings() []*Problem {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type TestDefinitionRequest struct {
@@ -1418,19 +1437,21 @@ const file_pawl_api_v1_definition_proto_rawDesc = "" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1c\n" +
 	"\toverwrite\x18\x02 \x01(\bR\toverwrite\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"\x94\x01\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\"\xc6\x01\n" +
 	"\x17ApplyDefinitionResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12/\n" +
 	"\x04kind\x18\x03 \x01(\x0e2\x1b.pawl.api.v1.DefinitionKindR\x04kind\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\tR\bposition\"3\n" +
+	"\bposition\x18\x04 \x01(\tR\bposition\x120\n" +
+	"\bwarnings\x18\x05 \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings\"3\n" +
 	"\x19ValidateDefinitionRequest\x12\x16\n" +
-	"\x06source\x18\x01 \x01(\tR\x06source\"\xad\x01\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\"\xdf\x01\n" +
 	"\x1aValidateDefinitionResponse\x120\n" +
 	"\bproblems\x18\x01 \x03(\v2\x14.pawl.api.v1.ProblemR\bproblems\x12/\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1b.pawl.api.v1.DefinitionKindR\x04kind\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x04 \x01(\x05R\aversion\"\xc0\x01\n" +
+	"\aversion\x18\x04 \x01(\x05R\aversion\x120\n" +
+	"\bwarnings\x18\x05 \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings\"\xc0\x01\n" +
 	"\x15TestDefinitionRequest\x12\x18\n" +
 	"\asources\x18\x01 \x03(\tR\asources\x128\n" +
 	"\x05start\x18\x02 \x01(\v2\".pawl.api.v1.StartExecutionRequestR\x05start\x12,\n" +
@@ -1569,51 +1590,53 @@ var file_pawl_api_v1_definition_proto_depIdxs = []int32{
 	26, // 2: pawl.api.v1.TaskType.created:type_name -> google.protobuf.Timestamp
 	26, // 3: pawl.api.v1.TaskType.updated:type_name -> google.protobuf.Timestamp
 	0,  // 4: pawl.api.v1.ApplyDefinitionResponse.kind:type_name -> pawl.api.v1.DefinitionKind
-	27, // 5: pawl.api.v1.ValidateDefinitionResponse.problems:type_name -> pawl.api.v1.Problem
-	0,  // 6: pawl.api.v1.ValidateDefinitionResponse.kind:type_name -> pawl.api.v1.DefinitionKind
-	28, // 7: pawl.api.v1.TestDefinitionRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
-	8,  // 8: pawl.api.v1.TestDefinitionRequest.mocks:type_name -> pawl.api.v1.TestMocks
-	29, // 9: pawl.api.v1.TestDefinitionRequest.read:type_name -> pawl.api.v1.Read
-	24, // 10: pawl.api.v1.TestMocks.tasks:type_name -> pawl.api.v1.TestMocks.TasksEntry
-	25, // 11: pawl.api.v1.TestMocks.children:type_name -> pawl.api.v1.TestMocks.ChildrenEntry
-	10, // 12: pawl.api.v1.TestAttempts.attempts:type_name -> pawl.api.v1.TestAttempt
-	30, // 13: pawl.api.v1.TestAttempt.status:type_name -> pawl.api.v1.Task.Status
-	31, // 14: pawl.api.v1.TestDefinitionResponse.execution:type_name -> pawl.api.v1.Execution
-	32, // 15: pawl.api.v1.TestDefinitionResponse.tasks:type_name -> pawl.api.v1.Task
-	32, // 16: pawl.api.v1.TestDefinitionResponse.waiting:type_name -> pawl.api.v1.Task
-	29, // 17: pawl.api.v1.GetDefinitionRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 18: pawl.api.v1.GetDefinitionResponse.definition:type_name -> pawl.api.v1.Definition
-	29, // 19: pawl.api.v1.ListDefinitionsRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 20: pawl.api.v1.ListDefinitionsResponse.definitions:type_name -> pawl.api.v1.Definition
-	29, // 21: pawl.api.v1.GetTaskTypeRequest.read:type_name -> pawl.api.v1.Read
-	2,  // 22: pawl.api.v1.GetTaskTypeResponse.task_type:type_name -> pawl.api.v1.TaskType
-	29, // 23: pawl.api.v1.ListTaskTypesRequest.read:type_name -> pawl.api.v1.Read
-	2,  // 24: pawl.api.v1.ListTaskTypesResponse.task_types:type_name -> pawl.api.v1.TaskType
-	9,  // 25: pawl.api.v1.TestMocks.TasksEntry.value:type_name -> pawl.api.v1.TestAttempts
-	8,  // 26: pawl.api.v1.TestMocks.ChildrenEntry.value:type_name -> pawl.api.v1.TestMocks
-	3,  // 27: pawl.api.v1.DefinitionService.Apply:input_type -> pawl.api.v1.ApplyDefinitionRequest
-	5,  // 28: pawl.api.v1.DefinitionService.Validate:input_type -> pawl.api.v1.ValidateDefinitionRequest
-	7,  // 29: pawl.api.v1.DefinitionService.Test:input_type -> pawl.api.v1.TestDefinitionRequest
-	12, // 30: pawl.api.v1.DefinitionService.Get:input_type -> pawl.api.v1.GetDefinitionRequest
-	14, // 31: pawl.api.v1.DefinitionService.List:input_type -> pawl.api.v1.ListDefinitionsRequest
-	16, // 32: pawl.api.v1.DefinitionService.Delete:input_type -> pawl.api.v1.DeleteDefinitionRequest
-	18, // 33: pawl.api.v1.DefinitionService.GetTaskType:input_type -> pawl.api.v1.GetTaskTypeRequest
-	20, // 34: pawl.api.v1.DefinitionService.ListTaskTypes:input_type -> pawl.api.v1.ListTaskTypesRequest
-	22, // 35: pawl.api.v1.DefinitionService.DeleteTaskType:input_type -> pawl.api.v1.DeleteTaskTypeRequest
-	4,  // 36: pawl.api.v1.DefinitionService.Apply:output_type -> pawl.api.v1.ApplyDefinitionResponse
-	6,  // 37: pawl.api.v1.DefinitionService.Validate:output_type -> pawl.api.v1.ValidateDefinitionResponse
-	11, // 38: pawl.api.v1.DefinitionService.Test:output_type -> pawl.api.v1.TestDefinitionResponse
-	13, // 39: pawl.api.v1.DefinitionService.Get:output_type -> pawl.api.v1.GetDefinitionResponse
-	15, // 40: pawl.api.v1.DefinitionService.List:output_type -> pawl.api.v1.ListDefinitionsResponse
-	17, // 41: pawl.api.v1.DefinitionService.Delete:output_type -> pawl.api.v1.DeleteDefinitionResponse
-	19, // 42: pawl.api.v1.DefinitionService.GetTaskType:output_type -> pawl.api.v1.GetTaskTypeResponse
-	21, // 43: pawl.api.v1.DefinitionService.ListTaskTypes:output_type -> pawl.api.v1.ListTaskTypesResponse
-	23, // 44: pawl.api.v1.DefinitionService.DeleteTaskType:output_type -> pawl.api.v1.DeleteTaskTypeResponse
-	36, // [36:45] is the sub-list for method output_type
-	27, // [27:36] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	27, // 5: pawl.api.v1.ApplyDefinitionResponse.warnings:type_name -> pawl.api.v1.Problem
+	27, // 6: pawl.api.v1.ValidateDefinitionResponse.problems:type_name -> pawl.api.v1.Problem
+	0,  // 7: pawl.api.v1.ValidateDefinitionResponse.kind:type_name -> pawl.api.v1.DefinitionKind
+	27, // 8: pawl.api.v1.ValidateDefinitionResponse.warnings:type_name -> pawl.api.v1.Problem
+	28, // 9: pawl.api.v1.TestDefinitionRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
+	8,  // 10: pawl.api.v1.TestDefinitionRequest.mocks:type_name -> pawl.api.v1.TestMocks
+	29, // 11: pawl.api.v1.TestDefinitionRequest.read:type_name -> pawl.api.v1.Read
+	24, // 12: pawl.api.v1.TestMocks.tasks:type_name -> pawl.api.v1.TestMocks.TasksEntry
+	25, // 13: pawl.api.v1.TestMocks.children:type_name -> pawl.api.v1.TestMocks.ChildrenEntry
+	10, // 14: pawl.api.v1.TestAttempts.attempts:type_name -> pawl.api.v1.TestAttempt
+	30, // 15: pawl.api.v1.TestAttempt.status:type_name -> pawl.api.v1.Task.Status
+	31, // 16: pawl.api.v1.TestDefinitionResponse.execution:type_name -> pawl.api.v1.Execution
+	32, // 17: pawl.api.v1.TestDefinitionResponse.tasks:type_name -> pawl.api.v1.Task
+	32, // 18: pawl.api.v1.TestDefinitionResponse.waiting:type_name -> pawl.api.v1.Task
+	29, // 19: pawl.api.v1.GetDefinitionRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 20: pawl.api.v1.GetDefinitionResponse.definition:type_name -> pawl.api.v1.Definition
+	29, // 21: pawl.api.v1.ListDefinitionsRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 22: pawl.api.v1.ListDefinitionsResponse.definitions:type_name -> pawl.api.v1.Definition
+	29, // 23: pawl.api.v1.GetTaskTypeRequest.read:type_name -> pawl.api.v1.Read
+	2,  // 24: pawl.api.v1.GetTaskTypeResponse.task_type:type_name -> pawl.api.v1.TaskType
+	29, // 25: pawl.api.v1.ListTaskTypesRequest.read:type_name -> pawl.api.v1.Read
+	2,  // 26: pawl.api.v1.ListTaskTypesResponse.task_types:type_name -> pawl.api.v1.TaskType
+	9,  // 27: pawl.api.v1.TestMocks.TasksEntry.value:type_name -> pawl.api.v1.TestAttempts
+	8,  // 28: pawl.api.v1.TestMocks.ChildrenEntry.value:type_name -> pawl.api.v1.TestMocks
+	3,  // 29: pawl.api.v1.DefinitionService.Apply:input_type -> pawl.api.v1.ApplyDefinitionRequest
+	5,  // 30: pawl.api.v1.DefinitionService.Validate:input_type -> pawl.api.v1.ValidateDefinitionRequest
+	7,  // 31: pawl.api.v1.DefinitionService.Test:input_type -> pawl.api.v1.TestDefinitionRequest
+	12, // 32: pawl.api.v1.DefinitionService.Get:input_type -> pawl.api.v1.GetDefinitionRequest
+	14, // 33: pawl.api.v1.DefinitionService.List:input_type -> pawl.api.v1.ListDefinitionsRequest
+	16, // 34: pawl.api.v1.DefinitionService.Delete:input_type -> pawl.api.v1.DeleteDefinitionRequest
+	18, // 35: pawl.api.v1.DefinitionService.GetTaskType:input_type -> pawl.api.v1.GetTaskTypeRequest
+	20, // 36: pawl.api.v1.DefinitionService.ListTaskTypes:input_type -> pawl.api.v1.ListTaskTypesRequest
+	22, // 37: pawl.api.v1.DefinitionService.DeleteTaskType:input_type -> pawl.api.v1.DeleteTaskTypeRequest
+	4,  // 38: pawl.api.v1.DefinitionService.Apply:output_type -> pawl.api.v1.ApplyDefinitionResponse
+	6,  // 39: pawl.api.v1.DefinitionService.Validate:output_type -> pawl.api.v1.ValidateDefinitionResponse
+	11, // 40: pawl.api.v1.DefinitionService.Test:output_type -> pawl.api.v1.TestDefinitionResponse
+	13, // 41: pawl.api.v1.DefinitionService.Get:output_type -> pawl.api.v1.GetDefinitionResponse
+	15, // 42: pawl.api.v1.DefinitionService.List:output_type -> pawl.api.v1.ListDefinitionsResponse
+	17, // 43: pawl.api.v1.DefinitionService.Delete:output_type -> pawl.api.v1.DeleteDefinitionResponse
+	19, // 44: pawl.api.v1.DefinitionService.GetTaskType:output_type -> pawl.api.v1.GetTaskTypeResponse
+	21, // 45: pawl.api.v1.DefinitionService.ListTaskTypes:output_type -> pawl.api.v1.ListTaskTypesResponse
+	23, // 46: pawl.api.v1.DefinitionService.DeleteTaskType:output_type -> pawl.api.v1.DeleteTaskTypeResponse
+	38, // [38:47] is the sub-list for method output_type
+	29, // [29:38] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_definition_proto_init() }

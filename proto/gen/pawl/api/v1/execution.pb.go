@@ -133,7 +133,7 @@ func (x StartExecutionRequest_Strategy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StartExecutionRequest_Strategy.Descriptor instead.
 func (StartExecutionRequest_Strategy) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{1, 0}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{2, 0}
 }
 
 // The verbs, each as the call of its name.
@@ -221,7 +221,7 @@ func (x BulkExecutionsRequest_Verb) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BulkExecutionsRequest_Verb.Descriptor instead.
 func (BulkExecutionsRequest_Verb) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46, 0}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47, 0}
 }
 
 // Execution is one run of a definition.
@@ -252,9 +252,19 @@ type Execution struct {
 	// The task whose failure ended it.
 	FailedTaskId string `protobuf:"bytes,18,opt,name=failed_task_id,json=failedTaskId,proto3" json:"failed_task_id,omitempty"`
 	// How many tasks it has, every attempt counted.
-	TaskCount     int32 `protobuf:"varint,19,opt,name=task_count,json=taskCount,proto3" json:"task_count,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	TaskCount int32 `protobuf:"varint,19,opt,name=task_count,json=taskCount,proto3" json:"task_count,omitempty"`
+	// The number of messages that no PULL_WORKFLOW_MESSAGES task has read yet. Get lists them when
+	// messages is set, and Inspect always does.
+	UnreadMessageCount int32 `protobuf:"varint,20,opt,name=unread_message_count,json=unreadMessageCount,proto3" json:"unread_message_count,omitempty"`
+	// The id of the most recent failure workflow that was started for this execution. It stays set
+	// after a retry, restart or rerun.
+	FailureWorkflowId string `protobuf:"bytes,21,opt,name=failure_workflow_id,json=failureWorkflowId,proto3" json:"failure_workflow_id,omitempty"`
+	// Set on a failure workflow: the id of the failed execution that it was started for.
+	FailedExecutionId string `protobuf:"bytes,22,opt,name=failed_execution_id,json=failedExecutionId,proto3" json:"failed_execution_id,omitempty"`
+	// Why the failure workflow could not be started, for example because it is not registered.
+	FailureWorkflowError string `protobuf:"bytes,23,opt,name=failure_workflow_error,json=failureWorkflowError,proto3" json:"failure_workflow_error,omitempty"`
+	unknownFields        protoimpl.UnknownFields
+	sizeCache            protoimpl.SizeCache
 }
 
 func (x *Execution) Reset() {
@@ -420,6 +430,97 @@ func (x *Execution) GetTaskCount() int32 {
 	return 0
 }
 
+func (x *Execution) GetUnreadMessageCount() int32 {
+	if x != nil {
+		return x.UnreadMessageCount
+	}
+	return 0
+}
+
+func (x *Execution) GetFailureWorkflowId() string {
+	if x != nil {
+		return x.FailureWorkflowId
+	}
+	return ""
+}
+
+func (x *Execution) GetFailedExecutionId() string {
+	if x != nil {
+		return x.FailedExecutionId
+	}
+	return ""
+}
+
+func (x *Execution) GetFailureWorkflowError() string {
+	if x != nil {
+		return x.FailureWorkflowError
+	}
+	return ""
+}
+
+// UnreadMessage is a message that an execution has accepted and that no task has read yet.
+type UnreadMessage struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id that PushMessage returned.
+	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Received *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=received,proto3" json:"received,omitempty"`
+	// JSON object.
+	Body          string `protobuf:"bytes,3,opt,name=body,proto3" json:"body,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnreadMessage) Reset() {
+	*x = UnreadMessage{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnreadMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnreadMessage) ProtoMessage() {}
+
+func (x *UnreadMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnreadMessage.ProtoReflect.Descriptor instead.
+func (*UnreadMessage) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *UnreadMessage) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *UnreadMessage) GetReceived() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Received
+	}
+	return nil
+}
+
+func (x *UnreadMessage) GetBody() string {
+	if x != nil {
+		return x.Body
+	}
+	return ""
+}
+
 type StartExecutionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of a registered definition; empty when definition is given.
@@ -448,7 +549,7 @@ type StartExecutionRequest struct {
 
 func (x *StartExecutionRequest) Reset() {
 	*x = StartExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -460,7 +561,7 @@ func (x *StartExecutionRequest) String() string {
 func (*StartExecutionRequest) ProtoMessage() {}
 
 func (x *StartExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[1]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -473,7 +574,7 @@ func (x *StartExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartExecutionRequest.ProtoReflect.Descriptor instead.
 func (*StartExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{1}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *StartExecutionRequest) GetName() string {
@@ -565,7 +666,7 @@ type StartExecutionResponse struct {
 
 func (x *StartExecutionResponse) Reset() {
 	*x = StartExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +678,7 @@ func (x *StartExecutionResponse) String() string {
 func (*StartExecutionResponse) ProtoMessage() {}
 
 func (x *StartExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +691,7 @@ func (x *StartExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartExecutionResponse.ProtoReflect.Descriptor instead.
 func (*StartExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *StartExecutionResponse) GetExecutionId() string {
@@ -619,17 +720,19 @@ type GetExecutionRequest struct {
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	// Give tasks too, from first_serial (1 when 0), at most task_limit (1,000 when 0,
 	// which is also the most).
-	Tasks         bool   `protobuf:"varint,2,opt,name=tasks,proto3" json:"tasks,omitempty"`
-	FirstSerial   uint32 `protobuf:"varint,3,opt,name=first_serial,json=firstSerial,proto3" json:"first_serial,omitempty"`
-	TaskLimit     int32  `protobuf:"varint,4,opt,name=task_limit,json=taskLimit,proto3" json:"task_limit,omitempty"`
-	Read          *Read  `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
+	Tasks       bool   `protobuf:"varint,2,opt,name=tasks,proto3" json:"tasks,omitempty"`
+	FirstSerial uint32 `protobuf:"varint,3,opt,name=first_serial,json=firstSerial,proto3" json:"first_serial,omitempty"`
+	TaskLimit   int32  `protobuf:"varint,4,opt,name=task_limit,json=taskLimit,proto3" json:"task_limit,omitempty"`
+	Read        *Read  `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
+	// Also return the unread messages.
+	Messages      bool `protobuf:"varint,6,opt,name=messages,proto3" json:"messages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetExecutionRequest) Reset() {
 	*x = GetExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -641,7 +744,7 @@ func (x *GetExecutionRequest) String() string {
 func (*GetExecutionRequest) ProtoMessage() {}
 
 func (x *GetExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -654,7 +757,7 @@ func (x *GetExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExecutionRequest.ProtoReflect.Descriptor instead.
 func (*GetExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GetExecutionRequest) GetExecutionId() string {
@@ -692,21 +795,30 @@ func (x *GetExecutionRequest) GetRead() *Read {
 	return nil
 }
 
+func (x *GetExecutionRequest) GetMessages() bool {
+	if x != nil {
+		return x.Messages
+	}
+	return false
+}
+
 type GetExecutionResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Execution *Execution             `protobuf:"bytes,1,opt,name=execution,proto3" json:"execution,omitempty"`
 	// By serial.
 	Tasks []*Task `protobuf:"bytes,2,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	// first_serial of the next page; 0 at the end.
-	NextSerial    uint32 `protobuf:"varint,3,opt,name=next_serial,json=nextSerial,proto3" json:"next_serial,omitempty"`
-	Position      string `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	NextSerial uint32 `protobuf:"varint,3,opt,name=next_serial,json=nextSerial,proto3" json:"next_serial,omitempty"`
+	Position   string `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
+	// With messages: all unread messages, oldest first (at most 1,000 and 4 MiB).
+	UnreadMessages []*UnreadMessage `protobuf:"bytes,5,rep,name=unread_messages,json=unreadMessages,proto3" json:"unread_messages,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GetExecutionResponse) Reset() {
 	*x = GetExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -718,7 +830,7 @@ func (x *GetExecutionResponse) String() string {
 func (*GetExecutionResponse) ProtoMessage() {}
 
 func (x *GetExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -731,7 +843,7 @@ func (x *GetExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExecutionResponse.ProtoReflect.Descriptor instead.
 func (*GetExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetExecutionResponse) GetExecution() *Execution {
@@ -760,6 +872,13 @@ func (x *GetExecutionResponse) GetPosition() string {
 		return x.Position
 	}
 	return ""
+}
+
+func (x *GetExecutionResponse) GetUnreadMessages() []*UnreadMessage {
+	if x != nil {
+		return x.UnreadMessages
+	}
+	return nil
 }
 
 type ListExecutionsRequest struct {
@@ -791,7 +910,7 @@ type ListExecutionsRequest struct {
 
 func (x *ListExecutionsRequest) Reset() {
 	*x = ListExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -803,7 +922,7 @@ func (x *ListExecutionsRequest) String() string {
 func (*ListExecutionsRequest) ProtoMessage() {}
 
 func (x *ListExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -816,7 +935,7 @@ func (x *ListExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*ListExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListExecutionsRequest) GetDefinition() string {
@@ -918,7 +1037,7 @@ type ListExecutionsResponse struct {
 
 func (x *ListExecutionsResponse) Reset() {
 	*x = ListExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -930,7 +1049,7 @@ func (x *ListExecutionsResponse) String() string {
 func (*ListExecutionsResponse) ProtoMessage() {}
 
 func (x *ListExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -943,7 +1062,7 @@ func (x *ListExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*ListExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListExecutionsResponse) GetExecutions() []*Execution {
@@ -1012,7 +1131,7 @@ type WaitExecutionRequest struct {
 
 func (x *WaitExecutionRequest) Reset() {
 	*x = WaitExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1143,7 @@ func (x *WaitExecutionRequest) String() string {
 func (*WaitExecutionRequest) ProtoMessage() {}
 
 func (x *WaitExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1156,7 @@ func (x *WaitExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExecutionRequest.ProtoReflect.Descriptor instead.
 func (*WaitExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WaitExecutionRequest) GetExecutionId() string {
@@ -1082,7 +1201,7 @@ type WaitExecutionResponse struct {
 
 func (x *WaitExecutionResponse) Reset() {
 	*x = WaitExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1213,7 @@ func (x *WaitExecutionResponse) String() string {
 func (*WaitExecutionResponse) ProtoMessage() {}
 
 func (x *WaitExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1226,7 @@ func (x *WaitExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitExecutionResponse.ProtoReflect.Descriptor instead.
 func (*WaitExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WaitExecutionResponse) GetEnded() bool {
@@ -1152,7 +1271,7 @@ type StartAndWaitRequest struct {
 
 func (x *StartAndWaitRequest) Reset() {
 	*x = StartAndWaitRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1164,7 +1283,7 @@ func (x *StartAndWaitRequest) String() string {
 func (*StartAndWaitRequest) ProtoMessage() {}
 
 func (x *StartAndWaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1177,7 +1296,7 @@ func (x *StartAndWaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartAndWaitRequest.ProtoReflect.Descriptor instead.
 func (*StartAndWaitRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StartAndWaitRequest) GetStart() *StartExecutionRequest {
@@ -1224,7 +1343,7 @@ type StartAndWaitResponse struct {
 
 func (x *StartAndWaitResponse) Reset() {
 	*x = StartAndWaitResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1236,7 +1355,7 @@ func (x *StartAndWaitResponse) String() string {
 func (*StartAndWaitResponse) ProtoMessage() {}
 
 func (x *StartAndWaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1249,7 +1368,7 @@ func (x *StartAndWaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartAndWaitResponse.ProtoReflect.Descriptor instead.
 func (*StartAndWaitResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StartAndWaitResponse) GetExecutionId() string {
@@ -1305,7 +1424,7 @@ type WatchExecutionRequest struct {
 
 func (x *WatchExecutionRequest) Reset() {
 	*x = WatchExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1436,7 @@ func (x *WatchExecutionRequest) String() string {
 func (*WatchExecutionRequest) ProtoMessage() {}
 
 func (x *WatchExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1449,7 @@ func (x *WatchExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchExecutionRequest.ProtoReflect.Descriptor instead.
 func (*WatchExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WatchExecutionRequest) GetExecutionId() string {
@@ -1372,7 +1491,7 @@ type WatchExecutionResponse struct {
 
 func (x *WatchExecutionResponse) Reset() {
 	*x = WatchExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +1503,7 @@ func (x *WatchExecutionResponse) String() string {
 func (*WatchExecutionResponse) ProtoMessage() {}
 
 func (x *WatchExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +1516,7 @@ func (x *WatchExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchExecutionResponse.ProtoReflect.Descriptor instead.
 func (*WatchExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WatchExecutionResponse) GetExecution() *Execution {
@@ -1490,7 +1609,7 @@ type ExecutionChange struct {
 
 func (x *ExecutionChange) Reset() {
 	*x = ExecutionChange{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1502,7 +1621,7 @@ func (x *ExecutionChange) String() string {
 func (*ExecutionChange) ProtoMessage() {}
 
 func (x *ExecutionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1515,7 +1634,7 @@ func (x *ExecutionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionChange.ProtoReflect.Descriptor instead.
 func (*ExecutionChange) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ExecutionChange) GetKind() string {
@@ -1612,7 +1731,7 @@ type SignalExecutionRequest struct {
 
 func (x *SignalExecutionRequest) Reset() {
 	*x = SignalExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1624,7 +1743,7 @@ func (x *SignalExecutionRequest) String() string {
 func (*SignalExecutionRequest) ProtoMessage() {}
 
 func (x *SignalExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1637,7 +1756,7 @@ func (x *SignalExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalExecutionRequest.ProtoReflect.Descriptor instead.
 func (*SignalExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SignalExecutionRequest) GetExecutionId() string {
@@ -1693,7 +1812,7 @@ type SignalExecutionResponse struct {
 
 func (x *SignalExecutionResponse) Reset() {
 	*x = SignalExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1705,7 +1824,7 @@ func (x *SignalExecutionResponse) String() string {
 func (*SignalExecutionResponse) ProtoMessage() {}
 
 func (x *SignalExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1718,7 +1837,7 @@ func (x *SignalExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalExecutionResponse.ProtoReflect.Descriptor instead.
 func (*SignalExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SignalExecutionResponse) GetTaskId() string {
@@ -1747,7 +1866,7 @@ type PushMessageRequest struct {
 
 func (x *PushMessageRequest) Reset() {
 	*x = PushMessageRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +1878,7 @@ func (x *PushMessageRequest) String() string {
 func (*PushMessageRequest) ProtoMessage() {}
 
 func (x *PushMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +1891,7 @@ func (x *PushMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushMessageRequest.ProtoReflect.Descriptor instead.
 func (*PushMessageRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PushMessageRequest) GetExecutionId() string {
@@ -1806,7 +1925,7 @@ type PushMessageResponse struct {
 
 func (x *PushMessageResponse) Reset() {
 	*x = PushMessageResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1818,7 +1937,7 @@ func (x *PushMessageResponse) String() string {
 func (*PushMessageResponse) ProtoMessage() {}
 
 func (x *PushMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1831,7 +1950,7 @@ func (x *PushMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PushMessageResponse.ProtoReflect.Descriptor instead.
 func (*PushMessageResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{17}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PushMessageResponse) GetMessageId() string {
@@ -1860,7 +1979,7 @@ type PauseExecutionRequest struct {
 
 func (x *PauseExecutionRequest) Reset() {
 	*x = PauseExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1872,7 +1991,7 @@ func (x *PauseExecutionRequest) String() string {
 func (*PauseExecutionRequest) ProtoMessage() {}
 
 func (x *PauseExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1885,7 +2004,7 @@ func (x *PauseExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseExecutionRequest.ProtoReflect.Descriptor instead.
 func (*PauseExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{18}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PauseExecutionRequest) GetExecutionId() string {
@@ -1918,7 +2037,7 @@ type PauseExecutionResponse struct {
 
 func (x *PauseExecutionResponse) Reset() {
 	*x = PauseExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1930,7 +2049,7 @@ func (x *PauseExecutionResponse) String() string {
 func (*PauseExecutionResponse) ProtoMessage() {}
 
 func (x *PauseExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1943,7 +2062,7 @@ func (x *PauseExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseExecutionResponse.ProtoReflect.Descriptor instead.
 func (*PauseExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{19}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PauseExecutionResponse) GetPosition() string {
@@ -1965,7 +2084,7 @@ type ResumeExecutionRequest struct {
 
 func (x *ResumeExecutionRequest) Reset() {
 	*x = ResumeExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2096,7 @@ func (x *ResumeExecutionRequest) String() string {
 func (*ResumeExecutionRequest) ProtoMessage() {}
 
 func (x *ResumeExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2109,7 @@ func (x *ResumeExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ResumeExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{20}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ResumeExecutionRequest) GetExecutionId() string {
@@ -2023,7 +2142,7 @@ type ResumeExecutionResponse struct {
 
 func (x *ResumeExecutionResponse) Reset() {
 	*x = ResumeExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2035,7 +2154,7 @@ func (x *ResumeExecutionResponse) String() string {
 func (*ResumeExecutionResponse) ProtoMessage() {}
 
 func (x *ResumeExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2048,7 +2167,7 @@ func (x *ResumeExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeExecutionResponse.ProtoReflect.Descriptor instead.
 func (*ResumeExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{21}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ResumeExecutionResponse) GetPosition() string {
@@ -2071,7 +2190,7 @@ type TerminateExecutionRequest struct {
 
 func (x *TerminateExecutionRequest) Reset() {
 	*x = TerminateExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2083,7 +2202,7 @@ func (x *TerminateExecutionRequest) String() string {
 func (*TerminateExecutionRequest) ProtoMessage() {}
 
 func (x *TerminateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2096,7 +2215,7 @@ func (x *TerminateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*TerminateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{22}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TerminateExecutionRequest) GetExecutionId() string {
@@ -2136,7 +2255,7 @@ type TerminateExecutionResponse struct {
 
 func (x *TerminateExecutionResponse) Reset() {
 	*x = TerminateExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2148,7 +2267,7 @@ func (x *TerminateExecutionResponse) String() string {
 func (*TerminateExecutionResponse) ProtoMessage() {}
 
 func (x *TerminateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[23]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2161,7 +2280,7 @@ func (x *TerminateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TerminateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*TerminateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{23}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TerminateExecutionResponse) GetPosition() string {
@@ -2185,7 +2304,7 @@ type RestartExecutionRequest struct {
 
 func (x *RestartExecutionRequest) Reset() {
 	*x = RestartExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2197,7 +2316,7 @@ func (x *RestartExecutionRequest) String() string {
 func (*RestartExecutionRequest) ProtoMessage() {}
 
 func (x *RestartExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[24]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2210,7 +2329,7 @@ func (x *RestartExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RestartExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{24}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RestartExecutionRequest) GetExecutionId() string {
@@ -2242,15 +2361,18 @@ func (x *RestartExecutionRequest) GetReason() string {
 }
 
 type RestartExecutionResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// Set if a failure workflow has already been started for the execution.
+	// To get the warning in advance, call Bulk with dry_run.
+	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestartExecutionResponse) Reset() {
 	*x = RestartExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2384,7 @@ func (x *RestartExecutionResponse) String() string {
 func (*RestartExecutionResponse) ProtoMessage() {}
 
 func (x *RestartExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,12 +2397,19 @@ func (x *RestartExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RestartExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{25}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RestartExecutionResponse) GetPosition() string {
 	if x != nil {
 		return x.Position
+	}
+	return ""
+}
+
+func (x *RestartExecutionResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
 	}
 	return ""
 }
@@ -2299,7 +2428,7 @@ type RetryExecutionRequest struct {
 
 func (x *RetryExecutionRequest) Reset() {
 	*x = RetryExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2311,7 +2440,7 @@ func (x *RetryExecutionRequest) String() string {
 func (*RetryExecutionRequest) ProtoMessage() {}
 
 func (x *RetryExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2324,7 +2453,7 @@ func (x *RetryExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RetryExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{26}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RetryExecutionRequest) GetExecutionId() string {
@@ -2356,15 +2485,18 @@ func (x *RetryExecutionRequest) GetReason() string {
 }
 
 type RetryExecutionResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// Set if a failure workflow has already been started for the execution.
+	// To get the warning in advance, call Bulk with dry_run.
+	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RetryExecutionResponse) Reset() {
 	*x = RetryExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2508,7 @@ func (x *RetryExecutionResponse) String() string {
 func (*RetryExecutionResponse) ProtoMessage() {}
 
 func (x *RetryExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,12 +2521,19 @@ func (x *RetryExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RetryExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{27}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *RetryExecutionResponse) GetPosition() string {
 	if x != nil {
 		return x.Position
+	}
+	return ""
+}
+
+func (x *RetryExecutionResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
 	}
 	return ""
 }
@@ -2420,7 +2559,7 @@ type RerunExecutionRequest struct {
 
 func (x *RerunExecutionRequest) Reset() {
 	*x = RerunExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2432,7 +2571,7 @@ func (x *RerunExecutionRequest) String() string {
 func (*RerunExecutionRequest) ProtoMessage() {}
 
 func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2445,7 +2584,7 @@ func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{28}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RerunExecutionRequest) GetExecutionId() string {
@@ -2505,15 +2644,17 @@ func (x *RerunExecutionRequest) GetDryRun() bool {
 }
 
 type RerunExecutionResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// Set if a failure workflow has already been started for the execution.
+	Warning       string `protobuf:"bytes,2,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RerunExecutionResponse) Reset() {
 	*x = RerunExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2666,7 @@ func (x *RerunExecutionResponse) String() string {
 func (*RerunExecutionResponse) ProtoMessage() {}
 
 func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,12 +2679,19 @@ func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{29}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RerunExecutionResponse) GetPosition() string {
 	if x != nil {
 		return x.Position
+	}
+	return ""
+}
+
+func (x *RerunExecutionResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
 	}
 	return ""
 }
@@ -2565,7 +2713,7 @@ type SkipExecutionRequest struct {
 
 func (x *SkipExecutionRequest) Reset() {
 	*x = SkipExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2577,7 +2725,7 @@ func (x *SkipExecutionRequest) String() string {
 func (*SkipExecutionRequest) ProtoMessage() {}
 
 func (x *SkipExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2590,7 +2738,7 @@ func (x *SkipExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipExecutionRequest.ProtoReflect.Descriptor instead.
 func (*SkipExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{30}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SkipExecutionRequest) GetExecutionId() string {
@@ -2646,7 +2794,7 @@ type SkipExecutionResponse struct {
 
 func (x *SkipExecutionResponse) Reset() {
 	*x = SkipExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2806,7 @@ func (x *SkipExecutionResponse) String() string {
 func (*SkipExecutionResponse) ProtoMessage() {}
 
 func (x *SkipExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +2819,7 @@ func (x *SkipExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipExecutionResponse.ProtoReflect.Descriptor instead.
 func (*SkipExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{31}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SkipExecutionResponse) GetTaskId() string {
@@ -2704,7 +2852,7 @@ type JumpExecutionRequest struct {
 
 func (x *JumpExecutionRequest) Reset() {
 	*x = JumpExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2716,7 +2864,7 @@ func (x *JumpExecutionRequest) String() string {
 func (*JumpExecutionRequest) ProtoMessage() {}
 
 func (x *JumpExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2729,7 +2877,7 @@ func (x *JumpExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpExecutionRequest.ProtoReflect.Descriptor instead.
 func (*JumpExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{32}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *JumpExecutionRequest) GetExecutionId() string {
@@ -2776,7 +2924,7 @@ type JumpExecutionResponse struct {
 
 func (x *JumpExecutionResponse) Reset() {
 	*x = JumpExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2788,7 +2936,7 @@ func (x *JumpExecutionResponse) String() string {
 func (*JumpExecutionResponse) ProtoMessage() {}
 
 func (x *JumpExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2801,7 +2949,7 @@ func (x *JumpExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpExecutionResponse.ProtoReflect.Descriptor instead.
 func (*JumpExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{33}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *JumpExecutionResponse) GetPosition() string {
@@ -2831,7 +2979,7 @@ type UpgradeExecutionRequest struct {
 
 func (x *UpgradeExecutionRequest) Reset() {
 	*x = UpgradeExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2843,7 +2991,7 @@ func (x *UpgradeExecutionRequest) String() string {
 func (*UpgradeExecutionRequest) ProtoMessage() {}
 
 func (x *UpgradeExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2856,7 +3004,7 @@ func (x *UpgradeExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeExecutionRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{34}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *UpgradeExecutionRequest) GetExecutionId() string {
@@ -2921,7 +3069,7 @@ type UpgradeExecutionResponse struct {
 
 func (x *UpgradeExecutionResponse) Reset() {
 	*x = UpgradeExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2933,7 +3081,7 @@ func (x *UpgradeExecutionResponse) String() string {
 func (*UpgradeExecutionResponse) ProtoMessage() {}
 
 func (x *UpgradeExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2946,7 +3094,7 @@ func (x *UpgradeExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeExecutionResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{35}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *UpgradeExecutionResponse) GetVersion() int32 {
@@ -2986,7 +3134,7 @@ type SetExecutionVariablesRequest struct {
 
 func (x *SetExecutionVariablesRequest) Reset() {
 	*x = SetExecutionVariablesRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2998,7 +3146,7 @@ func (x *SetExecutionVariablesRequest) String() string {
 func (*SetExecutionVariablesRequest) ProtoMessage() {}
 
 func (x *SetExecutionVariablesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3011,7 +3159,7 @@ func (x *SetExecutionVariablesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecutionVariablesRequest.ProtoReflect.Descriptor instead.
 func (*SetExecutionVariablesRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{36}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SetExecutionVariablesRequest) GetExecutionId() string {
@@ -3058,7 +3206,7 @@ type SetExecutionVariablesResponse struct {
 
 func (x *SetExecutionVariablesResponse) Reset() {
 	*x = SetExecutionVariablesResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3070,7 +3218,7 @@ func (x *SetExecutionVariablesResponse) String() string {
 func (*SetExecutionVariablesResponse) ProtoMessage() {}
 
 func (x *SetExecutionVariablesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3083,7 +3231,7 @@ func (x *SetExecutionVariablesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecutionVariablesResponse.ProtoReflect.Descriptor instead.
 func (*SetExecutionVariablesResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{37}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SetExecutionVariablesResponse) GetPosition() string {
@@ -3105,7 +3253,7 @@ type ResetExecutionCallbacksRequest struct {
 
 func (x *ResetExecutionCallbacksRequest) Reset() {
 	*x = ResetExecutionCallbacksRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3117,7 +3265,7 @@ func (x *ResetExecutionCallbacksRequest) String() string {
 func (*ResetExecutionCallbacksRequest) ProtoMessage() {}
 
 func (x *ResetExecutionCallbacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3130,7 +3278,7 @@ func (x *ResetExecutionCallbacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetExecutionCallbacksRequest.ProtoReflect.Descriptor instead.
 func (*ResetExecutionCallbacksRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ResetExecutionCallbacksRequest) GetExecutionId() string {
@@ -3163,7 +3311,7 @@ type ResetExecutionCallbacksResponse struct {
 
 func (x *ResetExecutionCallbacksResponse) Reset() {
 	*x = ResetExecutionCallbacksResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3175,7 +3323,7 @@ func (x *ResetExecutionCallbacksResponse) String() string {
 func (*ResetExecutionCallbacksResponse) ProtoMessage() {}
 
 func (x *ResetExecutionCallbacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3188,7 +3336,7 @@ func (x *ResetExecutionCallbacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetExecutionCallbacksResponse.ProtoReflect.Descriptor instead.
 func (*ResetExecutionCallbacksResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ResetExecutionCallbacksResponse) GetPosition() string {
@@ -3208,7 +3356,7 @@ type DecideExecutionRequest struct {
 
 func (x *DecideExecutionRequest) Reset() {
 	*x = DecideExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3220,7 +3368,7 @@ func (x *DecideExecutionRequest) String() string {
 func (*DecideExecutionRequest) ProtoMessage() {}
 
 func (x *DecideExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3233,7 +3381,7 @@ func (x *DecideExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DecideExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{40}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DecideExecutionRequest) GetExecutionId() string {
@@ -3259,7 +3407,7 @@ type DecideExecutionResponse struct {
 
 func (x *DecideExecutionResponse) Reset() {
 	*x = DecideExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3271,7 +3419,7 @@ func (x *DecideExecutionResponse) String() string {
 func (*DecideExecutionResponse) ProtoMessage() {}
 
 func (x *DecideExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3284,7 +3432,7 @@ func (x *DecideExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DecideExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{41}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DecideExecutionResponse) GetPosition() string {
@@ -3306,7 +3454,7 @@ type DeleteExecutionRequest struct {
 
 func (x *DeleteExecutionRequest) Reset() {
 	*x = DeleteExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3318,7 +3466,7 @@ func (x *DeleteExecutionRequest) String() string {
 func (*DeleteExecutionRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3331,7 +3479,7 @@ func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{42}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DeleteExecutionRequest) GetExecutionId() string {
@@ -3364,7 +3512,7 @@ type DeleteExecutionResponse struct {
 
 func (x *DeleteExecutionResponse) Reset() {
 	*x = DeleteExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3376,7 +3524,7 @@ func (x *DeleteExecutionResponse) String() string {
 func (*DeleteExecutionResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3389,7 +3537,7 @@ func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{43}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DeleteExecutionResponse) GetPosition() string {
@@ -3414,7 +3562,7 @@ type DeleteExecutionTreeRequest struct {
 
 func (x *DeleteExecutionTreeRequest) Reset() {
 	*x = DeleteExecutionTreeRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3426,7 +3574,7 @@ func (x *DeleteExecutionTreeRequest) String() string {
 func (*DeleteExecutionTreeRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3439,7 +3587,7 @@ func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionTreeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionTreeRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DeleteExecutionTreeRequest) GetExecutionId() string {
@@ -3484,7 +3632,7 @@ type DeleteExecutionTreeResponse struct {
 
 func (x *DeleteExecutionTreeResponse) Reset() {
 	*x = DeleteExecutionTreeResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3496,7 +3644,7 @@ func (x *DeleteExecutionTreeResponse) String() string {
 func (*DeleteExecutionTreeResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3509,7 +3657,7 @@ func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionTreeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionTreeResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DeleteExecutionTreeResponse) GetDeleted() uint32 {
@@ -3570,7 +3718,7 @@ type BulkExecutionsRequest struct {
 
 func (x *BulkExecutionsRequest) Reset() {
 	*x = BulkExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3582,7 +3730,7 @@ func (x *BulkExecutionsRequest) String() string {
 func (*BulkExecutionsRequest) ProtoMessage() {}
 
 func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3595,7 +3743,7 @@ func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *BulkExecutionsRequest) GetVerb() BulkExecutionsRequest_Verb {
@@ -3714,7 +3862,7 @@ type BulkExecutionsResponse struct {
 
 func (x *BulkExecutionsResponse) Reset() {
 	*x = BulkExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3726,7 +3874,7 @@ func (x *BulkExecutionsResponse) String() string {
 func (*BulkExecutionsResponse) ProtoMessage() {}
 
 func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3739,7 +3887,7 @@ func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *BulkExecutionsResponse) GetResults() []*BulkResult {
@@ -3761,14 +3909,17 @@ type BulkResult struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	// Why the verb was not done; absent when it was.
-	Error         *ErrorDetail `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	Error *ErrorDetail `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// RETRY, RESTART and RERUN, also with dry_run: set if a failure workflow has already been
+	// started for the execution.
+	Warning       string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BulkResult) Reset() {
 	*x = BulkResult{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3780,7 +3931,7 @@ func (x *BulkResult) String() string {
 func (*BulkResult) ProtoMessage() {}
 
 func (x *BulkResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3793,7 +3944,7 @@ func (x *BulkResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkResult.ProtoReflect.Descriptor instead.
 func (*BulkResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *BulkResult) GetExecutionId() string {
@@ -3810,6 +3961,13 @@ func (x *BulkResult) GetError() *ErrorDetail {
 	return nil
 }
 
+func (x *BulkResult) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
+}
+
 type ExplainExecutionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An execution, or one task of it.
@@ -3824,7 +3982,7 @@ type ExplainExecutionRequest struct {
 
 func (x *ExplainExecutionRequest) Reset() {
 	*x = ExplainExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3836,7 +3994,7 @@ func (x *ExplainExecutionRequest) String() string {
 func (*ExplainExecutionRequest) ProtoMessage() {}
 
 func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3849,7 +4007,7 @@ func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ExplainExecutionRequest) GetId() string {
@@ -3887,7 +4045,7 @@ type ExplainExecutionResponse struct {
 
 func (x *ExplainExecutionResponse) Reset() {
 	*x = ExplainExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +4057,7 @@ func (x *ExplainExecutionResponse) String() string {
 func (*ExplainExecutionResponse) ProtoMessage() {}
 
 func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +4070,7 @@ func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ExplainExecutionResponse) GetStatus() Execution_Status {
@@ -3954,7 +4112,8 @@ type WaitReason struct {
 	Ref string `protobuf:"bytes,2,opt,name=ref,proto3" json:"ref,omitempty"`
 	// A stable word: ended, closing, paused, fault, stuck, sweep, agenda, due, held, quota,
 	// delayed, backoff, callback, queue_paused, rate, limit, behind, no_worker, leased, job,
-	// members, never, iteration, child, timer, signal, update, message, webhook.
+	// members, never, iteration, child, timer, signal, update, message, webhook,
+	// unread_messages, failure_workflow.
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// The same for people.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
@@ -3977,7 +4136,7 @@ type WaitReason struct {
 
 func (x *WaitReason) Reset() {
 	*x = WaitReason{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3989,7 +4148,7 @@ func (x *WaitReason) String() string {
 func (*WaitReason) ProtoMessage() {}
 
 func (x *WaitReason) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4002,7 +4161,7 @@ func (x *WaitReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitReason.ProtoReflect.Descriptor instead.
 func (*WaitReason) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WaitReason) GetTaskId() string {
@@ -4092,7 +4251,7 @@ type InspectExecutionRequest struct {
 
 func (x *InspectExecutionRequest) Reset() {
 	*x = InspectExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4104,7 +4263,7 @@ func (x *InspectExecutionRequest) String() string {
 func (*InspectExecutionRequest) ProtoMessage() {}
 
 func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4117,7 +4276,7 @@ func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionRequest.ProtoReflect.Descriptor instead.
 func (*InspectExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *InspectExecutionRequest) GetExecutionId() string {
@@ -4154,13 +4313,15 @@ type InspectExecutionResponse struct {
 	Reasons []*WaitReason `protobuf:"bytes,8,rep,name=reasons,proto3" json:"reasons,omitempty"`
 	// The newest 100, oldest first.
 	Interventions []*Intervention `protobuf:"bytes,9,rep,name=interventions,proto3" json:"interventions,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// The oldest 100 unread messages; Execution.unread_message_count has the total.
+	UnreadMessages []*UnreadMessage `protobuf:"bytes,10,rep,name=unread_messages,json=unreadMessages,proto3" json:"unread_messages,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *InspectExecutionResponse) Reset() {
 	*x = InspectExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4172,7 +4333,7 @@ func (x *InspectExecutionResponse) String() string {
 func (*InspectExecutionResponse) ProtoMessage() {}
 
 func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4185,7 +4346,7 @@ func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionResponse.ProtoReflect.Descriptor instead.
 func (*InspectExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *InspectExecutionResponse) GetExecution() *Execution {
@@ -4251,6 +4412,13 @@ func (x *InspectExecutionResponse) GetInterventions() []*Intervention {
 	return nil
 }
 
+func (x *InspectExecutionResponse) GetUnreadMessages() []*UnreadMessage {
+	if x != nil {
+		return x.UnreadMessages
+	}
+	return nil
+}
+
 // Fold sums up the tasks of a dynamic fork or a loop.
 type Fold struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4267,7 +4435,7 @@ type Fold struct {
 
 func (x *Fold) Reset() {
 	*x = Fold{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4279,7 +4447,7 @@ func (x *Fold) String() string {
 func (*Fold) ProtoMessage() {}
 
 func (x *Fold) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4292,7 +4460,7 @@ func (x *Fold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fold.ProtoReflect.Descriptor instead.
 func (*Fold) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Fold) GetSerial() uint32 {
@@ -4338,7 +4506,7 @@ type Intervention struct {
 
 func (x *Intervention) Reset() {
 	*x = Intervention{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4350,7 +4518,7 @@ func (x *Intervention) String() string {
 func (*Intervention) ProtoMessage() {}
 
 func (x *Intervention) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4363,7 +4531,7 @@ func (x *Intervention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Intervention.ProtoReflect.Descriptor instead.
 func (*Intervention) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Intervention) GetVerb() string {
@@ -4413,7 +4581,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4425,7 +4593,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4438,7 +4606,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SessionRequest) GetStarts() []*SessionStart {
@@ -4468,7 +4636,7 @@ type SessionStart struct {
 
 func (x *SessionStart) Reset() {
 	*x = SessionStart{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4480,7 +4648,7 @@ func (x *SessionStart) String() string {
 func (*SessionStart) ProtoMessage() {}
 
 func (x *SessionStart) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4493,7 +4661,7 @@ func (x *SessionStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStart.ProtoReflect.Descriptor instead.
 func (*SessionStart) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SessionStart) GetCall() uint64 {
@@ -4527,7 +4695,7 @@ type SessionWait struct {
 
 func (x *SessionWait) Reset() {
 	*x = SessionWait{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4539,7 +4707,7 @@ func (x *SessionWait) String() string {
 func (*SessionWait) ProtoMessage() {}
 
 func (x *SessionWait) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4552,7 +4720,7 @@ func (x *SessionWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionWait.ProtoReflect.Descriptor instead.
 func (*SessionWait) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SessionWait) GetCall() uint64 {
@@ -4580,7 +4748,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4592,7 +4760,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4605,7 +4773,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SessionResponse) GetStarted() []*SessionStarted {
@@ -4644,7 +4812,7 @@ type SessionStarted struct {
 
 func (x *SessionStarted) Reset() {
 	*x = SessionStarted{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4656,7 +4824,7 @@ func (x *SessionStarted) String() string {
 func (*SessionStarted) ProtoMessage() {}
 
 func (x *SessionStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4669,7 +4837,7 @@ func (x *SessionStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStarted.ProtoReflect.Descriptor instead.
 func (*SessionStarted) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SessionStarted) GetCall() uint64 {
@@ -4724,7 +4892,7 @@ type SessionEnded struct {
 
 func (x *SessionEnded) Reset() {
 	*x = SessionEnded{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4736,7 +4904,7 @@ func (x *SessionEnded) String() string {
 func (*SessionEnded) ProtoMessage() {}
 
 func (x *SessionEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4749,7 +4917,7 @@ func (x *SessionEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionEnded.ProtoReflect.Descriptor instead.
 func (*SessionEnded) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SessionEnded) GetCall() uint64 {
@@ -4811,7 +4979,7 @@ type ExportExecutionsRequest struct {
 
 func (x *ExportExecutionsRequest) Reset() {
 	*x = ExportExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4823,7 +4991,7 @@ func (x *ExportExecutionsRequest) String() string {
 func (*ExportExecutionsRequest) ProtoMessage() {}
 
 func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4836,7 +5004,7 @@ func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ExportExecutionsRequest) GetBehind() string {
@@ -4861,7 +5029,7 @@ type ExportExecutionsResponse struct {
 
 func (x *ExportExecutionsResponse) Reset() {
 	*x = ExportExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4873,7 +5041,7 @@ func (x *ExportExecutionsResponse) String() string {
 func (*ExportExecutionsResponse) ProtoMessage() {}
 
 func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4886,7 +5054,7 @@ func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ExportExecutionsResponse) GetData() []byte {
@@ -4914,7 +5082,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x16pawl/api/v1/task.proto\"\xfe\x05\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x16pawl/api/v1/task.proto\"\xc6\a\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -4940,7 +5108,11 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"failedRefs\x12$\n" +
 	"\x0efailed_task_id\x18\x12 \x01(\tR\ffailedTaskId\x12\x1d\n" +
 	"\n" +
-	"task_count\x18\x13 \x01(\x05R\ttaskCount\"s\n" +
+	"task_count\x18\x13 \x01(\x05R\ttaskCount\x120\n" +
+	"\x14unread_message_count\x18\x14 \x01(\x05R\x12unreadMessageCount\x12.\n" +
+	"\x13failure_workflow_id\x18\x15 \x01(\tR\x11failureWorkflowId\x12.\n" +
+	"\x13failed_execution_id\x18\x16 \x01(\tR\x11failedExecutionId\x124\n" +
+	"\x16failure_workflow_error\x18\x17 \x01(\tR\x14failureWorkflowError\"s\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +
@@ -4951,7 +5123,11 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06FAILED\x10\x04\x12\r\n" +
 	"\tTIMED_OUT\x10\x05\x12\x0e\n" +
 	"\n" +
-	"TERMINATED\x10\x06\"\xaf\x04\n" +
+	"TERMINATED\x10\x06\"k\n" +
+	"\rUnreadMessage\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
+	"\breceived\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\breceived\x12\x12\n" +
+	"\x04body\x18\x03 \x01(\tR\x04body\"\xaf\x04\n" +
 	"\x15StartExecutionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x14\n" +
@@ -4979,20 +5155,22 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x16StartExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x1a\n" +
-	"\bexisting\x18\x03 \x01(\bR\bexisting\"\xb7\x01\n" +
+	"\bexisting\x18\x03 \x01(\bR\bexisting\"\xd3\x01\n" +
 	"\x13GetExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05tasks\x18\x02 \x01(\bR\x05tasks\x12!\n" +
 	"\ffirst_serial\x18\x03 \x01(\rR\vfirstSerial\x12\x1d\n" +
 	"\n" +
 	"task_limit\x18\x04 \x01(\x05R\ttaskLimit\x12%\n" +
-	"\x04read\x18\x05 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\xb2\x01\n" +
+	"\x04read\x18\x05 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\x12\x1a\n" +
+	"\bmessages\x18\x06 \x01(\bR\bmessages\"\xf7\x01\n" +
 	"\x14GetExecutionResponse\x124\n" +
 	"\texecution\x18\x01 \x01(\v2\x16.pawl.api.v1.ExecutionR\texecution\x12'\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x11.pawl.api.v1.TaskR\x05tasks\x12\x1f\n" +
 	"\vnext_serial\x18\x03 \x01(\rR\n" +
 	"nextSerial\x12\x1a\n" +
-	"\bposition\x18\x04 \x01(\tR\bposition\"\xcf\x02\n" +
+	"\bposition\x18\x04 \x01(\tR\bposition\x12C\n" +
+	"\x0funread_messages\x18\x05 \x03(\v2\x1a.pawl.api.v1.UnreadMessageR\x0eunreadMessages\"\xcf\x02\n" +
 	"\x15ListExecutionsRequest\x12\x1e\n" +
 	"\n" +
 	"definition\x18\x01 \x01(\tR\n" +
@@ -5119,17 +5297,19 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06latest\x18\x02 \x01(\bR\x06latest\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"6\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"P\n" +
 	"\x18RestartExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\xa2\x01\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\"\xa2\x01\n" +
 	"\x15RetryExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12/\n" +
 	"\x13resume_subworkflows\x18\x02 \x01(\bR\x12resumeSubworkflows\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"4\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"N\n" +
 	"\x16RetryExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\x8b\x02\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\"\x8b\x02\n" +
 	"\x15RerunExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -5140,9 +5320,10 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x06 \x01(\tR\trequestId\x12\x16\n" +
 	"\x06reason\x18\a \x01(\tR\x06reason\x12\x17\n" +
-	"\adry_run\x18\b \x01(\bR\x06dryRun\"4\n" +
+	"\adry_run\x18\b \x01(\bR\x06dryRun\"N\n" +
 	"\x16RerunExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\xb0\x01\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\x12\x18\n" +
+	"\awarning\x18\x02 \x01(\tR\awarning\"\xb0\x01\n" +
 	"\x14SkipExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12\x14\n" +
@@ -5255,11 +5436,12 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\aUPGRADE\x10\x0e\"g\n" +
 	"\x16BulkExecutionsResponse\x121\n" +
 	"\aresults\x18\x01 \x03(\v2\x17.pawl.api.v1.BulkResultR\aresults\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"_\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"y\n" +
 	"\n" +
 	"BulkResult\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12.\n" +
-	"\x05error\x18\x02 \x01(\v2\x18.pawl.api.v1.ErrorDetailR\x05error\"b\n" +
+	"\x05error\x18\x02 \x01(\v2\x18.pawl.api.v1.ErrorDetailR\x05error\x12\x18\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning\"b\n" +
 	"\x17ExplainExecutionRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\x12\x10\n" +
@@ -5285,7 +5467,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05names\x18\v \x03(\tR\x05names\"c\n" +
 	"\x17InspectExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12%\n" +
-	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\x94\x03\n" +
+	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\xd9\x03\n" +
 	"\x18InspectExecutionResponse\x124\n" +
 	"\texecution\x18\x01 \x01(\v2\x16.pawl.api.v1.ExecutionR\texecution\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12,\n" +
@@ -5297,7 +5479,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05folds\x18\x06 \x03(\v2\x11.pawl.api.v1.FoldR\x05folds\x12\x12\n" +
 	"\x04more\x18\a \x01(\bR\x04more\x121\n" +
 	"\areasons\x18\b \x03(\v2\x17.pawl.api.v1.WaitReasonR\areasons\x12?\n" +
-	"\rinterventions\x18\t \x03(\v2\x19.pawl.api.v1.InterventionR\rinterventions\"\xa8\x01\n" +
+	"\rinterventions\x18\t \x03(\v2\x19.pawl.api.v1.InterventionR\rinterventions\x12C\n" +
+	"\x0funread_messages\x18\n" +
+	" \x03(\v2\x1a.pawl.api.v1.UnreadMessageR\x0eunreadMessages\"\xa8\x01\n" +
 	"\x04Fold\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\rR\x06serial\x125\n" +
 	"\x06counts\x18\x02 \x03(\v2\x1d.pawl.api.v1.Fold.CountsEntryR\x06counts\x12\x16\n" +
@@ -5388,197 +5572,201 @@ func file_pawl_api_v1_execution_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_execution_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
+var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(Execution_Status)(0),                   // 0: pawl.api.v1.Execution.Status
 	(StartExecutionRequest_Strategy)(0),     // 1: pawl.api.v1.StartExecutionRequest.Strategy
 	(BulkExecutionsRequest_Verb)(0),         // 2: pawl.api.v1.BulkExecutionsRequest.Verb
 	(*Execution)(nil),                       // 3: pawl.api.v1.Execution
-	(*StartExecutionRequest)(nil),           // 4: pawl.api.v1.StartExecutionRequest
-	(*StartExecutionResponse)(nil),          // 5: pawl.api.v1.StartExecutionResponse
-	(*GetExecutionRequest)(nil),             // 6: pawl.api.v1.GetExecutionRequest
-	(*GetExecutionResponse)(nil),            // 7: pawl.api.v1.GetExecutionResponse
-	(*ListExecutionsRequest)(nil),           // 8: pawl.api.v1.ListExecutionsRequest
-	(*ListExecutionsResponse)(nil),          // 9: pawl.api.v1.ListExecutionsResponse
-	(*WaitExecutionRequest)(nil),            // 10: pawl.api.v1.WaitExecutionRequest
-	(*WaitExecutionResponse)(nil),           // 11: pawl.api.v1.WaitExecutionResponse
-	(*StartAndWaitRequest)(nil),             // 12: pawl.api.v1.StartAndWaitRequest
-	(*StartAndWaitResponse)(nil),            // 13: pawl.api.v1.StartAndWaitResponse
-	(*WatchExecutionRequest)(nil),           // 14: pawl.api.v1.WatchExecutionRequest
-	(*WatchExecutionResponse)(nil),          // 15: pawl.api.v1.WatchExecutionResponse
-	(*ExecutionChange)(nil),                 // 16: pawl.api.v1.ExecutionChange
-	(*SignalExecutionRequest)(nil),          // 17: pawl.api.v1.SignalExecutionRequest
-	(*SignalExecutionResponse)(nil),         // 18: pawl.api.v1.SignalExecutionResponse
-	(*PushMessageRequest)(nil),              // 19: pawl.api.v1.PushMessageRequest
-	(*PushMessageResponse)(nil),             // 20: pawl.api.v1.PushMessageResponse
-	(*PauseExecutionRequest)(nil),           // 21: pawl.api.v1.PauseExecutionRequest
-	(*PauseExecutionResponse)(nil),          // 22: pawl.api.v1.PauseExecutionResponse
-	(*ResumeExecutionRequest)(nil),          // 23: pawl.api.v1.ResumeExecutionRequest
-	(*ResumeExecutionResponse)(nil),         // 24: pawl.api.v1.ResumeExecutionResponse
-	(*TerminateExecutionRequest)(nil),       // 25: pawl.api.v1.TerminateExecutionRequest
-	(*TerminateExecutionResponse)(nil),      // 26: pawl.api.v1.TerminateExecutionResponse
-	(*RestartExecutionRequest)(nil),         // 27: pawl.api.v1.RestartExecutionRequest
-	(*RestartExecutionResponse)(nil),        // 28: pawl.api.v1.RestartExecutionResponse
-	(*RetryExecutionRequest)(nil),           // 29: pawl.api.v1.RetryExecutionRequest
-	(*RetryExecutionResponse)(nil),          // 30: pawl.api.v1.RetryExecutionResponse
-	(*RerunExecutionRequest)(nil),           // 31: pawl.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),          // 32: pawl.api.v1.RerunExecutionResponse
-	(*SkipExecutionRequest)(nil),            // 33: pawl.api.v1.SkipExecutionRequest
-	(*SkipExecutionResponse)(nil),           // 34: pawl.api.v1.SkipExecutionResponse
-	(*JumpExecutionRequest)(nil),            // 35: pawl.api.v1.JumpExecutionRequest
-	(*JumpExecutionResponse)(nil),           // 36: pawl.api.v1.JumpExecutionResponse
-	(*UpgradeExecutionRequest)(nil),         // 37: pawl.api.v1.UpgradeExecutionRequest
-	(*UpgradeExecutionResponse)(nil),        // 38: pawl.api.v1.UpgradeExecutionResponse
-	(*SetExecutionVariablesRequest)(nil),    // 39: pawl.api.v1.SetExecutionVariablesRequest
-	(*SetExecutionVariablesResponse)(nil),   // 40: pawl.api.v1.SetExecutionVariablesResponse
-	(*ResetExecutionCallbacksRequest)(nil),  // 41: pawl.api.v1.ResetExecutionCallbacksRequest
-	(*ResetExecutionCallbacksResponse)(nil), // 42: pawl.api.v1.ResetExecutionCallbacksResponse
-	(*DecideExecutionRequest)(nil),          // 43: pawl.api.v1.DecideExecutionRequest
-	(*DecideExecutionResponse)(nil),         // 44: pawl.api.v1.DecideExecutionResponse
-	(*DeleteExecutionRequest)(nil),          // 45: pawl.api.v1.DeleteExecutionRequest
-	(*DeleteExecutionResponse)(nil),         // 46: pawl.api.v1.DeleteExecutionResponse
-	(*DeleteExecutionTreeRequest)(nil),      // 47: pawl.api.v1.DeleteExecutionTreeRequest
-	(*DeleteExecutionTreeResponse)(nil),     // 48: pawl.api.v1.DeleteExecutionTreeResponse
-	(*BulkExecutionsRequest)(nil),           // 49: pawl.api.v1.BulkExecutionsRequest
-	(*BulkExecutionsResponse)(nil),          // 50: pawl.api.v1.BulkExecutionsResponse
-	(*BulkResult)(nil),                      // 51: pawl.api.v1.BulkResult
-	(*ExplainExecutionRequest)(nil),         // 52: pawl.api.v1.ExplainExecutionRequest
-	(*ExplainExecutionResponse)(nil),        // 53: pawl.api.v1.ExplainExecutionResponse
-	(*WaitReason)(nil),                      // 54: pawl.api.v1.WaitReason
-	(*InspectExecutionRequest)(nil),         // 55: pawl.api.v1.InspectExecutionRequest
-	(*InspectExecutionResponse)(nil),        // 56: pawl.api.v1.InspectExecutionResponse
-	(*Fold)(nil),                            // 57: pawl.api.v1.Fold
-	(*Intervention)(nil),                    // 58: pawl.api.v1.Intervention
-	(*SessionRequest)(nil),                  // 59: pawl.api.v1.SessionRequest
-	(*SessionStart)(nil),                    // 60: pawl.api.v1.SessionStart
-	(*SessionWait)(nil),                     // 61: pawl.api.v1.SessionWait
-	(*SessionResponse)(nil),                 // 62: pawl.api.v1.SessionResponse
-	(*SessionStarted)(nil),                  // 63: pawl.api.v1.SessionStarted
-	(*SessionEnded)(nil),                    // 64: pawl.api.v1.SessionEnded
-	(*ExportExecutionsRequest)(nil),         // 65: pawl.api.v1.ExportExecutionsRequest
-	(*ExportExecutionsResponse)(nil),        // 66: pawl.api.v1.ExportExecutionsResponse
-	nil,                                     // 67: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	nil,                                     // 68: pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	nil,                                     // 69: pawl.api.v1.Fold.CountsEntry
-	(*timestamppb.Timestamp)(nil),           // 70: google.protobuf.Timestamp
-	(*Read)(nil),                            // 71: pawl.api.v1.Read
-	(*Task)(nil),                            // 72: pawl.api.v1.Task
-	(*GoElsewhere)(nil),                     // 73: pawl.api.v1.GoElsewhere
-	(Task_Status)(0),                        // 74: pawl.api.v1.Task.Status
-	(*ErrorDetail)(nil),                     // 75: pawl.api.v1.ErrorDetail
+	(*UnreadMessage)(nil),                   // 4: pawl.api.v1.UnreadMessage
+	(*StartExecutionRequest)(nil),           // 5: pawl.api.v1.StartExecutionRequest
+	(*StartExecutionResponse)(nil),          // 6: pawl.api.v1.StartExecutionResponse
+	(*GetExecutionRequest)(nil),             // 7: pawl.api.v1.GetExecutionRequest
+	(*GetExecutionResponse)(nil),            // 8: pawl.api.v1.GetExecutionResponse
+	(*ListExecutionsRequest)(nil),           // 9: pawl.api.v1.ListExecutionsRequest
+	(*ListExecutionsResponse)(nil),          // 10: pawl.api.v1.ListExecutionsResponse
+	(*WaitExecutionRequest)(nil),            // 11: pawl.api.v1.WaitExecutionRequest
+	(*WaitExecutionResponse)(nil),           // 12: pawl.api.v1.WaitExecutionResponse
+	(*StartAndWaitRequest)(nil),             // 13: pawl.api.v1.StartAndWaitRequest
+	(*StartAndWaitResponse)(nil),            // 14: pawl.api.v1.StartAndWaitResponse
+	(*WatchExecutionRequest)(nil),           // 15: pawl.api.v1.WatchExecutionRequest
+	(*WatchExecutionResponse)(nil),          // 16: pawl.api.v1.WatchExecutionResponse
+	(*ExecutionChange)(nil),                 // 17: pawl.api.v1.ExecutionChange
+	(*SignalExecutionRequest)(nil),          // 18: pawl.api.v1.SignalExecutionRequest
+	(*SignalExecutionResponse)(nil),         // 19: pawl.api.v1.SignalExecutionResponse
+	(*PushMessageRequest)(nil),              // 20: pawl.api.v1.PushMessageRequest
+	(*PushMessageResponse)(nil),             // 21: pawl.api.v1.PushMessageResponse
+	(*PauseExecutionRequest)(nil),           // 22: pawl.api.v1.PauseExecutionRequest
+	(*PauseExecutionResponse)(nil),          // 23: pawl.api.v1.PauseExecutionResponse
+	(*ResumeExecutionRequest)(nil),          // 24: pawl.api.v1.ResumeExecutionRequest
+	(*ResumeExecutionResponse)(nil),         // 25: pawl.api.v1.ResumeExecutionResponse
+	(*TerminateExecutionRequest)(nil),       // 26: pawl.api.v1.TerminateExecutionRequest
+	(*TerminateExecutionResponse)(nil),      // 27: pawl.api.v1.TerminateExecutionResponse
+	(*RestartExecutionRequest)(nil),         // 28: pawl.api.v1.RestartExecutionRequest
+	(*RestartExecutionResponse)(nil),        // 29: pawl.api.v1.RestartExecutionResponse
+	(*RetryExecutionRequest)(nil),           // 30: pawl.api.v1.RetryExecutionRequest
+	(*RetryExecutionResponse)(nil),          // 31: pawl.api.v1.RetryExecutionResponse
+	(*RerunExecutionRequest)(nil),           // 32: pawl.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),          // 33: pawl.api.v1.RerunExecutionResponse
+	(*SkipExecutionRequest)(nil),            // 34: pawl.api.v1.SkipExecutionRequest
+	(*SkipExecutionResponse)(nil),           // 35: pawl.api.v1.SkipExecutionResponse
+	(*JumpExecutionRequest)(nil),            // 36: pawl.api.v1.JumpExecutionRequest
+	(*JumpExecutionResponse)(nil),           // 37: pawl.api.v1.JumpExecutionResponse
+	(*UpgradeExecutionRequest)(nil),         // 38: pawl.api.v1.UpgradeExecutionRequest
+	(*UpgradeExecutionResponse)(nil),        // 39: pawl.api.v1.UpgradeExecutionResponse
+	(*SetExecutionVariablesRequest)(nil),    // 40: pawl.api.v1.SetExecutionVariablesRequest
+	(*SetExecutionVariablesResponse)(nil),   // 41: pawl.api.v1.SetExecutionVariablesResponse
+	(*ResetExecutionCallbacksRequest)(nil),  // 42: pawl.api.v1.ResetExecutionCallbacksRequest
+	(*ResetExecutionCallbacksResponse)(nil), // 43: pawl.api.v1.ResetExecutionCallbacksResponse
+	(*DecideExecutionRequest)(nil),          // 44: pawl.api.v1.DecideExecutionRequest
+	(*DecideExecutionResponse)(nil),         // 45: pawl.api.v1.DecideExecutionResponse
+	(*DeleteExecutionRequest)(nil),          // 46: pawl.api.v1.DeleteExecutionRequest
+	(*DeleteExecutionResponse)(nil),         // 47: pawl.api.v1.DeleteExecutionResponse
+	(*DeleteExecutionTreeRequest)(nil),      // 48: pawl.api.v1.DeleteExecutionTreeRequest
+	(*DeleteExecutionTreeResponse)(nil),     // 49: pawl.api.v1.DeleteExecutionTreeResponse
+	(*BulkExecutionsRequest)(nil),           // 50: pawl.api.v1.BulkExecutionsRequest
+	(*BulkExecutionsResponse)(nil),          // 51: pawl.api.v1.BulkExecutionsResponse
+	(*BulkResult)(nil),                      // 52: pawl.api.v1.BulkResult
+	(*ExplainExecutionRequest)(nil),         // 53: pawl.api.v1.ExplainExecutionRequest
+	(*ExplainExecutionResponse)(nil),        // 54: pawl.api.v1.ExplainExecutionResponse
+	(*WaitReason)(nil),                      // 55: pawl.api.v1.WaitReason
+	(*InspectExecutionRequest)(nil),         // 56: pawl.api.v1.InspectExecutionRequest
+	(*InspectExecutionResponse)(nil),        // 57: pawl.api.v1.InspectExecutionResponse
+	(*Fold)(nil),                            // 58: pawl.api.v1.Fold
+	(*Intervention)(nil),                    // 59: pawl.api.v1.Intervention
+	(*SessionRequest)(nil),                  // 60: pawl.api.v1.SessionRequest
+	(*SessionStart)(nil),                    // 61: pawl.api.v1.SessionStart
+	(*SessionWait)(nil),                     // 62: pawl.api.v1.SessionWait
+	(*SessionResponse)(nil),                 // 63: pawl.api.v1.SessionResponse
+	(*SessionStarted)(nil),                  // 64: pawl.api.v1.SessionStarted
+	(*SessionEnded)(nil),                    // 65: pawl.api.v1.SessionEnded
+	(*ExportExecutionsRequest)(nil),         // 66: pawl.api.v1.ExportExecutionsRequest
+	(*ExportExecutionsResponse)(nil),        // 67: pawl.api.v1.ExportExecutionsResponse
+	nil,                                     // 68: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	nil,                                     // 69: pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	nil,                                     // 70: pawl.api.v1.Fold.CountsEntry
+	(*timestamppb.Timestamp)(nil),           // 71: google.protobuf.Timestamp
+	(*Read)(nil),                            // 72: pawl.api.v1.Read
+	(*Task)(nil),                            // 73: pawl.api.v1.Task
+	(*GoElsewhere)(nil),                     // 74: pawl.api.v1.GoElsewhere
+	(Task_Status)(0),                        // 75: pawl.api.v1.Task.Status
+	(*ErrorDetail)(nil),                     // 76: pawl.api.v1.ErrorDetail
 }
 var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
-	70, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
-	70, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
-	70, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
-	1,  // 4: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
-	67, // 5: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	71, // 6: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 7: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	72, // 8: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	0,  // 9: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
-	71, // 10: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 11: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
-	68, // 12: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	3,  // 13: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	72, // 14: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
-	4,  // 15: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
-	3,  // 16: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
-	72, // 17: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
-	3,  // 18: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	72, // 19: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	16, // 20: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
-	73, // 21: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	70, // 22: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
-	0,  // 23: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
-	74, // 24: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
-	74, // 25: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
-	2,  // 26: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
-	51, // 27: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
-	75, // 28: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
-	71, // 29: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
-	0,  // 30: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
-	54, // 31: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	70, // 32: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
-	71, // 33: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 34: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	70, // 35: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
-	72, // 36: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	57, // 37: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
-	54, // 38: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	58, // 39: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
-	69, // 40: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
-	70, // 41: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
-	60, // 42: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	61, // 43: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
-	4,  // 44: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	63, // 45: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	64, // 46: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	73, // 47: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	75, // 48: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
-	0,  // 49: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	75, // 50: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	70, // 51: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
-	4,  // 52: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
-	6,  // 53: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
-	8,  // 54: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
-	12, // 55: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
-	10, // 56: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	65, // 57: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
-	14, // 58: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
-	17, // 59: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
-	19, // 60: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
-	21, // 61: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
-	23, // 62: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
-	25, // 63: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
-	27, // 64: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
-	29, // 65: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
-	31, // 66: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
-	33, // 67: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
-	35, // 68: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
-	37, // 69: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
-	39, // 70: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
-	41, // 71: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
-	43, // 72: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
-	45, // 73: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	47, // 74: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
-	49, // 75: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	52, // 76: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	55, // 77: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
-	59, // 78: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	5,  // 79: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	7,  // 80: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	9,  // 81: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	13, // 82: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	11, // 83: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	66, // 84: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	15, // 85: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	18, // 86: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	20, // 87: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	22, // 88: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	24, // 89: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	26, // 90: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	28, // 91: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	30, // 92: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	32, // 93: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	34, // 94: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	36, // 95: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	38, // 96: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	40, // 97: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	42, // 98: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	44, // 99: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	46, // 100: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	48, // 101: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
-	50, // 102: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	53, // 103: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	56, // 104: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
-	62, // 105: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	79, // [79:106] is the sub-list for method output_type
-	52, // [52:79] is the sub-list for method input_type
-	52, // [52:52] is the sub-list for extension type_name
-	52, // [52:52] is the sub-list for extension extendee
-	0,  // [0:52] is the sub-list for field type_name
+	71, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
+	71, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
+	71, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
+	71, // 4: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
+	1,  // 5: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
+	68, // 6: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	72, // 7: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 8: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	73, // 9: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	4,  // 10: pawl.api.v1.GetExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	0,  // 11: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
+	72, // 12: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 13: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
+	69, // 14: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	3,  // 15: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	73, // 16: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
+	5,  // 17: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
+	3,  // 18: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
+	73, // 19: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
+	3,  // 20: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	73, // 21: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	17, // 22: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
+	74, // 23: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	71, // 24: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
+	0,  // 25: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
+	75, // 26: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
+	75, // 27: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
+	2,  // 28: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
+	52, // 29: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
+	76, // 30: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
+	72, // 31: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
+	0,  // 32: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
+	55, // 33: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	71, // 34: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
+	72, // 35: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 36: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	71, // 37: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	73, // 38: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	58, // 39: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	55, // 40: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	59, // 41: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	4,  // 42: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	70, // 43: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	71, // 44: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	61, // 45: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	62, // 46: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	5,  // 47: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
+	64, // 48: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	65, // 49: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	74, // 50: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	76, // 51: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	0,  // 52: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
+	76, // 53: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	71, // 54: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	5,  // 55: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
+	7,  // 56: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
+	9,  // 57: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
+	13, // 58: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
+	11, // 59: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
+	66, // 60: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	15, // 61: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
+	18, // 62: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
+	20, // 63: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
+	22, // 64: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
+	24, // 65: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
+	26, // 66: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
+	28, // 67: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
+	30, // 68: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
+	32, // 69: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
+	34, // 70: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
+	36, // 71: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
+	38, // 72: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
+	40, // 73: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
+	42, // 74: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
+	44, // 75: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
+	46, // 76: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
+	48, // 77: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
+	50, // 78: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	53, // 79: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	56, // 80: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	60, // 81: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	6,  // 82: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	8,  // 83: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	10, // 84: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	14, // 85: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	12, // 86: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	67, // 87: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	16, // 88: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	19, // 89: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	21, // 90: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	23, // 91: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	25, // 92: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	27, // 93: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	29, // 94: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	31, // 95: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	33, // 96: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	35, // 97: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	37, // 98: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	39, // 99: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	41, // 100: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	43, // 101: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	45, // 102: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	47, // 103: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	49, // 104: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
+	51, // 105: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	54, // 106: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	57, // 107: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	63, // 108: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	82, // [82:109] is the sub-list for method output_type
+	55, // [55:82] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_execution_proto_init() }
@@ -5594,7 +5782,7 @@ func file_pawl_api_v1_execution_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_execution_proto_rawDesc), len(file_pawl_api_v1_execution_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   67,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -130,8 +130,8 @@ type ExecutionServiceClient interface {
 	// Errors: nothing_waits.
 	Signal(context.Context, *v1.SignalExecutionRequest) (*v1.SignalExecutionResponse, error)
 	// PushMessage gives a message to an execution that has not ended. A
-	// PULL_WORKFLOW_MESSAGES task that waits takes it; else it is kept until one asks, for a
-	// day after the last. Errors: conflict when the execution has ended, exhausted while it
+	// PULL_WORKFLOW_MESSAGES task that waits takes it; otherwise it is kept until a task reads it
+	// or the execution is deleted. Errors: conflict when the execution has ended, exhausted while it
 	// keeps 1,000 messages or 4 MiB of them.
 	PushMessage(context.Context, *v1.PushMessageRequest) (*v1.PushMessageResponse, error)
 	// Pause stops an execution from making further tasks; tasks under way may finish.
@@ -671,8 +671,8 @@ type ExecutionServiceHandler interface {
 	// Errors: nothing_waits.
 	Signal(context.Context, *v1.SignalExecutionRequest) (*v1.SignalExecutionResponse, error)
 	// PushMessage gives a message to an execution that has not ended. A
-	// PULL_WORKFLOW_MESSAGES task that waits takes it; else it is kept until one asks, for a
-	// day after the last. Errors: conflict when the execution has ended, exhausted while it
+	// PULL_WORKFLOW_MESSAGES task that waits takes it; otherwise it is kept until a task reads it
+	// or the execution is deleted. Errors: conflict when the execution has ended, exhausted while it
 	// keeps 1,000 messages or 4 MiB of them.
 	PushMessage(context.Context, *v1.PushMessageRequest) (*v1.PushMessageResponse, error)
 	// Pause stops an execution from making further tasks; tasks under way may finish.
