@@ -38,6 +38,16 @@ func readZoned(src string) Outcome {
 	return Outcome{Result: json.RawMessage(strconv.FormatInt(inZone(local, loc).UnixMilli(), 10))}
 }
 
+// TimeZone returns a function that converts a wall-clock time in the named zone, given as if it were
+// in UTC, to milliseconds since 1970. It returns nil for an unknown zone.
+func TimeZone(name string) func(wall int64) int64 {
+	loc, err := location(name)
+	if err != nil {
+		return nil
+	}
+	return func(wall int64) int64 { return inZone(time.UnixMilli(wall).UTC(), loc).UnixMilli() }
+}
+
 // inZone gives the instant at which a clock in loc shows what local shows in UTC.
 func inZone(local time.Time, loc *time.Location) time.Time {
 	// The offsets a day before and after are those on both sides of a change.

@@ -22,6 +22,11 @@ type Query struct {
 	After string // Next of the page before, of the same Where, Text and Sort
 	Limit int    // 1 to MaxSearch; 0 means DefaultPage
 	Count bool   // count all that it selects, as far as the budget goes
+	// Search is the text of a search box: conditions, or a key, correlation id, id or words. It narrows the other fields.
+	Search string
+	// Zone converts a wall-clock time, given as if it were in UTC, to milliseconds since 1970. It applies
+	// to the dates and times of a query that have no zone. Nil means UTC.
+	Zone func(wall int64) int64
 	// Payloads wants the payloads of what is found too.
 	Payloads bool
 	// Reserve, unless nil, is called with the payload size of each record before the search reads its
@@ -43,6 +48,7 @@ const (
 // plain gives the query as package search takes it.
 func (q *Query) plain() *search.Query {
 	p := &search.Query{Where: q.Where, Text: q.Text, Sort: q.Sort, Start: q.Start, After: q.After, Limit: q.Limit, Count: q.Count, Reserve: q.Reserve}
+	p.Search, p.Zone = q.Search, q.Zone
 	if q.Limit == 0 {
 		p.Limit = DefaultPage
 	}
@@ -56,8 +62,16 @@ func (q *Query) plain() *search.Query {
 		}
 	}
 	p.Check = store.HashRow([]byte(join(q.Where, "\x00", q.Text, "\x00", q.Sort, "\x00", q.Definition, "\x00", q.Correlation,
-		"\x00", q.Status.String()))).Lo
+		"\x00", q.Status.String(), q.Search))).Lo
 	return p
+}
+
+// SearchIsConditions reports whether Search is read as conditions on executions, or on tasks.
+func (q *Query) SearchIsConditions(ofTasks bool) bool {
+	if ofTasks {
+		return search.IsConditions(q.Search, search.Tasks)
+	}
+	return search.IsConditions(q.Search, search.Executions)
 }
 
 // wrongQuery gives a Rejection for what package search refuses.

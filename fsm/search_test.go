@@ -350,19 +350,19 @@ func TestWrongSearchesAreRefused(t *testing.T) {
 		t.Fatalf("got %+v, %v", page, err)
 	}
 	for want, q := range map[string]Query{
-		`query: at character 1: found "state", want one of workflowId, workflowType`: {Where: "state = x"},
-		`query: at character 11: found "soon", want a time: milliseconds since 1970`: {Where: "startTime=soon"},
-		`query: at character 12: found "-1h", want a number, as priority is one`:     {Where: "priority = -1h"},
-		`query: at character 9: found the end, want a value`:                         {Where: "status ="},
-		`text: at character 1: found "\"x", want a quote`:                            {Text: `"x`},
-		`sort: found "nothing", want one of workflowId`:                              {Sort: "nothing:ASC"},
-		`sort: found "UP", want ASC or DESC`:                                         {Sort: "status:UP"},
-		`sort: input cannot be sorted by`:                                            {Sort: "input"},
-		`limit: must be from 1 to 5000`:                                              {Limit: 5001},
-		`start: must be from 0`:                                                      {Start: -1},
-		`start: cannot be combined`:                                                  {Start: 1, After: page.Next, Where: first.Where},
-		`cursor: is not one`:                                                         {After: "x"},
-		`cursor: is of a search with another query`:                                  {After: page.Next},
+		`query: at character 1: found "state", want one of workflowId, workflowType`:      {Where: "state = x"},
+		`query: at character 11: found "soon", want a time: milliseconds since 1970`:      {Where: "startTime=soon"},
+		`query: at character 12: found "-1h", want a number, because priority is numeric`: {Where: "priority = -1h"},
+		`query: at character 9: found the end, want a value`:                              {Where: "status ="},
+		`text: at character 1: found "\"x", want a quote`:                                 {Text: `"x`},
+		`sort: found "nothing", want one of workflowId`:                                   {Sort: "nothing:ASC"},
+		`sort: found "UP", want ASC or DESC`:                                              {Sort: "status:UP"},
+		`sort: input cannot be sorted by`:                                                 {Sort: "input"},
+		`limit: must be from 1 to 5000`:                                                   {Limit: 5001},
+		`start: must be from 0`:                                                           {Start: -1},
+		`start: cannot be combined`:                                                       {Start: 1, After: page.Next, Where: first.Where},
+		`cursor: is not one`:                                                              {After: "x"},
+		`cursor: is of a search with another query`:                                       {After: page.Next},
 	} {
 		_, err := v.Search(q)
 		var r *Rejection

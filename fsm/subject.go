@@ -47,6 +47,8 @@ func (x executionSubject) fact(f search.Field) search.Value {
 		return search.Value{Text: string(x.v.masked(e, e.input.bytes())), JSON: true}
 	case search.Output:
 		return search.Value{Text: string(x.v.masked(e, x.v.s().render(e, e.output))), JSON: true}
+	case search.Variables:
+		return search.Value{Text: string(x.v.masked(e, e.variables.bytes())), JSON: true}
 	case search.Reason:
 		return search.Text(e.reason)
 	case search.Event:
@@ -71,7 +73,7 @@ func (x executionSubject) fact(f search.Field) search.Value {
 }
 
 func (x executionSubject) Size() int {
-	return x.e.input.size() + x.e.output.size()
+	return x.e.input.size() + x.e.output.size() + x.e.variables.size()
 }
 
 // classifier is agent for definitions that say so or were made by an agent SDK.

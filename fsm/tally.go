@@ -112,7 +112,7 @@ func (v View) TallyDefinitions(q Query) (all []DefinitionTally, partial bool, er
 
 // counting reads what of a query matters to a count.
 func (v View) counting(q Query) (*search.Search, error) {
-	q = Query{Definition: q.Definition, Correlation: q.Correlation, Where: q.Where, Text: q.Text, Reserve: q.Reserve}
+	q = Query{Definition: q.Definition, Correlation: q.Correlation, Where: q.Where, Text: q.Text, Search: q.Search, Zone: q.Zone, Reserve: q.Reserve}
 	s, err := search.New(q.plain(), search.Executions, int64(v.Time()), true)
 	return s, wrongQuery(err)
 }

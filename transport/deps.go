@@ -231,6 +231,9 @@ type Deps struct {
 	// Upcoming gives the next times of a schedule after one, at most n, ascending: fewer
 	// when no more come.
 	Upcoming func(v fsm.View, s *def.Schedule, after fsm.Millis, n int) ([]fsm.Occurrence, error)
+	// TimeZone returns the fsm.Query.Zone for the name of a zone, or nil if the zone is unknown. Without
+	// it, searches accept only UTC.
+	TimeZone func(name string) func(wall int64) int64
 	// Past is where executions are that have left State, as of a View; nil for nowhere.
 	Past func(ctx context.Context, v fsm.View) fsm.Past
 	// History has them; a server without it cannot be asked for what is about them all.

@@ -11,7 +11,7 @@ import (
 const (
 	// maxTasks bounds the tasks of one answer.
 	maxTasks = 1000
-	// maxTaskBytes bounds the payloads of those tasks. An answer has at least one task.
+	// maxTaskBytes bounds the payloads of those tasks, for a client that pages by size. An answer has at least one task.
 	maxTaskBytes = 16 << 20
 	// defaultWaitMillis is how long Wait waits when the request does not say.
 	defaultWaitMillis = 30_000
@@ -91,7 +91,7 @@ func (x *executions) Get(ctx context.Context, req *apiv1.GetExecutionRequest) (*
 		return nil, readError(err)
 	}
 	for t := range v.Tasks(id, first) {
-		if size += len(t.Input) + len(t.Output); len(resp.Tasks) == limit || len(resp.Tasks) > 0 && size > maxTaskBytes {
+		if size += len(t.Input) + len(t.Output); len(resp.Tasks) == limit || req.PageBySize && len(resp.Tasks) > 0 && size > maxTaskBytes {
 			resp.NextSerial = t.ID.Serial
 			break
 		}

@@ -17,9 +17,9 @@ func (x *executions) List(ctx context.Context, req *apiv1.ListExecutionsRequest)
 	q := fsm.Query{
 		Definition: req.Definition, Status: fsm.Status(req.Status), Correlation: req.Correlation,
 		Where: req.Query, Text: req.Text, Sort: req.Sort, After: req.Cursor, Limit: int(req.Limit), Count: req.Count,
-		Reserve: reserver(ctx),
+		Search: req.Search, Reserve: reserver(ctx),
 	}
-	if err := refuseBlank(&q); err != nil {
+	if err := x.s.prepareQuery(&q, req.TimeZone); err != nil {
 		return nil, readError(err)
 	}
 	if _, err := (fsm.View{}).Search(q); err != nil { // before the leader is asked for the state
@@ -36,6 +36,7 @@ func (x *executions) List(ctx context.Context, req *apiv1.ListExecutionsRequest)
 	}
 	resp := &apiv1.ListExecutionsResponse{
 		Next: page.Next, Total: int64(page.Total), Partial: page.Partial, Position: position(v).String(),
+		SearchMode: searchMode(&q, false),
 	}
 	for i := range page.Items {
 		resp.Executions = append(resp.Executions, execution(&page.Items[i]))
@@ -48,10 +49,34 @@ func (x *executions) List(ctx context.Context, req *apiv1.ListExecutionsRequest)
 	return resp, nil
 }
 
+// prepareQuery checks the selectors of a query and sets its time zone.
+func (s *Server) prepareQuery(q *fsm.Query, zone string) error {
+	if zone != "" && zone != "UTC" {
+		if s.deps.TimeZone != nil {
+			q.Zone = s.deps.TimeZone(zone)
+		}
+		if q.Zone == nil {
+			return badField("timeZone", "is not a known time zone; use an IANA name such as Europe/Paris, or an offset such as +02:00")
+		}
+	}
+	return refuseBlank(q)
+}
+
+// searchMode returns the search_mode of a response.
+func searchMode(q *fsm.Query, ofTasks bool) string {
+	switch {
+	case q.Search == "":
+		return ""
+	case q.SearchIsConditions(ofTasks):
+		return "conditions"
+	}
+	return "lookup"
+}
+
 // refuseBlank refuses a query or text that is only white space. Clients pass the result of a search to
 // bulk operations, so a selector that lost its content must not select everything.
 func refuseBlank(q *fsm.Query) error {
-	for _, f := range [][2]string{{"query", q.Where}, {"text", q.Text}} {
+	for _, f := range [][2]string{{"query", q.Where}, {"text", q.Text}, {"search", q.Search}} {
 		if f[1] != "" && strings.TrimSpace(f[1]) == "" {
 			return badField(f[0], "contains only white space; give a condition, or omit the field to select everything")
 		}
@@ -82,7 +107,8 @@ func (s *Server) tally(ctx context.Context, v fsm.View, q fsm.Query) (statuses m
 // List gives a page of the tasks that are asked for.
 func (t *tasks) List(ctx context.Context, req *apiv1.ListTasksRequest) (*apiv1.ListTasksResponse, error) {
 	q := fsm.Query{Where: req.Query, Text: req.Text, Sort: req.Sort, After: req.Cursor, Limit: int(req.Limit), Count: req.Count, Reserve: reserver(ctx)}
-	if err := refuseBlank(&q); err != nil {
+	q.Search = req.Search
+	if err := t.s.prepareQuery(&q, req.TimeZone); err != nil {
 		return nil, readError(err)
 	}
 	if _, err := (fsm.View{}).SearchTasks(q); err != nil {
@@ -99,6 +125,7 @@ func (t *tasks) List(ctx context.Context, req *apiv1.ListTasksRequest) (*apiv1.L
 	}
 	resp := &apiv1.ListTasksResponse{
 		Next: page.Next, Total: int64(page.Total), Partial: page.Partial, Position: position(v).String(),
+		SearchMode: searchMode(&q, true),
 	}
 	for i := range page.Items {
 		h := &page.Items[i]

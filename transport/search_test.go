@@ -3,6 +3,7 @@ package transport
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -75,6 +76,33 @@ func TestAQueryNarrowsAndOrdersExecutions(t *testing.T) {
 				t.Errorf("got %v, want %v", got, test.want)
 			}
 		})
+	}
+}
+
+func TestSearchFieldAndTimeZoneReachTheSearch(t *testing.T) {
+	s := serve(t)
+	c := s.clients(s.h2)
+	s.apply(t, c)
+	s.start(t, c, "hold")
+	got, err := c.executions.List(t.Context(), &apiv1.ListExecutionsRequest{Search: "ann"})
+	if err != nil || len(got.Executions) != 1 || got.SearchMode != "lookup" {
+		t.Fatalf("lookup: got %v, %v", got, err)
+	}
+	inTokyo := "started = '" + got.Executions[0].Created.AsTime().Add(9*time.Hour).Format(time.DateTime) + "'"
+	for zone, want := range map[string]int{"Asia/Tokyo": 1, "+09:00": 1, "": 0} {
+		got, err := c.executions.List(t.Context(), &apiv1.ListExecutionsRequest{Search: inTokyo, TimeZone: zone, Tally: true})
+		if err != nil || len(got.Executions) != want || got.Statuses["RUNNING"] != int64(want) || got.SearchMode != "conditions" {
+			t.Errorf("zone %q: got %v, %v; want %d", zone, got, err, want)
+		}
+	}
+	if tasks, err := c.tasks.List(t.Context(), &apiv1.ListTasksRequest{Search: "nothing"}); err != nil || len(tasks.Tasks) != 0 || tasks.SearchMode != "lookup" {
+		t.Errorf("tasks: got %v, %v; want none", tasks, err)
+	}
+	for field, req := range map[string]*apiv1.ListExecutionsRequest{"timeZone": {TimeZone: "Mars/Olympus"}, "search": {Search: " "}} {
+		_, err := c.executions.List(t.Context(), req)
+		if d, _ := detail(t, err); d.Field != field {
+			t.Errorf("got %v, want an error for %s", err, field)
+		}
 	}
 }
 

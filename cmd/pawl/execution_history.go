@@ -45,7 +45,7 @@ func newExecutionHistory(g *globals) *cobra.Command {
 
 // withAllTasks reads page after page, for as long as ctx allows.
 func withAllTasks(ctx context.Context, c *pawl.Client, id string) (*apiv1.GetExecutionResponse, error) {
-	req := &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true}
+	req := &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true, PageBySize: true}
 	var tasks []*apiv1.Task
 	for {
 		res, err := c.Executions().Get(ctx, req)
@@ -65,10 +65,10 @@ const shownTasks = 1000
 
 // withFirstTasks reads an execution and, if asked, up to shownTasks tasks. Large tasks take several pages.
 func withFirstTasks(ctx context.Context, c *pawl.Client, id string, tasks bool) (*apiv1.GetExecutionResponse, error) {
-	res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: tasks})
+	res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: tasks, PageBySize: true})
 	for err == nil && res.NextSerial != 0 && len(res.Tasks) < shownTasks {
 		before := res.Tasks
-		req := &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true, FirstSerial: res.NextSerial, TaskLimit: int32(shownTasks - len(before))}
+		req := &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true, PageBySize: true, FirstSerial: res.NextSerial, TaskLimit: int32(shownTasks - len(before))}
 		if res, err = c.Executions().Get(ctx, req); err == nil {
 			res.Tasks = append(before, res.Tasks...)
 		}

@@ -1,6 +1,9 @@
 package query
 
-import "strconv"
+import (
+	"strconv"
+	"strings"
+)
 
 // Bounds of a query. What is within them is parsed and tested in a few microseconds.
 const (
@@ -98,6 +101,22 @@ func Parse(text string) (Node, error) {
 	return n, nil
 }
 
+// FirstCondition reports whether a text begins like a condition: a field name and an operator. It returns
+// the name, and whether the operator is a sign such as = rather than a keyword such as IN.
+func FirstCondition(text string) (field string, sign, ok bool) {
+	p := parser{lex: lexer{src: text}}
+	for p.advance(); p.tok.kind == tokenOpen; {
+		p.advance()
+	}
+	if !p.fieldName() {
+		return "", false, false
+	}
+	field = p.tok.text
+	p.advance()
+	sign = p.tok.kind == tokenSign
+	return field, sign, sign || p.keyword("IN", "BETWEEN", "IS", "STARTS_WITH")
+}
+
 // parser reads by recursive descent, its depth bounded by MaxDepth.
 type parser struct {
 	lex           lexer
@@ -165,9 +184,14 @@ func (p *parser) item(depth int) Node {
 	return n
 }
 
+// fieldName reports whether the token can name a field. A payload path may be quoted, for keys with spaces.
+func (p *parser) fieldName() bool {
+	return p.tok.kind == tokenWord && !p.keyword("AND", "OR") || p.tok.kind == tokenText && strings.Contains(p.tok.text, ".")
+}
+
 func (p *parser) condition() Node {
 	n := Node{Field: p.tok.text, At: p.tok.at}
-	if p.tok.kind != tokenWord || p.keyword("AND", "OR") {
+	if !p.fieldName() {
 		p.fail("the name of a field or (")
 		return n
 	}

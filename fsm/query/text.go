@@ -87,6 +87,9 @@ func phraseOf(text string) Phrase {
 	return p
 }
 
+// Len returns the number of words.
+func (p Phrase) Len() int { return len(p.words) }
+
 // Empty reports whether the phrase has no words; it is then in no text.
 func (p Phrase) Empty() bool { return len(p.words) == 0 }
 

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/query"
 )
@@ -19,16 +18,19 @@ type Condition struct {
 	Field  Field
 	Kind   Kind
 	Values []Literal
+	path   []string // for OfPath: keys and indexes inside the payload
 }
 
 // Literal is a value of a query, read for the kind of its field.
 type Literal struct {
 	query.Value
-	Num    int64
-	Whole  bool         // Num holds
-	real   float64      // for numbers with a fraction
-	phrase query.Phrase // for documents
-	alike  string       // for documents: what all spellings of an object have in common
+	Num     int64
+	Whole   bool         // Num holds
+	real    float64      // for numbers with a fraction
+	phrase  query.Phrase // for documents
+	alike   string       // for documents: what all spellings of an object have in common
+	numeric bool         // for OfPath: the text is a number
+	short   ShortID      // for OfShortID
 }
 
 // filter is what a record has to satisfy: a condition and a free text.
@@ -37,6 +39,7 @@ type filter struct {
 	free      free
 	fields    []Named
 	now       int64
+	zone      func(wall int64) int64
 }
 
 // newFilter reads a query for records that have some fields. Its times may be told from
@@ -47,7 +50,7 @@ func newFilter(q *Query, fields []Named, now int64) (*filter, error) {
 		return nil, badQuery("query", err)
 	}
 	n = narrowed(n, q)
-	f := &filter{fields: fields, now: now}
+	f := &filter{fields: fields, now: now, zone: q.Zone}
 	if f.condition, err = f.compile(&n); err != nil {
 		return nil, badQuery("query", err)
 	}
@@ -57,6 +60,9 @@ func newFilter(q *Query, fields []Named, now int64) (*filter, error) {
 	}
 	if err != nil {
 		return nil, badQuery("text", err)
+	}
+	if err := f.addSearch(q.Search); err != nil {
+		return nil, badQuery("search", err)
 	}
 	return f, nil
 }
@@ -97,11 +103,20 @@ func (f *filter) compile(n *query.Node) (Condition, error) {
 		}
 		return c, nil
 	}
+	if payload, path := payloadField(f.fields, n.Field); payload != None {
+		return compilePath(n, payload, path)
+	}
+	if n.Field == idField && hasField(f.fields, WorkflowID) {
+		return compileID(n)
+	}
 	known, ok := find(f.fields, n.Field)
 	if !ok {
-		return c, &query.Error{At: n.At, Found: n.Field, Want: "one of " + names(f.fields)}
+		return c, &query.Error{At: n.At, Found: n.Field, Want: "one of " + names(f.fields) + pathHint(f.fields)}
 	}
 	c.Field, c.Kind = known.Field, known.Kind
+	if c.Field.isTime() && c.Op != query.StartsWith {
+		return f.compileTime(n, c)
+	}
 	for _, v := range n.Values {
 		l := Literal{Value: v}
 		switch {
@@ -113,11 +128,8 @@ func (f *filter) compile(n *query.Node) (Condition, error) {
 		case c.Field == Status:
 			l.Value = upper(v)
 		case c.Kind != OfNumber || l.number():
-		case !c.Field.isTime():
-			return c, &query.Error{At: v.At, Found: v.Text, Want: "a number, as " + n.Field + " is one"}
-		case !l.moment(f.now):
-			return c, &query.Error{At: v.At, Found: v.Text,
-				Want: "a time: milliseconds since 1970, 2027-01-31, '2027-01-31 18:30', 2027-01-31T18:30:00Z, or -1h30m for so long ago"}
+		default:
+			return c, &query.Error{At: v.At, Found: v.Text, Want: "a number, because " + n.Field + " is numeric"}
 		}
 		c.Values = append(c.Values, l)
 	}
@@ -132,20 +144,6 @@ func upper(v query.Value) query.Value {
 	}
 	v.Text, v.Parts = query.Fold(v.Text), parts
 	return v
-}
-
-// moment reads the value as a time: a date, one with a time of day, in UTC unless it says,
-// or how long before now.
-func (l *Literal) moment(now int64) bool {
-	ok := false
-	if ago, before := strings.CutPrefix(l.Text, "-"); before {
-		l.Num, ok = def.ParseDuration(ago)
-		l.Num = now - l.Num
-	} else if l.Num, ok = def.ParseInstant(l.Text); !ok {
-		l.Num, ok, _ = def.ParseUntil(l.Text)
-	}
-	l.real, l.Whole = float64(l.Num), true
-	return ok
 }
 
 // maxNumber is the length of the longest number that is read.
@@ -184,7 +182,7 @@ func (c *Condition) reads() bool {
 			return true
 		}
 	}
-	return c.Field == Input || c.Field == Output || c.Field == Classifier
+	return c.Field == Input || c.Field == Output || c.Field == Variables || c.Field == Classifier
 }
 
 // holds tests a record. Its depth is bounded by query.MaxDepth.
@@ -205,7 +203,14 @@ func (c *Condition) holds(x Subject) bool {
 		}
 		return false
 	}
-	v := x.Value(c.Field)
+	field := c.Field
+	if field == Abbreviation {
+		field = WorkflowID
+	}
+	v := x.Value(field)
+	if c.Kind == OfPath {
+		return c.holdsInPayload([]byte(v.Text))
+	}
 	switch c.Op {
 	case query.IsNull:
 		return v.Null
@@ -228,6 +233,8 @@ func (c *Condition) holds(x Subject) bool {
 // executions.
 func (c *Condition) equal(v *Value, l *Literal) bool {
 	switch c.Kind {
+	case OfShortID:
+		return l.short.Matches(v.Text)
 	case OfNumber:
 		if l.Whole {
 			return !v.Null && v.Num == l.Num

@@ -3,7 +3,10 @@
 // leads to them, and who may see what is in them. A Search is for one goroutine.
 package search
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Kind says how values of a field compare.
 type Kind uint8
@@ -14,6 +17,8 @@ const (
 	OfNumber               // also times, in milliseconds since 1970
 	OfList                 // of texts: one that fits is enough
 	OfDocument             // long text: what equals it is a phrase in it
+	OfPath                 // a field inside a JSON payload
+	OfShortID              // a full or abbreviated execution id
 )
 
 // Field names what a search can ask for.
@@ -51,7 +56,9 @@ const (
 	Domain
 	Schedule
 	Paused
-	StartKey // a definition and an idempotency key; not for queries
+	StartKey     // a definition and an idempotency key; not for queries
+	Variables    // only with a path; it has no terms
+	Abbreviation // WorkflowID, compared with a ShortID
 )
 
 // isTime says whether the values of a field are times.
@@ -75,7 +82,7 @@ var Executions = []Named{
 	{"event", Event, OfText}, {"failedReferenceTaskNames", FailedRefs, OfList},
 	{"failedTaskNames", FailedNames, OfList}, {"priority", Priority, OfNumber},
 	{"createdBy", CreatedBy, OfText}, {"idempotencyKey", Key, OfText},
-	{"parentWorkflowId", Parent, OfText}, {"classifier", Classifier, OfText},
+	{"parentWorkflowId", Parent, OfText}, {"classifier", Classifier, OfText}, {"key", Key, OfText},
 	{"def", WorkflowType, OfText}, {"started", Start, OfNumber}, {"ended", End, OfNumber},
 }
 
@@ -113,6 +120,18 @@ func find(fields []Named, name string) (Named, bool) {
 		}
 	}
 	return Named{}, false
+}
+
+func hasField(fields []Named, field Field) bool {
+	return slices.ContainsFunc(fields, func(f Named) bool { return f.Field == field })
+}
+
+// pathHint completes a list of fields in an error message.
+func pathHint(fields []Named) string {
+	if !hasField(fields, Input) {
+		return ""
+	}
+	return ", id, or a payload field such as input.customer"
 }
 
 func names(fields []Named) string {

@@ -19,6 +19,11 @@ type Query struct {
 	Count bool        // count all that it selects, as far as the budget goes
 	Check uint64      // tells the queries apart that a cursor must not be used for
 
+	// Search is the text of a search box: conditions, or a key, correlation id, id or words. It narrows the other fields.
+	Search string
+	// Zone converts a wall-clock time, given as if it were in UTC, to milliseconds since 1970. It applies
+	// to the dates and times of a query that have no zone. Nil means UTC.
+	Zone func(wall int64) int64
 	// Reserve, unless nil, is called with the size of each record before its payloads are read.
 	Reserve func(bytes int) error
 }
@@ -84,7 +89,7 @@ func New(q *Query, fields []Named, now int64, byStart bool) (*Search, error) {
 	case q.Limit < 1 || q.Limit > MaxPage:
 		return nil, &Error{"limit", "must be from 1 to 5000"}
 	case q.Start < 0 || q.Start > MaxStart:
-		return nil, &Error{"start", "must be from 0 to 100000; page by cursor to go on from there"}
+		return nil, &Error{"start", "must be from 0 to 100000; use a cursor for later pages"}
 	case q.Start > 0 && q.After != "":
 		return nil, &Error{"start", "cannot be combined with a cursor"}
 	}

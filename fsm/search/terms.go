@@ -113,6 +113,10 @@ func (s *Search) Needs() [][]uint64 {
 }
 
 func (c *Condition) needs(all *[][]uint64) {
+	if c.Kind == OfPath {
+		c.pathNeeds(all)
+		return
+	}
 	switch c.Op {
 	case query.And:
 		for i := range c.Kids {
@@ -140,6 +144,12 @@ func (c *Condition) oneOf() (group []uint64) {
 				return nil
 			}
 			group = append(group, kid...)
+		}
+		return group
+	}
+	if c.Kind == OfShortID && c.Op != query.NotEqual {
+		for i := range c.Values {
+			group = append(group, c.Values[i].short.term())
 		}
 		return group
 	}
@@ -172,6 +182,8 @@ func (c *free) needs(all *[][]uint64) {
 		addWords(all, c.phrase)
 	case query.FreeField:
 		c.condition.needs(all)
+	case query.FreeAny:
+		c.anyNeeds(all)
 	case query.FreeAll:
 		for i := range c.kids {
 			c.kids[i].needs(all)

@@ -64,7 +64,7 @@ func TestLargeTasksOfAnExecutionComeInPages(t *testing.T) {
 	cluster, c := serve(t, 1, copyFlow)
 	id := c.must("POST", "/api/workflow/copy", `{"x":"`+strings.Repeat("x", 9<<20)+`"}`)
 	tasks, pages := 0, 0
-	for req := (&apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true, FirstSerial: 1}); req.FirstSerial != 0; pages++ {
+	for req := (&apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true, FirstSerial: 1, PageBySize: true}); req.FirstSerial != 0; pages++ {
 		res, err := cluster.Client.Executions().Get(t.Context(), req)
 		if err != nil {
 			t.Fatal(err)
@@ -73,5 +73,10 @@ func TestLargeTasksOfAnExecutionComeInPages(t *testing.T) {
 	}
 	if tasks != 4 || pages != 2 {
 		t.Errorf("got %d tasks in %d pages, want 4 in 2", tasks, pages)
+	}
+	// Released clients do not follow NextSerial, so they get all tasks at once.
+	res, err := cluster.Client.Executions().Get(t.Context(), &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true})
+	if err != nil || len(res.Tasks) != 4 || res.NextSerial != 0 {
+		t.Errorf("without PageBySize: got %d tasks, %v; want 4", len(res.GetTasks()), err)
 	}
 }

@@ -224,7 +224,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 		Proposer: checker, Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
 		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.broker, Log: opts.Log, Version: opts.Version, Hosts: hosts,
 		Events:   func() (transport.Events, error) { return n.parts.Journal.Now(), nil },
-		Evaluate: n.pool.Answer, Upcoming: builtin.Upcoming, Now: n.parts.Clock.Present,
+		Evaluate: n.pool.Answer, Upcoming: builtin.Upcoming, TimeZone: builtin.TimeZone, Now: n.parts.Clock.Present,
 		Figures: n.figures, Past: n.parts.Archive.Past, History: apiHistory{n.parts.Archive}, Backup: backups(n.parts, opts.Version),
 		Checks: n.checks(cfg, views), Eraser: eraser{n.parts.Eraser},
 	})

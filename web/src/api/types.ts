@@ -134,8 +134,8 @@ export interface GetTaskResponse { task?: Task; position?: string; }
 export interface TaskLogsRequest { taskId?: string; read?: Read; }
 export interface TaskLogsResponse { lines?: LogLine[]; position?: string; }
 export interface LogLine { time?: string; text?: string; }
-export interface ListTasksRequest { query?: string; text?: string; sort?: string; cursor?: string; limit?: number; count?: boolean; read?: Read; }
-export interface ListTasksResponse { tasks?: FoundTask[]; next?: string; total?: string; position?: string; partial?: boolean; }
+export interface ListTasksRequest { query?: string; text?: string; sort?: string; cursor?: string; limit?: number; count?: boolean; read?: Read; search?: string; timeZone?: string; }
+export interface ListTasksResponse { tasks?: FoundTask[]; next?: string; total?: string; position?: string; partial?: boolean; searchMode?: string; }
 export interface FoundTask { task?: Task; definition?: string; correlation?: string; priority?: number; }
 export interface CompleteTaskRequest { taskId?: string; lease?: string; output?: string; worker?: string; requestId?: string; }
 export interface CompleteTaskResponse { position?: string; }
@@ -153,10 +153,10 @@ export interface UnreadMessage { id?: string; received?: string; body?: string; 
 export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; }
 export type StartExecutionRequestStrategy = 'FAIL' | 'RETURN_EXISTING' | 'FAIL_ON_RUNNING'
 export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; }
-export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; messages?: boolean; }
+export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; messages?: boolean; pageBySize?: boolean; }
 export interface GetExecutionResponse { execution?: Execution; tasks?: Task[]; nextSerial?: number; position?: string; unreadMessages?: UnreadMessage[]; }
-export interface ListExecutionsRequest { definition?: string; status?: ExecutionStatus; correlation?: string; cursor?: string; limit?: number; read?: Read; query?: string; text?: string; sort?: string; count?: boolean; tally?: boolean; }
-export interface ListExecutionsResponse { executions?: Execution[]; next?: string; total?: string; position?: string; partial?: boolean; statuses?: Record<string, string>; statusesPartial?: boolean; }
+export interface ListExecutionsRequest { definition?: string; status?: ExecutionStatus; correlation?: string; cursor?: string; limit?: number; read?: Read; query?: string; text?: string; sort?: string; count?: boolean; tally?: boolean; search?: string; timeZone?: string; }
+export interface ListExecutionsResponse { executions?: Execution[]; next?: string; total?: string; position?: string; partial?: boolean; statuses?: Record<string, string>; statusesPartial?: boolean; searchMode?: string; }
 export interface WaitExecutionRequest { executionId?: string; timeoutMillis?: number; atLeast?: string; untilRefs?: string[]; }
 export interface WaitExecutionResponse { ended?: boolean; execution?: Execution; position?: string; reached?: Task; }
 export interface StartAndWaitRequest { start?: StartExecutionRequest; timeoutMillis?: number; untilRefs?: string[]; requestId?: string; }

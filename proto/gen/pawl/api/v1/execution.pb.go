@@ -725,7 +725,9 @@ type GetExecutionRequest struct {
 	TaskLimit   int32  `protobuf:"varint,4,opt,name=task_limit,json=taskLimit,proto3" json:"task_limit,omitempty"`
 	Read        *Read  `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
 	// Also return the unread messages.
-	Messages      bool `protobuf:"varint,6,opt,name=messages,proto3" json:"messages,omitempty"`
+	Messages bool `protobuf:"varint,6,opt,name=messages,proto3" json:"messages,omitempty"`
+	// Also end a page once the payloads of its tasks exceed 16 MiB. Set it if you follow next_serial.
+	PageBySize    bool `protobuf:"varint,7,opt,name=page_by_size,json=pageBySize,proto3" json:"page_by_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -798,6 +800,13 @@ func (x *GetExecutionRequest) GetRead() *Read {
 func (x *GetExecutionRequest) GetMessages() bool {
 	if x != nil {
 		return x.Messages
+	}
+	return false
+}
+
+func (x *GetExecutionRequest) GetPageBySize() bool {
+	if x != nil {
+		return x.PageBySize
 	}
 	return false
 }
@@ -894,7 +903,8 @@ type ListExecutionsRequest struct {
 	Read  *Read `protobuf:"bytes,6,opt,name=read,proto3" json:"read,omitempty"`
 	// Conditions in Conductor's query language, such as
 	// status = FAILED AND (workflowType IN (order, refund) OR startTime > 1700000000000).
-	// AND binds before OR; times are milliseconds since 1970.
+	// AND binds before OR. A field may be a path in a payload: input.customer.name = bob,
+	// output.total > 100, variables.items[0].sku = A1. The field id takes a full or short id.
 	Query string `protobuf:"bytes,7,opt,name=query,proto3" json:"query,omitempty"`
 	// Words and "quoted phrases", each of which some field has.
 	Text string `protobuf:"bytes,8,opt,name=text,proto3" json:"text,omitempty"`
@@ -903,7 +913,21 @@ type ListExecutionsRequest struct {
 	// Count what is selected also where that takes a scan.
 	Count bool `protobuf:"varint,10,opt,name=count,proto3" json:"count,omitempty"`
 	// Count what is selected by status too.
-	Tally         bool `protobuf:"varint,11,opt,name=tally,proto3" json:"tally,omitempty"`
+	Tally bool `protobuf:"varint,11,opt,name=tally,proto3" json:"tally,omitempty"`
+	// The text of a single search box. It narrows the other fields, and is read in one of two ways:
+	//   - As conditions, like query, if it begins with a field and an operator: status = FAILED,
+	//     input.customer = bob. A syntax error is then reported for the field "search".
+	//   - Otherwise as a lookup, which is never a syntax error. It matches an idempotency key or a
+	//     correlation id exactly, a full id, a short id, or words in any field, like text.
+	//
+	// A short id is characters 6 to 12 of the execution id, a hyphen and characters 24 to 26, counted
+	// from 0: 3f-05c2-a71. The forms 3f-05c2…a71, 3f-05c2 and 05c2 are accepted too. A short id
+	// can match several executions; all of them are returned.
+	Search string `protobuf:"bytes,12,opt,name=search,proto3" json:"search,omitempty"`
+	// The time zone of dates and times in query, text and search that have no zone of their own: an
+	// IANA name such as Asia/Tokyo, or an offset such as +09:00. The default is UTC. Send the zone in
+	// which you display times. A date covers its whole day.
+	TimeZone      string `protobuf:"bytes,13,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1015,6 +1039,20 @@ func (x *ListExecutionsRequest) GetTally() bool {
 	return false
 }
 
+func (x *ListExecutionsRequest) GetSearch() string {
+	if x != nil {
+		return x.Search
+	}
+	return ""
+}
+
+func (x *ListExecutionsRequest) GetTimeZone() string {
+	if x != nil {
+		return x.TimeZone
+	}
+	return ""
+}
+
 type ListExecutionsResponse struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Executions []*Execution           `protobuf:"bytes,1,rep,name=executions,proto3" json:"executions,omitempty"`
@@ -1031,8 +1069,11 @@ type ListExecutionsResponse struct {
 	Statuses map[string]int64 `protobuf:"bytes,6,rep,name=statuses,proto3" json:"statuses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// That scan ended at its budget: there are at least so many.
 	StatusesPartial bool `protobuf:"varint,7,opt,name=statuses_partial,json=statusesPartial,proto3" json:"statuses_partial,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// How the request's search field was read: "conditions" or "lookup". It is empty if the request had
+	// none, or if the node is older than the field and has ignored it.
+	SearchMode    string `protobuf:"bytes,8,opt,name=search_mode,json=searchMode,proto3" json:"search_mode,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListExecutionsResponse) Reset() {
@@ -1112,6 +1153,13 @@ func (x *ListExecutionsResponse) GetStatusesPartial() bool {
 		return x.StatusesPartial
 	}
 	return false
+}
+
+func (x *ListExecutionsResponse) GetSearchMode() string {
+	if x != nil {
+		return x.SearchMode
+	}
+	return ""
 }
 
 type WaitExecutionRequest struct {
@@ -5155,7 +5203,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x16StartExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x1a\n" +
-	"\bexisting\x18\x03 \x01(\bR\bexisting\"\xd3\x01\n" +
+	"\bexisting\x18\x03 \x01(\bR\bexisting\"\xf5\x01\n" +
 	"\x13GetExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05tasks\x18\x02 \x01(\bR\x05tasks\x12!\n" +
@@ -5163,14 +5211,16 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"task_limit\x18\x04 \x01(\x05R\ttaskLimit\x12%\n" +
 	"\x04read\x18\x05 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\x12\x1a\n" +
-	"\bmessages\x18\x06 \x01(\bR\bmessages\"\xf7\x01\n" +
+	"\bmessages\x18\x06 \x01(\bR\bmessages\x12 \n" +
+	"\fpage_by_size\x18\a \x01(\bR\n" +
+	"pageBySize\"\xf7\x01\n" +
 	"\x14GetExecutionResponse\x124\n" +
 	"\texecution\x18\x01 \x01(\v2\x16.pawl.api.v1.ExecutionR\texecution\x12'\n" +
 	"\x05tasks\x18\x02 \x03(\v2\x11.pawl.api.v1.TaskR\x05tasks\x12\x1f\n" +
 	"\vnext_serial\x18\x03 \x01(\rR\n" +
 	"nextSerial\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\tR\bposition\x12C\n" +
-	"\x0funread_messages\x18\x05 \x03(\v2\x1a.pawl.api.v1.UnreadMessageR\x0eunreadMessages\"\xcf\x02\n" +
+	"\x0funread_messages\x18\x05 \x03(\v2\x1a.pawl.api.v1.UnreadMessageR\x0eunreadMessages\"\x84\x03\n" +
 	"\x15ListExecutionsRequest\x12\x1e\n" +
 	"\n" +
 	"definition\x18\x01 \x01(\tR\n" +
@@ -5185,7 +5235,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x04sort\x18\t \x01(\tR\x04sort\x12\x14\n" +
 	"\x05count\x18\n" +
 	" \x01(\bR\x05count\x12\x14\n" +
-	"\x05tally\x18\v \x01(\bR\x05tally\"\xe7\x02\n" +
+	"\x05tally\x18\v \x01(\bR\x05tally\x12\x16\n" +
+	"\x06search\x18\f \x01(\tR\x06search\x12\x1b\n" +
+	"\ttime_zone\x18\r \x01(\tR\btimeZone\"\x88\x03\n" +
 	"\x16ListExecutionsResponse\x126\n" +
 	"\n" +
 	"executions\x18\x01 \x03(\v2\x16.pawl.api.v1.ExecutionR\n" +
@@ -5195,7 +5247,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\bposition\x18\x04 \x01(\tR\bposition\x12\x18\n" +
 	"\apartial\x18\x05 \x01(\bR\apartial\x12M\n" +
 	"\bstatuses\x18\x06 \x03(\v21.pawl.api.v1.ListExecutionsResponse.StatusesEntryR\bstatuses\x12)\n" +
-	"\x10statuses_partial\x18\a \x01(\bR\x0fstatusesPartial\x1a;\n" +
+	"\x10statuses_partial\x18\a \x01(\bR\x0fstatusesPartial\x12\x1f\n" +
+	"\vsearch_mode\x18\b \x01(\tR\n" +
+	"searchMode\x1a;\n" +
 	"\rStatusesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\x9a\x01\n" +

@@ -854,8 +854,13 @@ type ListTasksRequest struct {
 	// 1 to 5,000; 100 when 0.
 	Limit int32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Count what is selected also where that takes a scan.
-	Count         bool  `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"`
-	Read          *Read `protobuf:"bytes,7,opt,name=read,proto3" json:"read,omitempty"`
+	Count bool  `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"`
+	Read  *Read `protobuf:"bytes,7,opt,name=read,proto3" json:"read,omitempty"`
+	// The text of a single search box; see ListExecutionsRequest.search. A key, a correlation id or an
+	// execution id finds the tasks of that execution.
+	Search string `protobuf:"bytes,8,opt,name=search,proto3" json:"search,omitempty"`
+	// See ListExecutionsRequest.time_zone.
+	TimeZone      string `protobuf:"bytes,9,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -939,6 +944,20 @@ func (x *ListTasksRequest) GetRead() *Read {
 	return nil
 }
 
+func (x *ListTasksRequest) GetSearch() string {
+	if x != nil {
+		return x.Search
+	}
+	return ""
+}
+
+func (x *ListTasksRequest) GetTimeZone() string {
+	if x != nil {
+		return x.TimeZone
+	}
+	return ""
+}
+
 type ListTasksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Tasks []*FoundTask           `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
@@ -948,7 +967,9 @@ type ListTasksResponse struct {
 	Total    int64  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
 	Position string `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
 	// The search ended at its budget and the page may be short for it; next goes on.
-	Partial       bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
+	Partial bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
+	// See ListExecutionsResponse.search_mode.
+	SearchMode    string `protobuf:"bytes,6,opt,name=search_mode,json=searchMode,proto3" json:"search_mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1016,6 +1037,13 @@ func (x *ListTasksResponse) GetPartial() bool {
 		return x.Partial
 	}
 	return false
+}
+
+func (x *ListTasksResponse) GetSearchMode() string {
+	if x != nil {
+		return x.SearchMode
+	}
+	return ""
 }
 
 // FoundTask is a task with what its execution says.
@@ -1857,7 +1885,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\bposition\x18\x02 \x01(\tR\bposition\"M\n" +
 	"\aLogLine\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\xbb\x01\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\xf0\x01\n" +
 	"\x10ListTasksRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x12\n" +
@@ -1865,13 +1893,17 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06cursor\x18\x04 \x01(\tR\x06cursor\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\x05R\x05limit\x12\x14\n" +
 	"\x05count\x18\x06 \x01(\bR\x05count\x12%\n" +
-	"\x04read\x18\a \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\xa1\x01\n" +
+	"\x04read\x18\a \x01(\v2\x11.pawl.api.v1.ReadR\x04read\x12\x16\n" +
+	"\x06search\x18\b \x01(\tR\x06search\x12\x1b\n" +
+	"\ttime_zone\x18\t \x01(\tR\btimeZone\"\xc2\x01\n" +
 	"\x11ListTasksResponse\x12,\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x16.pawl.api.v1.FoundTaskR\x05tasks\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12\x14\n" +
 	"\x05total\x18\x03 \x01(\x03R\x05total\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\tR\bposition\x12\x18\n" +
-	"\apartial\x18\x05 \x01(\bR\apartial\"\x90\x01\n" +
+	"\apartial\x18\x05 \x01(\bR\apartial\x12\x1f\n" +
+	"\vsearch_mode\x18\x06 \x01(\tR\n" +
+	"searchMode\"\x90\x01\n" +
 	"\tFoundTask\x12%\n" +
 	"\x04task\x18\x01 \x01(\v2\x11.pawl.api.v1.TaskR\x04task\x12\x1e\n" +
 	"\n" +
