@@ -91,6 +91,11 @@ func yield(c map[string]any, status int, body []byte) bool {
 	if status != http.StatusBadRequest && status != http.StatusUnprocessableEntity || !refusing.MatchString(said) {
 		return false
 	}
+	// Some models accept tools only with reasoning turned off.
+	if c["tools"] != nil && c["reasoning_effort"] != "none" && strings.Contains(said, "reasoning_effort") && strings.Contains(said, "tools") {
+		c["reasoning_effort"] = "none"
+		return true
+	}
 	for _, name := range preferences {
 		if _, has := c[name]; has && strings.Contains(said, name) {
 			delete(c, name)
@@ -181,7 +186,7 @@ func (p *prompts) message(m *fields, raw json.RawMessage, at string) []any {
 			return []any{map[string]any{"role": role, "content": p.withImages(p.own(m.text("message")), media, m.text("mimeType"))}}
 		}
 	case "tool_call":
-		return []any{map[string]any{"role": "assistant", "content": nil, "tool_calls": askedCalls(m.list("toolCalls"))}}
+		return []any{askedCalls(m.list("toolCalls"))}
 	case "tool":
 		return toolResults(m.list("toolCalls"))
 	default:
@@ -261,7 +266,7 @@ type chatAnswer struct {
 		Message      struct {
 			Content   content      `json:"content"`
 			Refusal   string       `json:"refusal"`
-			Reasoning string       `json:"reasoning_content"`
+			Reasoning *string      `json:"reasoning_content"`
 			ToolCalls []modelsCall `json:"tool_calls"`
 		} `json:"message"`
 	} `json:"choices"`
@@ -277,13 +282,14 @@ func (a *chatAnswer) output(f *fields) (map[string]any, error) {
 	}
 	first := &a.Choices[0]
 	out["finishReason"] = strings.ToUpper(cmp.Or(first.FinishReason, "stop"))
-	for name, text := range map[string]string{"responseId": a.ID, "reasoning": first.Message.Reasoning} {
-		if text != "" {
-			out[name] = text
-		}
+	if a.ID != "" {
+		out["responseId"] = a.ID
+	}
+	if r := first.Message.Reasoning; r != nil && *r != "" {
+		out["reasoning"] = *r
 	}
 	if calls := first.Message.ToolCalls; len(calls) > 0 {
-		out["toolCalls"] = wantedCalls(calls, f.list("tools"))
+		out["toolCalls"] = wantedCalls(calls, first.Message.Reasoning, f.list("tools"))
 		if text := string(first.Message.Content); text != "" {
 			out["result"] = text
 		}

@@ -113,7 +113,7 @@ func (m *models) post(ctx context.Context, i def.Integration, f *fields, path st
 	}
 	r.Method = http.MethodPost
 	var got *web.Response
-	for range len(preferences) + 2 { // each option is given up once
+	for range len(preferences) + 3 { // each option is given up once
 		r.Body = object(body)
 		if got, err = r.Do(ctx, m.client); err != nil {
 			return err

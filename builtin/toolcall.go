@@ -14,6 +14,8 @@ type modelsCall struct {
 		Name      string `json:"name"`
 		Arguments string `json:"arguments"` // JSON, as the model wrote it
 	} `json:"function"`
+	// Extra is provider data that must be sent back unchanged, such as Gemini's thought signature.
+	Extra json.RawMessage `json:"extra_content,omitempty"`
 }
 
 // toolSpecs tells a model of tools. A list that LIST_MCP_TOOLS gave can be passed as it
@@ -39,8 +41,8 @@ func toolSpecs(tools []json.RawMessage) []any {
 }
 
 // wantedCalls gives the calls that a model wants as a dynamic fork takes them: each is a
-// task of the type that the step's tool has.
-func wantedCalls(calls []modelsCall, tools []json.RawMessage) []any {
+// task of the type that the step's tool has. The first call carries the model's reasoning.
+func wantedCalls(calls []modelsCall, reasoning *string, tools []json.RawMessage) []any {
 	var all []any
 	for _, c := range calls {
 		input := json.RawMessage(c.Function.Arguments)
@@ -49,6 +51,12 @@ func wantedCalls(calls []modelsCall, tools []json.RawMessage) []any {
 		}
 		call := map[string]any{"taskReferenceName": c.ID, "name": c.Function.Name, "type": "SIMPLE",
 			"inputParameters": json.RawMessage(expr.SetKey(input, "method", expr.AppendString(nil, c.Function.Name)))}
+		if c.Extra != nil {
+			call["extraContent"] = c.Extra
+		}
+		if reasoning != nil && len(all) == 0 {
+			call["reasoningContent"] = *reasoning
+		}
 		for _, raw := range tools {
 			t := readFields(raw)
 			if t.text("name") != c.Function.Name {
@@ -66,8 +74,9 @@ func wantedCalls(calls []modelsCall, tools []json.RawMessage) []any {
 	return all
 }
 
-// askedCalls tells a model again which calls it wanted.
-func askedCalls(calls []json.RawMessage) []modelsCall {
+// askedCalls rebuilds the assistant message in which a model requested tool calls.
+func askedCalls(calls []json.RawMessage) map[string]any {
+	message := map[string]any{"role": "assistant", "content": nil}
 	var all []modelsCall
 	for _, raw := range calls {
 		t := readFields(raw)
@@ -76,9 +85,14 @@ func askedCalls(calls []json.RawMessage) []modelsCall {
 		if input, ok := t.get("inputParameters"); ok {
 			c.Function.Arguments = string(input)
 		}
+		c.Extra, _ = t.get("extraContent")
+		if reasoning, ok := t.get("reasoningContent"); ok {
+			message["reasoning_content"] = reasoning
+		}
 		all = append(all, c)
 	}
-	return all
+	message["tool_calls"] = all
+	return message
 }
 
 // toolResults tells a model what came of the calls.

@@ -15,6 +15,9 @@ type call struct {
 	Tool      string         `json:"name"`
 	Arguments map[string]any `json:"inputParameters"`
 	Output    string         `json:"output,omitempty"`
+	// Some models require these two fields back unchanged.
+	Extra     any     `json:"extraContent,omitempty"`
+	Reasoning *string `json:"reasoningContent,omitempty"`
 }
 
 type turn struct {
