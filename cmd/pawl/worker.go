@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/charset"
-	"github.com/pawlhq/pawl/platform"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/transport/document"
 )
@@ -32,11 +31,16 @@ type workerFlags struct {
 func newWorkerRun(g *globals) *cobra.Command {
 	var f workerFlags
 	c := &cobra.Command{
-		Use: "run", Short: "Work on tasks with a command of yours",
-		Long: `Run a command for each task: its input is JSON on standard input, its result the JSON
-object on standard output. A command that exits with another code than 0 fails the
-attempt, and standard error is the reason. It sees PAWL_TASK_ID, PAWL_EXECUTION_ID,
-PAWL_LEASE and PAWL_ATTEMPT in its environment. The worker runs until it is interrupted.`,
+		Use: "run", Short: "Run a shell command for each task of a type",
+		Long: `Run a shell command for each task. The command reads the task's input as JSON on standard
+input and writes its result as a JSON object to standard output. A non-zero exit code fails
+the attempt, with the end of standard error as the reason. PAWL_TASK_ID, PAWL_EXECUTION_ID,
+PAWL_LEASE and PAWL_ATTEMPT are set in the command's environment.
+
+The task ends when the command exits, even if the command started background processes.
+If the task is canceled or its lease is lost, the command's process group gets SIGTERM, and
+SIGKILL 2 seconds later. After Ctrl-C or SIGTERM, the worker gives running commands
+10 seconds to finish.`,
 		Example: "  pawl worker run --type resize --exec './resize.sh --fast' --concurrency 4", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(f.types) == 0 || f.command == "" {
@@ -49,9 +53,9 @@ PAWL_LEASE and PAWL_ATTEMPT in its environment. The worker runs until it is inte
 		},
 	}
 	c.Flags().StringArrayVar(&f.types, "type", nil, "task type; repeatable")
-	c.Flags().StringVar(&f.command, "exec", "", "command line, run by sh; on Windows by cmd.exe")
-	c.Flags().IntVar(&f.concurrency, "concurrency", 1, "tasks at a time, for each type")
-	c.Flags().StringVar(&f.name, "name", "", "name that the tasks show; the host and process when empty")
+	c.Flags().StringVar(&f.command, "exec", "", "command to run with sh, or with cmd.exe on Windows")
+	c.Flags().IntVar(&f.concurrency, "concurrency", 1, "maximum number of concurrent tasks for each type")
+	c.Flags().StringVar(&f.name, "name", "", "worker name shown on tasks (default: host name and process id)")
 	return c
 }
 
@@ -81,25 +85,15 @@ func runWorker(cmd *cobra.Command, g *globals, f workerFlags) error {
 	return w.Run(cmd.Context())
 }
 
-// maxStderr bounds the reason taken from a command's standard error.
-const maxStderr = 500
-
 func runCommand(ctx context.Context, line string, t *pawl.Task[json.RawMessage]) (json.RawMessage, error) {
-	c := platform.Shell(ctx, line)
+	c := taskProcess(ctx, line)
 	c.Stdin = bytes.NewReader(t.Input)
 	c.Env = append(os.Environ(), "PAWL_TASK_ID="+t.ID, "PAWL_EXECUTION_ID="+t.Execution,
 		fmt.Sprintf("PAWL_LEASE=%d", t.Lease), fmt.Sprintf("PAWL_ATTEMPT=%d", t.Attempt))
-	var out, errs beginning
-	c.Stdout, c.Stderr = &out, &errs
-	if err := c.Run(); err != nil {
-		text := strings.TrimSpace(string(errs.kept))
-		if plain, fault := charset.Text(errs.kept); fault == nil { // else it is told as it came
-			text = strings.TrimSpace(string(plain))
-		}
-		if len(text) > maxStderr {
-			text = text[len(text)-maxStderr:]
-		}
-		return nil, fmt.Errorf("%w: %s", err, text)
+	var out beginning
+	c.Stdout = &out
+	if err := runProcess(c); err != nil {
+		return nil, err
 	}
 	if out.size > maxPayload {
 		return nil, pawl.Terminal(fmt.Errorf("standard output %w", &document.TooLargeError{Size: out.size, Most: maxPayload}))
@@ -113,7 +107,7 @@ func runCommand(ctx context.Context, line string, t *pawl.Task[json.RawMessage])
 	}
 	err = document.Check(result)
 	if err == nil && result[0] != '{' {
-		err = errors.New("it has to begin with {")
+		err = errors.New("it must start with {")
 	}
 	if err != nil {
 		return nil, pawl.Terminal(fmt.Errorf("standard output is not a JSON object: %w", err))
