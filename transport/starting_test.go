@@ -44,10 +44,10 @@ func TestNodeThatStartsAnswersProbes(t *testing.T) {
 			t.Errorf("%s: got %d %q", path, code, body)
 		}
 	}
-	if code, body := s.get(t, "/health"); code != http.StatusOK || !strings.Contains(body, `"healthy":false`) || !strings.Contains(body, "1 of 3") {
+	if code, body := s.get(t, "/health"); code != http.StatusServiceUnavailable || !strings.Contains(body, `"healthy":false`) || !strings.Contains(body, "1 of 3") {
 		t.Errorf("health: got %d %q", code, body)
 	}
-	if code, body := s.get(t, "/actuator/health"); code != http.StatusOK || !strings.Contains(body, "DOWN") {
+	if code, body := s.get(t, "/actuator/health"); code != http.StatusServiceUnavailable || !strings.Contains(body, "DOWN") {
 		t.Errorf("actuator/health: got %d %q", code, body)
 	}
 	got, err := grpchealth.NewClient(s.h2, s.url, connect.WithGRPC()).Check(t.Context(), &grpchealth.CheckRequest{Service: apiv1connect.TaskServiceName})

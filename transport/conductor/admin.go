@@ -44,9 +44,12 @@ func adminRoutes() []route {
 	}
 }
 
+// unhealthy is a response with status 503, because most health checks read only the status.
+type unhealthy struct{ body any }
+
 func (a *API) health(c *call) (any, error) {
 	if err := a.deps.Ready(c.ctx); err != nil {
-		return Health{Results: []string{err.Error()}, Suppressed: []string{}}, nil
+		return unhealthy{Health{Results: []string{err.Error()}, Suppressed: []string{}}}, nil
 	}
 	return Health{Healthy: true, Results: []string{}, Suppressed: []string{}}, nil
 }
@@ -58,7 +61,7 @@ type SpringHealth struct {
 
 func (a *API) springHealth(c *call) (any, error) {
 	if a.deps.Ready(c.ctx) != nil {
-		return SpringHealth{Status: "DOWN"}, nil
+		return unhealthy{SpringHealth{Status: "DOWN"}}, nil
 	}
 	return SpringHealth{Status: "UP"}, nil
 }

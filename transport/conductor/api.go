@@ -102,6 +102,9 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		code = a.fail(w, err)
 		return
 	}
+	if _, down := answer.(unhealthy); down {
+		code = http.StatusServiceUnavailable
+	}
 	a.answer(w, r, route, answer)
 }
 
@@ -157,6 +160,9 @@ func (a *API) answer(w http.ResponseWriter, asked *http.Request, r *route, answe
 		write(w, http.StatusOK, "text/html;charset=UTF-8", []byte(answer))
 	case json.RawMessage:
 		write(w, http.StatusOK, "application/json", packed(w, asked, answer))
+	case unhealthy:
+		body, _ := encode(answer.body) // strings and booleans always encode
+		write(w, http.StatusServiceUnavailable, "application/json", body)
 	case unfinished:
 		write(w, http.StatusPartialContent, "application/json", answer)
 	case long:
