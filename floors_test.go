@@ -31,6 +31,7 @@ var floors = map[string][]string{
 	"cluster/disk":    nil,
 	"meter":           nil,
 	"charset":         nil,
+	"redact":          {"fsm/expr"},
 	"cluster/guard":   {"cluster/disk", "meter"},
 	"cluster/wal":     {"cluster/disk", "cluster/guard"},
 	"cluster/stable":  {"cluster/disk", "cluster/guard"},
@@ -45,8 +46,8 @@ var floors = map[string][]string{
 	"builtin/cron":    {"fsm/def"},
 	"builtin/web":     {"charset"},
 	"builtin/broker":  {"fsm/def", "builtin/web"},
-	"builtin":         {"fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
-	"transport":       {"charset", "meter", "transport/document", "transport/conductor", "transport/trial", "fsm", "fsm/def", "proto/gen"},
+	"builtin":         {"redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
+	"transport":       {"redact", "charset", "meter", "transport/document", "transport/conductor", "transport/trial", "fsm", "fsm/def", "proto/gen"},
 
 	"transport/document":  {"charset"},
 	"transport/conductor": {"charset", "meter", "transport/document", "transport/trial", "fsm", "fsm/def", "fsm/expr"},

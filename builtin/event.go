@@ -7,6 +7,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/broker"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/redact"
 )
 
 // publishRoom is how many messages a node publishes at once for steps. They wait for
@@ -33,9 +34,9 @@ func (s *sinks) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 		return nil, false
 	}
 	sink, named := readFields(filled.Input).text("sink"), readFields(l.Input).text("sink")
-	m := newMask(filled.Secrets)
+	m := redact.New(filled.Secrets).Strict()
 	if _, err := broker.ParseSink(sink); err != nil {
-		return failTask(l, "Error loading queue:"+named+". "+m.text(err.Error())+"; steps can use conductor, too"), true
+		return failTask(l, "Error loading queue:"+named+". "+m.Text(err.Error())+"; steps can use conductor, too"), true
 	}
 	went := expr.AppendString(nil, named)
 	body := expr.SetKey(v.Said(l.Task, filled.Input), "event_produced", went)
@@ -44,7 +45,7 @@ func (s *sinks) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 	case err != nil && ctx.Err() != nil:
 		return nil, false
 	case err != nil:
-		return failTask(l, "Failed to publish to "+named+": "+m.text(err.Error())), true
+		return failTask(l, "Failed to publish to "+named+": "+m.Text(err.Error())), true
 	}
 	// The output names secrets as the input does, and holds none.
 	output := expr.SetKey(v.Said(l.Task, l.Input), "event_produced", went)

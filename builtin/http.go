@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/redact"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 	httpRoom  = 128
 	httpLarge = 8
 	// maxExcerpt bounds what a reason quotes of a body.
-	maxExcerpt = 200
+	maxExcerpt = 300
 	// httpFailed begins the reason of each call that failed, as in Conductor.
 	httpFailed = "Failed to invoke HTTP task due to: "
 )
@@ -83,35 +84,31 @@ func (c *caller) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 // failed, and gives what was answered nevertheless; neither holds a secret. Both mean
 // nothing when ctx has ended.
 func (c *caller) call(ctx context.Context, l fsm.Leased) (answer *httpResponse, why string) {
-	m := newMask(l.Secrets)
+	m := redact.New(l.Secrets).Strict()
 	r, err := readRequest(l)
 	if err != nil {
-		return nil, m.text(err.Error())
+		return nil, m.Text(err.Error())
 	}
 	r.Large = c.room(ctx)
 	got, err := r.Hedge(ctx, c.client, r.attempts)
+	if err == nil && r.Accepts(got.Status) {
+		return newResponse(got, redact.New(l.Secrets)), ""
+	}
 	if got != nil {
 		answer = newResponse(got, m)
 	}
-	switch {
-	case err != nil:
-		return answer, httpFailed + m.text(err.Error())
-	case !r.Accepts(got.Status):
-		return answer, httpFailed + strings.TrimSpace(strconv.Itoa(got.Status)+" "+m.text(got.Reason)) + ": " + excerpt(got.Body, m)
+	if err != nil {
+		return answer, httpFailed + m.Text(err.Error())
 	}
-	return answer, ""
+	return answer, httpFailed + strings.TrimSpace(strconv.Itoa(got.Status)+" "+m.Text(got.Reason)) + ": " + excerpt(got.Body, m)
 }
 
-// excerpt quotes the beginning of a body.
-func excerpt(body []byte, m mask) string {
+// excerpt quotes the start and the end of a body.
+func excerpt(body []byte, m redact.Mask) string {
 	if len(body) == 0 {
 		return "[no body]"
 	}
-	text := strings.ToValidUTF8(m.text(string(body)), "\uFFFD")
-	if len(text) > maxExcerpt {
-		text = strings.ToValidUTF8(text[:maxExcerpt], "") + "…"
-	}
-	return `"` + text + `"`
+	return `"` + redact.Shorten(m.Text(string(body)), maxExcerpt) + `"`
 }
 
 // httpResponse is the output of a step under the name response.
@@ -122,12 +119,12 @@ type httpResponse struct {
 	Body         json.RawMessage `json:"body"`
 }
 
-func newResponse(r *web.Response, m mask) *httpResponse {
-	out := &httpResponse{Headers: http.Header{}, StatusCode: r.Status, ReasonPhrase: m.text(r.Reason),
-		Body: m.json(responseBody(r))}
+func newResponse(r *web.Response, m redact.Mask) *httpResponse {
+	out := &httpResponse{Headers: http.Header{}, StatusCode: r.Status, ReasonPhrase: m.Text(r.Reason),
+		Body: m.JSON(responseBody(r))}
 	for name, values := range r.Header {
 		for _, v := range values {
-			out.Headers[name] = append(out.Headers[name], m.text(v))
+			out.Headers[name] = append(out.Headers[name], m.Text(v))
 		}
 	}
 	return out

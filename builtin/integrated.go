@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/redact"
 )
 
 const (
@@ -64,10 +65,13 @@ func (g *integrated) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 	if ctx.Err() != nil {
 		return nil, false
 	}
-	m := newMask(append(credentials(i), l.Secrets...))
+	m := redact.New(append(credentials(i), l.Secrets...))
+	if err != nil {
+		m = m.Strict()
+	}
 	var masked []byte
 	if output != nil {
-		masked = m.json(object(output))
+		masked = m.JSON(object(output))
 	}
 	if err == nil {
 		return &fsm.CompleteTask{Task: l.Task, Lease: l.Lease, Output: masked}, true
@@ -160,11 +164,11 @@ func setbackOf(err error) *setback {
 // Error gives the reason without what the other side said, which may hold secrets.
 func (s *setback) Error() string { return s.why }
 
-func (s *setback) reason(m mask) string {
+func (s *setback) reason(m redact.Mask) string {
 	if s.said == "" {
-		return m.text(s.why)
+		return m.Text(s.why)
 	}
-	return m.text(s.why) + ": " + excerpt([]byte(s.said), m)
+	return m.Text(s.why) + ": " + excerpt([]byte(s.said), m)
 }
 
 // refusal judges a status that is no success. One that blames the request is final.

@@ -3,12 +3,12 @@ package builtin
 import (
 	"encoding/json"
 	"strconv"
-	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/redact"
 )
 
 // Bounds of an evaluation.
@@ -63,7 +63,7 @@ type Outcome struct {
 }
 
 func failed(f fsm.JobFailure, message string) Outcome {
-	return Outcome{Failure: f, Message: cut(message)}
+	return Outcome{Failure: f, Message: redact.Shorten(message, maxMessage)}
 }
 
 // timedOut is what a job ends with whose source takes longer than limit.
@@ -79,18 +79,11 @@ func tooLarge(size int) Outcome {
 
 var tooDeep = failed(fsm.JobThrew, "the result is nested more than "+strconv.Itoa(maxDepth)+" levels deep, or contains itself")
 
-// cut makes valid text of at most maxMessage bytes of s.
-func cut(s string) string {
-	s = strings.ToValidUTF8(s, "\uFFFD")
-	if len(s) <= maxMessage {
-		return s
-	}
-	n := maxMessage
-	for !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n]
-}
+// maxQuoted limits a value that an error message quotes, so that the rest of the message fits too.
+const maxQuoted = 120
+
+// cut shortens a value for an error message.
+func cut(s string) string { return redact.Shorten(s, maxQuoted) }
 
 // Evaluate does a job in this process. It returns within limit unless the source keeps
 // an engine busy inside one of its own functions, and takes the memory that the source

@@ -15,6 +15,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/broker"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/redact"
 )
 
 const (
@@ -44,10 +45,10 @@ func (k *kafkaPublisher) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) 
 		k.log.Debug("record not published", "task", l.Task.String(), "err", err)
 		return nil, false
 	}
-	m := newMask(filled.Secrets)
+	m := redact.New(filled.Secrets).Strict()
 	r, err := readKafkaRequest(filled.Input)
 	if err != nil {
-		return failTask(l, m.text(err.Error())), true
+		return failTask(l, m.Text(err.Error())), true
 	}
 	r.message.ID = v.MessageID(l.Task)
 	trying, cancel := context.WithTimeout(ctx, r.within)
@@ -61,7 +62,7 @@ func (k *kafkaPublisher) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) 
 	case err != nil && ctx.Err() != nil:
 		return nil, false
 	case err != nil:
-		return failTask(l, kafkaFailed+m.text(err.Error())), true
+		return failTask(l, kafkaFailed+m.Text(err.Error())), true
 	}
 	return &fsm.CompleteTask{Task: l.Task, Lease: l.Lease}, true
 }

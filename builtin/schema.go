@@ -18,6 +18,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/redact"
 )
 
 const (
@@ -179,7 +180,7 @@ func mismatches(e *jsonschema.ValidationError) []fsm.Problem {
 			}
 		}
 		if len(list) < maxFaults {
-			list = append(list, fsm.Problem{Path: spot(e.InstanceLocation), Message: cut(mismatch(e.ErrorKind))})
+			list = append(list, fsm.Problem{Path: spot(e.InstanceLocation), Message: redact.Shorten(mismatch(e.ErrorKind), maxMessage)})
 		}
 	}
 	walk(e)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/redact"
 )
 
 // waitingJobs is how many jobs a node takes for each child, so that none is idle while
@@ -50,7 +51,7 @@ func (s *scripts) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 	for {
 		o, err := s.pool.Evaluate(ctx, j)
 		if err == nil {
-			o.Result, o.Message = named(filled).json(expr.Normal(o.Result)), newMask(filled.Secrets).text(o.Message)
+			o.Result, o.Message = nameSecrets(filled, expr.Normal(o.Result)), redact.New(filled.Secrets).Strict().Text(o.Message)
 			return finish(l, o), true
 		}
 		if ctx.Err() != nil || errors.Is(err, ErrPoolClosed) {

@@ -81,7 +81,13 @@ func panicSite() string {
 		lines := strings.SplitN(below, "\n", 3) // a frame has two
 		stack = lines[len(lines)-1]
 	}
-	return stack[:min(len(stack), maxStack)]
+	if len(stack) > maxStack {
+		stack = stack[:maxStack]
+		if end := strings.LastIndexByte(stack, '\n'); end > 0 {
+			stack = stack[:end]
+		}
+	}
+	return stack
 }
 
 func failed(err error, terminal bool) *apiv1.Report_Fail {

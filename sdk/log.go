@@ -3,6 +3,7 @@ package pawl
 import (
 	"errors"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -79,7 +80,16 @@ func (l *taskLog) warn(message string, attrs ...any) {
 // failed tells of a handler's failure.
 func (l *taskLog) failed(t *apiv1.LeasedTask, f *apiv1.FailReport) {
 	l.warn("task failed", "execution", t.ExecutionId, "task", t.TaskId, "attempt", t.Retry+1,
-		"terminal", f.Terminal, "err", validText(f.Reason[:min(len(f.Reason), maxLogged)]))
+		"terminal", f.Terminal, "err", shorten(f.Reason))
+}
+
+// shorten keeps the start and the end of a long error, where its cause usually is.
+func shorten(reason string) string {
+	if len(reason) <= maxLogged {
+		return reason
+	}
+	const half = (maxLogged - len("…")) / 2
+	return strings.ToValidUTF8(reason[:half]+"…"+reason[len(reason)-half:], "")
 }
 
 // flush ends the period and says how many lines it left out.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
@@ -86,7 +87,7 @@ func WithConcurrency(n int) Concurrency { return Concurrency(min(max(n, 1), maxC
 // share one; without it, host and process id. It is cut after 200 bytes.
 func WithName(name string) WorkerOption {
 	name = validText(name)
-	name = validText(name[:min(len(name), maxWorkerName)]) // the cut may split a character
+	name = strings.ToValidUTF8(name[:min(len(name), maxWorkerName)], "") // the cut may split a character
 	return workerOption(func(o *workerOptions) { o.name = name })
 }
 

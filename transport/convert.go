@@ -54,7 +54,7 @@ const maxShownID = 64
 // wrongID refuses a text that is not the id of what the field names.
 func wrongID(field, text, what, sample string) *fsm.Rejection {
 	if len(text) > maxShownID {
-		text = text[:maxShownID] + "…"
+		text = strings.ToValidUTF8(text[:maxShownID], "") + "…"
 	}
 	return badField(field, "not the id of "+what+": found "+strconv.Quote(text)+", allowed is one such as "+sample)
 }

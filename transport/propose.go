@@ -79,6 +79,9 @@ func (s *Server) changeFor(ctx context.Context, requestID, reason string, body f
 // propose gives the machine's answer to c, after as many tries as patience allows. A rejection
 // is an error. With one of a Bulk come the answers that are known: it is of those that are busy.
 func (s *Server) propose(ctx context.Context, by caller, c *fsm.Command) (fsm.Outcome, error) {
+	if err := s.redactReport(ctx, c.Body); err != nil {
+		return fsm.Outcome{}, err
+	}
 	if err := fsm.Validate(c); err != nil {
 		return fsm.Outcome{}, err
 	}

@@ -182,6 +182,9 @@ func (ws *workStream) report(ctx context.Context, reports []*apiv1.Report) error
 	for _, r := range reports {
 		call := r.Call
 		body, err := ws.body(r)
+		if err == nil {
+			err = ws.s.redactReport(ctx, body)
+		}
 		if err != nil {
 			ws.box.put(reportAnswer{call: call, err: err}, true)
 			continue

@@ -144,12 +144,8 @@ func (r *TaskResult) command(id fsm.TaskID) (fsm.Body, error) {
 		Output: output, Worker: worker}, nil
 }
 
-// reason is as much of what the worker gives as may be kept, and a little more: the machine
-// cuts it where a character ends. A stack trace must not be what makes a report too large.
-func (r *TaskResult) reason() string {
-	given := string(r.ReasonForIncompletion)
-	return strings.ToValidUTF8(given[:min(len(given), 2*fsm.MaxReason)], "")
-}
+// reason returns the worker's reason as valid UTF-8. The server masks and shortens it later.
+func (r *TaskResult) reason() string { return strings.ToValidUTF8(string(r.ReasonForIncompletion), "") }
 
 // reported reads a status that may be reported. A worker that canceled its task has failed it
 // for good: what is CANCELED here ended with its workflow.
