@@ -53,7 +53,7 @@ quick: ## lint and short tests for the uncommitted change; SINCE=main adds commi
 
 # The tests that CI runs first: they start no server. make test RACE=1 reuses their cached results.
 test-first:
-	$(GO) test -vet=off . ./charset ./cmd/quick ./docs/... ./fsm/... ./jepsen/model ./platform ./transport/document
+	$(GO) test -vet=off . ./charset ./redact ./cmd/quick ./docs/... ./fsm/... ./jepsen/model ./platform ./transport/document
 
 # Compiles what make test RACE=1 needs, and runs nothing.
 .PHONY: compile-tests
@@ -157,6 +157,16 @@ fuzz: ## each fuzz target for a minute
 	@for p in $$($(GO) list ./...); do \
 	  for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
 	    $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime 60s $$p || exit 1; done; done
+
+# Debian installs nginx outside the PATH of ordinary users.
+NGINX ?= $(or $(shell command -v nginx),/usr/sbin/nginx)
+
+.PHONY: proxy-test proxy-packages
+proxy-test: program ## the SDK, the CLI and the console's requests behind nginx; TRAEFIK=PATH adds Traefik
+	$(GO) test -vet=off -count=1 -parallel 4 -run RealProxies ./sdk/e2e -args -pawl '$(CURDIR)/bin/pawl' -nginx '$(NGINX)' -traefik '$(TRAEFIK)'
+
+proxy-packages:
+	test -x '$(NGINX)' || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends nginx-light; } >/dev/null
 
 CLIENTS = transport/conductor/clients
 

@@ -47,6 +47,7 @@ type targetKey struct{}
 // router sends each request to the node that its context names.
 type router struct {
 	client *http.Client
+	http1  *http.Client
 	nodes  *nodes
 }
 
@@ -69,7 +70,7 @@ func (r *router) Do(req *http.Request) (*http.Response, error) {
 		req.Header.Set(clusterHeader, id)
 	}
 	sendWhole(req)
-	resp, err := r.client.Do(req)
+	resp, err := r.send(req, n)
 	if err != nil || resp.Header.Get(clusterHeader) == "" {
 		return resp, err
 	}
@@ -85,6 +86,7 @@ func (r *router) Do(req *http.Request) (*http.Response, error) {
 // caller is the interceptor around every call: it picks the node, repeats what may be
 // repeated and learns who leads.
 type caller struct {
+	client *Client
 	nodes  *nodes
 	look   apiv1connect.ClusterServiceClient // sends to the node that its context names
 	outage *outageLog
@@ -285,6 +287,12 @@ func (c *caller) note(n *node, err error, own bool) *Error {
 func (c *caller) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
 	return func(ctx context.Context, spec connect.Spec) connect.StreamingClientConn {
 		n, e := c.pickVerified(ctx)
+		if e == nil && spec.StreamType == connect.StreamTypeBidi && n.unaryOnly.Load() {
+			if !n.warned.Swap(true) {
+				c.client.log.Info("the path to the node does not support HTTP/2 streams; polling instead", "address", n.host)
+			}
+			return c.client.newUnaryStream(ctx, spec)
+		}
 		target := any(n)
 		if e != nil {
 			target = e

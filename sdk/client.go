@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"strconv"
 	"strings"
@@ -37,6 +38,7 @@ const (
 type Client struct {
 	nodes     *nodes
 	transport *http.Transport
+	http1     *http.Transport // for addresses without HTTP/2
 	log       *slog.Logger
 	outage    *outageLog
 
@@ -64,6 +66,7 @@ type options struct {
 	fixed bool
 	tls   *tls.Config
 	dial  dialer
+	proxy func(*http.Request) (*url.URL, error)
 	log   *slog.Logger
 }
 
@@ -87,7 +90,7 @@ func WithTLS(c *tls.Config) Option { return func(o *options) { o.tls = c } }
 
 // WithDialer makes connections in another way than by TCP.
 func WithDialer(dial func(ctx context.Context, network, addr string) (net.Conn, error)) Option {
-	return func(o *options) { o.dial = dial }
+	return func(o *options) { o.dial, o.proxy = dial, nil }
 }
 
 // WithLogger takes what heals by itself, such as broken streams or a cluster that does not
@@ -115,7 +118,7 @@ func Dial(ctx context.Context, opts ...Option) (*Client, error) {
 }
 
 func newClient(opts []Option) (*Client, error) {
-	o := options{dial: new(net.Dialer).DialContext, log: slog.Default()}
+	o := options{dial: new(net.Dialer).DialContext, proxy: httpsProxy, log: slog.Default()}
 	if text := os.Getenv("PAWL_DISCOVERY"); text != "" {
 		on, err := strconv.ParseBool(text)
 		if err != nil {
@@ -137,7 +140,7 @@ func newClient(opts []Option) (*Client, error) {
 		return nil, err
 	}
 	ns.fixed = o.fixed
-	c := &Client{nodes: ns, log: o.log, outage: &outageLog{log: o.log, nodes: ns}, transport: newTransport(ns, &o)}
+	c := &Client{nodes: ns, log: o.log, outage: &outageLog{log: o.log, nodes: ns}, transport: newTransport(ns, &o), http1: newHTTP1Transport(&o)}
 	c.connect()
 	return c, nil
 }
@@ -149,6 +152,7 @@ func newTransport(ns *nodes, o *options) *http.Transport {
 	return &http.Transport{
 		Protocols:       protocols,
 		TLSClientConfig: o.tls,
+		Proxy:           o.proxy,
 		IdleConnTimeout: idleTime,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return ns.dialNode(ctx, o.dial, network, addr)
@@ -164,10 +168,10 @@ func newTransport(ns *nodes, o *options) *http.Transport {
 
 func (c *Client) connect() {
 	const base = "http://pawl" // the router puts the node's address in its place
-	via := &router{client: &http.Client{Transport: c.transport}, nodes: c.nodes}
+	via := &router{client: &http.Client{Transport: c.transport}, http1: &http.Client{Transport: c.http1}, nodes: c.nodes}
 	look := apiv1connect.NewClusterServiceClient(via, base)
 	opts := connect.WithClientOptions(
-		connect.WithInterceptors(&caller{nodes: c.nodes, look: look, outage: c.outage}),
+		connect.WithInterceptors(&caller{client: c, nodes: c.nodes, look: look, outage: c.outage}),
 		connect.WithReadMaxBytes(maxMessage),
 	)
 	c.definitions = apiv1connect.NewDefinitionServiceClient(via, base, opts)
@@ -193,7 +197,10 @@ func (c *Client) locate(ctx context.Context) error {
 }
 
 // Close lets go of idle connections. Calls under way go on.
-func (c *Client) Close() { c.transport.CloseIdleConnections() }
+func (c *Client) Close() {
+	c.transport.CloseIdleConnections()
+	c.http1.CloseIdleConnections()
+}
 
 // Definitions gives the raw service. The raw services follow the leader, repeat what
 // may be repeated and fail with *Error, as everything here does. A request without a

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -27,6 +28,10 @@ const (
 type node struct {
 	scheme, host string
 	given        bool // by the user, not learned from a node
+
+	http1     atomic.Bool // the address does not accept HTTP/2
+	unaryOnly atomic.Bool // a part of the path to the node uses HTTP/1
+	warned    atomic.Bool // the fallback to polling has been logged
 
 	// Guarded by the mutex of nodes.
 	downUntil time.Time

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/http"
@@ -54,7 +55,28 @@ func hostName(address string) string {
 
 // check refuses a request to a name that somebody else may have pointed to this machine.
 func (h *Hosts) check(r *http.Request) error {
-	if name := hostName(r.Host); (h.everywhere || onLoopback(r)) && !h.has(name) {
+	return cmp.Or(h.checkName(r, r.Host), h.checkName(r, consoleHost(r)))
+}
+
+// consoleHeader marks the requests of the console. A browser sends a custom header to another origin
+// only after a CORS preflight, which this server never approves.
+const consoleHeader = "Pawl-Console"
+
+// consoleHost returns the host that the browser connected to for a request of the console, or "" for
+// other requests. It differs from r.Host behind a proxy that replaces the Host header, as nginx does.
+func consoleHost(r *http.Request) string {
+	if r.Header.Get(consoleHeader) == "" || r.Header.Get("Sec-Fetch-Site") != "" {
+		return ""
+	}
+	u, err := url.Parse(r.Header.Get("Origin"))
+	if err != nil {
+		return ""
+	}
+	return u.Host
+}
+
+func (h *Hosts) checkName(r *http.Request, host string) error {
+	if name := hostName(host); (h.everywhere || onLoopback(r)) && !h.has(name) {
 		return &fsm.Rejection{Code: CodeForeign, Message: "the host name " + strconv.Quote(name) + " is not one of this server, and a web page may have pointed it here; " +
 			"if people use it on purpose, start the server with --allow-hosts " + name}
 	}
@@ -107,7 +129,7 @@ func checkPage(r *http.Request) error {
 	case site != "":
 		sign = "Sec-Fetch-Site: " + site
 	case origin != "":
-		if !isSite(origin, r.Host) {
+		if !isSite(origin, r.Host) && consoleHost(r) == "" {
 			sign = "Origin: " + origin
 		}
 	case referer != "":

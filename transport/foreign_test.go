@@ -162,3 +162,26 @@ func doors(t *testing.T, s *site) (requests []string) {
 	})
 	return requests
 }
+
+func TestConsoleWorksBehindAProxyThatReplacesTheHost(t *testing.T) {
+	hosts, err := ParseHosts("pawl.example.org")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, x := range []struct {
+		origin, console, site string
+		allowed               bool
+	}{
+		{"http://pawl.example.org", "1", "", true},
+		{"http://127.0.0.2:8000", "1", "", true},
+		{"http://pawl.example.org", "", "", false},
+		{"http://other.example.org", "1", "", false},
+		{"null", "1", "", false},
+		{"http://pawl.example.org", "1", "cross-site", false},
+	} {
+		r := &http.Request{Host: "127.0.0.1:8080", Header: http.Header{"Origin": {x.origin}, consoleHeader: {x.console}, "Sec-Fetch-Site": {x.site}}}
+		if hostErr, pageErr := hosts.check(r), checkPage(r); (hostErr == nil && pageErr == nil) != x.allowed {
+			t.Errorf("%+v: got %v and %v", x, hostErr, pageErr)
+		}
+	}
+}

@@ -98,6 +98,7 @@ func (e *edge) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.S
 		if addr := e.cluster.LeaderAddr(); addr != "" {
 			conn.ResponseHeader().Set(leaderHeader, addr)
 		}
+		conn.ResponseHeader().Set("X-Accel-Buffering", "no") // nginx would hold back the messages
 		return next(ctx, checkedConn{conn})
 	}
 }

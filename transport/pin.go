@@ -5,11 +5,16 @@ import (
 	"strconv"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // clusterHeader carries a cluster id: in a request the one that the client expects, and in a response
 // the node's own.
 const clusterHeader = "Pawl-Cluster"
+
+// protocolHeader tells a client that its status call arrived over HTTP/1, which cannot carry
+// bidirectional streams. Behind a proxy, the client cannot see that itself.
+const protocolHeader = "Pawl-Protocol"
 
 // pinned refuses requests that are meant for another cluster. An address can lead to a different cluster
 // behind a tunnel, after a restore, or when it is reused. Requests without the header are served.
@@ -18,6 +23,9 @@ func (s *Server) pinned(next http.Handler) http.Handler {
 		own, want := s.clusterID(), r.Header.Get(clusterHeader)
 		if own != "" {
 			w.Header().Set(clusterHeader, own)
+		}
+		if r.ProtoMajor < 2 && r.URL.Path == apiv1connect.ClusterServiceStatusProcedure {
+			w.Header().Set(protocolHeader, r.Proto)
 		}
 		switch {
 		case want == "" || want == own:

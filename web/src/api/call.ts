@@ -27,7 +27,8 @@ export function call<C extends keyof Calls>(name: C, request: Calls[C][0] = {}):
 export async function send<T>(operation: Operation, path: string, body?: object): Promise<T> {
   const refused = refusal(operation)
   if (refused) throw new CallError(refused, 403)
-  const post = body && { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) }
+  // Pawl-Console lets the node accept the request behind a proxy that replaces the Host header.
+  const post = body && { method: 'POST', headers: { 'Content-Type': 'application/json', 'Pawl-Console': '1' }, body: JSON.stringify(body) }
   const response = await fetch(path, withCredentials({ ...post, signal: AbortSignal.timeout(timeout) })).catch(() => {
     throw new CallError(`The node at ${location.host} does not answer.`)
   })

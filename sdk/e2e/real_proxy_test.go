@@ -1,0 +1,196 @@
+package e2e
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"flag"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/sdk/sdktest"
+)
+
+// "make proxy-test" sets these flags.
+var (
+	nginxBinary   = flag.String("nginx", "", "the nginx binary to test with")
+	traefikBinary = flag.String("traefik", "", "the Traefik binary to test with")
+	pawlBinary    = flag.String("pawl", "", "the pawl binary to run behind the proxies")
+)
+
+// The configurations have placeholders in braces, and leave all proxy settings at their defaults.
+const (
+	nginxConfig = `daemon off; master_process off; pid {dir}/pid; error_log stderr; events {}
+http {
+  access_log off; client_body_temp_path {dir}/body; proxy_temp_path {dir}/proxy;
+  fastcgi_temp_path {dir}/f; uwsgi_temp_path {dir}/u; scgi_temp_path {dir}/s;
+  ssl_certificate {dir}/cert.pem; ssl_certificate_key {dir}/key.pem;
+  server { listen {listen} %s; location / { %s://{node}; } }
+}`
+	traefikConfig = `http:
+  routers: {pawl: {rule: "PathPrefix(` + "`/`" + `)", service: pawl %s}}
+  services: {pawl: {loadBalancer: {servers: [{url: "%s://{node}"}]}}}
+tls: {stores: {default: {defaultCertificate: {certFile: "{dir}/cert.pem", keyFile: "{dir}/key.pem"}}}}`
+)
+
+func TestRealProxies(t *testing.T) {
+	nginx := []string{*nginxBinary, "-e", "stderr", "-p", "{dir}", "-c", "{dir}/proxy.yaml"}
+	traefik := []string{*traefikBinary, "--entrypoints.web.address={listen}", "--providers.file.filename={dir}/proxy.yaml",
+		"--global.checknewversion=false", "--global.sendanonymoususage=false"}
+	for _, x := range []struct {
+		name, scheme, config string
+		command              []string
+	}{
+		{"nginx", "http", fmt.Sprintf(nginxConfig, "", "proxy_pass http"), nginx},
+		{"nginx with TLS", "https", fmt.Sprintf(nginxConfig, "ssl", "proxy_pass http"), nginx},
+		{"nginx with HTTP2", "https", fmt.Sprintf(nginxConfig, "ssl http2", "proxy_pass http"), nginx},
+		{"nginx with grpc_pass", "https", fmt.Sprintf(nginxConfig, "ssl http2", "grpc_pass grpc"), nginx},
+		{"Traefik", "http", fmt.Sprintf(traefikConfig, "", "http"), traefik},
+		{"Traefik with TLS", "https", fmt.Sprintf(traefikConfig, ", tls: {}", "http"), traefik},
+		{"Traefik with h2c", "http", fmt.Sprintf(traefikConfig, "", "h2c"), traefik},
+	} {
+		t.Run(x.name, func(t *testing.T) {
+			if x.command[0] == "" {
+				t.Skip("run by make proxy-test")
+			}
+			t.Parallel()
+			cluster, dir := sdktest.Start(t, 1, leasedType, leasedWorkflow), t.TempDir()
+			roots, client := writeCertificate(t, dir)
+			address := x.scheme + "://" + startProxy(t, dir, cluster.Address(0), x.config, x.command)
+			awaitProxy(t, client, address)
+			checkClient(t, address, roots)
+			checkConsole(t, client, address)
+			checkCLI(t, address, dir)
+			if x.name == "nginx" {
+				checkBodyLimit(t, address)
+			}
+		})
+	}
+}
+
+// writeCertificate writes the loopback certificate of package httptest, and returns a client that trusts it.
+func writeCertificate(t *testing.T, dir string) (*x509.CertPool, *http.Client) {
+	s := httptest.NewTLSServer(nil)
+	s.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(s.TLS.Certificates[0].PrivateKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	writeFile(t, dir, "key.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))
+	writeFile(t, dir, "cert.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))
+	roots := x509.NewCertPool()
+	roots.AddCert(s.Certificate())
+	t.Cleanup(s.Client().CloseIdleConnections)
+	return roots, s.Client()
+}
+
+func writeFile(t *testing.T, dir, name string, data []byte) {
+	if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// startProxy runs a proxy until the end of the test, and returns its address.
+func startProxy(t *testing.T, dir, node, config string, command []string) string {
+	free, err := ports.Free(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	listen := free[0]
+	fill := strings.NewReplacer("{dir}", dir, "{node}", node, "{listen}", listen)
+	writeFile(t, dir, "proxy.yaml", []byte(fill.Replace(config)))
+	proxy := exec.CommandContext(t.Context(), command[0])
+	for _, arg := range command[1:] {
+		proxy.Args = append(proxy.Args, fill.Replace(arg))
+	}
+	var output strings.Builder
+	proxy.Stdout, proxy.Stderr = &output, &output
+	if err := proxy.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if _ = proxy.Wait(); t.Failed() { // the end of the test has killed it
+			t.Log(output.String())
+		}
+	})
+	return listen
+}
+
+func awaitProxy(t *testing.T, client *http.Client, address string) {
+	deadline := time.After(30 * time.Second)
+	for {
+		resp, err := client.Get(address + "/health")
+		if err == nil {
+			if resp.Body.Close(); resp.StatusCode == http.StatusOK {
+				return
+			}
+		}
+		select {
+		case <-time.After(50 * time.Millisecond):
+		case <-deadline:
+			t.Fatalf("the proxy is not ready: got %v, %v", resp, err)
+		}
+	}
+}
+
+// checkConsole sends the request of a browser without Sec-Fetch-Site, as on a plain HTTP site.
+func checkConsole(t *testing.T, client *http.Client, address string) {
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, address+"/pawl.api.v1.ClusterService/Status", strings.NewReader("{}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	req.Header = http.Header{"Content-Type": {"application/json"}, "Origin": {address}, "Pawl-Console": {"1"}}
+	resp, err := client.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+		t.Errorf("console: got %s, want 200", resp.Status)
+	}
+}
+
+func checkCLI(t *testing.T, address, dir string) {
+	command := func(args ...string) *exec.Cmd {
+		c := exec.CommandContext(t.Context(), *pawlBinary, append(args, "--address", address)...)
+		c.Env = append(os.Environ(), "SSL_CERT_FILE="+filepath.Join(dir, "cert.pem"), "PAWL_DISCOVERY=false")
+		return c
+	}
+	worker := command("worker", "run", "--type", "leased", "--exec", "cat")
+	if err := worker.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = worker.Wait() }) // the end of the test has killed it
+	for _, args := range [][]string{
+		{"execution", "start", "leased", "--input", `{"n":4}`, "--wait", "--timeout", "30s"},
+		{"backup", "create", filepath.Join(dir, "backup.pawl")},
+		{"cluster", "token"},
+	} {
+		if out, err := command(args...).CombinedOutput(); err != nil {
+			t.Errorf("pawl %s: %v\n%s", strings.Join(args, " "), err, out)
+		}
+	}
+}
+
+func checkBodyLimit(t *testing.T, address string) {
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	c, err := pawl.Dial(ctx, pawl.WithAddresses(address), pawl.WithDiscovery(false), pawl.WithLogger(slog.New(slog.DiscardHandler)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_, err = pawl.Definition[map[string]string, paint]{Name: "leased"}.Start(ctx, c, map[string]string{"text": strings.Repeat("a", 2<<20)})
+	if err == nil || !strings.Contains(err.Error(), "client_max_body_size") {
+		t.Errorf("2 MiB input: got %v, want an error that names the proxy's limit", err)
+	}
+}

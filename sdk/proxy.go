@@ -1,0 +1,103 @@
+package pawl
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+)
+
+// A proxy may support only HTTP/1.1, towards the client or towards the node. The status call, which is
+// the first call to every address, detects both cases. The client then uses HTTP/1.1 where necessary,
+// and replaces bidirectional streams with unary calls; see unaryStream.
+
+// protocolHeader is set in the response to a status call that reached the node over HTTP/1.
+const protocolHeader = "Pawl-Protocol"
+
+// newHTTP1Transport returns the transport for addresses without HTTP/2. HTTP/1.1 has no pings, so
+// only the timeout of a call detects an unresponsive node.
+func newHTTP1Transport(o *options) *http.Transport {
+	protocols := new(http.Protocols)
+	protocols.SetHTTP1(true)
+	t := &http.Transport{
+		Protocols: protocols, Proxy: o.proxy, IdleConnTimeout: idleTime,
+		MaxIdleConnsPerHost: maxUnaryCalls, TLSHandshakeTimeout: mostPatience,
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, mostPatience)
+			defer cancel()
+			conn, err := o.dial(ctx, network, addr)
+			if err != nil {
+				return nil, &dialError{err}
+			}
+			return conn, nil
+		},
+	}
+	if o.tls != nil {
+		t.TLSClientConfig = o.tls.Clone()
+		t.TLSClientConfig.NextProtos = nil
+	}
+	return t
+}
+
+// httpsProxy applies HTTPS_PROXY and NO_PROXY. HTTP_PROXY is ignored, as in gRPC clients.
+func httpsProxy(req *http.Request) (*url.URL, error) {
+	if req.URL.Scheme != "https" {
+		return nil, nil
+	}
+	return http.ProxyFromEnvironment(req)
+}
+
+// send sends a request with the HTTP version that n supports.
+func (r *router) send(req *http.Request, n *node) (resp *http.Response, err error) {
+	if n.http1.Load() {
+		resp, err = r.http1.Do(req)
+	} else {
+		resp, err = r.client.Do(req)
+	}
+	if req.URL.Path == apiv1connect.ClusterServiceStatusProcedure {
+		if err != nil && !n.http1.Load() {
+			resp, err = r.tryHTTP1(req, err)
+		}
+		if err == nil && resp.StatusCode == http.StatusOK {
+			n.http1.Store(resp.ProtoMajor == 1)
+			n.unaryOnly.Store(resp.ProtoMajor == 1 || resp.Header.Get(protocolHeader) != "")
+		}
+	}
+	if err == nil && resp.StatusCode == http.StatusRequestEntityTooLarge && !strings.Contains(resp.Header.Get("Content-Type"), "json") {
+		_ = resp.Body.Close() // the proxy's error page
+		return nil, &Error{Code: "too_large", Definite: true, Message: "the proxy at " + n.host +
+			" rejected the request as too large (HTTP 413); raise its limit, which is client_max_body_size in nginx"}
+	}
+	return resp, err
+}
+
+// tryHTTP1 repeats a status call that failed over HTTP/2 with cause.
+func (r *router) tryHTTP1(req *http.Request, cause error) (*http.Response, error) {
+	if req.Context().Err() != nil || errors.As(cause, new(*dialError)) || errors.As(cause, new(*silentError)) {
+		return nil, cause
+	}
+	resp, err := resend(r.http1, req)
+	if err != nil {
+		return nil, cause
+	}
+	// A node that has just restarted also fails once. It must not be downgraded.
+	if again, err := resend(r.client, req); err == nil {
+		_ = resp.Body.Close() // superseded
+		return again, nil
+	}
+	return resp, nil
+}
+
+func resend(client *http.Client, req *http.Request) (resp *http.Response, err error) {
+	req = req.Clone(req.Context())
+	if req.GetBody != nil {
+		if req.Body, err = req.GetBody(); err != nil {
+			return nil, err
+		}
+	}
+	return client.Do(req)
+}
