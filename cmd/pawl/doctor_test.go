@@ -23,7 +23,7 @@ func diagnose(t *testing.T, args ...string) (found []string, code int) {
 		if f.Mend == "" {
 			t.Errorf("nothing is said of how to mend that %s", f.What)
 		}
-		if f.Mend != "docs/operations.md#room" {
+		if f.Mend != "docs/operations.md#disk-and-memory-limits" {
 			found = append(found, string(f.Level)+" "+f.Node+": "+f.What)
 		}
 	}

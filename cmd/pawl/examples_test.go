@@ -37,7 +37,7 @@ func TestExamplesRun(t *testing.T) {
 
 func TestPagesRunInATerminal(t *testing.T) {
 	seed.SkipIfShort(t)
-	for _, name := range []string{"first-hour", "workflow-language", "search", "events", "schedules", "workers", "testing", "errors"} {
+	for _, name := range []string{"first-hour", "workflow-language", "search", "events", "schedules", "workers", "testing", "errors", "from-temporal"} {
 		t.Run(name, func(t *testing.T) { typePage(t, name, "") })
 	}
 }

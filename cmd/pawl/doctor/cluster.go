@@ -146,7 +146,7 @@ func (r *Report) members(best *node, nodes []*node, discovery bool) {
 		}
 		for _, w := range m.Warnings {
 			if !answers && m.Alive { // else it says so itself
-				r.add(Warning, name, w, "docs/operations.md#room")
+				r.add(Warning, name, w, "docs/operations.md#disk-and-memory-limits")
 			}
 		}
 	}

@@ -44,9 +44,9 @@ func Folder(dir string) *Report {
 	switch {
 	case f.Total == 0:
 	case f.Free < f.LeastFree:
-		r.add(Broken, "", fmt.Sprintf("the disk is full: %s are free, and a start needs %s", size(f.Free), size(f.LeastFree)), "docs/operations.md#room")
+		r.add(Broken, "", fmt.Sprintf("the disk is full: %s are free, and a start needs %s", size(f.Free), size(f.LeastFree)), "docs/operations.md#disk-and-memory-limits")
 	case f.Free < f.Total/10:
-		r.add(Warning, "", fmt.Sprintf("the disk has %s free of %s", size(f.Free), size(f.Total)), "docs/operations.md#room")
+		r.add(Warning, "", fmt.Sprintf("the disk has %s free of %s", size(f.Free), size(f.Total)), "docs/operations.md#disk-and-memory-limits")
 	}
 	r.sort()
 	return r
@@ -59,7 +59,7 @@ var ways = map[int]string{
 	guard.ExitIdentity: "start the node with its own folder: docs/codes.md#exit-codes",
 	guard.ExitVersion:  "start it with the version that ran last, or a newer one",
 	guard.ExitStorage:  "look after the disk, and at who may read the folder",
-	guard.ExitNoSpace:  "docs/operations.md#room",
+	guard.ExitNoSpace:  "docs/operations.md#disk-and-memory-limits",
 }
 
 func size(n uint64) string {

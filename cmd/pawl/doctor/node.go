@@ -108,9 +108,9 @@ func get(ctx context.Context, url string) (io.ReadCloser, error) {
 // mends says what to do about a check of /readyz.
 var mends = map[string]string{
 	"serving": "it is about to stop; start it again when that is done",
-	"cluster": "it may pass by itself; else read its log and docs/operations.md#starts-and-stops",
+	"cluster": "it may pass by itself; else read its log and docs/operations.md#startup-time-and-snapshots",
 	"secrets": "start it with the keys that the other nodes have: --secret-key-file",
-	"room":    "docs/operations.md#room",
+	"room":    "docs/operations.md#disk-and-memory-limits",
 	"backup":  "docs/backups.md",
 	"history": "docs/history.md#missing-history",
 	"data":    "give it a folder: --data DIR",
@@ -140,7 +140,7 @@ func (r *Report) examine(n *node) {
 		if name == "history" {
 			what = "history: " + what
 		}
-		r.add(level, n.addr, what, cmp.Or(mends[name], "docs/operations.md#probes"))
+		r.add(level, n.addr, what, cmp.Or(mends[name], "docs/operations.md#health-checks-and-kubernetes-probes"))
 	}
 	f := n.figures
 	if f == nil {
@@ -164,7 +164,7 @@ func (r *Report) examine(n *node) {
 		r.add(Warning, n.addr, fmt.Sprintf("%.0f files or blocks of ended executions could not be read", damages), "look after its disk; what was in them comes from the other nodes")
 	}
 	if failed := f.Value(meter.SnapshotFailures); failed > 0 {
-		r.add(Warning, n.addr, fmt.Sprintf("%.0f snapshots were not written, so its log grows", failed), "its log says why; docs/operations.md#room")
+		r.add(Warning, n.addr, fmt.Sprintf("%.0f snapshots were not written, so its log grows", failed), "its log says why; docs/operations.md#disk-and-memory-limits")
 	}
 }
 
