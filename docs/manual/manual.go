@@ -1,6 +1,6 @@
 // Package manual serves a folder of Markdown pages as a site below /docs/. Its README.md is the
-// table of contents, from which the navigation is made. The site has no script and loads
-// nothing from other hosts.
+// table of contents, from which the navigation is made. /docs/?q=WORDS searches the pages on the
+// server. The site has no script and loads nothing from other hosts.
 package manual
 
 import (
@@ -20,7 +20,7 @@ import (
 const (
 	root   = "/docs/"
 	index  = "README.md" // the page of a folder
-	policy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+	policy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 )
 
 var (
@@ -33,33 +33,52 @@ var (
 // Manual is the handler of all that is below /docs/. It is safe for concurrent use.
 type Manual struct {
 	files fs.FS
-	site  func() (site, error)
+	site  func() (*site, error)
 }
 
-// site has the HTML of pages by their address, and under notFound what answers for any other.
-type site map[string][]byte
+// site is the rendered manual. It is read-only after build.
+type site struct {
+	pages    map[string][]byte // HTML by address; the key notFound holds the 404 page
+	passages []*passage
+	layout   *template.Template
+	contents []section
+}
+
+// view is the input of the layout. If Query is set, the layout shows Results instead of the page's body.
+type view struct {
+	Page            *page
+	Address, Folder string
+	Contents        []section
+	Query           string
+	Results         []result
+	Total           int
+}
 
 const notFound = ""
 
 // New gives the manual of these files. They are rendered when the first is asked for, so that
 // no start waits for it.
 func New(files fs.FS) *Manual {
-	return &Manual{files: files, site: sync.OnceValues(func() (site, error) { return build(files) })}
+	return &Manual{files: files, site: sync.OnceValues(func() (*site, error) { return build(files) })}
 }
 
-// ServeHTTP answers with a page, a picture or the style sheet.
+// ServeHTTP responds with a page, search results, an image or the style sheet.
 func (m *Manual) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Security-Policy", policy)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Referrer-Policy", "same-origin")
 	w.Header().Set("Cache-Control", "no-cache") // the node may have been upgraded
-	pages, err := m.site()
+	s, err := m.site()
 	if err != nil {
 		http.Error(w, "render the manual: "+err.Error(), http.StatusInternalServerError)
 		return
 	}
 	name := strings.TrimPrefix(r.URL.Path, root)
-	if page := pages[root+name]; page != nil {
+	if query := strings.TrimSpace(r.URL.Query().Get("q")); name == "" && query != "" {
+		s.serveResults(w, r, query)
+		return
+	}
+	if page := s.pages[root+name]; page != nil {
 		send(w, r, "page.html", page)
 		return
 	}
@@ -69,14 +88,26 @@ func (m *Manual) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	// Messages name pages by their files, and people type a slash more or less.
 	for _, meant := range []string{address(strings.TrimSuffix(name, "/")), root + name + "/"} {
-		if pages[meant] != nil {
+		if s.pages[meant] != nil {
 			http.Redirect(w, r, meant, http.StatusFound)
 			return
 		}
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(http.StatusNotFound)
-	_, _ = w.Write(pages[notFound]) // the reader has gone
+	_, _ = w.Write(s.pages[notFound]) // the reader has gone
+}
+
+func (s *site) serveResults(w http.ResponseWriter, r *http.Request, query string) {
+	query = strings.ToValidUTF8(query[:min(len(query), maxQueryBytes)], "\uFFFD")
+	v := view{Page: &page{Title: "Search results"}, Contents: s.contents, Query: query}
+	v.Results, v.Total = search(s.passages, query)
+	var b bytes.Buffer
+	if err := s.layout.Execute(&b, v); err != nil {
+		http.Error(w, "render the search results: "+err.Error(), http.StatusInternalServerError)
+		return
+	}
+	send(w, r, "results.html", b.Bytes())
 }
 
 // asset gives the style sheet or a picture, nil for any other name.
@@ -108,7 +139,7 @@ func address(name string) string {
 }
 
 // build renders every page into the layout.
-func build(files fs.FS) (site, error) {
+func build(files fs.FS) (*site, error) {
 	frame, err := template.New("").Parse(layout)
 	if err != nil {
 		return nil, err
@@ -121,14 +152,15 @@ func build(files fs.FS) (site, error) {
 		return nil, fmt.Errorf("there is no %s", index)
 	}
 	pages[notFound] = &page{Title: "No such page", Body: `<h1>No such page</h1><p>The <a href="/docs/">contents</a> list all pages.</p>`}
-	s := site{}
+	s := &site{pages: map[string][]byte{}, layout: frame, contents: pages[root].Sections}
 	for at, p := range pages {
 		folder, _ := path.Split(at)
 		var b bytes.Buffer
-		if err := frame.Execute(&b, map[string]any{"Page": p, "Address": at, "Folder": folder, "Contents": pages[root].Sections}); err != nil {
+		if err := frame.Execute(&b, view{Page: p, Address: at, Folder: folder, Contents: s.contents}); err != nil {
 			return nil, fmt.Errorf("%s: %w", at, err)
 		}
-		s[at] = b.Bytes()
+		s.pages[at] = b.Bytes()
+		s.passages = append(s.passages, p.passages...)
 	}
 	return s, nil
 }

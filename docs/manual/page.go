@@ -24,8 +24,9 @@ type page struct {
 	Body     template.HTML
 	Sections []section
 
-	folder  string         // that its links start from
-	anchors map[string]int // how many headings wanted each
+	passages []*passage     // for the search
+	folder   string         // that its links start from
+	anchors  map[string]int // how many headings wanted each
 }
 
 // section is a heading of the second level, and the links that items of lists below it begin with.
@@ -54,6 +55,7 @@ func render(name string, source []byte) (*page, error) {
 		table.SetAttributeString("tabindex", "0") // a wide one scrolls, by the keyboard too
 	}
 	p.outline(doc, source)
+	p.passages = splitPassages(doc, source, p.Title, address(name))
 	var body strings.Builder
 	if err := md.Renderer().Render(&body, source, doc); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
