@@ -37,9 +37,29 @@ func TestExamplesRun(t *testing.T) {
 
 func TestPagesRunInATerminal(t *testing.T) {
 	seed.SkipIfShort(t)
-	for _, name := range []string{"first-hour", "workflow-language", "search", "events", "schedules", "workers", "testing", "errors", "from-temporal"} {
+	for _, name := range []string{"workflow-language", "search", "events", "schedules", "workers", "testing", "errors", "from-temporal"} {
 		t.Run(name, func(t *testing.T) { typePage(t, name, "") })
 	}
+}
+
+// A new user follows both pages on one pawl dev, and leaves the README's worker running.
+func TestFirstHourRunsAfterTheReadme(t *testing.T) {
+	seed.SkipIfShort(t)
+	t.Parallel()
+	readme, err := os.ReadFile(filepath.Join(clone, "README.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	found, l := blocks(string(readme)), newLearner(t, t.TempDir())
+	if err := os.WriteFile(filepath.Join(l.dir, "greeting.json"), []byte(found["json greeting.json"][0]), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.SplitSeq(strings.Join(found["sh tour"], "\n"), "\n") {
+		if out, ok := l.enter(line); !ok {
+			t.Fatalf("$ %s\n%s", line, out)
+		}
+	}
+	l.follow("first-hour", true)
 }
 
 func TestPagesShowTheFilesOfTheirExamples(t *testing.T) {
@@ -98,10 +118,15 @@ func typePage(t *testing.T, name, folder string) {
 	if folder == "" {
 		dir = t.TempDir()
 	}
-	l := newLearner(t, dir)
+	newLearner(t, dir).follow(name, folder == "")
+}
+
+// follow runs the commands of a page. With saveFiles, it also saves the files that the page shows.
+func (l *learner) follow(name string, saveFiles bool) {
+	t := l.t
 	eachBlock(t, name, func(language, file, text string) string {
-		if file != "" && folder == "" {
-			if err := os.WriteFile(filepath.Join(dir, file), []byte(text+"\n"), 0o600); err != nil {
+		if file != "" && saveFiles {
+			if err := os.WriteFile(filepath.Join(l.dir, file), []byte(text+"\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
 		}
