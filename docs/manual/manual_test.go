@@ -27,7 +27,7 @@ var sample = fstest.MapFS{
 	"images/a.png": {Data: []byte("a picture")},
 	"tasks/wait.md": {Data: []byte("# WAIT\n\n## `DO_WHILE`, too\n\n## Twice\n\n## Twice\n\n" +
 		"[up](../README.md#steps), [the *style*](../../STYLE.md), ![a](../images/a.png) <script>x</script>\n\n" +
-		"| n |\n|--:|\n| 1 |\n\n```json a.json\n<b>\n```\n\n```console\n$ pawl version\ndev\n```\n")},
+		"| n | b | c |\n|--:|---|---|\n| 1 | 2 | 3 |\n\n```json a.json\n<b>\n```\n\n```console\n$ pawl version\ndev\n```\n")},
 }
 
 func TestPageIsRenderedForTheSite(t *testing.T) {
@@ -35,6 +35,7 @@ func TestPageIsRenderedForTheSite(t *testing.T) {
 	for _, want := range []string{
 		"<title>WAIT · Pawl</title>", `<a href="/">Console</a>`, `<h2 id="do_while-too">`, `<a href="#twice-1"`,
 		`<a href="/docs/#steps">up</a>, the <em>style</em>, <img src="/docs/images/a.png"`,
+		`<td data-label="b">2</td>`, `popovertarget="all.pages"`, `<nav id="all.pages"`, `<form role="search" action="/docs/">`,
 		"<figcaption>a.json</figcaption>", "&lt;b&gt;", "<kbd>pawl version\n</kbd><samp>dev\n</samp>",
 		"<ul>\n" + `<li><a href="/docs/tasks/" aria-current="true">Kinds</a></li>` + "\n</ul>",
 	} {

@@ -53,6 +53,7 @@ func render(name string, source []byte) (*page, error) {
 	}
 	for _, table := range descendants[*east.Table](doc) {
 		table.SetAttributeString("tabindex", "0") // a wide one scrolls, by the keyboard too
+		labelCells(table, source)
 	}
 	p.outline(doc, source)
 	p.passages = splitPassages(doc, source, p.Title, address(name))
@@ -62,6 +63,22 @@ func render(name string, source []byte) (*page, error) {
 	}
 	p.Body = template.HTML(body.String())
 	return p, nil
+}
+
+// labelCells copies the column headings of a wide table to its cells. On a phone, the style sheet
+// stacks the cells and shows each with its heading.
+func labelCells(table *east.Table, source []byte) {
+	columns := len(table.Alignments)
+	if columns < 3 {
+		return
+	}
+	table.SetAttributeString("class", "wide")
+	cells := descendants[*east.TableCell](table)
+	for i, cell := range cells[columns:] {
+		if label := plain(cells[i%columns], source); label != "" {
+			cell.SetAttributeString("data-label", label)
+		}
+	}
 }
 
 // relink makes a link to a file one to its page. Of a link to a file outside of the manual,

@@ -179,7 +179,7 @@ func (p *passage) excerpt(words []string) (spans []span) {
 		start = next + length
 	}
 	if end < len(p.text) {
-		spans = append(spans, span{Text: " …"})
+		spans = append(spans, span{Text: "\u00a0…"})
 	}
 	return spans
 }
