@@ -101,8 +101,8 @@ type node struct {
 	done chan struct{} // nil while the node is stopped
 }
 
-// shortLog makes each snapshot compact the log.
-func shortLog(cfg *cluster.Config) { cfg.TrailingLogs, cfg.WALKeep = 1, 1 }
+// fastMaintenance makes each snapshot compact the log.
+func fastMaintenance(cfg *cluster.Config) { cfg.TrailingLogs, cfg.WALKeep = 1, 1 }
 
 func newCluster(t *testing.T, size int, options ...func(*cluster.Config)) *testCluster {
 	t.Helper()

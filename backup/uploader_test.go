@@ -340,7 +340,7 @@ func TestAFullBackupThatFailsIsToldUntilThereIsOne(t *testing.T) {
 // TestAFullBackupFollowsALogThatWasCut has the log cut while the place fails.
 func TestAFullBackupFollowsALogThatWasCut(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		k := keep(newCluster(t, 1, shortLog))
+		k := keep(newCluster(t, 1, fastMaintenance))
 		defer k.stop()
 		n := k.leader()
 		k.write("before")

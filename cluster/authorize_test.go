@@ -100,7 +100,7 @@ func TestNodeCatchesUpAfterAllOtherMembersWereReplaced(t *testing.T) {
 	for _, bySnapshot := range []bool{false, true} {
 		t.Run(fmt.Sprint("by snapshot ", bySnapshot), func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				c := newCluster(t, 3, shortLog)
+				c := newCluster(t, 3, fastMaintenance)
 				defer func() { c.stopAll() }()
 				c.agree()
 				away := c.others(c.leader())[0]

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
@@ -90,6 +91,8 @@ type Config struct {
 	SnapshotRate int64 // bytes a second a snapshot is written with; 64 MiB
 	SnapshotStop int64 // bytes of log for which a node that stops takes one; 8 MiB
 	TrailingLogs uint64
+
+	RetainEvery time.Duration // between two rounds of retention; archive.RetainEvery
 }
 
 // Deps is what a node needs of its surroundings. Log is required; the others have
@@ -227,6 +230,7 @@ func (c Config) check() (Config, error) {
 	c.SnapshotRate = or(c.SnapshotRate, defaultSnapRate)
 	c.SnapshotStop = or(c.SnapshotStop, defaultSnapStop)
 	c.TrailingLogs = or(c.TrailingLogs, defaultTrailing)
+	c.RetainEvery = or(c.RetainEvery, archive.RetainEvery)
 	return c, c.ranges()
 }
 

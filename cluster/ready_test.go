@@ -11,8 +11,8 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// shortLog keeps almost no log behind a snapshot.
-func shortLog(_ int, n *node) { n.cfg.TrailingLogs, n.cfg.WALKeep, n.cfg.WALSegment = 1, 1, 32<<10 }
+// fastMaintenance keeps almost no log behind a snapshot.
+func fastMaintenance(_ int, n *node) { n.cfg.TrailingLogs, n.cfg.WALKeep, n.cfg.WALSegment = 1, 1, 32<<10 }
 
 // compactLog fills several log segments and takes a snapshot up to the last entry, so that a node that
 // is down needs the snapshot.
@@ -34,7 +34,7 @@ func (c *testCluster) compactLog() {
 
 func TestNodeThatReturnsByASnapshotToAnIdleClusterBecomesReady(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		c := newCluster(t, 3, shortLog)
+		c := newCluster(t, 3, fastMaintenance)
 		defer c.stopAll()
 		c.agree()
 		time.Sleep(5 * time.Second)

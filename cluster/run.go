@@ -84,7 +84,7 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	wg.Go(func() { p.Eraser.run(ctx) })
 	wg.Go(func() { p.Replica.pack(ctx) })
 	wg.Go(func() { p.steward.run(ctx) })
-	wg.Go(func() { p.Archive.Run(ctx) })
+	wg.Go(func() { p.Archive.Run(ctx, p.cfg.RetainEvery) })
 	wg.Go(func() { p.replay.run(ctx, p.Replica.Applied, p.Replica.each, p.deps.Log) })
 	wg.Wait()
 	return nil

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
@@ -59,10 +60,11 @@ func Open(o history.Options, node Node, v fsm.View) (*Archive, error) {
 // Store returns the history on this node's disk. It may be incomplete.
 func (a *Archive) Store() *history.Store { return a.store }
 
-// Run does the background work until ctx ends.
-func (a *Archive) Run(ctx context.Context) {
+// Run does the background work until ctx ends. retainEvery is RetainEvery, except in tests.
+func (a *Archive) Run(ctx context.Context, retainEvery time.Duration) {
+	retain := func(ctx context.Context) { a.retain(ctx, retainEvery) }
 	var running sync.WaitGroup
-	for _, run := range []func(context.Context){a.backfill, a.retain, a.scrub} {
+	for _, run := range []func(context.Context){a.backfill, retain, a.scrub} {
 		running.Go(func() { run(ctx) })
 	}
 	running.Wait()

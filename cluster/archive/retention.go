@@ -19,9 +19,9 @@ const (
 // retain applies the retention rules until ctx ends. An execution that expires is invisible at once. A node
 // erases it a round later, when nobody reads by an older View, and only by the time of State: its own clock
 // may be wrong.
-func (a *Archive) retain(ctx context.Context) {
+func (a *Archive) retain(ctx context.Context, every time.Duration) {
 	var previous *history.Retention
-	for pause(ctx, RetainEvery) {
+	for pause(ctx, every) {
 		v := a.node.View()
 		if a.node.Leads() {
 			if err := a.expire(ctx, v); err != nil && ctx.Err() == nil {

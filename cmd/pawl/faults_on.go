@@ -21,6 +21,6 @@ func breakable(cfg server.Config, opts *server.Options) error {
 	if err != nil {
 		return err
 	}
-	opts.FS, opts.Wall, opts.ShortLog = b.FS, b.Wall, b.ShortLog
+	opts.FS, opts.Wall, opts.FastMaintenance = b.FS, b.Wall, b.FastMaintenance
 	return nil
 }

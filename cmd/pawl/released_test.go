@@ -162,7 +162,7 @@ func TestGapInDataOfRelease020IsReportedUntilItsLossIsAccepted(t *testing.T) {
 			t.Errorf("%s %s: got %s with Retry-After %q, want 503 with a time", call.method, call.path, res.Status, res.Header.Get("Retry-After"))
 		}
 	}
-	shell{t, []string{"PAWL_ADDR=" + r.node.Client}}.want(0, "cluster", "accept-loss", "--yes")
+	shell{t, []string{"PAWL_ADDR=" + r.node.Client}}.want(0, "cluster", "accept-loss")
 	r.awaitStatus(t, ctx, "the end of the gap", func(st *apiv1.ClusterStatusResponse) bool { return st.History.GetMissing() == 0 })
 	r.check(t, ctx)
 }

@@ -39,8 +39,8 @@ const lookEvery = 20 * time.Millisecond
 // Breaker is the disk and the clock of one process.
 type Breaker struct {
 	FS disk.FS
-	// ShortLog is set if ShortenLogs was called for the parent of the data directory.
-	ShortLog bool
+	// FastMaintenance is set if EnableFastMaintenance was called for the parent of the data directory.
+	FastMaintenance bool
 
 	fs     *disk.FaultFS
 	path   string
@@ -61,8 +61,8 @@ func Open(data string) (*Breaker, error) {
 			return nil, err
 		}
 	}
-	_, err = os.Stat(filepath.Join(filepath.Dir(filepath.Clean(data)), shortLogFile))
-	b.ShortLog = err == nil
+	_, err = os.Stat(filepath.Join(filepath.Dir(filepath.Clean(data)), fastMaintenanceFile))
+	b.FastMaintenance = err == nil
 	go b.obey()
 	return b, nil
 }
@@ -134,13 +134,13 @@ func Order(data, order string) error {
 	return os.Rename(next, orderPath(data))
 }
 
-// shortLogFile is the marker that ShortenLogs writes.
-const shortLogFile = "short-logs"
+// fastMaintenanceFile is the marker that EnableFastMaintenance writes.
+const fastMaintenanceFile = "fast-maintenance"
 
-// ShortenLogs makes every server whose data directory is in dir compact its log every few seconds,
-// from its next start on.
-func ShortenLogs(dir string) error {
-	return os.WriteFile(filepath.Join(dir, shortLogFile), nil, 0o600)
+// EnableFastMaintenance makes every server whose data directory is in dir compact its log, trim its
+// history and write a full backup every few seconds, from its next start on.
+func EnableFastMaintenance(dir string) error {
+	return os.WriteFile(filepath.Join(dir, fastMaintenanceFile), nil, 0o600)
 }
 
 // Felt says whether what is ordered has hit the server, and not only been heard.

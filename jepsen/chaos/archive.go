@@ -18,7 +18,7 @@ import (
 
 // archiveFaults leave a node without a part of its archived history.
 var archiveFaults = []kind{
-	{name: "snapshot", what: "down until the log is compacted, and returns by snapshot", loss: true, shortLog: true,
+	{name: "snapshot", what: "down until the log is compacted, and returns by snapshot", loss: true, fastMaintenance: true,
 		do: (*Run).missLog, count: (*fleet.Node).SnapshotsInstalled},
 	{name: "turnover", what: "replaced while it runs, and then every other node, without a pause", loss: true, brief: true,
 		do: func(r *Run, p *fleet.Node) (func() error, error) {
@@ -31,9 +31,9 @@ var archiveFaults = []kind{
 }
 
 const (
-	// historyPoll is the time between two checks of a node's log or history.
+	// historyPoll is the time between two checks of a node's history.
 	historyPoll = 100 * time.Millisecond
-	// compactWithin bounds the wait for log compaction. An idle cluster never compacts its log.
+	// compactWithin bounds the wait for log compaction.
 	compactWithin = 20 * time.Second
 	// restoreWithin bounds the wait for the continuous backup and the start of the restored cluster.
 	restoreWithin = 45 * time.Second
@@ -41,9 +41,9 @@ const (
 
 // prepare configures the nodes for the faults and workloads of the run, before they are started.
 func (r *Run) prepare(faults []string) error {
-	if slices.ContainsFunc(faults, func(name string) bool { return find(name).shortLog }) {
+	if slices.ContainsFunc(faults, func(name string) bool { return find(name).fastMaintenance }) {
 		r.Fleet.Set("--log-level", "info") // the level at which nodes log the snapshots that they receive
-		if err := breaker.ShortenLogs(r.Fleet.Dir); err != nil {
+		if err := breaker.EnableFastMaintenance(r.Fleet.Dir); err != nil {
 			return err
 		}
 	}
@@ -63,16 +63,7 @@ func (r *Run) missLog(p *fleet.Node) (heal func() error, err error) {
 	return func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), compactWithin)
 		defer cancel()
-		var missed uint64
-		if leader, err := r.Fleet.Leader(ctx); err == nil {
-			missed, _ = leader.Committed(ctx) // without it the node returns too early, and the fault counts as not seen
-		}
-		keepsEntry := func(o *fleet.Node) bool {
-			start, err := o.LogStart()
-			return o != p && (err != nil || start <= missed)
-		}
-		for slices.ContainsFunc(r.Fleet.Nodes, keepsEntry) && workload.Pause(ctx, historyPoll) == nil {
-		}
+		_ = r.Fleet.CompactLogs(ctx) // if it fails, no snapshot is sent and the fault counts as not seen
 		return p.Start()
 	}, nil
 }

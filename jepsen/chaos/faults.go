@@ -26,8 +26,8 @@ type kind struct {
 	worker bool
 	// order is what the server is told to have, for which it was built to be broken.
 	order string
-	// shortLog is set if the servers must compact their logs early, which also needs such a build.
-	shortLog bool
+	// fastMaintenance is set if the servers must compact their logs early, which also needs such a build.
+	fastMaintenance bool
 	// brief is set if the fault takes effect at once, so that recovery begins without a wait.
 	brief bool
 	// count returns a number that changes when the node has had the fault. It replaces the probe.
@@ -114,7 +114,7 @@ var wires = []kind{
 }
 
 // needsBuild reports whether the fault needs a program that was built with the tag "faults".
-func (k *kind) needsBuild() bool { return k.order != "" || k.shortLog }
+func (k *kind) needsBuild() bool { return k.order != "" || k.fastMaintenance }
 
 // begin begins the fault of one node, and gives what ends it.
 func (k *kind) begin(r *Run, p *fleet.Node) (heal func() error, err error) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 // Set gives every node a flag. It is called before the nodes are started.
@@ -143,14 +146,40 @@ func (p *Node) HasHistory(ctx context.Context) bool {
 	return err == nil && st.GetHistory().GetMissing() == 0
 }
 
-// Committed returns the highest log index that the node knows to be committed.
-func (p *Node) Committed(ctx context.Context) (uint64, error) {
-	st, err := p.status(ctx)
-	return st.GetCommitted(), err
+// CompactLogs fills the log until no running node holds any of the entries that were committed before.
+// It is for nodes that take snapshots after a few kilobytes of log.
+func (f *Fleet) CompactLogs(ctx context.Context) error {
+	leader, err := f.Leader(ctx)
+	if err != nil {
+		return err
+	}
+	st, err := leader.status(ctx)
+	if err != nil {
+		return err
+	}
+	holdsOld := func(p *Node) bool {
+		start, err := p.logStart()
+		return p.Running() && (err != nil || start <= st.Committed)
+	}
+	client := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+leader.Client)
+	filler := &apiv1.StartExecutionRequest{Name: "undefined", Input: `{"x":"` + strings.Repeat("x", fillerBytes) + `"}`}
+	for slices.ContainsFunc(f.Nodes, holdsOld) {
+		_, _ = client.Start(ctx, filler) // it is refused, so it leaves nothing in State
+		if err := pause(ctx, fillerPause); err != nil {
+			return fmt.Errorf("compact the logs: %w", err)
+		}
+	}
+	return nil
 }
 
-// LogStart returns the index at which the node's oldest log file begins.
-func (p *Node) LogStart() (uint64, error) {
+// CompactLogs writes fillerBytes after each fillerPause.
+const (
+	fillerBytes = 8 << 10
+	fillerPause = 50 * time.Millisecond
+)
+
+// logStart returns the index at which the node's oldest log file begins.
+func (p *Node) logStart() (uint64, error) {
 	files, err := filepath.Glob(filepath.Join(p.Dir, "raft", "wal", "0*.wal"))
 	if err != nil || len(files) == 0 {
 		return 0, errors.Join(fmt.Errorf("%s has no log files", p.Name), err)

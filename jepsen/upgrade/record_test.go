@@ -7,7 +7,6 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/pawlhq/pawl/jepsen/fleet"
@@ -53,16 +52,6 @@ func (r *recorder) awaitArchived(n int) {
 	}
 }
 
-// compactLog writes entries until the log no longer holds those that were there before.
-func (r *recorder) compactLog() {
-	end := status(r.t, r.ctx, r.Nodes[0]).Committed
-	until(r.t, r.ctx, "the log is not compacted", func() bool {
-		// The start is refused, so it fills the log and leaves nothing in State.
-		_, _ = r.client.Executions().Start(r.ctx, &apiv1.StartExecutionRequest{Name: "unknown", Input: `{"x":"` + strings.Repeat("x", 8<<10) + `"}`})
-		return logStart(r.t, r.Nodes[0]) > end
-	})
-}
-
 // awaitBackup waits until the released version can restore the ledger from its continuous backup.
 func (r *recorder) awaitBackup() {
 	restored, err := r.Restore(r.ctx)
@@ -106,7 +95,7 @@ func TestRecordFixtures(t *testing.T) {
 		r.awaitArchived(30)
 		must(t, r.ledger.Change(r.ctx, r.client, 2, 1)) // and these are tombstones
 		r.awaitArchived(31)
-		r.compactLog()
+		must(t, r.CompactLogs(r.ctx))
 		r.awaitBackup()
 		must(t, r.ledger.Change(r.ctx, r.client, 1, 1)) // and these are still in the log
 		must(t, r.ledger.Add(r.ctx, r.client, 2))
@@ -121,7 +110,7 @@ func TestRecordFixtures(t *testing.T) {
 		r.startWaiting()
 		must(t, r.ledger.Add(r.ctx, r.client, 10))
 		r.awaitArchived(10)
-		r.compactLog()
+		must(t, r.CompactLogs(r.ctx))
 		r.Nodes[0].Stop()
 		must(t, os.RemoveAll(filepath.Join(r.Nodes[0].Dir, "history")))
 		must(t, r.Start(r.ctx))
@@ -129,7 +118,7 @@ func TestRecordFixtures(t *testing.T) {
 		must(t, r.ledger.Add(r.ctx, r.client, 12))
 		r.awaitArchived(12)
 		must(t, r.ledger.Change(r.ctx, r.client, 2, 0))
-		r.compactLog()
+		must(t, r.CompactLogs(r.ctx))
 		if status(t, r.ctx, r.Nodes[0]).History.Missing == 0 {
 			t.Fatal("the history has no gap")
 		}

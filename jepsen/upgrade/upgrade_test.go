@@ -52,13 +52,7 @@ func (j *journey) to(t *testing.T, ctx context.Context, p program, nodes ...*fle
 			t.Fatalf("%s ended with %d when asked to: %s", n.Name, code, n.LastLog())
 		}
 		j.load.more(t, ctx, between) // two nodes do the work
-		for _, other := range j.Nodes {
-			if other == n {
-				continue
-			}
-			missed := status(t, ctx, other).Committed
-			until(t, ctx, other.Name+" keeps its whole log", func() bool { return logStart(t, other) > missed })
-		}
+		must(t, j.CompactLogs(ctx))
 		before := n.SnapshotsInstalled()
 		n.Program = p.pawl
 		if err := j.Start(ctx, n); err != nil {
@@ -69,13 +63,6 @@ func (j *journey) to(t *testing.T, ctx context.Context, p program, nodes ...*fle
 		}
 		j.load.more(t, ctx, between)
 	}
-}
-
-func logStart(t *testing.T, n *fleet.Node) uint64 {
-	t.Helper()
-	start, err := n.LogStart()
-	must(t, err)
-	return start
 }
 
 // version waits until all nodes have a version of the state.

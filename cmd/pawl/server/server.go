@@ -45,9 +45,9 @@ type Options struct {
 	Version string
 	// Quick makes log files small, for nodes that live in memory or in a test.
 	Quick bool
-	// ShortLog makes the node take a snapshot and compact its log after a few entries, so that a peer
-	// that was down for seconds needs a snapshot. It is for tests.
-	ShortLog bool
+	// FastMaintenance makes the node compact its log, trim its history and write a full backup every few
+	// seconds, so that a short test covers them. A peer that was down for seconds then needs a snapshot.
+	FastMaintenance bool
 	// Evaluator starts a child that evaluates scripts: a program that calls
 	// builtin.ServeChild, and its arguments. This program with builtin.ChildArgument
 	// when empty.
@@ -76,8 +76,11 @@ const (
 // quickSegment is the size of a log file of a quick node: small enough to open at once.
 const quickSegment = 4 << 20
 
-// shortLogBytes is the size of a log file, and of the log between two snapshots, with Options.ShortLog.
-const shortLogBytes = 32 << 10
+// The limits with Options.FastMaintenance.
+const (
+	shortLogBytes = 32 << 10 // of a log file, and of the log between two snapshots
+	fastRetention = time.Second
+)
 
 // Node is one running node.
 type Node struct {
@@ -318,8 +321,9 @@ func clusterConfig(cfg Config, opts Options, ln net.Listener) cluster.Config {
 	if opts.Quick {
 		c.WALSegment = quickSegment
 	}
-	if opts.ShortLog {
+	if opts.FastMaintenance {
 		c.WALSegment, c.SnapshotMin, c.SnapshotMax, c.WALKeep, c.TrailingLogs = shortLogBytes, shortLogBytes, shortLogBytes, 1, 1
+		c.RetainEvery = fastRetention
 	}
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
 		c.JournalBytes = min(max(limit/16, leastJournal), mostJournal)
