@@ -29,7 +29,9 @@ func deleteTrees(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Cl
 		if s.RequestId != "" && len(roots) > 1 {
 			req.RequestId = fmt.Sprintf("%x", sha256.Sum256([]byte(s.RequestId+root)))
 		}
-		res, err := c.Executions().DeleteTree(ctx, req)
+		call, cancel := context.WithTimeout(cmd.Context(), g.timeout) // The timeout applies to each tree.
+		res, err := c.Executions().DeleteTree(call, req)
+		cancel()
 		switch {
 		case s.query != "" && errors.Is(err, pawl.ErrNotFound):
 			continue // It was deleted after the query had selected it.

@@ -84,9 +84,6 @@ func (v verb) command(g *globals) *cobra.Command {
 			if err := s.read(cmd); err != nil {
 				return err
 			}
-			if s.tree {
-				g.allowLongCall(cmd)
-			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				if s.tree {
 					return deleteTrees(ctx, g, cmd, c, args, s)

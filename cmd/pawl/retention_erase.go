@@ -14,15 +14,8 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// longTimeout replaces the default timeout for commands whose duration grows with the data.
-const longTimeout = 30 * time.Minute
-
-// allowLongCall extends the timeout unless the user has set one.
-func (g *globals) allowLongCall(cmd *cobra.Command) {
-	if _, set := os.LookupEnv("PAWL_TIMEOUT"); !set && !cmd.Flags().Changed("timeout") {
-		g.timeout = longTimeout
-	}
-}
+// defaultEraseWait is how long the command waits for a running erasure unless the user sets a timeout.
+const defaultEraseWait = 30 * time.Minute
 
 func newRetentionErase(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
@@ -35,15 +28,17 @@ with 1 if an erasure failed, and with 6 if one is still running. It does not cha
 before-* directories that "pawl node rebuild" leaves behind; the output lists those directories.`,
 		Example: "  pawl retention erase --dry-run\n  pawl retention erase", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !isDryRun(cmd) {
-				g.allowLongCall(cmd)
-			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := erase(ctx, c, isDryRun(cmd))
+				res, err := c.Retention().Erase(ctx, &apiv1.EraseRequest{DryRun: isDryRun(cmd)})
 				if err != nil {
 					return err
 				}
-				if g.json() {
+				if _, set := os.LookupEnv("PAWL_TIMEOUT"); !set && !cmd.Flags().Changed("timeout") {
+					var cancel context.CancelFunc
+					ctx, cancel = context.WithTimeout(cmd.Context(), defaultEraseWait)
+					defer cancel()
+				}
+				if res = awaitErasure(ctx, g, c, res); g.json() {
 					err = printJSON(cmd, res)
 				} else {
 					err = printErasure(cmd, res)
@@ -57,21 +52,18 @@ before-* directories that "pawl node rebuild" leaves behind; the output lists th
 	})
 }
 
-// erase starts an erasure and waits until it has ended on every node. If ctx ends first, it
-// returns the last known states.
-func erase(ctx context.Context, c *pawl.Client, dryRun bool) (*apiv1.EraseResponse, error) {
-	res, err := c.Retention().Erase(ctx, &apiv1.EraseRequest{DryRun: dryRun})
-	for err == nil && len(nodesIn(res, apiv1.NodeErasure_RUNNING)) > 0 {
-		next, err := c.Retention().Erase(ctx, &apiv1.EraseRequest{Position: res.Position})
-		if err != nil && ctx.Err() != nil {
+// awaitErasure waits until an erasure has ended on every node. If the time runs out or the cluster
+// stops answering, it returns the last known states.
+func awaitErasure(ctx context.Context, g *globals, c *pawl.Client, res *apiv1.EraseResponse) *apiv1.EraseResponse {
+	for len(nodesIn(res, apiv1.NodeErasure_RUNNING)) > 0 {
+		call, cancel := context.WithTimeout(ctx, g.timeout)
+		next, err := c.Retention().Erase(call, &apiv1.EraseRequest{Position: res.Position})
+		if cancel(); err != nil {
 			break
-		}
-		if err != nil {
-			return nil, err
 		}
 		res = next
 	}
-	return res, err
+	return res
 }
 
 func printErasure(cmd *cobra.Command, res *apiv1.EraseResponse) error {
@@ -109,7 +101,7 @@ func erasureError(res *apiv1.EraseResponse) error {
 		code   int
 		format string
 	}{
-		{apiv1.NodeErasure_RUNNING, exitUnknown, "the erasure is still running on %s"},
+		{apiv1.NodeErasure_RUNNING, exitUnknown, "the erasure had not finished on %s"},
 		{apiv1.NodeErasure_UNREACHABLE, exitUnreachable, "could not reach %s"},
 		{apiv1.NodeErasure_FAILED, exitFailed, "the erasure failed on %s"},
 	} {
