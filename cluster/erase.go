@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/wal"
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -27,6 +28,8 @@ const (
 	erasePoll = 50 * time.Millisecond
 	// purgeWait bounds the wait for State to purge deleted executions.
 	purgeWait = time.Minute
+	// backfillWait bounds the wait for missing history to arrive from other nodes.
+	backfillWait = time.Minute
 	// logReaderWait is how long a requested or overdue erasure waits for members and the backup.
 	logReaderWait = 20 * time.Second
 	// noopAttempts bounds the proposals of one empty entry: a failover can lose a proposal.
@@ -198,7 +201,7 @@ func (e *Eraser) finish(ctx context.Context, r *erasureRound) error {
 		return err
 	}
 	// A failure in these files must not keep the data in the log.
-	filesErr := errors.Join(e.p.stores.spill.EraseUnread(mark), e.p.Archive.Erase(ctx, e.p.Replica.View()))
+	filesErr := errors.Join(errors.Join(e.p.stores.spill.EraseUnread(mark), e.eraseHistory(ctx, r)), e.p.Archive.Erase(ctx, e.p.Replica.View()))
 	warnings, err := e.awaitLogReaders(ctx, r)
 	if err == nil {
 		err = e.p.stores.log.EraseBefore(r.boundary, r.keep)
@@ -239,6 +242,29 @@ func (e *Eraser) replaceSnapshots(ctx context.Context) error {
 		return fmt.Errorf("replace snapshots: %w", err)
 	}
 	return e.p.cfg.FS.SyncDir("raft/snap")
+}
+
+// eraseHistory rewrites the history files. A node with a gap in its history may lack tombstones,
+// and then cannot tell which executions were deleted, so it first waits for the backfill.
+func (e *Eraser) eraseHistory(ctx context.Context, r *erasureRound) error {
+	limited, cancel := context.WithTimeout(ctx, backfillWait)
+	defer cancel()
+	own := func() archive.Status {
+		e.p.Archive.Status() // Checks the files against the manifest again.
+		return e.p.Archive.Holdings().Own()
+	}
+	status := own()
+	for status.State != archive.Complete && pauseFor(limited, 10*erasePoll) {
+		status = own()
+	}
+	v, err := e.p.Replica.At(ctx, r.keep)
+	if err == nil {
+		err = e.p.Archive.Erase(ctx, v)
+	}
+	if err == nil && status.State != archive.Complete {
+		err = fmt.Errorf("the history of this node is incomplete, so its files may keep deleted executions: %s", status)
+	}
+	return err
 }
 
 // appendNoop commits an entry that only advances the time of State, waits until this node has

@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/disk"
+	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -279,5 +282,32 @@ func TestFailedErasureIsReportedAndRetried(t *testing.T) {
 		}
 		n.fs.Clear()
 		c.awaitErased(3*eraseCheck, n)
+	})
+}
+
+func TestErasureIsNotReportedDoneWhileTombstonesAreMissing(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := archivingCluster(t, 3)
+		defer c.stopAll()
+		ids := c.archiveSome("a", 10)
+		away := c.others(c.leader())[0]
+		c.wantAlone(ids, away)
+		away.stop()
+		c.must(&fsm.DeleteExecution{Exec: ids[0]})
+		c.archiveSome("b", 1)
+		c.compact()
+		for _, n := range c.others(away) { // The backfill fails until the handlers are restored.
+			n.p.Net.Handle(peer.History, func(context.Context, fsm.NodeID, []byte) ([]byte, error) { return nil, errors.New("busy") })
+		}
+		away.restart()
+		if r := c.erase(c.leader())[away.name]; r.Done || !strings.Contains(r.Error, "history of this node is incomplete") {
+			t.Errorf("got %+v, want a failure that names the incomplete history", r)
+		}
+		for _, n := range c.others(away) {
+			n.p.Net.Handle(peer.History, n.p.Archive.Serve)
+		}
+		if r := c.erase(c.leader())[away.name]; !r.Done || away.p.Archive.Store().Usage().Executions != len(ids) {
+			t.Errorf("got %+v and %+v, want %d executions in the files", r, away.p.Archive.Store().Usage(), len(ids))
+		}
 	})
 }

@@ -66,7 +66,19 @@ func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.
 	for _, n := range f.Nodes {
 		until("the large input is in a spill file", func() bool { return len(filesContaining(n.Dir+"/spill", largeMarker)) > 0 })
 	}
-	d.want(0, "execution delete --force "+small+" "+large)
+	d.want(0, "retention memory 1s")
+	archived, archivedMarker := start(0)
+	expired, expiredMarker := start(0)
+	d.want(0, "execution terminate "+archived)
+	d.want(0, "execution signal --status FAILED_WITH_TERMINAL_ERROR "+expired)
+	for _, n := range f.Nodes {
+		for _, marker := range []string{archivedMarker, expiredMarker} {
+			until("the execution is in a history file", func() bool { return len(filesContaining(n.Dir+"/history", marker)) > 0 })
+		}
+	}
+	d.want(0, "execution delete --force "+small+" "+large+" "+archived)
+	d.want(0, "retention set --status FAILED --age 1s")
+	until("the execution has expired", func() bool { return inProcess(ctx, "execution", "get", expired).code == exitNotFound })
 	deletedAt := field(t, d.want(0, "cluster status -o json").out, "applied")
 	old := filepath.Join(f.Nodes[0].Dir, "before-20260101T000000")
 	if err := os.Mkdir(old, 0o700); err != nil {
@@ -81,8 +93,10 @@ func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.
 		t.Errorf("got\n%swant three erased nodes and no gap in the backup", out)
 	}
 	for _, n := range f.Nodes {
-		if got := append(filesContaining(n.Dir, smallMarker), filesContaining(n.Dir, largeMarker)...); len(got) > 0 {
-			t.Errorf("%s: got deleted data in %v, want none", n.Name, got)
+		for name, marker := range map[string]string{"small": smallMarker, "large": largeMarker, "archived": archivedMarker, "expired": expiredMarker} {
+			if got := filesContaining(n.Dir, marker); len(got) > 0 {
+				t.Errorf("%s: got the %s execution in %v, want it nowhere", n.Name, name, got)
+			}
 		}
 		if len(filesContaining(n.Dir, keptMarker)) == 0 {
 			t.Errorf("%s: the search does not find the execution that was kept", n.Name)
