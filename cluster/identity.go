@@ -109,7 +109,7 @@ func (s *identities) beside() string {
 		if name == historyFolder && s.has(seedFile) {
 			continue // it came with the backup that the node begins with
 		}
-		if entries, err := s.fs.ReadDir(name); err == nil && len(entries) > 0 || err != nil && s.has(name) {
+		if holdsData(s.fs, name) {
 			return name
 		}
 	}

@@ -114,24 +114,20 @@ func (f *Folder) readHistory(dir string) error {
 
 // unlocked says whether a node has the folder, without taking it.
 func unlocked(dir string) error {
-	f, err := os.Open(filepath.Join(dir, "LOCK"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
+	lock, err := lockShared(dir)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	err = platform.LockShared(f)
-	if errors.Is(err, platform.ErrLocked) {
-		return fmt.Errorf("lock %s: %w", dir, disk.ErrLocked)
-	}
-	return err
+	return lock.Close()
 }
 
 // sizeOf is what the files of a folder take on the disk.
 func sizeOf(dir string) (n int64, err error) {
-	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
+	// Unlike filepath.WalkDir, this follows dir if it is a symbolic link.
+	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
+		if name != "." && errors.Is(err, fs.ErrPermission) {
+			return nil // such as lost+found; reading the stores reports the node's own files
+		}
 		if err != nil || d.IsDir() {
 			return err
 		}

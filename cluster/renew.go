@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/disk"
@@ -64,7 +65,7 @@ func renew(fsys disk.FS, now time.Time) (Renewed, error) {
 	if err != nil {
 		return r, err
 	}
-	return r, aside(fsys, entries, r.Kept)
+	return r, aside(disk.FollowLinks(fsys), entries, r.Kept)
 }
 
 // planRenewal finds what is to be put aside. It has note keep who the node was, unless an earlier
@@ -74,7 +75,7 @@ func planRenewal(fsys disk.FS, now time.Time, note func(former) error) (r Renewe
 		return r, nil, err
 	}
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
-		return e.Name() == "LOCK" || e.Name() == reserveFile || e.Name() == formerFile || strings.HasPrefix(e.Name(), asidePrefix)
+		return !isNodeEntry(e.Name()) || e.Name() == reserveFile || e.Name() == formerFile
 	})
 	was, err := readFormer(fsys)
 	if err != nil || was.node.IsZero() && len(was.peers) == 0 {
@@ -134,30 +135,49 @@ func aside(fsys disk.FS, entries []fs.DirEntry, to string) error {
 		return 0
 	})
 	for _, e := range entries {
-		if err := moveAll(fsys, e, ".", to); err != nil {
+		if err := moveAll(fsys, e, ".", to, to); err != nil {
 			return err
 		}
 	}
 	return fsys.SyncDir(".")
 }
 
-// moveAll moves a file, or the files of a folder and what is below it.
-func moveAll(fsys disk.FS, e fs.DirEntry, from, to string) error {
-	old, now := path.Join(from, e.Name()), path.Join(to, e.Name())
-	if !e.IsDir() {
-		return errors.Join(fsys.Rename(old, now), fsys.SyncDir(to))
-	}
-	if err := fsys.MkdirAll(now, disk.FolderPerm); err != nil {
+// moveAll moves a file, or the contents of a directory, from one directory to another. Symbolic links
+// to directories and mount points stay in place: their files move to a subdirectory named kept.
+func moveAll(fsys disk.FS, e fs.DirEntry, from, to, kept string) error {
+	source, target := path.Join(from, e.Name()), path.Join(to, e.Name())
+	inside, err := fsys.ReadDir(source)
+	switch {
+	case !e.IsDir() && err != nil:
+		err := moveFile(fsys, source, target)
+		if errors.Is(err, syscall.EXDEV) {
+			err = moveFile(fsys, source, path.Join(from, kept, e.Name()))
+		}
 		return err
-	}
-	inside, err := fsys.ReadDir(old)
-	if err != nil {
+	case err != nil:
 		return err
+	case !e.IsDir():
+		target = path.Join(source, kept)
 	}
-	for _, x := range inside {
-		if err := moveAll(fsys, x, old, now); err != nil {
+	for _, child := range slices.DeleteFunc(inside, isForeign) {
+		if err := moveAll(fsys, child, source, target, kept); err != nil {
 			return err
 		}
 	}
-	return fsys.Remove(old)
+	if err := fsys.SyncDir(source); err != nil || !e.IsDir() {
+		return err
+	}
+	_ = fsys.Remove(source) // fails for a mount point or with foreign entries; a node can use the directory anyway
+	return nil
+}
+
+func moveFile(fsys disk.FS, source, target string) error {
+	dir := path.Dir(target)
+	if err := fsys.MkdirAll(dir, disk.FolderPerm); err != nil {
+		return err
+	}
+	if err := fsys.Rename(source, target); err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
 }

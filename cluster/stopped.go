@@ -2,13 +2,18 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
+	"os"
+	"path/filepath"
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/wal"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/platform"
 )
 
 // Stopped gives read-only access to the data directory of a stopped node, and locks it until Close.
@@ -25,14 +30,18 @@ type Stopped struct {
 	log  *wal.Log
 }
 
-// OpenStopped loads the newest snapshot of a stopped node and opens its log.
+// OpenStopped loads the newest snapshot of a stopped node and opens its log. It writes nothing, so the
+// directory may be read-only. The error wraps disk.ErrLocked while the node is running.
 func OpenStopped(dir string, log *slog.Logger) (*Stopped, error) {
+	if _, err := os.Stat(dir); err != nil {
+		return nil, err
+	}
 	fsys, err := disk.Dir(dir)
 	if err != nil {
 		return nil, err
 	}
 	s := &Stopped{}
-	if s.lock, err = fsys.Lock("LOCK"); err != nil {
+	if s.lock, err = lockShared(dir); err != nil {
 		return nil, err
 	}
 	if err := s.open(fsys, log); err != nil {
@@ -41,13 +50,31 @@ func OpenStopped(dir string, log *slog.Logger) (*Stopped, error) {
 	return s, nil
 }
 
+// lockShared keeps a node from starting in a data directory, if one has ever run there.
+func lockShared(dir string) (io.Closer, error) {
+	f, err := os.Open(filepath.Join(dir, "LOCK"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return io.NopCloser(nil), nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err = platform.LockShared(f); errors.Is(err, platform.ErrLocked) {
+		err = fmt.Errorf("lock %s: %w", dir, disk.ErrLocked)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
 func (s *Stopped) open(fsys disk.FS, log *slog.Logger) error {
 	ids, err := readIdentity(fsys)
 	if err != nil {
 		return err
 	}
 	if !ids.id.Admitted {
-		return errors.New("the folder holds no member of a cluster")
+		return errors.New("the directory holds no member of a cluster")
 	}
 	members, err := ids.loadMembers()
 	if err != nil {

@@ -34,7 +34,7 @@ var zeros [zeroChunk]byte
 // dir is a folder of the machine's file system.
 type dir struct {
 	path string
-	root *os.Root
+	root resolver
 }
 
 // Dir opens a folder of the machine's file system, creating it for its owner
