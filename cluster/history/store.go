@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"go.etcd.io/bbolt"
 
@@ -55,7 +56,8 @@ type Store struct {
 	cache  cache
 	groups grouping
 
-	upkeep sync.Mutex // held by who changes files behind the writer: Trim and Import
+	holds  atomic.Int32 // see Hold
+	upkeep sync.Mutex   // held by who changes files behind the writer: Trim and Import
 
 	mu         sync.Mutex
 	files      []*file  // by first index

@@ -72,6 +72,9 @@ type dead struct {
 func (s *Store) Trim(keep Retention) (freed int, err error) {
 	s.upkeep.Lock()
 	defer s.upkeep.Unlock()
+	if s.holds.Load() > 0 {
+		return 0, nil
+	}
 	c, _ := s.cullOf(keep) // a copy that was not found is erased by a later call
 	if err := s.pin(c); err != nil {
 		return 0, fmt.Errorf("write tombstones: %w", err)
