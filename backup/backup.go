@@ -1,89 +1,59 @@
 package backup
 
 import (
-	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
 	"time"
 
+	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/cluster"
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// Info is the first line of a backup, as JSON. The stream of a snapshot follows.
-type Info struct {
-	Format  int       `json:"pawl_backup"`
-	Cluster string    `json:"cluster"`
-	Made    time.Time `json:"made"`
-	Version string    `json:"version"` // of the program that made it
-	Index   uint64    `json:"index"`   // everything up to this is in it
-}
-
-const (
-	backupFormat = 1
-	// maxBackupLine bounds the first line of what may be no backup.
-	maxBackupLine = 4 << 10
-)
-
-// writeState writes all that a View shows.
-func writeState(w io.Writer, info Info, v fsm.View) error {
-	info.Format, info.Index = backupFormat, v.Index()
-	b, err := json.Marshal(info)
-	if err != nil {
-		return err
-	}
-	if _, err := w.Write(append(b, '\n')); err != nil {
-		return err
-	}
-	return cluster.WriteState(w, v)
-}
-
-// Backup is one that was read. It is used by one goroutine.
+// Backup is a loaded backup: State in memory, and the history in temporary files. It is not safe for
+// concurrent use, and must be closed.
 type Backup struct {
 	Info
-	state *fsm.State
-	next  uint8  // the least incarnation of a cluster that begins with it
-	read  uint64 // what was read of the log of a dst, so far
+	// Missing lists the ranges of the log whose archived executions State requires and the backup lacks.
+	Missing []history.Range
 
-	left    uint64         // the last entry with which something did, as it was written
-	history *history.Store // nil while there is none
+	state          *fsm.State
+	history        *history.Store // nil if only State is wanted
+	minIncarnation uint8          // of a cluster that is restored from it
 }
 
-// Read reads a whole backup. The digest in it has to be that of what was read, so that one
-// that is damaged or cut is an error.
-func Read(r io.Reader) (*Backup, error) {
-	b := bufio.NewReaderSize(r, cluster.StateBuffer)
-	line, err := b.ReadSlice('\n')
-	if err != nil && !errors.Is(err, bufio.ErrBufferFull) && !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("the backup is damaged: %w", err)
+// returnsPerEntry bounds the leases that one entry returns.
+const returnsPerEntry = 256
+
+// newBackup returns a backup whose history is still empty.
+func newBackup(info Info, state *fsm.State) (*Backup, error) {
+	h, err := history.Open(history.Options{})
+	if err != nil {
+		return nil, err
 	}
-	x := &Backup{}
-	if len(line) > maxBackupLine || json.Unmarshal(line, &x.Info) != nil || x.Format == 0 {
-		return nil, errors.New("this is no backup")
+	if err := h.Skip(state.View().LastLeft()); err != nil {
+		return nil, errors.Join(err, h.Close())
 	}
-	if x.Format > backupFormat {
-		return nil, fmt.Errorf("the backup has format %d, and this program knows up to %d: use a newer one", x.Format, backupFormat)
-	}
-	if x.state, err = cluster.ReadState(b); err != nil {
-		return nil, fmt.Errorf("the backup is damaged: %w", err)
-	}
-	x.left = x.state.View().LastLeft()
-	if err := x.readEnded(b); err != nil { // whoever unpacks it has its checksum at the end
-		return nil, errors.Join(fmt.Errorf("the backup is damaged: %w", err), x.Close())
-	}
-	return x, nil
+	return &Backup{Info: info, state: state, history: h}, nil
 }
 
-// Digest sums up all that is in it: it is that of the cluster when it had come as far.
+// Close deletes the temporary files. It may be called more than once, and on nil.
+func (b *Backup) Close() error {
+	if b == nil || b.history == nil {
+		return nil
+	}
+	h := b.history
+	b.history = nil
+	return h.Close()
+}
+
+// Digest returns the digest of State. The cluster had the same one at the backup's index.
 func (b *Backup) Digest() fsm.Digest { return b.state.View().Digest() }
 
-// Executions counts those that had not ended, and those that had.
+// Executions counts the running and the finished executions, including the archived ones.
 func (b *Backup) Executions() (running, ended int) {
 	v := b.state.View()
 	for s := fsm.Running; s <= fsm.Terminated; s++ {
@@ -93,69 +63,118 @@ func (b *Backup) Executions() (running, ended int) {
 			running += n
 		}
 	}
-	if b.history != nil {
-		ended += b.history.Count(b.history.Through(), 0, "", v.Expiry().Expired).Number
-	}
-	return running, ended
+	return running, ended + b.history.Count(v.Index(), 0, "", v.Expiry().Expired).Number
 }
 
-// returnsAtOnce bounds the leases that one entry gives back.
-const returnsAtOnce = 256
+// Incomplete returns an *IncompleteError if history is missing, and nil otherwise.
+func (b *Backup) Incomplete() error { return incomplete(b.Missing) }
 
-// FitsInto refuses a folder that Restore would refuse, for not being new or empty.
-func (*Backup) FitsInto(dir string) error {
-	if entries, err := os.ReadDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	} else if len(entries) > 0 {
-		return fmt.Errorf("%s is not empty: give it an empty folder, or a new one", dir)
+// apply applies log entries as a replica does, up to a target.
+func (b *Backup) apply(entries []cluster.LogEntry, t store.Target) (err error) {
+	var index uint64
+	defer func() {
+		if v := recover(); v != nil {
+			err = fmt.Errorf("applying entry %d: %v", index, v)
+		}
+	}()
+	for _, l := range entries {
+		if index = l.Index; index <= b.Index {
+			continue
+		}
+		e, err := l.Decode()
+		if err != nil {
+			return err
+		}
+		if e == nil {
+			continue
+		}
+		if t.Beyond(index, toTime(e.Time)) {
+			return nil
+		}
+		if _, err := b.applyEntry(index, e); err != nil {
+			return err
+		}
+		b.Index, b.Made = index, toTime(e.Time)
 	}
 	return nil
 }
 
-// Restore makes the backup what a new cluster begins with, whose nodes are started with folders that
-// each have it. Its ids and leases differ from all that the old cluster made since, and what was
-// leased is given back: workers of the old cluster are refused. The folder has to be new or empty.
+func (b *Backup) applyEntry(index uint64, e *fsm.Entry) (*fsm.Applied, error) {
+	applied := b.state.Apply(index, e)
+	if b.history == nil {
+		return applied, nil
+	}
+	return applied, local(archive.Replay(b.history, index, applied))
+}
+
+// CheckDataDir returns an error if Restore would refuse a data directory.
+func CheckDataDir(dir string) error { return cluster.CheckUnused(dir) }
+
+// Restore writes the backup into an unused data directory. Nodes that start in such directories
+// bootstrap a new cluster, whose ids and leases differ from those of the old one. Restore accepts an
+// incomplete history, and the new cluster then reports the gap.
 func (b *Backup) Restore(dir string) error {
-	if err := b.FitsInto(dir); err != nil {
+	if err := CheckDataDir(dir); err != nil {
 		return err
 	}
 	fsys, err := disk.Dir(dir)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(b.leave(), b.plantEnded(dir)); err != nil {
+	if err := b.detach(); err != nil {
 		return err
 	}
-	return cluster.WriteSeed(fsys, b.state.View())
+	if err := b.restoreHistory(cluster.HistoryDir(dir)); err != nil {
+		return err
+	}
+	return cluster.WriteSeed(fsys, b.state.View()) // last: a server refuses a history without a seed
 }
 
-// leave takes State out of the old cluster, unless that was done.
-func (b *Backup) leave() error {
+func (b *Backup) restoreHistory(dir string) error {
+	v := b.state.View()
+	if v.LastLeft() == 0 {
+		return nil
+	}
+	h, err := history.Open(history.Options{Dir: dir})
+	if err != nil {
+		return err
+	}
+	if err = h.Skip(v.LastLeft()); err == nil {
+		err = exportLive(b.history, history.Range{To: v.LastLeft()}, v, h.Import)
+	}
+	return errors.Join(err, h.Close())
+}
+
+// detach raises the incarnation and returns all leases, so that the new cluster refuses the workers of
+// the old one. A second call changes nothing.
+func (b *Backup) detach() error {
 	if b.state.Index() > b.Index {
 		return nil
 	}
-	commands := []*fsm.Command{{Body: &fsm.RaiseIncarnation{To: max(b.next, b.state.View().Incarnation()+1)}}}
+	commands := []*fsm.Command{{Body: &fsm.RaiseIncarnation{To: max(b.minIncarnation, b.state.View().Incarnation()+1)}}}
 	for l := range b.state.View().HeldElsewhere(fsm.NodeID{}, 0) {
 		commands = append(commands, &fsm.Command{Body: &fsm.ReturnLease{Task: l.Task, Lease: l.Lease}})
 	}
 	for len(commands) > 0 {
-		n := min(len(commands), returnsAtOnce)
+		n := min(len(commands), returnsPerEntry)
 		// No background work: it could start executions before the new cluster has seeded its ids.
 		e, err := fsm.Decode((&fsm.Entry{Time: b.state.Now(), Commands: commands[:n]}).AppendTo(nil))
 		if err != nil {
 			return err
 		}
-		applied, err := b.step(b.state.Index()+1, e)
+		applied, err := b.applyEntry(b.state.Index()+1, e)
 		if err != nil {
 			return err
 		}
 		for i, r := range applied.Results {
-			// A lease that cannot be given back is over: its execution has ended.
+			// A lease that cannot be returned belongs to an execution that has already finished.
 			if _, raise := commands[i].Body.(*fsm.RaiseIncarnation); raise && r.Rejection != nil {
-				return fmt.Errorf("leave the old cluster: %w", r.Rejection)
+				return fmt.Errorf("detach from the old cluster: %w", r.Rejection)
 			}
 		}
 		commands = commands[n:]
 	}
 	return nil
 }
+
+func toTime(t fsm.Millis) time.Time { return time.UnixMilli(int64(t)).UTC() }

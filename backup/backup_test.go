@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,9 +8,9 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// TestABackupIsPlantedWhileAnExecutionIsBeingEnded takes it between the end of an execution and that
-// of its tasks, whose leases nobody can give back any more.
-func TestABackupIsPlantedWhileAnExecutionIsBeingEnded(t *testing.T) {
+// The backup is taken after an execution has finished and before its tasks have. Their leases can no
+// longer be returned.
+func TestRestoreWhileAnExecutionIsBeingTerminated(t *testing.T) {
 	s := fsm.New(0)
 	apply := func(e *fsm.Entry) *fsm.Applied {
 		t.Helper()
@@ -49,15 +48,9 @@ func TestABackupIsPlantedWhileAnExecutionIsBeingEnded(t *testing.T) {
 	if over == 0 {
 		t.Fatal("no lease is left of the execution, so that nothing is tried")
 	}
-	var file bytes.Buffer
-	if err := writeState(&file, Info{}, s.View()); err != nil {
-		t.Fatal(err)
-	}
-	b, err := Read(&file)
+	b, err := newBackup(Info{Index: s.Index()}, s)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := b.Restore(t.TempDir()); err != nil {
-		t.Error(err)
-	}
+	restoreDir(t, b)
 }

@@ -101,8 +101,8 @@ type node struct {
 	done chan struct{} // nil while the node is stopped
 }
 
-// fastMaintenance makes each snapshot compact the log.
-func fastMaintenance(cfg *cluster.Config) { cfg.TrailingLogs, cfg.WALKeep = 1, 1 }
+// shortLog makes each snapshot compact the log.
+func shortLog(cfg *cluster.Config) { cfg.TrailingLogs, cfg.WALKeep = 1, 1 }
 
 func newCluster(t *testing.T, size int, options ...func(*cluster.Config)) *testCluster {
 	t.Helper()
@@ -115,7 +115,7 @@ func newCluster(t *testing.T, size int, options ...func(*cluster.Config)) *testC
 	for _, name := range names {
 		n := &node{c: c, cfg: cluster.Config{
 			Dir: t.TempDir(), Expect: size, Join: names, PeerListen: name, ClientAddr: func() string { return name + ":8080" },
-			WALSegment: 1 << 20, SnapshotRate: 1 << 40,
+			Backups: true, WALSegment: 1 << 20, SnapshotRate: 1 << 40,
 		}}
 		for _, option := range options {
 			option(&n.cfg)

@@ -1,242 +1,134 @@
 package backup
 
 import (
-	"bufio"
-	"bytes"
-	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"log/slog"
-	"os"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/pawlhq/pawl/backup/store"
-	"github.com/pawlhq/pawl/cluster"
-	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// endedBytes is about the size of a part of ended executions in a backup: few objects for a large
-// history, and no more memory than a node has to spare.
-const endedBytes = 32 << 20
+const (
+	// historyPartBytes is the approximate size of a history part: large enough for few objects, and
+	// small enough for the memory of a node.
+	historyPartBytes = 32 << 20
+	// maxListedRanges bounds the length of an error message.
+	maxListedRanges = 5
+)
 
-// lacking gives what no part in a place has, up to an index.
-func lacking(have []store.Part, to uint64) (ranges []history.Range) {
-	at := uint64(0)
-	for _, p := range have { // in the order of their beginnings
-		if p.From > at && at < to {
-			ranges = append(ranges, history.Range{From: at, To: min(p.From, to)})
-		}
-		at = max(at, p.To)
+// IncompleteError reports ranges of the log whose archived executions are missing, or differ from the
+// manifest in State.
+type IncompleteError struct{ Missing []history.Range }
+
+func (e *IncompleteError) Error() string {
+	var ranges []string
+	for _, r := range e.Missing[:min(len(e.Missing), maxListedRanges)] {
+		ranges = append(ranges, fmt.Sprintf("%d to %d", r.From+1, r.To))
 	}
-	if at < to {
-		ranges = append(ranges, history.Range{From: at, To: to})
+	if more := len(e.Missing) - len(ranges); more > 0 {
+		ranges = append(ranges, fmt.Sprintf("and %d more ranges", more))
+	}
+	return "the history is incomplete: archived executions of log entries " + strings.Join(ranges, ", ") + " are missing"
+}
+
+func incomplete(missing []history.Range) error {
+	if len(missing) == 0 {
+		return nil
+	}
+	return &IncompleteError{missing}
+}
+
+func coverageOf(ranges []history.Range) (c store.Coverage) {
+	for _, r := range ranges {
+		c.Add(r.From, r.To)
+	}
+	return c
+}
+
+func rangesOf(c store.Coverage) (ranges []history.Range) {
+	for _, r := range c {
+		ranges = append(ranges, history.Range(r))
 	}
 	return ranges
 }
 
-// saveEnded puts ended executions into the dst, once each, before the full backup that needs them.
-// What this node lacks itself is left to a later one.
-func (a *Uploader) saveEnded(ctx context.Context, lacks []history.Range) (saved []store.Part, err error) {
-	for _, r := range lacks {
-		for !r.Empty() {
-			p, err := a.parts.Archive.Store().Export(r, endedBytes)
-			if err != nil {
-				return saved, err
-			}
-			if p.Range.Empty() {
-				break
-			}
-			o := store.Part{History: true, From: p.Range.From, To: p.Range.To}
-			o.Name, o.Size = a.line.HistoryName(o.From, o.To), int64(len(p.Data))
-			if err := a.dst.Put(ctx, o.Name, bytes.NewReader(p.Data)); err != nil {
-				return saved, err
-			}
-			saved, r.From = append(saved, o), p.Range.To
+// findMissing returns the ranges in which h does not match the segments of a manifest. It ignores all
+// other ranges, so the manifest may be an excerpt.
+func findMissing(h *history.Store, m types.Manifest) []history.Range {
+	m.Expired = func(string, types.Status, types.Micros) bool { return true } // nothing outside the segments counts as surplus
+	var merged store.Coverage
+	for _, gap := range h.Check(m) {
+		merged.Add(gap.From, gap.To)
+	}
+	return rangesOf(merged)
+}
+
+// checkHistory sets Missing. Like a node, it discards the executions that the manifest does not list,
+// and closes the holes that State does not need. No history can be added afterwards.
+func (b *Backup) checkHistory() error {
+	v := b.state.View()
+	m := v.Manifest()
+	for _, gap := range b.history.Check(m) {
+		if !gap.Surplus {
+			continue
+		}
+		if err := b.history.Discard(gap.Range); err != nil {
+			return local(err)
 		}
 	}
-	return saved, nil
+	var required store.Coverage
+	for _, s := range m.Segments {
+		if s.Required() {
+			required.Add(s.From, s.To)
+		}
+	}
+	for _, r := range required.Gaps(0, v.LastLeft()) {
+		if err := b.history.Cover(history.Range(r)); err != nil {
+			return local(err)
+		}
+	}
+	b.Missing = findMissing(b.history, m)
+	return nil
 }
 
-// Write writes an uncompressed backup of v, with the archived executions from h.
-func Write(w io.Writer, info Info, v fsm.View, h *history.Store) error {
-	if holes := h.Holes(v.LastLeft()); len(holes) > 0 {
-		return fmt.Errorf("this node cannot write a whole backup yet: %w", &history.HoleError{Missing: holes[0]})
+// coverExpiredPrefix handles stores of version 0.2.0, which deleted the oldest history objects after
+// they had expired. State had no manifest then, but executions expired in log order. So a hole at the
+// start is harmless if the oldest execution after it has expired under every retention rule.
+func (b *Backup) coverExpiredPrefix() error {
+	v := b.state.View()
+	holes := b.history.Holes(v.LastLeft())
+	if v.Version() >= fsm.Version8 || len(holes) == 0 || holes[0].From > 0 {
+		return nil
 	}
-	if err := writeState(w, info, v); err != nil {
-		return err
+	oldest := b.history.Usage().Oldest
+	if oldest == 0 || oldest.Micros() > slices.Min(slices.Collect(maps.Values(v.Expiry()))) {
+		return nil
 	}
-	return appendEnded(w, h, v.LastLeft())
+	return local(b.history.Cover(holes[0]))
 }
 
-// appendEnded writes what a store has up to an index: parts, each behind its length.
-func appendEnded(w io.Writer, s *history.Store, to uint64) error {
-	for r := (history.Range{To: to}); !r.Empty(); {
-		p, err := s.Export(r, endedBytes)
+// exportLive passes the history of a range to emit, in parts, without the executions that are deleted
+// or expired as of v. It skips holes and damaged blocks.
+func exportLive(h *history.Store, r history.Range, v fsm.View, emit func(history.Part) error) error {
+	expired := v.Expiry().Expired
+	for !r.Empty() {
+		p, err := h.ExportLive(r, historyPartBytes, v.Index(), expired)
+		if hole := new(history.HoleError); errors.As(err, &hole) && hole.Missing.To > r.From {
+			r.From = hole.Missing.To
+			continue
+		}
 		if err != nil || p.Range.Empty() {
 			return err
 		}
-		if _, err := w.Write(binary.AppendUvarint(nil, uint64(len(p.Data)))); err != nil {
-			return err
-		}
-		if _, err := w.Write(p.Data); err != nil {
+		if err := emit(p); err != nil {
 			return err
 		}
 		r.From = p.Range.To
 	}
 	return nil
-}
-
-// keep opens the history of a backup, once there is something for it, in a file that is gone with the
-// process.
-func (b *Backup) keep() (err error) {
-	if b.history != nil {
-		return nil
-	}
-	if b.history, err = history.Open(history.Options{}); err == nil {
-		err = b.history.Skip(b.left)
-	}
-	return err
-}
-
-// Close lets go of what the backup has on the disk.
-func (b *Backup) Close() error {
-	if b.history == nil {
-		return nil
-	}
-	return b.history.Close()
-}
-
-// readEnded reads the parts behind a backup.
-func (b *Backup) readEnded(r *bufio.Reader) error {
-	for {
-		n, err := binary.ReadUvarint(r)
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		var data bytes.Buffer
-		if err == nil {
-			_, err = io.CopyN(&data, r, int64(min(n, maxPartBytes)))
-		}
-		var p history.Part
-		if err == nil {
-			p, err = history.ReadPart(data.Bytes())
-		}
-		if err == nil {
-			if err = b.keep(); err == nil {
-				err = b.history.Import(p)
-			}
-		}
-		if err != nil {
-			return err
-		}
-	}
-}
-
-// gather reads the parts of a dst. What is damaged or missing is told, and is missing in the cluster
-// that begins with the backup.
-func (b *Backup) gather(ctx context.Context, dst store.Store, parts []store.Part, tell func(error)) error {
-	if b.left == 0 {
-		return nil
-	}
-	if err := b.keep(); err != nil {
-		return err
-	}
-	for _, p := range parts {
-		if p.From >= b.left {
-			continue
-		}
-		part, err := fetchEnded(ctx, dst, p)
-		if errors.As(err, new(*damagedPart)) {
-			tell(err)
-			continue
-		}
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // it has expired
-		}
-		if err == nil {
-			err = b.history.Import(part)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	for _, hole := range b.history.Holes(b.left) {
-		tell(fmt.Errorf("%s: %w", dst, &history.HoleError{Missing: hole}))
-	}
-	return nil
-}
-
-func fetchEnded(ctx context.Context, dst store.Store, p store.Part) (part history.Part, err error) {
-	err = fetch(ctx, dst, p, func(r io.Reader) error {
-		data, err := io.ReadAll(io.LimitReader(r, maxPartBytes))
-		if err == nil {
-			part, err = history.ReadPart(data)
-		}
-		return err
-	})
-	return part, err
-}
-
-// step applies an entry, and keeps what leaves State with it.
-func (b *Backup) step(index uint64, e *fsm.Entry) (*fsm.Applied, error) {
-	applied := b.state.Apply(index, e)
-	if len(applied.Left)+len(applied.Back) == 0 {
-		return applied, nil
-	}
-	if err := b.keep(); err != nil {
-		return nil, err
-	}
-	return applied, archive.Replay(b.history, index, applied)
-}
-
-// plantEnded writes the history into the folder of a node that is to begin with the backup.
-func (b *Backup) plantEnded(dir string) (err error) {
-	if b.history == nil {
-		return nil
-	}
-	s, err := history.Open(history.Options{Dir: cluster.HistoryDir(dir)})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.Close()) }()
-	return copyEnded(s, b.history, b.history.Through())
-}
-
-// copyEnded has an empty store go on behind an index, with what another has up to there.
-func copyEnded(s, from *history.Store, to uint64) error {
-	if err := s.Skip(to); err != nil {
-		return err
-	}
-	for r := (history.Range{To: to}); !r.Empty(); {
-		p, err := from.Export(r, endedBytes)
-		if err != nil || p.Range.Empty() {
-			return err
-		}
-		if err := s.Import(p); err != nil {
-			return err
-		}
-		r.From = p.Range.To
-	}
-	return nil
-}
-
-// copyFolder takes over the history of a node that is stopped, which stays as it is.
-func (b *Backup) copyFolder(dir string, log *slog.Logger) (err error) {
-	b.left = b.state.View().LastLeft()
-	if _, missing := os.Stat(dir); missing != nil || b.left == 0 {
-		return nil
-	}
-	s, err := history.Open(history.Options{Dir: dir, Log: log, ReadOnly: true})
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, s.Close()) }()
-	if err := b.keep(); err != nil {
-		return err
-	}
-	return copyEnded(b.history, s, b.left)
 }

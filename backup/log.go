@@ -10,43 +10,42 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// partInfo is the first line of a part of the log, as JSON. Its command entries follow: index, term
-// and bytes of each, as the log has them; 0 ends them.
-type partInfo struct {
+// A log part is a gzip stream of one line of JSON (logInfo) and the command entries. Each entry is its
+// index, term, length and data. An index of 0 ends the list.
+const (
+	logFormat = 1
+	// logPartBytes is the size after which a part ends. It bounds the memory of an upload.
+	logPartBytes = 4 << 20
+)
+
+type logInfo struct {
 	Format  int    `json:"pawl_log"`
 	Cluster string `json:"cluster"`
 	From    uint64 `json:"from"`
 	To      uint64 `json:"to"`
-	// Digest is that of State behind the last entry, if who wrote the part knew it.
+	// Digest is that of State after the last entry, if the writer knew it.
 	Digest string `json:"digest,omitempty"`
 }
 
-const (
-	partFormat = 1
-	// partBytes bounds the entries of one part, but for the last, and with it the memory that
-	// copying takes. maxPartBytes is what a reader takes, against sizes that are damaged.
-	partBytes    = 4 << 20
-	maxPartBytes = 256 << 20
-)
-
-// logPart is a part of the log that is about to be saved.
-type logPart struct {
-	packed []byte
-	bytes  int // of entries, before they were packed
-	to     uint64
-	time   fsm.Millis // of the last entry; 0 without one
+// encodedLog is a log part that is ready for upload.
+type encodedLog struct {
+	data     []byte
+	rawBytes int // before compression
+	to       uint64
+	time     fsm.Millis // of the last entry
 }
 
-// packLog makes a part of the log from an index on. It ends where a View does, or sooner when it gets
-// large. The error is cluster.ErrCompacted if the log does not reach back that far.
-func packLog(read func(uint64) (cluster.LogEntry, error), clusterID string, from uint64, v fsm.View) (p logPart, err error) {
+// encodeLog encodes as much of a range of the node's log as fits into one part. The range must not go
+// beyond v. The error is cluster.ErrCompacted if the log no longer holds the range.
+func encodeLog(node *cluster.Parts, r store.Range, v fsm.View) (p encodedLog, err error) {
 	var body []byte
-	for p.to = from - 1; p.to < v.Index() && len(body) < partBytes; p.to++ {
-		l, err := read(p.to + 1)
+	for p.to = r.From; p.to < r.To && len(body) < logPartBytes; p.to++ {
+		l, err := node.ReadLog(p.to + 1)
 		if err != nil {
 			return p, err
 		}
@@ -66,35 +65,30 @@ func packLog(read func(uint64) (cluster.LogEntry, error), clusterID string, from
 		body = append(body, l.Data...)
 	}
 	body = append(body, 0)
-	info := partInfo{Format: partFormat, Cluster: clusterID, From: from, To: p.to}
+	info := logInfo{Format: logFormat, Cluster: node.Cluster, From: r.From + 1, To: p.to}
 	if p.to == v.Index() {
 		info.Digest = v.Digest().String()
 	}
-	head, err := json.Marshal(info)
-	if err != nil {
-		return p, err
-	}
-	var packed bytes.Buffer
-	z := newPacker(&packed)
-	_, first := z.Write(append(head, '\n'))
-	_, second := z.Write(body)
-	err = errors.Join(first, second, z.Close())
-	p.packed, p.bytes = packed.Bytes(), len(body)
+	var compressed bytes.Buffer
+	z := newCompressor(&compressed)
+	infoErr := json.NewEncoder(z).Encode(info)
+	_, bodyErr := z.Write(body)
+	err = errors.Join(infoErr, bodyErr, z.Close())
+	p.data, p.rawBytes, p.time = compressed.Bytes(), len(body), cmp.Or(p.time, v.Time())
 	return p, err
 }
 
-// newPacker packs for little of the processor: it works beside the node that leads.
-func newPacker(w io.Writer) *gzip.Writer {
+// newCompressor uses the fastest level, because it competes with the leader for the CPU.
+func newCompressor(w io.Writer) *gzip.Writer {
 	z, err := gzip.NewWriterLevel(w, gzip.BestSpeed)
 	if err != nil {
-		panic(err) // the level is one
+		panic(err) // the level is valid
 	}
 	return z
 }
 
-// readLog reads what packLog packed. An error means that the part is damaged, or newer than this
-// program.
-func readLog(r io.Reader) (info partInfo, entries []cluster.LogEntry, err error) {
+// decodeLog reads a log part. An error means that the part is damaged, or that its format is too new.
+func decodeLog(r io.Reader) (info logInfo, entries []cluster.LogEntry, err error) {
 	z, err := gzip.NewReader(r)
 	if err != nil {
 		return info, nil, err
@@ -105,16 +99,16 @@ func readLog(r io.Reader) (info partInfo, entries []cluster.LogEntry, err error)
 	}
 	head, body, _ := bytes.Cut(b, []byte("\n"))
 	if err := json.Unmarshal(head, &info); err != nil || info.Format == 0 {
-		return info, nil, cmp.Or(err, errors.New("it is no part of a log"))
+		return info, nil, cmp.Or(err, errors.New("it is not a log part"))
 	}
-	if info.Format > partFormat {
-		return info, nil, fmt.Errorf("it has format %d, and this program knows up to %d: use a newer one", info.Format, partFormat)
+	if info.Format > logFormat {
+		return info, nil, fmt.Errorf("it has format %d, and this binary supports up to %d: use a newer version", info.Format, logFormat)
 	}
-	entries, err = parseEntries(body)
+	entries, err = decodeEntries(body)
 	return info, entries, err
 }
 
-func parseEntries(body []byte) (entries []cluster.LogEntry, err error) {
+func decodeEntries(body []byte) (entries []cluster.LogEntry, err error) {
 	for r := bytes.NewReader(body); ; {
 		index, err := binary.ReadUvarint(r)
 		if err == nil && index == 0 {

@@ -4,52 +4,124 @@ import (
 	"compress/gzip"
 	"errors"
 	"io"
+	"io/fs"
 	"log/slog"
+	"os"
+	"slices"
 	"time"
 
 	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/cluster"
+	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// Survivor is what a stopped node has, although a majority of its cluster is lost.
-type Survivor struct {
+// Recovered is the data of a stopped node, as a backup.
+type Recovered struct {
 	*Backup
-	Node    fsm.NodeID
-	Members int
-	Last    uint64 // index of its newest entry
-	Term    uint64 // in which that was written
+	Node       fsm.NodeID
+	Members    int
+	Last, Term uint64 // index and term of the node's last entry
 }
 
-// ReadSurvivor reads the data folder of a node that is stopped, and changes nothing in it. All
-// entries of its log count: which of them were committed, only the lost nodes could tell.
-func ReadSurvivor(dir, version string, log *slog.Logger) (x *Survivor, err error) {
+// Recover loads the data directory of a stopped node without changing it. It applies all entries of
+// the log, because only a quorum could tell which of them were committed. An incomplete history is
+// not an error: see Backup.Missing.
+func Recover(dir, version string, log *slog.Logger) (*Recovered, error) {
 	node, err := cluster.OpenStopped(dir, log)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, node.Close()) }()
-	x = &Survivor{Node: node.Node, Members: node.Members, Last: node.Index, Term: node.Term}
-	x.Backup = &Backup{state: node.State, Info: Info{
-		Format: backupFormat, Cluster: node.Cluster, Made: moment(node.State.Now()), Version: version, Index: node.Index,
-	}}
-	if err := x.copyFolder(cluster.HistoryDir(dir), log); err != nil {
+	defer node.Close() // it was only read
+	r := &Recovered{Node: node.Node, Members: node.Members, Last: node.Index, Term: node.Term}
+	info := Info{Format: fileFormat, Cluster: node.Cluster, Made: toTime(node.State.Now()), Version: version, Index: node.Index}
+	if r.Backup, err = newBackup(info, node.State); err != nil {
 		return nil, err
 	}
-	return x, node.Replay(func(e cluster.LogEntry) error {
-		x.Last, x.Term = e.Index, e.Term
-		return x.apply([]cluster.LogEntry{e}, store.Target{})
-	})
+	if err = r.copyHistory(cluster.HistoryDir(dir), log); err == nil {
+		err = node.Replay(func(e cluster.LogEntry) error {
+			r.Last, r.Term = e.Index, e.Term
+			return r.apply([]cluster.LogEntry{e}, store.Target{})
+		})
+	}
+	if err == nil {
+		err = r.checkHistory()
+	}
+	if err != nil {
+		return nil, errors.Join(err, r.Close())
+	}
+	return r, nil
 }
 
-// Save writes what it has as a backup.
-func (x *Survivor) Save(w io.Writer) error {
-	z := gzip.NewWriter(w)
-	info := x.Info
-	info.Made = time.Now().UTC()
-	err := writeState(z, info, x.state.View())
-	if err == nil && x.history != nil {
-		err = appendEnded(z, x.history, x.history.Through())
+// copyHistory copies the history up to the snapshot. Replaying the log produces the rest.
+func (r *Recovered) copyHistory(dir string, log *slog.Logger) error {
+	h, err := openReadOnly(dir, log)
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, z.Close())
+	v := r.state.View()
+	return errors.Join(exportLive(h, history.Range{To: v.LastLeft()}, v, r.history.Import), h.Close())
+}
+
+// Save writes a backup file, without deleted and expired executions.
+func (r *Recovered) Save(w io.Writer) error {
+	info := r.Info
+	info.Made = time.Now().UTC()
+	z := gzip.NewWriter(w)
+	return errors.Join(write(z, info, r.state.View(), r.history), z.Close())
+}
+
+// openReadOnly treats a missing history directory as an empty one.
+func openReadOnly(dir string, log *slog.Logger) (*history.Store, error) {
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+		return history.Open(history.Options{})
+	}
+	return history.Open(history.Options{Dir: dir, Log: log, ReadOnly: true})
+}
+
+// CheckStopped reads the whole history of a stopped node, and returns an *IncompleteError if the node
+// would lack some of it after a start. Unlike Recover it needs no temporary disk space.
+func CheckStopped(dir string) error {
+	log := slog.New(slog.DiscardHandler)
+	node, err := cluster.OpenStopped(dir, log)
+	if err != nil {
+		return err
+	}
+	defer node.Close() // it was only read
+	h, err := openReadOnly(cluster.HistoryDir(dir), log)
+	if err != nil {
+		return err
+	}
+	defer h.Close() // it was only read
+	// A start adds the history after this index from the log.
+	through := max(h.Through(), node.State.View().LastLeft())
+	b := &Backup{Info: Info{Index: node.Index}, state: node.State}
+	if err := node.Replay(func(e cluster.LogEntry) error { return b.apply([]cluster.LogEntry{e}, store.Target{}) }); err != nil {
+		return err
+	}
+	v := b.state.View()
+	var readable store.Coverage // exporting skips damaged blocks
+	err = exportLive(h, history.Range{To: through}, v, func(p history.Part) error {
+		readable.Add(p.Range.From, p.Range.To)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	m := v.Manifest()
+	m.Segments = slices.DeleteFunc(m.Segments, func(s types.Segment) bool { return s.From >= through })
+	var missing []history.Range
+	for i := range m.Segments {
+		s := &m.Segments[i]
+		if s.Changed > through {
+			s.To, s.Unverified = min(s.To, through), true
+		}
+		for _, r := range readable.Gaps(s.From, s.To) {
+			if s.Required() {
+				missing = append(missing, history.Range(r))
+			}
+		}
+	}
+	return incomplete(rangesOf(coverageOf(append(missing, findMissing(h, m)...))))
 }

@@ -2,43 +2,80 @@ package backup
 
 import (
 	"bytes"
-	"compress/gzip"
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
+
+	"github.com/pawlhq/pawl/cluster"
+	"github.com/pawlhq/pawl/fsm"
 )
 
-// The survivor has one part of its data in a snapshot, and the rest in the log.
+// recoverFile returns the backup file of a stopped node.
+func recoverFile(t *testing.T, dir string) (*Recovered, []byte) {
+	t.Helper()
+	r, err := Recover(dir, "test", quiet)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var file bytes.Buffer
+	if err := errors.Join(r.Save(&file), r.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return r, file.Bytes()
+}
+
+// The node has one part of its data in a snapshot, and the rest in the log.
 func TestStoppedNodeBecomesABackup(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		c := newCluster(t, 3)
-		defer c.stopAll()
-		ids := c.archive("old", 4)
-		n := c.leader()
+	withHarness(t, 3, func(t *testing.T, h *harness) {
+		ids := append(h.archive(deletedWord, 1), h.archive("old", 4)...)
+		n := h.leader()
 		if err := n.p.Snapshots.Take(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		ids = append(ids, c.archive("new", 3)...)
-		v := c.view()
-		c.stopAll()
-		x, err := ReadSurvivor(n.cfg.Dir, "test", quiet)
-		if err != nil {
-			t.Fatal(err)
+		ids = append(ids, h.archive("new", 3)...)
+		h.do(&fsm.DeleteExecution{Exec: ids[0]})
+		v := h.view()
+		h.stopAll()
+		r, file := recoverFile(t, n.cfg.Dir)
+		if r.Node != n.p.Node || r.Members != 3 || r.Last < v.Index() || len(r.Missing) > 0 || contains(file, deletedWord) {
+			t.Errorf("got %+v, with deleted data: %t", r, contains(file, deletedWord))
 		}
-		if x.Node != n.p.Node || x.Members != 3 || x.Last < v.Index() {
-			t.Errorf("got node %s of %d up to index %d", x.Node, x.Members, x.Last)
+		if err := CheckStopped(n.cfg.Dir); err != nil {
+			t.Error(err)
 		}
-		var file bytes.Buffer
-		if err := errors.Join(x.Save(&file), x.Close()); err != nil {
-			t.Fatal(err)
-		}
-		z, err := gzip.NewReader(&file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, err := Read(z)
-		if err != nil || b.Digest() != x.Digest() {
-			t.Fatalf("the backup differs from the survivor: %v", err)
-		}
-		checkRestoredHistory(t, b, v, ids)
+		checkRestoredHistory(t, mustRead(t, file), v, ids[1:])
 	})
+}
+
+func TestIncompleteHistoryOfAStoppedNodeIsReported(t *testing.T) {
+	for name, spoil := range map[string]func(file string, data []byte) error{
+		"deleted file": func(file string, _ []byte) error { return os.Remove(file) },
+		"damaged block": func(file string, data []byte) error {
+			return os.WriteFile(file, bytes.ReplaceAll(data, []byte(deletedWord), []byte(expiredWord)), 0o600)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withHarness(t, 1, func(t *testing.T, h *harness) {
+				h.archive(deletedWord, 3)
+				n := h.leader()
+				if err := n.p.Snapshots.Take(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+				n.stop()
+				files, _ := filepath.Glob(filepath.Join(cluster.HistoryDir(n.cfg.Dir), "*"))
+				for _, file := range files {
+					if data, err := os.ReadFile(file); err != nil || spoil(file, data) != nil {
+						t.Fatalf("cannot change %s: %v", file, err)
+					}
+				}
+				if err := CheckStopped(n.cfg.Dir); !errors.As(err, new(*IncompleteError)) {
+					t.Errorf("check: got %v", err)
+				}
+				if r, file := recoverFile(t, n.cfg.Dir); r.Incomplete() == nil || mustRead(t, file).Incomplete() == nil {
+					t.Error("the recovered backup counts as complete")
+				}
+			})
+		})
+	}
 }

@@ -1,202 +1,232 @@
 package backup
 
 import (
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"time"
+	"slices"
 
 	"github.com/pawlhq/pawl/backup/store"
-	"github.com/pawlhq/pawl/cluster"
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/cluster/history"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// damagedPart says which object of a place is of no use, and why.
-type damagedPart struct {
-	name  string
-	cause error
-}
+// maxRelists bounds how often one load lists the store again because a running leader has replaced
+// or deleted an object.
+const maxRelists = 100
 
-func (e *damagedPart) Error() string { return fmt.Sprintf("%s is damaged: %v", e.name, e.cause) }
-func (e *damagedPart) Unwrap() error { return e.cause }
-
-// Load makes a backup of what a place has, with all up to a target. What is damaged is told, and done
-// without if other objects lead there as well.
-func Load(ctx context.Context, dst store.Store, t store.Target, tell func(damage error)) (*Backup, error) {
-	lines, err := store.Timelines(ctx, dst)
+// Load loads a store's backup up to a target. It passes each damaged or lost object to report, and
+// works around it if other objects lead to the same result. An incomplete history is not an error:
+// see Backup.Missing.
+func Load(ctx context.Context, src store.Store, t store.Target, report func(problem error)) (*Backup, error) {
+	all, err := store.Timelines(ctx, src)
 	if err != nil {
 		return nil, err
 	}
-	line, err := store.Choose(lines, t)
+	timeline, err := store.Choose(all, t)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", dst, err)
+		return nil, fmt.Errorf("%s: %w", src, err)
 	}
 	if t.Index == 0 && t.Time.IsZero() {
-		t.Index = line.Newest().To // also when that turns out to be damaged
+		t.Index = timeline.Newest().To // a damaged last object must not lower the target
 	}
+	l := &loader{src: src, timeline: timeline, report: report, imported: map[string]bool{}}
+	b, err := l.loadComplete(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	b.minIncarnation = all[0].Incarnation + 1
+	return b, nil
+}
+
+// loader reads one timeline, which a leader may be changing at the same time.
+type loader struct {
+	src      store.Store
+	timeline *store.Timeline
+	report   func(problem error)
+	relists  int
+	imported map[string]bool // the history objects that were read, by name
+}
+
+// unreachableError means that the objects of a timeline do not lead to a target.
+type unreachableError struct{ error }
+
+// loadComplete is load with a second attempt: if history is missing, the log after an older full
+// backup can produce it again.
+func (l *loader) loadComplete(ctx context.Context, t store.Target) (*Backup, error) {
+	b, err := l.load(ctx, t)
+	if err != nil || len(b.Missing) == 0 {
+		return b, err
+	}
+	for _, full := range l.timeline.Fulls {
+		if full.To > b.Missing[0].From {
+			l.timeline.Avoid(full.Name)
+		}
+	}
+	replayed, err := l.load(ctx, store.Target{Index: b.Index})
+	switch {
+	case errors.As(err, new(unreachableError)):
+		return b, nil
+	case err != nil:
+		return nil, errors.Join(err, b.Close())
+	case len(replayed.Missing) > 0:
+		return b, replayed.Close()
+	}
+	l.report(fmt.Errorf("%w; they were recovered from the log", b.Incomplete()))
+	return replayed, b.Close()
+}
+
+// load loads the newest usable full backup before a target, and replays the log up to the target.
+func (l *loader) load(ctx context.Context, t store.Target) (*Backup, error) {
 	for {
-		path, err := line.Path(t)
+		path, err := l.timeline.Path(t)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", dst, err)
+			return nil, unreachableError{fmt.Errorf("%s: %w", l.src, err)}
 		}
-		b, err := readFull(ctx, dst, path[0])
+		b, err := l.loadPath(ctx, path, t)
 		if err == nil {
-			err = b.gather(ctx, dst, line.History, tell)
+			return b, nil
 		}
-		if err == nil {
-			err = b.advance(ctx, dst, line, t)
-		}
-		if err != nil && b != nil {
-			err = errors.Join(err, b.Close())
-		}
-		if bad := new(damagedPart); errors.As(err, &bad) {
-			tell(err)
-			line.Avoid(bad.name)
-			continue
-		}
-		if err != nil {
+		if err = errors.Join(l.handle(ctx, err), b.Close()); err != nil {
 			return nil, err
 		}
-		b.next = lines[0].Incarnation + 1 // above all that have backups here
-		return b, nil
 	}
 }
 
-// Save puts a backup that was read into a dst, among those of its cluster. packed gives the
-// same bytes again, as gzip. It returns the name there.
-func Save(ctx context.Context, dst store.Store, b *Backup, packed io.Reader) (string, error) {
-	v := b.state.View()
-	line := store.Timeline{Cluster: b.Cluster, Incarnation: v.Incarnation()}
-	name := line.Name(0, b.Index, moment(v.Time()))
-	return name, dst.Put(ctx, name, packed)
+// loadPath may return a backup along with an error.
+func (l *loader) loadPath(ctx context.Context, path []store.Part, t store.Target) (*Backup, error) {
+	b, err := l.readFull(ctx, path[0])
+	if err != nil {
+		return b, err
+	}
+	if err := l.readHistory(ctx, b, store.Coverage{{To: b.Index}}); err != nil {
+		return b, err
+	}
+	reached, err := l.replay(ctx, b, t)
+	if err != nil {
+		return b, err
+	}
+	if end := path[len(path)-1].To; reached < end && (t.Index == 0 || reached < t.Index) {
+		return b, fmt.Errorf("the log after entry %d: %w", reached, fs.ErrNotExist)
+	}
+	return b, b.checkHistory()
 }
 
-func readFull(ctx context.Context, dst store.Store, p store.Part) (b *Backup, err error) {
-	err = fetch(ctx, dst, p, func(r io.Reader) error {
-		z, err := gzip.NewReader(r)
-		if err == nil {
-			b, err = Read(z)
-		}
-		if err == nil && b.Index != p.To {
-			err = fmt.Errorf("it ends with index %d", b.Index)
-		}
-		if err == nil {
-			b.read = p.To
+// handle updates the timeline after a damaged or deleted object, and returns nil if the caller can retry.
+func (l *loader) handle(ctx context.Context, err error) error {
+	var damaged *damagedError
+	switch {
+	case errors.As(err, &damaged):
+		l.report(damaged)
+		l.timeline.Avoid(damaged.name)
+		return nil
+	case errors.Is(err, fs.ErrNotExist) && !errors.As(err, new(*localError)) && l.relists < maxRelists:
+		l.relists++
+		return l.timeline.Load(ctx, l.src)
+	}
+	return err
+}
+
+// readFull may return a backup along with an error.
+func (l *loader) readFull(ctx context.Context, full store.Part) (b *Backup, err error) {
+	err = fetch(ctx, l.src, full.Name, func(r io.Reader) (err error) {
+		if b, err = readFile(r); err == nil && (b.Index != full.To || b.Cluster != l.timeline.Cluster) {
+			err = fmt.Errorf("it is a backup of cluster %s at index %d", b.Cluster, b.Index)
 		}
 		return err
 	})
 	return b, err
 }
 
-// steady remembers that a place failed, which says nothing of the object.
-type steady struct {
-	r   io.Reader
-	err error
-}
-
-func (s *steady) Read(b []byte) (int, error) {
-	n, err := s.r.Read(b)
-	if err != nil && !errors.Is(err, io.EOF) {
-		s.err = err
+// readHistory adds the history objects that overlap the wanted ranges to a full backup.
+func (l *loader) readHistory(ctx context.Context, b *Backup, wanted store.Coverage) error {
+	v := b.state.View()
+	manifest := v.Manifest()
+	for _, h := range l.timeline.HistoryCandidates(b.Index) {
+		holes := coverageOf(b.history.Holes(v.LastLeft()))
+		if !wanted.Overlaps(h.From, h.To) || !holes.Overlaps(h.From, h.To) || h.AsOf > b.Index && !canSubstitute(h, holes, manifest) {
+			continue
+		}
+		err := fetch(ctx, l.src, h.Name, func(r io.Reader) error { return b.importObject(h, r) })
+		l.imported[h.Name] = err == nil
+		if errors.As(err, new(*damagedError)) {
+			err = l.handle(ctx, err) // another version may fill the hole
+		}
+		if err != nil {
+			return err
+		}
 	}
-	return n, err
+	return b.coverExpiredPrefix()
 }
 
-// fetch has an object read. The error of read means that it is damaged.
-func fetch(ctx context.Context, dst store.Store, p store.Part, read func(io.Reader) error) error {
-	r, err := dst.Get(ctx, p.Name)
+// canSubstitute reports whether a history object that is newer than a full backup may fill its holes.
+// The object lacks the executions that were deleted or expired in between, so the manifest must be
+// able to detect that.
+func canSubstitute(h store.HistoryPart, holes store.Coverage, m types.Manifest) (useful bool) {
+	for _, s := range m.Segments {
+		if !s.Required() || !holes.Overlaps(max(s.From, h.From), min(s.To, h.To)) {
+			continue
+		}
+		if s.Unverified || slices.ContainsFunc(s.Groups, func(g types.Group) bool { return g.Expiring && !g.Expired }) {
+			return false
+		}
+		useful = true
+	}
+	return useful
+}
+
+func (b *Backup) importObject(h store.HistoryPart, r io.Reader) error {
+	data, err := io.ReadAll(io.LimitReader(r, maxPartBytes))
 	if err != nil {
 		return err
 	}
-	defer r.Close()
-	s := &steady{r: r}
-	switch err = read(s); {
-	case err == nil:
-		return nil
-	case s.err != nil:
-		return fmt.Errorf("read %s: %w", p.Name, s.err)
+	p, err := history.ReadPart(data)
+	if err != nil {
+		return err
 	}
-	return &damagedPart{p.Name, err}
+	if p.Range != (history.Range{From: h.From, To: h.To}) {
+		return fmt.Errorf("it holds the history of entries %d to %d", p.Range.From+1, p.Range.To)
+	}
+	return local(b.history.Import(p))
 }
 
-// maxReplaced bounds how often parts are looked for again that were replaced while others were read.
-const maxReplaced = 100
-
-// advance applies the log behind what was read, up to a target. The cluster may be at work: its parts of
-// the log are replaced by longer ones then.
-func (b *Backup) advance(ctx context.Context, dst store.Store, line *store.Timeline, t store.Target) error {
-	for try := 0; ; try++ {
-		err := b.replay(ctx, dst, line.Behind(b.read, t), t)
-		if !errors.Is(err, fs.ErrNotExist) || try == maxReplaced {
-			return err
-		}
-		if err := line.Load(ctx, dst); err != nil {
-			return err
+// replay applies the log after a full backup, up to a target or a gap. It returns the last index of
+// the parts that it has read.
+func (l *loader) replay(ctx context.Context, b *Backup, t store.Target) (reached uint64, err error) {
+	reached = b.Index
+	for parts := l.timeline.LogAfter(reached, t); len(parts) > 0; {
+		err := fetch(ctx, l.src, parts[0].Name, func(r io.Reader) error { return b.replayPart(parts[0], r, t) })
+		switch {
+		case err == nil:
+			reached, parts = parts[0].To, parts[1:]
+		case !errors.Is(err, fs.ErrNotExist):
+			return reached, err
+		default: // the leader has replaced the part with a longer one
+			if err := l.handle(ctx, err); err != nil {
+				return reached, err
+			}
+			parts = l.timeline.LogAfter(reached, t)
 		}
 	}
+	return reached, nil
 }
 
-// replay applies parts of the log up to a target. Wherever a part tells the digest that the cluster had,
-// it has to come out.
-func (b *Backup) replay(ctx context.Context, dst store.Store, path []store.Part, t store.Target) error {
-	for _, p := range path {
-		err := fetch(ctx, dst, p, func(r io.Reader) error {
-			info, entries, err := readLog(r)
-			if err != nil {
-				return err
-			}
-			if info.Cluster != b.Cluster || info.From != p.From || info.To != p.To {
-				return fmt.Errorf("it has entries %d to %d of cluster %s", info.From, info.To, info.Cluster)
-			}
-			if err := b.apply(entries, t); err != nil {
-				return err
-			}
-			if got := b.state.View().Digest().String(); b.Index == p.To && info.Digest != "" && got != info.Digest {
-				return fmt.Errorf("behind it the state has the digest %s, and in the cluster it had %s", got, info.Digest)
-			}
-			return nil
-		})
-		if err != nil {
-			return err
-		}
-		if b.read = p.To; t.Index > 0 {
-			b.read = min(p.To, t.Index)
-		}
+// replayPart applies a log part, and compares the digest if the part has one.
+func (b *Backup) replayPart(p store.Part, r io.Reader, t store.Target) error {
+	info, entries, err := decodeLog(r)
+	if err != nil {
+		return err
+	}
+	if info.Cluster != b.Cluster || info.From != p.From || info.To != p.To {
+		return fmt.Errorf("it holds entries %d to %d of cluster %s", info.From, info.To, info.Cluster)
+	}
+	if err := b.apply(entries, t); err != nil {
+		return err
+	}
+	if got := b.Digest().String(); b.Index == p.To && info.Digest != "" && got != info.Digest {
+		return fmt.Errorf("it leads to the digest %s, but the cluster had %s", got, info.Digest)
 	}
 	return nil
 }
-
-// apply applies entries as a Replica does, up to a target.
-func (b *Backup) apply(entries []cluster.LogEntry, t store.Target) (err error) {
-	var at uint64
-	defer func() {
-		if v := recover(); v != nil {
-			err = fmt.Errorf("applying entry %d: %v", at, v)
-		}
-	}()
-	for _, l := range entries {
-		if at = l.Index; at <= b.Index {
-			continue
-		}
-		e, err := l.Decode()
-		if err != nil {
-			return err
-		}
-		if e == nil {
-			continue
-		}
-		if t.Beyond(l.Index, moment(e.Time)) {
-			return nil
-		}
-		if _, err := b.step(l.Index, e); err != nil {
-			return err
-		}
-		b.Index, b.Made = l.Index, moment(e.Time)
-	}
-	return nil
-}
-
-func moment(t fsm.Millis) time.Time { return time.UnixMilli(int64(t)).UTC() }

@@ -3,439 +3,251 @@ package backup
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"maps"
-	"slices"
+	"math"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/pawlhq/pawl/backup/store"
+	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// testDay stands for the day between two full backups.
-const testDay = time.Minute
-
-// shelf is a place in memory.
-type shelf struct {
-	mu      sync.Mutex
-	objects map[string][]byte
-	fault   error
-	hangs   string // puts of names with this in them do so until they are given up
-	refuses string // and of names with this in them fail
-}
-
-func (s *shelf) String() string { return "the shelf" }
-
-func (s *shelf) set(fault error, hangs string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.fault, s.hangs = fault, hangs
-}
-
-func (s *shelf) Put(ctx context.Context, name string, r io.Reader) error {
-	b, err := io.ReadAll(r)
-	s.mu.Lock()
-	fault, hangs := errors.Join(s.fault, err), s.hangs
-	if s.refuses != "" && strings.Contains(name, s.refuses) {
-		fault = errors.New("it refuses " + s.refuses)
-	}
-	s.mu.Unlock()
-	if hangs != "" && strings.Contains(name, hangs) {
-		<-ctx.Done()
-		return ctx.Err()
-	}
-	if fault != nil {
-		return fault
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.objects[name] = b
-	return nil
-}
-
-func (s *shelf) Get(_ context.Context, name string) (io.ReadCloser, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	b, ok := s.objects[name]
-	if !ok {
-		return nil, fmt.Errorf("%s: %w", name, fs.ErrNotExist)
-	}
-	return io.NopCloser(bytes.NewReader(b)), s.fault
-}
-
-func (s *shelf) List(_ context.Context, prefix string) (out []store.Object, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, name := range slices.Sorted(maps.Keys(s.objects)) {
-		if strings.HasPrefix(name, prefix) {
-			out = append(out, store.Object{Name: name, Size: int64(len(s.objects[name]))})
-		}
-	}
-	return out, s.fault
-}
-
-func (s *shelf) Delete(_ context.Context, name string) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.objects, name)
-	return s.fault
-}
-
-// names lists the objects whose names have a text in them.
-func (s *shelf) names(part string) (out []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for name := range s.objects {
-		if strings.Contains(name, part) {
-			out = append(out, name)
-		}
-	}
-	return slices.Sorted(slices.Values(out))
-}
-
-// kept runs a cluster whose nodes keep backups on a shelf.
-type kept struct {
-	*testCluster
-	shelf *shelf
-	runs  map[*node]func() // end the archiver of a node
-	of    map[*node]*Uploader
-}
-
-func keep(c *testCluster) *kept {
-	k := &kept{testCluster: c, shelf: &shelf{objects: map[string][]byte{}}, runs: map[*node]func(){}, of: map[*node]*Uploader{}}
-	for _, n := range c.nodes {
-		k.run(n)
-	}
-	return k
-}
-
-func (k *kept) run(n *node) {
-	a := NewUploader(n.p, k.shelf, 7*testDay, "test", quiet)
-	a.every = testDay
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() { a.Run(ctx); close(done) }()
-	k.of[n], k.runs[n] = a, func() { cancel(); <-done }
-}
-
-func (k *kept) stop() {
-	for _, stop := range k.runs {
-		stop()
-	}
-	k.stopAll()
-}
-
-// saved waits until all that was acknowledged is in the dst, and gives the View.
-func (k *kept) saved() fsm.View {
-	k.t.Helper()
-	v := k.view()
-	k.until(time.Minute, "complete backup", func() bool {
-		a := k.of[k.leader()]
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		return a.saved >= v.Index()
-	})
-	return v
-}
-
-// rebuilt restores, and compares with what the cluster had.
-func (k *kept) rebuilt(t store.Target, want fsm.View) *Backup {
-	k.t.Helper()
-	b, err := Load(context.Background(), k.shelf, t, func(damage error) { k.t.Errorf("told %v", damage) })
-	if err != nil {
-		k.t.Fatalf("to %+v: %v", t, err)
-	}
-	if b.Digest() != want.Digest() || b.Index != want.Index() {
-		k.t.Errorf("to %+v: got index %d, digest %v, want %d, %v", t, b.Index, b.Digest(), want.Index(), want.Digest())
-	}
-	return b
-}
-
-func (k *kept) verified(damaged int) {
-	k.t.Helper()
-	lines, err := store.Timelines(context.Background(), k.shelf)
-	if err != nil || len(lines) != 1 {
-		k.t.Fatalf("got %v, %v, want one cluster", lines, err)
-	}
-	var told []error
-	if _, err := Verify(context.Background(), k.shelf, lines[0], func(d error) { told = append(told, d) }); err != nil || len(told) != damaged {
-		k.t.Errorf("told %v, %v, want %d damaged", told, err, damaged)
-	}
-}
-
-// TestBackupsRestoreToAnyIndexAndTime compares digests with those that the cluster had.
 func TestBackupsRestoreToAnyIndexAndTime(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		k := keep(newCluster(t, 3))
-		defer k.stop()
+	withHarness(t, 3, func(t *testing.T, h *harness) {
+		h.saved()
 		var views []fsm.View
-		for i := range 40 {
-			l := k.leader()
-			k.write(fmt.Sprint("type-", i))
-			v := k.view()
-			views = append(views, v)
+		for i := range 30 {
+			h.write(fmt.Sprint("type-", i))
+			views = append(views, h.view())
 			time.Sleep(time.Duration(i%4)*time.Second + 10*time.Millisecond)
-			if i == 20 {
-				if _, err := l.p.Members.Transfer(context.Background(), fsm.NodeID{}); err != nil {
+			if i == 15 {
+				if _, err := h.leader().p.Members.Transfer(t.Context(), fsm.NodeID{}); err != nil {
 					t.Fatal(err)
 				}
 			}
 		}
-		k.saved()
-		first := store.Part{}
-		if lines, err := store.Timelines(t.Context(), k.shelf); err == nil && len(lines) == 1 {
-			first = lines[0].Fulls[0]
-		}
-		tried := 0
+		h.checkLoad(store.Target{}, h.saved())
 		for _, v := range views {
-			if v.Index() < first.To {
-				continue
+			h.checkLoad(store.Target{Index: v.Index()}, v)
+			if b, _, err := h.load(store.Target{Time: toTime(v.Time())}); err != nil || b.Index < v.Index() || b.state.Now() != v.Time() {
+				t.Errorf("to the time of index %d: got %+v, %v", v.Index(), b, err)
 			}
-			tried++
-			k.rebuilt(store.Target{Index: v.Index()}, v)
-			k.rebuilt(store.Target{Time: moment(v.Time())}, v)
 		}
-		if tried < 30 {
-			t.Errorf("only %d indexes were tried", tried)
-		}
-		k.rebuilt(store.Target{}, views[len(views)-1])
-		k.verified(0)
-		if n := len(k.shelf.names("log-")); n > 3 {
-			t.Errorf("the log of two leaders is in %d objects, want few", n)
+		h.checkVerify("")
+		if n := len(h.names("log-")); n > 3 {
+			t.Errorf("the log of two leaders is in %d objects, want at most 3", n)
 		}
 	})
 }
 
-func TestBackupsGoOnWhenALeaderDiesOverOne(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		k := keep(newCluster(t, 3))
-		defer k.stop()
+func TestBackupsContinueAfterAFailoverDuringAnUpload(t *testing.T) {
+	withHarness(t, 3, func(t *testing.T, h *harness) {
 		for _, kind := range []string{"full-", "log-"} {
-			k.shelf.set(nil, kind)
-			l := k.leader()
-			k.write(kind)
-			time.Sleep(3 * archiveEvery)
-			k.runs[l]()
-			l.stop()
-			k.shelf.set(nil, "")
-			k.write(kind + "after")
-			k.rebuilt(store.Target{}, k.saved())
-			l.start()
-			k.run(l)
+			h.store.setHook(func(ctx context.Context, op, name string) error {
+				if op == "put" && strings.Contains(name, kind) {
+					<-ctx.Done()
+				}
+				return ctx.Err()
+			})
+			h.startUploaders()
+			old := h.leader()
+			h.write(kind)
+			time.Sleep(3 * uploadInterval)
+			h.stops[old]()
+			old.stop()
+			h.store.setHook(nil)
+			h.write(kind + "after")
+			h.checkLoad(store.Target{}, h.saved())
+			old.start()
 		}
-		k.verified(0)
+		h.checkVerify("")
 	})
 }
 
-// busy is a shelf where something happens before the log is read.
-type busy struct {
-	*shelf
-	first func()
+func TestSavedBackupSurvivesPowerLoss(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		ids := h.archive("a", 3)
+		h.saved()
+		h.write("later")
+		v := h.saved()
+		h.stopUploaders()
+		h.store.fs.Crash(disk.KeepNone)
+		h.checkRestore(v, ids)
+	})
 }
 
-func (b *busy) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	if first := b.first; first != nil && strings.Contains(name, "log-") {
-		b.first = nil
-		first()
-	}
-	return b.shelf.Get(ctx, name)
+func TestStoppingLeaderUploadsItsLastEntries(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		h.saved()
+		h.stopUploaders()
+		h.write("last")
+		h.uploader().Finish(t.Context())
+		h.checkLoad(store.Target{}, h.view())
+	})
 }
 
-func TestBackupsOfAClusterAtWorkCanBeReadAndRestored(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		k := keep(newCluster(t, 1))
-		defer k.stop()
-		k.saved()
-		k.write("before")
-		v := k.saved()
-		work := &busy{k.shelf, func() { k.write("meanwhile"); k.saved() }}
-		b, err := Load(t.Context(), work, store.Target{}, nil)
-		if err != nil || b.Digest() != v.Digest() || work.first != nil {
-			t.Errorf("got %v, want what was there when it began", err)
+func TestAgeDescribesTheStore(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		h.saved()
+		time.Sleep(time.Minute)
+		if age, healthy := h.metrics(h.uploader()); age > uploadInterval.Seconds() || healthy != 1 {
+			t.Errorf("on an idle cluster: got the age %v and the health %v", age, healthy)
 		}
-		lines, err := store.Timelines(t.Context(), k.shelf)
-		if err != nil {
-			t.Fatal(err)
+		h.store.fail("put")
+		h.write("unsaved")
+		time.Sleep(40 * time.Second)
+		for _, when := range []string{"before", "after"} {
+			h.awaitCheck(h.uploader(), "injected failure")
+			if age, healthy := h.metrics(h.uploader()); age < 39 || age > 60 || healthy != 0 {
+				t.Errorf("%s a restart: got the age %v and the health %v", when, age, healthy)
+			}
+			h.stopUploaders()
+			h.startUploaders()
 		}
-		work.first = func() { k.write("again"); v = k.saved() }
-		if b, err := Verify(t.Context(), work, lines[0], nil); err != nil || b.Digest() != v.Digest() {
-			t.Errorf("got %v, want it verified up to the end", err)
+		h.stopUploaders()
+		h.store.fail("")
+		h.startUploaders()
+		h.awaitCheck(h.uploader(), "injected failure")
+		if age, _ := h.metrics(h.uploader()); !math.IsInf(age, 1) {
+			t.Errorf("with an unreadable store: got the age %v", age)
+		}
+		h.store.setHook(nil)
+		h.checkLoad(store.Target{}, h.saved())
+		h.awaitCheck(h.uploader(), "")
+		h.checkVerify("")
+	})
+}
+
+func TestHangingStoreIsReported(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		h.store.setHook(func(ctx context.Context, _, _ string) error { <-ctx.Done(); return ctx.Err() })
+		h.startUploaders()
+		time.Sleep(startupGrace + time.Second)
+		if age, healthy := h.metrics(h.uploader()); !math.IsInf(age, 1) || healthy != 0 || h.uploader().Check() == nil {
+			t.Errorf("got the age %v and the health %v", age, healthy)
 		}
 	})
 }
 
-func TestANodeThatStopsSavesItsBackupFirst(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		k := keep(newCluster(t, 1))
-		defer k.stop()
-		n := k.leader()
-		k.write("before")
-		k.saved()
-		k.write("last")
-		v := k.view()
-		k.runs[n]()
-		k.of[n].Finish(t.Context())
-		k.rebuilt(store.Target{}, v)
-	})
-}
-
-func TestAPlaceForBackupsMayFailForAWhile(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		k := keep(newCluster(t, 1))
-		defer k.stop()
-		n := k.leader()
-		k.write("before")
-		k.saved()
-		k.shelf.set(errors.New("it is full"), "")
-		for i := range 10 {
-			k.write(fmt.Sprint("meanwhile-", i))
-			time.Sleep(archiveEvery)
-		}
-		if err := k.of[n].Check(); err == nil || !strings.Contains(err.Error(), "it is full") {
-			t.Errorf("the check tells %v", err)
-		}
-		k.of[n].mu.Lock()
-		age := time.Since(k.of[n].complete)
-		k.of[n].mu.Unlock()
-		if f := k.of[n].Figures(); len(f) != 2 || age < 40*time.Second {
-			t.Errorf("got %v, and an age of %s", f, age)
-		}
-		k.shelf.set(nil, "")
-		k.rebuilt(store.Target{}, k.saved())
-		if err := k.of[n].Check(); err != nil {
-			t.Errorf("the check still tells %v", err)
-		}
-		k.verified(0)
-	})
-}
-
-func TestAFullBackupThatFailsIsToldUntilThereIsOne(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		k := keep(newCluster(t, 1))
-		defer k.stop()
-		k.shelf.mu.Lock()
-		k.shelf.refuses = "full-"
-		k.shelf.mu.Unlock()
-		n := k.leader()
-		k.until(time.Minute, "warning", func() bool { return k.of[n].Check() != nil })
+func TestFailingFullBackupIsReportedUntilOneSucceeds(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		h.store.fail("full-")
+		h.startUploaders()
+		h.awaitCheck(h.uploader(), "injected failure")
 		for i := range 60 {
-			if err := k.of[n].Check(); err == nil || !strings.Contains(err.Error(), "it refuses full-") {
-				t.Fatalf("after %d seconds the check tells %v", i, err)
+			if err := h.uploader().Check(); err == nil || !strings.Contains(err.Error(), "write a full backup") {
+				t.Fatalf("after %d seconds: got %v", i, err)
 			}
 			time.Sleep(time.Second)
 		}
-		k.shelf.mu.Lock()
-		k.shelf.refuses = ""
-		k.shelf.mu.Unlock()
-		k.rebuilt(store.Target{}, k.saved())
+		h.store.setHook(nil)
+		h.checkLoad(store.Target{}, h.saved())
+		h.awaitCheck(h.uploader(), "")
 	})
 }
 
-// TestAFullBackupFollowsALogThatWasCut has the log cut while the place fails.
-func TestAFullBackupFollowsALogThatWasCut(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		k := keep(newCluster(t, 1, fastMaintenance))
-		defer k.stop()
-		n := k.leader()
-		k.write("before")
-		before := k.saved()
-		k.shelf.set(errors.New("it is gone"), "")
+func TestFullBackupFollowsACompactedLog(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		before := h.saved()
+		h.store.fail("")
 		for i := range 20 {
-			k.write(fmt.Sprint("meanwhile-", i))
+			h.write(fmt.Sprint("meanwhile-", i))
 		}
-		if err := n.p.Snapshots.Take(t.Context()); err != nil {
+		if err := h.leader().p.Snapshots.Take(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		lost := n.p.Replica.View()
-		k.write("after")
-		k.shelf.set(nil, "")
-		k.rebuilt(store.Target{}, k.saved())
-		k.rebuilt(store.Target{Index: before.Index()}, before)
-		if full := k.shelf.names("full-"); len(full) != 2 {
-			t.Errorf("got %v, want two full backups", full)
+		h.store.setHook(nil)
+		h.checkLoad(store.Target{}, h.saved())
+		h.checkLoad(store.Target{Index: before.Index()}, before)
+		if _, _, err := h.load(store.Target{Index: before.Index() + 5}); err == nil || !strings.Contains(err.Error(), fmt.Sprint("a restore can go up to index ", before.Index())) {
+			t.Errorf("to a compacted entry: got %v", err)
 		}
-		if _, err := Load(t.Context(), k.shelf, store.Target{Index: lost.Index() - 3}, nil); err == nil || !strings.Contains(err.Error(), fmt.Sprint("are missing: one can go to index ", before.Index())) {
-			t.Errorf("to what was cut: got %v", err)
-		}
-		k.verified(0)
-	})
+		h.checkVerify("")
+	}, shortLog)
 }
 
-func TestDamagedBackupsAreNamedAndDoneWithout(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		k := keep(newCluster(t, 1))
-		defer k.stop()
-		for day := range 3 {
-			k.write(fmt.Sprint("day-", day))
-			k.until(time.Hour, "full backup of the day", func() bool { return len(k.shelf.names("full-")) > day })
-			time.Sleep(testDay)
-		}
-		full := k.shelf.names("full-")
-		k.write("last")
-		k.until(time.Hour, "full backup", func() bool { return len(k.shelf.names("full-")) > len(full) })
-		k.write("behind")
-		v := k.saved()
-		full = k.shelf.names("full-")
-		damage := func(name string) (undo func()) {
-			whole := k.shelf.objects[name]
-			b := bytes.Clone(whole)
-			b[len(b)/2] ^= 8
-			k.shelf.objects[name] = b
-			return func() { k.shelf.objects[name] = whole }
-		}
-		undo := damage(full[len(full)-1])
-		k.verified(1)
-		var told []string
-		b, err := Load(t.Context(), k.shelf, store.Target{}, func(d error) { told = append(told, d.Error()) })
-		if err != nil || b.Digest() != v.Digest() || len(told) != 1 || !strings.HasPrefix(told[0], full[len(full)-1]+" is damaged: ") {
-			t.Errorf("got %v, told %v, want the same state by way of the full backup before", err, told)
-		}
-		undo()
-		logs := k.shelf.names("log-")
-		defer damage(logs[len(logs)-1])()
-		k.verified(1)
-		if _, err := Load(t.Context(), k.shelf, store.Target{Index: v.Index()}, func(error) {}); err == nil || !strings.Contains(err.Error(), "the backups end before that, with index") {
-			t.Errorf("with a damaged log: got %v", err)
+func TestLeaderReplacesLostObjects(t *testing.T) {
+	for _, kind := range []string{"full-", "log-", "history-", "/"} {
+		t.Run(kind, func(t *testing.T) {
+			withHarness(t, 1, func(t *testing.T, h *harness) {
+				ids := h.archive("first", 3)
+				h.saved()
+				ids = append(ids, h.archive("second", 3)...)
+				v := h.saved()
+				for _, name := range h.names(kind) {
+					h.replace(name, nil)
+				}
+				time.Sleep(listInterval + 3*uploadInterval)
+				h.checkRestore(v, ids)
+				h.checkVerify("")
+				if err := h.uploader().Check(); err != nil {
+					t.Error(err)
+				}
+			})
+		})
+	}
+}
+
+func TestLossIsReportedWhileItCannotBeRepaired(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		h.archive("a", 3)
+		h.saved()
+		h.store.fail("put")
+		h.replace(h.names("history-")[0], nil)
+		h.awaitCheck(h.uploader(), "the history is incomplete")
+		h.replace(h.names("full-")[0], nil)
+		time.Sleep(listInterval + 2*uploadInterval)
+		if age, healthy := h.metrics(h.uploader()); !math.IsInf(age, 1) || healthy != 0 {
+			t.Errorf("without a full backup: got the age %v and the health %v", age, healthy)
 		}
 	})
 }
 
-// TestEachRestoreOfABackupIsAnotherIncarnation goes back to before a restore that did not help. Workers
-// of both older clusters may still be there.
-func TestEachRestoreOfABackupIsAnotherIncarnation(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		k := keep(newCluster(t, 1))
-		defer k.stop()
-		n := k.leader()
-		k.write("good")
-		good := k.saved()
-		k.write("bad")
-		k.saved()
+func TestFollowersReportALeaderWithoutBackups(t *testing.T) {
+	withHarness(t, 3, func(t *testing.T, h *harness) {
+		h.saved()
+		follower, bare := h.leader(), h.nodes[0]
+		if bare == follower {
+			bare = h.nodes[1]
+		}
+		h.stops[bare]()
+		bare.stop()
+		bare.cfg.Backups = false
+		bare.start()
+		h.until(time.Minute, "transfer", func() bool {
+			_, _ = h.leader().p.Members.Transfer(t.Context(), bare.p.Node) // it fails until the node has caught up
+			return h.leader() == bare
+		})
+		u := h.uploaders[follower]
+		h.awaitCheck(u, "runs without --backup")
+		objects := h.names("")
+		time.Sleep(time.Minute)
+		if age, healthy := h.metrics(u); age < 60 || math.IsInf(age, 1) || healthy != 0 || len(h.names("")) != len(objects) {
+			t.Errorf("got the age %v and the health %v", age, healthy)
+		}
+		bare.stop()
+		h.checkLoad(store.Target{}, h.saved())
+		h.awaitCheck(u, "")
+	})
+}
+
+// Workers of all earlier clusters may still be running.
+func TestEachRestoreIsANewIncarnation(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		good := h.saved()
+		h.write("bad")
+		h.saved()
 		for want := uint8(1); want <= 3; want++ {
-			b, err := Load(t.Context(), k.shelf, store.Target{Index: good.Index(), Cluster: n.p.Cluster}, nil)
-			if err == nil {
-				err = b.leave()
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			b := h.checkLoad(store.Target{Index: good.Index(), Cluster: h.leader().p.Cluster}, good)
+			restoreDir(t, b)
 			v := b.state.View()
 			if v.Incarnation() != want {
 				t.Errorf("got incarnation %d, want %d", v.Incarnation(), want)
 			}
 			b.Cluster, b.Index = strings.Repeat(fmt.Sprint(want), 32), v.Index()
-			var file bytes.Buffer
-			z := newPacker(&file)
-			if err := errors.Join(writeState(z, b.Info, v), z.Close()); err != nil {
-				t.Fatal(err)
-			}
-			if _, err := Save(t.Context(), k.shelf, b, &file); err != nil {
+			if err := Upload(t.Context(), h.store, b, bytes.NewReader([]byte("only its name matters"))); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -443,17 +255,16 @@ func TestEachRestoreOfABackupIsAnotherIncarnation(t *testing.T) {
 }
 
 func TestOldBackupsAreDeleted(t *testing.T) {
-	inBubble(t, func(t *testing.T) {
-		k := keep(newCluster(t, 1))
-		defer k.stop()
-		for day := range 12 {
-			k.write(fmt.Sprint("day-", day))
-			k.saved()
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		for day := range testKeepDays + 4 {
+			h.write(fmt.Sprint("day-", day))
+			h.saved()
 			time.Sleep(testDay)
 		}
-		if full := k.shelf.names("full-"); len(full) < 7 || len(full) > 9 {
-			t.Errorf("got %v, want those of the last week and one before", full)
+		l := h.timeline()
+		if age := time.Since(l.Fulls[0].Time); age < testKeepDays*testDay || age > (testKeepDays+2)*testDay || l.Logs[0].From <= l.Fulls[0].To {
+			t.Errorf("the oldest full backup is %s old, and the store has %v", age, l.Names())
 		}
-		k.verified(0)
+		h.checkVerify("")
 	})
 }

@@ -4,56 +4,124 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
+	"slices"
 
 	"github.com/pawlhq/pawl/backup/store"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// Verify reads all that a place has of a cluster. The log behind each full backup has to lead to
-// the next one, unless entries between them are missing, which is no damage. Each thing that is wrong
-// is told. The Backup is what the newest entry leads to; nil if something is wrong on the way there.
-func Verify(ctx context.Context, dst store.Store, line store.Timeline, tell func(damage error)) (b *Backup, err error) {
-	for _, p := range line.History {
-		_, err := fetchEnded(ctx, dst, p)
-		if errors.As(err, new(*damagedPart)) {
-			tell(err)
-		} else if err != nil && !errors.Is(err, fs.ErrNotExist) { // it has expired
+// Verify checks that a timeline can be restored, with its history, to every index that its full
+// backups and their logs reach, and to its newest entry. It passes each problem to report. The
+// result is the backup at the newest entry, or nil if that cannot be restored. An error means that
+// the check could not be finished.
+func Verify(ctx context.Context, src store.Store, timeline store.Timeline, report func(problem error)) (*Backup, error) {
+	if len(timeline.Fulls) == 0 {
+		report(timeline.NoFullBackup(false))
+		return nil, nil
+	}
+	v := &verifier{loader: loader{src: src, timeline: &timeline, report: report, imported: map[string]bool{}}}
+	fulls, newest := timeline.Fulls, timeline.Newest()
+	for i, full := range fulls {
+		next := fulls[min(i+1, len(fulls)-1)]
+		if err := v.verifyRange(ctx, full, next.To); err != nil {
 			return nil, err
 		}
 	}
-	fulls := line.Fulls
-	for i, full := range fulls {
-		next, err := readFull(ctx, dst, full)
-		switch {
-		case errors.Is(err, fs.ErrNotExist): // it was old
-		case errors.As(err, new(*damagedPart)):
-			tell(err)
-		case err != nil:
-			return nil, err
-		default:
-			if b != nil && b.Index == full.To && b.Digest() != next.Digest() {
-				tell(fmt.Errorf("%s: the log leads to another state", full.Name))
-			}
-			if b != nil {
-				_ = b.Close() // it only has temporary files
-			}
-			b = next
+	v.replayed, v.relists = nil, 0
+	b, err := v.load(ctx, store.Target{Index: newest.To})
+	switch {
+	case errors.As(err, new(unreachableError)):
+		report(fmt.Errorf("the newest entry, %d, cannot be restored: %w", newest.To, err))
+		return nil, nil
+	case err == nil && !v.incomplete && len(b.Missing) > 0:
+		report(fmt.Errorf("at index %d, %w", b.Index, b.Incomplete()))
+	}
+	return b, err
+}
+
+type verifier struct {
+	loader
+	replayed   *Backup             // State after the log of the previous full backup, without history
+	checked    []store.HistoryPart // the history of the previous full backup, if that was complete
+	incomplete bool                // the previous full backup was reported as incomplete
+}
+
+// verifyRange checks a full backup, and replays its log up to the index of the next one.
+func (v *verifier) verifyRange(ctx context.Context, full store.Part, next uint64) error {
+	v.relists = 0
+	// The full backup leaves the timeline if it is damaged, or if the leader deletes it.
+	for slices.Contains(v.timeline.Fulls, full) {
+		b, err := v.readFull(ctx, full)
+		if err == nil {
+			err = v.verifyHistory(ctx, b, full)
 		}
-		if b == nil {
+		if err = errors.Join(err, b.Close()); err != nil {
+			if err := v.handle(ctx, err); err != nil {
+				return err
+			}
 			continue
 		}
-		var until store.Target
-		if i < len(fulls)-1 {
-			until.Index = fulls[i+1].To
+		if v.replayed != nil && v.replayed.Index == b.Index && v.replayed.Digest() != b.Digest() {
+			v.report(fmt.Errorf("%s: the log before it leads to a different State", full.Name))
 		}
-		err = b.advance(ctx, dst, &line, until)
-		if bad := new(damagedPart); errors.As(err, &bad) {
-			tell(err)
-			line.Avoid(bad.name) // which is told once
-			b = nil
-		} else if err != nil {
-			return nil, err
+		v.replayed = b
+		break
+	}
+	if v.replayed == nil {
+		return nil
+	}
+	if _, err := v.replay(ctx, v.replayed, store.Target{Index: next}); err != nil {
+		v.replayed = nil
+		return v.handle(ctx, err)
+	}
+	return nil
+}
+
+// verifyHistory checks the history of a full backup against its manifest. Consecutive full backups
+// share most objects, so it first tries to download only those that are new.
+func (v *verifier) verifyHistory(ctx context.Context, b *Backup, full store.Part) error {
+	changed, wanted := v.changedSegments(b)
+	if err := v.readHistory(ctx, b, wanted); err != nil {
+		return err
+	}
+	if len(findMissing(b.history, changed)) > 0 { // the tombstones in other objects may explain the difference
+		if err := v.readHistory(ctx, b, store.Coverage{{To: b.Index}}); err != nil {
+			return err
+		}
+		b.Missing = findMissing(b.history, b.state.View().Manifest())
+	}
+	v.checked, v.incomplete = v.timeline.HistoryAsOf(b.Index), len(b.Missing) > 0
+	if v.incomplete {
+		v.checked = nil
+		v.report(fmt.Errorf("%s: %w", full.Name, b.Incomplete()))
+	}
+	// A backup file with its own history proves nothing about the objects.
+	v.checked = slices.DeleteFunc(v.checked, func(h store.HistoryPart) bool { return !v.imported[h.Name] })
+	return nil
+}
+
+// changedSegments returns the segments of a full backup that depend on an unchecked object or on none,
+// and the ranges that must be downloaded to check them and the objects.
+func (v *verifier) changedSegments(b *Backup) (changed types.Manifest, wanted store.Coverage) {
+	known := map[string]bool{}
+	for _, h := range v.checked {
+		known[h.Name] = true
+	}
+	var checked, unchecked store.Coverage
+	for _, h := range v.timeline.HistoryAsOf(b.Index) {
+		if known[h.Name] {
+			checked.Add(h.From, h.To)
+		} else {
+			unchecked.Add(h.From, h.To)
+			wanted.Add(h.From, h.To)
 		}
 	}
-	return b, nil
+	changed = b.state.View().Manifest()
+	changed.Segments = slices.DeleteFunc(changed.Segments, func(s types.Segment) bool {
+		return checked.Covers(s.From, s.To) && !unchecked.Overlaps(s.From, s.To)
+	})
+	for _, s := range changed.Segments {
+		wanted.Add(s.From, s.To)
+	}
+	return changed, wanted
 }

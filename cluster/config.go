@@ -68,6 +68,8 @@ type Config struct {
 	// not zero.
 	Standby  bool
 	TakeOver time.Duration
+	// Backups tells the other nodes that this node writes backups while it is the leader.
+	Backups bool
 	// PeerListen is where peers connect to.
 	PeerListen string
 	// PeerAddr and ClientAddr tell where others reach this node. They are asked

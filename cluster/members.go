@@ -70,6 +70,7 @@ type health struct {
 	Met        []meeting         // the other members that it has links with
 	Snapshot   SnapshotMark      // none from nodes before it was told
 	History    *archive.Coverage // none from release 0.2.0
+	NoBackups  bool              // false from older versions, which do not report it
 	at         time.Time
 	current    bool // keepsUp, when it reported
 }
@@ -185,6 +186,18 @@ func (m *Members) clientAddr(id fsm.NodeID) string {
 	return m.known[id].ClientAddr
 }
 
+// LeaderWithoutBackups returns the leader if it is another node that has reported that it writes no
+// backups. Otherwise it returns the zero id.
+func (m *Members) LeaderWithoutBackups() fsm.NodeID {
+	leader, _ := m.lead.Leader()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.heard[leader].NoBackups {
+		return leader
+	}
+	return fsm.NodeID{}
+}
+
 // room is what another node has left, as it told last.
 func (m *Members) room(id fsm.NodeID) Room {
 	m.mu.Lock()
@@ -224,7 +237,7 @@ func (m *Members) tell(others ...fsm.NodeID) {
 	b, err := pack(health{
 		Wall: m.clock.wall().UnixMilli(), Applied: m.replica.Applied(),
 		ClientAddr: m.ownClientAddr(), PeerAddr: m.peerAddr(), Version: m.version, Room: m.space.Room(), Met: m.met(),
-		Snapshot: m.snapshot(), History: m.archive.Coverage(m.replica.Applied()),
+		Snapshot: m.snapshot(), History: m.archive.Coverage(m.replica.Applied()), NoBackups: !m.cfg.Backups,
 	})
 	if err != nil {
 		m.log.Error("health not told", "err", err)

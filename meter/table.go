@@ -118,10 +118,11 @@ var (
 
 // The figures of backups.
 var (
-	_ = part("Backups", "Only the node that leads tells them, if it keeps backups.")
+	_ = part("Backups", "The leader reports them if it runs with `--backup`. If it does not, the followers that run with `--backup` report them.")
 
-	BackupAge   = figure(Gauge, "pawl_backup_age_seconds", "Seconds since the place for backups had everything: what came since would be lost with all nodes.")
-	BackupIndex = figure(Gauge, "pawl_backup_index", "The last entry that the place for backups has.")
+	BackupAge     = figure(Gauge, "pawl_backup_age_seconds", "Seconds of changes that a restore from the backup store would lose. `+Inf` if the store has no full backup, or if this node has not been able to read it.")
+	BackupIndex   = figure(Gauge, "pawl_backup_index", "The newest log entry that can be restored from the backup store.")
+	BackupHealthy = figure(Gauge, "pawl_backup_healthy", "1 while backups are written and the newest one is complete, otherwise 0. `/readyz?verbose` gives the reason.")
 )
 
 // Build names the program.

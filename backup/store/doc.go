@@ -1,5 +1,4 @@
-// Package store keeps backups in a place: a folder, or a bucket of a store that speaks S3. It
-// promises that an object is there whole or not at all, and finds among the names what leads to an
-// index or a time. It does not know what is in the objects. Its values may be used by several
-// goroutines at the same time.
+// Package store keeps backup objects in a backup store: a directory or an S3 bucket. An object is
+// stored completely or not at all. The package selects objects by their names and does not read
+// their contents. A Store is safe for concurrent use; a Timeline is not.
 package store

@@ -2,58 +2,49 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"net/url"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 const (
-	// partBytes is what is sent at once of an object whose size is not known before; a store takes
-	// 10,000 parts of it.
-	partBytes = 8 << 20
-	// tries bounds the attempts at one request. Who keeps a place up to date comes again anyway.
-	tries = 3
-	// anyRegion is what stores take that have none.
-	anyRegion = "us-east-1"
+	// uploadPartBytes is the part size of a multipart upload. S3 accepts 10,000 parts.
+	uploadPartBytes = 8 << 20
+	// maxAttempts bounds the attempts at one request, and the attempts to resume a download that
+	// makes no progress.
+	maxAttempts = 3
 )
 
-// bucket is a place in a store that speaks S3.
+// bucket is a store in an S3-compatible service.
 type bucket struct {
-	name, prefix string
-	client       *minio.Client
+	name   string
+	prefix string // empty, or ends with a slash
+	client *minio.Client
+	// unsignedPayload is set when requests are signed again, which would break chunk signatures.
+	unsignedPayload bool
 }
 
-// openBucket takes BUCKET/PREFIX, and all else from the variables that AWS's own tools read. It
-// asks no service for credentials.
-func openBucket(text string, env func(string) string) (Store, error) {
-	name, prefix, _ := strings.Cut(text, "/")
-	b := &bucket{name: name, prefix: strings.Trim(prefix, "/")}
+// openBucket takes BUCKET/PREFIX. All other settings come from the environment.
+func openBucket(location string, timeout time.Duration) (Store, error) {
+	name, prefix, _ := strings.Cut(location, "/")
 	if name == "" {
 		return nil, errors.New("s3:// names no bucket: want s3://BUCKET/PREFIX")
 	}
-	key, secret := env("AWS_ACCESS_KEY_ID"), env("AWS_SECRET_ACCESS_KEY")
-	if key == "" || secret == "" {
-		return nil, fmt.Errorf("%s needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", b)
+	b := &bucket{name: name}
+	switch prefix = path.Clean(strings.Trim(prefix, "/")); {
+	case prefix == ".." || strings.HasPrefix(prefix, "../"):
+		return nil, fmt.Errorf("the prefix of s3://%s leads out of the bucket: want s3://BUCKET/PREFIX", location)
+	case prefix != ".":
+		b.prefix = prefix + "/"
 	}
-	region := cmp.Or(env("AWS_REGION"), env("AWS_DEFAULT_REGION"), anyRegion)
-	at := cmp.Or(env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL"), "https://s3."+region+".amazonaws.com")
-	u, err := url.Parse(at)
-	if err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" || strings.Trim(u.Path, "/") != "" {
-		return nil, fmt.Errorf("AWS_ENDPOINT_URL is %q: want https://HOST:PORT", at)
-	}
-	b.client, err = minio.New(u.Host, &minio.Options{
-		Creds: credentials.NewStaticV4(key, secret, env("AWS_SESSION_TOKEN")), Secure: u.Scheme == "https", Region: region, MaxRetries: tries,
-	})
-	if err != nil {
+	if err := b.connect(timeout); err != nil {
 		return nil, fmt.Errorf("%s: %w", b, err)
 	}
 	return b, nil
@@ -61,10 +52,8 @@ func openBucket(text string, env func(string) string) (Store, error) {
 
 func (b *bucket) String() string { return "s3://" + path.Join(b.name, b.prefix) }
 
-func (b *bucket) key(name string) string { return path.Join(b.prefix, name) }
-
-// named says which object of which place an error is of.
-func (b *bucket) named(name string, err error) error {
+// wrap adds the store and the object to an error.
+func (b *bucket) wrap(name string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -75,48 +64,93 @@ func (b *bucket) named(name string, err error) error {
 }
 
 func (b *bucket) Put(ctx context.Context, name string, r io.Reader) error {
-	var first bytes.Buffer
-	size, err := io.CopyN(&first, r, partBytes)
+	var head bytes.Buffer
+	size, err := io.CopyN(&head, r, uploadPartBytes)
 	switch {
-	case errors.Is(err, io.EOF): // one request does
-		r = &first
+	case errors.Is(err, io.EOF):
+		r = bytes.NewReader(head.Bytes()) // the client retries only a body that can seek
 	case err != nil:
-		return b.named(name, err)
+		return b.wrap(name, err)
 	default:
-		r, size = io.MultiReader(&first, r), -1
+		r, size = io.MultiReader(&head, r), -1
 	}
-	_, err = b.client.PutObject(ctx, b.name, b.key(name), r, size, minio.PutObjectOptions{PartSize: partBytes, ContentType: "application/gzip"})
-	return b.named(name, err)
+	_, err = b.client.PutObject(ctx, b.name, b.prefix+name, r, size, minio.PutObjectOptions{
+		PartSize: uploadPartBytes, ContentType: "application/gzip", DisableContentSha256: b.unsignedPayload,
+		SendContentMd5: true, // buckets with Object Lock require a checksum
+	})
+	return b.wrap(name, err)
 }
 
 func (b *bucket) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	o, err := b.client.GetObject(ctx, b.name, b.key(name), minio.GetObjectOptions{})
+	// Core sends one GET. The other client sends a HEAD first, and the object may change in between.
+	get := func(o minio.GetObjectOptions) (io.ReadCloser, minio.ObjectInfo, error) {
+		body, info, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, b.prefix+name, o)
+		return body, info, b.wrap(name, err)
+	}
+	body, info, err := get(minio.GetObjectOptions{})
 	if err != nil {
-		return nil, b.named(name, err)
+		return nil, err
 	}
-	if _, err := o.Stat(); err != nil { // nothing was asked before
-		return nil, errors.Join(b.named(name, err), o.Close())
-	}
-	return o, nil
+	return &download{get: get, body: body, etag: info.ETag, size: info.Size}, nil
 }
 
-func (b *bucket) List(ctx context.Context, prefix string) ([]Object, error) {
-	ctx, cancel := context.WithCancel(ctx) // ends the list when it is given up
-	defer cancel()
-	below := b.prefix
-	if below != "" {
-		below += "/"
+// download reads an object, and resumes with a range request when the connection fails.
+type download struct {
+	get          func(minio.GetObjectOptions) (io.ReadCloser, minio.ObjectInfo, error)
+	body         io.ReadCloser
+	etag         string
+	size, offset int64
+	failures     int // since the last progress
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	for {
+		n, err := d.body.Read(p)
+		if d.offset += int64(n); n > 0 {
+			d.failures = 0
+			return n, nil // the body repeats its error in the next call
+		}
+		if err == nil || errors.Is(err, io.EOF) {
+			return 0, err
+		}
+		if d.failures++; d.failures >= maxAttempts {
+			return 0, fmt.Errorf("the download stopped after %d of %d bytes: %w", d.offset, d.size, err)
+		}
+		if err := d.resume(); err != nil {
+			return 0, err
+		}
 	}
-	var out []Object
-	for o := range b.client.ListObjects(ctx, b.name, minio.ListObjectsOptions{Prefix: below + prefix, Recursive: true}) {
+}
+
+func (d *download) resume() error {
+	var o minio.GetObjectOptions
+	o.Set("Range", fmt.Sprintf("bytes=%d-", d.offset))
+	body, info, err := d.get(o)
+	if err != nil {
+		return err
+	}
+	_ = d.body.Close() // it has already failed
+	d.body = body
+	if info.ETag != d.etag || info.Size != d.size-d.offset {
+		d.failures = maxAttempts
+		return errors.Join(errors.New("the download cannot be resumed: the object has changed, or the store ignores ranges"), body.Close())
+	}
+	return nil
+}
+
+func (d *download) Close() error { return d.body.Close() }
+
+func (b *bucket) List(ctx context.Context, prefix string) ([]Object, error) {
+	var objects []Object
+	for o := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}) {
 		if o.Err != nil {
 			return nil, fmt.Errorf("%s: %w", b, o.Err)
 		}
-		out = append(out, Object{Name: strings.TrimPrefix(o.Key, below), Size: o.Size})
+		objects = append(objects, Object{Name: strings.TrimPrefix(o.Key, b.prefix), Size: o.Size})
 	}
-	return out, ctx.Err()
+	return objects, ctx.Err()
 }
 
 func (b *bucket) Delete(ctx context.Context, name string) error {
-	return b.named(name, b.client.RemoveObject(ctx, b.name, b.key(name), minio.RemoveObjectOptions{}))
+	return b.wrap(name, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
 }

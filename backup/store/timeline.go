@@ -10,146 +10,170 @@ import (
 	"time"
 )
 
-// Part is an object with entries of a cluster: a full backup, or a part of its log; or with executions
-// that left State behind the entry From up to that at To.
+// Part is a full backup or a part of the log.
 type Part struct {
 	Object
-	History bool
-	From    uint64    // the first entry; 0 for a full backup, which has all up to To
-	To      uint64    // the last one
-	Time    time.Time // of the last one, in milliseconds
+	From uint64    // index of the first entry; 0 for a full backup
+	To   uint64    // index of the last entry
+	Time time.Time // of the last entry, to the millisecond
 }
 
-// Full reports whether a part is a full backup.
-func (p Part) Full() bool { return p.From == 0 && !p.History }
+// Full reports whether the part is a full backup.
+func (p Part) Full() bool { return p.From == 0 }
 
-// Timeline is what a place has of one cluster.
+// Timeline lists the objects of one cluster in a store.
 type Timeline struct {
 	Cluster     string
-	Incarnation uint8  // one that began with a backup has a higher one than the cluster of that
-	Fulls       []Part // by index, as Logs
-	Logs        []Part
-	History     []Part
+	Incarnation uint8  // a restored cluster has a higher one than its source
+	Fulls       []Part // sorted by index
+	Logs        []Part // sorted by index
+	History     []HistoryPart
 
-	useless []string
+	avoided []string
 }
 
-// nameTime is how names tell a time.
-const nameTime = "20060102T150405.000Z"
+// Object names sort by incarnation, cluster, kind and index.
+const (
+	nameTime      = "20060102T150405.000Z"
+	prefixPattern = `^(\d{3})-([0-9a-f]{32})/`
+)
 
-// partName is the name of a part: incarnation and cluster, then kind, indexes and time, so that names
-// of one kind are in the order of their entries.
-var partName = regexp.MustCompile(`^(\d{3})-([0-9a-f]{32})/(?:full|log-(\d{20}))-(\d{20})-(\d{8}T\d{6}\.\d{3}Z)\.gz$`)
+var (
+	timelinePrefix = regexp.MustCompile(prefixPattern)
+	partName       = regexp.MustCompile(`^(?:full|log-(\d{20}))-(\d{20})-(\d{8}T\d{6}\.\d{3}Z)\.gz$`)
+)
 
-// historyName is the name of a part with ended executions. It tells no time: what they are needed for is
-// said by State.
-var historyName = regexp.MustCompile(`^(\d{3})-([0-9a-f]{32})/ended-(\d{20})-(\d{20})\.part$`)
-
-// HistoryName gives a part with ended executions its name.
-func (l *Timeline) HistoryName(from, to uint64) string {
-	return fmt.Sprintf("%sended-%020d-%020d.part", l.Prefix(), from, to)
-}
-
-// Prefix begins the names of all parts of a line.
+// Prefix starts the names of all objects of the timeline.
 func (l *Timeline) Prefix() string { return fmt.Sprintf("%03d-%s/", l.Incarnation, l.Cluster) }
 
-// Name gives a part its name.
-func (l *Timeline) Name(from, to uint64, at time.Time) string {
+// NewPart returns a part with its name. From is 0 for a full backup.
+func (l *Timeline) NewPart(from, to uint64, at time.Time) Part {
 	kind := "full"
 	if from > 0 {
 		kind = fmt.Sprintf("log-%020d", from)
 	}
-	return fmt.Sprintf("%s%s-%020d-%s.gz", l.Prefix(), kind, to, at.UTC().Format(nameTime))
+	name := fmt.Sprintf("%s%s-%020d-%s.gz", l.Prefix(), kind, to, at.UTC().Format(nameTime))
+	return Part{Object: Object{Name: name}, From: from, To: to, Time: at}
 }
 
-// parse reads the name of a part; false for any other.
-func parse(o Object) (l Timeline, p Part, ok bool) {
-	m := partName.FindStringSubmatch(o.Name)
-	if m == nil {
-		m = historyName.FindStringSubmatch(o.Name)
-		p.History = m != nil
-	}
-	if m == nil {
-		return l, p, false
-	}
-	incarnation, err := strconv.ParseUint(m[1], 10, 8)
-	p.Object, l.Cluster, l.Incarnation = o, m[2], uint8(incarnation)
-	p.From, _ = strconv.ParseUint(m[3], 10, 64) // nothing for a full one
-	var numbers, times error
-	p.To, numbers = strconv.ParseUint(m[4], 10, 64)
-	if !p.History {
-		p.Time, times = time.Parse(nameTime, m[5])
-	}
-	return l, p, err == nil && numbers == nil && times == nil && p.From <= p.To && p.To > 0
-}
-
-// Timelines gives what a place has, of the cluster that began last first. Names that are none of parts are
-// left out.
-func Timelines(ctx context.Context, p Store) ([]Timeline, error) {
-	objects, err := p.List(ctx, "")
+// Timelines lists a store, highest incarnation first. It ignores foreign objects.
+func Timelines(ctx context.Context, s Store) ([]Timeline, error) {
+	objects, err := s.List(ctx, "")
 	if err != nil {
 		return nil, err
 	}
-	var lines []Timeline
+	var all []Timeline
 	for _, o := range objects {
-		l, part, ok := parse(o)
-		if !ok {
+		m := timelinePrefix.FindStringSubmatch(o.Name)
+		if m == nil {
 			continue
 		}
-		i := slices.IndexFunc(lines, func(x Timeline) bool { return x.Prefix() == l.Prefix() })
-		if i < 0 {
-			i, lines = len(lines), append(lines, l)
+		incarnation, err := strconv.ParseUint(m[1], 10, 8)
+		if err != nil {
+			continue
 		}
-		lines[i].Add(part)
+		i := slices.IndexFunc(all, func(l Timeline) bool { return l.Cluster == m[2] && l.Incarnation == uint8(incarnation) })
+		if i < 0 {
+			i, all = len(all), append(all, Timeline{Cluster: m[2], Incarnation: uint8(incarnation)})
+		}
+		all[i].addObject(o)
 	}
-	slices.SortFunc(lines, func(a, b Timeline) int { return cmp.Compare(b.Prefix(), a.Prefix()) })
-	return lines, nil
+	all = slices.DeleteFunc(all, func(l Timeline) bool { return l.Len() == 0 })
+	slices.SortFunc(all, func(a, b Timeline) int { return cmp.Compare(b.Prefix(), a.Prefix()) })
+	return all, nil
 }
 
-// Load replaces what is noted of the line by what the place has, but for what is of no use.
-func (l *Timeline) Load(ctx context.Context, p Store) error {
-	objects, err := p.List(ctx, l.Prefix())
+// Load lists the timeline again.
+func (l *Timeline) Load(ctx context.Context, s Store) error {
+	objects, err := s.List(ctx, l.Prefix())
 	if err != nil {
 		return err
 	}
 	l.Fulls, l.Logs, l.History = nil, nil, nil
 	for _, o := range objects {
-		if _, part, ok := parse(o); ok && !slices.Contains(l.useless, o.Name) {
-			l.Add(part)
+		if !slices.Contains(l.avoided, o.Name) {
+			l.addObject(o)
 		}
 	}
 	return nil
 }
 
-// Add notes a part that is in the place.
+// addObject adds an object under the prefix of the timeline, unless its name is foreign.
+func (l *Timeline) addObject(o Object) {
+	file := o.Name[len(l.Prefix()):]
+	if h, ok := parseHistoryName(file); ok {
+		h.Object = o
+		l.History = append(l.History, h)
+		return
+	}
+	m := partName.FindStringSubmatch(file)
+	if m == nil {
+		return
+	}
+	n, ok := parseNumbers(m[1:3])
+	at, err := time.Parse(nameTime, m[3])
+	if ok && err == nil && n[0] <= n[1] && n[1] > 0 {
+		l.Add(Part{Object: o, From: n[0], To: n[1], Time: at})
+	}
+}
+
+// parseNumbers parses decimal numbers. An empty string is 0.
+func parseNumbers(texts []string) (numbers []uint64, ok bool) {
+	for _, text := range texts {
+		n, err := strconv.ParseUint(cmp.Or(text, "0"), 10, 64)
+		if err != nil {
+			return nil, false
+		}
+		numbers = append(numbers, n)
+	}
+	return numbers, true
+}
+
+// Len returns the number of objects.
+func (l *Timeline) Len() int { return len(l.Fulls) + len(l.Logs) + len(l.History) }
+
+// Names returns the names of all objects, sorted.
+func (l *Timeline) Names() (names []string) {
+	for _, p := range slices.Concat(l.Fulls, l.Logs) {
+		names = append(names, p.Name)
+	}
+	for _, h := range l.History {
+		names = append(names, h.Name)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// Add records a part that is in the store. Adding it again changes nothing.
 func (l *Timeline) Add(p Part) {
 	list := &l.Logs
-	switch {
-	case p.History:
-		list = &l.History
-	case p.Full():
+	if p.Full() {
 		list = &l.Fulls
 	}
-	i, _ := slices.BinarySearchFunc(*list, p, func(a, b Part) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
-	*list = slices.Insert(*list, i, p)
+	i, found := slices.BinarySearchFunc(*list, p, func(a, b Part) int {
+		return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To), cmp.Compare(a.Name, b.Name))
+	})
+	if !found {
+		*list = slices.Insert(*list, i, p)
+	}
 }
 
-// Avoid does without an object that is of no use, also after Load.
+// Avoid drops a damaged object, and makes Load ignore it.
 func (l *Timeline) Avoid(name string) {
 	l.Drop(name)
-	l.useless = append(l.useless, name)
+	l.avoided = append(l.avoided, name)
 }
 
-// Drop notes that an object is gone.
+// Drop records that an object was deleted. It leaves earlier copies of the lists unchanged.
 func (l *Timeline) Drop(name string) {
-	gone := func(p Part) bool { return p.Name == name }
-	l.Fulls, l.Logs = slices.DeleteFunc(slices.Clone(l.Fulls), gone), slices.DeleteFunc(slices.Clone(l.Logs), gone)
-	l.History = slices.DeleteFunc(slices.Clone(l.History), gone)
+	named := func(p Part) bool { return p.Name == name }
+	l.Fulls, l.Logs = slices.DeleteFunc(slices.Clone(l.Fulls), named), slices.DeleteFunc(slices.Clone(l.Logs), named)
+	l.History = slices.DeleteFunc(slices.Clone(l.History), func(h HistoryPart) bool { return h.Name == name })
 }
 
-// From lists the parts that lead from a full backup on, itself first, as far as no entry is missing.
-func (l *Timeline) From(full Part) []Part {
-	path := []Part{full}
+// From returns start, followed by the log parts that continue it without a gap.
+func (l *Timeline) From(start Part) []Part {
+	path := []Part{start}
 	for i := 0; ; {
 		end := path[len(path)-1].To
 		next := Part{To: end}
@@ -165,40 +189,49 @@ func (l *Timeline) From(full Part) []Part {
 	}
 }
 
-// End is the last part of what leads on from the newest full backup; none without one.
-func (l *Timeline) End() (p Part, ok bool) {
+// Reach returns the last part of From(start).
+func (l *Timeline) Reach(start Part) Part {
+	path := l.From(start)
+	return path[len(path)-1]
+}
+
+// NewestFull returns the full backup with the highest index, if there is any.
+func (l *Timeline) NewestFull() (p Part, ok bool) {
 	if len(l.Fulls) == 0 {
 		return p, false
 	}
-	path := l.From(l.Fulls[len(l.Fulls)-1])
-	return path[len(path)-1], true
+	return l.Fulls[len(l.Fulls)-1], true
 }
 
-// Since is the size of the log behind the newest full backup.
-func (l *Timeline) Since() (size int64) {
-	if len(l.Fulls) > 0 {
-		for _, p := range l.From(l.Fulls[len(l.Fulls)-1])[1:] {
-			size += p.Size
-		}
+// LogBytesAfter returns the size of the log parts that continue a full backup.
+func (l *Timeline) LogBytesAfter(full Part) (size int64) {
+	for _, p := range l.From(full)[1:] {
+		size += p.Size
 	}
 	return size
 }
 
-// Stale lists what no restore to a time after before needs. The newest full backup, and what follows
-// it, are never among that.
-func (l *Timeline) Stale(before time.Time) (old []Part) {
-	i := len(l.Fulls) - 1
-	for i > 0 && l.Fulls[i].Time.After(before) {
-		i--
-	}
-	if i <= 0 {
+// Obsolete returns the names of the objects that no restore to a time after cutoff needs. The newest
+// full backup is always needed. Full backups come first, so that an interrupted deletion never leaves
+// one without its history.
+func (l *Timeline) Obsolete(cutoff time.Time) (names []string) {
+	if len(l.Fulls) == 0 {
 		return nil
 	}
-	old = slices.Clone(l.Fulls[:i])
-	for _, p := range l.Logs {
-		if p.To <= l.Fulls[i].To {
-			old = append(old, p)
+	first := len(l.Fulls) - 1
+	for first > 0 && l.Fulls[first].Time.After(cutoff) {
+		first--
+	}
+	for _, p := range l.Fulls[:first] {
+		names = append(names, p.Name)
+	}
+	// If the store has lost its older full backups, their log stays until the cutoff passes it.
+	if oldest := l.Fulls[first]; !oldest.Time.After(cutoff) {
+		for _, p := range l.Logs {
+			if p.To <= oldest.To {
+				names = append(names, p.Name)
+			}
 		}
 	}
-	return old
+	return append(names, l.obsoleteHistory(l.Fulls[first:])...)
 }

@@ -2,6 +2,8 @@ package store
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,11 +21,7 @@ func line(incarnation uint8, digit string, parts string) Timeline {
 		fmt.Sscan(before, &from)
 		fmt.Sscan(after, &to)
 		at := noon.Add(time.Duration(to) * time.Second)
-		_, p, ok := parse(Object{Name: l.Name(from, to, at), Size: int64(to - from)})
-		if !ok || p.Time != at {
-			panic(text)
-		}
-		l.Add(p)
+		l.addObject(l.NewPart(from, to, at).Object)
 	}
 	return l
 }
@@ -59,9 +57,9 @@ func TestPathsLeadToAnIndexOrATime(t *testing.T) {
 		{whole, at(50), "-35 31-40 41-50"},
 		{whole, at(51), "the backups end before that, with index 50, 2026-12-01T12:00:50Z"},
 		{"-10 11-20 31-40 -35 41-50", Target{}, "-35 31-40 41-50"},
-		{"-10 11-20 31-40 -35 41-50", Target{Index: 30}, "entries from 21 on are missing: one can go to index 20, 2026-12-01T12:00:20Z"},
+		{"-10 11-20 31-40 -35 41-50", Target{Index: 30}, "entries from 21 on are missing: a restore can go up to index 20, 2026-12-01T12:00:20Z"},
 		{"-10 11-20 31-40 -35 41-50", at(30), "entries from 21 on are missing"},
-		{"-10 11-20 31-40", Target{}, "entries from 21 on are missing: one can go to index 20"},
+		{"-10 11-20 31-40", Target{}, "entries from 21 on are missing: a restore can go up to index 20"},
 	} {
 		l := line(0, "a", c.parts)
 		path, err := l.Path(c.target)
@@ -75,12 +73,24 @@ func TestPathsLeadToAnIndexOrATime(t *testing.T) {
 	}
 }
 
-func TestTheClusterThatBeganLastIsChosen(t *testing.T) {
-	first, second, other := line(0, "a", "-10 11-40"), line(1, "b", "-30 31-35"), line(1, "c", "-30")
+// later shifts the times of a timeline, as those of a cluster that was restored later.
+func later(l Timeline, by time.Duration) Timeline {
+	for _, parts := range [][]Part{l.Fulls, l.Logs} {
+		for i := range parts {
+			parts[i].Time = parts[i].Time.Add(by)
+		}
+	}
+	return l
+}
+
+func TestChooseSelectsTheRestoredClusterUnlessThatIsAmbiguous(t *testing.T) {
+	first, drill := line(0, "a", "-10 11-40"), line(1, "d", "-30 31-35")
+	second, other := later(line(1, "b", "-30 31-35"), time.Hour), later(line(1, "c", "-30"), time.Hour)
+	runningDrill, noFull := line(1, "e", "-30 31-50"), later(line(1, "f", "31-35"), time.Hour)
 	for _, c := range []struct {
 		lines  []Timeline
 		target Target
-		want   string
+		want   string // the cluster, or a part of the error
 	}{
 		{[]Timeline{second, first}, Target{}, second.Cluster},
 		{[]Timeline{second, first}, Target{Index: 30}, second.Cluster},
@@ -92,20 +102,77 @@ func TestTheClusterThatBeganLastIsChosen(t *testing.T) {
 		{[]Timeline{second, first}, Target{Cluster: other.Cluster}, "no full backup of the cluster ccc"},
 		{[]Timeline{second, other, first}, Target{}, "name one with --cluster"},
 		{[]Timeline{second, other, first}, Target{Index: 20}, first.Cluster},
+		{[]Timeline{drill, first}, Target{}, "was still writing (up to index 40"},
+		{[]Timeline{drill, first}, Target{Time: noon.Add(38 * time.Second)}, "name one with --cluster"},
+		{[]Timeline{runningDrill, first}, Target{}, "name one with --cluster"},
+		{[]Timeline{drill, first}, Target{Index: 20}, first.Cluster},
+		{[]Timeline{drill, first}, Target{Cluster: drill.Cluster}, drill.Cluster},
+		{[]Timeline{noFull}, Target{}, "no full backup of the cluster fff"},
+		{[]Timeline{noFull, first}, Target{}, "select another cluster with --cluster"},
+		{[]Timeline{noFull, first}, Target{Index: 20}, first.Cluster},
 		{nil, Target{}, "there are no backups"},
 	} {
 		got, err := Choose(c.lines, c.target)
-		if err == nil && got.Cluster != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
+		if err == nil && got.Cluster != c.want || err != nil && (len(c.want) == 32 || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%+v: got %v, %v, want %s", c.target, got, err, c.want)
 		}
 	}
 }
 
-func TestOnlyWhatNoRestoreNeedsIsStale(t *testing.T) {
+func TestObjectsStayWhileARetainedFullBackupNeedsThem(t *testing.T) {
 	l := line(0, "a", "-10 11-20 21-30 -20 31-40 -40 41-50")
-	for seconds, want := range map[int]string{0: "", 19: "", 20: "-10 11-20", 39: "-10 11-20", 40: "-10 -20 11-20 21-30 31-40", 1000: "-10 -20 11-20 21-30 31-40"} {
-		if got := told(l.Stale(noon.Add(time.Duration(seconds) * time.Second))); got != want {
+	short := map[string]string{}
+	for _, p := range slices.Concat(l.Fulls, l.Logs) {
+		short[p.Name] = told([]Part{p})
+	}
+	unfiltered := l.Prefix() + fmt.Sprintf("ended-%020d-%020d.part", 0, 10)
+	short[unfiltered] = "unfiltered"
+	l.addObject(Object{Name: unfiltered})
+	for name, h := range map[string]HistoryPart{
+		"second": {From: 0, To: 20, AsOf: 20, Count: 5}, "third": {From: 0, To: 15, AsOf: 40}, "thirdRest": {From: 15, To: 40, AsOf: 40},
+		"uploading": {From: 0, To: 50, AsOf: 50},
+	} {
+		h = l.NameHistory(h)
+		short[h.Name] = name
+		l.addObject(h.Object)
+	}
+	for seconds, want := range map[int]string{
+		0: "", 19: "", 20: "-10 11-20 unfiltered", 39: "-10 11-20 unfiltered",
+		40: "-10 -20 11-20 21-30 31-40 unfiltered second", 1000: "-10 -20 11-20 21-30 31-40 unfiltered second",
+	} {
+		var got []string
+		for _, name := range l.Obsolete(noon.Add(time.Duration(seconds) * time.Second)) {
+			got = append(got, short[name])
+		}
+		if strings.Join(got, " ") != want {
 			t.Errorf("after %d seconds: got %s, want %s", seconds, got, want)
+		}
+	}
+}
+
+func TestCoverageAgreesWithASetOfIndexes(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 200 {
+		var c Coverage
+		var set [41]bool
+		for range 10 {
+			from := random.Uint64N(33)
+			to := from + random.Uint64N(8)
+			var missing, gaps []uint64
+			for i := from + 1; i <= to; i++ {
+				if !set[i] {
+					missing = append(missing, i)
+				}
+				set[i] = true
+			}
+			for _, gap := range c.Gaps(from, to) {
+				for i := gap.From + 1; i <= gap.To; i++ {
+					gaps = append(gaps, i)
+				}
+			}
+			if !slices.Equal(gaps, missing) || c.Overlaps(from, to) != (len(missing) < int(to-from)) || c.Add(from, to) != (len(missing) > 0) {
+				t.Fatalf("%d to %d in %v: got the gaps %v, want %v", from, to, c, gaps, missing)
+			}
 		}
 	}
 }

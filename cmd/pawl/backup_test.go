@@ -94,6 +94,19 @@ func TestANewClusterGoesOnFromAPlaceForBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	servertest.S3(t, t.TempDir(), addrs[0], "backups")
+	restoreDrill(t)
+}
+
+func TestRestoreDrillWithSeaweedFS(t *testing.T) {
+	addrs, err := ports.Free(servertest.SeaweedFSPorts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	servertest.SeaweedFS(t, addrs, "backups")
+	restoreDrill(t)
+}
+
+func restoreDrill(t *testing.T) {
 	const place = "s3://backups/pawl"
 	start := func(prepare func(dir string)) (shell, *fleet.Fleet) {
 		f, err := fleet.New(t.TempDir(), 3, "fast")
@@ -207,8 +220,17 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 	if err := os.WriteFile(file, whole, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// The directory already holds the backup file, which does not matter. The restored data does.
+	if r := run(t, nil, "", "backup", "restore", file, "--data", filepath.Dir(file)); r.code != 0 {
+		t.Errorf("into a directory with other files: %s", r.errs)
+	}
 	if r := run(t, nil, "", "backup", "restore", file, "--data", filepath.Dir(file)); r.code == 0 || !strings.Contains(r.errs, "is not empty") {
-		t.Errorf("into a folder with something: exit code %d, %s", r.code, r.errs)
+		t.Errorf("into the directory of a node: exit code %d, %s", r.code, r.errs)
+	}
+	for _, args := range [][]string{{"backup", "verify", "-"}, {"backup", "restore", "-", "--check"}} {
+		if r := run(t, nil, string(whole), args...); r.code != 0 || !strings.Contains(r.out, "cluster") {
+			t.Errorf("%v: exit code %d, %s", args, r.code, r.errs)
+		}
 	}
 	if r := run(t, nil, "", "backup", "restore", file, "--check"); r.code != 0 {
 		t.Errorf("the drill failed: %s", r.errs)

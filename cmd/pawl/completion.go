@@ -46,7 +46,7 @@ func attachCompletion(g *globals, c *cobra.Command) {
 	}
 	c.ValidArgsFunction = func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 		word := placeholder(cmd, len(args))
-		if slices.Contains([]string{"FILE", "DIR", "PLACE"}, word) || cmd.Name() == "sandbox" {
+		if slices.Contains([]string{"FILE", "DIR", "STORE"}, word) || cmd.Name() == "sandbox" {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
 		found, how := g.completer(argumentOffers(cmd, word))(cmd, args, prefix)

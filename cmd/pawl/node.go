@@ -1,9 +1,7 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -24,7 +22,8 @@ func newNodeRebuild(g *globals) *cobra.Command {
 		Use: "rebuild", Short: "Make a node new from the others",
 		Long: `Empty the data folder of a node whose data is damaged, lost in part, or not wanted any more. Then
 start the server as before: it joins the cluster as a new node, gets all from the others, and takes
-the place of the one that it was. What was in the folder is kept in it, and can be deleted later.
+the place of the one that it was. The old data is kept in a subdirectory, and can be deleted
+later. Files that do not belong to the node stay in place.
 
 No token is needed while the folder still has the key of its node.`,
 		Example: "  pawl node rebuild --data /var/lib/pawl", Args: noArgs,
@@ -71,7 +70,9 @@ new cluster can begin: see pawl backup restore. Nothing in the data folder chang
 
 Of several survivors, take the one with the newest entry: the highest term, then the highest index.
 What was acknowledged is on a majority of the nodes, so that a survivor may lack the newest of it;
-and what was not acknowledged may be in it.`,
+and what was not acknowledged may be in it.
+
+If the node's history is incomplete, the command still writes FILE, names the gaps, and exits with 1.`,
 		Example: "  pawl node recover --data /var/lib/pawl\n  pawl node recover --data /var/lib/pawl survivor.pawl", Args: wantArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if data == "" {
@@ -81,36 +82,27 @@ and what was not acknowledged may be in it.`,
 			if err != nil {
 				return err
 			}
-			x, err := backup.ReadSurvivor(data, version, log)
+			x, err := backup.Recover(data, version, log)
 			if err != nil {
 				return err
 			}
+			defer x.Close()
 			name := data
 			if len(args) == 1 {
 				name = args[0]
-				if err := saveSurvivor(x, name); err != nil {
+				if err := backup.CreateFile(name, x.Save); err != nil {
 					return err
 				}
 			}
 			if !g.json() {
 				fmt.Fprintf(cmd.OutOrStdout(), "node %s, of %d: its newest entry is %d, of term %d\n", x.Node, x.Members, x.Last, x.Term)
 			}
-			return contents(name, x.Backup).tell(cmd, g)
+			if err := summarize(name, x.Backup).print(cmd, g); err != nil || x.Incomplete() == nil {
+				return err
+			}
+			return fmt.Errorf("%s: %w; try another node, or restore with --allow-incomplete-history", name, x.Incomplete())
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "the node's folder")
 	return c
-}
-
-// saveSurvivor writes a file that is whole once it has its name.
-func saveSurvivor(x *backup.Survivor, name string) error {
-	f, err := os.CreateTemp(filepath.Dir(name), ".backup-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // it has another name by then, or is of no use
-	if err := errors.Join(x.Save(f), f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), name)
 }

@@ -68,8 +68,8 @@ func serverFlags(f *pflag.FlagSet, d *server.Config) {
 	f.BoolVar(&d.WithoutTLS, "listen-without-tls", d.WithoutTLS, "accept addresses beyond loopback although nothing is encrypted (PAWL_LISTEN_WITHOUT_TLS)")
 	f.StringVar(&d.AllowAddresses, "allow-addresses", d.AllowAddresses, "ranges that tasks may call besides the public internet, such as 10.0.0.0/8, comma separated (PAWL_ALLOW_ADDRESSES)")
 	f.StringVar(&d.AllowHosts, "allow-hosts", d.AllowHosts, "host names that clients may use besides localhost and addresses, such as pawl.example.org, comma separated (PAWL_ALLOW_HOSTS)")
-	f.StringVar(&d.Backup, "backup", d.Backup, "keep backups there, up to the newest change: a folder, or s3://BUCKET/PREFIX (PAWL_BACKUP)")
-	f.IntVar(&d.BackupKeepDays, "backup-keep-days", d.BackupKeepDays, "how far back one can restore from there (PAWL_BACKUP_KEEP_DAYS)")
+	f.StringVar(&d.Backup, "backup", d.Backup, "backup store for continuous backups: a directory, or s3://BUCKET/PREFIX (PAWL_BACKUP)")
+	f.IntVar(&d.BackupKeepDays, "backup-keep-days", d.BackupKeepDays, "number of days to which the backup store can be restored (PAWL_BACKUP_KEEP_DAYS)")
 }
 
 func loadConfig(flags *pflag.FlagSet, file string) (server.Config, error) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
@@ -32,6 +33,9 @@ func Folder(dir string) *Report {
 	case err != nil:
 		r.add(Broken, "", err.Error(), ways[guard.StartCode(err)])
 	}
+	if err == nil && f.Cluster != "" {
+		r.storedHistory(dir, len(f.Members))
+	}
 	for _, d := range f.Damaged {
 		r.add(Warning, "", d.Error(), "nothing: the node starts from another, and the next snapshot takes its place; look after the disk")
 	}
@@ -50,6 +54,19 @@ func Folder(dir string) *Report {
 	}
 	r.sort()
 	return r
+}
+
+// storedHistory adds a finding if the history in a data directory is incomplete.
+func (r *Report) storedHistory(dir string, members int) {
+	switch err := backup.CheckStopped(dir); {
+	case err == nil:
+	case !errors.As(err, new(*backup.IncompleteError)):
+		r.add(Warning, "", "the history could not be checked: "+err.Error(), "start the node, and run pawl doctor --address ADDRESS")
+	case members > 1:
+		r.add(Warning, "", err.Error(), "start the node: it copies them from another node that has them")
+	default:
+		r.add(Broken, "", err.Error(), "no other node has them: restore a backup (docs/backups.md), or start the node and run pawl cluster accept-loss")
+	}
 }
 
 // ways says what to do about a folder with which a node would end with a code.

@@ -111,7 +111,7 @@ var mends = map[string]string{
 	"cluster": "it may pass by itself; else read its log and docs/operations.md#starts-and-stops",
 	"secrets": "start it with the keys that the other nodes have: --secret-key-file",
 	"room":    "docs/operations.md#room",
-	"backup":  "docs/backups.md",
+	"backup":  "docs/backups.md#monitoring",
 	"history": "docs/history.md#missing-history",
 	"data":    "give it a folder: --data DIR",
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/cluster"
+	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -21,15 +22,15 @@ func backups(p *cluster.Parts, version string) func(w io.Writer, v fsm.View) err
 	}
 }
 
-// backupStore is that of the setting backup; nil when there is none.
-func (c *Config) backupStore() (store.Store, error) {
+// backupStore returns the configured store, or nil. fsys is nil unless faults are injected.
+func (c *Config) backupStore(fsys disk.FS) (store.Store, error) {
 	if c.Backup == "" {
 		return nil, nil
 	}
 	if c.BackupKeepDays < 1 {
 		return nil, c.bad("backup_keep_days", fmt.Sprintf("%d is not 1 or more", c.BackupKeepDays))
 	}
-	p, err := store.Open(c.Backup)
+	p, err := store.Open(c.Backup, store.Options{FS: fsys})
 	if err != nil {
 		return nil, c.bad("backup", err.Error())
 	}

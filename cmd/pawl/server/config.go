@@ -298,7 +298,7 @@ func (c *Config) Check() error {
 	if _, err := c.Hosts(); err != nil {
 		return bad("allow_hosts", err.Error())
 	}
-	if _, err := c.backupStore(); err != nil {
+	if _, err := c.backupStore(nil); err != nil {
 		return err
 	}
 	if !slices.Contains(choices["profile"], c.Profile) {

@@ -36,6 +36,8 @@ type Options struct {
 	Log *slog.Logger
 	// FS stands for the data folder. When it is nil, that is Config.Data, or a new memory.
 	FS disk.FS
+	// BackupFS replaces the file system of a backup directory, for fault injection.
+	BackupFS disk.FS
 	// Now is the clock of cluster time, and Wall what it shows when that is another.
 	Now, Wall func() time.Time
 	// Exit ends the process, and Kill does so without asking any of its threads.
@@ -172,7 +174,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 	if err != nil {
 		return nil, fmt.Errorf("allow_hosts: %w", err)
 	}
-	backupStore, err := cfg.backupStore()
+	backupStore, err := cfg.backupStore(opts.BackupFS)
 	if err != nil {
 		return nil, err
 	}
@@ -305,7 +307,7 @@ func (n *Node) publish(ctx context.Context, sink string, x *fsm.Notice, notice c
 func clusterConfig(cfg Config, opts Options, ln net.Listener) cluster.Config {
 	c := cluster.Config{
 		Dir: cfg.Data, FS: opts.FS, Profile: cluster.Profile(cfg.Profile), Expect: cfg.Expect, Join: cfg.Seeds(),
-		PeerListen: cfg.PeerListen, Token: cfg.Token, Replaces: cfg.Replaces, Standby: cfg.Standby,
+		PeerListen: cfg.PeerListen, Token: cfg.Token, Replaces: cfg.Replaces, Standby: cfg.Standby, Backups: cfg.Backup != "",
 		ClientAddr: func() string { return advertised(cfg.Advertise, ln.Addr().String()) },
 	}
 	c.TakeOver, _ = cfg.patience() // checked before

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pawlhq/pawl/backup"
+	"github.com/pawlhq/pawl/backup/store"
+)
+
+// restoreFlags are the flags of "backup restore".
+type restoreFlags struct {
+	data            []string
+	check           bool
+	allowIncomplete bool
+	time            string
+	target          store.Target
+}
+
+func newBackupRestore(g *globals) *cobra.Command {
+	var r restoreFlags
+	c := &cobra.Command{
+		Use: "restore FILE|STORE", Short: "Restore a backup into the data directories of a new cluster",
+		Long: `Restore a backup file (- is standard input) or a store into a data directory that no node has used.
+Do this for each node of the new cluster, with the same file, or with the same store and index. Then
+start the servers as for any new cluster, with --data, --expect and --join. Tasks that were leased are
+dispatched again, and workers of the old cluster are refused.
+
+A store can be restored to any index or time that "pawl backup list" shows. The default is the newest
+entry. A backup with an incomplete history is refused without --allow-incomplete-history.`,
+		Example: "  pawl backup restore today.pawl --data /var/lib/pawl\n  pawl backup restore s3://backups/pawl --time 2026-12-01T11:59:00Z --data /var/lib/pawl\n  pawl backup restore s3://backups/pawl --check",
+		Args:    wantArgs(1, 1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return r.run(cmd, g, args[0]) },
+	}
+	c.Flags().StringSliceVar(&r.data, "data", nil, "data directory of a new node; several for nodes on one machine")
+	c.Flags().BoolVar(&r.check, "check", false, "restore into a temporary directory, and exit with 1 if anything is damaged or missing")
+	c.Flags().BoolVar(&r.allowIncomplete, "allow-incomplete-history", false, "restore even if archived executions are missing; the new cluster reports the gap")
+	c.Flags().Uint64Var(&r.target.Index, "index", 0, "restore up to this log index")
+	c.Flags().StringVar(&r.time, "time", "", "restore up to this time, such as 2026-12-01T11:59:00Z")
+	c.Flags().StringVar(&r.target.Cluster, "cluster", "", "id of the cluster, if the store has several; by default the most recently restored one")
+	return withDryRun(c)
+}
+
+func (r *restoreFlags) run(cmd *cobra.Command, g *globals, name string) error {
+	if r.check == (len(r.data) > 0) {
+		return usagef("data: name the data directory of the new node, or give --check to use a temporary one")
+	}
+	for _, dir := range r.data {
+		if dir == "" {
+			return usagef("data: the name of a directory is empty")
+		}
+		if err := backup.CheckDataDir(dir); err != nil {
+			return err
+		}
+	}
+	problems := problemLog{cmd: cmd}
+	b, err := r.load(cmd, g, name, problems.report)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	summary := summarize(name, b) // restoring changes the digest
+	if err := r.checkHistory(cmd, g, b, summary); err != nil {
+		return err
+	}
+	if isDryRun(cmd) {
+		var effects []string
+		for _, dir := range r.data {
+			effects = append(effects, fmt.Sprintf("put the backup of cluster %s at index %d into %s", b.Cluster, b.Index, dir))
+		}
+		return printDryRun(g, cmd, effects...)
+	}
+	if r.check {
+		dir, err := os.MkdirTemp("", "pawl-restore-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		r.data = []string{dir}
+	}
+	for _, dir := range r.data {
+		if err := b.Restore(dir); err != nil {
+			return err
+		}
+	}
+	if err := summary.print(cmd, g); err != nil || !r.check {
+		return err
+	}
+	return problems.err(name)
+}
+
+// checkHistory refuses an incomplete history, or warns about it if the flags allow it.
+func (r *restoreFlags) checkHistory(cmd *cobra.Command, g *globals, b *backup.Backup, summary backupSummary) error {
+	missing := b.Incomplete()
+	switch {
+	case missing == nil:
+		return nil
+	case r.allowIncomplete:
+		fmt.Fprintf(cmd.ErrOrStderr(), "pawl: warning: %v; the new cluster reports the gap until you run \"pawl cluster accept-loss\"\n", missing)
+		return nil
+	case r.check:
+		if err := summary.print(cmd, g); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%s: %w; --allow-incomplete-history restores the rest", summary.File, missing)
+}
+
+func (r *restoreFlags) load(cmd *cobra.Command, g *globals, name string, report func(error)) (*backup.Backup, error) {
+	if r.time != "" {
+		at, err := time.Parse(time.RFC3339, r.time)
+		if err != nil || r.target.Index > 0 {
+			return nil, usagef("time: want one such as 2026-12-01T11:59:00Z, and no index with it")
+		}
+		r.target.Time = at
+	}
+	if name == standardInput || !store.IsStore(name) {
+		if r.target != (store.Target{}) {
+			return nil, usagef("index, time, cluster: these flags need a backup store, but %s is a file", name)
+		}
+		return readBackup(cmd, name)
+	}
+	src, err := openStore(g, name)
+	if err != nil {
+		return nil, err
+	}
+	return backup.Load(cmd.Context(), src, r.target, report)
+}
