@@ -22,5 +22,8 @@ func breakable(cfg server.Config, opts *server.Options) error {
 		return err
 	}
 	opts.FS, opts.Wall, opts.FastMaintenance = b.FS, b.Wall, b.FastMaintenance
+	if cfg.Backup != "" {
+		opts.BackupFS = b.BackupFS(cfg.Backup) // ignored for a bucket
+	}
 	return nil
 }

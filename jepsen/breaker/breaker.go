@@ -43,6 +43,8 @@ type Breaker struct {
 	FastMaintenance bool
 
 	fs     *disk.FaultFS
+	shadow *disk.FaultFS // of the backup directory
+	backup atomic.Pointer[sharedDir]
 	path   string
 	offset atomic.Int64
 	fast   atomic.Int64 // since when the clock runs too fast, in Unix nanoseconds; 0 when it does not
@@ -55,7 +57,7 @@ func Open(data string) (*Breaker, error) {
 		return nil, err
 	}
 	f := disk.Faulty(withoutBolt{fs}, disk.Plan{Seed: uint64(time.Now().UnixNano())})
-	b := &Breaker{FS: withBolt{f, fs}, fs: f, path: orderPath(data)}
+	b := &Breaker{FS: withBolt{f, fs}, fs: f, shadow: disk.Faulty(disk.Mem(), disk.Plan{Seed: uint64(time.Now().UnixNano())}), path: orderPath(data)}
 	for _, old := range []string{b.path, b.path + feltSuffix} { // of an earlier process
 		if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
@@ -65,6 +67,13 @@ func Open(data string) (*Breaker, error) {
 	b.FastMaintenance = err == nil
 	go b.obey()
 	return b, nil
+}
+
+// BackupFS returns a backup directory that suffers the same faults as the data directory.
+func (b *Breaker) BackupFS(dir string) disk.FS {
+	d := &sharedDir{FS: disk.Path(dir), shadow: b.shadow, files: map[string]bool{}}
+	b.backup.Store(d)
+	return d
 }
 
 // Wall is the clock on the wall, as far as it was not broken.
@@ -105,8 +114,12 @@ func (b *Breaker) do(order string) {
 	b.offset.Store(0)
 	b.fast.Store(0)
 	b.fs.Clear()
+	b.shadow.Clear()
 	switch order {
 	case power:
+		if d := b.backup.Load(); d != nil {
+			d.losePower()
+		}
 		b.fs.Crash(disk.KeepSome)
 		os.Exit(exitCode)
 	case ahead:
@@ -116,6 +129,7 @@ func (b *Breaker) do(order string) {
 	case drift:
 		b.fast.Store(time.Now().UnixNano())
 	default:
+		b.shadow.Add(orders[order]...)
 		b.fs.Add(orders[order]...)
 	}
 }
