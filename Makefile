@@ -136,6 +136,16 @@ chaos: ## real servers under five kinds of faults, four of them for CHAOS_FOR ea
 	bin/pawl-faults chaos run $(CHAOS_HISTORY) --seed 1 --patience 15s || [ $$? != 8 ]
 	for faults in $(CHAOS); do bin/pawl-faults chaos run --duration $(CHAOS_FOR) --nemesis $$faults --seed 1 --patience 15s --memory 1s --footprint 1024 --workload $(CHAOS_WORK) || [ $$? != 8 ] || exit 1; done
 
+.PHONY: s3 s3-packages
+SEAWEEDFS ?= $(CURDIR)/bin/seaweedfs
+
+s3: s3-packages ## backups in SeaweedFS, an S3 server that checks signatures; needs micromamba
+	PAWL_TEST_WEED=$(SEAWEEDFS)/bin/weed $(GO) test -vet=off -count=1 -timeout 5m -run SeaweedFS ./backup/store ./cmd/pawl
+
+s3-packages: $(SEAWEEDFS)/bin/weed
+$(SEAWEEDFS)/bin/weed:
+	micromamba create -y -q -p $(SEAWEEDFS) -c conda-forge seaweedfs
+
 # The commits of 0.1.0 and 0.2.0. Their binaries are cached in the user's cache directory, below pawl/released.
 RELEASED = 897863e,6a53815
 
