@@ -26,6 +26,22 @@ func (s *State) startAge(e *execution) {
 	}
 }
 
+// expiresSoon reports whether the age of a finished execution would be half over before its stay in State is.
+func (s *State) expiresSoon(e *execution) bool {
+	if !s.since(ageFromEnd) || s.retention.Len() == 0 {
+		return false
+	}
+	age := View{s}.RetentionOf(s.planOf(e).Name, e.status).Age
+	return age != 0 && age/2 < s.stayTime()
+}
+
+// restsBriefly has an execution archived at half its age. Only archived executions expire, and only they
+// are exported.
+func (s *State) restsBriefly(e *execution) {
+	stay := max(MinStay, View{s}.RetentionOf(s.planOf(e).Name, e.status).Age/2)
+	s.rests(e, max(1, s.now+stay-s.stayTime()))
+}
+
 // archivedAge returns the time from which the age of an execution counts in the archive.
 func (s *State) archivedAge(e *execution) Micros {
 	if e.retainFrom == 0 {

@@ -261,9 +261,12 @@ func (s *State) restsAlone(t *task) {
 		return
 	}
 	t, _ = s.tasks.Get(t.id) // the caller may have changed it since it listed it
-	if s.since(ageFromEnd) && !c.loaded() && !s.execOf(t).loaded() && !t.retried && !t.status.Successful() {
+	held := c.dormant == 0 || !t.retried && !t.status.Successful() // or a retry of the parent needs it
+	if s.since(ageFromEnd) && held && !c.loaded() && !s.execOf(t).loaded() {
 		c = s.executions.Mut(c)
-		s.startAge(c) // a retry of the parent needs it, so it must not expire first
+		if s.startAge(c); s.expiresSoon(c) {
+			s.restsBriefly(c)
+		}
 	}
 	if c.dormant == 0 {
 		s.rests(s.executions.Mut(c), s.now)

@@ -129,7 +129,7 @@ func TestRemovedRuleDoesNotExpireWhatWasStillInState(t *testing.T) {
 	w.must(&SetStay{For: 10 * MinStay})
 	w.define(shipDefinition)
 	id := w.finish(&StartExecution{Name: "ship"})
-	w.must(&SetRetention{Retain: Retain{Age: MinStay}})
+	w.must(&SetRetention{Retain: Retain{Age: MinStay}}) // after its end, so that its stay is not cut short
 	w.tick(3 * MinStay)
 	w.must(&SetRetention{Remove: true})
 	w.tick(20 * MinStay)
@@ -174,8 +174,21 @@ func TestChildIsKeptWhileItsParentRuns(t *testing.T) {
 	}
 	w.must(&Signal{Exec: parent})
 	w.archiveAll()
+	w.archiveAll()
 	if k := o.kept[l.Task.Exec]; k == nil || !w.a.View().Expiry().Expired(k.Definition, k.Status, k.LeftAt) {
 		t.Errorf("got %+v, want the child expired after its parent finished", k)
+	}
+}
+
+func TestExecutionIsArchivedBeforeAShortAgeIsOver(t *testing.T) {
+	w, o := leavers(t)
+	w.must(&SetStay{})
+	w.must(&SetRetention{Retain: Retain{Age: usualStay / 2}})
+	w.define(shipDefinition)
+	id := w.finish(&StartExecution{Name: "ship"})
+	w.tick(usualStay / 3)
+	if k := o.kept[id]; k == nil || w.a.View().Expiry().Expired(k.Definition, k.Status, k.LeftAt) {
+		t.Errorf("got %+v, want it archived and not yet expired", k)
 	}
 }
 

@@ -194,6 +194,8 @@ func (s *State) swept(e *execution) {
 		s.beginPurge(e)
 	case s.hurries(e):
 		s.rests(e, max(1, s.now-max(0, s.stayTime()-longStay)))
+	case s.expiresSoon(e):
+		s.restsBriefly(e)
 	case s.since(Version3) && e.idempotencyKey != "":
 		s.lingers(e)
 	case s.since(Version3):
