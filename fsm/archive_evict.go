@@ -260,7 +260,7 @@ func (s *State) restsAlone(t *task) {
 	if !ok || c.gone || c.parent != t.id || !c.status.Terminal() || c.sweep != sweepNone {
 		return
 	}
-	t, _ = s.tasks.Get(t.id) // the caller may have changed it since it listed it
+	t, _ = s.tasks.Get(t.id)                                       // the caller may have changed it since it listed it
 	held := c.dormant == 0 || !t.retried && !t.status.Successful() // or a retry of the parent needs it
 	if s.since(ageFromEnd) && held && !c.loaded() && !s.execOf(t).loaded() {
 		c = s.executions.Mut(c)
