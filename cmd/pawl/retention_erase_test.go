@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
@@ -29,6 +30,7 @@ func filesContaining(dir, text string) (names []string) {
 
 func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.T) {
 	seed.SkipIfShort(t)
+	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
 	f, err := fleet.New(t.TempDir(), 3, "lan")
@@ -43,22 +45,27 @@ func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.
 	if err := f.Start(ctx); err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("PAWL_ADDR", strings.Join(f.Addresses(), ","))
-	d := &desk{reader{t: t, vars: map[string]string{}}}
+	addresses := strings.Join(f.Addresses(), ",")
+	want := func(code int, line string, texts ...string) ran {
+		t.Helper()
+		return (&desk{reader{t: t}}).want(code, line+" --address "+addresses, texts...)
+	}
 	until := func(what string, holds func() bool) {
 		t.Helper()
 		for !holds() {
-			if ctx.Err() != nil {
+			select {
+			case <-time.After(100 * time.Millisecond):
+			case <-ctx.Done():
 				t.Fatalf("timed out waiting until %s", what)
 			}
 		}
 	}
 	until("a full backup exists", func() bool { return inProcess(ctx, "backup", "restore", backups, "--check").code == 0 })
-	d.want(0, "definition apply "+write(t, "waits.yaml", "---\n"+deskFiles["waits.yaml"]))
+	want(0, "definition apply "+write(t, "waits.yaml", "---\n"+deskFiles["waits.yaml"]))
 	start := func(size int) (id, marker string) {
 		marker = rand.Text()
 		input := write(t, "input.json", fmt.Sprintf(`{"name":%q,"padding":%q}`, marker, strings.Repeat("x", size)))
-		return field(t, d.want(0, "execution start waits -o json --input @"+input).out, "executionId"), marker
+		return field(t, want(0, "execution start waits -o json --input @"+input).out, "executionId"), marker
 	}
 	kept, keptMarker := start(0)
 	small, smallMarker := start(0)
@@ -66,30 +73,32 @@ func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.
 	for _, n := range f.Nodes {
 		until("the large input is in a spill file", func() bool { return len(filesContaining(n.Dir+"/spill", largeMarker)) > 0 })
 	}
-	d.want(0, "retention memory 1s")
+	want(0, "retention memory 1s")
 	archived, archivedMarker := start(0)
 	expired, expiredMarker := start(0)
-	d.want(0, "execution terminate "+archived)
-	d.want(0, "execution signal --status FAILED_WITH_TERMINAL_ERROR "+expired)
+	want(0, "execution terminate "+archived)
+	want(0, "execution signal --status FAILED_WITH_TERMINAL_ERROR "+expired)
 	for _, n := range f.Nodes {
 		for _, marker := range []string{archivedMarker, expiredMarker} {
 			until("the execution is in a history file", func() bool { return len(filesContaining(n.Dir+"/history", marker)) > 0 })
 		}
 	}
-	d.want(0, "execution delete --force "+small+" "+large+" "+archived)
-	d.want(0, "retention set --status FAILED --age 1s")
-	until("the execution has expired", func() bool { return inProcess(ctx, "execution", "get", expired).code == exitNotFound })
-	deletedAt := field(t, d.want(0, "cluster status -o json").out, "applied")
+	want(0, "execution delete --force "+small+" "+large+" "+archived)
+	want(0, "retention set --status FAILED --age 1s")
+	until("the execution has expired", func() bool {
+		return inProcess(ctx, "execution", "get", expired, "--address", addresses).code == exitNotFound
+	})
+	deletedAt := field(t, want(0, "cluster status -o json").out, "applied")
 	old := filepath.Join(f.Nodes[0].Dir, "before-20260101T000000")
 	if err := os.Mkdir(old, 0o700); err != nil {
 		t.Fatal(err)
 	}
 
-	d.want(0, "retention erase --dry-run", "would erase", old)
+	want(0, "retention erase --dry-run", "would erase", old)
 	if len(filesContaining(f.Nodes[0].Dir, smallMarker)) == 0 {
 		t.Fatal("the dry run has erased data")
 	}
-	if out := d.want(0, "retention erase", old).out; strings.Count(out, " erased  ") != 3 || strings.Contains(out, "gap") {
+	if out := want(0, "retention erase", old).out; strings.Count(out, " erased  ") != 3 || strings.Contains(out, "gap") {
 		t.Errorf("got\n%swant three erased nodes and no gap in the backup", out)
 	}
 	for _, n := range f.Nodes {
@@ -102,11 +111,11 @@ func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.
 			t.Errorf("%s: the search does not find the execution that was kept", n.Name)
 		}
 	}
-	d.want(0, "backup restore "+backups+" --check --index "+deletedAt)
+	want(0, "backup restore "+backups+" --check --index "+deletedAt)
 
 	away := f.Nodes[2]
 	away.Stop()
-	r := d.want(exitUnreachable, "retention erase -o json", "could not reach node", away.Client)
+	r := want(exitUnreachable, "retention erase -o json", "could not reach node", away.Client)
 	var report struct {
 		Nodes []struct{ ClientAddress, State string }
 	}
@@ -118,5 +127,5 @@ func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.
 			t.Errorf("%s: got %s, want %s", n.ClientAddress, n.State, want)
 		}
 	}
-	d.want(0, "execution get "+kept, keptMarker)
+	want(0, "execution get "+kept, keptMarker)
 }
