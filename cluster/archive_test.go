@@ -30,7 +30,10 @@ func archivingCluster(t *testing.T, size int) *testCluster {
 }
 
 func (c *testCluster) joinArchiving(name string, tunes ...func(*Config)) *node {
-	return c.join(name, append(tunes, withToken(c.token()), func(cfg *Config) { cfg.history = c.t.TempDir() })...)
+	return c.join(name, append(tunes, withToken(c.token()), func(cfg *Config) {
+		// With a slow disk the node gets its history later than its vote.
+		useFaultyDirectory(c.t, cfg).Add(disk.Rule{Name: "*.history", Ops: disk.OpSync, Do: disk.Delay, Delay: time.Second, Count: 3})
+	})...)
 }
 
 // call proposes a command at a node as a client's call does.
@@ -437,7 +440,7 @@ func TestRetentionUsesTheCurrentTimeOnAnIdleCluster(t *testing.T) {
 			t.Errorf("dry run: got %+v and %v, want 5 executions", sum, err)
 		}
 		c.must(&fsm.SetRetention{Retain: fsm.Retain{Age: 100_000}})
-		time.Sleep(time.Minute)
+		time.Sleep(45 * time.Second) // the leader's next round of retention would append an entry
 		c.wantListed(nil, c.nodes...)
 		c.until(3*time.Minute, "freed disk space", func() bool { return n.p.Archive.Store().Usage().Executions == 0 })
 	})

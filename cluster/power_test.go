@@ -9,18 +9,24 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
+// useFaultyDirectory gives a node a real data directory, so that disk faults also reach its history files.
+func useFaultyDirectory(t *testing.T, cfg *Config) *disk.FaultFS {
+	root := t.TempDir()
+	inner, err := disk.Dir(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	faults := disk.Faulty(inner, disk.Plan{})
+	cfg.FS, cfg.history = faults, filepath.Join(root, "history")
+	return faults
+}
+
 // A node does not apply the entries before its snapshot again. The executions that they archived
 // must therefore be on the disk before the snapshot is.
 func TestPowerLossAfterASnapshotKeepsTheArchivedExecutions(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1, func(_ int, n *node) {
-			root := t.TempDir()
-			inner, err := disk.Dir(root)
-			if err != nil {
-				t.Fatal(err)
-			}
-			n.fs = disk.Faulty(inner, disk.Plan{})
-			n.cfg.FS, n.cfg.history = n.fs, filepath.Join(root, "history")
+			n.fs = useFaultyDirectory(t, &n.cfg)
 		})
 		defer c.stopAll()
 		n := c.leader()

@@ -12,7 +12,9 @@ import (
 )
 
 // fastMaintenance keeps almost no log behind a snapshot.
-func fastMaintenance(_ int, n *node) { n.cfg.TrailingLogs, n.cfg.WALKeep, n.cfg.WALSegment = 1, 1, 32<<10 }
+func fastMaintenance(_ int, n *node) {
+	n.cfg.TrailingLogs, n.cfg.WALKeep, n.cfg.WALSegment = 1, 1, 32<<10
+}
 
 // compactLog fills several log segments and takes a snapshot up to the last entry, so that a node that
 // is down needs the snapshot.

@@ -177,11 +177,11 @@ func flip(t *testing.T, b *block) {
 }
 
 func TestDamagedBlockIsFoundByEveryReaderOfItsBytes(t *testing.T) {
-	for name, read := range map[string]func(*Store, Range){
-		"scrub": func(s *Store, _ Range) { _, _ = s.Scrub(t.Context()) },
-		"export": func(s *Store, bad Range) {
+	for name, read := range map[string]func(*testing.T, *Store, Range){
+		"scrub": func(t *testing.T, s *Store, _ Range) { _, _ = s.Scrub(t.Context()) },
+		"export": func(t *testing.T, s *Store, bad Range) {
 			if p, err := s.Export(Range{0, 200}, 1<<20); err != nil || p.Range.To != bad.From {
-				t.Errorf("got %v and %v, want a part that ends before %v", p.Range, err, bad)
+				t.Fatalf("got %v and %v, want a part that ends before %v", p.Range, err, bad)
 			}
 		},
 	} {
@@ -189,7 +189,7 @@ func TestDamagedBlockIsFoundByEveryReaderOfItsBytes(t *testing.T) {
 			_, s := storeOf(t, &model{entries: slices.DeleteFunc(grown(200).entries, func(e entry) bool { return len(e.back) > 0 })}, 100)
 			b := s.still().blocks[3]
 			flip(t, b)
-			read(s, b.span)
+			read(t, s, b.span)
 			await(t, s, func() bool { return slices.Equal(s.missing, []Range{b.span}) })
 		})
 	}
