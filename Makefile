@@ -119,10 +119,10 @@ soak: ## random tests with new seeds, up to the first failure, which says how to
 	$(GO) test -run BadDay ./examples/order -seed $$(date +%s)
 
 # What a minute each is spent on: processes and machines, wires, workers and clients, disks and clocks.
-CHAOS = kill,restart,pause,lost,gutted,old-disk,dismissed cut,deaf,mute,link,flap,reset,slow,jitter,narrow away,zombie,storm \
-  disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,clock-ahead,clock-behind,clock-drift
+CHAOS = kill,restart,pause,lost,gutted,old-disk,dismissed cut,deaf,mute,link,flap,reset,slow,jitter,narrow away,zombie,storm
+CHAOS_DISKS = disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,clock-ahead,clock-behind,clock-drift
 
-CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,history
+CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists
 
 # Promises about time depend on the machine, so that no build fails for them: clients may wait for
 # long, and timers are left out.
@@ -131,10 +131,13 @@ CHAOS_FOR = 1m
 # The faults of archived history get a shorter run of their own. With this seed, each of them occurs in it.
 CHAOS_HISTORY = --duration 30s --nemesis snapshot,turnover,corrupt,unlink --workload history
 
+CHAOS_RUN = bin/pawl-faults chaos run --seed 1 --patience 15s --memory 1s --footprint 1024
+
 chaos: ## real servers under five kinds of faults, four of them for CHAOS_FOR each; only a broken promise is a failure
 	$(GO) build -tags faults -ldflags='$(STAMP)' -o bin/pawl-faults ./cmd/pawl
-	bin/pawl-faults chaos run $(CHAOS_HISTORY) --seed 1 --patience 15s || [ $$? != 8 ]
-	for faults in $(CHAOS); do bin/pawl-faults chaos run --duration $(CHAOS_FOR) --nemesis $$faults --seed 1 --patience 15s --memory 1s --footprint 1024 --workload $(CHAOS_WORK) || [ $$? != 8 ] || exit 1; done
+	$(CHAOS_RUN) $(CHAOS_HISTORY) || [ $$? != 8 ]
+	for faults in $(CHAOS); do $(CHAOS_RUN) --duration $(CHAOS_FOR) --nemesis $$faults --workload $(CHAOS_WORK) || [ $$? != 8 ] || exit 1; done
+	$(CHAOS_RUN) --duration $(CHAOS_FOR) --nemesis $(CHAOS_DISKS) --workload $(CHAOS_WORK),history || [ $$? != 8 ]
 
 .PHONY: s3 s3-packages
 SEAWEEDFS ?= $(CURDIR)/bin/seaweedfs

@@ -34,7 +34,7 @@ type Uploader struct {
 	node    *cluster.Parts
 	dst     store.Store
 	keep    time.Duration
-	day     time.Duration // tests shorten it
+	day     time.Duration // see SetFullInterval
 	version string
 	log     *slog.Logger
 
@@ -55,6 +55,9 @@ type status struct {
 func NewUploader(node *cluster.Parts, dst store.Store, keep time.Duration, version string, log *slog.Logger) *Uploader {
 	return &Uploader{node: node, dst: dst, keep: keep, day: 24 * time.Hour, version: version, log: log.With("store", dst.String())}
 }
+
+// SetFullInterval replaces the day between two full backups, for tests. It must be called before Run.
+func (u *Uploader) SetFullInterval(d time.Duration) { u.day = d }
 
 // Run works until ctx ends.
 func (u *Uploader) Run(ctx context.Context) {

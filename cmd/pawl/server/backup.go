@@ -37,11 +37,14 @@ func (c *Config) backupStore(fsys disk.FS) (store.Store, error) {
 	return p, nil
 }
 
-func newUploader(p *cluster.Parts, dst store.Store, cfg Config, version string, log *slog.Logger) *backup.Uploader {
+func newUploader(p *cluster.Parts, dst store.Store, cfg Config, opts Options, log *slog.Logger) *backup.Uploader {
 	if dst == nil {
 		return nil
 	}
-	u := backup.NewUploader(p, dst, time.Duration(cfg.BackupKeepDays)*24*time.Hour, version, log)
+	u := backup.NewUploader(p, dst, time.Duration(cfg.BackupKeepDays)*24*time.Hour, opts.Version, log)
+	if opts.FastMaintenance {
+		u.SetFullInterval(fastFullBackup)
+	}
 	p.Eraser.WaitForBackup(u.Saved)
 	return u
 }

@@ -80,8 +80,9 @@ const quickSegment = 4 << 20
 
 // The limits with Options.FastMaintenance.
 const (
-	shortLogBytes = 32 << 10 // of a log file, and of the log between two snapshots
-	fastRetention = time.Second
+	shortLogBytes  = 32 << 10 // of a log file, and of the log between two snapshots
+	fastRetention  = time.Second
+	fastFullBackup = 10 * time.Second
 )
 
 // Node is one running node.
@@ -224,7 +225,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 	n.duties = builtin.NewDuties(n.parts.Reads, func() (builtin.Events, error) { return n.parts.Journal.Now(), nil }, opts.Log,
 		checker.SchemaChecks(), builtin.Planner(n.parts.Proposer), builtin.Corrector(n.parts.Proposer, n.parts.Reads), builtin.Judge(n.pool, n.parts.Proposer), n.taken.Duty(),
 		n.told.Duty(), builtin.KeyLookups(recaller, n.parts.Proposer))
-	n.uploader = newUploader(n.parts, backupStore, cfg, opts.Version, n.log)
+	n.uploader = newUploader(n.parts, backupStore, cfg, opts, n.log)
 	n.api = transport.New(transport.Deps{
 		Proposer: checker, Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
 		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.broker, Log: opts.Log, Version: opts.Version, Hosts: hosts,
