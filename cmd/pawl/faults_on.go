@@ -21,6 +21,9 @@ func breakable(cfg server.Config, opts *server.Options) error {
 	if err != nil {
 		return err
 	}
-	opts.FS, opts.Wall, opts.ShortLog = b.FS, b.Wall, b.ShortLog
+	opts.FS, opts.Wall, opts.FastMaintenance = b.FS, b.Wall, b.FastMaintenance
+	if cfg.Backup != "" {
+		opts.BackupFS = b.BackupFS(cfg.Backup) // ignored for a bucket
+	}
 	return nil
 }

@@ -39,10 +39,12 @@ const lookEvery = 20 * time.Millisecond
 // Breaker is the disk and the clock of one process.
 type Breaker struct {
 	FS disk.FS
-	// ShortLog is set if ShortenLogs was called for the parent of the data directory.
-	ShortLog bool
+	// FastMaintenance is set if EnableFastMaintenance was called for the parent of the data directory.
+	FastMaintenance bool
 
 	fs     *disk.FaultFS
+	shadow *disk.FaultFS // of the backup directory
+	backup atomic.Pointer[sharedDir]
 	path   string
 	offset atomic.Int64
 	fast   atomic.Int64 // since when the clock runs too fast, in Unix nanoseconds; 0 when it does not
@@ -55,16 +57,23 @@ func Open(data string) (*Breaker, error) {
 		return nil, err
 	}
 	f := disk.Faulty(withoutBolt{fs}, disk.Plan{Seed: uint64(time.Now().UnixNano())})
-	b := &Breaker{FS: withBolt{f, fs}, fs: f, path: orderPath(data)}
+	b := &Breaker{FS: withBolt{f, fs}, fs: f, shadow: disk.Faulty(disk.Mem(), disk.Plan{Seed: uint64(time.Now().UnixNano())}), path: orderPath(data)}
 	for _, old := range []string{b.path, b.path + feltSuffix} { // of an earlier process
 		if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
 	}
-	_, err = os.Stat(filepath.Join(filepath.Dir(filepath.Clean(data)), shortLogFile))
-	b.ShortLog = err == nil
+	_, err = os.Stat(filepath.Join(filepath.Dir(filepath.Clean(data)), fastMaintenanceFile))
+	b.FastMaintenance = err == nil
 	go b.obey()
 	return b, nil
+}
+
+// BackupFS returns a backup directory that suffers the same faults as the data directory.
+func (b *Breaker) BackupFS(dir string) disk.FS {
+	d := &sharedDir{FS: disk.Path(dir), shadow: b.shadow, files: map[string]bool{}}
+	b.backup.Store(d)
+	return d
 }
 
 // Wall is the clock on the wall, as far as it was not broken.
@@ -105,8 +114,12 @@ func (b *Breaker) do(order string) {
 	b.offset.Store(0)
 	b.fast.Store(0)
 	b.fs.Clear()
+	b.shadow.Clear()
 	switch order {
 	case power:
+		if d := b.backup.Load(); d != nil {
+			d.losePower()
+		}
 		b.fs.Crash(disk.KeepSome)
 		os.Exit(exitCode)
 	case ahead:
@@ -116,6 +129,7 @@ func (b *Breaker) do(order string) {
 	case drift:
 		b.fast.Store(time.Now().UnixNano())
 	default:
+		b.shadow.Add(orders[order]...)
 		b.fs.Add(orders[order]...)
 	}
 }
@@ -134,13 +148,13 @@ func Order(data, order string) error {
 	return os.Rename(next, orderPath(data))
 }
 
-// shortLogFile is the marker that ShortenLogs writes.
-const shortLogFile = "short-logs"
+// fastMaintenanceFile is the marker that EnableFastMaintenance writes.
+const fastMaintenanceFile = "fast-maintenance"
 
-// ShortenLogs makes every server whose data directory is in dir compact its log every few seconds,
-// from its next start on.
-func ShortenLogs(dir string) error {
-	return os.WriteFile(filepath.Join(dir, shortLogFile), nil, 0o600)
+// EnableFastMaintenance makes every server whose data directory is in dir compact its log, trim its
+// history and write a full backup every few seconds, from its next start on.
+func EnableFastMaintenance(dir string) error {
+	return os.WriteFile(filepath.Join(dir, fastMaintenanceFile), nil, 0o600)
 }
 
 // Felt says whether what is ordered has hit the server, and not only been heard.

@@ -11,6 +11,7 @@ import (
 	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/cluster"
+	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -21,26 +22,29 @@ func backups(p *cluster.Parts, version string) func(w io.Writer, v fsm.View) err
 	}
 }
 
-// backupStore is that of the setting backup; nil when there is none.
-func (c *Config) backupStore() (store.Store, error) {
+// backupStore returns the configured store, or nil. fsys is nil unless faults are injected.
+func (c *Config) backupStore(fsys disk.FS) (store.Store, error) {
 	if c.Backup == "" {
 		return nil, nil
 	}
 	if c.BackupKeepDays < 1 {
 		return nil, c.bad("backup_keep_days", fmt.Sprintf("%d is not 1 or more", c.BackupKeepDays))
 	}
-	p, err := store.Open(c.Backup)
+	p, err := store.Open(c.Backup, store.Options{FS: fsys})
 	if err != nil {
 		return nil, c.bad("backup", err.Error())
 	}
 	return p, nil
 }
 
-func newUploader(p *cluster.Parts, dst store.Store, cfg Config, version string, log *slog.Logger) *backup.Uploader {
+func newUploader(p *cluster.Parts, dst store.Store, cfg Config, opts Options, log *slog.Logger) *backup.Uploader {
 	if dst == nil {
 		return nil
 	}
-	u := backup.NewUploader(p, dst, time.Duration(cfg.BackupKeepDays)*24*time.Hour, version, log)
+	u := backup.NewUploader(p, dst, time.Duration(cfg.BackupKeepDays)*24*time.Hour, opts.Version, log)
+	if opts.FastMaintenance {
+		u.SetFullInterval(fastFullBackup)
+	}
 	p.Eraser.WaitForBackup(u.Saved)
 	return u
 }

@@ -36,6 +36,8 @@ type Options struct {
 	Log *slog.Logger
 	// FS stands for the data folder. When it is nil, that is Config.Data, or a new memory.
 	FS disk.FS
+	// BackupFS replaces the file system of a backup directory, for fault injection.
+	BackupFS disk.FS
 	// Now is the clock of cluster time, and Wall what it shows when that is another.
 	Now, Wall func() time.Time
 	// Exit ends the process, and Kill does so without asking any of its threads.
@@ -45,9 +47,9 @@ type Options struct {
 	Version string
 	// Quick makes log files small, for nodes that live in memory or in a test.
 	Quick bool
-	// ShortLog makes the node take a snapshot and compact its log after a few entries, so that a peer
-	// that was down for seconds needs a snapshot. It is for tests.
-	ShortLog bool
+	// FastMaintenance makes the node compact its log, trim its history and write a full backup every few
+	// seconds, so that a short test covers them. A peer that was down for seconds then needs a snapshot.
+	FastMaintenance bool
 	// Evaluator starts a child that evaluates scripts: a program that calls
 	// builtin.ServeChild, and its arguments. This program with builtin.ChildArgument
 	// when empty.
@@ -76,8 +78,12 @@ const (
 // quickSegment is the size of a log file of a quick node: small enough to open at once.
 const quickSegment = 4 << 20
 
-// shortLogBytes is the size of a log file, and of the log between two snapshots, with Options.ShortLog.
-const shortLogBytes = 32 << 10
+// The limits with Options.FastMaintenance.
+const (
+	shortLogBytes  = 32 << 10 // of a log file, and of the log between two snapshots
+	fastRetention  = time.Second
+	fastFullBackup = 10 * time.Second
+)
 
 // Node is one running node.
 type Node struct {
@@ -169,7 +175,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 	if err != nil {
 		return nil, fmt.Errorf("allow_hosts: %w", err)
 	}
-	backupStore, err := cfg.backupStore()
+	backupStore, err := cfg.backupStore(opts.BackupFS)
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +225,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 	n.duties = builtin.NewDuties(n.parts.Reads, func() (builtin.Events, error) { return n.parts.Journal.Now(), nil }, opts.Log,
 		checker.SchemaChecks(), builtin.Planner(n.parts.Proposer), builtin.Corrector(n.parts.Proposer, n.parts.Reads), builtin.Judge(n.pool, n.parts.Proposer), n.taken.Duty(),
 		n.told.Duty(), builtin.KeyLookups(recaller, n.parts.Proposer))
-	n.uploader = newUploader(n.parts, backupStore, cfg, opts.Version, n.log)
+	n.uploader = newUploader(n.parts, backupStore, cfg, opts, n.log)
 	n.api = transport.New(transport.Deps{
 		Proposer: checker, Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
 		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.broker, Log: opts.Log, Version: opts.Version, Hosts: hosts,
@@ -302,7 +308,7 @@ func (n *Node) publish(ctx context.Context, sink string, x *fsm.Notice, notice c
 func clusterConfig(cfg Config, opts Options, ln net.Listener) cluster.Config {
 	c := cluster.Config{
 		Dir: cfg.Data, FS: opts.FS, Profile: cluster.Profile(cfg.Profile), Expect: cfg.Expect, Join: cfg.Seeds(),
-		PeerListen: cfg.PeerListen, Token: cfg.Token, Replaces: cfg.Replaces, Standby: cfg.Standby,
+		PeerListen: cfg.PeerListen, Token: cfg.Token, Replaces: cfg.Replaces, Standby: cfg.Standby, Backups: cfg.Backup != "",
 		ClientAddr: func() string { return advertised(cfg.Advertise, ln.Addr().String()) },
 	}
 	c.TakeOver, _ = cfg.patience() // checked before
@@ -318,8 +324,9 @@ func clusterConfig(cfg Config, opts Options, ln net.Listener) cluster.Config {
 	if opts.Quick {
 		c.WALSegment = quickSegment
 	}
-	if opts.ShortLog {
+	if opts.FastMaintenance {
 		c.WALSegment, c.SnapshotMin, c.SnapshotMax, c.WALKeep, c.TrailingLogs = shortLogBytes, shortLogBytes, shortLogBytes, 1, 1
+		c.RetainEvery = fastRetention
 	}
 	if limit := debug.SetMemoryLimit(-1); limit < math.MaxInt64 {
 		c.JournalBytes = min(max(limit/16, leastJournal), mostJournal)
