@@ -29,25 +29,26 @@ const maxBenchSize = 100_000
 func newBench(g *globals) *cobra.Command {
 	var f benchFlags
 	c := &cobra.Command{
-		Use: "bench", Short: "Measure fsyncing nodes on this machine",
-		Long: `Start real server processes with data on disk, a worker process that connects
-over the wire, and a driver, and measure. The figures depend on the machine and on what
-else it does: compare within one run, on a quiet machine.`,
+		Use: "bench", Short: "Benchmark throughput and latency on this machine",
+		Long: `Start server processes with data on disk, a worker process and a load generator,
+and measure throughput, latency, failover time and memory use. The results
+depend on the machine and its other load, so compare numbers within one run on
+an idle machine.`,
 		Example: "  pawl bench\n  pawl bench --seconds 30 -o json", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runBench(cmd, g, f) },
 	}
-	c.Flags().IntVar(&f.seconds, "seconds", 10, "how long each load lasts")
-	c.Flags().IntVar(&f.nodes, "nodes", 3, "how many servers")
-	c.Flags().StringVar(&f.only, "only", "", "native or rest: leave out the loads of the other API; waiting: leave out both")
-	c.Flags().IntVar(&f.kills, "kills", 10, "leaders to kill for the gap; 0 leaves it out, and a follower that catches up")
-	c.Flags().IntVar(&f.waiting, "waiting", 100_000, "waiting executions to measure memory with; 0 leaves it out")
-	c.Flags().IntVar(&f.ended, "ended", 0, "executions that end before those of --waiting begin")
-	c.Flags().IntVar(&f.timers, "timers", 50_000, "timers that are due at one moment, beside a load; 0 leaves them out")
-	c.Flags().IntVar(&f.size, "size", 20_000, "tasks of a fork and executions of a backlog; 0 leaves them out, with reads and large payloads")
-	c.Flags().DurationVar(&f.soak, "soak", 0, "repeat the fullest load for so long, and kill a node after each; at the end purge under load")
-	c.Flags().BoolVar(&f.flood, "flood", true, "ask for three times what the servers can do")
-	c.Flags().StringVar(&f.profile, "profile", "fast", "lan, fast or wan")
-	c.Flags().StringVar(&f.profiles, "profiles", "", "folder to write processor profiles of each node into")
+	c.Flags().IntVar(&f.seconds, "seconds", 10, "duration of each workload, in seconds")
+	c.Flags().IntVar(&f.nodes, "nodes", 3, "number of server nodes")
+	c.Flags().StringVar(&f.only, "only", "", "run only the workloads of one API (native or rest), or skip both APIs (waiting)")
+	c.Flags().IntVar(&f.kills, "kills", 10, "number of leaders to kill to measure failover; 0 skips the failover and follower catch-up tests")
+	c.Flags().IntVar(&f.waiting, "waiting", 100_000, "number of waiting executions for the memory test; 0 skips the test")
+	c.Flags().IntVar(&f.ended, "ended", 0, "number of executions to finish before the --waiting executions start")
+	c.Flags().IntVar(&f.timers, "timers", 50_000, "number of timers that fire at the same time under load; 0 skips the test")
+	c.Flags().IntVar(&f.size, "size", 20_000, "fork width and backlog size; 0 skips these tests and those for reads and large payloads")
+	c.Flags().DurationVar(&f.soak, "soak", 0, "repeat the heaviest workload for this long, kill a node after each round, and finally purge under load")
+	c.Flags().BoolVar(&f.flood, "flood", true, "test overload by offering three times the maximum throughput")
+	c.Flags().StringVar(&f.profile, "profile", "fast", "Raft timing profile: lan, fast or wan")
+	c.Flags().StringVar(&f.profiles, "profiles", "", "directory for the CPU profiles of the nodes")
 	c.AddCommand(newBenchWorker(g))
 	return c
 }
@@ -97,38 +98,38 @@ func figuresText(f *load.Figures) string {
 		writeSoak(&b, f.Soak)
 	}
 	m := f.Machine
-	fmt.Fprintf(&b, "this machine: sync %.3f ms, round trip %.3f ms, 1,000 payloads decoded %.2f ms\n", m.Sync, m.Trip, m.JSON)
+	fmt.Fprintf(&b, "machine baseline: fsync %.3f ms, round trip %.3f ms, decoding 1,000 payloads %.2f ms\n", m.Sync, m.Trip, m.JSON)
 	if n := len(f.Loads); n > 0 {
-		fmt.Fprintf(&b, "against it: one at a time %.1f times 8 syncs and 8 trips; at %d in flight a step costs the nodes %.0f decodings\n",
+		fmt.Fprintf(&b, "relative to the baseline: sequential latency is %.1f times 8 fsyncs and 8 round trips; at %d in flight, a step costs as much CPU as decoding %.0f payloads\n",
 			f.Loads[0].Millis.P50/m.Floor(), f.Loads[n-1].InFlight, 1000*f.Loads[n-1].NodesCPU/m.JSON)
 	}
 	if s := f.Shapes; s != nil {
 		fmt.Fprintf(&b, "%d in flight: %.0f steps/s with a get and a list for each execution, %.0f with payloads of %d KiB\n",
 			s.Reading.InFlight, s.Reading.StepsPerSec, s.Large.StepsPerSec, load.LargePayload>>10)
-		fmt.Fprintf(&b, "a fork of %d: %.0f steps/s, %.0f at a tenth of the width\n", s.Size, s.WideFork, s.NarrowFork)
-		fmt.Fprintf(&b, "a backlog of %d: a tenth has ended after %.1f s, all after %.1f s\n", s.Size, s.BacklogTenth, s.Backlog)
+		fmt.Fprintf(&b, "fork of %d tasks: %.0f steps/s, and %.0f at a tenth of the width\n", s.Size, s.WideFork, s.NarrowFork)
+		fmt.Fprintf(&b, "backlog of %d executions: 10%% finished after %.1f s, all after %.1f s\n", s.Size, s.BacklogTenth, s.Backlog)
 	}
 	writeOverload(&b, "a session", f.SDKOverload)
 	writeOverload(&b, "REST", f.Overload)
 	if t := f.Timers; t != nil {
-		fmt.Fprintf(&b, "%d timers of one moment: fired within %.1f s, %.0f steps/s beside them, %.0f alone\n", t.Count, t.Seconds, t.StepsPerSec, t.Alone)
+		fmt.Fprintf(&b, "%d simultaneous timers: fired within %.1f s; throughput was %.0f steps/s meanwhile, and %.0f without timers\n", t.Count, t.Seconds, t.StepsPerSec, t.Alone)
 	}
 	if c := f.CatchUp; c != nil {
-		fmt.Fprintf(&b, "a follower that has missed %.0f s at full speed: it has applied all %.1f s after its start\n", c.Away, c.Seconds)
+		fmt.Fprintf(&b, "follower that missed %.0f s of full load: caught up %.1f s after its restart\n", c.Away, c.Seconds)
 	}
 	if f.Kills > 0 {
-		fmt.Fprintf(&b, "%d leaders killed: gap p50 %.0f ms, max %.0f ms\n", f.Kills, f.GapP50, f.GapMax)
+		fmt.Fprintf(&b, "%d leaders killed: failover time p50 %.0f ms, max %.0f ms\n", f.Kills, f.GapP50, f.GapMax)
 	}
 	if r := f.AtRest; r != nil {
-		fmt.Fprintf(&b, "%d waiting executions: %.0f starts/s at first, %.0f at last; %.0f MB a node, %.0f MB without them, %d bytes each\n",
+		fmt.Fprintf(&b, "%d waiting executions: %.0f starts/s at first, %.0f at the end; %.0f MB per node, %.0f MB without them, %d bytes each\n",
 			r.Executions, r.FirstStarts, r.LastStarts, r.MemoryMB, r.BareMB, f.BytesPerWaiting)
-		fmt.Fprintf(&b, "a start while they come to rest: p99 %.1f ms, at most %.1f ms\n", r.HeldP99, r.HeldMax)
+		fmt.Fprintf(&b, "start latency while they become idle: p99 %.1f ms, max %.1f ms\n", r.HeldP99, r.HeldMax)
 		fmt.Fprintf(&b, "all nodes killed: ready again after %.1f s, with %.0f MB\n", r.ReadySeconds, r.AgainMB)
 	}
-	fmt.Fprintf(&b, "%d executions in all: a start with a key %.1f ms, a list with counts %.1f ms, a word that is nowhere %.1f ms (all looked at: %s)\n",
+	fmt.Fprintf(&b, "%d executions in total: start with a key %.1f ms, list with counts %.1f ms, search for an absent word %.1f ms (complete scan: %s)\n",
 		f.Search.Executions, f.Search.Keyed, f.Search.List, f.Search.Text, yesNo(!f.Search.Partial))
 	if p := f.Purge; p != nil {
-		fmt.Fprintf(&b, "while %d were purged: p99 %.0f ms at %.0f steps/s; before %.0f ms at %.0f\n",
+		fmt.Fprintf(&b, "while %d executions were purged: p99 %.0f ms at %.0f steps/s; before the purge, %.0f ms at %.0f\n",
 			p.Freed, p.During.Millis.P99, p.During.StepsPerSec, p.Before.Millis.P99, p.Before.StepsPerSec)
 	}
 	fmt.Fprintf(&b, "binary %.1f MB\n", float64(f.BinaryBytes)/1e6)
@@ -161,7 +162,7 @@ func writeSoak(b *strings.Builder, rounds []load.Round) {
 
 func newBenchWorker(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "worker", Short: "Answer the benchmark's tasks", Hidden: true, Example: "  pawl bench worker", Args: noArgs,
+		Use: "worker", Short: "Process the benchmark's tasks", Hidden: true, Example: "  pawl bench worker", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return load.Work(cmd.Context(), strings.Split(g.address, ","))
 		},
@@ -170,7 +171,7 @@ func newBenchWorker(g *globals) *cobra.Command {
 
 func writeOverload(b *strings.Builder, by string, o *load.Overload) {
 	if o != nil {
-		fmt.Fprintf(b, "three times too much by %s: %.0f executions/s ended, %.0f at most; %d of %d starts refused, %d without a time to come again; 10 s later p50 %.2f ms, %.2f before\n",
+		fmt.Fprintf(b, "threefold overload through %s: %.0f executions/s finished, of a maximum of %.0f; %d of %d starts rejected, %d without a retry delay; p50 was %.2f ms 10 s later, and %.2f before\n",
 			by, o.Goodput, o.Capacity, o.Refused, o.Asked, o.Silent, o.After, o.Before)
 	}
 }

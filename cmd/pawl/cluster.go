@@ -15,14 +15,14 @@ import (
 )
 
 func newCluster(g *globals) *cobra.Command {
-	return group("cluster", "The nodes and who leads", "  pawl cluster status\n  pawl cluster token\n  pawl cluster remove 10.0.0.3:7401 --dry-run", nil,
+	return group("cluster", "Inspect the cluster and manage its members", "  pawl cluster status\n  pawl cluster token\n  pawl cluster remove 10.0.0.3:7401 --dry-run", nil,
 		newClusterStatus(g), newClusterMembers(g), newClusterToken(g), newClusterPromote(g), newClusterDemote(g), newClusterRemove(g), newClusterTransfer(g),
 		newClusterAcceptLoss(g))
 }
 
 func newClusterStatus(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Show the members as the node that answers sees them", Example: "  pawl cluster status -o json", Args: noArgs,
+		Use: "status", Short: "Show the leader, the members and their disk space", Example: "  pawl cluster status -o json", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
@@ -44,7 +44,10 @@ func newClusterStatus(g *globals) *cobra.Command {
 					return err
 				}
 				if h := res.History; h != nil && h.Executions > 0 {
-					fmt.Fprintf(cmd.OutOrStdout(), "\nhistory: %s on the disk of the node that answers, %s", count(int(h.Executions), "execution"), sizeText(h.Bytes))
+					fmt.Fprintf(cmd.OutOrStdout(), "\nhistory: %s archived on the responding node", count(int(h.Executions), "execution"))
+					if h.Bytes > 0 { // 0 until they are written to a file
+						fmt.Fprint(cmd.OutOrStdout(), ", ", sizeText(h.Bytes))
+					}
 					if since := when(h.Oldest); since != "" { // it is known once they are written
 						fmt.Fprint(cmd.OutOrStdout(), ", since ", since)
 					}
@@ -52,7 +55,7 @@ func newClusterStatus(g *globals) *cobra.Command {
 				}
 				printMissingHistory(cmd, res.Members)
 				if res.StateVersion < res.NewestVersion {
-					fmt.Fprintf(cmd.OutOrStdout(), "\nwhat is new waits until all nodes are upgraded: the state has version %d, of %d\n", res.StateVersion, res.NewestVersion)
+					fmt.Fprintf(cmd.OutOrStdout(), "\nnew features are disabled until all nodes are upgraded: the state version is %d, and the newest is %d\n", res.StateVersion, res.NewestVersion)
 					for _, blocker := range doctor.UpgradeBlockers(res) {
 						fmt.Fprintln(cmd.OutOrStdout(), "  "+inLine(blocker))
 					}
@@ -88,7 +91,7 @@ func role(m *apiv1.Member) string {
 
 func newClusterTransfer(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "transfer [NODE]", Short: "Hand leadership to another node", Example: "  pawl cluster transfer", Args: wantArgs(0, 1),
+		Use: "transfer [NODE]", Short: "Transfer leadership to another node", Example: "  pawl cluster transfer", Args: wantArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.TransferLeadershipRequest{}
 			if len(args) == 1 {
@@ -99,7 +102,7 @@ func newClusterTransfer(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "node "+res.LeaderId+" leads")
+				return done(g, cmd, res, "node "+res.LeaderId+" is now the leader")
 			})
 		},
 	})

@@ -13,12 +13,14 @@ import (
 func newClusterAcceptLoss(g *globals) *cobra.Command {
 	var force bool
 	c := &cobra.Command{
-		Use: "accept-loss", Short: "Give up archived executions that no node has any more",
-		Long: `Give up the archived executions that no reachable node has. Until then, or until they expire, calls
-that depend on them fail with 503: searches, counts, and starts with an idempotency key.
+		Use: "accept-loss", Short: "Accept the loss of archived executions that no node has",
+		Long: `Accept the loss of the archived executions that no reachable node has. Until you
+do, or until they expire, requests that depend on them fail with 503: searches,
+counts, and starts with an idempotency key.
 
-This cannot be undone. The executions no longer exist, and their idempotency keys can be used again.
-If a node that is down may still have them, the command refuses unless --force is given.`,
+This cannot be undone. The executions no longer exist, and their idempotency
+keys can be used again. If a node that is down may still have them, the command
+refuses unless you pass --force.`,
 		Example: "  pawl cluster accept-loss --dry-run\n  pawl cluster accept-loss", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
@@ -39,7 +41,7 @@ If a node that is down may still have them, the command refuses unless --force i
 			})
 		},
 	}
-	c.Flags().BoolVar(&force, "force", false, "also give up executions that a node which is down may still have")
+	c.Flags().BoolVar(&force, "force", false, "also give up executions that a stopped node may still have")
 	return withDryRun(c)
 }
 

@@ -15,7 +15,7 @@ import (
 
 func newClusterMembers(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "members", Short: "Show what each node is to be, and what it still waits for", Example: "  pawl cluster members", Args: noArgs,
+		Use: "members", Short: "List the members with their roles, replication lag and pending changes", Example: "  pawl cluster members", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
@@ -25,7 +25,7 @@ func newClusterMembers(g *globals) *cobra.Command {
 				if g.json() {
 					return printJSON(cmd, res)
 				}
-				t := newTable(cmd.OutOrStdout(), "NODE", "ROLE", "ALIVE", "BEHIND", "HISTORY", "PEER", "VERSION", "WAITS")
+				t := newTable(cmd.OutOrStdout(), "NODE", "ROLE", "ALIVE", "LAG", "HISTORY", "PEER", "VERSION", "PENDING")
 				for _, m := range res.Members {
 					t.wide(m.NodeId, role(m), yesNo(m.Alive), fmt.Sprint(res.Committed-min(res.Committed, m.Applied)), historyCell(m.History), m.PeerAddress, m.Version, m.Waits)
 				}
@@ -38,18 +38,18 @@ func newClusterMembers(g *globals) *cobra.Command {
 func newClusterToken(g *globals) *cobra.Command {
 	var ttl time.Duration
 	c := &cobra.Command{
-		Use: "token", Short: "Let one new node join the cluster",
-		Long: `Print a token that lets one node join, within --ttl. On the machine of the new node, with an empty
-data folder:
+		Use: "token", Short: "Create a join token for one new node",
+		Long: `Print a token that lets one node join the cluster before --ttl expires. On the
+new node, run this command with an empty data directory:
 
-  pawl server --data DIR --listen … --peer-listen … --join ADDR --token TOKEN [--replaces NODE]
+  pawl server --data DIR --listen … --peer-listen … --join ADDR --token TOKEN
 
-With --replaces, the node takes the place of one that is gone, or is to go. PAWL_TOKEN does as
---token does, and is not seen in the list of processes.`,
+Add --replaces NODE to replace a failed or retiring node. To keep the token out
+of the process list, set PAWL_TOKEN instead of --token.`,
 		Example: "  pawl cluster token --ttl 10m", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if ttl <= 0 {
-				return usagef("ttl: must be above 0")
+				return usagef("ttl: must be greater than 0")
 			}
 			req := &apiv1.CreateTokenRequest{TtlSeconds: wholeSeconds(ttl)}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -61,23 +61,23 @@ With --replaces, the node takes the place of one that is gone, or is to go. PAWL
 			})
 		},
 	}
-	c.Flags().DurationVar(&ttl, "ttl", time.Hour, "how long it can be used")
+	c.Flags().DurationVar(&ttl, "ttl", time.Hour, "how long the token is valid")
 	return withDryRun(c)
 }
 
 func newClusterPromote(g *globals) *cobra.Command {
-	return changeMember(g, "promote", "Give a node a vote", apiv1.MemberRole_MEMBER_ROLE_VOTER,
-		"A node votes once it has caught up. A cluster has 1, 3 or 5 voters: an even number bears no more\nfailures than one less, so that a node that would make it even waits for another one.")
+	return changeMember(g, "promote", "Promote a standby to a voter", apiv1.MemberRole_MEMBER_ROLE_VOTER,
+		"The node becomes a voter once it has caught up. A cluster has 1, 3 or 5 voters.\nAn even number adds no fault tolerance, so a promotion that would make the\nnumber even waits for a second one.")
 }
 
 func newClusterDemote(g *globals) *cobra.Command {
-	return changeMember(g, "demote", "Take the vote of a node; it stays as a standby", apiv1.MemberRole_MEMBER_ROLE_STANDBY,
-		"A standby has everything that is committed, and serves clients. With --take-over it takes the place\nof a voter by itself, once that was out of contact for so long.")
+	return changeMember(g, "demote", "Demote a voter to a standby", apiv1.MemberRole_MEMBER_ROLE_STANDBY,
+		"A standby replicates the log and serves clients, but does not vote. With\n--take-over, it automatically replaces a voter that has been unreachable for\nthat long.")
 }
 
 func newClusterRemove(g *globals) *cobra.Command {
-	return changeMember(g, "remove", "Take a node out of the cluster for good", apiv1.MemberRole_MEMBER_ROLE_REMOVED,
-		"Its process ends with code 66, and its data folder is not taken back: it can join as a new node.\nA node is refused while it has archived executions that too few of the others have copied.")
+	return changeMember(g, "remove", "Remove a node from the cluster permanently", apiv1.MemberRole_MEMBER_ROLE_REMOVED,
+		"The node's process exits with code 66. Its data directory cannot rejoin, but the\nmachine can join as a new node. The removal is refused while the node has\narchived executions that too few other nodes have copied.")
 }
 
 func changeMember(g *globals, verb, short string, role apiv1.MemberRole, long string) *cobra.Command {
@@ -85,7 +85,7 @@ func changeMember(g *globals, verb, short string, role apiv1.MemberRole, long st
 	var takeOver time.Duration
 	c := &cobra.Command{
 		Use: verb + " NODE", Short: short, Example: "  pawl cluster " + verb + " 10.0.0.3:7401 --dry-run", Args: wantArgs(1, 1),
-		Long: long + "\n\nNODE is an id, the beginning of one, or an address. What would leave no majority of the voters in\ncontact is refused.",
+		Long: long + "\n\nNODE is a node id, an id prefix or an address. A change that would lose the\nquorum is refused.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Cluster().ChangeMember(ctx, &apiv1.ChangeMemberRequest{Node: args[0], Role: role, DryRun: dry, TakeOverSeconds: wholeSeconds(takeOver)})
@@ -103,9 +103,9 @@ func changeMember(g *globals, verb, short string, role apiv1.MemberRole, long st
 			})
 		},
 	}
-	c.Flags().BoolVar(&dry, "dry-run", false, "only tell what would follow")
+	c.Flags().BoolVar(&dry, "dry-run", false, "show the steps without changing the membership")
 	if role == apiv1.MemberRole_MEMBER_ROLE_STANDBY {
-		c.Flags().DurationVar(&takeOver, "take-over", 0, "take the place of a voter that was out of contact for so long; 0 is never")
+		c.Flags().DurationVar(&takeOver, "take-over", 0, "replace a voter that has been unreachable for this long; 0 means never")
 	}
 	return c
 }

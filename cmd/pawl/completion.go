@@ -130,6 +130,10 @@ func flagOffers(cmd *cobra.Command, name string) offers {
 		return fixedOffers(listingWords()...)
 	}
 	switch name {
+	case "key":
+		if cmd.Annotations[lookupAnnotation] != "" {
+			return fromCluster(keyOffers)
+		}
 	case "output":
 		return fixedOffers("table", "json")
 	case "context":

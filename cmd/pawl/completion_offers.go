@@ -108,6 +108,13 @@ func executionOffers(ctx context.Context, c *pawl.Client, q *completing) (out []
 	return out
 }
 
+// keyOffers returns the idempotency keys of the newest executions.
+func keyOffers(ctx context.Context, c *pawl.Client, q *completing) (out []string) {
+	req := &apiv1.ListExecutionsRequest{Definition: flagText(q.cmd, "definition"), Query: q.query("idempotencyKey", "idempotencyKey IS NOT null"), Limit: maxOffers}
+	res, _ := c.Executions().List(ctx, req)
+	return distinct(res.GetExecutions(), func(e *apiv1.Execution) string { return e.Key + "\t" + oneLine(e.Definition+" "+e.Status.String()) })
+}
+
 func taskOffers(ctx context.Context, c *pawl.Client, q *completing) (out []string) {
 	var terms []string
 	switch name := q.cmd.Name(); {

@@ -45,14 +45,15 @@ func destinationOf(cmd *cobra.Command) (destination, error) {
 }
 
 func newContext(g *globals) *cobra.Command {
-	c := group("context", "Names for the clusters that you work with",
+	c := group("context", "Manage named cluster addresses",
 		"  pawl context set prod 10.0.0.1:8080,10.0.0.2:8080\n  pawl execution list --context prod\n  pawl context use prod", nil,
 		withDryRun(newContextSet(g)), withDryRun(newContextUse(g)), withDryRun(newContextDelete(g)), newContextList(g), newContextShow(g))
-	c.Long = `A context is a name for the addresses of a cluster. A command goes by the first of these that is
-given: --address or --context, PAWL_ADDR, PAWL_CONTEXT, the current context. The context "default" is
-always there, and is ` + defaultAddress + `.
+	c.Long = `A context is a name for the addresses of a cluster. Commands use the first of
+these that is set: --address or --context, PAWL_ADDR, PAWL_CONTEXT, the current
+context. The context "default" always exists and points to ` + defaultAddress + `.
 
-Contexts are kept in pawl/contexts.yaml of your configuration folder, or in PAWL_CONTEXT_FILE.`
+Contexts are stored in pawl/contexts.yaml in your configuration directory, or in
+the file that PAWL_CONTEXT_FILE names.`
 	return c
 }
 
@@ -64,11 +65,11 @@ var (
 
 func newContextSet(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "set NAME ADDRESSES", Short: "Give the addresses of a cluster a name; the current context stays",
+		Use: "set NAME ADDRESSES", Short: "Create or update a context without switching to it",
 		Example: "  pawl context set prod 10.0.0.1:8080,10.0.0.2:8080,10.0.0.3:8080", Args: wantArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !contextName.MatchString(args[0]) || args[0] == defaultContext {
-				return usagef("name: %q is not allowed; up to 63 letters, digits, dots, dashes and underscores are, other than %q", args[0], defaultContext)
+				return usagef("name: %q is not allowed; use up to 63 letters, digits, dots, dashes and underscores, and not %q", args[0], defaultContext)
 			}
 			for a := range strings.SplitSeq(args[1], ",") {
 				if !nodeAddress.MatchString(strings.TrimSpace(a)) {
@@ -90,14 +91,14 @@ func newContextSet(g *globals) *cobra.Command {
 
 func newContextUse(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "use NAME", Short: "Make a context the current one", Example: "  pawl context use prod\n  pawl context use default", Args: wantArgs(1, 1),
+		Use: "use NAME", Short: "Switch to a context", Example: "  pawl context use prod\n  pawl context use default", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f, err := contextsWith(args[0])
 			if err != nil {
 				return err
 			}
 			if d, _ := destinationOf(cmd); strings.HasPrefix(d.From, "PAWL_") {
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is set, and goes before the current context\n", d.From)
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is set and overrides the current context\n", d.From)
 			}
 			f.Current = args[0]
 			return saveContexts(g, cmd, f, "make "+args[0]+" the current context")
@@ -107,10 +108,10 @@ func newContextUse(g *globals) *cobra.Command {
 
 func newContextDelete(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME", Short: "Forget a context; its cluster is not touched", Example: "  pawl context delete prod", Args: wantArgs(1, 1),
+		Use: "delete NAME", Short: "Delete a context without changing its cluster", Example: "  pawl context delete prod", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if args[0] == defaultContext {
-				return usagef("name: %q is always there", defaultContext)
+				return usagef("name: the context %q cannot be deleted", defaultContext)
 			}
 			f, err := contextsWith(args[0])
 			if err != nil {
@@ -178,7 +179,7 @@ func printContexts(g *globals, cmd *cobra.Command, f *contextFile) error {
 
 func newContextShow(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "show", Short: "Say which cluster commands talk to, and why", Aliases: []string{"current"}, Example: "  pawl context show", Args: noArgs,
+		Use: "show", Short: "Show which cluster commands connect to, and why", Aliases: []string{"current"}, Example: "  pawl context show", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := destinationOf(cmd)
 			if err != nil {

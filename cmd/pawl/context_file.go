@@ -49,7 +49,7 @@ func readContexts() (*contextFile, error) {
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true) // a misspelt "current" would send commands to another cluster
 	if err := d.Decode(f); err != nil && !errors.Is(err, io.EOF) {
-		return nil, usagef("contexts: %s may have current: NAME and contexts: {NAME: {address: ADDRESSES}}: %w", f.path, err)
+		return nil, usagef("contexts: %s must have the form current: NAME and contexts: {NAME: {address: ADDRESSES}}: %w", f.path, err)
 	}
 	return f, nil
 }
@@ -66,7 +66,7 @@ func (f *contextFile) address(name string) (string, error) {
 	}
 	c, ok := f.Contexts[name]
 	if !ok {
-		return "", usagef("context: %q is not known; there are: %s", name, strings.Join(f.names(), ", "))
+		return "", usagef("context: %q does not exist; the contexts are: %s", name, strings.Join(f.names(), ", "))
 	}
 	return c.Address, nil
 }
@@ -74,7 +74,7 @@ func (f *contextFile) address(name string) (string, error) {
 // save replaces the file as a whole, so that no other command reads half of it.
 func (f *contextFile) save() error {
 	if f.path == "" {
-		return usagef("contexts: there is no home folder; name a file in PAWL_CONTEXT_FILE")
+		return usagef("contexts: there is no home directory; set PAWL_CONTEXT_FILE to a file name")
 	}
 	path := f.path
 	if target, err := filepath.EvalSymlinks(path); err == nil {

@@ -23,7 +23,7 @@ func TestContextsChooseTheCluster(t *testing.T) {
 	d.want(0, "definition get order")
 	d.want(exitNotFound, "definition get order --context empty -o json", "pawl definition list --context empty")
 	d.want(exitUsage, "definition get order --context empty --address $node", "cannot be combined")
-	d.want(exitUsage, "definition get order --context ''", "is not known")
+	d.want(exitUsage, "definition get order --context ''", "does not exist")
 	d.want(exitUsage, "doctor --context nope", "default, empty, full")
 	d.want(0, "context delete full -o json", `"current":"default"`)
 }

@@ -13,7 +13,7 @@ import (
 )
 
 func newDefinition(g *globals) *cobra.Command {
-	return group("definition", "Workflow definitions, task types and what else is registered",
+	return group("definition", "Manage workflow definitions and task types",
 		"  pawl definition apply order.json tasks.json", []string{"def"},
 		newDefinitionApply(g), newDefinitionGet(g), newDefinitionList(g), newDefinitionDelete(g), newDefinitionValidate(g), newDefinitionTest(g))
 }
@@ -27,7 +27,7 @@ func newDefinitionGet(g *globals) *cobra.Command {
 		Args:    wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if number < 0 {
-				return usagef("version: %d is below 0, which stands for the latest", number)
+				return usagef("version: %d is negative; use 0 for the latest version", number)
 			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				if taskType {
@@ -45,8 +45,8 @@ func newDefinitionGet(g *globals) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().Int32Var(&number, "version", 0, "version, 0 for the latest")
-	c.Flags().BoolVar(&taskType, "task-type", false, "NAME is a task type")
+	c.Flags().Int32Var(&number, "version", 0, "version to show; 0 means the latest")
+	c.Flags().BoolVar(&taskType, "task-type", false, "treat NAME as a task type")
 	return c
 }
 
@@ -54,11 +54,11 @@ func newDefinitionDelete(g *globals) *cobra.Command {
 	var number int32
 	var taskType bool
 	c := &cobra.Command{
-		Use: "delete NAME", Short: "Remove a version of a definition, or a task type; executions under way go on",
+		Use: "delete NAME", Short: "Delete a definition version or a task type; running executions continue",
 		Example: "  pawl definition delete order --version 1\n  pawl definition delete charge_card --task-type", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if number < 0 || taskType == (number > 0) {
-				return usagef("version: name the one to delete, from 1, or give --task-type without it")
+				return usagef("version: pass --version with the version to delete, or --task-type to delete a task type")
 			}
 			if taskType {
 				req := &apiv1.DeleteTaskTypeRequest{Name: args[0]}
@@ -67,7 +67,7 @@ func newDefinitionDelete(g *globals) *cobra.Command {
 					if err != nil {
 						return err
 					}
-					return done(g, cmd, res, "deleted at "+res.Position)
+					return done(g, cmd, res, "deleted")
 				})
 			}
 			req := &apiv1.DeleteDefinitionRequest{Name: args[0], Version: number}
@@ -76,12 +76,12 @@ func newDefinitionDelete(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "deleted at "+res.Position)
+				return done(g, cmd, res, "deleted")
 			})
 		},
 	}
-	c.Flags().Int32Var(&number, "version", 0, "the version")
-	c.Flags().BoolVar(&taskType, "task-type", false, "NAME is a task type")
+	c.Flags().Int32Var(&number, "version", 0, "version to delete")
+	c.Flags().BoolVar(&taskType, "task-type", false, "treat NAME as a task type")
 	return withDryRun(c)
 }
 
@@ -96,7 +96,7 @@ func printSource(g *globals, cmd *cobra.Command, message any, source string) err
 func newDefinitionList(g *globals) *cobra.Command {
 	var taskTypes bool
 	c := &cobra.Command{
-		Use: "list", Short: "List definitions, or task types", Aliases: []string{"ls"},
+		Use: "list", Short: "List workflow definitions or task types", Aliases: []string{"ls"},
 		Example: "  pawl definition list\n  pawl definition list --task-types -o json", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
@@ -115,7 +115,7 @@ func newDefinitionList(g *globals) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().BoolVar(&taskTypes, "task-types", false, "list task types")
+	c.Flags().BoolVar(&taskTypes, "task-types", false, "list task types instead of workflow definitions")
 	return c
 }
 

@@ -17,17 +17,18 @@ func newDefinitionApply(g *globals) *cobra.Command {
 	var overwrite bool
 	c := &cobra.Command{
 		Use:   "apply FILE|-...",
-		Short: "Register definitions, task types, schemas, event handlers, schedules and integrations",
-		Long: `Register every document of the files, in JSON or YAML, one or a list of them; each is told
-by its shape: workflow definitions, task types, schemas, integrations, event handlers and
-schedules. A file - is standard input. They are registered in an order in which none needs a later one.
+		Short: "Register definitions, task types and other documents from files",
+		Long: `Register workflow definitions, task types, schemas, integrations, event handlers
+and schedules. Each file is JSON or YAML and contains one document or a list.
+The kind of a document is detected from its fields. A directory stands for the
+.json, .yaml and .yml files directly in it, and - for standard input. Documents
+are registered in dependency order.
 
-All are checked before the first is sent: with the server's validator, for versions that
-are taken, and for what definitions leave to task types. If anything is wrong, nothing is
-registered. The documents are then sent one by one. Should the cluster refuse one all the
-same, because somebody changed something meanwhile, or should it stop answering, those
-before it stay registered: they are printed, the error counts them, and the same command
-can be given again.`,
+All documents are checked first, for validation errors, version conflicts and
+settings that a task type must provide. If any check fails, nothing is
+registered. The documents are then sent one by one. If the cluster rejects one
+or stops responding, the earlier documents stay registered and are printed. It
+is safe to run the command again.`,
 		Example: "  pawl definition apply order.json\n  pawl definition apply --overwrite *.json -o json\n  pawl definition get order | sed s/eu/us/ | pawl definition apply --overwrite -",
 		Args:    wantArgs(1, 1000),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -54,7 +55,7 @@ can be given again.`,
 			return apply(g, cmd, c, inOrder(docs), overwrite)
 		},
 	}
-	c.Flags().BoolVar(&overwrite, "overwrite", false, "replace a version that is there with other contents")
+	c.Flags().BoolVar(&overwrite, "overwrite", false, "replace a registered version that has different contents")
 	return withDryRun(c)
 }
 
@@ -69,7 +70,7 @@ func unregistrable(docs []doc) []finding {
 		if d.fault != "" || d.shape == def.ShapeUnknown || kindOf(d.shape) != nil {
 			continue
 		}
-		message := "is a " + d.shape.String() + ", which is not registered"
+		message := "is a " + d.shape.String() + ", which cannot be registered"
 		if d.shape == def.ShapeStart {
 			message = "is a start request; start the execution with pawl execution start"
 		}
@@ -134,7 +135,7 @@ func apply(g *globals, cmd *cobra.Command, c *pawl.Client, docs []doc, overwrite
 	if isDryRun(cmd) {
 		return rehearseApply(g, cmd, c, docs)
 	}
-	t := newTable(cmd.OutOrStdout(), "KIND", "NAME", "VERSION", "POSITION")
+	t := newTable(cmd.OutOrStdout(), "KIND", "NAME", "VERSION")
 	failed := g.registerAll(cmd.Context(), c, docs, overwrite, func(i int, position string) error {
 		d := docs[i]
 		r := registered{Name: d.name, Version: d.version, Kind: kindOf(d.shape).word, Position: position}
@@ -144,7 +145,7 @@ func apply(g *globals, cmd *cobra.Command, c *pawl.Client, docs []doc, overwrite
 		if d.shape == def.ShapeWorkflow {
 			g.answer = r
 		}
-		t.row(kindOf(d.shape).word, d.name, strconv.Itoa(int(d.version)), position)
+		t.row(kindOf(d.shape).word, d.name, limited(d.version > 0, strconv.Itoa(int(d.version))))
 		return nil
 	})
 	for _, d := range docs {
@@ -175,7 +176,7 @@ func warnOfSchemas(cmd *cobra.Command, g *globals, c *pawl.Client, d doc) {
 		_ = g.once(cmd.Context(), func(ctx context.Context) error {
 			_, err := kindOf(def.ShapeSchema).get(ctx, c, doc{name: x.Name, version: x.Version})
 			if errors.Is(err, pawl.ErrNotFound) {
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: schema %s is not registered, and nothing is held to it until it is\n", d.name, x)
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: schema %s is not registered, so payloads are not validated against it yet\n", d.name, x)
 			}
 			return nil // a warning is no reason to fail
 		})
@@ -208,7 +209,7 @@ func takenBy(ctx context.Context, c *pawl.Client, d doc) ([]finding, error) {
 	if len(differ) == 0 {
 		return nil, nil
 	}
-	f := d.finding(def.Problem{Path: "version", Message: d.title() + " is registered with other contents; raise the version or use --overwrite. It differs in " +
+	f := d.finding(def.Problem{Path: "version", Message: d.title() + " is already registered with different contents; increase the version or use --overwrite. It differs in " +
 		strings.Join(differ, ", ")})
 	f.File = d.file
 	return []finding{f}, nil
@@ -295,9 +296,9 @@ func halfway(err error, docs []doc, failed int) error {
 	code, rest := exitCode(err), "nothing was registered"
 	switch before := fmt.Sprintf("%d of %d documents were registered before it", failed, len(docs)); {
 	case errors.Is(err, pawl.ErrUnknownOutcome):
-		rest = before + "; the same command tells whether it was, when it is given again"
+		rest = before + "; run the command again to find out whether this one was registered"
 	case failed > 0:
-		code, rest = exitFailed, before+", and none behind it"
+		code, rest = exitFailed, before+", and none after it"
 	}
 	return &codedError{code, fmt.Errorf("%s: %w; %s", docs[failed].title(), err, rest)}
 }

@@ -25,7 +25,7 @@ func TestApplyRegistersEachKindBeforeWhatNeedsIt(t *testing.T) {
 	for _, line := range strings.Split(strings.TrimSpace(out), "\n")[1:] {
 		order = append(order, strings.Join(strings.Fields(line)[:3], " "))
 	}
-	want := "SCHEMA order_in 3, INTEGRATION hook 0, TASK_TYPE call 0, WORKFLOW order 1, EVENT_HANDLER orders 0, SCHEDULE nightly 0"
+	want := "SCHEMA order_in 3, INTEGRATION hook -, TASK_TYPE call -, WORKFLOW order 1, EVENT_HANDLER orders -, SCHEDULE nightly -"
 	if got := strings.Join(order, ", "); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -41,7 +41,7 @@ func TestApplyRegistersEachKindBeforeWhatNeedsIt(t *testing.T) {
 	another := "- {name: weekly, cronExpression: '@weekly', startWorkflowRequest: {name: order}}\n"
 	for name, x := range map[string]struct{ document, says string }{
 		"a start request":   {"- {name: order, input: {}}", "start the execution with pawl execution start"},
-		"a taken schema":    {"- {name: order_in, version: 3, type: JSON, data: {}}", "raise the version or use --overwrite"},
+		"a taken schema":    {"- {name: order_in, version: 3, type: JSON, data: {}}", "increase the version or use --overwrite"},
 		"a name of 300":     {"- {name: " + strings.Repeat("x", 300) + ", event: e, actions: [{action: fail_task, fail_task: {taskId: t}}]}", "has 300 bytes; at most 255 are allowed"},
 		"the same schedule": {another, "schedule weekly is also in"},
 	} {
@@ -58,8 +58,8 @@ func TestApplyRegistersEachKindBeforeWhatNeedsIt(t *testing.T) {
 		return "- {name: " + name + ", event: " + event + ", actions: [{action: fail_task, fail_task: {taskId: t}}]}\n"
 	}
 	r := s.want(exitFailed, "definition", "apply", write(t, "long.yaml", another+handler("a", "e")+handler("b", strings.Repeat("x", 300))))
-	if !regexp.MustCompile(`EVENT_HANDLER +a +0`).MatchString(r.out) || strings.Contains(r.out, "weekly") ||
-		!strings.Contains(r.errs, "event handler b: event: has 300") || !strings.Contains(r.errs, "; 1 of 3 documents were registered before it, and none behind it") {
+	if !regexp.MustCompile(`EVENT_HANDLER +a +-`).MatchString(r.out) || strings.Contains(r.out, "weekly") ||
+		!strings.Contains(r.errs, "event handler b: event: has 300") || !strings.Contains(r.errs, "; 1 of 3 documents were registered before it, and none after it") {
 		t.Errorf("got %s%s, want to know what was registered", r.out, r.errs)
 	}
 }

@@ -17,17 +17,20 @@ import (
 func newDefinitionTest(g *globals) *cobra.Command {
 	var mocks, input, name string
 	c := &cobra.Command{
-		Use: "test FILE...", Short: "Run a definition with mocked results, without registering it",
-		Long: `Run the first workflow definition of the files on a machine of its own: tasks come to what
-the mocks say, time skips, and nothing is kept. Other documents of the files come before
-the registered ones of the same names. The mocks are an object of outputs by reference name:
+		Use: "test FILE...", Short: "Test a definition with mocked task results, without registering it",
+		Long: `Run the first workflow definition in the files in an isolated state machine.
+Tasks return the mocked results, waits are skipped, and nothing is stored. Other
+documents in the files override registered ones with the same name. The mocks
+are an object that maps reference names to outputs:
 
   {"reserve": {"ok": true},
-   "charge": [{"status": "FAILED", "reason": "no answer"}, {"output": {"paid": true}}]}
+   "charge": [{"status": "FAILED", "reason": "no answer"},
+              {"output": {"paid": true}}]}
 
-A list has one result for each attempt. A result has status, output and reason; any other
-object is the output itself. {"taskRefToMockOutput": …, "subWorkflowTestRequest": {REF: …}}
-has those of children too. The exit code is 1 unless the execution completes.`,
+A list has one result per attempt. A result has the fields status, output and
+reason; any other object is the output itself. To mock sub-workflows too, use
+{"taskRefToMockOutput": …, "subWorkflowTestRequest": {REF: …}}. The exit code is
+1 unless the execution completes.`,
 		Example: "  echo '{\"charge\":[{\"status\":\"FAILED\"},{\"output\":{\"paid\":true}}]}' > mocks.json\n  pawl definition test order.json --mocks mocks.json --input '{\"id\":1}'",
 		Args:    wantArgs(1, 1000),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -69,9 +72,9 @@ has those of children too. The exit code is 1 unless the execution completes.`,
 			})
 		},
 	}
-	c.Flags().StringVar(&mocks, "mocks", "", "file of the mocked results, JSON or YAML, or - for standard input")
-	c.Flags().StringVarP(&input, "input", "i", "{}", "input: a JSON object, @FILE, or - for standard input")
-	c.Flags().StringVar(&name, "name", "", "run this definition instead of the first of the files")
+	c.Flags().StringVar(&mocks, "mocks", "", "JSON or YAML file with the mocked results, or - for standard input")
+	c.Flags().StringVarP(&input, "input", "i", "{}", "execution input: a JSON object, @FILE, or - for standard input")
+	c.Flags().StringVar(&name, "name", "", "definition to run, instead of the first one in the files")
 	return c
 }
 
@@ -80,7 +83,7 @@ func untried(docs []doc) []finding {
 	var out []finding
 	for _, d := range docs {
 		if d.fault == "" && !slices.Contains([]def.Shape{def.ShapeUnknown, def.ShapeWorkflow, def.ShapeTaskType}, d.shape) {
-			out = append(out, finding{File: d.file, Path: d.at, Message: "is of the kind " + d.shape.String() + "; a test takes workflow definitions and task types"})
+			out = append(out, finding{File: d.file, Path: d.at, Message: "has the kind " + d.shape.String() + "; a test accepts only workflow definitions and task types"})
 		}
 	}
 	return out
@@ -97,23 +100,32 @@ func printTest(g *globals, cmd *cobra.Command, res *apiv1.TestDefinitionResponse
 	x := res.Execution
 	switch {
 	case res.Cut:
-		return &codedError{exitFailed, errors.New("it went on for longer than a test may; is there a loop for ever?")}
+		return &codedError{exitFailed, errors.New("the test exceeded its step limit; check the definition for an infinite loop")}
 	case len(res.Waiting) > 0:
-		return &codedError{exitFailed, fmt.Errorf("it waits for a mock of %s", res.Waiting[0].Ref)}
+		return &codedError{exitFailed, fmt.Errorf("the execution is waiting for a mock of %s", res.Waiting[0].Ref)}
 	case x.Status != apiv1.Execution_COMPLETED:
-		return &codedError{exitFailed, fmt.Errorf("the execution is %s: %s", x.Status, x.Reason)}
+		return &codedError{exitFailed, fmt.Errorf("the execution is %s: %s", x.Status, testFailure(res))}
 	}
 	return nil
 }
 
+func testFailure(res *apiv1.TestDefinitionResponse) string {
+	for _, k := range res.Tasks {
+		if hasFailed(res.Execution) && k.Id == res.Execution.FailedTaskId {
+			return failureText(res.Execution, k)
+		}
+	}
+	return failureText(res.Execution, nil)
+}
+
 func printTestTable(g *globals, cmd *cobra.Command, res *apiv1.TestDefinitionResponse) error {
-	if err := printExecution(g, cmd, res.Execution); err != nil {
+	if err := printExecution(g, cmd, res.Execution, testFailure(res)); err != nil {
 		return err
 	}
 	fmt.Fprintln(cmd.OutOrStdout())
-	t := newTable(cmd.OutOrStdout(), "SEQ", "REF", "TYPE", "STATUS", "RETRY", "INPUT", "OUTPUT", "REASON")
+	t := newTable(cmd.OutOrStdout(), "SEQ", "REF", "TYPE", "STATUS", "ATTEMPT", "INPUT", "OUTPUT", "REASON")
 	for _, k := range res.Tasks {
-		t.row(strconv.Itoa(int(k.Seq)), k.Ref, k.Type, k.Status.String(), strconv.Itoa(int(k.Retry)), k.Input, k.Output, k.Reason)
+		t.row(strconv.Itoa(int(k.Seq)), k.Ref, k.Type, k.Status.String(), attemptNumber(k.Retry), k.Input, k.Output, k.Reason)
 	}
 	return t.flush()
 }

@@ -29,26 +29,26 @@ type demoFlags struct {
 func newDemo(g *globals) *cobra.Command {
 	f := demoFlags{}
 	c := &cobra.Command{
-		Use: "demo", Short: "Run orders on three servers while their leaders are killed",
-		Long: `Start three real server processes on loopback with data on disk, register the order
-workflow, start a worker process and the executions, and kill the leader with SIGKILL
-while they run, again and again. At the end every execution is read back from each node
-and compared with what the worker wrote into its own ledger. Exit code 1 if anything was
+		Use: "demo", Short: "Demonstrate failover: run orders while leaders are killed",
+		Long: `Start three server processes on loopback with data on disk, register the order
+workflow, and start a worker process and the executions. While they run, kill
+the leader repeatedly with SIGKILL. Finally, read every execution from each node
+and compare it with the worker's own ledger. The exit code is 1 if any work was
 lost or completed twice.`,
 		Example: "  pawl demo\n  pawl demo --executions 1000 --kills 5 -o json", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.executions < 1 || f.kills < 0 {
-				return usagef("executions must be at least 1, kills at least 0")
+				return usagef("--executions must be at least 1, and --kills at least 0")
 			}
 			return runDemo(cmd, g, f)
 		},
 	}
-	c.Flags().IntVar(&f.executions, "executions", 200, "executions to start")
-	c.Flags().IntVar(&f.kills, "kills", 2, "leaders to kill")
-	c.Flags().BoolVar(&f.keep, "keep", false, "leave the cluster up and print its addresses")
-	c.Flags().Uint64Var(&f.seed, "seed", 0, "seed of the faults; 0 draws one")
-	c.Flags().DurationVar(&f.pace, "pace", 40*time.Millisecond, "time between two starts")
-	c.Flags().DurationVar(&f.limit, "limit", 5*time.Minute, "give up after this long")
+	c.Flags().IntVar(&f.executions, "executions", 200, "number of executions to start")
+	c.Flags().IntVar(&f.kills, "kills", 2, "number of leaders to kill")
+	c.Flags().BoolVar(&f.keep, "keep", false, "leave the cluster running and print its addresses")
+	c.Flags().Uint64Var(&f.seed, "seed", 0, "random seed for the faults; 0 chooses one")
+	c.Flags().DurationVar(&f.pace, "pace", 40*time.Millisecond, "interval between execution starts")
+	c.Flags().DurationVar(&f.limit, "limit", 5*time.Minute, "maximum duration of the demo")
 	c.AddCommand(newDemoWorker(g))
 	return c
 }
@@ -162,7 +162,7 @@ func newDemoWorker(g *globals) *cobra.Command {
 	var path string
 	var seed uint64
 	c := &cobra.Command{
-		Use: "worker", Short: "Work on the demo's orders and write a ledger", Hidden: true,
+		Use: "worker", Short: "Process the demo's orders and write a ledger", Hidden: true,
 		Example: "  pawl demo worker --ledger FILE", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return orders.Work(cmd.Context(), strings.Split(g.address, ","), path, seed, func(err error) {
@@ -171,7 +171,7 @@ func newDemoWorker(g *globals) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().StringVar(&path, "ledger", "", "file to append to")
-	c.Flags().Uint64Var(&seed, "seed", 1, "seed of the faults")
+	c.Flags().StringVar(&path, "ledger", "", "ledger file to append to")
+	c.Flags().Uint64Var(&seed, "seed", 1, "random seed for the faults")
 	return c
 }

@@ -31,28 +31,31 @@ type devFlags struct {
 func newDev(g *globals) *cobra.Command {
 	var f devFlags
 	c := &cobra.Command{
-		Use: "dev", Short: "Run a cluster in one process, for development",
-		Long: `Run a cluster of real nodes in this process, on loopback only. Without --data it keeps
-everything in memory and forgets it at the end. The first node has the address of --listen,
-the others the ports above it. Each serves the console at / and the manual at /docs.
+		Use: "dev", Short: "Run a local development cluster in one process",
+		Long: `Run a cluster in this process, on loopback only. Without --data, all data is
+kept in memory and lost on exit. The first node listens on --listen, and the
+others on the following ports. Each node serves the console at / and the manual
+at /docs.
 
-On a terminal an example is at work: a shop with a worker of its own, whose names all begin
-with example_. Some orders fail until they are retried, and large ones wait for approval.
-When the output goes to a program or a file, or is JSON, there is none without --example.
+In a terminal, an example shop runs with its own worker. All of its names begin
+with example_. Some orders fail until you retry them, and large orders wait for
+approval. If the output is redirected or JSON, the shop runs only with
+--example.
 
-The console can kill the leader, and so can POST /dev/kill-leader. The node comes back with
-its data after 5 seconds; the first address answers all the while.`,
+To try a failover, kill the leader in the console or with POST /dev/kill-leader.
+The node restarts with its data after 5 seconds, and the first address stays
+available.`,
 		Example: "  pawl dev\n  pawl dev --example=false\n  pawl dev --data ./pawl-data --nodes 1", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return dev(cmd, g, f) },
 	}
-	c.Flags().StringVar(&f.listen, "listen", env("PAWL_LISTEN", defaultAddress), "address of the first node (PAWL_LISTEN)")
-	c.Flags().StringVar(&f.data, "data", os.Getenv("PAWL_DATA"), "folder to keep the data in; memory when empty (PAWL_DATA)")
-	c.Flags().BoolVar(&f.example, "example", false, "have an example shop at work (default true on a terminal, unless the output is JSON)")
-	c.Flags().IntVar(&f.nodes, "nodes", 3, "1, 3 or 5 nodes")
-	c.Flags().StringVar(&f.profile, "profile", env("PAWL_PROFILE", "fast"), "lan, fast or wan: how soon a silent leader is noticed (PAWL_PROFILE)")
-	c.Flags().StringVar(&f.logLevel, "log-level", env("PAWL_LOG_LEVEL", devLogLevel), "debug, info, warn or error (PAWL_LOG_LEVEL)")
-	c.Flags().StringVar(&f.allow, "allow-addresses", env("PAWL_ALLOW_ADDRESSES", server.Loopback), "ranges that tasks may call besides the public internet (PAWL_ALLOW_ADDRESSES)")
-	c.Flags().StringVar(&f.hosts, "allow-hosts", os.Getenv("PAWL_ALLOW_HOSTS"), "host names that clients may use besides localhost and addresses (PAWL_ALLOW_HOSTS)")
+	c.Flags().StringVar(&f.listen, "listen", env("PAWL_LISTEN", defaultAddress), "client address of the first node (PAWL_LISTEN)")
+	c.Flags().StringVar(&f.data, "data", os.Getenv("PAWL_DATA"), "data directory; if empty, data is kept in memory (PAWL_DATA)")
+	c.Flags().BoolVar(&f.example, "example", false, "run the example shop (default true in a terminal, unless the output is JSON)")
+	c.Flags().IntVar(&f.nodes, "nodes", 3, "number of nodes: 1, 3 or 5")
+	c.Flags().StringVar(&f.profile, "profile", env("PAWL_PROFILE", "fast"), "Raft timing profile, which sets the leader election timeout: lan, fast or wan (PAWL_PROFILE)")
+	c.Flags().StringVar(&f.logLevel, "log-level", env("PAWL_LOG_LEVEL", devLogLevel), "log level: debug, info, warn or error (PAWL_LOG_LEVEL)")
+	c.Flags().StringVar(&f.allow, "allow-addresses", env("PAWL_ALLOW_ADDRESSES", server.Loopback), "address ranges that tasks may call in addition to the public internet (PAWL_ALLOW_ADDRESSES)")
+	c.Flags().StringVar(&f.hosts, "allow-hosts", os.Getenv("PAWL_ALLOW_HOSTS"), "host names that clients may use in addition to localhost and IP addresses (PAWL_ALLOW_HOSTS)")
 	return c
 }
 
@@ -130,7 +133,7 @@ func useDev(ctx context.Context, f devFlags, addrs []string, tell func()) error 
 	}
 	s, err := shop.Open(ctx, addrs)
 	if err != nil {
-		return fmt.Errorf("%w; --example=false starts without it", err)
+		return fmt.Errorf("%w; pass --example=false to start without the example", err)
 	}
 	tell()
 	return s.Run(ctx)
@@ -149,7 +152,7 @@ func devConfigs(f devFlags) ([]server.Config, error) {
 	}
 	first, err := strconv.Atoi(port)
 	if err != nil || first < 0 || first+f.nodes-1 > maxPort {
-		return nil, usagef("listen: %q must have a port that leaves room for %d below %d, or 0", f.listen, f.nodes, maxPort+1)
+		return nil, usagef("listen: the port of %q must be 0, or the first of %d ports below %d", f.listen, f.nodes, maxPort+1)
 	}
 	if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
 		return nil, usagef("listen: %q is not a loopback address; pawl dev serves this machine only", host)
@@ -202,7 +205,7 @@ func devPeers(f devFlags) ([]string, error) {
 		if peers := strings.Fields(string(b)); len(peers) == f.nodes {
 			return peers, nil
 		}
-		return nil, usagef("nodes: %s was made for %d nodes", f.data, len(strings.Fields(string(b))))
+		return nil, usagef("nodes: the data directory %s was created for %d nodes", f.data, len(strings.Fields(string(b))))
 	}
 	peers, err := ports.Free(f.nodes)
 	if err != nil {
@@ -233,8 +236,8 @@ func devKey(f devFlags) (string, error) {
 
 // What to type next, with the example and without.
 const (
-	nextInShop = `An example shop is at work (--example=false leaves it out). Some orders fail:
-find out why and repair one, in the console or in another terminal.
+	nextInShop = `An example shop is running (--example=false disables it). Some orders fail.
+Find out why and retry one, in the console or in another terminal:
   pawl execution list --status FAILED
   pawl execution retry ID
   pawl top
@@ -253,14 +256,14 @@ func tellDev(cmd *cobra.Command, g *globals, f devFlags, addrs []string, took ti
 			"addresses": addrs, "ready_ms": took.Milliseconds(), "console": console, "manual": console + "docs", "example": f.example})
 		return
 	}
-	where, end, next := "memory", "^C ends it and forgets everything; --data FOLDER keeps it.", nextAlone
+	where, end, next := "memory", "Ctrl-C stops the cluster and discards its data. Use --data DIR to keep it.", nextAlone
 	if f.data != "" {
-		where, end = f.data, "^C ends it."
+		where, end = f.data, "Ctrl-C stops the cluster."
 	}
 	if f.example {
 		next = nextInShop
 	} else if !cmd.Flags().Changed("example") {
-		next += "With --example a small shop is at work, so that there is something to see.\n"
+		next += "Pass --example to run an example shop with sample executions.\n"
 	}
 	if !strings.HasPrefix(g.address+",", addrs[0]+",") { // by themselves commands would look elsewhere
 		next = strings.ReplaceAll(next, "  pawl ", "  pawl --address "+addrs[0]+" ")

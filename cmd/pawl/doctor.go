@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 
@@ -19,13 +18,14 @@ const (
 func newDoctor(g *globals) *cobra.Command {
 	var data string
 	c := &cobra.Command{
-		Use: "doctor", Short: "Look at a cluster, or at the folder of a stopped node, and say what to mend",
-		Long: `Ask every node of the cluster how it is, and say what a person should mend, the worst first,
-with a command or a page of the manual for each. With --data, look at the data folder of a node
-that does not run instead. Nothing is changed.
+		Use: "doctor", Short: "Diagnose a cluster or the data directory of a stopped node",
+		Long: `Check the health of every node and list the problems, most severe first. Each
+problem comes with a command or a manual page that explains the fix. With
+--data, check the data directory of a stopped node instead. The command changes
+nothing.
 
-Exit codes: 0 there is nothing to mend, 10 it works and should be looked at, 11 something is
-broken.`,
+The exit code is 0 if there are no problems, 10 if there are only warnings, and
+11 if something is broken.`,
 		Example: "  pawl doctor --address 10.0.0.1:8080\n  pawl doctor --data /var/lib/pawl", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if data != "" {
@@ -37,7 +37,7 @@ broken.`,
 			return tellReport(cmd, g, doctor.Cluster(cmd.Context(), strings.Split(g.address, ","), g.discovery))
 		},
 	}
-	c.Flags().StringVar(&data, "data", "", "data folder of a node that does not run")
+	c.Flags().StringVar(&data, "data", "", "data directory of a stopped node")
 	return c
 }
 
@@ -49,23 +49,24 @@ func tellReport(cmd *cobra.Command, g *globals, r *doctor.Report) error {
 		}
 	} else {
 		out := cmd.OutOrStdout()
+		indent, width := len("warning  "), terminalWidth(out)
 		fmt.Fprintln(out, inLine(r.Of))
 		for _, f := range r.Findings {
 			where := ""
 			if f.Node != "" {
 				where = f.Node + ": "
 			}
-			fmt.Fprintf(out, "\n%s  %s\n         %s\n", padded(f.Level), inLine(where+f.What), inLine(f.Mend))
+			fmt.Fprintf(out, "\n%s  %s\n         %s\n", padded(f.Level), wrap(inLine(where+f.What), indent, width), wrap("fix: "+inLine(f.Mend), indent, width))
 		}
 	}
 	switch r.Worst() {
 	case doctor.Broken:
-		return &codedError{exitBroken, errors.New("something is broken")}
+		return &codedError{exitBroken, fmt.Errorf("found %s", count(len(r.Findings), "problem"))}
 	case doctor.Warning:
-		return &codedError{exitWarnings, errors.New("there is something to look at")}
+		return &codedError{exitWarnings, fmt.Errorf("found %s", count(len(r.Findings), "warning"))}
 	}
 	if !g.json() {
-		fmt.Fprintln(cmd.OutOrStdout(), "nothing to mend")
+		fmt.Fprintln(cmd.OutOrStdout(), "no problems found")
 	}
 	return nil
 }

@@ -55,13 +55,13 @@ func TestDoctorSaysWhatToMend(t *testing.T) {
 	if found, code := diagnose(t, "--address", a.Client); len(found) > 0 || code == exitBroken {
 		t.Errorf("of a sound cluster: exit code %d, %q", code, found)
 	}
-	if found, _ := diagnose(t, "--data", b.Dir); len(found) != 1 || !strings.Contains(found[0], "warning : a node runs with this folder") {
+	if found, _ := diagnose(t, "--data", b.Dir); len(found) != 1 || !strings.Contains(found[0], "warning : a running node is using this directory") {
 		t.Errorf("of the folder of a running node: %q", found)
 	}
 	if r := run(t, nil, "", "queue", "pause", "nobody", "--address", a.Client); r.code != 0 {
 		t.Fatal(r.errs)
 	}
-	if found, _ := diagnose(t, "--address", a.Client); len(found) != 1 || !strings.Contains(found[0], "is paused, and 3 tasks") {
+	if found, _ := diagnose(t, "--address", a.Client); len(found) != 1 || !strings.Contains(found[0], "is paused with 3 tasks") {
 		t.Errorf("with a paused queue: %q", found)
 	}
 	stopped(t, c)
@@ -69,7 +69,7 @@ func TestDoctorSaysWhatToMend(t *testing.T) {
 	for code != exitBroken && ctx.Err() == nil { // the others heard of it a moment ago
 		found, code = diagnose(t, "--address", a.Client)
 	}
-	if code != exitBroken || len(found) != 2 || !strings.HasPrefix(found[0], "broken "+c.Client+": the other nodes do not hear of it; the cluster cannot do without one more") {
+	if code != exitBroken || len(found) != 2 || !strings.HasPrefix(found[0], "broken "+c.Client+": the node is unreachable from the other nodes; one more failure would lose the quorum") {
 		t.Errorf("with a node that is gone: exit code %d, %q", code, found)
 	}
 	before := filesIn(t, c.Dir)
@@ -89,10 +89,10 @@ func TestDoctorSaysWhatToMend(t *testing.T) {
 	if found, code := diagnose(t, "--data", c.Dir); code != exitBroken || len(found) != 1 || !strings.Contains(found[0], "witness is missing") {
 		t.Errorf("without the witness: exit code %d, %q", code, found)
 	}
-	if found, code := diagnose(t, "--data", c.Dir+".none"); code != exitBroken || len(found) != 1 || !strings.Contains(found[0], "no such folder") {
+	if found, code := diagnose(t, "--data", c.Dir+".none"); code != exitBroken || len(found) != 1 || !strings.Contains(found[0], "does not exist") {
 		t.Errorf("of nothing: exit code %d, %q", code, found)
 	}
-	if found, code := diagnose(t, "--address", c.Client); code != exitBroken || len(found) != 1 || !strings.Contains(found[0], "nobody answers") {
+	if found, code := diagnose(t, "--address", c.Client); code != exitBroken || len(found) != 1 || !strings.Contains(found[0], "does not respond") {
 		t.Errorf("without a cluster: exit code %d, %q", code, found)
 	}
 }

@@ -85,6 +85,10 @@ func (d doc) finding(p def.Problem) finding {
 // them; - is standard input. A document that cannot be read at all is there too, for its
 // problems.
 func readDocuments(cmd *cobra.Command, files []string) ([]doc, error) {
+	files, err := expandDirectories(files)
+	if err != nil {
+		return nil, err
+	}
 	var out []doc
 	for _, name := range files {
 		source, err := readDocument(cmd, name)

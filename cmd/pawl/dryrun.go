@@ -17,7 +17,7 @@ import (
 
 // withDryRun gives --dry-run to a command that asks isDryRun, or makes its change through change.
 func withDryRun(c *cobra.Command) *cobra.Command {
-	c.Flags().Bool("dry-run", false, "only say what would happen")
+	c.Flags().Bool("dry-run", false, "show the effect without making the change")
 	return c
 }
 
@@ -61,7 +61,7 @@ func effectOfRequest(ctx context.Context, c *pawl.Client, req proto.Message) (st
 		return wouldSignal(ctx, c, r)
 	case *apiv1.PushMessageRequest:
 		id, _, err := openWaits(ctx, c, r.ExecutionId, "")
-		return "give a message to execution " + r.ExecutionId, cmp.Or(err, wellFormed(&fsm.PushMessage{Exec: id, Message: []byte(r.Body)}))
+		return "send a message to execution " + r.ExecutionId, cmp.Or(err, wellFormed(&fsm.PushMessage{Exec: id, Message: []byte(r.Body)}))
 	case *apiv1.PollTasksRequest:
 		return wouldPoll(ctx, c, r)
 	case *apiv1.CompleteTaskRequest:
@@ -81,14 +81,14 @@ func effectOfRequest(ctx context.Context, c *pawl.Client, req proto.Message) (st
 	case *apiv1.TransferLeadershipRequest:
 		return wouldTransfer(ctx, c, r.To)
 	case *apiv1.CreateTokenRequest:
-		return "make a token that lets one node join within " + ageText(r.TtlSeconds), nil
+		return "create a token that lets one node join within " + ageText(r.TtlSeconds), nil
 	case *apiv1.SetMemoryRequest:
 		res, err := c.Retention().List(ctx, &apiv1.ListRetentionRequest{})
-		stay := "the usual time"
+		stay := "the default time"
 		if r.Seconds > 0 {
 			stay = ageText(r.Seconds)
 		}
-		return "keep executions in memory for " + stay + " after their end; now it is " + ageText(res.GetMemorySeconds()), err
+		return "keep executions in memory for " + stay + " after they finish; the current setting is " + ageText(res.GetMemorySeconds()), err
 	}
 	return effectOnRegistry(ctx, c, req)
 }

@@ -48,7 +48,7 @@ func effectOnRegistry(ctx context.Context, c *pawl.Client, req proto.Message) (s
 	case *apiv1.ResumeScheduleRequest:
 		return wouldTouch(ctx, c, "resume", "schedule", r.Name)
 	case *apiv1.RunScheduleRequest:
-		return wouldTouch(ctx, c, "start an execution by", "schedule", r.Name)
+		return wouldTouch(ctx, c, "start an execution from", "schedule", r.Name)
 	}
 	return effectOfDeletion(ctx, c, req)
 }
@@ -78,9 +78,9 @@ func effectOfDeletion(ctx context.Context, c *pawl.Client, req proto.Message) (s
 		return wouldTouch(ctx, c, "delete", "env", r.Name)
 	case *apiv1.DeleteListenerRequest:
 		res, err := c.Listeners().Get(ctx, &apiv1.GetListenerRequest{Name: r.Name})
-		return "delete listener " + r.Name + ", which was not told " + count(int(res.GetListener().GetWaiting()), "change"), err
+		return "delete listener " + r.Name + " and " + count(int(res.GetListener().GetWaiting()), "undelivered notification"), err
 	}
-	return "", fmt.Errorf("no dry run of %s", proto.MessageName(req))
+	return "", fmt.Errorf("%s has no dry run", proto.MessageName(req))
 }
 
 // inSentence is what a kind of registeredNames is called in a sentence.
@@ -89,7 +89,7 @@ var inSentence = strings.NewReplacer("handler webhook", "webhook", "handler", "e
 func wouldTouch(ctx context.Context, c *pawl.Client, verb, noun, name string) (string, error) {
 	names, err := registeredNames(ctx, c, noun)
 	if err == nil && !slices.Contains(names, name) {
-		err = refusalf("not_found", "no %s of the name %s", inSentence(noun), name)
+		err = refusalf("not_found", "there is no %s named %s", inSentence(noun), name)
 	}
 	return verb + " " + inSentence(noun) + " " + name, err
 }
@@ -150,7 +150,7 @@ func wouldRegister(ctx context.Context, c *pawl.Client, d doc) (string, error) {
 	if differ := d.shape.Differences([]byte(source), d.source); len(differ) > 0 {
 		return "replace " + d.title() + ", which differs in " + strings.Join(differ, ", "), nil
 	}
-	return "leave " + d.title() + " as it is", nil
+	return "leave " + d.title() + " unchanged", nil
 }
 
 // rehearseApply is the dry run of documents that have passed all checks.

@@ -27,7 +27,7 @@ func wouldStart(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequ
 	case holder == nil, r.Strategy == apiv1.StartExecutionRequest_FAIL_ON_RUNNING && holder.Status >= apiv1.Execution_COMPLETED:
 		return effect, err
 	case r.Strategy == apiv1.StartExecutionRequest_RETURN_EXISTING:
-		return "start nothing, and answer with execution " + holder.Id + ", which has the key", nil
+		return "start nothing and return execution " + holder.Id + ", which has the key", nil
 	}
 	refusal := refusalf("already_exists", "an execution with this idempotency key exists: %s", holder.Id)
 	refusal.ExecutionID = holder.Id
@@ -38,11 +38,11 @@ func wouldStart(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequ
 func openWaits(ctx context.Context, c *pawl.Client, execution, ref string) (fsm.ExecID, *apiv1.ExplainExecutionResponse, error) {
 	id, err := fsm.ParseExecID(execution)
 	if err != nil {
-		return id, nil, refusalf("malformed", "executionId: not the id of an execution")
+		return id, nil, refusalf("malformed", "executionId: is not an execution id")
 	}
 	res, err := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: execution, Ref: ref})
 	if res.GetStatus() >= apiv1.Execution_COMPLETED {
-		err = refusalf("conflict", "execution %s has ended: it is %s", execution, res.Status)
+		err = refusalf("conflict", "execution %s has already finished with status %s", execution, res.Status)
 	}
 	return id, res, err
 }
@@ -61,9 +61,9 @@ func wouldSignal(ctx context.Context, c *pawl.Client, r *apiv1.SignalExecutionRe
 		}
 	}
 	if res.More {
-		return "end the first task that waits for it, if there is one: too many are open to look at all", nil
+		return "end the first task that waits for the signal, if there is one; too many tasks are open to check them all", nil
 	}
-	return "", refusalf("nothing_waits", "no task of execution %s waits for this signal", r.ExecutionId)
+	return "", refusalf("nothing_waits", "no task of execution %s is waiting for this signal", r.ExecutionId)
 }
 
 // wouldReport is for a report with a lease, or with 0 for one from outside.
@@ -96,7 +96,7 @@ func wouldReport(ctx context.Context, c *pawl.Client, lease uint64, r *apiv1.Upd
 	case lease != 0 && (ended || lease != k.Lease):
 		return "", refusalf("stale_lease", "lease: %d does not hold task %s, which is %s", lease, k.Id, k.Status)
 	case r.ExtendLease:
-		return "start the response clock of " + k.Ref + " anew", nil
+		return "reset the response timeout of " + k.Ref, nil
 	}
 	return fmt.Sprintf("report %s (task %s), which is %s, as %s", k.Ref, k.Id, k.Status, r.Status), nil
 }
@@ -151,7 +151,7 @@ func wouldDrop(ctx context.Context, c *pawl.Client, sink string) (string, error)
 			waiting = int(l.Waiting)
 		}
 	}
-	return "drop " + count(waiting, "change") + " that " + sink + " was not told", err
+	return "drop " + count(waiting, "undelivered notification") + " for " + sink, err
 }
 
 func wouldTransfer(ctx context.Context, c *pawl.Client, to string) (string, error) {
@@ -163,14 +163,14 @@ func wouldTransfer(ctx context.Context, c *pawl.Client, to string) (string, erro
 		return to != m.ClientAddress && to != m.PeerAddress && !strings.HasPrefix(m.NodeId, strings.ToLower(to))
 	})
 	if to != "" && len(named) != 1 {
-		return "", refusalf("malformed", "to: %q names %d nodes", to, len(named))
+		return "", refusalf("malformed", "to: %q matches %d nodes", to, len(named))
 	}
 	if len(named) == 1 && named[0].Leader {
-		return "change nothing: node " + res.LeaderId + " leads", nil
+		return "change nothing: node " + res.LeaderId + " is already the leader", nil
 	}
 	able := slices.DeleteFunc(named, func(m *apiv1.Member) bool { return m.Leader || !m.Voter || !m.Alive })
 	if len(able) == 0 {
-		return "", refusalf("conflict", "to: only a voter that is in contact can take over")
+		return "", refusalf("conflict", "to: only a reachable voter can become the leader")
 	}
-	return "hand leadership from " + res.LeaderId + " to " + strings.Join(distinct(able, (*apiv1.Member).GetNodeId), " or "), nil
+	return "transfer leadership from " + res.LeaderId + " to " + strings.Join(distinct(able, (*apiv1.Member).GetNodeId), " or "), nil
 }

@@ -15,12 +15,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/fsm/search"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
 func newExecution(g *globals) *cobra.Command {
-	return group("execution", "Runs of a definition",
+	return group("execution", "Start, inspect and manage workflow executions",
 		"  pawl execution start order --input '{\"id\":1}' --wait\n  pawl execution retry --query 'status = FAILED'", []string{"workflow", "wf", "run"},
 		append(guardVerbs(g, newVerbs(g)), newExecutionStart(g), newExecutionGet(g), newExecutionHistory(g), newExecutionList(g), newExecutionWhy(g), newExecutionWatch(g),
 			newExecutionTrace(g), newExecutionSignal(g), newExecutionMessage(g), newExecutionExport(g))...)
@@ -37,7 +38,7 @@ func newExecutionStart(g *globals) *cobra.Command {
 	var f startFlags
 	c := &cobra.Command{
 		Use: "start NAME", Short: "Start an execution",
-		Long:    "Start an execution. With --wait the exit code is 7 if it ends without success.",
+		Long:    "Start an execution. With --wait, the exit code is 7 if the execution does not\ncomplete successfully.",
 		Example: "  pawl execution start order --input @order.json --key order-1 --wait",
 		Args:    wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -48,16 +49,16 @@ func newExecutionStart(g *globals) *cobra.Command {
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error { return start(ctx, g, cmd, c, req, f) })
 		},
 	}
-	c.Flags().StringVarP(&f.input, "input", "i", "{}", "input: a JSON object, @FILE, or - for standard input")
-	c.Flags().Int32Var(&f.number, "version", 0, "version of the definition, 0 for the latest")
-	c.Flags().StringVar(&f.key, "key", "", "idempotency key: one execution of the definition has it")
-	c.Flags().StringVar(&f.strategy, "on-conflict", "FAIL", "when the key is taken: FAIL, RETURN_EXISTING, or FAIL_ON_RUNNING, which uses it again once its execution has ended")
+	c.Flags().StringVarP(&f.input, "input", "i", "{}", "execution input: a JSON object, @FILE, or - for standard input")
+	c.Flags().Int32Var(&f.number, "version", 0, "definition version; 0 means the latest")
+	c.Flags().StringVar(&f.key, "key", "", "idempotency key, unique among the executions of the definition")
+	c.Flags().StringVar(&f.strategy, "on-conflict", "FAIL", "behavior if the key is in use: FAIL, RETURN_EXISTING, or FAIL_ON_RUNNING (reuses the key of a finished execution)")
 	c.Flags().StringVar(&f.correlation, "correlation", "", "correlation id")
-	c.Flags().Int32Var(&f.priority, "priority", 0, "0 to 99, higher first")
-	c.Flags().StringArrayVar(&f.domains, "domain", nil, "TYPE=DOMAIN: send tasks of a type to a domain's workers; repeatable")
-	c.Flags().BoolVar(&f.wait, "wait", false, "wait for the end, as long as --timeout allows")
-	c.Flags().StringSliceVar(&f.until, "wait-for", nil, "reference names of tasks: also wait for the first of them that ends")
-	c.Flags().StringVar(&f.requestID, "request-id", "", "makes the call repeatable: the same id gets the first answer")
+	c.Flags().Int32Var(&f.priority, "priority", 0, "priority from 0 to 99; higher priorities run first")
+	c.Flags().StringArrayVar(&f.domains, "domain", nil, "route tasks of a type to the workers of a domain, as TYPE=DOMAIN; repeatable")
+	c.Flags().BoolVar(&f.wait, "wait", false, "wait until the execution finishes, up to --timeout")
+	c.Flags().StringSliceVar(&f.until, "wait-for", nil, "wait until the first of these task reference names finishes")
+	c.Flags().StringVar(&f.requestID, "request-id", "", requestIDUsage)
 	return withDryRun(c)
 }
 
@@ -68,7 +69,7 @@ func (f startFlags) request(cmd *cobra.Command, name string) (*apiv1.StartExecut
 	}
 	strategy, ok := apiv1.StartExecutionRequest_Strategy_value[strings.ToUpper(f.strategy)]
 	if !ok {
-		return nil, usagef("on-conflict: %q is not known; FAIL, RETURN_EXISTING and FAIL_ON_RUNNING are", f.strategy)
+		return nil, usagef("on-conflict: %q is not valid; use FAIL, RETURN_EXISTING or FAIL_ON_RUNNING", f.strategy)
 	}
 	domains := map[string]string{}
 	for _, d := range f.domains {
@@ -98,15 +99,16 @@ func start(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, 
 	end, err := waitForEnd(ctx, c, res.ExecutionId, res.Position)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return &answerError{&codedError{exitUnknown, fmt.Errorf("execution %s was started and had no end within %s", res.ExecutionId, g.timeout)}, res}
+		return &answerError{&codedError{exitUnknown, fmt.Errorf("execution %s was started, but did not finish within %s", res.ExecutionId, g.timeout)}, res}
 	case err != nil:
-		return &answerError{&codedError{exitUnknown, fmt.Errorf("execution %s was started, its end was not seen: %w", res.ExecutionId, err)}, res}
+		return &answerError{&codedError{exitUnknown, fmt.Errorf("execution %s was started, but its result is unknown: %w", res.ExecutionId, err)}, res}
 	}
-	if err := printExecution(g, cmd, end); err != nil {
+	reason := failureText(end, failedTaskOf(ctx, c, end))
+	if err := printExecution(g, cmd, end, reason); err != nil {
 		return err
 	}
 	if end.Status != apiv1.Execution_COMPLETED {
-		return &answerError{&codedError{exitExecution, errors.New(strings.TrimSuffix(fmt.Sprintf("execution %s is %s: %s", end.Id, end.Status, end.Reason), ": "))}, end}
+		return &answerError{&codedError{exitExecution, errors.New(strings.TrimSuffix(fmt.Sprintf("execution %s is %s: %s", end.Id, end.Status, reason), ": "))}, end}
 	}
 	return nil
 }
@@ -124,21 +126,22 @@ func startUntil(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Cli
 	if err != nil {
 		return err
 	}
+	reason := failureText(res.Execution, failedTaskOf(ctx, c, res.Execution))
 	if g.json() {
 		err = printJSON(cmd, res)
 	} else if res.Execution != nil {
-		err = printExecution(g, cmd, res.Execution)
+		err = printExecution(g, cmd, res.Execution, reason)
 	}
 	if t := res.Reached; t != nil && !g.json() && err == nil {
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s is %s: %s\n", t.Ref, t.Status, t.Output)
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s is %s: %s\n", t.Ref, t.Status, shownPayload(cmd, t.Output))
 	}
 	switch {
 	case err != nil:
 		return err
 	case res.Reached == nil && !res.Ended:
-		return &answerError{&codedError{exitUnknown, fmt.Errorf("execution %s was started, and none of %s has ended yet", res.ExecutionId, strings.Join(f.until, ", "))}, res}
+		return &answerError{&codedError{exitUnknown, fmt.Errorf("execution %s was started, but none of %s has finished yet", res.ExecutionId, strings.Join(f.until, ", "))}, res}
 	case res.Ended && res.Execution.Status != apiv1.Execution_COMPLETED:
-		return &answerError{&codedError{exitExecution, fmt.Errorf("execution %s is %s: %s", res.ExecutionId, res.Execution.Status, res.Execution.Reason)}, res}
+		return &answerError{&codedError{exitExecution, fmt.Errorf("execution %s is %s: %s", res.ExecutionId, res.Execution.Status, reason)}, res}
 	}
 	return nil
 }
@@ -168,17 +171,67 @@ func waitForEnd(ctx context.Context, c *pawl.Client, id, position string) (*apiv
 	}
 }
 
-func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution) error {
+func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason string) error {
 	if g.answer = e; g.json() {
 		return printJSON(cmd, e)
 	}
 	out := cmd.OutOrStdout()
 	fmt.Fprintf(out, "id          %s\ndefinition  %s %d\nstatus      %s\n", e.Id, e.Definition, e.Version, e.Status)
+	failed := ""
+	if hasFailed(e) { // otherwise the failed attempts were retried or optional
+		failed = strings.Join(e.FailedRefs, ", ")
+	}
 	printFields(out, [][2]string{
-		{"reason", e.Reason}, {"created", when(e.Created)}, {"ended", when(e.Ended)}, {"correlation", e.Correlation},
-		{"parent", e.ParentTaskId}, {"failed", strings.Join(e.FailedRefs, ", ")}, {"input", upright(e.Input)}, {"output", upright(e.Output)},
+		{"reason", reason}, {"created", when(e.Created)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
+		{"parent", e.ParentTaskId}, {"failed", failed}, {"input", shownPayload(cmd, e.Input)}, {"output", shownPayload(cmd, e.Output)},
 	})
 	return nil
+}
+
+func hasFailed(e *apiv1.Execution) bool {
+	return e.GetStatus() == apiv1.Execution_FAILED || e.GetStatus() == apiv1.Execution_TIMED_OUT
+}
+
+// failedTaskOf returns the attempt that failed an execution, or nil if there is none or it cannot be read.
+func failedTaskOf(ctx context.Context, c *pawl.Client, e *apiv1.Execution) *apiv1.Task {
+	if !hasFailed(e) || e.FailedTaskId == "" {
+		return nil
+	}
+	res, _ := c.Tasks().Get(ctx, &apiv1.GetTaskRequest{TaskId: e.FailedTaskId}) // the reason is useful without the task
+	return res.GetTask()
+}
+
+// failureText words the reason of an execution as the console does. The failed task may be nil.
+func failureText(e *apiv1.Execution, failed *apiv1.Task) string {
+	cause := rootCause(e.GetReason())
+	switch {
+	case failed == nil || cause == "":
+		return cause
+	case failed.Retry == 0:
+		return fmt.Sprintf("Step %s failed: %s", failed.Ref, cause)
+	}
+	return fmt.Sprintf("Step %s failed %d times: %s", failed.Ref, failed.Retry+1, cause)
+}
+
+const (
+	// maxShownPayload is the size up to which a payload is printed whole. Of a larger one, payloadPreview
+	// bytes are printed.
+	maxShownPayload = 16 << 10
+	payloadPreview  = 1 << 10
+
+	fullUsage = "print payloads larger than 16 KiB in full; JSON output is always complete"
+)
+
+// shownPayload returns a payload for text output, shortened unless it is small or --full is set.
+func shownPayload(cmd *cobra.Command, payload string) string {
+	if len(payload) <= maxShownPayload || flagText(cmd, "full") == "true" {
+		return upright(payload)
+	}
+	how := "-o json"
+	if cmd.Flag("full") != nil {
+		how = "--full or -o json"
+	}
+	return fmt.Sprintf("%s…\n(%s in total; use %s to print it all)", strings.ToValidUTF8(payload[:payloadPreview], ""), sizeText(uint64(len(payload))), how)
 }
 
 // printFields prints names and values below each other, without those that are empty.
@@ -202,36 +255,33 @@ func upright(payload string) string {
 
 func newExecutionGet(g *globals) *cobra.Command {
 	var tasks bool
-	var which oneExecution
 	c := &cobra.Command{
-		Use: "get [ID]", Short: "Show an execution", Example: "  pawl execution get 00000000-0000-8… --tasks\n  pawl execution get --key order-1",
+		Use: "get [ID]", Short: "Show an execution", Example: "  pawl execution get 3f-05c2-a71 --tasks\n  pawl execution get --key order-1",
+		Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				id, err := which.id(ctx, c, args)
-				if err != nil {
-					return err
-				}
-				res, err := withFirstTasks(ctx, c, id, tasks)
+				res, err := withFirstTasks(ctx, c, args[0], tasks)
 				if err != nil {
 					return err
 				}
 				if g.json() {
 					return printJSON(cmd, res)
 				}
-				if err := printExecution(g, cmd, res.Execution); err != nil || !tasks {
+				reason := failureText(res.Execution, failedTaskOf(ctx, c, res.Execution))
+				if err := printExecution(g, cmd, res.Execution, reason); err != nil || !tasks {
 					return err
 				}
 				fmt.Fprintln(cmd.OutOrStdout())
-				t := newTable(cmd.OutOrStdout(), "SEQ", "REF", "TYPE", "STATUS", "RETRY", "WORKER", "TASK", "REASON")
+				rows := [][]string{{"SEQ", "REF", "TYPE", "STATUS", "ATTEMPT", "WORKER", "TASK", "REASON"}}
 				for _, k := range res.Tasks {
-					t.row(strconv.Itoa(int(k.Seq)), k.Ref, k.Type, k.Status.String(), strconv.Itoa(int(k.Retry)), k.Worker, k.Id, k.Reason)
+					rows = append(rows, []string{strconv.Itoa(int(k.Seq)), k.Ref, k.Type, k.Status.String(), attemptNumber(k.Retry), k.Worker, k.Id, oneLine(ownReason(k))})
 				}
-				return t.flush()
+				return printFitted(cmd.OutOrStdout(), rows, "SEQ", "TYPE", "WORKER", "TASK", "REASON")
 			})
 		},
 	}
-	c.Flags().BoolVar(&tasks, "tasks", false, "with its tasks")
-	which.flags(c)
+	c.Flags().BoolVar(&tasks, "tasks", false, "also list the tasks")
+	c.Flags().Bool("full", false, fullUsage)
 	return c
 }
 
@@ -240,13 +290,20 @@ func newExecutionList(g *globals) *cobra.Command {
 	var status string
 	var quiet bool
 	c := &cobra.Command{
-		Use: "list [QUERY]", Short: "List executions, newest first", Aliases: []string{"ls"},
-		Long: `List executions, newest first unless --sort says otherwise. A query, as an argument or with
---query, has conditions in Conductor's language: =, !=, <, >, <=, >=, IN (…),
-BETWEEN … AND …, IS null, STARTS_WITH, AND, OR and parentheses; * in a value stands for
-anything. Times are 2027-01-31, '2027-01-31 18:30', 2027-01-31T18:30:00Z, milliseconds
-since 1970, or -1h30m for so long ago.`,
+		Use: "list [SEARCH]", Short: "List and search executions, newest first", Aliases: []string{"ls"},
+		Long: `List executions, newest first. The argument is an idempotency key, a correlation
+id, an execution id, a short id, words to search for, or a query.
+
+A query compares fields with =, !=, <, >, <=, >=, IN (…), BETWEEN … AND …, IS
+null and STARTS_WITH, and combines conditions with AND, OR and parentheses. A *
+in a value is a wildcard. Payload fields are written as input.customer,
+output.total or variables.stage.
+
+Write a time as 2027-01-31, '2027-01-31 18:30', 2027-01-31T18:30:00Z, epoch
+milliseconds, or -1h30m for 90 minutes ago. Times are in UTC, as in the output,
+and a date covers its whole day.`,
 		Example: "  pawl execution list --definition order --status FAILED\n" +
+			"  pawl execution list order-1\n  pawl execution list 'input.customer = bob AND started > 2027-01-31'\n" +
 			"  pawl execution list 'status IN (FAILED, TIMED_OUT) AND startTime > -1h' --sort endTime:DESC\n" +
 			"  pawl execution list -q 'def = order AND status = FAILED' | xargs pawl execution retry",
 		Args: wantArgs(0, 1),
@@ -255,12 +312,15 @@ since 1970, or -1h30m for so long ago.`,
 				if req.Query != "" {
 					return usagef("query: is given twice, as an argument and as a flag")
 				}
-				req.Query = args[0]
+				// Conditions go into the field that older servers know too.
+				if req.Search = args[0]; search.IsConditions(args[0], search.Executions) {
+					req.Query, req.Search = args[0], ""
+				}
 			}
 			if status != "" {
 				v, ok := apiv1.Execution_Status_value[strings.ToUpper(status)]
 				if !ok || v == 0 {
-					return usagef("status: %q is not known; RUNNING, PAUSED, COMPLETED, FAILED, TIMED_OUT and TERMINATED are", status)
+					return usagef("status: %q is not valid; use RUNNING, PAUSED, COMPLETED, FAILED, TIMED_OUT or TERMINATED", status)
 				}
 				req.Status = apiv1.Execution_Status(v)
 			}
@@ -269,6 +329,9 @@ since 1970, or -1h30m for so long ago.`,
 				if err != nil {
 					return err
 				}
+				if req.Search != "" && res.SearchMode == "" {
+					return usagef("search: this server is too old to look up keys and words; use --query or --text")
+				}
 				if g.answer = res; len(res.Executions) == 0 {
 					warnOfEmptyList(ctx, cmd, c, req)
 				}
@@ -276,10 +339,10 @@ since 1970, or -1h30m for so long ago.`,
 			})
 		},
 	}
-	c.Flags().StringVar(&req.Definition, "definition", "", "only of this definition")
-	c.Flags().StringVar(&status, "status", "", "only in this status")
-	c.Flags().StringVar(&req.Correlation, "correlation", "", "only with this correlation id")
-	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "only their ids")
+	c.Flags().StringVar(&req.Definition, "definition", "", "filter by definition name")
+	c.Flags().StringVar(&status, "status", "", "filter by status")
+	c.Flags().StringVar(&req.Correlation, "correlation", "", "filter by correlation id")
+	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the execution ids")
 	searchFlags(c.Flags(), &req.Query, &req.Text, &req.Sort, &req.Cursor, &req.Limit, &req.Count)
 	return c
 }
@@ -298,16 +361,17 @@ func printExecutions(g *globals, cmd *cobra.Command, res *apiv1.ListExecutionsRe
 	if g.json() {
 		return printJSON(cmd, res)
 	}
-	t := newTable(cmd.OutOrStdout(), "ID", "DEFINITION", "VERSION", "STATUS", "CREATED", "ENDED", "TASKS", "REASON")
+	rows := [][]string{{"ID", "DEFINITION", "VERSION", "STATUS", "CREATED", "ENDED", "TASKS", "KEY", "CORRELATION", "REASON"}}
+	short := onTerminal(cmd.OutOrStdout()) // scripts get full ids
 	for _, e := range res.Executions {
-		row := t.wide
-		if e.Reason == "" {
-			row = t.row // which leaves no blanks at the end
+		id := e.Id
+		if short {
+			id = search.Shorten(id)
 		}
-		row(e.Id, e.Definition, strconv.Itoa(int(e.Version)), e.Status.String(), when(e.Created), when(e.Ended),
-			strconv.Itoa(int(e.TaskCount)), cutLine(rootCause(e.Reason), maxCause))
+		rows = append(rows, []string{id, e.Definition, strconv.Itoa(int(e.Version)), e.Status.String(), when(e.Created), when(e.Ended),
+			strconv.Itoa(int(e.TaskCount)), e.Key, e.Correlation, cutLine(rootCause(e.Reason), maxCause)})
 	}
-	if err := t.flush(); err != nil {
+	if err := printFitted(cmd.OutOrStdout(), rows, "TASKS", "VERSION", "ENDED", "CREATED", "CORRELATION", "KEY", "REASON"); err != nil {
 		return err
 	}
 	return restOfList(cmd, count, res)
@@ -335,10 +399,14 @@ func newExecutionSignal(g *globals) *cobra.Command {
 	req := &apiv1.SignalExecutionRequest{}
 	var output, status string
 	c := &cobra.Command{
-		Use: "signal ID", Short: "End the WAIT that an execution stands at",
-		Long: "End the WAIT that an execution stands at. Name it with --ref: a signal that is sent twice then\n" +
-			"finds nothing the second time. Without it, the second ends the next WAIT.",
-		Example: "  pawl execution signal 00000000-0000-8… --ref parcel --payload '{\"tracking\":\"42\"}'", Args: wantArgs(1, 1),
+		Use: "signal ID", Short: "Send a signal that completes a WAIT task",
+		Long: `Send a signal that completes the WAIT task at which an execution is blocked.
+Name the task with --ref, so that a duplicate signal is rejected. Without --ref,
+a duplicate would also complete the next WAIT.
+
+A signal that arrives before the WAIT is rejected. For callbacks that may arrive
+early, use "pawl execution message" and a PULL_WORKFLOW_MESSAGES task.`,
+		Example: "  pawl execution signal 3f-05c2-a71 --ref parcel --payload '{\"tracking\":\"42\"}'", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := payload(cmd, "payload", output)
 			if err != nil {
@@ -346,7 +414,7 @@ func newExecutionSignal(g *globals) *cobra.Command {
 			}
 			v := apiv1.Task_Status(apiv1.Task_Status_value[strings.ToUpper(status)])
 			if v != apiv1.Task_COMPLETED && v != apiv1.Task_FAILED && v != apiv1.Task_FAILED_WITH_TERMINAL_ERROR {
-				return usagef("status: %q is not known; COMPLETED, FAILED and FAILED_WITH_TERMINAL_ERROR are", status)
+				return usagef("status: %q is not valid; use COMPLETED, FAILED or FAILED_WITH_TERMINAL_ERROR", status)
 			}
 			req.ExecutionId, req.Output, req.Status = args[0], text, v
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -358,11 +426,11 @@ func newExecutionSignal(g *globals) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().StringVar(&output, "payload", "{}", "output of the WAIT: a JSON object, @FILE, or -")
-	c.Flags().StringVar(&status, "status", "COMPLETED", "how the WAIT ends")
-	c.Flags().StringVar(&req.Ref, "ref", "", "reference name of the WAIT that is meant; without it the first that is open")
+	c.Flags().StringVar(&output, "payload", "{}", "output of the WAIT task: a JSON object, @FILE, or - for standard input")
+	c.Flags().StringVar(&status, "status", "COMPLETED", "final status of the WAIT task")
+	c.Flags().StringVar(&req.Ref, "ref", "", "reference name of the WAIT task; the default is the first open one")
 	c.Flags().StringVar(&req.Reason, "reason", "", reasonUsage)
-	c.Flags().StringVar(&req.RequestId, "request-id", "", "makes the call repeatable")
+	c.Flags().StringVar(&req.RequestId, "request-id", "", requestIDUsage)
 	return withDryRun(c)
 }
 
@@ -370,8 +438,8 @@ func newExecutionMessage(g *globals) *cobra.Command {
 	req := &apiv1.PushMessageRequest{}
 	var body string
 	c := &cobra.Command{
-		Use: "message ID", Short: "Give an execution a message for its PULL_WORKFLOW_MESSAGES tasks",
-		Example: "  pawl execution message 00000000-0000-8… --body '{\"paid\":true}'", Args: wantArgs(1, 1),
+		Use: "message ID", Short: "Send a message to an execution's PULL_WORKFLOW_MESSAGES tasks",
+		Example: "  pawl execution message 3f-05c2-a71 --body '{\"paid\":true}'", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := payload(cmd, "body", body)
 			if err != nil {
@@ -387,8 +455,8 @@ func newExecutionMessage(g *globals) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().StringVar(&body, "body", "{}", "the message: a JSON object, @FILE, or -")
-	c.Flags().StringVar(&req.RequestId, "request-id", "", "makes the call repeatable")
+	c.Flags().StringVar(&body, "body", "{}", "message body: a JSON object, @FILE, or - for standard input")
+	c.Flags().StringVar(&req.RequestId, "request-id", "", requestIDUsage)
 	return withDryRun(c)
 }
 

@@ -36,14 +36,16 @@ const (
 func newExecutionExport(g *globals) *cobra.Command {
 	var follow bool
 	c := &cobra.Command{
-		Use: "export DIR", Short: "Write executions that have ended to files, as lines of JSON",
-		Long: `Write the executions that have ended and left memory to files in DIR, each as a line: the document that
-GET /api/workflow/{id} gives, with its tasks. A file has those that left memory within one hour. It gets
-its name, which ends with .jsonl, when it is whole; nothing changes it any more.
+		Use: "export DIR", Short: "Export archived executions to JSON Lines files",
+		Long: `Write archived executions to files in DIR, one per line. Each line is the
+document that GET /api/workflow/{id} returns, including the tasks. A file
+contains the executions that were archived within one hour. It gets its .jsonl
+name once it is complete, and never changes afterwards.
 
-The folder remembers how far it is. Run it again, from any machine, and it goes on with what has left
-since, whatever was moved away or was interrupted. An execution that came back to be retried or run anew
-gets another line when it has ended again.`,
+The directory records the export's progress. Run the command again, from any
+machine, to continue after an interruption or to export newer executions. You
+may move finished files away. An execution that is retried or rerun gets another
+line after it finishes again.`,
 		Example: "  pawl execution export /archive/pawl\n  pawl execution export /archive/pawl --follow", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := g.connect(cmd.Context(), quiet)
@@ -69,7 +71,7 @@ gets another line when it has ended again.`,
 			return errors.Join(err, printIf(whole, cmd, map[string]any{"files": files}))
 		},
 	}
-	c.Flags().BoolVar(&follow, "follow", false, "go on with what leaves memory later, until it is stopped")
+	c.Flags().BoolVar(&follow, "follow", false, "keep exporting newly archived executions until interrupted")
 	return c
 }
 
@@ -115,7 +117,7 @@ func openExport(ctx context.Context, c *pawl.Client, dir string) (*export, error
 		return nil, err
 	}
 	if err := platform.Lock(x.lock); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: another export writes there", dir), x.lock.Close())
+		return nil, errors.Join(fmt.Errorf("%s: another export is writing to this directory", dir), x.lock.Close())
 	}
 	if err := x.resume(st.ClusterId); err != nil {
 		return nil, errors.Join(err, x.lock.Close())
@@ -134,7 +136,7 @@ func (x *export) resume(cluster string) error {
 	case err != nil:
 		return fmt.Errorf("%s: %w", x.path(exportMark), err)
 	case x.mark.Cluster != cluster:
-		return usagef("%s has executions of cluster %s, and this is %s: choose another folder", x.dir, x.mark.Cluster, cluster)
+		return usagef("%s contains executions of cluster %s, but this is cluster %s; choose another directory", x.dir, x.mark.Cluster, cluster)
 	}
 	x.next = x.mark.Next
 	parts, err := filepath.Glob(x.path("*.jsonl" + exportPart))

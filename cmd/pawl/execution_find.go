@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,43 +39,6 @@ func newestExecution(ctx context.Context, c *pawl.Client, definition, condition 
 	}
 }
 
-// oneExecution is how a command is told of an execution: by its id, or by its key.
-type oneExecution struct{ key, definition string }
-
-func (o *oneExecution) flags(c *cobra.Command) {
-	c.Flags().StringVar(&o.key, "key", "", "the newest execution with this idempotency key, instead of an id")
-	c.Flags().StringVar(&o.definition, "definition", "", "with --key: the definition, when several have the key")
-	c.Args = func(cmd *cobra.Command, args []string) error {
-		switch {
-		case len(args) > 1, (len(args) == 1) == (o.key != ""):
-			return usagef("%s takes one argument, or --key; see %s --help", cmd.CommandPath(), cmd.CommandPath())
-		case o.definition != "" && o.key == "":
-			return usagef("definition: needs --key")
-		}
-		return nil
-	}
-}
-
-func (o *oneExecution) id(ctx context.Context, c *pawl.Client, args []string) (string, error) {
-	if len(args) == 1 {
-		return args[0], nil
-	}
-	e, err := newestExecution(ctx, c, o.definition, keyIs(o.key))
-	switch {
-	case err != nil:
-		return "", err
-	case e == nil:
-		return "", refusalf("not_found", "no execution of %s has the key %q", cmp.Or(o.definition, "any definition"), o.key)
-	case o.definition != "":
-		return e.Id, nil
-	}
-	other, err := newestExecution(ctx, c, "", keyIs(o.key)+" AND workflowType != "+queryLiteral(e.Definition))
-	if other != nil {
-		return "", usagef("key: executions of %s and of %s have it; choose with --definition", e.Definition, other.Definition)
-	}
-	return e.Id, err
-}
-
 // warnOfEmptyList tells of names in a search that look mistyped. They are no error: Conductor takes
 // any status in a query, and executions outlive their definition.
 func warnOfEmptyList(ctx context.Context, cmd *cobra.Command, c *pawl.Client, req *apiv1.ListExecutionsRequest) {
@@ -86,7 +48,7 @@ func warnOfEmptyList(ctx context.Context, cmd *cobra.Command, c *pawl.Client, re
 		for _, v := range nodes[0].Values {
 			exact := !v.Wild() && nodes[0].Op != query.StartsWith
 			if exact && strings.EqualFold(nodes[0].Field, "status") && !slices.Contains(executionStatuses, strings.ToUpper(v.Text)) {
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %q is no status; there are %s\n", v.Text, strings.Join(executionStatuses, ", "))
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %q is not a status; the statuses are %s\n", v.Text, strings.Join(executionStatuses, ", "))
 			}
 		}
 	}
@@ -98,6 +60,7 @@ func warnOfUnknownDefinition(ctx context.Context, cmd *cobra.Command, c *pawl.Cl
 		return
 	}
 	if _, err := c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: name}); errors.Is(err, pawl.ErrNotFound) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no definition %q is registered\n", name)
+		names, _ := registeredNames(ctx, c, "definition") // only for a hint
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: no definition %q is registered%s\n", name, didYouMean(name, names))
 	}
 }

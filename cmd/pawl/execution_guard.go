@@ -54,13 +54,13 @@ func dryRunOnOlderNodes(ctx context.Context, g *globals, cmd *cobra.Command, c *
 		return false, err
 	}
 	if cmd.Flags().NArg() > 0 {
-		return true, refusalf("conflict", "dry-run: needs --query until all nodes are upgraded")
+		return true, refusalf("conflict", "dry-run: requires --query until all nodes are upgraded")
 	}
 	ids, err := selected(ctx, c, flagText(cmd, "query"), cmd.Name() == "terminate" || cmd.Name() == "delete")
 	if err != nil {
 		return true, err
 	}
-	fmt.Fprintln(cmd.ErrOrStderr(), "warning: which of these would be refused is not known until all nodes are upgraded")
+	fmt.Fprintln(cmd.ErrOrStderr(), "warning: the dry run cannot check for rejections until all nodes are upgraded")
 	return true, printIDs(g, cmd, ids)
 }
 
@@ -79,7 +79,7 @@ func warnOfLostReasons(ctx context.Context, cmd *cobra.Command, c *pawl.Client, 
 	// A warning is no reason to fail.
 	res, _ := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: "(" + which + ") AND status IN (FAILED, TIMED_OUT)", Limit: 1})
 	for _, e := range res.GetExecutions() {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: terminate replaces the status and reason of executions that have failed, such as %s: %s\n",
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: terminate overwrites the status and reason of failed executions, such as %s: %s\n",
 			e.Id, cutLine(rootCause(e.Reason), maxCause))
 	}
 }

@@ -13,34 +13,31 @@ import (
 )
 
 func newExecutionHistory(g *globals) *cobra.Command {
-	var which oneExecution
-	c := &cobra.Command{
-		Use: "history [ID]", Short: "Show every attempt of an execution: when, for how long, and what came of it",
-		Example: "  pawl execution history 00000000-0000-8…\n  pawl execution history --key order-1",
+	return &cobra.Command{
+		Use: "history [ID]", Short: "Show every task attempt of an execution, with timing and result",
+		Example: "  pawl execution history 3f-05c2-a71\n  pawl execution history --key order-1", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				id, err := which.id(ctx, c, args)
-				if err != nil {
-					return err
-				}
-				res, err := withAllTasks(ctx, c, id)
+				res, err := withAllTasks(ctx, c, args[0])
 				if err != nil {
 					return err
 				}
 				if g.answer = res; g.json() {
 					return printJSON(cmd, res)
 				}
-				t := newTable(cmd.OutOrStdout(), "SCHEDULED", "REF", "RETRY", "STATUS", "WAITED", "RAN", "RESULT")
+				rows := [][]string{{"SCHEDULED", "REF", "ATTEMPT", "STATUS", "WAITED", "RAN", "RESULT"}}
 				for _, k := range res.Tasks {
-					t.row(when(k.Scheduled), k.Ref, fmt.Sprint(k.Retry), k.Status.String(), timeBetween(k.Scheduled, k.Started),
-						timeBetween(k.Started, k.Ended), cmp.Or(k.Reason, k.Output, "-"))
+					result := cmp.Or(ownReason(k), k.Output, "-")
+					if k.Status == apiv1.Task_SCHEDULED {
+						result = "-"
+					}
+					rows = append(rows, []string{when(k.Scheduled), k.Ref, attemptNumber(k.Retry), k.Status.String(), timeBetween(k.Scheduled, k.Started),
+						timeBetween(k.Started, k.Ended), oneLine(result)})
 				}
-				return t.flush()
+				return printFitted(cmd.OutOrStdout(), rows, "WAITED", "SCHEDULED")
 			})
 		},
 	}
-	which.flags(c)
-	return c
 }
 
 // withAllTasks reads page after page, for as long as ctx allows.
@@ -74,6 +71,17 @@ func withFirstTasks(ctx context.Context, c *pawl.Client, id string, tasks bool) 
 		}
 	}
 	return res, err
+}
+
+// attemptNumber counts attempts from 1, as the console does.
+func attemptNumber(retry uint32) string { return fmt.Sprint(retry + 1) }
+
+// ownReason returns the reason of an attempt. An open retry still carries that of the previous attempt.
+func ownReason(k *apiv1.Task) string {
+	if k.Status < apiv1.Task_COMPLETED && k.Retry > 0 {
+		return ""
+	}
+	return k.Reason
 }
 
 func timeBetween(from, to *timestamppb.Timestamp) string {

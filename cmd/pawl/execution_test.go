@@ -25,7 +25,7 @@ func TestExecutionIsFoundByItsKey(t *testing.T) {
 	d.want(0, "execution terminate "+ids["ab"])
 	again := d.want(0, "execution start order --key ab --on-conflict FAIL_ON_RUNNING").out
 	d.want(0, "execution start waits --key ab")
-	d.want(exitUsage, "execution get --key ab", "choose with --definition")
+	d.want(exitUsage, "execution get --key ab", "choose one with --definition")
 	d.want(0, "execution get --key ab --definition order", again)
 	d.want(exitNotFound, "execution get --key a")
 	d.want(exitUsage, "execution get --key ab "+again)
@@ -48,10 +48,10 @@ func TestListShowsWhatTheWorkerSaid(t *testing.T) {
 
 func TestSlipsGetAHint(t *testing.T) {
 	d := newDesk(t)
-	d.want(exitUsage, "execution stop", "did you mean terminate?")
-	d.want(exitUsage, "workflow describe", "did you mean get?")
+	d.want(exitUsage, "execution stop", `Did you mean "pawl execution terminate"?`)
+	d.want(exitUsage, "workflow describe", `Did you mean "pawl execution get"?`)
 	d.want(0, "execution list --definition nope", `no definition "nope"`)
-	d.want(0, "execution list 'def = order AND status IN (failed, DONE)'", `"DONE" is no status`)
+	d.want(0, "execution list 'def = order AND status IN (failed, DONE)'", `"DONE" is not a status`)
 	if r := d.want(0, "execution list --definition order 'status = failed'"); r.errs != "" {
 		t.Errorf("got %q, want no warning", r.errs)
 	}

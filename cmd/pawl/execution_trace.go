@@ -21,10 +21,9 @@ type traced struct {
 
 func newExecutionTrace(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "trace ID", Short: "Show what was done to an execution from outside, and why",
-		Long: "Show the pauses, retries, skips and other interventions in an execution with their reasons:\n" +
-			"the newest 100, oldest first.",
-		Example: "  pawl execution trace 00000000-0000-8…", Args: wantArgs(1, 1),
+		Use: "trace ID", Short: "Show the manual interventions in an execution",
+		Long:    "Show the pauses, retries, skips and other interventions in an execution, with\ntheir reasons. The newest 100 are listed, oldest first.",
+		Example: "  pawl execution trace 3f-05c2-a71", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Executions().Inspect(ctx, &apiv1.InspectExecutionRequest{ExecutionId: args[0]})
@@ -49,7 +48,7 @@ func printTrace(cmd *cobra.Command, list []traced) error {
 		_, err := fmt.Fprintln(cmd.ErrOrStderr(), "the execution has no interventions")
 		return err
 	}
-	t := newTable(cmd.OutOrStdout(), "TIME", "VERB", "REF", "REASON")
+	t := newTable(cmd.OutOrStdout(), "TIME", "OPERATION", "REF", "REASON")
 	for _, i := range list {
 		if i.Assignee != "" {
 			i.Verb += " to " + i.Assignee

@@ -55,31 +55,31 @@ type verb struct {
 	traceless bool
 }
 
-const reasonUsage = `why; "pawl execution trace" shows it`
+const reasonUsage = `reason to record; "pawl execution trace" shows it`
 
 // bulkLong is what the help of every verb says of many ids.
 const bulkLong = `
-With several ids, or with --query, each execution is judged for itself: a line tells what
-became of it, and the exit code is 1 if one was refused. --dry-run with --query lists the
-ids that are selected, and tells on standard error which would be refused.`
+With several ids or --query, each execution is processed separately and gets one
+line of output. The exit code is 1 if any execution was rejected. With --query,
+--dry-run prints the selected ids, and reports rejections on standard error.`
 
 func (v verb) command(g *globals) *cobra.Command {
 	s := &steering{}
 	s.Verb = v.kind
 	c := &cobra.Command{
-		Use: v.name + " ID...", Short: v.short, Long: strings.TrimSpace(v.short + ". " + v.long + "\n" + bulkLong),
+		Use: v.name + " ID...", Short: v.short, Long: wrap(v.short+". "+v.long, 0, helpWidth) + "\n" + bulkLong,
 		Example: v.example,
 		Args:    wantArgs(0, maxSelected),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case len(args) == 0 && s.query == "":
-				return usagef("%s takes at least one id, or --query; see %s --help", cmd.CommandPath(), cmd.CommandPath())
+				return usagef("%s takes at least one id, --key or --query; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 			case len(args) > 0 && s.query != "":
 				return usagef("query: cannot be combined with ids")
 			case s.task != "" && (len(args) != 1 || s.query != ""):
-				return usagef("from: a task belongs to one execution; give one id")
+				return usagef("from: a task belongs to one execution, so pass exactly one id")
 			case s.taskInput != "" && s.task == "":
-				return usagef("task-input: needs --from")
+				return usagef("task-input: requires --from")
 			}
 			if err := s.read(cmd); err != nil {
 				return err
@@ -98,12 +98,12 @@ func (v verb) command(g *globals) *cobra.Command {
 	if v.flags != nil {
 		v.flags(c.Flags(), s)
 	}
-	c.Flags().StringVar(&s.query, "query", "", "the executions that this query selects, instead of ids")
+	c.Flags().StringVar(&s.query, "query", "", "select the executions with a search query, instead of ids")
 	if !v.traceless {
 		c.Flags().StringVar(&s.Reason, "reason", "", reasonUsage)
 	}
-	c.Flags().BoolVar(&s.DryRun, "dry-run", false, "change nothing, and say what would be done or refused")
-	c.Flags().StringVar(&s.RequestId, "request-id", "", "makes the call repeatable: the same id gets the first answer")
+	c.Flags().BoolVar(&s.DryRun, "dry-run", false, "show the effect or the rejection without making the change")
+	c.Flags().StringVar(&s.RequestId, "request-id", "", requestIDUsage)
 	return c
 }
 
@@ -131,11 +131,11 @@ func (v verb) steerOne(ctx context.Context, g *globals, cmd *cobra.Command, c *p
 	if s.DryRun {
 		return done(g, cmd, res, v.would())
 	}
-	return done(g, cmd, res, v.done+" at "+res.(interface{ GetPosition() string }).GetPosition())
+	return done(g, cmd, res, v.done)
 }
 
 func wouldUpgrade(res *apiv1.UpgradeExecutionResponse) string {
-	text := fmt.Sprintf("can go on by version %d", res.Version)
+	text := fmt.Sprintf("can be upgraded to version %d", res.Version)
 	if len(res.Skipped) > 0 {
 		text += ", skipping " + strings.Join(res.Skipped, ", ")
 	}
@@ -149,7 +149,7 @@ func (v verb) steerMany(ctx context.Context, g *globals, cmd *cobra.Command, c *
 			return err
 		}
 		if len(ids) == 0 && !g.json() {
-			fmt.Fprintln(cmd.ErrOrStderr(), "the query selects no execution")
+			fmt.Fprintln(cmd.ErrOrStderr(), "no execution matches the query")
 		}
 	}
 	res, failed := bulk(ctx, c, ids, s)
@@ -169,7 +169,7 @@ func (v verb) steerMany(ctx context.Context, g *globals, cmd *cobra.Command, c *
 	case err != nil:
 		return err
 	case failed != nil:
-		return fmt.Errorf("%d of %d executions were not asked, or not surely: %w", len(ids)-len(res.Results), len(ids), failed)
+		return fmt.Errorf("the outcome is unknown for %d of %d executions: %w", len(ids)-len(res.Results), len(ids), failed)
 	case refused > 0:
 		return &codedError{exitFailed, fmt.Errorf("%d of %d executions %s", refused, len(ids), outcome)}
 	}
@@ -228,7 +228,7 @@ func selected(ctx context.Context, c *pawl.Client, query string, oldest bool) ([
 		ids = append(ids, x.Id)
 	}
 	if len(ids) > maxSelected {
-		return nil, usagef("query: selects more than %d executions; narrow it, for example by startTime", maxSelected)
+		return nil, usagef("query: matches more than %d executions; narrow it, for example by startTime", maxSelected)
 	}
 	return ids, nil
 }
@@ -291,31 +291,31 @@ func newVerbs(g *globals) []*cobra.Command {
 // verbsOfFlow hold executions, let them go on or end them.
 func verbsOfFlow() []verb {
 	return []verb{{
-		name: "pause", short: "Stop executions from making further tasks", long: "Tasks under way may finish.",
-		example: "  pawl execution pause 00000000-0000-8…\n  pawl execution pause --query 'workflowType = order AND status = RUNNING'",
+		name: "pause", short: "Pause executions", long: "No new tasks are scheduled. Running tasks may finish.",
+		example: "  pawl execution pause 3f-05c2-a71\n  pawl execution pause --query 'workflowType = order AND status = RUNNING'",
 		done:    "paused", kind: apiv1.BulkExecutionsRequest_PAUSE,
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Pause(ctx, &apiv1.PauseExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "resume", short: "Let paused executions go on", example: "  pawl execution resume 00000000-0000-8…",
+		name: "resume", short: "Resume paused executions", example: "  pawl execution resume 3f-05c2-a71",
 		done: "resumed", kind: apiv1.BulkExecutionsRequest_RESUME,
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Resume(ctx, &apiv1.ResumeExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "decide", short: "Let executions go on as far as they can", long: "They do so by themselves; it never has to be asked.",
-		example: "  pawl execution decide 00000000-0000-8…",
+		name: "decide", short: "Re-evaluate executions and schedule any due tasks", long: "Pawl does this automatically; the command exists for compatibility with Conductor.",
+		example: "  pawl execution decide 3f-05c2-a71",
 		done:    "decided", kind: apiv1.BulkExecutionsRequest_DECIDE, traceless: true,
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Decide(ctx, &apiv1.DecideExecutionRequest{ExecutionId: id, RequestId: s.RequestId})
 		},
 	}, {
-		name: "terminate", short: "End executions and the children below them",
-		example: "  pawl execution terminate 00000000-0000-8… --reason 'ordered twice'\n  pawl execution terminate --query 'correlationId = batch7' --dry-run",
+		name: "terminate", short: "Terminate executions and their sub-workflows",
+		example: "  pawl execution terminate 3f-05c2-a71 --reason 'ordered twice'\n  pawl execution terminate --query 'correlationId = batch7' --dry-run",
 		done:    "terminated", kind: apiv1.BulkExecutionsRequest_TERMINATE, oldest: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
-			f.BoolVar(&s.TriggerFailureWorkflow, "failure-workflow", false, "start the definition's failure workflow, as a failure would")
+			f.BoolVar(&s.TriggerFailureWorkflow, "failure-workflow", false, "also start the definition's failure workflow")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Terminate(ctx, &apiv1.TerminateExecutionRequest{ExecutionId: id, Reason: s.Reason, TriggerFailureWorkflow: s.TriggerFailureWorkflow, RequestId: s.RequestId})
@@ -326,58 +326,57 @@ func verbsOfFlow() []verb {
 // verbsOfSteps change what executions that have not ended do.
 func verbsOfSteps() []verb {
 	return []verb{{
-		name: "skip", short: "Let executions pass over a step that they have not come to",
-		example: "  pawl execution skip 00000000-0000-8… --ref send_invoice --result '{\"sent\":false}'",
+		name: "skip", short: "Skip a step that has not started yet",
+		example: "  pawl execution skip 3f-05c2-a71 --ref send_invoice --result '{\"sent\":false}'",
 		done:    "skipped", kind: apiv1.BulkExecutionsRequest_SKIP,
 		flags: func(f *pflag.FlagSet, s *steering) {
-			f.StringVar(&s.Ref, "ref", "", "reference name of the step")
-			inputFlag(f, s, "input that the skipped task shows")
-			f.StringVar(&s.Output, "result", "", "output that it shows: a JSON object, @FILE, or -")
+			f.StringVar(&s.Ref, "ref", "", "reference name of the step to skip")
+			inputFlag(f, s, "input to record for the skipped task")
+			f.StringVar(&s.Output, "result", "", "output to record for the skipped task: a JSON object, @FILE, or - for standard input")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Skip(ctx, &apiv1.SkipExecutionRequest{ExecutionId: id, Ref: s.Ref, Input: s.Input, Output: s.Output, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "jump", short: "Let executions go on at a step that they have not come to",
-		long:    "What is open is canceled, and the steps between are skipped.",
-		example: "  pawl execution jump 00000000-0000-8… --ref ship --input '{\"express\":true}'",
+		name: "jump", short: "Jump ahead to a later step",
+		long:    "Open tasks are canceled, and the steps in between are skipped.",
+		example: "  pawl execution jump 3f-05c2-a71 --ref ship --input '{\"express\":true}'",
 		done:    "moved", kind: apiv1.BulkExecutionsRequest_JUMP,
 		flags: func(f *pflag.FlagSet, s *steering) {
-			f.StringVar(&s.Ref, "ref", "", "reference name of the step, which stands in the main line of the definition")
-			inputFlag(f, s, "input of the step instead of the definition's")
+			f.StringVar(&s.Ref, "ref", "", "reference name of the target step, which must be a top-level step")
+			inputFlag(f, s, "input that replaces the step's defined input")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Jump(ctx, &apiv1.JumpExecutionRequest{ExecutionId: id, Ref: s.Ref, Input: s.Input, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "upgrade", short: "Let executions go on by another version of their definition",
-		long: "What has run stays as it is. Steps that the version has before it are skipped; the flow comes to all others.\n" +
-			"An execution of which a step cannot go over is left as it is, and the answer names the step.",
-		example: "  pawl execution upgrade 00000000-0000-8… --dry-run\n" +
+		name: "upgrade", short: "Upgrade running executions to another definition version",
+		long: "Finished steps are kept. New steps before the current one are skipped, and new steps after it run. If a step cannot be migrated, the execution is unchanged and the error names the step.",
+		example: "  pawl execution upgrade 3f-05c2-a71 --dry-run\n" +
 			"  pawl execution upgrade --query 'workflowType = order AND status = RUNNING' --result '{\"check\":{\"ok\":true}}'",
 		done: "upgraded", kind: apiv1.BulkExecutionsRequest_UPGRADE, tries: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
-			f.Int32Var(&s.Version, "version", 0, "the version; the highest when it is not given")
-			f.StringVar(&s.Output, "result", "", "outputs of steps that are skipped, by reference name: a JSON object, @FILE, or -")
-			inputFlag(f, s, "another input of the execution")
+			f.Int32Var(&s.Version, "version", 0, "target version; the default is the latest")
+			f.StringVar(&s.Output, "result", "", "outputs of the skipped steps by reference name: a JSON object, @FILE, or - for standard input")
+			inputFlag(f, s, "new execution input")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Upgrade(ctx, &apiv1.UpgradeExecutionRequest{ExecutionId: id, Version: s.Version, Output: s.Output, Input: s.Input,
 				DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "set-variables", short: "Write variables of executions that have not ended",
-		example: "  pawl execution set-variables 00000000-0000-8… --input '{\"express\":true}'",
+		name: "set-variables", short: "Set variables of running executions",
+		example: "  pawl execution set-variables 3f-05c2-a71 --input '{\"express\":true}'",
 		done:    "changed", kind: apiv1.BulkExecutionsRequest_SET_VARIABLES,
 		flags: func(f *pflag.FlagSet, s *steering) {
-			inputFlag(f, s, "the variables, each of which replaces the one of its name")
-			f.BoolVar(&s.Append, "append", false, "add to variables that are lists")
+			inputFlag(f, s, "variables to set, each replacing the variable with the same name")
+			f.BoolVar(&s.Append, "append", false, "append to list variables instead of replacing them")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.SetVariables(ctx, &apiv1.SetExecutionVariablesRequest{ExecutionId: id, Variables: s.Input, Append: s.Append, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "reset-callbacks", short: "Make tasks ready that were handed back for later", example: "  pawl execution reset-callbacks 00000000-0000-8…",
+		name: "reset-callbacks", short: "Run delayed tasks and pending retries now", example: "  pawl execution reset-callbacks 3f-05c2-a71",
 		done: "reset", kind: apiv1.BulkExecutionsRequest_RESET_CALLBACKS,
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.ResetCallbacks(ctx, &apiv1.ResetExecutionCallbacksRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
@@ -388,46 +387,46 @@ func verbsOfSteps() []verb {
 // verbsOfEnded run executions again, or remove them.
 func verbsOfEnded() []verb {
 	return []verb{{
-		name: "restart", short: "Run executions that have ended from their first step", long: "The input stays; variables are those of the definition again.",
-		example: "  pawl execution restart 00000000-0000-8… --latest",
+		name: "restart", short: "Restart finished executions from the first step", long: "The input is kept, and variables are reset to the definition's values.",
+		example: "  pawl execution restart 3f-05c2-a71 --latest",
 		done:    "restarted", kind: apiv1.BulkExecutionsRequest_RESTART,
 		flags: func(f *pflag.FlagSet, s *steering) {
-			f.BoolVar(&s.Latest, "latest", false, "with the newest version of the definition instead of the one they have")
+			f.BoolVar(&s.Latest, "latest", false, "use the latest definition version instead of the execution's version")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Restart(ctx, &apiv1.RestartExecutionRequest{ExecutionId: id, Latest: s.Latest, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "retry", short: "Give the failed steps of executions that have ended a further attempt",
-		example: "  pawl execution retry 00000000-0000-8… --reason 'the bank is back'\n  pawl execution retry --query 'status = FAILED AND workflowType = order'",
+		name: "retry", short: "Retry the failed steps of finished executions",
+		example: "  pawl execution retry 3f-05c2-a71 --reason 'the bank is back'\n  pawl execution retry --query 'status = FAILED AND workflowType = order'",
 		done:    "retried", kind: apiv1.BulkExecutionsRequest_RETRY,
 		flags: func(f *pflag.FlagSet, s *steering) {
-			f.BoolVar(&s.ResumeSubworkflows, "resume-children", false, "go on inside children that failed instead of starting new ones")
+			f.BoolVar(&s.ResumeSubworkflows, "resume-children", false, "resume failed sub-workflows instead of starting new ones")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: id, ResumeSubworkflows: s.ResumeSubworkflows, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "rerun", short: "Run executions that have ended again, from a task or from the first step",
-		long:    "What came after the task goes. The task may be one of an execution below.",
-		example: "  pawl execution rerun 00000000-0000-8… --from 00000000-0000-8… --task-input '{\"n\":2}'",
+		name: "rerun", short: "Rerun finished executions from a task or from the first step",
+		long:    "Tasks after the chosen task are discarded. The task may belong to a sub-workflow.",
+		example: "  pawl execution rerun 3f-05c2-a71 --from TASK_ID --task-input '{\"n\":2}'",
 		done:    "reran", kind: apiv1.BulkExecutionsRequest_RERUN, tries: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
-			f.StringVar(&s.task, "from", "", "id of the task to begin at; the first step when it is not given")
-			f.StringVar(&s.taskInput, "task-input", "", "another input of that task: a JSON object, @FILE, or -")
-			inputFlag(f, s, "another input of the execution")
-			f.StringVar(&s.Correlation, "correlation", "", "another correlation id")
+			f.StringVar(&s.task, "from", "", "id of the task to rerun from; the default is the first step")
+			f.StringVar(&s.taskInput, "task-input", "", "new input for that task: a JSON object, @FILE, or - for standard input")
+			inputFlag(f, s, "new execution input")
+			f.StringVar(&s.Correlation, "correlation", "", "new correlation id")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Rerun(ctx, &apiv1.RerunExecutionRequest{ExecutionId: id, TaskId: s.task, TaskInput: s.taskInput,
 				WorkflowInput: s.Input, Correlation: s.Correlation, DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "delete", short: "Remove executions that have ended, with all their tasks", example: "  pawl execution delete 00000000-0000-8…\n  pawl execution delete 00000000-0000-8… --tree --dry-run",
+		name: "delete", short: "Delete finished executions and their tasks", example: "  pawl execution delete 3f-05c2-a71\n  pawl execution delete 3f-05c2-a71 --tree --dry-run",
 		done: "deleted", kind: apiv1.BulkExecutionsRequest_DELETE, traceless: true, oldest: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
-			f.BoolVar(&s.Force, "force", false, "also those that have not ended: they are terminated first")
-			f.BoolVar(&s.tree, "tree", false, "also delete all sub-workflows, at every depth and of every attempt; stops at the first tree that is refused")
+			f.BoolVar(&s.Force, "force", false, "also delete running executions, by terminating them first")
+			f.BoolVar(&s.tree, "tree", false, "also delete the sub-workflows of every attempt, recursively; stops at the first tree that is rejected")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.Delete(ctx, &apiv1.DeleteExecutionRequest{ExecutionId: id, Force: s.Force, RequestId: s.RequestId})

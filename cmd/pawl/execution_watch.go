@@ -15,11 +15,12 @@ import (
 
 func newExecutionWatch(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "watch ID", Short: "Tell what changes in an execution, until it ends",
-		Long: `Tell what changes in an execution: first its state and that of its tasks, then each
-change as it comes, until it ends. There is no limit of time unless --timeout is given.
-The exit code is 7 if the execution ends without success, and 1 after ^C.`,
-		Example: "  pawl execution watch 00000000-0000-8…\n  pawl execution watch 00000000-0000-8… -o json", Args: wantArgs(1, 1),
+		Use: "watch ID", Short: "Follow an execution until it finishes",
+		Long: `Print the current status of an execution and its tasks, and then each change
+until the execution finishes. There is no time limit unless you pass --timeout.
+The exit code is 7 if the execution does not complete successfully, and 1 after
+Ctrl-C.`,
+		Example: "  pawl execution watch 3f-05c2-a71\n  pawl execution watch 3f-05c2-a71 -o json", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c, err := g.connect(cmd.Context(), quiet)
 			if err != nil {
@@ -55,7 +56,7 @@ func watch(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, 
 	anything := pawl.Definition[any, any]{}.Execution(c, id)
 	for change, err := range anything.Watch(ctx) {
 		if errors.Is(err, context.DeadlineExceeded) {
-			return &codedError{exitUnknown, fmt.Errorf("execution %s has not ended within %s", id, g.timeout)}
+			return &codedError{exitUnknown, fmt.Errorf("execution %s did not finish within %s", id, g.timeout)}
 		}
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return errInterrupted
@@ -80,7 +81,7 @@ func watch(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, 
 }
 
 func printChange(g *globals, cmd *cobra.Command, c pawl.Change) error {
-	at := "now"
+	at := "-"
 	if !c.Time.IsZero() {
 		at = c.Time.UTC().Format("15:04:05.000")
 	}
@@ -100,6 +101,11 @@ func printChange(g *globals, cmd *cobra.Command, c pawl.Change) error {
 		status = ""
 	}
 	line := strings.TrimSpace(fmt.Sprintf("%-12s  %-22s  %-20s  %s", at, c.Kind, oneLine(what), status))
+	if c.Kind == pawl.StateChange && c.Task == "" {
+		line = "execution is " + status
+	} else if c.Kind == pawl.StateChange {
+		line = "task " + oneLine(what) + " is " + status
+	}
 	if c.Reason != "" {
 		line += "  " + cutLine(rootCause(c.Reason), maxCause)
 	}

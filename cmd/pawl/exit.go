@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -147,6 +148,9 @@ func (e *findingsError) ExitCode() int { return e.code }
 // describe turns an error into what is printed of it.
 func describe(err error) problem {
 	p := problem{Error: err.Error(), Exit: exitCode(err)}
+	if errors.Is(err, syscall.EADDRINUSE) {
+		p.Error += "; stop the process that uses the port, or choose another address with --listen (--peer-listen for the peer port)"
+	}
 	var remote *pawl.Error
 	if errors.As(err, &remote) {
 		p.Error = strings.Replace(p.Error, remote.Error(), remote.Message, 1) // the problems follow

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -32,11 +31,11 @@ type globals struct {
 
 func (g *globals) flags(root *cobra.Command) {
 	f := root.PersistentFlags()
-	f.StringVar(&g.address, "address", env("PAWL_ADDR", defaultAddress), "client addresses of the cluster, comma separated (PAWL_ADDR)")
-	f.String("context", os.Getenv("PAWL_CONTEXT"), "name of the cluster, as pawl context has it (PAWL_CONTEXT)")
+	f.StringVar(&g.address, "address", env("PAWL_ADDR", defaultAddress), "comma-separated client addresses of the cluster (PAWL_ADDR)")
+	f.String("context", os.Getenv("PAWL_CONTEXT"), "name of the context to use; see pawl context (PAWL_CONTEXT)")
 	f.StringVarP(&g.output, "output", "o", env("PAWL_OUTPUT", "table"), "output format: table or json (PAWL_OUTPUT)")
 	g.timeout = defaultTimeout
-	f.DurationVar(&g.timeout, "timeout", g.timeout, "how long a call may take (PAWL_TIMEOUT)")
+	f.DurationVar(&g.timeout, "timeout", g.timeout, "request timeout (PAWL_TIMEOUT)")
 	f.BoolVar(&g.discovery, "discovery", true, "also use the addresses that nodes advertise; set to false behind a proxy or tunnel (PAWL_DISCOVERY)")
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		if v := os.Getenv("PAWL_DISCOVERY"); v != "" && !cmd.Flags().Changed("discovery") {
@@ -52,10 +51,10 @@ func (g *globals) flags(root *cobra.Command) {
 			g.timeout = d
 		}
 		if g.output != "table" && g.output != "json" {
-			return usagef("output: %q is not known; table and json are", g.output)
+			return usagef("output: %q is not valid; use table or json", g.output)
 		}
 		if g.timeout <= 0 {
-			return usagef("timeout: must be above 0")
+			return usagef("timeout: must be greater than 0")
 		}
 		if cmd.Name() == cobra.ShellCompRequestCmd { // its flags are still to be read
 			return nil
@@ -94,6 +93,8 @@ const (
 	connectLimit = 5 * time.Second
 )
 
+const requestIDUsage = "id that makes the request safe to retry; a repeated id returns the first response"
+
 // quiet keeps the client's own log away from commands that say by themselves how they fare.
 var quiet = pawl.WithLogger(slog.New(slog.DiscardHandler))
 
@@ -120,7 +121,7 @@ func (g *globals) connect(ctx context.Context, log pawl.Option) (*pawl.Client, e
 	defer cancel()
 	if !g.json() && limit > silence {
 		told := time.AfterFunc(silence, func() {
-			fmt.Fprintf(os.Stderr, "no node answers at %s yet; trying for %s\n", g.address, limit)
+			fmt.Fprintf(os.Stderr, "no node responds at %s yet; retrying for %s\n", g.address, limit)
 		})
 		defer told.Stop()
 	}
@@ -133,7 +134,10 @@ func (g *globals) connect(ctx context.Context, log pawl.Option) (*pawl.Client, e
 		return nil, usagef("address: %w", err)
 	}
 	why := strings.ReplaceAll(": "+silent.Message, ": "+context.DeadlineExceeded.Error(), "")
-	return nil, &codedError{exitUnreachable, &lateError{err, fmt.Sprintf("no node answers at %s within %s%s", g.address, limit, why)}}
+	if g.address == defaultAddress {
+		why += `; start a local cluster with "pawl dev", or pass --address`
+	}
+	return nil, &codedError{exitUnreachable, &lateError{err, fmt.Sprintf("no node responded at %s within %s%s", g.address, limit, why)}}
 }
 
 // call runs f with a connected client.
@@ -144,7 +148,7 @@ func (g *globals) call(cmd *cobra.Command, f func(ctx context.Context, c *pawl.C
 	}
 	defer cancel()
 	defer c.Close()
-	return g.late(f(ctx, c))
+	return g.late(explainMissingDefinition(ctx, cmd, c, f(ctx, c)))
 }
 
 // late puts into words that the time of a call is over.
@@ -154,9 +158,9 @@ func (g *globals) late(err error) error {
 		return err
 	}
 	if errors.Is(err, pawl.ErrUnknownOutcome) {
-		return &lateError{err, fmt.Sprintf("no answer within %s; the change may have happened, or may still happen", g.timeout)}
+		return &lateError{err, fmt.Sprintf("no response within %s; the change may have been applied, or may still be applied", g.timeout)}
 	}
-	return &lateError{err, fmt.Sprintf("no answer within %s, or no leader", g.timeout)}
+	return &lateError{err, fmt.Sprintf("no response within %s; the cluster may have no leader", g.timeout)}
 }
 
 // lateError says in its own words what the error beneath it means.
@@ -185,18 +189,11 @@ func unknownCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	cmd.SuggestionsMinimumDistance = 2 // edits
-	near := ""
-	names := cmd.SuggestionsFor(args[0])
-	for _, c := range cmd.Commands() {
-		if slices.Contains(synonyms[c.Name()], args[0]) {
-			names = []string{c.Name()}
-		}
+	suggestion := ""
+	if paths := similarCommands(cmd, args[0]); len(paths) > 0 {
+		suggestion = ` Did you mean "` + strings.Join(paths, `" or "`) + `"?`
 	}
-	if len(names) > 0 {
-		near = "; did you mean " + strings.Join(names, " or ") + "?"
-	}
-	return usagef("%s has no command %q%s; see %s --help", cmd.CommandPath(), args[0], near, cmd.CommandPath())
+	return usagef(`unknown command %q.%s See "%s --help".`, args[0], suggestion, cmd.CommandPath())
 }
 
 func noArgs(cmd *cobra.Command, args []string) error { return wantArgs(0, 0)(cmd, args) }

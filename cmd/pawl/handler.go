@@ -13,14 +13,14 @@ import (
 )
 
 func newHandler(g *globals) *cobra.Command {
-	return group("handler", "What messages start and steer: event handlers and webhooks",
+	return group("handler", "Manage event handlers and inbound webhooks",
 		"  pawl handler put orders.json\n  pawl handler publish shop:orders '{\"total\": 7}'", nil,
 		newHandlerPut(g), newHandlerGet(g), newHandlerList(g), newHandlerDelete(g), newHandlerPublish(g), newHandlerEvents(g), newHandlerWebhook(g))
 }
 
 func newHandlerPut(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "put FILE...", Short: "Register event handlers, each in the place of one of its name",
+		Use: "put FILE...", Short: "Register or replace event handlers",
 		Example: "  pawl handler put orders.json", Args: wantArgs(1, 1000),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			docs, err := readDocuments(cmd, args)
@@ -45,7 +45,7 @@ func newHandlerPut(g *globals) *cobra.Command {
 				for _, d := range docs {
 					res, err := c.Events().PutHandler(ctx, &apiv1.PutHandlerRequest{Source: string(d.source)})
 					if err == nil {
-						err = done(g, cmd, res, res.Name+" registered at "+res.Position)
+						err = done(g, cmd, res, res.Name+" registered")
 					}
 					if err != nil {
 						return err
@@ -90,14 +90,14 @@ func newHandlerList(g *globals) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().StringVar(&req.Event, "event", "", "only handlers of this event")
-	c.Flags().BoolVar(&req.ActiveOnly, "active", false, "only handlers that act")
+	c.Flags().StringVar(&req.Event, "event", "", "filter by event name")
+	c.Flags().BoolVar(&req.ActiveOnly, "active", false, "list only active handlers")
 	return c
 }
 
 func newHandlerDelete(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "delete NAME", Short: "Forget an event handler", Example: "  pawl handler delete orders", Args: wantArgs(1, 1),
+		Use: "delete NAME", Short: "Delete an event handler", Example: "  pawl handler delete orders", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteHandlerRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -105,7 +105,7 @@ func newHandlerDelete(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "deleted at "+res.Position)
+				return done(g, cmd, res, "deleted")
 			})
 		},
 	})
@@ -114,7 +114,7 @@ func newHandlerDelete(g *globals) *cobra.Command {
 func newHandlerPublish(g *globals) *cobra.Command {
 	req := &apiv1.PublishRequest{}
 	c := &cobra.Command{
-		Use: "publish EVENT [PAYLOAD]", Short: "Give a message to the handlers of an event; without a payload it is read from standard input",
+		Use: "publish EVENT [PAYLOAD]", Short: "Publish an event, with a payload from an argument or standard input",
 		Example: "  pawl handler publish shop:orders '{\"total\": 7}' --id order-17", Args: wantArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			payload, err := value(cmd, args)
@@ -128,20 +128,20 @@ func newHandlerPublish(g *globals) *cobra.Command {
 					return err
 				}
 				if res.Repeated {
-					return done(g, cmd, res, "message "+res.MessageId+" had been published before")
+					return done(g, cmd, res, "message "+res.MessageId+" was already published")
 				}
-				return done(g, cmd, res, "message "+res.MessageId+" published at "+res.Position)
+				return done(g, cmd, res, "message "+res.MessageId+" published")
 			})
 		},
 	}
-	c.Flags().StringVar(&req.MessageId, "id", "", "of the message: one that is sent again acts no more")
+	c.Flags().StringVar(&req.MessageId, "id", "", "message id for deduplication; a repeated id has no effect")
 	return withDryRun(c)
 }
 
 func newHandlerEvents(g *globals) *cobra.Command {
 	req := &apiv1.ListHandledRequest{}
 	c := &cobra.Command{
-		Use: "events", Short: "Show what event handlers did, newest first", Example: "  pawl handler events --name orders", Args: noArgs,
+		Use: "events", Short: "Show the actions that event handlers ran, newest first", Example: "  pawl handler events --name orders", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Events().ListHandled(ctx, req)
@@ -156,21 +156,21 @@ func newHandlerEvents(g *globals) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().StringVar(&req.Event, "event", "", "only messages to this event")
-	c.Flags().StringVar(&req.Name, "name", "", "only this handler")
-	c.Flags().StringVar(&req.MessageId, "id", "", "only this message")
-	c.Flags().Int32Var(&req.Limit, "limit", 0, "at most so many, 1 to 1000")
+	c.Flags().StringVar(&req.Event, "event", "", "filter by event name")
+	c.Flags().StringVar(&req.Name, "name", "", "filter by handler name")
+	c.Flags().StringVar(&req.MessageId, "id", "", "filter by message id")
+	c.Flags().Int32Var(&req.Limit, "limit", 0, "maximum number of results, from 1 to 1000")
 	return c
 }
 
 func newHandlerWebhook(g *globals) *cobra.Command {
-	return group("webhook", "Doors for services outside: POST /webhooks/NAME publishes to webhook:NAME",
+	return group("webhook", "Manage inbound webhooks (POST /webhooks/NAME publishes to webhook:NAME)",
 		"  pawl handler webhook put github.json", nil, newWebhookPut(g), newWebhookList(g), newWebhookDelete(g))
 }
 
 func newWebhookPut(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "put FILE", Short: "Register a webhook, in the place of one of its name",
+		Use: "put FILE", Short: "Register or replace a webhook",
 		Example: "  pawl handler webhook put github.json", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			source, err := readDocument(cmd, args[0])
@@ -183,7 +183,7 @@ func newWebhookPut(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, res.Name+" registered at "+res.Position)
+				return done(g, cmd, res, res.Name+" registered")
 			})
 		},
 	})
@@ -210,7 +210,7 @@ func newWebhookList(g *globals) *cobra.Command {
 
 func newWebhookDelete(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "delete NAME", Short: "Forget a webhook", Example: "  pawl handler webhook delete github", Args: wantArgs(1, 1),
+		Use: "delete NAME", Short: "Delete a webhook", Example: "  pawl handler webhook delete github", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteWebhookRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -218,7 +218,7 @@ func newWebhookDelete(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "deleted at "+res.Position)
+				return done(g, cmd, res, "deleted")
 			})
 		},
 	})

@@ -74,6 +74,9 @@ func (h *hints) forReal() {
 		if f.Name == "dry-run" || f.Name == "address" || f.Name == "context" {
 			return
 		}
+		if h.cmd.Annotations[lookupAnnotation] != "" && (f.Name == "key" || f.Name == "definition") { // the id replaces them
+			return
+		}
 		values := []string{f.Value.String()}
 		if list, ok := f.Value.(pflag.SliceValue); ok {
 			values = list.GetSlice()
@@ -254,6 +257,9 @@ func nextAfterError(cmd *cobra.Command, err error, p problem) []string {
 		h.list()
 	case p.ExecutionID != "":
 		h.add("execution get", p.ExecutionID)
+	case p.Code == "malformed" && placeholder(cmd, 0) == "ID" && cmd.Flags().NArg() == 1 && !isExecutionID(cmd.Flags().Arg(0)):
+		h.add("execution list", cmd.Flags().Arg(0)) // it may be a key or a correlation id
+		h.add(pathOf(cmd) + " --help")
 	case p.Exit == exitUsage, p.Code == "malformed", errors.As(err, new(*contentError)):
 		h.add(strings.TrimPrefix(cmd.CommandPath()+" --help", "pawl "))
 	case p.Code == "nothing_waits" && cmd.Flags().NArg() == 1:

@@ -12,7 +12,7 @@ import (
 )
 
 func newHuman(g *globals) *cobra.Command {
-	return group("human", "Tasks that wait for a person",
+	return group("human", "List, assign and escalate human tasks",
 		"  pawl human list --assignee ada\n  pawl task update TASK --status COMPLETED --result '{\"granted\":true}'", nil,
 		newHumanList(g), newHumanAssign(g), newHumanEscalate(g))
 }
@@ -20,9 +20,9 @@ func newHuman(g *globals) *cobra.Command {
 func newHumanList(g *globals) *cobra.Command {
 	req := &apiv1.ListHumanTasksRequest{}
 	c := &cobra.Command{
-		Use: "list", Short: "List the HUMAN tasks that wait for an answer", Aliases: []string{"ls"},
-		Long: "List the HUMAN tasks that wait for an answer, which \"pawl task update\" gives.\n" +
-			"With -o json each has its input and the schema of its answer.",
+		Use: "list", Short: "List open HUMAN tasks", Aliases: []string{"ls"},
+		Long: `List open HUMAN tasks. Complete one with "pawl task update". With -o json, each
+task includes its input and the schema of its response.`,
 		Example: "  pawl human list --assignee ada", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
@@ -37,9 +37,9 @@ func newHumanList(g *globals) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().StringVar(&req.Assignee, "assignee", "", "only the tasks that this person has")
-	c.Flags().Int32Var(&req.Limit, "limit", 100, "at most this many, up to 1000")
-	c.Flags().StringVar(&req.Cursor, "cursor", "", "go on where the page before ended")
+	c.Flags().StringVar(&req.Assignee, "assignee", "", "filter by assignee")
+	c.Flags().Int32Var(&req.Limit, "limit", 100, "maximum number of results, up to 1000")
+	c.Flags().StringVar(&req.Cursor, "cursor", "", "cursor from the previous page")
 	return c
 }
 
@@ -58,7 +58,7 @@ func printHumanTasks(cmd *cobra.Command, res *apiv1.ListHumanTasksResponse) erro
 	if err := t.flush(); err != nil || res.Next == "" {
 		return err
 	}
-	_, err := fmt.Fprintf(cmd.ErrOrStderr(), "more with --cursor %s\n", res.Next)
+	_, err := fmt.Fprintf(cmd.ErrOrStderr(), "for more results, pass --cursor %s\n", res.Next)
 	return err
 }
 
@@ -66,9 +66,9 @@ func newHumanAssign(g *globals) *cobra.Command {
 	req := &apiv1.AssignHumanTaskRequest{}
 	var ref string
 	c := &cobra.Command{
-		Use: "assign TASK ASSIGNEE", Short: "Give a task to somebody else",
-		Long:    "Give a task to somebody else, or with '' to nobody. The time of its assignment begins anew.",
-		Example: "  pawl human assign 00000000-0000-8… grace --reason 'Ada is away'", Args: wantArgs(2, 2),
+		Use: "assign TASK ASSIGNEE", Short: "Reassign a human task",
+		Long:    "Reassign a human task. Pass '' as the assignee to unassign it. The assignment's\ntimer restarts.",
+		Example: "  pawl human assign TASK_ID grace --reason 'Ada is away'", Args: wantArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req.Assignee = args[1]
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
@@ -85,13 +85,13 @@ func newHumanAssign(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "assigned to "+cmp.Or(inLine(req.Assignee), "nobody")+" at "+res.Position)
+				return done(g, cmd, res, "assigned to "+cmp.Or(inLine(req.Assignee), "nobody"))
 			})
 		},
 	}
 	c.Flags().StringVar(&ref, "ref", "", stepUsage)
 	c.Flags().StringVar(&req.Reason, "reason", "", reasonUsage)
-	c.Flags().StringVar(&req.RequestId, "request-id", "", "makes the call repeatable")
+	c.Flags().StringVar(&req.RequestId, "request-id", "", requestIDUsage)
 	return withDryRun(c)
 }
 
@@ -99,8 +99,8 @@ func newHumanEscalate(g *globals) *cobra.Command {
 	req := &apiv1.EscalateHumanTaskRequest{}
 	var ref string
 	c := &cobra.Command{
-		Use: "escalate TASK", Short: "Pass a task on to its next assignment now",
-		Example: "  pawl human escalate 00000000-0000-8… --reason 'above my limit'", Args: wantArgs(1, 1),
+		Use: "escalate TASK", Short: "Escalate a human task to its next assignee now",
+		Example: "  pawl human escalate TASK_ID --reason 'above my limit'", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
 				if req.TaskId, err = taskOfStep(ctx, c, args[0], ref); err != nil {
@@ -113,13 +113,13 @@ func newHumanEscalate(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "escalated to "+cmp.Or(inLine(res.Assignee), "nobody")+" at "+res.Position)
+				return done(g, cmd, res, "escalated to "+cmp.Or(inLine(res.Assignee), "nobody"))
 			})
 		},
 	}
 	c.Flags().StringVar(&ref, "ref", "", stepUsage)
 	c.Flags().StringVar(&req.Reason, "reason", "", reasonUsage)
-	c.Flags().StringVar(&req.RequestId, "request-id", "", "makes the call repeatable")
+	c.Flags().StringVar(&req.RequestId, "request-id", "", requestIDUsage)
 	return withDryRun(c)
 }
 
@@ -129,7 +129,7 @@ func wouldEscalate(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.
 		return err
 	}
 	if h.NextAssignee == "" && h.Escalates == nil {
-		return refusalf("conflict", "task %s has no further assignment: assign it to somebody instead", id)
+		return refusalf("conflict", "task %s has no further escalation level; assign it instead", id)
 	}
 	return printDryRun(g, cmd, "escalate task "+id+" to "+cmp.Or(inLine(h.NextAssignee), "nobody"))
 }
@@ -150,7 +150,7 @@ func waitingHumanTask(ctx context.Context, c *pawl.Client, id string) (*apiv1.Hu
 	return page.Tasks[0], nil
 }
 
-const stepUsage = "reference name of the step; TASK is then the id of its execution"
+const stepUsage = "reference name of the step; TASK is then the id or short id of the execution"
 
 // taskOfStep gives the id of the newest task of a step in an execution; without a step, id itself.
 func taskOfStep(ctx context.Context, c *pawl.Client, id, ref string) (string, error) {

@@ -18,7 +18,7 @@ import (
 )
 
 func newImport(g *globals) *cobra.Command {
-	return group("import", "Take over what another server has registered",
+	return group("import", "Import definitions from another server",
 		"  pawl import conductor --from http://conductor:8080/api", nil, newImportConductor(g))
 }
 
@@ -33,36 +33,38 @@ type importFlags struct {
 func newImportConductor(g *globals) *cobra.Command {
 	var f importFlags
 	c := &cobra.Command{
-		Use: "conductor", Short: "Take definitions over from a Conductor server",
-		Long: `Read workflow definitions in all their versions, task types, event handlers, schedules and
-schemas from a Conductor server, open source or Orkes, by its REST API, and show what
-would become of each: new, changed, same, or refused, with what is wrong with it.
+		Use: "conductor", Short: "Import definitions from a Conductor server",
+		Long: `Read all workflow definition versions, task types, event handlers, schedules and
+schemas from an open-source or Orkes Conductor server through its REST API. Then
+show a plan that marks each document as new, changed, same or refused, with the
+reason for each refusal.
 
-Nothing is changed until you agree, on a terminal or with --yes. Then what is new and
-changed is registered one by one, in an order in which nothing needs a later one, and what
-is refused is left out. The command can be repeated at any time: what is the same is not
-touched. The Conductor server is only read.
+Nothing changes until you confirm in a terminal or pass --yes. New and changed
+documents are then registered one by one in dependency order, and refused
+documents are skipped. It is safe to repeat the command. The Conductor server is
+never modified.
 
-A schedule that is new here comes paused, so that two servers do not start the same things:
-"pawl schedule resume NAME" lets it run, --running takes schedules over as they are. One
-that is here already stays running or paused. Executions, secrets and variables are not
-imported; secrets and variables that documents name and that are not set here are listed.
+New schedules are imported paused, so that both servers do not start the same
+executions. Resume one with "pawl schedule resume NAME", or pass --running to
+keep each schedule's state. A schedule that already exists here keeps its state.
+Executions, secrets and variables are not imported; the output lists the secrets
+and variables that you still have to set.
 
-Exit code 1 says that something is refused, also when nothing was to be changed.`,
+The exit code is 1 if any document is refused, even if nothing needed to change.`,
 		Example: `  pawl import conductor --from http://conductor:8080/api
   pawl import conductor --from https://conductor.example.com/api --only definitions,task-types --name 'order*' --yes
   CONDUCTOR_AUTH_KEY=… CONDUCTOR_AUTH_SECRET=… pawl import conductor --from https://conductor.example.com/api`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return importConductor(g, cmd, f) },
 	}
-	c.Flags().StringVar(&f.from, "from", os.Getenv("CONDUCTOR_SERVER_URL"), "address of the Conductor server, as its SDKs have it (CONDUCTOR_SERVER_URL)")
-	c.Flags().StringVar(&f.key, "auth-key", "", "id of an access key of the server (CONDUCTOR_AUTH_KEY)")
-	c.Flags().StringVar(&f.secret, "auth-secret", "", "secret of the access key; better kept in the environment (CONDUCTOR_AUTH_SECRET)")
-	c.Flags().StringArrayVar(&f.headers, "header", nil, "'Name: value' that each request to the server has; may be repeated")
-	c.Flags().StringSliceVar(&f.only, "only", nil, "only these: "+strings.Join(listingWords(), ", "))
-	c.Flags().StringSliceVar(&f.names, "name", nil, "only documents of these names; * stands for any text")
-	c.Flags().BoolVar(&f.running, "running", false, "let new schedules run that run there")
-	c.Flags().BoolVarP(&f.yes, "yes", "y", false, "register what is new and changed without a question")
+	c.Flags().StringVar(&f.from, "from", os.Getenv("CONDUCTOR_SERVER_URL"), "URL of the Conductor server, as configured in its SDKs (CONDUCTOR_SERVER_URL)")
+	c.Flags().StringVar(&f.key, "auth-key", "", "access key id for the server (CONDUCTOR_AUTH_KEY)")
+	c.Flags().StringVar(&f.secret, "auth-secret", "", "access key secret; prefer the environment variable (CONDUCTOR_AUTH_SECRET)")
+	c.Flags().StringArrayVar(&f.headers, "header", nil, "HTTP header to send with each request, as 'Name: value'; repeatable")
+	c.Flags().StringSliceVar(&f.only, "only", nil, "import only these kinds: "+strings.Join(listingWords(), ", "))
+	c.Flags().StringSliceVar(&f.names, "name", nil, "import only documents with these names; * is a wildcard")
+	c.Flags().BoolVar(&f.running, "running", false, "keep new schedules running if they run on the Conductor server")
+	c.Flags().BoolVarP(&f.yes, "yes", "y", false, "register new and changed documents without confirmation")
 	return withDryRun(c)
 }
 
@@ -77,7 +79,7 @@ func importConductor(g *globals, cmd *cobra.Command, f importFlags) error {
 	}
 	for _, word := range f.only {
 		if !slices.Contains(listingWords(), word) {
-			return usagef("only: %q is not known; %s are", word, strings.Join(listingWords(), ", "))
+			return usagef("only: %q is not valid; use %s", word, strings.Join(listingWords(), ", "))
 		}
 	}
 	c, err := g.connect(cmd.Context(), quiet)
@@ -136,7 +138,7 @@ func namePattern(names []string) (*regexp.Regexp, error) {
 func askToImport(cmd *cobra.Command, changes int, where string) (bool, error) {
 	in, ok := cmd.InOrStdin().(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) {
-		_, err := fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; --yes registers what is new and changed")
+		_, err := fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; pass --yes to register the new and changed documents")
 		return false, err
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "register %s at %s? [y/N] ", count(changes, "document"), where)
@@ -166,7 +168,7 @@ func count(n int, noun string) string {
 func (p *importPlan) print(out io.Writer) error {
 	t := newTable(out, "KIND", "NAME", "VERSION", "PLAN", "NOTE")
 	for _, s := range p.Documents {
-		t.row(s.Kind, s.Name, strconv.Itoa(int(s.Version)), s.Plan, s.Note)
+		t.row(s.Kind, s.Name, limited(s.Version > 0, strconv.Itoa(int(s.Version))), s.Plan, s.Note)
 	}
 	if err := t.flush(); err != nil {
 		return err
@@ -177,10 +179,10 @@ func (p *importPlan) print(out io.Writer) error {
 		}
 	}
 	if len(p.Absent) > 0 {
-		fmt.Fprintf(out, "the server has no list of %s\n", strings.Join(p.Absent, ", "))
+		fmt.Fprintf(out, "the server does not list %s\n", strings.Join(p.Absent, ", "))
 	}
 	if len(p.Unset) > 0 {
-		fmt.Fprintf(out, "named by documents and not set here: %s\n", strings.Join(p.Unset, ", "))
+		fmt.Fprintf(out, "referenced by documents but not set here: %s\n", strings.Join(p.Unset, ", "))
 	}
 	n := p.Counts
 	_, err := fmt.Fprintf(out, "%d new, %d changed, %d same, %d refused\n", n.New, n.Changed, n.Same, n.Refused)

@@ -81,7 +81,7 @@ func (p *importPlan) fill(ctx context.Context, g *globals, c *pawl.Client, docs 
 			return err
 		}
 		if title := s.Kind + " " + s.title(); len(s.Problems) == 0 && seen[title] {
-			s.Problems = []finding{{Message: "is in the list of the server twice"}}
+			s.Problems = []finding{{Message: "appears twice in the server's list"}}
 		} else {
 			seen[title] = true
 		}
@@ -178,9 +178,9 @@ func (p *importPlan) introduce(s *importStep) error {
 		s.Note = feedOf(d.Event)
 	case s.doc.shape != def.ShapeSchedule || p.running:
 	case d.Paused:
-		s.Note = "is paused there too"
+		s.Note = "is also paused on the source server"
 	default:
-		s.Note = "comes paused"
+		s.Note = "will be imported paused"
 		s.add(limitOf(s.doc))
 		return s.setPaused(true)
 	}
@@ -208,11 +208,11 @@ func limitOf(d doc) string {
 	set := func(n json.Number) bool { return n != "" && n != "0" }
 	switch {
 	case d.shape == def.ShapeTaskType && set(x.RateLimitPerFrequency):
-		return "its limit acts here: " + x.RateLimitPerFrequency.String() + " tasks in " + cmp.Or(x.RateLimitFrequencyInSeconds.String(), "1") + " s"
+		return "its limit is enforced here: " + x.RateLimitPerFrequency.String() + " tasks in " + cmp.Or(x.RateLimitFrequencyInSeconds.String(), "1") + " s"
 	case d.shape == def.ShapeWorkflow && set(x.RateLimitConfig.ConcurrentExecLimit):
-		return "its limit acts here: " + x.RateLimitConfig.ConcurrentExecLimit.String() + " at a time"
+		return "its limit is enforced here: " + x.RateLimitConfig.ConcurrentExecLimit.String() + " at a time"
 	case d.shape == def.ShapeSchedule && set(x.StartWorkflowRequest.Priority):
-		return "its priority acts here"
+		return "its priority is enforced here"
 	}
 	return ""
 }
@@ -225,11 +225,11 @@ func feedOf(event string) string {
 		return ""
 	case "kafka", "nats":
 		if len(part) < 3 {
-			return "acts while there is an integration " + part[0]
+			return "requires the integration " + part[0]
 		}
-		return "acts while there is an integration " + part[1]
+		return "requires the integration " + part[1]
 	default:
-		return "acts on what pawl handler publish sends: nothing connects to " + part[0]
+		return "receives only events from pawl handler publish, because Pawl has no connector for " + part[0]
 	}
 }
 

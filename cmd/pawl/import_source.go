@@ -60,11 +60,11 @@ func newConductor(f importFlags, within time.Duration) (*conductor, error) {
 	u, err := url.Parse(f.from)
 	switch {
 	case f.from == "":
-		return nil, usagef("from: give the address of the Conductor server, such as http://conductor:8080/api")
+		return nil, usagef("from: pass the URL of the Conductor server, such as http://conductor:8080/api")
 	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.RawQuery != "" || u.Fragment != "":
 		return nil, usagef("from: %q is not an address such as http://conductor:8080/api", f.from)
 	case u.User != nil:
-		return nil, usagef("from: give who you are by --header or --auth-key, not in the address")
+		return nil, usagef("from: pass credentials with --header or --auth-key, not in the URL")
 	}
 	u.Path = strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/api") + "/api"
 	s := &conductor{base: u.String(), header: http.Header{}, client: &http.Client{
@@ -74,7 +74,7 @@ func newConductor(f importFlags, within time.Duration) (*conductor, error) {
 	}}
 	s.key, s.secret = firstOf(f.key, os.Getenv("CONDUCTOR_AUTH_KEY")), firstOf(f.secret, os.Getenv("CONDUCTOR_AUTH_SECRET"))
 	if (s.key == "") != (s.secret == "") {
-		return nil, usagef("auth-key: needs --auth-secret beside it, and the other way round")
+		return nil, usagef("auth-key: --auth-key and --auth-secret must be used together")
 	}
 	for _, h := range f.headers {
 		name, value, ok := strings.Cut(h, ":")
@@ -120,11 +120,11 @@ func (s *conductor) read(ctx context.Context, only []string, wanted *regexp.Rege
 			}
 		}
 		if len(docs) > maxImported {
-			return nil, nil, &codedError{exitRefused, fmt.Errorf("%s has more than %d documents; import them in parts, by --only and --name", s.base, maxImported)}
+			return nil, nil, &codedError{exitRefused, fmt.Errorf("%s has more than %d documents; import them in parts with --only and --name", s.base, maxImported)}
 		}
 	}
 	if len(absent) == asked {
-		return nil, nil, &codedError{exitNotFound, fmt.Errorf("%s has no list of %s: is it the address that SDKs are given?", s.base, strings.Join(absent, ", "))}
+		return nil, nil, &codedError{exitNotFound, fmt.Errorf("%s does not list %s; check that it is the URL that Conductor's SDKs use", s.base, strings.Join(absent, ", "))}
 	}
 	return docs, absent, nil
 }
@@ -148,7 +148,7 @@ func (s *conductor) identify(ctx context.Context) error {
 	}
 	var told struct{ Token string }
 	if err := json.Unmarshal(answer, &told); err != nil || told.Token == "" {
-		return fmt.Errorf("POST %s/token: the answer has no token", s.base)
+		return fmt.Errorf("POST %s/token: the response has no token", s.base)
 	}
 	s.header.Set("X-Authorization", told.Token)
 	return nil
@@ -164,7 +164,7 @@ func (s *conductor) list(ctx context.Context, path string) ([]json.RawMessage, e
 	}
 	var sources []json.RawMessage // each is judged by itself
 	if err := json.Unmarshal(answer, &sources); err != nil {
-		return nil, fmt.Errorf("GET %s%s: the answer is not a JSON list: %q", s.base, path, clipped(answer))
+		return nil, fmt.Errorf("GET %s%s: the response is not a JSON list: %q", s.base, path, clipped(answer))
 	}
 	return sources, nil
 }
@@ -182,15 +182,15 @@ func (s *conductor) send(ctx context.Context, method, path string, body []byte) 
 	}
 	resp, err := s.client.Do(req)
 	if err != nil {
-		return nil, &codedError{exitUnreachable, fmt.Errorf("no answer from the Conductor server: %w", err)}
+		return nil, &codedError{exitUnreachable, fmt.Errorf("no response from the Conductor server: %w", err)}
 	}
 	defer resp.Body.Close()
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxListing+1))
 	switch {
 	case err != nil:
-		return nil, &codedError{exitUnreachable, fmt.Errorf("%s %s%s: the answer broke off: %w", method, s.base, path, err)}
+		return nil, &codedError{exitUnreachable, fmt.Errorf("%s %s%s: the response was cut off: %w", method, s.base, path, err)}
 	case len(answer) > maxListing:
-		return nil, &codedError{exitRefused, fmt.Errorf("%s %s%s: the answer is larger than %d bytes", method, s.base, path, maxListing)}
+		return nil, &codedError{exitRefused, fmt.Errorf("%s %s%s: the response is larger than %d bytes", method, s.base, path, maxListing)}
 	}
 	return answer, s.refusal(method+" "+s.base+path, resp, answer)
 }
@@ -201,11 +201,11 @@ func (s *conductor) refusal(request string, resp *http.Response, answer []byte) 
 	case code < http.StatusMultipleChoices:
 		return nil
 	case code < http.StatusBadRequest:
-		return usagef("from: the server redirects to %q; give that address", resp.Header.Get("Location"))
+		return usagef("from: the server redirects to %q; pass that URL instead", resp.Header.Get("Location"))
 	case code == http.StatusNotFound || code == http.StatusMethodNotAllowed || code == http.StatusNotImplemented:
 		return errNoSuchList
 	case code == http.StatusUnauthorized || code == http.StatusForbidden:
-		return &codedError{exitRefused, fmt.Errorf("%s: %s: %q; say who you are by --auth-key and --auth-secret, or --header", request, resp.Status, messageOf(answer))}
+		return &codedError{exitRefused, fmt.Errorf("%s: %s: %q; authenticate with --auth-key and --auth-secret, or with --header", request, resp.Status, messageOf(answer))}
 	default:
 		return fmt.Errorf("%s: %s: %q", request, resp.Status, messageOf(answer))
 	}

@@ -89,15 +89,15 @@ func TestImportTakesWhatConductorServersAnswer(t *testing.T) {
 	command := func(more ...string) []string {
 		return append([]string{"import", "conductor", "--header", "X-Tenant: a"}, more...)
 	}
-	want := `TASK_TYPE call 0 new its limit acts here: 5 tasks in 60 s
+	want := `TASK_TYPE call 0 new its limit is enforced here: 5 tasks in 60 s
 TASK_TYPE slow 0 refused 
 WORKFLOW ship 1 new 
-WORKFLOW ship 3 new its limit acts here: 2 at a time
+WORKFLOW ship 3 new its limit is enforced here: 2 at a time
 WORKFLOW old 1 refused 
-EVENT_HANDLER on_order 0 new acts while there is an integration shop
-EVENT_HANDLER on_queue 0 new acts on what pawl handler publish sends: nothing connects to sqs
-SCHEDULE hourly 0 new comes paused
-SCHEDULE asleep 0 new is paused there too; its priority acts here
+EVENT_HANDLER on_order 0 new requires the integration shop
+EVENT_HANDLER on_queue 0 new receives only events from pawl handler publish, because Pawl has no connector for sqs
+SCHEDULE hourly 0 new will be imported paused
+SCHEDULE asleep 0 new is also paused on the source server; its priority is enforced here
 `
 	for _, more := range [][]string{nil, {"--yes"}} { // a plan changes nothing
 		got, p := planOf(t, s.want(exitFailed, command(more...)...))
@@ -164,17 +164,17 @@ func TestImportSaysWhyItCannotRead(t *testing.T) {
 		says string
 		args []string
 	}{
-		"no address":      {exitUsage, "from: give the address", nil},
+		"no address":      {exitUsage, "from: pass the URL", nil},
 		"no URL":          {exitUsage, "is not an address such as", []string{"--from", "conductor:8080"}},
-		"half a key":      {exitUsage, "needs --auth-secret", []string{"--from", "http://localhost", "--auth-key", "key"}},
+		"half a key":      {exitUsage, "must be used together", []string{"--from", "http://localhost", "--auth-key", "key"}},
 		"odd header":      {exitUsage, "want 'Name: value'", []string{"--from", "http://localhost", "--header", "x"}},
-		"unknown list":    {exitUsage, `"tasks" is not known`, []string{"--from", "http://localhost", "--only", "tasks"}},
-		"nobody there":    {exitUnreachable, "no answer from the Conductor server", []string{"--from", "http://127.0.0.1:1"}},
+		"unknown list":    {exitUsage, `"tasks" is not valid`, []string{"--from", "http://localhost", "--only", "tasks"}},
+		"nobody there":    {exitUnreachable, "no response from the Conductor server", []string{"--from", "http://127.0.0.1:1"}},
 		"wrong key":       {exitRefused, "401 Unauthorized", []string{"--from", playback(t, recorded), "--auth-key", "key", "--auth-secret", "no"}},
-		"no key":          {exitRefused, `"who is that?"; say who you are by --auth-key`, []string{"--from", playback(t, recorded)}},
-		"no Conductor":    {exitNotFound, "has no list of schemas, task-types", with(playback(t, nil))},
+		"no key":          {exitRefused, `"who is that?"; authenticate with --auth-key`, []string{"--from", playback(t, recorded)}},
+		"no Conductor":    {exitNotFound, "does not list schemas, task-types", with(playback(t, nil))},
 		"another program": {exitFailed, `not a JSON list: "<html>"`, []string{"--from", closed.URL}},
-		"a redirect":      {exitUsage, `redirects to "http://elsewhere/api/event"; give that address`, with(playback(t, map[string]string{"/api/event": "http://elsewhere/api/event"}))},
+		"a redirect":      {exitUsage, `redirects to "http://elsewhere/api/event"; pass that URL`, with(playback(t, map[string]string{"/api/event": "http://elsewhere/api/event"}))},
 	} {
 		if r := s.want(x.code, append([]string{"import", "conductor"}, x.args...)...); !strings.Contains(r.errs, x.says) {
 			t.Errorf("%s: got %s, want %q", name, r.errs, x.says)

@@ -12,15 +12,16 @@ import (
 )
 
 func newIntegration(g *globals) *cobra.Command {
-	return group("integration", "Named connections to Kafka, NATS, webhooks, models and servers of tools", "  pawl integration put orders.yaml", nil,
+	return group("integration", "Manage connections to Kafka, NATS, webhooks, LLMs and MCP servers", "  pawl integration put orders.yaml", nil,
 		newIntegrationPut(g), newIntegrationGet(g), newIntegrationList(g), newIntegrationDelete(g), newIntegrationCheck(g))
 }
 
 func newIntegrationPut(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "put FILE", Short: "Register an integration, or change the one of its name",
-		Long: `Register the integration of a file, JSON or YAML. Its passwords are best given as
-${workflow.secrets.NAME}; what is written out is kept, but no call shows it again.`,
+		Use: "put FILE", Short: "Register or replace an integration",
+		Long: `Register an integration from a JSON or YAML file. Prefer
+${workflow.secrets.NAME} for passwords. A literal password is stored, but is
+never returned by the API.`,
 		Example: "  pawl integration put orders.yaml", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			source, err := readDocument(cmd, args[0])
@@ -33,7 +34,7 @@ ${workflow.secrets.NAME}; what is written out is kept, but no call shows it agai
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "set at "+res.Position)
+				return done(g, cmd, res, "set")
 			})
 		},
 	})
@@ -75,7 +76,7 @@ func newIntegrationList(g *globals) *cobra.Command {
 
 func newIntegrationDelete(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "delete NAME", Short: "Forget an integration", Example: "  pawl integration delete orders", Args: wantArgs(1, 1),
+		Use: "delete NAME", Short: "Delete an integration", Example: "  pawl integration delete orders", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteIntegrationRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -83,7 +84,7 @@ func newIntegrationDelete(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "deleted at "+res.Position)
+				return done(g, cmd, res, "deleted")
 			})
 		},
 	})
@@ -91,7 +92,7 @@ func newIntegrationDelete(g *globals) *cobra.Command {
 
 func newIntegrationCheck(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "check NAME", Short: "Connect to an integration now, from a node of the cluster", Example: "  pawl integration check orders", Args: wantArgs(1, 1),
+		Use: "check NAME", Short: "Test the connection to an integration from a cluster node", Example: "  pawl integration check orders", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Integrations().Check(ctx, &apiv1.CheckIntegrationRequest{Name: args[0]})
@@ -101,7 +102,7 @@ func newIntegrationCheck(g *globals) *cobra.Command {
 				if res.Problem != "" {
 					return &codedError{code: exitFailed, err: errors.New("integration " + args[0] + ": " + res.Problem)}
 				}
-				return done(g, cmd, res, "it answers")
+				return done(g, cmd, res, "the connection works")
 			})
 		},
 	}

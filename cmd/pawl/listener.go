@@ -11,16 +11,17 @@ import (
 )
 
 func newListener(g *globals) *cobra.Command {
-	return group("listener", "Sinks that are told of executions and tasks as they change", "  pawl listener put audit.yaml", nil,
+	return group("listener", "Manage listeners that publish status changes to external systems", "  pawl listener put audit.yaml", nil,
 		newListenerPut(g), newListenerGet(g), newListenerList(g), newListenerDrop(g), newListenerDelete(g))
 }
 
 func newListenerPut(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "put FILE", Short: "Register a listener, or replace the one of its name",
-		Long: `Register a listener: an object with name and sink, which is kafka:INTEGRATION:TOPIC,
-nats:INTEGRATION:SUBJECT or webhook:INTEGRATION. It hears of executions whose definition has
-workflowStatusListenerEnabled and, with tasks: true, of tasks.`,
+		Use: "put FILE", Short: "Register or replace a listener",
+		Long: `Register a listener: an object with a name and a sink. The sink is
+kafka:INTEGRATION:TOPIC, nats:INTEGRATION:SUBJECT or webhook:INTEGRATION. The
+listener receives the status changes of executions whose definition sets
+workflowStatusListenerEnabled. With tasks: true, it also receives task changes.`,
 		Example: "  pawl listener put audit.yaml", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			source, err := readDocument(cmd, args[0])
@@ -33,7 +34,7 @@ workflowStatusListenerEnabled and, with tasks: true, of tasks.`,
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "registered at "+res.Position)
+				return done(g, cmd, res, "registered")
 			})
 		},
 	})
@@ -56,9 +57,10 @@ func newListenerGet(g *globals) *cobra.Command {
 
 func newListenerList(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List listeners, and what waits for them", Aliases: []string{"ls"}, Example: "  pawl listener list", Args: noArgs,
-		Long: `List listeners, and how many changes their sinks were not told yet. Sinks that definitions
-name themselves are in the list, without a name, while something waits for them.`,
+		Use: "list", Short: "List listeners and their undelivered notifications", Aliases: []string{"ls"}, Example: "  pawl listener list", Args: noArgs,
+		Long: `List listeners and the number of notifications that their sinks have not
+received yet. A sink that a definition names directly is listed without a name
+while it has undelivered notifications.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Listeners().List(ctx, &apiv1.ListListenersRequest{})
@@ -80,9 +82,10 @@ name themselves are in the list, without a name, while something waits for them.
 
 func newListenerDrop(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "drop SINK", Short: "Forget what a sink was not told until now", Example: "  pawl listener drop kafka:orders:changes", Args: wantArgs(1, 1),
-		Long: `Forget the changes that a sink was not told yet, as pawl listener list shows them: it is gone,
-or no longer cares. Its listener stays, and is told of what comes.`,
+		Use: "drop SINK", Short: "Discard the undelivered notifications of a sink", Example: "  pawl listener drop kafka:orders:changes", Args: wantArgs(1, 1),
+		Long: `Discard the undelivered notifications of a sink, for example because the sink no
+longer exists. "pawl listener list" shows the sinks. The listener stays
+registered and receives future notifications.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DropNoticesRequest{Sink: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -98,7 +101,7 @@ or no longer cares. Its listener stays, and is told of what comes.`,
 
 func newListenerDelete(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "delete NAME", Short: "Remove a listener, with what it was not told yet", Example: "  pawl listener delete audit", Args: wantArgs(1, 1),
+		Use: "delete NAME", Short: "Delete a listener and its undelivered notifications", Example: "  pawl listener delete audit", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteListenerRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -106,7 +109,7 @@ func newListenerDelete(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "deleted at "+res.Position)
+				return done(g, cmd, res, "deleted")
 			})
 		},
 	})

@@ -32,15 +32,23 @@ func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "pawl",
 		Short: "Durable execution in one binary",
-		Long: `Pawl runs workflows that survive crashes. Run 1, 3 or 5 nodes, connect workers, and
-every execution goes on to its end.
+		Long: `Pawl runs workflows that survive crashes. Run 1, 3 or 5 nodes and connect your
+workers; Pawl drives every execution to completion.
 
-Exit codes: 0 ok, 1 failed, 2 usage, 3 not found, 4 refused, 5 not reachable or no
-leader, 6 timed out with the outcome unknown, 7 the execution itself failed; of "pawl
-chaos" 8 a promise did not hold, 9 nothing was proven; of "pawl doctor" 10 there is
-something to look at, 11 something is broken.
-"pawl server" exits with 64 for a bad configuration, 65 for damaged data, 66 for a
-wrong cluster or identity, 70 to 74 for faults that its log names.`,
+Exit codes:
+  0   success
+  1   failure
+  2   usage error
+  3   not found
+  4   request rejected
+  5   cluster unreachable, or no leader
+  6   timeout with an unknown outcome
+  7   the execution itself failed
+  8   pawl chaos: a guarantee was violated
+  9   pawl chaos: the run was inconclusive
+  10  pawl doctor: warnings
+  11  pawl doctor: something is broken
+For the codes 64 to 74, see "pawl server --help".`,
 		Example:       "  pawl dev\n  pawl definition apply order.json\n  pawl execution start order --input '{\"id\":1}' --wait",
 		SilenceUsage:  true,
 		SilenceErrors: true,
@@ -58,14 +66,17 @@ wrong cluster or identity, 70 to 74 for faults that its log names.`,
 		newIntegration(g), newSchema(g), newSecret(g), newEnv(g), newImport(g), newCluster(g), newNode(g), newRetention(g), newBackup(g), newDoctor(g), newVersion(g), newEvalWorker(),
 	)
 	root.AddCommand(newContext(g))
+	attachLookups(g, root)
+	attachAliases(root)
 	attachCompletion(g, root)
+	wrapFlagHelp(root)
 	return root
 }
 
 // newEvalWorker is what a server starts to evaluate scripts in.
 func newEvalWorker() *cobra.Command {
 	return &cobra.Command{
-		Use: builtin.ChildArgument, Short: "Evaluate scripts for a server, which starts this itself", Hidden: true, Args: noArgs,
+		Use: builtin.ChildArgument, Short: "Evaluate scripts for a server (internal)", Hidden: true, Args: noArgs,
 		Run: func(*cobra.Command, []string) { os.Exit(builtin.ServeChild(os.Stdin, os.Stdout)) },
 	}
 }

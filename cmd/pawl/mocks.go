@@ -46,7 +46,7 @@ func readMocks(cmd *cobra.Command, file string) (*apiv1.TestMocks, error) {
 func mocksOf(at string, raw json.RawMessage) (*apiv1.TestMocks, error) {
 	var tasks, children map[string]json.RawMessage
 	if err := json.Unmarshal(raw, &tasks); err != nil || tasks == nil {
-		return nil, fmt.Errorf("%swant an object that has the output of each task by its reference name, found %s", at, kindOfJSON(raw))
+		return nil, fmt.Errorf("%swant an object that maps reference names to task outputs, found %s", at, kindOfJSON(raw))
 	}
 	ofTasks, hasTasks := tasks["taskRefToMockOutput"]
 	ofChildren, hasChildren := tasks["subWorkflowTestRequest"]
@@ -104,7 +104,7 @@ func attemptsOf(raw json.RawMessage) (*apiv1.TestAttempts, error) {
 func attemptOf(raw json.RawMessage) (*apiv1.TestAttempt, error) {
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(raw, &members); err != nil || members == nil {
-		return nil, fmt.Errorf("want the output of the task, an object, found %s", kindOfJSON(raw))
+		return nil, fmt.Errorf("want an object with the task's output, found %s", kindOfJSON(raw))
 	}
 	var other []string
 	for name := range members {
@@ -120,14 +120,14 @@ func attemptOf(raw json.RawMessage) (*apiv1.TestAttempt, error) {
 	err := json.Unmarshal(raw, &m)
 	status, known := apiv1.Task_Status_value[m.Status]
 	if len(other) > 0 || err != nil || m.Status != "" && !known {
-		what := "it has " + strings.Join(other, " and ") + " beside the members of a result"
+		what := "it has " + strings.Join(other, " and ") + " in addition to the fields of a result"
 		switch {
 		case err != nil:
 			what = strings.TrimPrefix(err.Error(), "json: ")
 		case len(other) == 0:
-			what = fmt.Sprintf("status: %q is not known; COMPLETED, FAILED and FAILED_WITH_TERMINAL_ERROR are", m.Status)
+			what = fmt.Sprintf("status: %q is not valid; use COMPLETED, FAILED or FAILED_WITH_TERMINAL_ERROR", m.Status)
 		}
-		return nil, fmt.Errorf(`%s; if all of it is the output, write {"output": %s}`, what, excerpt(raw))
+		return nil, fmt.Errorf(`%s; if the whole object is the output, write {"output": %s}`, what, excerpt(raw))
 	}
 	if m.Output == nil {
 		m.Output = m.OutputData
@@ -158,7 +158,7 @@ func kindOfJSON(raw []byte) string {
 	case raw[0] == '[':
 		return "a list"
 	case raw[0] == '"':
-		return "a text"
+		return "a string"
 	case raw[0] == 'n':
 		return "null"
 	case raw[0] == 't', raw[0] == 'f':
@@ -192,7 +192,7 @@ func strayMocks(req *apiv1.TestDefinitionRequest, res *apiv1.TestDefinitionRespo
 		if known[ref] || known[base] {
 			continue
 		}
-		out = append(out, fmt.Sprintf("mocks: no task has the reference name %s; there are %s", ref, strings.Join(names[:min(len(names), 10)], ", ")))
+		out = append(out, fmt.Sprintf("mocks: no task has the reference name %s; the reference names are %s", ref, strings.Join(names[:min(len(names), 10)], ", ")))
 	}
 	return out
 }

@@ -13,23 +13,24 @@ import (
 )
 
 func newNode(g *globals) *cobra.Command {
-	return group("node", "Mend the data folder of a node that is stopped", "  pawl node rebuild --data /var/lib/pawl", nil, newNodeRebuild(g), newNodeRecover(g))
+	return group("node", "Repair or recover the data directory of a stopped node", "  pawl node rebuild --data /var/lib/pawl", nil, newNodeRebuild(g), newNodeRecover(g))
 }
 
 func newNodeRebuild(g *globals) *cobra.Command {
 	var data string
 	c := &cobra.Command{
-		Use: "rebuild", Short: "Make a node new from the others",
-		Long: `Empty the data folder of a node whose data is damaged, lost in part, or not wanted any more. Then
-start the server as before: it joins the cluster as a new node, gets all from the others, and takes
-the place of the one that it was. The old data is kept in a subdirectory, and can be deleted
-later. Files that do not belong to the node stay in place.
+		Use: "rebuild", Short: "Rebuild a node from the other nodes",
+		Long: `Empty the data directory of a node whose data is damaged, incomplete or no
+longer wanted. Then start the server as before. It joins the cluster as a new
+node, copies all data from the other nodes, and replaces its old identity. The
+old contents are moved to a subdirectory, which you can delete later. Files that
+do not belong to the node stay in place.
 
-No token is needed while the folder still has the key of its node.`,
+No join token is needed if the directory still contains the node's key.`,
 		Example: "  pawl node rebuild --data /var/lib/pawl", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if data == "" {
-				return usagef("data: name the folder of the node")
+				return usagef("data: pass the node's data directory with --data")
 			}
 			renew := server.Renew
 			if isDryRun(cmd) {
@@ -39,44 +40,47 @@ No token is needed while the folder still has the key of its node.`,
 			if err != nil {
 				return err
 			}
-			next := "start the server as before, and it takes its place again"
+			next := "start the server as before, and it rejoins the cluster"
 			switch {
 			case !r.Proof && r.Was.IsZero():
-				next = "its id cannot be read: start the server with --token of `pawl cluster token`, and --replaces with the id that `pawl cluster members` shows for it"
+				next = "the node id is unreadable: start the server with a --token from `pawl cluster token`, and with --replaces and the id that `pawl cluster members` shows"
 			case !r.Proof:
-				next = "its key is lost: start the server with --token of `pawl cluster token`, and --replaces " + r.Was.String()
+				next = "the node's key is lost: start the server with a --token from `pawl cluster token`, and --replaces " + r.Was.String()
 			}
 			if len(r.Peers) == 0 {
-				next += "; --join has to name another node"
+				next += "; --join must name another node"
 			} else {
-				next += "; it looks for the others at " + strings.Join(r.Peers, ", ")
+				next += "; it will contact its peers at " + strings.Join(r.Peers, ", ")
 			}
 			if isDryRun(cmd) {
-				return printDryRun(g, cmd, fmt.Sprintf("move what is in %s to %s; then %s", data, filepath.Join(data, r.Kept), next))
+				return printDryRun(g, cmd, fmt.Sprintf("move the contents of %s to %s; then %s", data, filepath.Join(data, r.Kept), next))
 			}
-			return done(g, cmd, r, fmt.Sprintf("%s is empty, and what was there is in %s\n%s", data, filepath.Join(data, r.Kept), next))
+			return done(g, cmd, r, fmt.Sprintf("%s is now empty; its old contents are in %s\n%s", data, filepath.Join(data, r.Kept), next))
 		},
 	}
-	c.Flags().StringVar(&data, "data", "", "the node's folder")
+	c.Flags().StringVar(&data, "data", "", "data directory of the node")
 	return withDryRun(c)
 }
 
 func newNodeRecover(g *globals) *cobra.Command {
 	var data string
 	c := &cobra.Command{
-		Use: "recover [FILE]", Short: "Save what a survivor has, when a majority of the nodes is lost for good",
-		Long: `Say how far a stopped node has come, and with FILE write all that it has as a backup, with which a
-new cluster can begin: see pawl backup restore. Nothing in the data folder changes.
+		Use: "recover [FILE]", Short: "Back up a surviving node after a permanent loss of quorum",
+		Long: `Show the last log entry of a stopped node. With FILE, also write all of its data
+to a backup, from which "pawl backup restore" can start a new cluster. The data
+directory is not modified.
 
-Of several survivors, take the one with the newest entry: the highest term, then the highest index.
-What was acknowledged is on a majority of the nodes, so that a survivor may lack the newest of it;
-and what was not acknowledged may be in it.
+If several nodes survive, choose the one with the highest term, and then the
+highest index. Acknowledged writes are stored on a majority of the nodes, so a
+single survivor may lack the newest ones. It may also contain writes that were
+never acknowledged.
 
-If the node's history is incomplete, the command still writes FILE, names the gaps, and exits with 1.`,
+If the node's history is incomplete, the command still writes FILE, lists the
+gaps, and exits with 1.`,
 		Example: "  pawl node recover --data /var/lib/pawl\n  pawl node recover --data /var/lib/pawl survivor.pawl", Args: wantArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if data == "" {
-				return usagef("data: name the folder of the node")
+				return usagef("data: pass the node's data directory with --data")
 			}
 			log, err := newLog(cmd, "error")
 			if err != nil {
@@ -95,7 +99,7 @@ If the node's history is incomplete, the command still writes FILE, names the ga
 				}
 			}
 			if !g.json() {
-				fmt.Fprintf(cmd.OutOrStdout(), "node %s, of %d: its newest entry is %d, of term %d\n", x.Node, x.Members, x.Last, x.Term)
+				fmt.Fprintf(cmd.OutOrStdout(), "node %s, one of %d members: the last log entry has index %d and term %d\n", x.Node, x.Members, x.Last, x.Term)
 			}
 			if err := summarize(name, x.Backup).print(cmd, g); err != nil || x.Incomplete() == nil {
 				return err
@@ -103,6 +107,6 @@ If the node's history is incomplete, the command still writes FILE, names the ga
 			return fmt.Errorf("%s: %w; try another node, or restore with --allow-incomplete-history", name, x.Incomplete())
 		},
 	}
-	c.Flags().StringVar(&data, "data", "", "the node's folder")
+	c.Flags().StringVar(&data, "data", "", "data directory of the node")
 	return c
 }

@@ -51,10 +51,15 @@ func plainJSON(v any) ([]byte, error) {
 }
 
 // table prints aligned columns without borders, so that scripts can cut them.
-type table struct{ w *tabwriter.Writer }
+type table struct {
+	w       *tabwriter.Writer
+	aligned bytes.Buffer
+	out     io.Writer
+}
 
 func newTable(out io.Writer, heads ...string) *table {
-	t := &table{w: tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}
+	t := &table{out: out}
+	t.w = tabwriter.NewWriter(&t.aligned, 0, 0, columnGap, ' ', 0)
 	t.row(heads...)
 	return t
 }
@@ -63,7 +68,7 @@ func (t *table) row(cells ...string) {
 	for i, c := range cells {
 		cells[i] = oneLine(c)
 	}
-	fmt.Fprintln(t.w, strings.TrimRight(strings.Join(cells, "\t"), "\t"))
+	fmt.Fprintln(t.w, strings.Join(cells, "\t"))
 }
 
 // wide is row with a last cell that may be as long as it is.
@@ -76,7 +81,17 @@ func (t *table) wide(cells ...string) {
 	fmt.Fprintln(t.w, strings.Join(cells, "\t"))
 }
 
-func (t *table) flush() error { return t.w.Flush() }
+// flush prints the rows. Empty cells at the end of a row keep the columns aligned, and are trimmed here.
+func (t *table) flush() error {
+	_ = t.w.Flush() // into memory
+	var text strings.Builder
+	for line := range strings.Lines(t.aligned.String()) {
+		text.WriteString(strings.TrimRight(line, " \n") + "\n")
+	}
+	t.aligned.Reset()
+	_, err := io.WriteString(t.out, text.String())
+	return err
+}
 
 // maxCell cuts long cells: a table never wraps.
 const maxCell = 80

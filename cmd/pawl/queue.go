@@ -12,7 +12,7 @@ import (
 )
 
 func newQueue(g *globals) *cobra.Command {
-	return group("queue", "Where tasks wait for workers", "  pawl queue list", nil,
+	return group("queue", "List, pause and resume task queues", "  pawl queue list", nil,
 		newQueueList(g), newQueuePause(g), newQueueResume(g))
 }
 
@@ -32,7 +32,7 @@ func newQueueList(g *globals) *cobra.Command {
 				for _, q := range res.Queues {
 					t.row(q.Name, strconv.Itoa(int(q.Ready)), strconv.Itoa(int(q.Delayed)), strconv.Itoa(int(q.Leased)), yesNo(q.Paused), when(q.Oldest),
 						limited(q.Concurrency > 0, strconv.Itoa(int(q.Concurrency))),
-						limited(q.Rate > 0, fmt.Sprintf("%d in %ds", q.Rate, q.RateSeconds)), limited(q.Permits >= 0, strconv.Itoa(int(q.Permits))))
+						limited(q.Rate > 0, fmt.Sprintf("%d per %ds", q.Rate, q.RateSeconds)), limited(q.Permits >= 0, strconv.Itoa(int(q.Permits))))
 				}
 				return t.flush()
 			})
@@ -50,7 +50,7 @@ func limited(is bool, text string) string {
 
 func newQueuePause(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "pause QUEUE", Short: "Stop the hand-out of a queue's tasks", Example: "  pawl queue pause charge_card", Args: wantArgs(1, 1),
+		Use: "pause QUEUE", Short: "Pause task dispatch from a queue", Example: "  pawl queue pause charge_card", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.PauseQueueRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -58,7 +58,7 @@ func newQueuePause(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "paused at "+res.Position)
+				return done(g, cmd, res, "paused")
 			})
 		},
 	})
@@ -66,7 +66,7 @@ func newQueuePause(g *globals) *cobra.Command {
 
 func newQueueResume(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "resume QUEUE", Short: "Let a queue's tasks be handed out again", Example: "  pawl queue resume charge_card", Args: wantArgs(1, 1),
+		Use: "resume QUEUE", Short: "Resume task dispatch from a queue", Example: "  pawl queue resume charge_card", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.ResumeQueueRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -74,7 +74,7 @@ func newQueueResume(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "resumed at "+res.Position)
+				return done(g, cmd, res, "resumed")
 			})
 		},
 	})

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"unicode/utf8"
 
@@ -90,10 +91,39 @@ func readDocument(cmd *cobra.Command, name string) (string, error) {
 		return "", err
 	}
 	source, err := document.JSON(text)
+	if ext := strings.ToLower(filepath.Ext(name)); err != nil && (ext == ".yaml" || ext == ".yml") && bytes.ContainsAny(bytes.TrimSpace(text)[:1], "{[") {
+		// YAML in flow style looks like broken JSON. The document marker keeps the line numbers.
+		source, err = document.JSON(append([]byte("--- "), text...))
+	}
 	if err != nil {
 		return "", &contentError{titleOf(name), err}
 	}
 	return string(source), nil
+}
+
+// expandDirectories replaces each directory in a list of files with the JSON and YAML files directly in it.
+func expandDirectories(names []string) (files []string, _ error) {
+	for _, name := range names {
+		if info, err := os.Stat(name); err != nil || !info.IsDir() || name == standardInput {
+			files = append(files, name) // reading it reports any error
+			continue
+		}
+		entries, err := os.ReadDir(name)
+		if err != nil {
+			return nil, &usageError{err}
+		}
+		before := len(files)
+		for _, e := range entries {
+			ext := strings.ToLower(filepath.Ext(e.Name()))
+			if !e.IsDir() && !strings.HasPrefix(e.Name(), ".") && (ext == ".json" || ext == ".yaml" || ext == ".yml") {
+				files = append(files, filepath.Join(name, e.Name()))
+			}
+		}
+		if len(files) == before {
+			return nil, usagef("%s: the directory contains no .json, .yaml or .yml file", name)
+		}
+	}
+	return files, nil
 }
 
 // payload reads a JSON argument: the text itself, @file, or - for standard input.
@@ -101,9 +131,12 @@ func payload(cmd *cobra.Command, field, arg string) (string, error) {
 	name, isFile := strings.CutPrefix(arg, "@")
 	if !isFile && arg != standardInput {
 		if len(bytes.TrimSpace([]byte(arg))) == 0 {
-			return "", &contentError{field, fmt.Errorf("%w; an object without members is {}", errEmpty)}
+			return "", &contentError{field, fmt.Errorf("%w; write {} for an empty object", errEmpty)}
 		}
 		if err := document.Check([]byte(arg)); err != nil {
+			if _, missing := os.Stat(arg); missing == nil || strings.HasSuffix(arg, ".json") {
+				err = fmt.Errorf("%w; to read a file, write @%s", err, arg)
+			}
 			return "", &contentError{field, err}
 		}
 		return arg, nil
@@ -127,7 +160,7 @@ func value(cmd *cobra.Command, args []string) (string, error) {
 	}
 	text, err := readText(cmd, standardInput, maxPayload)
 	if errors.Is(err, errEmpty) {
-		return "", usagef("no value: give it as an argument or on standard input")
+		return "", usagef("no value: pass it as an argument or on standard input")
 	}
 	return strings.TrimSuffix(strings.TrimSuffix(string(text), "\n"), "\r"), err
 }
@@ -137,7 +170,7 @@ func value(cmd *cobra.Command, args []string) (string, error) {
 func checkEncoding(args []string) error {
 	for i, a := range args {
 		if !utf8.ValidString(a) {
-			return usagef("argument %d, %q, is no UTF-8: set the terminal to UTF-8, or put the text into a file", i+1, a)
+			return usagef("argument %d, %q, is not valid UTF-8; set the terminal to UTF-8, or put the text in a file", i+1, a)
 		}
 	}
 	return nil

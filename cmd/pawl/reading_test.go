@@ -172,14 +172,14 @@ func TestMocksAreReadAsTheyAreWritten(t *testing.T) {
 		}
 	}
 	for mocks, want := range map[string]string{
-		`{"reserve": "yes"}`:                            "mocks.json: reserve: want the output of the task, an object, found a text",
-		`{"reserve": [{"ok": true}, 3]}`:                "mocks.json: reserve[1]: want the output of the task, an object, found a number",
-		`[{"reserve": {}}]`:                             "mocks.json: want an object that has the output of each task by its reference name, found a list",
-		`{"reserve": {"status": "ok"}}`:                 `mocks.json: reserve: status: "ok" is not known; COMPLETED, FAILED and FAILED_WITH_TERMINAL_ERROR are; if all of it is the output, write {"output": {"status":"ok"}}`,
-		`{"reserve": {"status": "FAILED", "ok": true}}`: "it has ok beside the members of a result",
+		`{"reserve": "yes"}`:                            "mocks.json: reserve: want an object with the task's output, found a string",
+		`{"reserve": [{"ok": true}, 3]}`:                "mocks.json: reserve[1]: want an object with the task's output, found a number",
+		`[{"reserve": {}}]`:                             "mocks.json: want an object that maps reference names to task outputs, found a list",
+		`{"reserve": {"status": "ok"}}`:                 `mocks.json: reserve: status: "ok" is not valid; use COMPLETED, FAILED or FAILED_WITH_TERMINAL_ERROR; if the whole object is the output, write {"output": {"status":"ok"}}`,
+		`{"reserve": {"status": "FAILED", "ok": true}}`: "it has ok in addition to the fields of a result",
 		`{"reserve": {"output": 3}}`:                    "mocks.json: reserve: output: want an object, found a number",
 		`{"taskRefToMockOutput": [1]}`:                  "mocks.json: taskRefToMockOutput: want an object by reference name, found a list",
-		`{"resreve": {"ok": true}, "charge": {}}`:       "no task has the reference name resreve; there are charge, reserve",
+		`{"resreve": {"ok": true}, "charge": {}}`:       "no task has the reference name resreve; the reference names are charge, reserve",
 	} {
 		if out, code := typed(t, "", "definition", "test", file, "--mocks", write(t, "mocks.json", mocks)); code == 0 || !strings.Contains(out, want) || strings.Contains(out, "main.") {
 			t.Errorf("%s: exit code %d, %s, want %s", mocks, code, out, want)

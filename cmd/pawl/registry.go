@@ -52,7 +52,7 @@ func registeredNames(ctx context.Context, c *pawl.Client, noun string) ([]string
 	case "schedule":
 		return scheduleNames(ctx, c)
 	}
-	return nil, fmt.Errorf("no list of the kind %s", noun)
+	return nil, fmt.Errorf("cannot list the kind %s", noun)
 }
 
 func scheduleNames(ctx context.Context, c *pawl.Client) (names []string, _ error) {

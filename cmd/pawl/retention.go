@@ -15,14 +15,14 @@ import (
 )
 
 func newRetention(g *globals) *cobra.Command {
-	return group("retention", "How long executions that have ended are kept",
+	return group("retention", "Manage how long finished executions are kept",
 		"  pawl retention set --age 90d\n  pawl retention set --definition order --status FAILED --age 1y --dry-run", nil,
 		newRetentionList(g), newRetentionSet(g), newRetentionRemove(g), newRetentionMemory(g), newRetentionErase(g))
 }
 
 func newRetentionList(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List the rules, and how long executions stay in memory", Aliases: []string{"ls"}, Example: "  pawl retention list", Args: noArgs,
+		Use: "list", Short: "List the retention rules and the in-memory retention", Aliases: []string{"ls"}, Example: "  pawl retention list", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Retention().List(ctx, &apiv1.ListRetentionRequest{})
@@ -44,7 +44,7 @@ func newRetentionList(g *globals) *cobra.Command {
 				if err := t.flush(); err != nil {
 					return err
 				}
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "\nin memory for %s after their end\n", time.Duration(res.MemorySeconds)*time.Second)
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "\nfinished executions stay in memory for %s\n", time.Duration(res.MemorySeconds)*time.Second)
 				return err
 			})
 		},
@@ -79,9 +79,9 @@ type rule struct {
 }
 
 func (r *rule) flags(c *cobra.Command) {
-	c.Flags().StringVar(&r.definition, "definition", "", "only executions of this definition")
-	c.Flags().StringVar(&r.status, "status", "", "only those that ended so: COMPLETED, FAILED, TIMED_OUT or TERMINATED")
-	c.Flags().BoolVar(&r.dry, "dry-run", false, "only tell what would be let go")
+	c.Flags().StringVar(&r.definition, "definition", "", "apply the rule only to this definition")
+	c.Flags().StringVar(&r.status, "status", "", "apply the rule only to this final status: COMPLETED, FAILED, TIMED_OUT or TERMINATED")
+	c.Flags().BoolVar(&r.dry, "dry-run", false, "show how many executions would expire, without making the change")
 }
 
 func (r *rule) ended() (apiv1.Execution_Status, error) {
@@ -90,24 +90,24 @@ func (r *rule) ended() (apiv1.Execution_Status, error) {
 	}
 	s := apiv1.Execution_Status(apiv1.Execution_Status_value[strings.ToUpper(r.status)])
 	if s < apiv1.Execution_COMPLETED {
-		return 0, usagef("status: %q is none with which executions end; COMPLETED, FAILED, TIMED_OUT and TERMINATED are", r.status)
+		return 0, usagef("status: %q is not a final status; use COMPLETED, FAILED, TIMED_OUT or TERMINATED", r.status)
 	}
 	return s, nil
 }
 
 // told says what a change lets go of, and what has become of it.
-func (r *rule) told(executions, bytes uint64, position string, incomplete bool) string {
-	what := "lets go of nothing now"
+func (r *rule) told(executions, bytes uint64, incomplete bool) string {
+	what := "expires no executions now"
 	if executions > 0 {
-		what = fmt.Sprintf("lets go of %s, about %s", count(int(executions), "execution"), sizeText(bytes))
+		what = fmt.Sprintf("expires %s, about %s", count(int(executions), "execution"), sizeText(bytes))
 	}
 	if incomplete {
-		what += ", not counting the history that this node lacks"
+		what += ", not counting the history that this node is missing"
 	}
 	if r.dry {
-		return "it " + what
+		return "the change " + what
 	}
-	return "set at " + position + "; it " + what
+	return "saved; the change " + what
 }
 
 func newRetentionSet(g *globals) *cobra.Command {
@@ -115,12 +115,14 @@ func newRetentionSet(g *globals) *cobra.Command {
 	var age, size string
 	var number uint64
 	c := &cobra.Command{
-		Use: "set", Short: "Say how long executions are kept once they have left memory",
-		Long: `Say how long executions are kept after they have finished: by age, by number, and by what they take
-on the disk of a node. What is not given has no limit. Of several rules the closest counts: that of a
-definition and status, of a definition, of a status, of all. Without any, executions are kept for 30 days.
+		Use: "set", Short: "Set a retention rule for finished executions",
+		Long: `Limit finished executions by age, by number, and by disk space per node. An
+omitted limit is unlimited. The most specific rule applies: definition and
+status, then definition, then status, then the rule for all executions. Without
+a rule, executions are kept for 30 days.
 
-What a rule lets go of is gone for good. --dry-run says how much that is.`,
+Expired executions are deleted permanently. Use --dry-run to see how many would
+expire.`,
 		Example: "  pawl retention set --age 90d\n  pawl retention set --definition order --status FAILED --age 0 --number 10000 --dry-run", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			status, err := r.ended()
@@ -128,7 +130,7 @@ What a rule lets go of is gone for good. --dry-run says how much that is.`,
 				return err
 			}
 			if age == "" && size == "" && number == 0 {
-				return usagef("age, number or bytes: one is needed; --age 0 keeps them for ever")
+				return usagef("pass at least one of --age, --number and --bytes; --age 0 keeps executions forever")
 			}
 			seconds, err := parseAge(age)
 			if err != nil {
@@ -145,21 +147,21 @@ What a rule lets go of is gone for good. --dry-run says how much that is.`,
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, r.told(res.Executions, res.Bytes, res.Position, res.Incomplete))
+				return done(g, cmd, res, r.told(res.Executions, res.Bytes, res.Incomplete))
 			})
 		},
 	}
 	r.flags(c)
-	c.Flags().StringVar(&age, "age", "", "keep them for so long, such as 12h, 30d or 1y; 0 is for ever")
-	c.Flags().Uint64Var(&number, "number", 0, "keep only so many, the newest")
-	c.Flags().StringVar(&size, "bytes", "", "keep only the newest that take so much on the disk of a node, such as 10GiB")
+	c.Flags().StringVar(&age, "age", "", "maximum age, such as 12h, 30d or 1y; 0 means forever")
+	c.Flags().Uint64Var(&number, "number", 0, "maximum number of executions; the newest are kept")
+	c.Flags().StringVar(&size, "bytes", "", "maximum disk space per node, such as 10GiB; the newest executions are kept")
 	return c
 }
 
 func newRetentionRemove(g *globals) *cobra.Command {
 	var r rule
 	c := &cobra.Command{
-		Use: "remove", Short: "Take a rule away", Aliases: []string{"rm"}, Example: "  pawl retention remove --definition order", Args: noArgs,
+		Use: "remove", Short: "Remove a retention rule", Aliases: []string{"rm"}, Example: "  pawl retention remove --definition order", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			status, err := r.ended()
 			if err != nil {
@@ -170,7 +172,7 @@ func newRetentionRemove(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, r.told(res.Executions, res.Bytes, res.Position, res.Incomplete))
+				return done(g, cmd, res, r.told(res.Executions, res.Bytes, res.Incomplete))
 			})
 		},
 	}
@@ -180,15 +182,16 @@ func newRetentionRemove(g *globals) *cobra.Command {
 
 func newRetentionMemory(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "memory TIME", Short: "Say how long executions stay in memory after their end",
-		Long: `Say how long executions stay in memory after their end, from 1s to 24h; 0 is the usual 5m. There they
-are read and tried again without going to the disk. When many executions wait to be archived, the oldest
-are archived sooner; docs/retention.md has the thresholds.`,
+		Use: "memory TIME", Short: "Set how long finished executions stay in memory",
+		Long: `Set how long finished executions stay in memory before they are archived, from
+1s to 24h. 0 restores the default of 5m. Executions in memory are read and
+retried without disk access. When many executions wait to be archived, the
+oldest are archived sooner; docs/retention.md has the thresholds.`,
 		Example: "  pawl retention memory 1m", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			stay, err := time.ParseDuration(args[0])
 			if err != nil || stay != 0 && (stay < time.Second || stay > 24*time.Hour) {
-				return usagef("memory: %q is not allowed; 1s to 24h are, and 0 for the usual 5m", args[0])
+				return usagef("memory: %q is not allowed; use 1s to 24h, or 0 for the default of 5m", args[0])
 			}
 			req := &apiv1.SetMemoryRequest{Seconds: wholeSeconds(stay)}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -196,7 +199,7 @@ are archived sooner; docs/retention.md has the thresholds.`,
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "set at "+res.Position)
+				return done(g, cmd, res, "set")
 			})
 		},
 	})
@@ -221,7 +224,7 @@ func parseAge(text string) (int64, error) {
 	if d, err := time.ParseDuration(text); err == nil && d > 0 {
 		return wholeSeconds(d), nil
 	}
-	return 0, usagef("age: %q is none; 90m, 12h, 30d, 8w and 1y are, and 0 is for ever", text)
+	return 0, usagef("age: %q is not a duration; use a value such as 90m, 12h, 30d, 8w or 1y, or 0 for forever", text)
 }
 
 func ageText(seconds int64) string {
@@ -253,7 +256,7 @@ func parseSize(text string) (uint64, error) {
 	}
 	n, err := strconv.ParseFloat(strings.TrimSpace(number), 64)
 	if err != nil || !(n*unit >= 1) || n*unit >= 1<<63 {
-		return 0, usagef("bytes: %q is no size; 500MB, 10GiB and 1.5TiB are", text)
+		return 0, usagef("bytes: %q is not a size; use a value such as 500MB, 10GiB or 1.5TiB", text)
 	}
 	return uint64(n * unit), nil
 }

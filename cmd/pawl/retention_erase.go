@@ -19,13 +19,15 @@ const defaultEraseWait = 30 * time.Minute
 
 func newRetentionErase(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "erase", Short: "Remove the bytes of deleted and expired executions from all nodes now",
-		Long: `Remove the bytes of deleted and expired executions from the Raft log, the snapshots, the spill files
-and the history files of all nodes. Each node also does this by itself within 24 hours.
+		Use: "erase", Short: "Erase the data of deleted and expired executions from all nodes now",
+		Long: `Erase the data of deleted and expired executions from the Raft log, snapshots,
+spill files and history files of all nodes. Each node also does this
+automatically within 24 hours.
 
-The command waits for all nodes, by default for up to 30 minutes. It exits with 5 if a node is unreachable,
-with 1 if an erasure failed, and with 6 if one is still running. It does not change backups, or the
-before-* directories that "pawl node rebuild" leaves behind; the output lists those directories.`,
+The command waits for all nodes, by default for up to 30 minutes. It exits with
+5 if a node is unreachable, with 1 if an erasure failed, and with 6 if one is
+still running. It does not change backups, or the before-* directories that
+"pawl node rebuild" leaves behind; the output lists those directories.`,
 		Example: "  pawl retention erase --dry-run\n  pawl retention erase", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {

@@ -95,11 +95,11 @@ func TestRulesOfRetentionLetGoOfWhatTheySay(t *testing.T) {
 	all := slices.Concat(old, good, refunds)
 	p.shows("", all...)
 
-	if out := p.run("retention set --definition order --status FAILED --number 2 --dry-run"); !strings.HasPrefix(out, "it lets go of 4 executions") {
+	if out := p.run("retention set --definition order --status FAILED --number 2 --dry-run"); !strings.HasPrefix(out, "the change expires 4 executions") {
 		t.Error(out)
 	}
 	p.shows("", all...)
-	if out := p.run("retention set --definition order --status failed --number 2"); !strings.Contains(out, "it lets go of 4 executions") {
+	if out := p.run("retention set --definition order --status failed --number 2"); !strings.Contains(out, "the change expires 4 executions") {
 		t.Error(out)
 	}
 	p.shows("status = FAILED", old[4:]...) // at once
@@ -133,14 +133,14 @@ func TestRulesOfRetentionLetGoOfWhatTheySay(t *testing.T) {
 func TestWhatIsWrongWithARuleIsSaid(t *testing.T) {
 	p := newPast(t, 1)
 	for _, c := range []struct{ line, want string }{
-		{"set", "age, number or bytes: one is needed; --age 0 keeps them for ever"},
-		{"set --age 5weeks", `age: "5weeks" is none; 90m, 12h, 30d, 8w and 1y are, and 0 is for ever`},
-		{"set --age -1d", `age: "-1d" is none`},
-		{"set --bytes many", `bytes: "many" is no size; 500MB, 10GiB and 1.5TiB are`},
-		{"set --age 1d --status RUNNING", `status: "RUNNING" is none with which executions end; COMPLETED, FAILED, TIMED_OUT and TERMINATED are`},
+		{"set", "pass at least one of --age, --number and --bytes"},
+		{"set --age 5weeks", `age: "5weeks" is not a duration; use a value such as 90m`},
+		{"set --age -1d", `age: "-1d" is not a duration`},
+		{"set --bytes many", `bytes: "many" is not a size; use a value such as 500MB`},
+		{"set --age 1d --status RUNNING", `status: "RUNNING" is not a final status; use COMPLETED`},
 		{"remove", "No such rule of retention"},
-		{"memory 2d", `memory: "2d" is not allowed; 1s to 24h are, and 0 for the usual 5m`},
-		{"memory 100ms", "1s to 24h are"},
+		{"memory 2d", `memory: "2d" is not allowed; use 1s to 24h, or 0 for the default of 5m`},
+		{"memory 100ms", "use 1s to 24h"},
 	} {
 		if out, ok := runHere(t.Context(), append([]string{"retention"}, strings.Fields(c.line)...)); ok || !strings.Contains(out, c.want) {
 			t.Errorf("pawl retention %s: %s\nwant %s", c.line, out, c.want)
@@ -223,7 +223,7 @@ func TestExportGoesOnWithoutLossOrDoubles(t *testing.T) {
 	want()
 
 	other := sdktest.Start(t, 1)
-	if out, ok := runHere(t.Context(), []string{"execution", "export", dir, "--address", other.Address(0)}); ok || !strings.Contains(out, "choose another folder") {
+	if out, ok := runHere(t.Context(), []string{"execution", "export", dir, "--address", other.Address(0)}); ok || !strings.Contains(out, "choose another directory") {
 		t.Errorf("another cluster: %s", out)
 	}
 

@@ -18,24 +18,27 @@ import (
 func newSandbox() *cobra.Command {
 	nodes := 3
 	c := &cobra.Command{
-		Use: "sandbox [--nodes N] -- COMMAND [ARGUMENT…]", Short: "Run a command against a cluster of its own, whose nodes it may kill",
-		Long: `Start real server processes on loopback with data in a temporary folder, run COMMAND,
-and end with its exit code. The servers are stopped then and the folder is removed; it is
-kept, with their logs, when COMMAND fails or when a server ended by itself.
+		Use: "sandbox [--nodes N] -- COMMAND [ARGUMENT…]", Short: "Run a command against a temporary cluster with fault injection",
+		Long: `Start server processes on loopback with data in a temporary directory, run
+COMMAND, and exit with its exit code. The servers are then stopped and the
+directory is deleted. If COMMAND fails or a server crashes, the directory and
+its logs are kept.
 
-COMMAND finds in its environment:
-  PAWL_ADDR             client addresses of all nodes, comma separated
-  CONDUCTOR_SERVER_URL  for a Conductor SDK: the REST API of a node that does not lead
-  PAWL_FAULTS           address of a small HTTP service that kills and starts nodes:
-    GET  /                            {"leader":"n2","entry":"n1","nodes":[{"name":"n1",…}]}
-    POST /kill?node=NAME|leader|all   SIGKILL; answered when the processes are gone
-    POST /start?node=NAME|all         answered when those that did not run are ready
-The node of CONDUCTOR_SERVER_URL hands leadership on before the leader is killed.`,
+COMMAND gets these environment variables:
+  PAWL_ADDR             comma-separated client addresses of all nodes
+  CONDUCTOR_SERVER_URL  REST API of a follower, for Conductor's SDKs
+  PAWL_FAULTS           URL of an HTTP service that kills and starts nodes:
+    GET  /                           {"leader":"n2","entry":"n1","nodes":[…]}
+    POST /kill?node=NAME|leader|all  sends SIGKILL and waits for the exit
+    POST /start?node=NAME|all        starts stopped nodes and waits until ready
+
+If the node at CONDUCTOR_SERVER_URL is the leader, it transfers leadership
+before the leader is killed.`,
 		Example: "  pawl sandbox -- go test ./workers\n  pawl sandbox -- sh -c 'make load & sleep 5; curl -X POST \"$PAWL_FAULTS/kill?node=leader\"; wait'",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return usagef("name a command to run; see %s --help", cmd.CommandPath())
+				return usagef("pass a command to run; see %s --help", cmd.CommandPath())
 			}
 			if nodes != 1 && nodes != 3 && nodes != 5 {
 				return usagef("nodes: %d is not 1, 3 or 5", nodes)
@@ -47,7 +50,7 @@ The node of CONDUCTOR_SERVER_URL hands leadership on before the leader is killed
 		},
 	}
 	c.Flags().SetInterspersed(false) // what follows the command is the command's
-	c.Flags().IntVar(&nodes, "nodes", nodes, "1, 3 or 5 nodes")
+	c.Flags().IntVar(&nodes, "nodes", nodes, "number of nodes: 1, 3 or 5")
 	return c
 }
 
@@ -67,7 +70,7 @@ func runSandbox(cmd *cobra.Command, nodes int, args []string) error {
 	err = lend(cmd, f, args)
 	for _, p := range f.Nodes {
 		if p.Crashed() {
-			err = errors.Join(err, fmt.Errorf("%s ended by itself: %s", p.Name, p.LastLog()))
+			err = errors.Join(err, fmt.Errorf("%s exited unexpectedly: %s", p.Name, p.LastLog()))
 		}
 	}
 	if err != nil {

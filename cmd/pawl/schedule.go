@@ -14,14 +14,14 @@ import (
 )
 
 func newSchedule(g *globals) *cobra.Command {
-	return group("schedule", "Executions that start at given times", "  pawl schedule put nightly.json\n  pawl schedule next nightly", nil,
+	return group("schedule", "Manage cron schedules that start executions", "  pawl schedule put nightly.json\n  pawl schedule next nightly", nil,
 		newSchedulePut(g), newScheduleGet(g), newScheduleList(g), newScheduleDelete(g), newSchedulePause(g), newScheduleResume(g),
 		newScheduleRun(g), newScheduleNext(g), newScheduleRuns(g))
 }
 
 func newSchedulePut(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "put FILE", Short: "Register a schedule, or replace the one of its name",
+		Use: "put FILE", Short: "Register or replace a schedule",
 		Example: "  pawl schedule put nightly.json", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			source, err := readDocument(cmd, args[0])
@@ -35,7 +35,7 @@ func newSchedulePut(g *globals) *cobra.Command {
 					return err
 				}
 				warnOfIdle(ctx, g, cmd, c, []byte(source))
-				return done(g, cmd, res, "registered at "+res.Position)
+				return done(g, cmd, res, "registered")
 			})
 		},
 	})
@@ -63,7 +63,7 @@ func idleSchedule(ctx context.Context, c *pawl.Client, source []byte) string {
 		return ""
 	}
 	if next, err := c.Schedules().Next(ctx, &apiv1.NextRunsRequest{Source: string(raw), Count: 1}); err == nil && len(next.Runs) == 0 {
-		return "no time of " + s.Name + " is to come"
+		return "schedule " + s.Name + " has no future run times"
 	}
 	if s.Start.Plan != nil {
 		return ""
@@ -72,7 +72,7 @@ func idleSchedule(ctx context.Context, c *pawl.Client, source []byte) string {
 	if !errors.Is(err, pawl.ErrNotFound) {
 		return ""
 	}
-	return "what " + s.Name + " starts is not registered, and its runs fail until it is: " + s.Start.Name
+	return "schedule " + s.Name + " starts a definition that is not registered, so its runs will fail: " + s.Start.Name
 }
 
 func newScheduleGet(g *globals) *cobra.Command {
@@ -112,14 +112,14 @@ func newScheduleList(g *globals) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().Int32Var(&limit, "limit", 0, "at most this many, 0 for 100")
-	c.Flags().StringVar(&cursor, "cursor", "", "next of the page before")
+	c.Flags().Int32Var(&limit, "limit", 0, "maximum number of results; 0 means 100")
+	c.Flags().StringVar(&cursor, "cursor", "", "cursor from the previous page")
 	return c
 }
 
 func newScheduleDelete(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "delete NAME", Short: "Remove a schedule; what it has started goes on", Example: "  pawl schedule delete nightly", Args: wantArgs(1, 1),
+		Use: "delete NAME", Short: "Delete a schedule; its running executions continue", Example: "  pawl schedule delete nightly", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteScheduleRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -127,7 +127,7 @@ func newScheduleDelete(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "deleted at "+res.Position)
+				return done(g, cmd, res, "deleted")
 			})
 		},
 	})
@@ -136,7 +136,7 @@ func newScheduleDelete(g *globals) *cobra.Command {
 func newSchedulePause(g *globals) *cobra.Command {
 	var reason string
 	c := &cobra.Command{
-		Use: "pause NAME", Short: "Keep a schedule from starting anything", Example: "  pawl schedule pause nightly --reason holidays", Args: wantArgs(1, 1),
+		Use: "pause NAME", Short: "Pause a schedule", Example: "  pawl schedule pause nightly --reason holidays", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.PauseScheduleRequest{Name: args[0], Reason: reason}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -144,17 +144,17 @@ func newSchedulePause(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "paused at "+res.Position)
+				return done(g, cmd, res, "paused")
 			})
 		},
 	}
-	c.Flags().StringVar(&reason, "reason", "", "why, for those who look at it")
+	c.Flags().StringVar(&reason, "reason", "", "reason to show with the paused schedule")
 	return withDryRun(c)
 }
 
 func newScheduleResume(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "resume NAME", Short: "Let a paused schedule go on with its next time", Example: "  pawl schedule resume nightly", Args: wantArgs(1, 1),
+		Use: "resume NAME", Short: "Resume a paused schedule at its next run time", Example: "  pawl schedule resume nightly", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.ResumeScheduleRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -162,7 +162,7 @@ func newScheduleResume(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "resumed at "+res.Position)
+				return done(g, cmd, res, "resumed")
 			})
 		},
 	})
@@ -170,7 +170,7 @@ func newScheduleResume(g *globals) *cobra.Command {
 
 func newScheduleRun(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "run NAME", Short: "Start now what a schedule starts", Example: "  pawl schedule run nightly", Args: wantArgs(1, 1),
+		Use: "run NAME", Short: "Start a schedule's execution now", Example: "  pawl schedule run nightly", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.RunScheduleRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -188,12 +188,12 @@ func newScheduleNext(g *globals) *cobra.Command {
 	var count int32
 	var file string
 	c := &cobra.Command{
-		Use: "next [NAME]", Short: "Tell when a schedule runs next, registered or in a file",
+		Use: "next [NAME]", Short: "Show the next run times of a schedule or a schedule file",
 		Example: "  pawl schedule next nightly --count 10\n  pawl schedule next --file nightly.json", Args: wantArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.NextRunsRequest{Count: count}
 			if (file == "") == (len(args) == 0) {
-				return usagef("give either the name of a schedule or --file")
+				return usagef("pass either a schedule name or --file")
 			}
 			if file == "" {
 				req.Name = args[0]
@@ -219,14 +219,14 @@ func newScheduleNext(g *globals) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().Int32Var(&count, "count", 0, "how many times, 0 for 5")
-	c.Flags().StringVar(&file, "file", "", "a schedule that need not be registered")
+	c.Flags().Int32Var(&count, "count", 0, "number of run times; 0 means 5")
+	c.Flags().StringVar(&file, "file", "", "file with a schedule, which need not be registered")
 	return c
 }
 
 func newScheduleRuns(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "runs NAME", Short: "Show the last runs of a schedule, newest first", Example: "  pawl schedule runs nightly", Args: wantArgs(1, 1),
+		Use: "runs NAME", Short: "Show the recent runs of a schedule, newest first", Example: "  pawl schedule runs nightly", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Schedules().Runs(ctx, &apiv1.ListRunsRequest{Name: args[0]})

@@ -35,7 +35,7 @@ func TestScheduleIsSteeredFromTheCommandLine(t *testing.T) {
 	}
 	past := write(t, "past.json", `{"name":"past","cronExpression":"0 0 3 1 1 ? 2020","startWorkflowRequest":{"name":"tidy"}}`)
 	lost := write(t, "lost.yaml", "name: lost\ncronExpression: '@daily'\nstartWorkflowRequest: {name: untidy}\n")
-	for file, want := range map[string]string{past: "no time of past is to come", lost: "is not registered", file: ""} {
+	for file, want := range map[string]string{past: "past has no future run times", lost: "is not registered", file: ""} {
 		if got := s.want(0, "schedule", "put", file).errs; !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q on standard error, want %q", file, got, want)
 		}

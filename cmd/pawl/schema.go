@@ -12,19 +12,19 @@ import (
 )
 
 func newSchema(g *globals) *cobra.Command {
-	return group("schema", "What payloads have to be like", "  pawl schema put order.json\n  pawl schema check order input.json", nil,
+	return group("schema", "Manage the schemas that validate payloads", "  pawl schema put order.json\n  pawl schema check order input.json", nil,
 		newSchemaPut(g), newSchemaGet(g), newSchemaList(g), newSchemaDelete(g), newSchemaCheck(g))
 }
 
 // versionFlag adds the flag that chooses a version.
 func versionFlag(c *cobra.Command, version *int32, absent string) {
-	c.Flags().Int32Var(version, "version", 0, "version; "+absent+" when 0")
+	c.Flags().Int32Var(version, "version", 0, "schema version; 0 means "+absent)
 }
 
 func newSchemaPut(g *globals) *cobra.Command {
 	var newVersion bool
 	c := &cobra.Command{
-		Use: "put FILE", Short: "Register a schema: name, version, type and data, in JSON or YAML",
+		Use: "put FILE", Short: "Register a schema from a JSON or YAML file",
 		Example: "  pawl schema put order.json --new-version", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			source, err := readDocument(cmd, args[0])
@@ -37,11 +37,11 @@ func newSchemaPut(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, fmt.Sprintf("%s version %d put at %s", res.Name, res.Version, res.Position))
+				return done(g, cmd, res, fmt.Sprintf("%s version %d registered", res.Name, res.Version))
 			})
 		},
 	}
-	c.Flags().BoolVar(&newVersion, "new-version", false, "register it behind the highest version, whatever FILE says")
+	c.Flags().BoolVar(&newVersion, "new-version", false, "register the schema as the next version, ignoring the version in FILE")
 	return withDryRun(c)
 }
 
@@ -59,7 +59,7 @@ func newSchemaGet(g *globals) *cobra.Command {
 			})
 		},
 	}
-	versionFlag(c, &version, "the highest")
+	versionFlag(c, &version, "the latest")
 	return c
 }
 
@@ -88,7 +88,7 @@ func newSchemaList(g *globals) *cobra.Command {
 func newSchemaDelete(g *globals) *cobra.Command {
 	var version int32
 	c := &cobra.Command{
-		Use: "delete NAME", Short: "Forget a schema", Example: "  pawl schema delete order --version 1", Args: wantArgs(1, 1),
+		Use: "delete NAME", Short: "Delete a schema", Example: "  pawl schema delete order --version 1", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteSchemaRequest{Name: args[0], Version: version}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -96,7 +96,7 @@ func newSchemaDelete(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "deleted at "+res.Position)
+				return done(g, cmd, res, "deleted")
 			})
 		},
 	}
@@ -107,7 +107,7 @@ func newSchemaDelete(g *globals) *cobra.Command {
 func newSchemaCheck(g *globals) *cobra.Command {
 	var version int32
 	c := &cobra.Command{
-		Use: "check NAME FILE", Short: "Say whether a document matches a schema, and where it does not",
+		Use: "check NAME FILE", Short: "Validate a document against a schema",
 		Example: "  pawl schema check order input.json", Args: wantArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			doc, err := readDocument(cmd, args[1])
@@ -130,6 +130,6 @@ func newSchemaCheck(g *globals) *cobra.Command {
 			})
 		},
 	}
-	versionFlag(c, &version, "the highest")
+	versionFlag(c, &version, "the latest")
 	return c
 }

@@ -216,7 +216,7 @@ func TestCommandsForNodes(t *testing.T) {
 	f.Stop()
 	d.document("node recover --data $data")
 	before, _ := filepath.Glob(n.Dir + "/*")
-	d.want(0, "node rebuild --data $data --dry-run", "would move", "takes its place again")
+	d.want(0, "node rebuild --data $data --dry-run", "would move", "rejoins the cluster")
 	if after, _ := filepath.Glob(n.Dir + "/*"); !slices.Equal(after, before) {
 		t.Errorf("the dry run has left %v, want %v", after, before)
 	}

@@ -62,7 +62,7 @@ func TestServerThatWaitsForOthersAnswersProbesAndEndsWhenAsked(t *testing.T) {
 		}
 	}
 	r.end(t)
-	if errs := r.errs.String(); !strings.Contains(errs, "no --data") || !strings.Contains(errs, "forgets") {
+	if errs := r.errs.String(); !strings.Contains(errs, "no --data") || !strings.Contains(errs, "loses it") {
 		t.Errorf("no warning that nothing is kept in %s", errs)
 	}
 }

@@ -10,13 +10,13 @@ import (
 )
 
 func newSecret(g *globals) *cobra.Command {
-	return group("secret", "What templates name as ${workflow.secrets.NAME}", "  pawl secret put CARD_KEY < key.txt", nil,
+	return group("secret", "Manage secrets, referenced as ${workflow.secrets.NAME}", "  pawl secret put CARD_KEY < key.txt", nil,
 		newSecretPut(g), newSecretList(g), newSecretDelete(g))
 }
 
 func newSecretPut(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "put NAME [VALUE]", Short: "Set a secret; without a value it is read from standard input",
+		Use: "put NAME [VALUE]", Short: "Set a secret from an argument or standard input",
 		Example: "  pawl secret put CARD_KEY < key.txt", Args: wantArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			value, err := value(cmd, args)
@@ -29,7 +29,7 @@ func newSecretPut(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "set at "+res.Position)
+				return done(g, cmd, res, "set")
 			})
 		},
 	})
@@ -59,7 +59,7 @@ func newSecretList(g *globals) *cobra.Command {
 
 func newSecretDelete(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "delete NAME", Short: "Forget a secret", Example: "  pawl secret delete CARD_KEY", Args: wantArgs(1, 1),
+		Use: "delete NAME", Short: "Delete a secret", Example: "  pawl secret delete CARD_KEY", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteSecretRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -67,20 +67,20 @@ func newSecretDelete(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "deleted at "+res.Position)
+				return done(g, cmd, res, "deleted")
 			})
 		},
 	})
 }
 
 func newEnv(g *globals) *cobra.Command {
-	return group("env", "What templates read as ${workflow.env.NAME}", "  pawl env put HOST example.org", nil,
+	return group("env", "Manage variables, referenced as ${workflow.env.NAME}", "  pawl env put HOST example.org", nil,
 		newEnvPut(g), newEnvList(g), newEnvDelete(g))
 }
 
 func newEnvPut(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "put NAME [VALUE]", Short: "Set a variable; without a value it is read from standard input",
+		Use: "put NAME [VALUE]", Short: "Set a variable from an argument or standard input",
 		Example: "  pawl env put HOST example.org", Args: wantArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			value, err := value(cmd, args)
@@ -93,7 +93,7 @@ func newEnvPut(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "set at "+res.Position)
+				return done(g, cmd, res, "set")
 			})
 		},
 	})
@@ -123,7 +123,7 @@ func newEnvList(g *globals) *cobra.Command {
 
 func newEnvDelete(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "delete NAME", Short: "Forget a variable", Example: "  pawl env delete HOST", Args: wantArgs(1, 1),
+		Use: "delete NAME", Short: "Delete a variable", Example: "  pawl env delete HOST", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.DeleteVariableRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -131,7 +131,7 @@ func newEnvDelete(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "deleted at "+res.Position)
+				return done(g, cmd, res, "deleted")
 			})
 		},
 	})

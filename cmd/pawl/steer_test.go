@@ -89,7 +89,7 @@ func TestEachVerbSteersOneExecution(t *testing.T) {
 	}
 	s.want(exitRefused, "execution", "skip", id, "--ref", "b")
 	s.want(0, "definition", "apply", write(t, "b.json", strings.Replace(threeSteps("house"), `"version":1`, `"version":2`, 1)))
-	if got := s.want(0, "execution", "upgrade", id, "--dry-run", "-o", "table").out; got != "can go on by version 2\n" {
+	if got := s.want(0, "execution", "upgrade", id, "--dry-run", "-o", "table").out; got != "can be upgraded to version 2\n" {
 		t.Errorf("a dry run says %q", got)
 	}
 	s.steer("RUNNING", "upgrade", id, "--version", "2")
@@ -163,13 +163,13 @@ func TestVerbsOnManyExecutionsTellWhatBecameOfEach(t *testing.T) {
 	if out := plain.want(0, append([]string{"execution", "delete", "--force"}, found...)...).out; strings.Count(out, "deleted") != 2 {
 		t.Errorf("two were deleted, and it tells\n%s", out)
 	}
-	if r := plain.want(0, append([]string{"execution", "pause"}, found...)...); r.out != "" || !strings.Contains(r.errs, "selects no execution") {
+	if r := plain.want(0, append([]string{"execution", "pause"}, found...)...); r.out != "" || !strings.Contains(r.errs, "no execution matches") {
 		t.Errorf("a query that selects nothing tells %s%s", r.out, r.errs)
 	}
 	if out := s.want(0, append([]string{"execution", "pause"}, found...)...).out; !strings.Contains(out, `"results":[]`) {
 		t.Errorf("a query that selects nothing gives %s", out)
 	}
-	if out := plain.want(0, "queue", "list").out; !strings.Contains(out, "5 in 60s") || !strings.Contains(out, "PERMITS") {
+	if out := plain.want(0, "queue", "list").out; !strings.Contains(out, "5 per 60s") || !strings.Contains(out, "PERMITS") {
 		t.Errorf("queues are told without their limits:\n%s", out)
 	}
 }
@@ -185,7 +185,7 @@ func TestAVerbReachesAllThatAQuerySelects(t *testing.T) {
 	plots := strings.TrimSuffix(strings.Repeat("{},", many), ",")
 	s.want(0, "execution", "start", "town", "--input", `{"plots":[`+plots+`]}`)
 	for deadline := time.Now().Add(30 * time.Second); ; {
-		if r := s.want(0, "execution", "list", "def = house", "--limit", "1", "--count"); strings.Contains(r.errs, fmt.Sprint(many, " in all")) {
+		if r := s.want(0, "execution", "list", "def = house", "--limit", "1", "--count"); strings.Contains(r.errs, fmt.Sprint(many, " in total")) {
 			break
 		} else if time.Now().After(deadline) {
 			t.Fatalf("not all children began: %s", r.errs)
@@ -261,7 +261,7 @@ func TestWatchTellsAnExecutionToItsEnd(t *testing.T) {
 		t.Errorf("the watch of what was terminated tells %s", r.out)
 	}
 	s.want(exitNotFound, "execution", "watch", "00000000-0000-8000-8000-000000000000")
-	if r := run(t, s.env, "", "execution", "watch", start(), "--timeout", "1s"); r.code != exitUnknown || !strings.Contains(r.errs, "has not ended within 1s") {
+	if r := run(t, s.env, "", "execution", "watch", start(), "--timeout", "1s"); r.code != exitUnknown || !strings.Contains(r.errs, "did not finish within 1s") {
 		t.Errorf("a watch of a second ends with %d: %s", r.code, r.errs)
 	}
 }
@@ -277,7 +277,7 @@ func TestStartWaitsForNamedTasks(t *testing.T) {
 	if r := s.want(0, "execution", "start", "pause", "--wait-for", "w, p"); !strings.Contains(r.out, "RUNNING") || !strings.Contains(r.out, "w is COMPLETED") {
 		t.Errorf("it tells %s", r.out)
 	}
-	if r := run(t, s.env, "", "execution", "start", "pause", "--wait-for", "p", "--timeout", "3s"); r.code != exitUnknown || !strings.Contains(r.errs, "none of p has ended yet") {
+	if r := run(t, s.env, "", "execution", "start", "pause", "--wait-for", "p", "--timeout", "3s"); r.code != exitUnknown || !strings.Contains(r.errs, "none of p has finished yet") {
 		t.Errorf("a wait in vain ends with %d: %s", r.code, r.errs)
 	}
 	s.want(exitUsage, "execution", "start", "pause", "--wait-for", "p", "--wait")
@@ -291,10 +291,10 @@ func TestDefinitionTestGoesAsFarAsTheMocks(t *testing.T) {
 	file := write(t, "a.json", "["+threeSteps("house")+`,{"name":"paint","retryCount":1,"retryDelaySeconds":3600}]`)
 	short := write(t, "short.json", `{"a":[{"status":"FAILED","reasonForIncompletion":"no paint"},{"output":{"n":2},"executionTime":1000}]}`)
 	whole := write(t, "whole.yaml", "taskRefToMockOutput:\n  a: [{}]\n  b: [{}]\n  c: [{output: {n: 3}}]\n")
-	if r := s.want(exitFailed, "definition", "test", file, "--input", `{"n":1}`); !strings.Contains(r.errs, "waits for a mock of a") || !strings.Contains(r.out, "SCHEDULED") {
+	if r := s.want(exitFailed, "definition", "test", file, "--input", `{"n":1}`); !strings.Contains(r.errs, "waiting for a mock of a") || !strings.Contains(r.out, "SCHEDULED") {
 		t.Errorf("without mocks it tells\n%s%s", r.out, r.errs)
 	}
-	if r := s.want(exitFailed, "definition", "test", file, "--mocks", short); !strings.Contains(r.errs, "waits for a mock of b") || !strings.Contains(r.out, "no paint") || !strings.Contains(r.out, `{"n":2}`) {
+	if r := s.want(exitFailed, "definition", "test", file, "--mocks", short); !strings.Contains(r.errs, "waiting for a mock of b") || !strings.Contains(r.out, "no paint") || !strings.Contains(r.out, `{"n":2}`) {
 		t.Errorf("with some mocks it tells\n%s%s", r.out, r.errs)
 	}
 	if r := s.want(0, "definition", "test", file, "--mocks", whole, "-o", "json"); !strings.Contains(r.out, `"status":"COMPLETED"`) {

@@ -13,14 +13,14 @@ import (
 )
 
 func newTask(g *globals) *cobra.Command {
-	return group("task", "Work on tasks by hand",
+	return group("task", "Inspect, poll and complete tasks manually",
 		"  pawl task poll --type charge_card\n  pawl task complete TASK --lease 123 --result '{\"paid\":true}'", nil,
 		newTaskGet(g), newTaskList(g), newTaskLogs(g), newTaskPoll(g), newTaskComplete(g), newTaskFail(g), newTaskUpdate(g))
 }
 
 func newTaskGet(g *globals) *cobra.Command {
-	return &cobra.Command{
-		Use: "get TASK", Short: "Show one attempt", Example: "  pawl task get 00000000-0000-8… -o json", Args: wantArgs(1, 1),
+	c := &cobra.Command{
+		Use: "get TASK", Short: "Show a task attempt", Example: "  pawl task get TASK_ID -o json", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Tasks().Get(ctx, &apiv1.GetTaskRequest{TaskId: args[0]})
@@ -31,30 +31,34 @@ func newTaskGet(g *globals) *cobra.Command {
 					return printJSON(cmd, res.Task)
 				}
 				k := res.Task
-				t := newTable(cmd.OutOrStdout(), "TASK", "REF", "TYPE", "STATUS", "RETRY", "LEASE", "WORKER", "REASON")
-				t.row(k.Id, k.Ref, k.Type, k.Status.String(), strconv.Itoa(int(k.Retry)), strconv.FormatUint(k.Lease, 10), k.Worker, k.Reason)
-				if err := t.flush(); err != nil {
+				rows := [][]string{
+					{"TASK", "REF", "TYPE", "STATUS", "ATTEMPT", "LEASE", "WORKER", "REASON"},
+					{k.Id, k.Ref, k.Type, k.Status.String(), attemptNumber(k.Retry), strconv.FormatUint(k.Lease, 10), k.Worker, oneLine(ownReason(k))},
+				}
+				if err := printFitted(cmd.OutOrStdout(), rows, "TASK", "REASON"); err != nil {
 					return err
 				}
 				fmt.Fprintln(cmd.OutOrStdout())
 				printFields(cmd.OutOrStdout(), [][2]string{
 					{"execution", k.ExecutionId}, {"child", k.ChildId}, {"scheduled", when(k.Scheduled)}, {"started", when(k.Started)}, {"ended", when(k.Ended)},
-					{"reason", k.Reason}, {"input", upright(k.Input)}, {"output", upright(k.Output)},
+					{"reason", ownReason(k)}, {"input", shownPayload(cmd, k.Input)}, {"output", shownPayload(cmd, k.Output)},
 				})
 				return nil
 			})
 		},
 	}
+	c.Flags().Bool("full", false, fullUsage)
+	return c
 }
 
 func newTaskPoll(g *globals) *cobra.Command {
 	req := &apiv1.PollTasksRequest{}
 	c := &cobra.Command{
-		Use: "poll", Short: "Lease tasks, waiting for one if there is none",
+		Use: "poll", Short: "Poll for tasks and lease them",
 		Example: "  pawl task poll --type charge_card --count 2 -o json", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(req.Types) == 0 {
-				return usagef("type: name at least one task type with --type")
+				return usagef("type: pass at least one task type with --type")
 			}
 			// The wait is part of what was asked for, on top of the time of a call.
 			g.timeout += max(0, time.Duration(req.TimeoutMillis)*time.Millisecond)
@@ -66,19 +70,19 @@ func newTaskPoll(g *globals) *cobra.Command {
 				if g.answer = res; g.json() {
 					return printJSON(cmd, res)
 				}
-				t := newTable(cmd.OutOrStdout(), "TASK", "LEASE", "TYPE", "REF", "RETRY", "INPUT")
+				t := newTable(cmd.OutOrStdout(), "TASK", "LEASE", "TYPE", "REF", "ATTEMPT", "INPUT")
 				for _, k := range res.Tasks {
-					t.row(k.TaskId, strconv.FormatUint(k.Lease, 10), k.Type, k.Ref, strconv.Itoa(int(k.Retry)), k.Input)
+					t.row(k.TaskId, strconv.FormatUint(k.Lease, 10), k.Type, k.Ref, attemptNumber(k.Retry), k.Input)
 				}
 				return t.flush()
 			})
 		},
 	}
 	c.Flags().StringArrayVar(&req.Types, "type", nil, "task type; repeatable")
-	c.Flags().StringVar(&req.Domain, "domain", "", "domain of the queue")
-	c.Flags().StringVar(&req.Worker, "worker", "cli", "name that the tasks show")
-	c.Flags().Int32Var(&req.Count, "count", 1, "at most this many, up to 100")
-	c.Flags().Int32Var(&req.TimeoutMillis, "wait-millis", 5000, "how long to wait for the first")
+	c.Flags().StringVar(&req.Domain, "domain", "", "task domain to poll")
+	c.Flags().StringVar(&req.Worker, "worker", "cli", "worker name to record on the tasks")
+	c.Flags().Int32Var(&req.Count, "count", 1, "maximum number of tasks, up to 100")
+	c.Flags().Int32Var(&req.TimeoutMillis, "wait-millis", 5000, "how long to wait for the first task, in milliseconds")
 	return withDryRun(c)
 }
 
@@ -86,9 +90,9 @@ func newTaskComplete(g *globals) *cobra.Command {
 	var lease uint64
 	var output, requestID string
 	c := &cobra.Command{
-		Use: "complete TASK", Short: "Finish a task with success",
-		Long:    "Finish a task with success. Without --lease the report is unfenced: it counts whoever works on the task.",
-		Example: "  pawl task complete 00000000-0000-8… --lease 123 --result '{\"paid\":true}'", Args: wantArgs(1, 1),
+		Use: "complete TASK", Short: "Complete a task",
+		Long:    "Complete a task. Without --lease, the report is not fenced: it is accepted even\nif a worker holds the task.",
+		Example: "  pawl task complete TASK_ID --lease 123 --result '{\"paid\":true}'", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := payload(cmd, "result", output)
 			if err != nil {
@@ -105,13 +109,13 @@ func newTaskComplete(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "completed at "+res.Position)
+				return done(g, cmd, res, "completed")
 			})
 		},
 	}
-	c.Flags().Uint64Var(&lease, "lease", 0, "lease that the poll gave")
-	c.Flags().StringVar(&output, "result", "{}", "output of the task: a JSON object, @FILE, or -")
-	c.Flags().StringVar(&requestID, "request-id", "", "makes the call repeatable")
+	c.Flags().Uint64Var(&lease, "lease", 0, "lease that the poll returned")
+	c.Flags().StringVar(&output, "result", "{}", "task output: a JSON object, @FILE, or - for standard input")
+	c.Flags().StringVar(&requestID, "request-id", "", requestIDUsage)
 	return withDryRun(c)
 }
 
@@ -120,8 +124,8 @@ func newTaskFail(g *globals) *cobra.Command {
 	var reason, output, requestID string
 	var terminal bool
 	c := &cobra.Command{
-		Use: "fail TASK", Short: "Finish a task without success",
-		Example: "  pawl task fail 00000000-0000-8… --lease 123 --reason 'card refused' --terminal", Args: wantArgs(1, 1),
+		Use: "fail TASK", Short: "Fail a task",
+		Example: "  pawl task fail TASK_ID --lease 123 --reason 'card refused' --terminal", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := payload(cmd, "result", output)
 			if err != nil {
@@ -138,15 +142,15 @@ func newTaskFail(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, "failed at "+res.Position)
+				return done(g, cmd, res, "failed")
 			})
 		},
 	}
-	c.Flags().Uint64Var(&lease, "lease", 0, "lease that the poll gave")
-	c.Flags().StringVar(&reason, "reason", "", "why")
-	c.Flags().BoolVar(&terminal, "terminal", false, "no further attempt")
-	c.Flags().StringVar(&output, "result", "{}", "output of the task: a JSON object, @FILE, or -")
-	c.Flags().StringVar(&requestID, "request-id", "", "makes the call repeatable")
+	c.Flags().Uint64Var(&lease, "lease", 0, "lease that the poll returned")
+	c.Flags().StringVar(&reason, "reason", "", "failure reason")
+	c.Flags().BoolVar(&terminal, "terminal", false, "fail permanently, without retries")
+	c.Flags().StringVar(&output, "result", "{}", "task output: a JSON object, @FILE, or - for standard input")
+	c.Flags().StringVar(&requestID, "request-id", "", requestIDUsage)
 	return withDryRun(c)
 }
 
@@ -162,9 +166,9 @@ func updateTask(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Cli
 	if err != nil {
 		return err
 	}
-	line := "updated at " + res.Position
+	line := "updated"
 	if res.Ignored {
-		line = "ignored: the task has ended"
+		line = "ignored: the task has already finished"
 	}
 	return done(g, cmd, res, line)
 }

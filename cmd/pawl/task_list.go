@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,7 +15,7 @@ import (
 func newTaskList(g *globals) *cobra.Command {
 	req := &apiv1.ListTasksRequest{}
 	c := &cobra.Command{
-		Use: "list", Short: "List tasks, every attempt being one", Aliases: []string{"ls"},
+		Use: "list", Short: "List and search task attempts", Aliases: []string{"ls"},
 		Example: "  pawl task list --query 'taskType = charge_card AND status = FAILED' --sort endTime:DESC", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
@@ -27,12 +26,12 @@ func newTaskList(g *globals) *cobra.Command {
 				if g.json() {
 					return printJSON(cmd, res)
 				}
-				t := newTable(cmd.OutOrStdout(), "TASK", "DEFINITION", "REF", "TYPE", "STATUS", "RETRY", "SCHEDULED", "ENDED", "WORKER", "REASON")
+				rows := [][]string{{"TASK", "DEFINITION", "REF", "TYPE", "STATUS", "ATTEMPT", "SCHEDULED", "ENDED", "WORKER", "REASON"}}
 				for _, f := range res.Tasks {
 					k := f.Task
-					t.row(k.Id, f.Definition, k.Ref, k.Type, k.Status.String(), strconv.Itoa(int(k.Retry)), when(k.Scheduled), when(k.Ended), k.Worker, k.Reason)
+					rows = append(rows, []string{k.Id, f.Definition, k.Ref, k.Type, k.Status.String(), attemptNumber(k.Retry), when(k.Scheduled), when(k.Ended), k.Worker, oneLine(ownReason(k))})
 				}
-				if err := t.flush(); err != nil {
+				if err := printFitted(cmd.OutOrStdout(), rows, "ENDED", "TYPE", "WORKER", "SCHEDULED", "DEFINITION", "ATTEMPT", "REASON"); err != nil {
 					return err
 				}
 				return restOfList(cmd, req.Count, res)
@@ -45,12 +44,12 @@ func newTaskList(g *globals) *cobra.Command {
 
 // searchFlags are those of every list that is searched.
 func searchFlags(f *pflag.FlagSet, query, text, sort, cursor *string, limit *int32, count *bool) {
-	f.StringVar(query, "query", "", "conditions, such as \"status = FAILED AND startTime > -1h\"")
-	f.StringVar(text, "text", "", "words, \"quoted phrases\" and field:value, with AND, OR, NOT and parentheses")
-	f.StringVar(sort, "sort", "", "FIELD:ASC or FIELD:DESC, several separated by |; newest first when not given")
-	f.Int32Var(limit, "limit", 100, "at most this many, up to 5000")
-	f.StringVar(cursor, "cursor", "", "go on where the page before ended")
-	f.BoolVar(count, "count", false, "tell how many there are in all")
+	f.StringVar(query, "query", "", "search query, such as \"status = FAILED AND input.customer = bob\"")
+	f.StringVar(text, "text", "", "full-text search: words, \"quoted phrases\" and field:value, with AND, OR, NOT and parentheses")
+	f.StringVar(sort, "sort", "", "sort order as FIELD:ASC or FIELD:DESC, with | between fields; the default is newest first")
+	f.Int32Var(limit, "limit", 100, "maximum number of results, up to 5000")
+	f.StringVar(cursor, "cursor", "", "cursor from the previous page")
+	f.BoolVar(count, "count", false, "also print the total number of matches")
 }
 
 // found is the answer of a search.
@@ -64,13 +63,13 @@ type found interface {
 func restOfList(cmd *cobra.Command, count bool, page found) error {
 	out := cmd.ErrOrStderr()
 	if count && page.GetTotal() >= 0 {
-		fmt.Fprintf(out, "%d in all\n", page.GetTotal())
+		fmt.Fprintf(out, "%d in total\n", page.GetTotal())
 	}
 	if page.GetPartial() {
-		fmt.Fprintln(out, "the search was cut short at its budget; what it has not looked at comes with the cursor")
+		fmt.Fprintln(out, "the search reached its scan limit; continue with the cursor")
 	}
 	if page.GetNext() != "" {
-		fmt.Fprintf(out, "more with --cursor %s\n", page.GetNext())
+		fmt.Fprintf(out, "for more results, pass --cursor %s\n", page.GetNext())
 	}
 	return nil
 }
@@ -79,24 +78,25 @@ func newTaskUpdate(g *globals) *cobra.Command {
 	req := &apiv1.UpdateTaskRequest{Worker: "cli"}
 	var status, output string
 	c := &cobra.Command{
-		Use: "update [TASK]", Short: "Report on a task from outside, by its id or by execution and reference name",
-		Long: `Report on a task from outside, without a lease: one that a worker has is revoked. The task
-is named by its id, or by --execution and --ref: the newest open one of that name. A
-report on a task that has ended changes nothing.`,
-		Example: "  pawl task update 00000000-0000-8… --status COMPLETED --result '{\"paid\":true}'\n" +
-			"  pawl task update --execution 00000000-0000-8… --ref charge --status IN_PROGRESS --callback-seconds 60",
+		Use: "update [TASK]", Short: "Update a task without holding its lease",
+		Long: `Update a task without a lease. If a worker holds the task, its lease is revoked.
+Identify the task by its id, or by --ref with --execution or --key, which
+selects the newest open task with that reference name. An update to a finished
+task has no effect.`,
+		Example: "  pawl task update TASK_ID --status COMPLETED --result '{\"paid\":true}'\n" +
+			"  pawl task update --execution 3f-05c2-a71 --ref charge --status IN_PROGRESS --callback-seconds 60",
 		Args: wantArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			byRef := req.ExecutionId != "" || req.Ref != ""
 			if len(args) == 1 == byRef {
-				return usagef("%s takes the id of a task, or --execution and --ref; see %s --help", cmd.CommandPath(), cmd.CommandPath())
+				return usagef("%s takes a task id, or --ref with --execution or --key; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 			}
 			if len(args) == 1 {
 				req.TaskId = args[0]
 			}
 			v, ok := apiv1.Task_Status_value[strings.ToUpper(status)]
 			if status != "" && (!ok || v == 0) {
-				return usagef("status: %q is not known; COMPLETED, FAILED, FAILED_WITH_TERMINAL_ERROR and IN_PROGRESS are", status)
+				return usagef("status: %q is not valid; use COMPLETED, FAILED, FAILED_WITH_TERMINAL_ERROR or IN_PROGRESS", status)
 			}
 			req.Status = apiv1.Task_Status(v)
 			var err error
@@ -107,14 +107,14 @@ report on a task that has ended changes nothing.`,
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&req.ExecutionId, "execution", "", "id of the execution")
+	f.StringVar(&req.ExecutionId, "execution", "", "id or short id of the execution")
 	f.StringVar(&req.Ref, "ref", "", "reference name of the task")
-	f.StringVar(&status, "status", "", "COMPLETED, FAILED, FAILED_WITH_TERMINAL_ERROR or IN_PROGRESS")
-	f.StringVar(&output, "result", "{}", "output, merged over what the task has: a JSON object, @FILE, or -")
-	f.BoolVar(&req.Replace, "replace", false, "the result is the whole output")
-	f.StringVar(&req.Reason, "reason", "", "why, when it does not succeed")
-	f.Int32Var(&req.CallbackSeconds, "callback-seconds", 0, "when a task that is in progress becomes ready again")
-	f.BoolVar(&req.ExtendLease, "extend-lease", false, "only start the response clock of the worker anew")
-	f.StringVar(&req.RequestId, "request-id", "", "makes the call repeatable")
+	f.StringVar(&status, "status", "", "new status: COMPLETED, FAILED, FAILED_WITH_TERMINAL_ERROR or IN_PROGRESS")
+	f.StringVar(&output, "result", "{}", "output to merge into the task's output: a JSON object, @FILE, or - for standard input")
+	f.BoolVar(&req.Replace, "replace", false, "replace the task's output instead of merging")
+	f.StringVar(&req.Reason, "reason", "", "failure reason")
+	f.Int32Var(&req.CallbackSeconds, "callback-seconds", 0, "delay before an IN_PROGRESS task is dispatched again, in seconds")
+	f.BoolVar(&req.ExtendLease, "extend-lease", false, "only reset the worker's response timeout (a heartbeat)")
+	f.StringVar(&req.RequestId, "request-id", "", requestIDUsage)
 	return withDryRun(c)
 }

@@ -13,9 +13,9 @@ import (
 
 func newTaskLogs(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "logs TASK", Short: "Show what was logged about one attempt",
-		Long:    "Show what was logged about one attempt: the newest 1,000 lines, oldest first.",
-		Example: "  pawl task logs 00000000-0000-8…", Args: wantArgs(1, 1),
+		Use: "logs TASK", Short: "Show the logs of a task attempt",
+		Long:    "Show the logs of a task attempt. The newest 1,000 lines are printed, oldest\nfirst.",
+		Example: "  pawl task logs TASK_ID", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := c.Tasks().Logs(ctx, &apiv1.TaskLogsRequest{TaskId: args[0]})
@@ -26,7 +26,7 @@ func newTaskLogs(g *globals) *cobra.Command {
 					return printJSON(cmd, res)
 				}
 				if len(res.Lines) == 0 {
-					fmt.Fprintln(cmd.ErrOrStderr(), "nothing was logged about the task")
+					fmt.Fprintln(cmd.ErrOrStderr(), "the task has no logs")
 				}
 				for _, l := range res.Lines {
 					at := when(l.Time) + "  "

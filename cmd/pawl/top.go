@@ -35,11 +35,13 @@ const (
 
 func newTop(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "top", Short: "Watch activity, nodes, queues and workers",
-		Long: `Show what the cluster does, anew every second, until q or ^C. The busiest queues and workers
-come first. It needs no leader, and goes on with another node when one dies. Into a pipe or
-a file it prints everything once; with -o json as one document, which has cluster, activity,
-queues and workers.`,
+		Use: "top", Short: "Monitor throughput, nodes, queues and workers",
+		Long: `Show the cluster's activity and refresh it every second, until you press q or
+Ctrl-C. The busiest queues and workers come first. The command needs no leader,
+and fails over to another node if one dies.
+
+If the output is redirected, it prints one snapshot. With -o json, it prints one
+document with the fields cluster, activity, queues and workers.`,
 		Example: "  pawl top\n  pawl top -o json | jq '.activity.samples[-1]'", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {

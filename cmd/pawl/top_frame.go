@@ -33,7 +33,7 @@ type topFrame struct {
 // drawing is what puts the frame on a terminal, over the one before.
 func (f topFrame) drawing(width, height int) string {
 	lines := make([]string, height)
-	lines[height-1] = withinWidth("q ends it", width)
+	lines[height-1] = withinWidth("press q to quit", width)
 	copy(lines, f.lines(width, max(1, height-1)))
 	return "\x1b[H\x1b[K" + strings.Join(lines, "\r\n\x1b[K")
 }
@@ -80,7 +80,7 @@ func (f topFrame) heading() []string {
 	var warnings []string
 	for _, m := range f.cluster.Members {
 		if m.Leader {
-			leader = inLine(m.Name) + " leads"
+			leader = "leader " + inLine(m.Name)
 		}
 		if m.Alive {
 			alive++
@@ -91,7 +91,7 @@ func (f topFrame) heading() []string {
 	}
 	at := f.taken.Format(time.TimeOnly)
 	if f.trouble != nil {
-		return []string{"NO ANSWER since " + at + ", still trying: " + inLine(f.trouble.Error())}
+		return []string{"NO RESPONSE since " + at + ", retrying: " + inLine(f.trouble.Error())}
 	}
 	if len(f.workers.Unreached) > 0 {
 		warnings = append(warnings, unreachedText(f.workers))
@@ -159,7 +159,13 @@ func (f topFrame) queueRows() []string {
 		for _, q := range slices.SortedStableFunc(slices.Values(f.queues.Queues), func(a, b *apiv1.Queue) int {
 			return cmp.Or(cmp.Compare(b.Ready, a.Ready), cmp.Compare(b.Leased, a.Leased))
 		}) {
-			held := ""
+			name, held := q.Name, ""
+			if engine, builtIn := strings.CutPrefix(name, "$"); builtIn {
+				if q.Ready+q.Leased == 0 {
+					continue
+				}
+				name, workers[q.Name] = "built-in "+engine, 1
+			}
 			switch {
 			case q.Paused:
 				held = "paused"
@@ -168,9 +174,9 @@ func (f topFrame) queueRows() []string {
 			case q.Ready > 0 && q.Permits == 0:
 				held = "at its limit"
 			}
-			t.wide(q.Name, fmt.Sprint(q.Ready), fmt.Sprint(q.Delayed), fmt.Sprint(q.Leased), elapsed(q.Oldest, f.taken), fmt.Sprint(workers[q.Name]), held)
+			t.wide(name, fmt.Sprint(q.Ready), fmt.Sprint(q.Delayed), fmt.Sprint(q.Leased), elapsed(q.Oldest, f.taken), fmt.Sprint(workers[q.Name]), held)
 		}
-	}, "QUEUE", "READY", "DELAYED", "LEASED", "OLDEST", "WORKERS", "HELD UP")
+	}, "QUEUE", "READY", "DELAYED", "LEASED", "OLDEST", "WORKERS", "BLOCKED")
 }
 
 func (f topFrame) workerRows() []string {

@@ -60,9 +60,9 @@ func TestTerminalGetsTheExampleAndALiveTop(t *testing.T) {
 		top.sees("example_shop")
 		if key == "q" {
 			comesTrue(t, "the leader is killed", func() bool { code, _ := askDev(t, "POST", addr+"/dev/kill-leader", nil); return code == 200 })
-			top.sees("no answer from node")
+			top.sees("no response from node")
 			dev.end(t)
-			top.sees("NO ANSWER since")
+			top.sees("NO RESPONSE since")
 		}
 		if _, err := io.WriteString(top.keys, key); err != nil {
 			t.Fatal(err)
@@ -84,7 +84,7 @@ func TestPipeGetsAnEmptyClusterAndWordOfTheExample(t *testing.T) {
 	dev := watchOn(t, r, w, "dev", "--listen", "127.0.0.1:0", "--nodes", "1")
 	dev.sees("^1 node ready")
 	addr := dev.sees(`PAWL_ADDR=(\S+)`)
-	dev.sees("With --example")
+	dev.sees("Pass --example")
 	if _, got := askDev(t, "GET", addr+"/api/metadata/workflow", nil); !regexp.MustCompile(`^\[\]\s*$`).MatchString(got) {
 		t.Errorf("definitions: got %s, want none", got)
 	}

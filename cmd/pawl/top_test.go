@@ -122,7 +122,7 @@ func TestTopFitsEverySize(t *testing.T) {
 		}
 	}
 	usual := f.drawing(80, 24)
-	for _, want := range []string{"1 of 1 node alive, NO LEADER", "1.5/s", "▁▇", "queue49", "worker49", "and 47 more", "FAILING", "q ends it"} {
+	for _, want := range []string{"1 of 1 node alive, NO LEADER", "1.5/s", "▁▇", "queue49", "worker49", "and 47 more", "FAILING", "q to quit"} {
 		if !strings.Contains(usual, want) {
 			t.Errorf("got %q, want %q in it", usual, want)
 		}

@@ -47,12 +47,15 @@ func (c checks) findings() []finding {
 
 func newDefinitionValidate(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "validate FILE|-...", Short: "Check files offline with the server's own validator",
-		Long: `Check files without a server: workflow definitions, task types, schemas, event handlers,
-schedules, integrations and start requests, in JSON or YAML, one or a list of them; each is
-told by its shape. A file - is standard input. Scripts and jq programs are parsed by the engines that evaluate them, in
-child processes.
-Exit code 1 if any file is not valid.`,
+		Use: "validate FILE|-...", Short: "Validate definition files offline",
+		Long: `Validate workflow definitions, task types, schemas, event handlers, schedules,
+integrations and start requests without a server, using the server's validator.
+Each file is JSON or YAML and contains one document or a list. A directory
+stands for the .json, .yaml and .yml files directly in it, and - for standard
+input. Scripts and jq programs are parsed in child processes by the engines that
+run them.
+
+The exit code is 1 if any file is invalid.`,
 		Example: "  pawl definition validate order.json tasks.yaml -o json", Args: wantArgs(1, 1000),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			docs, err := readDocuments(cmd, args)

@@ -223,7 +223,7 @@ func TestWorkerRunsACommandAndStartWaitsForTheEnd(t *testing.T) {
 	}
 	began := time.Now()
 	r = s.want(exitUnknown, "execution", "start", "good", "--domain", "echo=nobody", "--wait", "--timeout", "1s")
-	if took := time.Since(began); took > 10*time.Second || !strings.Contains(r.errs, "no end within 1s") {
+	if took := time.Since(began); took > 10*time.Second || !strings.Contains(r.errs, "did not finish within 1s") {
 		t.Errorf("after %s: %s", took, r.errs)
 	}
 }
@@ -253,7 +253,7 @@ func TestMistakesAreNamedAndNothingIsHalfDone(t *testing.T) {
 		{"nothing", exitRefused, "is empty", def(``)},
 		{"large definition", exitRefused, "allowed", def(oneStep(strings.Repeat("x", 1<<20), "1", "t"))},
 		{"one bad of three", exitRefused, "tasks[0].inputParameters", def("[" + oneStep("one", "1", "t") + `,{"name":"x","version":1,"schemaVersion":2,"tasks":[{"name":"t","taskReferenceName":"r","type":"HTTP"}]},` + oneStep("three", "1", "t") + "]")},
-		{"one taken of two", exitRefused, "other contents", def("[" + oneStep("one", "1", "t") + "," + oneStep("there", "1", "other") + "]")},
+		{"one taken of two", exitRefused, "different contents", def("[" + oneStep("one", "1", "t") + "," + oneStep("there", "1", "other") + "]")},
 		{"one twice", exitRefused, "is also in", def("[" + oneStep("one", "1", "t") + "," + oneStep("one", "1", "u") + "]")},
 		{"no such file", exitUsage, "no such file", []string{"definition", "apply", "/nowhere.json"}},
 		{"unknown definition", exitNotFound, "nowhere", []string{"execution", "start", "nowhere"}},
@@ -273,32 +273,32 @@ func TestMistakesAreNamedAndNothingIsHalfDone(t *testing.T) {
 		{"list status", exitUsage, "RUNNING", []string{"execution", "list", "--status", "done"}},
 		{"list limit", exitRefused, "limit", []string{"execution", "list", "--limit", "5001"}},
 		{"query twice", exitUsage, "given twice", []string{"execution", "list", "a = b", "--query", "a = b"}},
-		{"time of a query", exitRefused, "or -1h30m for so long ago", []string{"execution", "list", "started > yesterday"}},
+		{"time of a query", exitRefused, "or -1h30m for 90 minutes ago", []string{"execution", "list", "started > yesterday"}},
 		{"query", exitRefused, `query: at character 8: found "FAILED", want =`, []string{"execution", "list", "--query", "status FAILED"}},
 		{"field of a query", exitRefused, `query: at character 1: found "state", want one of`, []string{"execution", "retry", "--query", "state = FAILED"}},
 		{"query for tasks", exitRefused, `query: at character 12: found "FAILED", want (`, []string{"task", "list", "--query", "(status in FAILED)"}},
 		{"sort", exitRefused, "want ASC or DESC", []string{"task", "list", "--sort", "status:DOWN"}},
-		{"no id to retry", exitUsage, "at least one id, or --query", []string{"execution", "retry"}},
+		{"no id to retry", exitUsage, "at least one id, --key or --query", []string{"execution", "retry"}},
 		{"ids and query", exitUsage, "cannot be combined", []string{"execution", "retry", nobody, "--query", "a = b"}},
 		{"dry run of nobody", exitNotFound, "No such workflow", []string{"execution", "retry", nobody, "--dry-run"}},
 		{"rerun of many from one task", exitUsage, "one execution", []string{"execution", "rerun", nobody, nobody, "--from", nobody}},
-		{"task input alone", exitUsage, "needs --from", []string{"execution", "rerun", nobody, "--task-input", "{}"}},
+		{"task input alone", exitUsage, "requires --from", []string{"execution", "rerun", nobody, "--task-input", "{}"}},
 		{"rerun from no task", exitRefused, "taskId: not the id of a task", []string{"execution", "rerun", nobody, "--from", "xyz"}},
 		{"skip of nothing", exitRefused, "ref: must not be empty", []string{"execution", "skip", nobody}},
 		{"no variables", exitRefused, "variables: must not be empty", []string{"execution", "set-variables", nobody}},
 		{"no variables of many", exitRefused, "input: must not be empty", []string{"execution", "set-variables", nobody, nobody}},
 		{"bad input of many", exitRefused, "input: must be a JSON object", []string{"execution", "jump", nobody, nobody, "--ref", "a", "--input", "[1]"}},
 		{"no such execution to retry", exitNotFound, nobody, []string{"execution", "retry", nobody}},
-		{"update of nothing", exitUsage, "the id of a task, or", []string{"task", "update"}},
+		{"update of nothing", exitUsage, "a task id, or", []string{"task", "update"}},
 		{"update by ref alone", exitRefused, "executionId", []string{"task", "update", "--ref", "a", "--status", "FAILED"}},
 		{"update without status", exitRefused, "status: must be", []string{"task", "update", "--execution", nobody, "--ref", "a"}},
 		{"unknown queue", exitNotFound, "nobody", []string{"queue", "pause", "nobody"}},
 		{"unknown node", exitRefused, "names 0 nodes; there are", []string{"cluster", "transfer", "banana"}},
 		{"unknown flag", exitUsage, "--bogus", []string{"execution", "list", "--bogus"}},
-		{"unknown command", exitUsage, `no command "exection"; did you mean execution?`, []string{"exection"}},
-		{"unknown verb", exitUsage, `no command "strt"`, []string{"execution", "strt"}},
-		{"argument too few", exitUsage, "one argument", []string{"execution", "get"}},
-		{"output", exitUsage, "table and json", []string{"version", "-o", "xml"}},
+		{"unknown command", exitUsage, `unknown command "exection". Did you mean "pawl execution"?`, []string{"exection"}},
+		{"unknown verb", exitUsage, `unknown command "strt"`, []string{"execution", "strt"}},
+		{"argument too few", exitUsage, "takes an execution id", []string{"execution", "get"}},
+		{"output", exitUsage, "table or json", []string{"version", "-o", "xml"}},
 		{"timeout", exitUsage, "timeout", []string{"version", "--timeout", "0s"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -13,11 +14,11 @@ import (
 
 func newExecutionWhy(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "why ID [REF]", Short: "Say what an execution or task waits for",
-		Long: "Say what an execution as a whole and each of its open tasks wait for, or only a task:\n" +
-			"given by its id, or by its reference name. What an execution below waits for stands\n" +
-			"behind the task that started it, marked with >.",
-		Example: "  pawl execution why 00000000-0000-8…\n  pawl execution why 00000000-0000-8… charge", Args: wantArgs(1, 2),
+		Use: "why ID [REF]", Short: "Explain why an execution or task is waiting",
+		Long: `Explain why an execution and each of its open tasks are waiting. To explain one
+task, pass its id, or its reference name after the execution. The tasks of a
+sub-workflow follow the task that started it, marked with >.`,
+		Example: "  pawl execution why 3f-05c2-a71\n  pawl execution why 3f-05c2-a71 charge", Args: wantArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.ExplainExecutionRequest{Id: args[0]}
 			if len(args) == 2 {
@@ -38,17 +39,23 @@ func newExecutionWhy(g *globals) *cobra.Command {
 }
 
 func printWhy(cmd *cobra.Command, res *apiv1.ExplainExecutionResponse) error {
-	t := newTable(cmd.OutOrStdout(), "REF", "WHY", "UNTIL", "TASK", "")
+	out := cmd.OutOrStdout()
 	for _, r := range res.Reasons {
-		ref := r.Ref
-		if ref == "" {
-			ref = "(all)"
+		heading := strings.Repeat("> ", int(r.Depth)) + cmp.Or(oneLine(r.Ref), "execution") + ": " + r.Kind
+		if until := when(r.Until); until != "" {
+			heading += " until " + until
 		}
-		t.wide(strings.Repeat("> ", int(r.Depth))+ref, r.Kind, when(r.Until), r.TaskId, r.Text)
+		if r.Ref != "" && r.TaskId != "" {
+			heading += " (task " + r.TaskId + ")"
+		}
+		const indent = 2
+		if _, err := fmt.Fprintf(out, "%s\n%*s%s\n", heading, indent, "", wrap(inLine(r.Text), indent, terminalWidth(out))); err != nil {
+			return err
+		}
 	}
-	if err := t.flush(); err != nil || !res.More {
-		return err
+	if !res.More {
+		return nil
 	}
-	_, err := fmt.Fprintln(cmd.ErrOrStderr(), "there are more open tasks; name one to be told of it")
+	_, err := fmt.Fprintln(cmd.ErrOrStderr(), "more tasks are open; pass a reference name to explain one of them")
 	return err
 }

@@ -14,10 +14,11 @@ import (
 
 func newWorkerList(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List who asks for tasks, at all nodes", Aliases: []string{"ls"},
-		Long: `List the workers of the whole cluster: their free slots, the tasks that they have, and how
-many a second they were handed in the last 10 seconds. One that polls is listed for 30
-seconds after its last poll, and for 10 minutes while it has a task.`,
+		Use: "list", Short: "List the workers connected to any node", Aliases: []string{"ls"},
+		Long: `List the workers of the whole cluster, with their free slots, their leased
+tasks, and the tasks per second dispatched to them in the last 10 seconds. A
+polling worker is listed for 30 seconds after its last poll, or for 10 minutes
+while it holds a task.`,
 		Example: "  pawl worker list\n  pawl worker list -o json", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
@@ -48,9 +49,9 @@ func workerLines(workers []*apiv1.Worker, now time.Time) []string {
 			t.wide(limited(w.Name != "", w.Name), w.Node, by, fmt.Sprint(w.Free), fmt.Sprint(w.Leased), fmt.Sprintf("%.1f", w.Rate),
 				elapsed(w.Seen, now), strings.Join(w.Queues, ","))
 		}
-	}, "WORKER", "NODE", "BY", "FREE", "LEASED", "TASKS/S", "SEEN", "QUEUES")
+	}, "WORKER", "NODE", "MODE", "FREE", "LEASED", "TASKS/S", "SEEN", "QUEUES")
 }
 
 func unreachedText(res *apiv1.ListWorkersResponse) string {
-	return "workers may be missing: no answer from node " + inLine(strings.Join(res.Unreached, ", "))
+	return "the list may be incomplete: no response from node " + inLine(strings.Join(res.Unreached, ", "))
 }

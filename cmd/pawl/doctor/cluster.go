@@ -35,7 +35,7 @@ func Cluster(ctx context.Context, addrs []string, discovery bool) *Report {
 	own := furthest(nodes)
 	for _, n := range askAll(ctx, more) {
 		if id := n.status.GetClusterId(); id != "" && id != own.status.ClusterId { // behind a tunnel, for example
-			n = &node{addr: n.addr, silent: fmt.Errorf("the address leads to another cluster, %s", id)}
+			n = &node{addr: n.addr, silent: fmt.Errorf("the address belongs to another cluster, %s", id)}
 		}
 		nodes = append(nodes, n)
 	}
@@ -50,7 +50,7 @@ func Cluster(ctx context.Context, addrs []string, discovery bool) *Report {
 	}
 	for _, n := range nodes {
 		if n.silent != nil && (best == nil || member(best, n.addr) == nil) {
-			r.add(Broken, n.addr, "nobody answers: "+n.silent.Error(), "start the node, or name others with --address")
+			r.add(Broken, n.addr, "the node does not respond: "+n.silent.Error(), "start the node, or pass other addresses with --address")
 		}
 		r.examine(n)
 	}
@@ -131,18 +131,18 @@ func (r *Report) members(best *node, nodes []*node, discovery bool) {
 		}
 		switch {
 		case !m.Alive && !answers:
-			what := "the other nodes do not hear of it"
+			what := "the node is unreachable from the other nodes"
 			if gone == most {
-				what += "; the cluster cannot do without one more"
+				what += "; one more failure would lose the quorum"
 			}
-			r.add(Broken, name, what, "start it again; how it ended says why: docs/codes.md#exit-codes. If it is gone for good, replace it: docs/members.md")
+			r.add(Broken, name, what, "restart the node; its exit code gives the cause: docs/codes.md#exit-codes. If it is permanently lost, replace it: docs/members.md")
 		case !m.Alive && nodes[i].ready(): // it has just started
 		case !m.Alive:
-			r.add(Broken, name, "it answers, but the other nodes do not hear of it", "let the nodes reach each other at their --peer-listen addresses")
+			r.add(Broken, name, "the node responds to clients, but is unreachable from the other nodes", "check that the nodes can connect to each other's --peer-listen addresses")
 		case !answers && (discovery || i >= 0):
-			r.add(Warning, name, "it runs, but cannot be reached from here", "clients need its address too: --advertise, firewalls")
+			r.add(Warning, name, "the node is running, but is unreachable from this machine", "clients must reach the node too; check --advertise and the firewall")
 		case m.Applied+behind < best.status.Committed:
-			r.add(Warning, name, fmt.Sprintf("it is %d entries behind", best.status.Committed-m.Applied), "wait; if that grows, its disk or machine is too slow")
+			r.add(Warning, name, fmt.Sprintf("the node lags %d log entries behind", best.status.Committed-m.Applied), "wait for it to catch up; if the lag grows, its disk or CPU is too slow")
 		}
 		for _, w := range m.Warnings {
 			if !answers && m.Alive { // else it says so itself
@@ -152,11 +152,11 @@ func (r *Report) members(best *node, nodes []*node, discovery bool) {
 	}
 	if voters > 0 && voters%2 == 0 {
 		r.add(Warning, "", fmt.Sprintf("the cluster has %d voters, which tolerate no more failures than %d and need a larger quorum", voters, voters-1),
-			"add a node, or take one vote away with `pawl cluster demote`; during a replacement this is temporary: docs/members.md")
+			"add a node, or demote one with `pawl cluster demote`; during a replacement this is temporary: docs/members.md")
 	}
 	if best.status.LeaderId == "" {
-		r.add(Broken, "", fmt.Sprintf("nobody leads, so nothing is taken: %d of %d nodes are there, and %d are needed", voters-gone, voters, voters/2+1),
-			"start the nodes that are gone")
+		r.add(Broken, "", fmt.Sprintf("there is no leader, so writes fail: %d of %d voters are up, and a quorum needs %d", voters-gone, voters, voters/2+1),
+			"start the nodes that are down")
 	}
 }
 
@@ -184,14 +184,14 @@ func (r *Report) versions(best *node) {
 		list = append(list, v+" at "+strings.Join(at, ", "))
 	}
 	slices.Sort(list)
-	r.add(Warning, "", "nodes run different versions: "+strings.Join(list, "; "), "upgrade the others too (docs/upgrades.md): what is new holds once all have been")
+	r.add(Warning, "", "nodes run different versions: "+strings.Join(list, "; "), "finish the rolling upgrade (docs/upgrades.md); new features are enabled once all nodes are upgraded")
 }
 
 // waiting adds queues whose tasks nobody takes.
 func (r *Report) waiting(ctx context.Context, n *node) {
 	all, err := queues(ctx, n)
 	if err != nil {
-		r.add(Warning, n.addr, "its queues are not known: "+err.Error(), "pawl queue list")
+		r.add(Warning, n.addr, "could not list the queues: "+err.Error(), "pawl queue list")
 		return
 	}
 	for _, q := range all {
@@ -199,10 +199,10 @@ func (r *Report) waiting(ctx context.Context, n *node) {
 		switch {
 		case q.Ready == 0:
 		case q.Paused:
-			r.add(Warning, "", fmt.Sprintf("queue %s is paused, and %s in it cannot be had", q.Name, count(int(q.Ready), "task")), "pawl queue resume "+q.Name)
+			r.add(Warning, "", fmt.Sprintf("queue %s is paused with %s waiting", q.Name, count(int(q.Ready), "task")), "pawl queue resume "+q.Name)
 		case q.Leased == 0 && q.Permits != 0 && since > unserved:
-			r.add(Warning, "", fmt.Sprintf("no worker has anything of queue %s, in which %s can be had, the first for %s", q.Name, count(int(q.Ready), "task"), since),
-				"start a worker that takes "+q.Name)
+			r.add(Warning, "", fmt.Sprintf("no worker is processing queue %s, which has %s waiting, the oldest for %s", q.Name, count(int(q.Ready), "task"), since),
+				"start a worker for "+q.Name)
 		}
 	}
 }

@@ -46,8 +46,8 @@ func TestFiguresOfANodeTellWhatIsWrong(t *testing.T) {
 	}
 	r := &Report{}
 	r.examine(n)
-	expect(t, r, "broken a: the key of x is missing", "warning a: the disk has 3 MiB free", "warning a: its clock is 3s off", "warning a: its disk takes 100 ms",
-		"warning a: it saw the leader change 1000 times", "warning a: 2 snapshots were not written")
+	expect(t, r, "broken a: the key of x is missing", "warning a: the disk has 3 MiB free", "warning a: the node's clock differs from the other nodes by 3s", "warning a: the node's disk write latency is 100 ms",
+		"warning a: the node saw 1000 leader changes", "warning a: 2 snapshots failed")
 	sound := &Report{}
 	sound.examine(&node{addr: "a", figures: meter.Reading{}})
 	expect(t, sound)
@@ -67,26 +67,26 @@ func TestMembersTellWhatIsWrongWithTheOthers(t *testing.T) {
 	r := &Report{}
 	r.members(a, []*node{a, b, c}, true)
 	r.versions(a)
-	expect(t, r, "broken c: the other nodes do not hear of it; the cluster cannot do without one more", "warning b: it is 49900 entries behind")
+	expect(t, r, "broken c: the node is unreachable from the other nodes; one more failure would lose the quorum", "warning b: the node lags 49900 log entries behind")
 
 	a.status.LeaderId, a.status.Members[1].Alive, a.status.Members[1].Version = "", false, "0.9"
 	r = &Report{}
 	r.members(a, []*node{a, {addr: "b", silent: errors.New("refused")}, c}, true)
 	r.versions(a)
-	expect(t, r, "broken b: the other nodes do not hear of it", "broken c: the other nodes do not hear of it",
-		"broken : nobody leads, so nothing is taken: 1 of 3 nodes are there, and 2 are needed", "warning : nodes run different versions: 0.9 at b; 1.0 at a")
+	expect(t, r, "broken b: the node is unreachable from the other nodes", "broken c: the node is unreachable from the other nodes",
+		"broken : there is no leader, so writes fail: 1 of 3 voters are up, and a quorum needs 2", "warning : nodes run different versions: 0.9 at b; 1.0 at a")
 
 	b.checks = []string{"[-] cluster: nobody leads"}
 	a.status.LeaderId, a.status.Members[2] = "a", &apiv1.Member{NodeId: "c", ClientAddress: "c", Voter: true, Alive: true, Applied: 50_000, Warnings: []string{"its disk is full"}}
 	r = &Report{}
 	r.members(a, []*node{a, b, c}, true)
-	expect(t, r, "broken b: it answers, but the other nodes do not hear of it", "warning c: it runs, but cannot be reached from here", "warning c: its disk is full")
+	expect(t, r, "broken b: the node responds to clients, but is unreachable from the other nodes", "warning c: the node is running, but is unreachable from this machine", "warning c: its disk is full")
 }
 
 func TestNodeThatIsUpForLongMaySeeLeadersChange(t *testing.T) {
 	long := float64(time.Now().Add(-1000 * time.Hour).Unix())
 	text := "# TYPE pawl_raft_leader_changes_total counter\npawl_raft_leader_changes_total 40\n# TYPE process_start_time_seconds gauge\n"
-	for start, want := range map[float64][]string{long: nil, float64(time.Now().Add(-time.Hour).Unix()): {"warning a: it saw the leader change 40 times in 1h"}} {
+	for start, want := range map[float64][]string{long: nil, float64(time.Now().Add(-time.Hour).Unix()): {"warning a: the node saw 40 leader changes in 1h"}} {
 		figures, err := meter.Read(strings.NewReader(text + "process_start_time_seconds " + strconv.FormatFloat(start, 'f', 0, 64) + "\n"))
 		if err != nil {
 			t.Fatal(err)
@@ -123,7 +123,7 @@ func TestUnfinishedUpgradeIsFoundWhileAnOldBinaryLeads(t *testing.T) {
 		r := &Report{}
 		r.upgrade(nodes[0], nodes)
 		v := strconv.Itoa(int(state))
-		expect(t, r, "warning : the upgrade is not finished: the state has version "+v+", of 8; node a (a:1) supports state versions up to "+v+
+		expect(t, r, "warning : the upgrade is not finished: the state version is "+v+", and the newest is 8; node a (a:1) supports state versions up to "+v+
 			"; non-voting node s (s:1) is not connected")
 		upgraded.StateVersion = 8
 		r = &Report{}

@@ -14,21 +14,21 @@ import (
 // Folder looks at the data folder of a node that does not run.
 func Folder(dir string) *Report {
 	f, err := server.Inspect(dir)
-	r := &Report{Of: "folder " + dir}
+	r := &Report{Of: "data directory " + dir}
 	if !f.Node.IsZero() {
-		r.Of = fmt.Sprintf("folder %s of node %s, %s", dir, f.Node, size(uint64(f.Size)))
+		r.Of = fmt.Sprintf("data directory %s of node %s, %s", dir, f.Node, size(uint64(f.Size)))
 	}
 	if f.Cluster != "" {
-		r.Of += fmt.Sprintf(", of a cluster of %s, with entries up to %d and a snapshot up to %d", count(len(f.Members), "node"), f.Last, f.Snapshot)
+		r.Of += fmt.Sprintf(", in a cluster of %s, with log entries up to %d and a snapshot up to %d", count(len(f.Members), "node"), f.Last, f.Snapshot)
 	}
 	if err == nil && f.Node.IsZero() {
-		r.Of += ", which a node would begin with"
+		r.Of += ", which holds no node data yet"
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && f.Total == 0:
-		r.add(Broken, "", "there is no such folder", "name the one that the node had")
+		r.add(Broken, "", "the directory does not exist", "pass the node's data directory")
 	case errors.Is(err, disk.ErrLocked):
-		r.add(Warning, "", "a node runs with this folder: "+err.Error(), "ask the node: pawl doctor --address ADDRESS")
+		r.add(Warning, "", "a running node is using this directory: "+err.Error(), "check the running node with pawl doctor --address ADDRESS")
 		return r
 	case err != nil:
 		r.add(Broken, "", err.Error(), ways[guard.StartCode(err)])
@@ -37,20 +37,20 @@ func Folder(dir string) *Report {
 		r.storedHistory(dir, len(f.Members))
 	}
 	for _, d := range f.Damaged {
-		r.add(Warning, "", d.Error(), "nothing: the node starts from another, and the next snapshot takes its place; look after the disk")
+		r.add(Warning, "", d.Error(), "check the disk; the node starts from another snapshot, and the next snapshot replaces this one")
 	}
 	if f.Spoilt > 0 {
-		r.add(Warning, "", count(f.Spoilt, "file")+" of ended executions cannot be read", "nothing: the node gets them from the others; look after the disk")
+		r.add(Warning, "", count(f.Spoilt, "file")+" of archived executions cannot be read", "check the disk; the node copies the executions from the other nodes")
 	}
 	if f.Copy {
-		r.add(Warning, "", "the folder is a copy: the node takes part once all others have said how far they are", "start all others")
+		r.add(Warning, "", "the directory is a copy, so the node joins only after all other nodes have reported their log positions", "start all other nodes")
 	}
 	switch {
 	case f.Total == 0:
 	case f.Free < f.LeastFree:
-		r.add(Broken, "", fmt.Sprintf("the disk is full: %s are free, and a start needs %s", size(f.Free), size(f.LeastFree)), "docs/operations.md#disk-and-memory-limits")
+		r.add(Broken, "", fmt.Sprintf("the disk is full: %s are free, and the node needs %s to start", size(f.Free), size(f.LeastFree)), "docs/operations.md#disk-and-memory-limits")
 	case f.Free < f.Total/10:
-		r.add(Warning, "", fmt.Sprintf("the disk has %s free of %s", size(f.Free), size(f.Total)), "docs/operations.md#disk-and-memory-limits")
+		r.add(Warning, "", fmt.Sprintf("low disk space: %s free of %s", size(f.Free), size(f.Total)), "docs/operations.md#disk-and-memory-limits")
 	}
 	r.sort()
 	return r
@@ -71,11 +71,11 @@ func (r *Report) storedHistory(dir string, members int) {
 
 // ways says what to do about a folder with which a node would end with a code.
 var ways = map[int]string{
-	guard.ExitConfig:   "name the folder that the node had, and run this as its user",
-	guard.ExitDamaged:  "put the folder back as it was when the node last ran; else docs/codes.md#exit-codes",
-	guard.ExitIdentity: "start the node with its own folder: docs/codes.md#exit-codes",
-	guard.ExitVersion:  "start it with the version that ran last, or a newer one",
-	guard.ExitStorage:  "look after the disk, and at who may read the folder",
+	guard.ExitConfig:   "pass the node's data directory, and run this command as the node's user",
+	guard.ExitDamaged:  "restore the directory to its state when the node last ran, or see docs/codes.md#exit-codes",
+	guard.ExitIdentity: "start the node with its own data directory: docs/codes.md#exit-codes",
+	guard.ExitVersion:  "start the node with the version that it last ran, or a newer one",
+	guard.ExitStorage:  "check the disk and the permissions of the directory",
 	guard.ExitNoSpace:  "docs/operations.md#disk-and-memory-limits",
 }
 

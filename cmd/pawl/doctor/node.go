@@ -107,13 +107,13 @@ func get(ctx context.Context, url string) (io.ReadCloser, error) {
 
 // mends says what to do about a check of /readyz.
 var mends = map[string]string{
-	"serving": "it is about to stop; start it again when that is done",
-	"cluster": "it may pass by itself; else read its log and docs/operations.md#startup-time-and-snapshots",
-	"secrets": "start it with the keys that the other nodes have: --secret-key-file",
+	"serving": "the node is shutting down; restart it once it has stopped",
+	"cluster": "this may be temporary; otherwise read the node's log and docs/operations.md#startup-time-and-snapshots",
+	"secrets": "start the node with the same keys as the other nodes: --secret-key-file",
 	"room":    "docs/operations.md#disk-and-memory-limits",
 	"backup":  "docs/backups.md#monitoring",
 	"history": "docs/history.md#missing-history",
-	"data":    "give it a folder: --data DIR",
+	"data":    "start the node with a data directory: --data DIR",
 }
 
 const (
@@ -147,24 +147,24 @@ func (r *Report) examine(n *node) {
 		return
 	}
 	if off := time.Duration(f.Value(meter.ClockOffset) * float64(time.Second)); off.Abs() > clockOff {
-		r.add(Warning, n.addr, fmt.Sprintf("its clock is %s off that of the others", off.Abs()), "let NTP set the clocks of all machines")
+		r.add(Warning, n.addr, fmt.Sprintf("the node's clock differs from the other nodes by %s", off.Abs()), "synchronize the clocks of all machines with NTP")
 	}
 	if mean, times := f.Mean(meter.Storage, "log_write"); times > fewWrites && mean > slowSync.Seconds() {
-		r.add(Warning, n.addr, fmt.Sprintf("its disk takes %.0f ms to store a change", 1000*mean), "give the data folder a faster disk, or one of its own")
+		r.add(Warning, n.addr, fmt.Sprintf("the node's disk write latency is %.0f ms", 1000*mean), "move the data directory to a faster or dedicated disk")
 	}
 	up := time.Since(time.Unix(int64(f.Named("process_start_time_seconds")), 0))
 	if changes := f.Value(meter.LeaderChanges); changes > some && changes > unsteady*up.Hours() {
-		r.add(Warning, n.addr, fmt.Sprintf("it saw the leader change %.0f times in %s", changes, up.Round(time.Minute)),
-			"look for a slow disk or network: docs/metrics.md; or use --profile wan")
+		r.add(Warning, n.addr, fmt.Sprintf("the node saw %.0f leader changes in %s", changes, up.Round(time.Minute)),
+			"check the disk and network latency (docs/metrics.md), or use --profile wan")
 	}
 	if lacks := f.Value(meter.HistoryHoles); lacks > 0 && n.self().GetHistory() == nil { // release 0.2.0 has no such check
-		r.add(Warning, n.addr, fmt.Sprintf("it lacks the ended executions of %.0f entries", lacks), "it gets them from the other nodes while these have them; its log says how far it is")
+		r.add(Warning, n.addr, fmt.Sprintf("the node is missing the archived executions of %.0f log entries", lacks), "the node copies them from the nodes that have them; its log shows the progress")
 	}
 	if damages := f.Value(meter.HistoryDamages); damages > 0 {
-		r.add(Warning, n.addr, fmt.Sprintf("%.0f files or blocks of ended executions could not be read", damages), "look after its disk; what was in them comes from the other nodes")
+		r.add(Warning, n.addr, fmt.Sprintf("%.0f files or blocks of archived executions could not be read", damages), "check the node's disk; the node copies the data from the other nodes")
 	}
 	if failed := f.Value(meter.SnapshotFailures); failed > 0 {
-		r.add(Warning, n.addr, fmt.Sprintf("%.0f snapshots were not written, so its log grows", failed), "its log says why; docs/operations.md#disk-and-memory-limits")
+		r.add(Warning, n.addr, fmt.Sprintf("%.0f snapshots failed, so the Raft log keeps growing", failed), "the node's log gives the cause; see docs/operations.md#disk-and-memory-limits")
 	}
 }
 

@@ -70,6 +70,6 @@ func (r *Report) upgrade(best *node, nodes []*node) {
 	if len(blockers) == 0 || best.status.StateVersion >= st.NewestVersion {
 		return
 	}
-	r.add(Warning, "", fmt.Sprintf("the upgrade is not finished: the state has version %d, of %d; %s", st.StateVersion, st.NewestVersion, strings.Join(blockers, "; ")),
-		"start or upgrade these nodes, or remove those that are gone for good: docs/upgrades.md")
+	r.add(Warning, "", fmt.Sprintf("the upgrade is not finished: the state version is %d, and the newest is %d; %s", st.StateVersion, st.NewestVersion, strings.Join(blockers, "; ")),
+		"start or upgrade these nodes, or remove those that are permanently lost: docs/upgrades.md")
 }

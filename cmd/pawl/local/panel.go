@@ -51,10 +51,10 @@ func (c *Cluster) doom() (*server.Node, *door, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.places) == 1 {
-		return nil, nil, errors.New("no other node could go on: start pawl dev with --nodes 3 or 5")
+		return nil, nil, errors.New("a single node cannot fail over; start pawl dev with --nodes 3 or 5")
 	}
 	if c.down != nil {
-		return nil, nil, fmt.Errorf("node %s is still down; it comes back %s after it was killed", c.down.node.Name(), downFor)
+		return nil, nil, fmt.Errorf("node %s is still down; it restarts %s after it was killed", c.down.node.Name(), downFor)
 	}
 	for _, p := range c.places {
 		if p.node != nil && p.node.Leads() {
@@ -62,7 +62,7 @@ func (c *Cluster) doom() (*server.Node, *door, error) {
 			return p.node, p.door, nil
 		}
 	}
-	return nil, nil, errors.New("no node leads just now; try again in a second")
+	return nil, nil, errors.New("there is no leader at the moment; try again in a second")
 }
 
 // answer has sent all of a document when it returns. Errors say that the client has gone.

@@ -241,15 +241,15 @@ func (c *Config) set(name, value, origin string) error {
 func nearest(name string, names []string) string {
 	best, least := "", 1<<30
 	for _, n := range names {
-		if d := distance(name, n); d < least {
+		if d := EditDistance(name, n); d < least {
 			best, least = n, d
 		}
 	}
 	return best
 }
 
-// distance is Levenshtein's.
-func distance(a, b string) int {
+// EditDistance returns the Levenshtein distance between two strings.
+func EditDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j
@@ -277,7 +277,7 @@ func (c *Config) Check() error {
 			return bad(a.name, fmt.Sprintf("%q is not HOST:PORT", a.addr))
 		}
 		if ip := net.ParseIP(host); !c.WithoutTLS && host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-			return bad(a.name, fmt.Sprintf("%q is not a loopback address, and nothing is encrypted yet: set listen_without_tls to accept that", a.addr))
+			return bad(a.name, fmt.Sprintf("%q is not a loopback address, and traffic is not encrypted; set listen_without_tls to allow it", a.addr))
 		}
 	}
 	if _, _, err := net.SplitHostPort(c.PeerAdvertise); c.PeerAdvertise != "" && err != nil {
@@ -311,7 +311,7 @@ func (c *Config) Check() error {
 		return err
 	}
 	if c.Expect == 0 && c.Join == "" && c.Data == "" {
-		return bad("expect", "a node without data needs expect, or addresses to join")
+		return bad("expect", "a node without data needs either expect or addresses to join")
 	}
 	return nil
 }
@@ -334,7 +334,7 @@ func (c *Config) Keys() (*builtin.Keys, error) {
 	}
 	keys, err := builtin.ParseKeys(text)
 	if err == nil && keys == nil && setting == "secret_key_file" {
-		err = errors.New("has no key in it")
+		err = errors.New("contains no key")
 	}
 	if err != nil {
 		return nil, c.bad(setting, err.Error())
@@ -355,14 +355,14 @@ func (c *Config) bad(setting, problem string) error {
 func (c *Config) patience() (takeOver time.Duration, err error) {
 	if c.TakeOver != "" {
 		if takeOver, err = time.ParseDuration(c.TakeOver); err != nil || takeOver < 0 {
-			return 0, c.bad("take_over", fmt.Sprintf("%q is not a time such as 10m", c.TakeOver))
+			return 0, c.bad("take_over", fmt.Sprintf("%q is not a duration such as 10m", c.TakeOver))
 		}
 	}
 	switch {
 	case takeOver != 0 && !c.Standby:
-		return 0, c.bad("take_over", "is for a standby")
+		return 0, c.bad("take_over", "applies only to a standby")
 	case c.Replaces != "" && c.Standby:
-		return 0, c.bad("replaces", "is not for a standby, which has no place to take")
+		return 0, c.bad("replaces", "does not apply to a standby, which replaces no node")
 	}
 	return takeOver, nil
 }

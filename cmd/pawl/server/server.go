@@ -263,7 +263,7 @@ func room(r cluster.Room) error {
 // kept tells of a node that will forget all.
 func kept(folder string) error {
 	if folder == "" {
-		return errors.New("it is in memory only, and gone when this process ends")
+		return errors.New("the data is in memory only, and is lost when this process exits")
 	}
 	return nil
 }

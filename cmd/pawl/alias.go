@@ -1,0 +1,54 @@
+package main
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// flagAliases maps the conventional name of a flag to its released name.
+var flagAliases = map[string]string{
+	"bootstrap-expect": "expect",
+	"correlation-id":   "correlation",
+	"data-dir":         "data",
+	"failover-after":   "take-over",
+	"idempotency-key":  "key",
+	"max-age":          "age",
+	"max-count":        "number",
+	"max-size":         "bytes",
+}
+
+// commandAliases maps the path of a command to its conventional name.
+var commandAliases = map[string]string{
+	"cluster transfer":          "transfer-leadership",
+	"execution reset-callbacks": "retry-now",
+	"execution trace":           "interventions",
+	"execution why":             "explain",
+	"listener drop":             "discard",
+	"retention remove":          "delete",
+}
+
+// attachAliases adds the aliases to a command and its subcommands, and names them in the help.
+func attachAliases(c *cobra.Command) {
+	for _, child := range c.Commands() {
+		attachAliases(child)
+	}
+	if alias, ok := commandAliases[pathOf(c)]; ok {
+		c.Aliases = append(c.Aliases, alias)
+	}
+	own := map[string]string{}
+	for alias, name := range flagAliases {
+		if f := c.Flags().Lookup(name); f != nil {
+			own[alias] = name
+			text, _, _ := strings.Cut(f.Usage, " (PAWL_")
+			f.Usage = text + "; alias --" + alias + f.Usage[len(text):]
+		}
+	}
+	c.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, typed string) pflag.NormalizedName {
+		if name, ok := own[typed]; ok {
+			return pflag.NormalizedName(name)
+		}
+		return pflag.NormalizedName(typed)
+	})
+}

@@ -1,0 +1,165 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/search"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// maxCandidates is the number of executions that the error for an ambiguous short id lists.
+const maxCandidates = 5
+
+// lookupAnnotation marks a command whose --key and --definition flags select an execution.
+const lookupAnnotation = "lookup"
+
+// executionLookup lets a command take --key or a short id in place of an execution id.
+type executionLookup struct {
+	g               *globals
+	key, definition string
+	// flag is the flag that holds the id. If it is empty, the id is the first argument.
+	flag string
+	// many is set if every argument is an execution id.
+	many bool
+}
+
+// attachLookups adds an executionLookup to every command that takes an execution id.
+func attachLookups(g *globals, c *cobra.Command) {
+	for _, child := range c.Commands() {
+		attachLookups(g, child)
+	}
+	l := &executionLookup{g: g, many: strings.HasSuffix(c.Use, "ID...")}
+	switch {
+	case c.Flags().Lookup("execution") != nil:
+		l.flag = "execution"
+	case nounOf(c) == "execution" && placeholder(c, 0) == "ID":
+	case nounOf(c) == "human" && c.Flags().Lookup("ref") != nil:
+	default:
+		return
+	}
+	c.Annotations = map[string]string{lookupAnnotation: "true"}
+	c.Flags().StringVar(&l.key, "key", "", "select the newest execution with this idempotency key, instead of an id")
+	c.Flags().StringVar(&l.definition, "definition", "", "definition to which --key applies, if several definitions use the key")
+	check, run := c.Args, c.RunE
+	c.Args = func(cmd *cobra.Command, args []string) error { return l.checkArgs(cmd, args, check) }
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		args, err := l.resolve(cmd, args)
+		if err != nil {
+			return err
+		}
+		// Hints and guards read the arguments from the flag set.
+		if err := cmd.Flags().Parse(append([]string{"--"}, args...)); err != nil {
+			return err
+		}
+		return run(cmd, args)
+	}
+}
+
+func (l *executionLookup) checkArgs(cmd *cobra.Command, args []string, check cobra.PositionalArgs) error {
+	hasID := len(args) > 0 && (l.many || l.flag != "" || isExecutionID(args[0])) || flagText(cmd, "query") != "" || flagText(cmd, "execution") != ""
+	switch {
+	case l.key == "" && l.definition != "":
+		return usagef("definition: requires --key")
+	case l.key == "" && len(args) == 0 && nounOf(cmd) == "execution" && !l.many:
+		return usagef("%s takes an execution id, a short id or --key; see %s --help", cmd.CommandPath(), cmd.CommandPath())
+	case l.key == "":
+		return check(cmd, args)
+	case hasID:
+		return usagef("key: cannot be combined with an id or a query")
+	case nounOf(cmd) != "execution" && flagText(cmd, "ref") == "":
+		return usagef("key: requires --ref, to name the task")
+	case l.flag != "":
+		return check(cmd, args)
+	}
+	return check(cmd, append([]string{l.key}, args...))
+}
+
+func isExecutionID(text string) bool {
+	_, err := fsm.ParseID(text)
+	return err == nil
+}
+
+// isShortID reports whether an argument abbreviates an id. The server validates any other argument.
+func isShortID(text string) bool {
+	_, ok := search.ParseShortID(text)
+	return ok && len(text) < len(fsm.ExecID{}.String())
+}
+
+// resolve returns the arguments with full execution ids. It connects only if it has an id to look up.
+func (l *executionLookup) resolve(cmd *cobra.Command, args []string) ([]string, error) {
+	all := slices.Clone(args)
+	if l.flag != "" || l.key != "" {
+		all = slices.Insert(all, 0, flagText(cmd, l.flag))
+	}
+	ids := all[:min(len(all), 1)]
+	if l.many {
+		ids = all
+	}
+	if l.key == "" && !slices.ContainsFunc(ids, isShortID) || nounOf(cmd) == "human" && flagText(cmd, "ref") == "" {
+		return args, nil
+	}
+	err := l.g.call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
+		for i := 0; i < len(ids) && err == nil; i++ {
+			if l.key != "" {
+				ids[i], err = l.findByKey(ctx, c)
+			} else if isShortID(ids[i]) {
+				ids[i], err = findByShortID(ctx, c, ids[i])
+			}
+		}
+		return err
+	})
+	if err != nil || l.flag == "" {
+		return all, err
+	}
+	return args, cmd.Flags().Set(l.flag, ids[0])
+}
+
+func (l *executionLookup) findByKey(ctx context.Context, c *pawl.Client) (string, error) {
+	e, err := newestExecution(ctx, c, l.definition, keyIs(l.key))
+	switch {
+	case err != nil:
+		return "", err
+	case e == nil:
+		return "", refusalf("not_found", "no execution of %s has the key %q", cmp.Or(l.definition, "any definition"), l.key)
+	case l.definition != "":
+		return e.Id, nil
+	}
+	other, err := newestExecution(ctx, c, "", keyIs(l.key)+" AND workflowType != "+queryLiteral(e.Definition))
+	if other != nil {
+		return "", usagef("key: executions of both %s and %s have this key; choose one with --definition", e.Definition, other.Definition)
+	}
+	return e.Id, err
+}
+
+// findByShortID returns the only execution that a short id matches.
+func findByShortID(ctx context.Context, c *pawl.Client, short string) (string, error) {
+	var found []*apiv1.Execution
+	for e, err := range c.Search(ctx, pawl.Search{Query: "id = " + queryLiteral(short), Limit: maxCandidates + 1}) {
+		if err != nil {
+			return "", fmt.Errorf("look up the short id %s: %w", short, err)
+		}
+		found = append(found, e)
+	}
+	switch len(found) {
+	case 0:
+		return "", refusalf("not_found", "no execution has the short id %s", short)
+	case 1:
+		return found[0].Id, nil
+	}
+	var list strings.Builder
+	for _, e := range found[:min(len(found), maxCandidates)] {
+		fmt.Fprintf(&list, "\n%s  %s", e.Id, inLine(e.Definition+" "+e.Status.String()+" "+e.Key))
+	}
+	if len(found) > maxCandidates {
+		list.WriteString("\nand more")
+	}
+	return "", usagef("the short id %s matches several executions; use a full id:%s", short, list.String())
+}
