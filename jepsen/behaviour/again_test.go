@@ -28,11 +28,11 @@ func (r *run) play(done map[string]int) {
 	}
 }
 
-// A rerun from a task runs that again, and what follows from it in the definition. What a
-// branch beside it has done stays done, however far each branch has come since.
+// A rerun from a task runs that task again, and the steps that follow it in the definition. Completed work
+// in parallel branches is kept, regardless of their progress.
 //
-// Different: Conductor deletes all tasks that were scheduled later, but not from a
-// SUB_WORKFLOW, so that finished work of other branches is done twice.
+// Different: Conductor deletes all tasks that were scheduled later, except in a rerun from a SUB_WORKFLOW,
+// so completed work in other branches runs twice.
 func TestRerunTakesBackOnlyWhatFollows(t *testing.T) {
 	dynamic := forkOf("fork", l{child("stock", "sub"), simple("pay"), simple("mail")}, m{})
 	nested := list(fork("inner", list(simple("a1"), simple("a2")), list(simple("b1"), simple("b2"))), join("inner_join", "a2", "b2"), simple("after_inner"))
@@ -253,11 +253,11 @@ func TestNoDomainInAnyCase(t *testing.T) {
 	}
 }
 
-// An optional task that fails for good is COMPLETED_WITH_ERRORS, also as the last of its
-// workflow, which is COMPLETED.
+// An optional task that fails permanently is COMPLETED_WITH_ERRORS, also as the last of its workflow, which
+// is COMPLETED.
 //
-// Different: Conductor leaves the last one FAILED, because it no longer looks at a workflow
-// that has nothing to schedule. One word for one thing is easier to search for.
+// Different: Conductor leaves the last task FAILED, because it stops evaluating a workflow that has nothing
+// to schedule. A consistent status is easier to search for.
 func TestOptionalTaskThatFailsLast(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(0, "o")
@@ -267,11 +267,10 @@ func TestOptionalTaskThatFailsLast(t *testing.T) {
 	r.want(fsm.Completed, "x COMPLETED", "o COMPLETED_WITH_ERRORS")
 }
 
-// A start whose first task cannot be made gives an id, and the workflow is FAILED with what is
-// wrong.
+// A start whose first task cannot be created returns an id, and the workflow is FAILED with the reason.
 //
-// Different: Conductor answers 400 and keeps nothing. Here a start that was taken can always
-// be looked up, whichever task fails.
+// Different: Conductor returns 400 and stores nothing. In Pawl, an accepted start can always be looked up,
+// regardless of which task fails.
 func TestStartWhoseFirstTaskCannotBeMade(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", wait("w", in(m{"duration": "${workflow.input.d}"}))), m{"d": "5 parsecs"})
@@ -279,10 +278,10 @@ func TestStartWhoseFirstTaskCannotBeMade(t *testing.T) {
 	r.wantReason("5 parsecs")
 }
 
-// The output of a DO_WHILE holds that of tasks which were forked dynamically in a round.
+// The output of a DO_WHILE contains the output of tasks that were forked dynamically in an iteration.
 //
-// Different: Conductor's holds the steps of the definition only. A round shows all that was
-// done in it.
+// Different: Conductor's output contains only the steps of the definition. Pawl shows all tasks of an
+// iteration.
 func TestLoopOutputHoldsForkedTasks(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", rounds("l", 1, list(forkOf("fork", l{simple("d")}, m{}), join("j")))), nil)
@@ -292,7 +291,7 @@ func TestLoopOutputHoldsForkedTasks(t *testing.T) {
 
 // The input of a DECISION shows its inputParameters beside case and hasChildren.
 //
-// Different: Conductor shows the last two alone. A SWITCH shows all in both.
+// Different: Conductor shows only the last two. For a SWITCH, both systems show all fields.
 func TestDecisionShowsItsInput(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", step("DECISION", "d", m{"caseValueParam": "v", "decisionCases": m{"a": list(simple("x"))}}, in(m{"v": "a", "w": 2}))), nil)

@@ -7,8 +7,8 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// B161: retry of a RUNNING workflow, of a FAILED one without records, and of one with
-// nothing left to retry, is refused as a conflict and changes nothing.
+// B161: retry of a RUNNING workflow, of a FAILED one without tasks, and of one with nothing left to retry,
+// is refused as a conflict and changes nothing.
 func TestB161RetryIsRefused(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(0, "t1")
@@ -49,8 +49,8 @@ func TestB162RerunIsRefused(t *testing.T) {
 	r.want(fsm.Failed, "t1 FAILED")
 }
 
-// B163: retry with three failed branches and one canceled makes one new record for each
-// reference, from its newest attempt.
+// B163: retry with three failed branches and one canceled creates one new task for each reference, from its
+// newest attempt.
 func TestB163RetryOfManyBranches(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(1, "a", "b", "c")
@@ -84,7 +84,7 @@ func TestB163RetryOfManyBranches(t *testing.T) {
 	}
 }
 
-// B164: rerun from a system task executes it again at once, and the flow goes on.
+// B164: rerun from a system task executes it again immediately, and the workflow continues.
 func TestB164RerunFromASystemTask(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(0, "last")
@@ -104,11 +104,11 @@ func TestB164RerunFromASystemTask(t *testing.T) {
 	}
 }
 
-// B165: a verb that cannot be done answers with an error and leaves the state as before,
-// never half done; reads go on.
+// B165: an operation that cannot be performed returns an error and leaves the state unchanged. Reads
+// continue to work.
 //
-// Different: the original's queue may fail while its store works. Here a verb and all that
-// follows from it are one entry of the log, so there is no part that could fail alone.
+// Different: Conductor's queue can fail while its store works. In Pawl, an operation and all of its effects
+// are one log entry, so no part can fail separately.
 func TestB165VerbsAreWholeOrNothing(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(0, "t1")
@@ -130,8 +130,7 @@ func TestB165VerbsAreWholeOrNothing(t *testing.T) {
 	}
 }
 
-// B166: the task after a completed one is made by the same write, so it can be polled
-// without anybody's help.
+// B166: the write that completes a task also creates the next task, which can be polled immediately.
 //
 // Different: there is no second write that could fail between the two.
 func TestB166NextTaskIsMadeWithTheCompletion(t *testing.T) {
@@ -180,11 +179,11 @@ func TestB169LateUpdatesChangeNothing(t *testing.T) {
 	}
 }
 
-// B173: what the server starts itself is started once: a child has one parent record,
-// which names it, however often machines restart or leaders change.
+// B173: the server starts each child exactly once, and one parent task references it, regardless of
+// restarts and leader changes.
 //
-// Different: the child's id is not computed from its parent's; the record of the parent
-// that holds it is what makes it one.
+// Different: the child's id is not derived from the parent's id. The parent task that stores the id
+// guarantees a single child.
 func TestB173ServerStartsOnce(t *testing.T) {
 	w := begin(t)
 	w.define(flow("sub", simple("s")))
@@ -203,8 +202,8 @@ func TestB173ServerStartsOnce(t *testing.T) {
 	}
 }
 
-// B168: a bulk call does what it can: good ids are done, each bad one has its own message.
-// An empty list and one of more than a thousand are refused.
+// B168: a bulk call processes the valid ids and returns a separate error for each invalid one. An empty
+// list and a list of more than a thousand ids are rejected.
 func TestB168BulkCallsJudgeEachId(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(0, "t1")
@@ -251,7 +250,7 @@ func TestB168BulkCallsJudgeEachId(t *testing.T) {
 	w.refused(many, fsm.Malformed, "Cannot process more than 1000 workflows")
 }
 
-// B172: variables of a running workflow that a call sets are seen by later tasks.
+// B172: variables that an API call sets on a running workflow are visible to later tasks.
 func TestB172SetVariablesOfARunningWorkflow(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-sync_task_variable_updates.json")

@@ -21,8 +21,8 @@ func xdt(n string, more ...m) m {
 	return simple("xdt"+n, append([]m{{"name": "integration_task_" + map[string]string{"1": "2", "2": "3"}[n]}}, more...)...)
 }
 
-// B38: a dynamic fork makes the tasks that a list names, each with its own input, and a
-// JOIN on all of them.
+// B38: a dynamic fork creates the tasks that a list names, each with its own input, and a JOIN on all of
+// them.
 func TestB038DynamicForkMakesTheNamedTasks(t *testing.T) {
 	w := begin(t)
 	r := w.forked(xdt("1"), xdt("2"))
@@ -38,8 +38,8 @@ func TestB038DynamicForkMakesTheNamedTasks(t *testing.T) {
 	r.want(fsm.Completed, "dt1 COMPLETED", "dynamicfanouttask COMPLETED", "xdt1 COMPLETED", "xdt2 COMPLETED", "dynamicfanouttask_join COMPLETED", "task4 COMPLETED")
 }
 
-// B39: a forked task that fails for good ends the workflow; retry makes new records of
-// it and of the canceled ones, and opens the JOIN again.
+// B39: a forked task that fails permanently ends the workflow; retry creates new attempts of it and of the
+// canceled ones, and opens the JOIN again.
 func TestB039RetryAfterAForkedTaskFailed(t *testing.T) {
 	w := begin(t)
 	r := w.forked(xdt("1"), xdt("2"))
@@ -58,8 +58,8 @@ func TestB039RetryAfterAForkedTaskFailed(t *testing.T) {
 	r.wantN(fsm.Completed, 8)
 }
 
-// B40: retry with resumeSubworkflowTasks of a parent whose forked child failed goes on in
-// that child: no new record in the parent, and completed siblings do not run again.
+// B40: retry with resumeSubworkflowTasks of a parent whose forked child failed continues in that child: no
+// new task in the parent, and completed siblings do not run again.
 func TestB040ResumeAForkedSubWorkflow(t *testing.T) {
 	w := begin(t)
 	w.define(flow("sub", simple("s1"), simple("s2")))
@@ -87,8 +87,8 @@ func TestB040ResumeAForkedSubWorkflow(t *testing.T) {
 	r.wantN(fsm.Completed, 6)
 }
 
-// B41: an inline definition that begins with a dynamic fork fed with texts in place of
-// objects starts, and is FAILED with a reason.
+// B41: an inline definition whose dynamic fork receives strings instead of objects starts, and is then
+// FAILED with a reason.
 func TestB041BrokenForkInputFailsTheWorkflowNotTheCall(t *testing.T) {
 	w := begin(t)
 	r := w.startWith(&fsm.StartExecution{
@@ -104,8 +104,8 @@ func TestB041BrokenForkInputFailsTheWorkflowNotTheCall(t *testing.T) {
 	}
 }
 
-// B42: a runtime task without a reference name fails the workflow with a reason that
-// names the input; a runtime SUB_WORKFLOW needs no name.
+// B42: a dynamically forked task without a reference name fails the workflow with a reason that names the
+// input. A dynamically forked SUB_WORKFLOW needs no name.
 func TestB042RuntimeTasksNeedAReferenceName(t *testing.T) {
 	w := begin(t)
 	r := w.forked(m{"name": "integration_task_2", "type": "SIMPLE"}, xdt("2"))
@@ -119,8 +119,8 @@ func TestB042RuntimeTasksNeedAReferenceName(t *testing.T) {
 	r.wantStatus(fsm.Completed)
 }
 
-// B43: two runtime tasks of one reference name fail the workflow with a reason, and no
-// forked record is left open.
+// B43: two dynamically forked tasks with the same reference name fail the workflow with a reason, and no
+// forked task stays open.
 func TestB043RuntimeReferenceNamesAreUnique(t *testing.T) {
 	w := begin(t)
 	r := w.forked(xdt("1"), simple("xdt1"))
@@ -133,8 +133,7 @@ func TestB043RuntimeReferenceNamesAreUnique(t *testing.T) {
 	}
 }
 
-// B44: a runtime task may be optional: it is tried again, then the JOIN goes on without
-// it.
+// B44: a dynamically forked task can be optional. After its retries fail, the JOIN continues without it.
 func TestB044RuntimeTasksMayBeOptional(t *testing.T) {
 	w := begin(t)
 	r := w.forked(xdt("1", optional, m{"retryCount": 1}), xdt("2"))
@@ -147,8 +146,8 @@ func TestB044RuntimeTasksMayBeOptional(t *testing.T) {
 	r.wantStatus(fsm.Completed)
 }
 
-// B45: forkTaskName with forkTaskInputs makes one task for each element: its name has an
-// index, its input is the element with its index.
+// B45: forkTaskName with forkTaskInputs creates one task for each element: its name has an index, its input
+// is the element with its index.
 func TestB045ForkOverAListOfInputs(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", step("FORK_JOIN_DYNAMIC", "fork", in(m{"forkTaskName": "resize", "forkTaskInputs": l{m{"size": 1}, m{"size": 2}, "plain"}})),
@@ -168,8 +167,7 @@ func TestB045ForkOverAListOfInputs(t *testing.T) {
 	r.wantTasks("join COMPLETED", "after SCHEDULED")
 }
 
-// B46: a fork over no tasks completes with its JOIN, whose output is {}, and the flow
-// goes on.
+// B46: a fork over no tasks completes with its JOIN, whose output is {}, and the workflow continues.
 func TestB046EmptyForkGoesOn(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", forkOf("fork", l{}, m{}), join("join"), simple("after")), nil)

@@ -76,8 +76,8 @@ func TestB115AsyncEventWaitsForAnUpdate(t *testing.T) {
 	wantAt(t, r.task("wait0").Output, "event_produced", "conductor:test_event_workflow:wait0")
 }
 
-// B116: an EVENT whose sink there is not is FAILED, with the reason that names the sink;
-// the workflow too, without a retry.
+// B116: an EVENT with an unknown sink is FAILED with a reason that names the sink. The workflow fails
+// without a retry.
 func TestB116EventToAnUnknownSinkFails(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", step("EVENT", "e", m{"sink": "conductor${workflow.input.kind}"})), m{"kind": "invalidsink"})
@@ -151,8 +151,8 @@ func TestB119HandlerActsOnItsCondition(t *testing.T) {
 	}
 }
 
-// B120: expandInlineJSON lets an action look into JSON that is a text; without it the text
-// stays one.
+// B120: expandInlineJSON lets an action read fields of JSON that is encoded in a string. Without it, the
+// value stays a string.
 func TestB120HandlerExpandsInlineJSON(t *testing.T) {
 	w := begin(t)
 	w.define(flow("started", step("WAIT", "w")))

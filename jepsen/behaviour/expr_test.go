@@ -30,8 +30,8 @@ func TestB188LoneExpressionsKeepTheirType(t *testing.T) {
 		m{"k1": m{"a": l{1, true, nil}}, "k4": "conductor", "k5": 2, "k6": 7})
 }
 
-// B189: $${name} is the text ${name}; escaped and live ones mix in one value. ${} and ${   }
-// are an empty text.
+// B189: $${name} is the text ${name}; escaped and live ones mix in one value. ${} and ${ } are an empty
+// string.
 func TestB189EscapedAndEmptyExpressions(t *testing.T) {
 	record(t)
 	document := m{"name": "conductor", "version": 2}
@@ -68,8 +68,8 @@ func TestB191ExpressionsAtAnyDepth(t *testing.T) {
 	}
 }
 
-// B192: a path to nothing is null and its key is there; one with a filter, .. or a
-// wildcard is a list.
+// B192: a path to a missing value evaluates to null and keeps its key. A path with a filter, .. or a
+// wildcard evaluates to a list.
 func TestB192MissingPathsAreNullOrAnEmptyList(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(0, "t2")

@@ -7,8 +7,8 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// B25: a FORK_JOIN is COMPLETED at once with the first task of each branch SCHEDULED and
-// its JOIN IN_PROGRESS; the JOIN completes when the named tasks have.
+// B25: a FORK_JOIN is COMPLETED immediately with the first task of each branch SCHEDULED and its JOIN
+// IN_PROGRESS; the JOIN completes when the named tasks have.
 func TestB025ForkStartsItsBranchesAndJoins(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-fork_join_integration_test.json")
@@ -25,8 +25,8 @@ func TestB025ForkStartsItsBranchesAndJoins(t *testing.T) {
 	r.wantN(fsm.Completed, 6)
 }
 
-// B26: one branch fails for good: the workflow is FAILED, the JOIN and what was open in
-// other branches are CANCELED and cannot be polled.
+// B26: when one branch fails permanently, the workflow is FAILED. The JOIN and the open tasks of other
+// branches are CANCELED and cannot be polled.
 func TestB026FailedBranchCancelsTheOthers(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-fork_join_integration_test.json")
@@ -51,8 +51,8 @@ func TestB027PermissiveBranchFailsTheJoinAtTheEnd(t *testing.T) {
 	r.want(fsm.Failed, "fanouttask COMPLETED", "t1 FAILED", "t2 COMPLETED", "fanouttask_join FAILED")
 }
 
-// B28: retry after a branch failed makes new records of the failed task and of the
-// canceled sibling, and opens the same JOIN record again; old records are kept.
+// B28: retry after a branch failed creates new attempts of the failed task and of the canceled sibling, and
+// opens the same JOIN task again; old tasks are kept.
 func TestB028RetryAfterAFailedBranch(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-fork_join_with_no_task_retry_integration_test.json")
@@ -152,8 +152,8 @@ func TestB032TerminatedSubWorkflowsInAFork(t *testing.T) {
 	r.want(fsm.Terminated, "fanouttask COMPLETED", "st1 CANCELED", "st2 CANCELED", "fanouttask_join CANCELED")
 }
 
-// B33: a JOIN on the second task of a branch waits for it even while it is not scheduled
-// and every record there is has ended.
+// B33: a JOIN on the second task of a branch waits for that task, even if it is not scheduled yet and all
+// existing tasks have finished.
 func TestB033JoinWaitsForATaskThatIsNotThereYet(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", fork("fork", list(simple("a"), simple("b"))), join("join", "b")), nil)
@@ -169,8 +169,8 @@ func TestB033JoinWaitsForATaskThatIsNotThereYet(t *testing.T) {
 	r.wantStatus(fsm.Completed)
 }
 
-// B34: a JOIN over a failed and an optional failed branch is FAILED and its reason has
-// those of the failed tasks; over optional failures only it is COMPLETED_WITH_ERRORS.
+// B34: a JOIN on a failed branch and a failed optional branch is FAILED, with the reasons of the failed
+// tasks. If only optional tasks failed, it is COMPLETED_WITH_ERRORS.
 func TestB034JoinTellsFailedFromOptionalBranches(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(0, "a", "b")
@@ -185,8 +185,7 @@ func TestB034JoinTellsFailedFromOptionalBranches(t *testing.T) {
 	r.want(fsm.Completed, "fork COMPLETED", "a COMPLETED_WITH_ERRORS", "b COMPLETED", "join COMPLETED_WITH_ERRORS")
 }
 
-// B35: a JOIN whose only bad branch was canceled is CANCELED; with one that truly failed
-// it is FAILED.
+// B35: a JOIN is CANCELED if its only unsuccessful branch was canceled, and FAILED if a branch failed.
 func TestB035CanceledBranchCancelsTheJoin(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(0, "a")
@@ -202,8 +201,8 @@ func TestB035CanceledBranchCancelsTheJoin(t *testing.T) {
 	r.want(fsm.Failed, "fork COMPLETED", "a FAILED", "s CANCELED", "join FAILED")
 }
 
-// B36: a JOIN's output maps reference names to outputs; tasks with empty output add no
-// key, and with nothing but those it is {}.
+// B36: a JOIN's output maps reference names to outputs. Tasks with empty output are omitted, so the output
+// can be {}.
 func TestB036JoinOutputMapsReferencesToOutputs(t *testing.T) {
 	w := begin(t)
 	f := flow("f", fork("fork", list(simple("a")), list(simple("b")), list(simple("c"))), join("join", "a", "b", "c"))
@@ -217,8 +216,8 @@ func TestB036JoinOutputMapsReferencesToOutputs(t *testing.T) {
 	wantJSON(t, r.task("join").Output, m{})
 }
 
-// B37: the last two branches complete at the same instant while somebody asks for a
-// decision: the JOIN completes once and one task follows, without help.
+// B37: when the last two branches complete at the same moment as a decide call, the JOIN completes once and
+// the next task is scheduled once.
 func TestB037BranchesThatEndTogetherJoinOnce(t *testing.T) {
 	w := begin(t)
 	f := flow("f", fork("fork", list(simple("a")), list(simple("b")), list(simple("c"))), join("join", "a", "b", "c"), simple("after"))
@@ -240,10 +239,10 @@ func TestB037BranchesThatEndTogetherJoinOnce(t *testing.T) {
 	}
 }
 
-// A JOIN behind a FORK_JOIN that names no task waits for the end of every branch.
+// A JOIN after a FORK_JOIN that names no task waits for the end of every branch.
 //
-// Different: Conductor's completes at once while the branches run. Several SDKs make such
-// a JOIN by mistake, and nobody forks to not wait.
+// Different: Conductor's JOIN completes immediately while the branches run. Several SDKs generate such a
+// JOIN by mistake.
 func TestJoinWithoutNamesWaitsForEveryBranch(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", fork("fork", list(simple("a"), simple("b")), list(simple("c"))), join("join"), simple("after")), nil)

@@ -93,7 +93,7 @@ func TestB133AsyncCallWaitsForAnUpdate(t *testing.T) {
 	wantAt(t, r.task("call").Output, "done", true)
 }
 
-// B138: a long call is not made a second time while it runs, whoever leads meanwhile.
+// B138: a long call is not repeated while it is running, even if the leader changes.
 func TestB138LongCallIsMadeOnce(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", step("HTTP", "call", in(m{"http_request": m{"uri": "http://localhost/x", "method": "GET"}}))), nil)

@@ -42,8 +42,8 @@ func TestB153ConcurrencyLimit(t *testing.T) {
 	r.wantN(fsm.Completed, 8)
 }
 
-// B154: a slot of the limit that frees, by success, failure, time-out, cancellation or the
-// end of a workflow, lets the waiting task be handed out at once.
+// B154: when a concurrency slot is released by success, failure, timeout, cancellation or the end of a
+// workflow, the waiting task is dispatched immediately.
 func TestB154FreedSlotIsUsedAtOnce(t *testing.T) {
 	w := begin(t)
 	w.taskType("t1", m{"concurrentExecLimit": 1, "responseTimeoutSeconds": 10})
@@ -99,8 +99,8 @@ func TestB155RateLimit(t *testing.T) {
 	second.wantStatus(fsm.Completed)
 }
 
-// B156: a rate limit holds for a task of a type of one's own too: the second workflow stays
-// RUNNING with its task SCHEDULED.
+// B156: a rate limit also applies to a custom task type: the second workflow stays RUNNING with its task
+// SCHEDULED.
 func TestB156RateLimitOfOwnTypes(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-rate_limited_system_task_workflow_integration_test.json")
@@ -134,8 +134,8 @@ func (w *world) queueOf(domains ...fsm.Domain) fsm.Queue {
 	return w.startWith(&fsm.StartExecution{Name: "f", Domains: domains}).task("t1").Queue
 }
 
-// B157: of a list of domains the first whose workers polled lately wins; with none active
-// NO_DOMAIN is the plain queue, and without it the last of the list is taken.
+// B157: in a list of domains, the first domain with recently active workers is used. If none is active,
+// NO_DOMAIN selects the plain queue; without NO_DOMAIN, the last domain is used.
 func TestB157FirstActiveDomainWins(t *testing.T) {
 	w := begin(t)
 	w.define(flow("f", simple("t1")))
@@ -156,7 +156,7 @@ func TestB157FirstActiveDomainWins(t *testing.T) {
 	want("d1,d2", "d2:t1")
 }
 
-// B158: the domain of a task type wins over the one for all.
+// B158: the domain for a specific task type overrides the wildcard domain.
 func TestB158DomainOfATypeWins(t *testing.T) {
 	w := begin(t)
 	w.define(flow("f", fork("fork", list(simple("t1")), list(simple("task2"))), join("join", "t1", "task2")))
@@ -173,7 +173,7 @@ func TestB158DomainOfATypeWins(t *testing.T) {
 	}
 }
 
-// B159: batch polls hand out eight tasks of one type once each, then nothing.
+// B159: batch polls dispatch each of eight tasks once, and then return nothing.
 func TestB159BatchPollsHandOutEachTaskOnce(t *testing.T) {
 	w := begin(t)
 	w.define(flow("f", simple("t1")))
@@ -194,8 +194,8 @@ func TestB159BatchPollsHandOutEachTaskOnce(t *testing.T) {
 	}
 }
 
-// B160: a task whose hand-out failed on its way to the worker is not lost: it is given back
-// and comes with a later poll, at its old place.
+// B160: a task whose delivery to a worker fails is not lost. It returns to its position in the queue, and a
+// later poll receives it.
 func TestB160FailedHandOutLosesNothing(t *testing.T) {
 	w := begin(t)
 	w.define(flow("f", simple("t1")))

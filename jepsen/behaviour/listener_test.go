@@ -15,8 +15,8 @@ func (w *world) told(sink string) (out []string) {
 	return out
 }
 
-// B197: listeners hear of each change of a task once and not at all when its type says so,
-// and cannot hold a workflow up.
+// B197: listeners are notified once of each task change, unless the task type disables notifications. A
+// listener cannot delay a workflow.
 func TestB197ListenersHearOfEachChange(t *testing.T) {
 	w := begin(t)
 	const sink = "webhook:hook"

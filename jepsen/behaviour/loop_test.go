@@ -9,8 +9,8 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// B56: tasks in a loop have the suffix __n and that iteration; system tasks run between
-// the workers' ones; the task after the loop has neither.
+// B56: tasks in a loop have the suffix __n and the iteration number n, including system tasks between
+// worker tasks. The task after the loop has neither.
 func TestB056LoopRunsItsTasksInRounds(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-do_while_five_loop_over_integration_test.json")
@@ -38,7 +38,7 @@ func TestB056LoopRunsItsTasksInRounds(t *testing.T) {
 	r.wantStatus(fsm.Completed)
 }
 
-// B57: a fork in a loop has the suffix on all its records, the JOIN's too.
+// B57: a fork in a loop has the suffix on all its tasks, the JOIN's too.
 func TestB057ForkInALoop(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-do_while_integration_test.json")
@@ -83,8 +83,8 @@ func TestB059LoopsFollowEachOther(t *testing.T) {
 	r.wantN(fsm.Completed, 13)
 }
 
-// B60: a task that fails in a loop fails the workflow and cancels the loop; retry goes on
-// in the same round with the same loop record.
+// B60: a task that fails in a loop fails the workflow and cancels the loop; retry continues in the same
+// iteration with the same loop task.
 func TestB060RetryGoesOnInTheSameRound(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-do_while_integration_test.json")
@@ -116,7 +116,7 @@ func TestB061LoopIsABranch(t *testing.T) {
 	}
 }
 
-// B62: ${loop['iteration']} is the current round, in 2 rounds and in 500.
+// B62: ${loop['iteration']} is the current iteration, in 2 iterations and in 500.
 func TestB062TasksReadTheRound(t *testing.T) {
 	w := begin(t)
 	w.restoreEvery = 400
@@ -134,7 +134,7 @@ func TestB062TasksReadTheRound(t *testing.T) {
 	}
 }
 
-// B63: the condition of a round sees variables that the round has set.
+// B63: the condition of an iteration sees variables that the iteration has set.
 func TestB063ConditionSeesVariables(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-do_while_set_variable_fix.json")
@@ -142,8 +142,7 @@ func TestB063ConditionSeesVariables(t *testing.T) {
 	r.want(fsm.Completed, "loopTask COMPLETED", "set_variable__1 COMPLETED")
 }
 
-// B64: a loop over a list with a script, a SWITCH and a WAIT inside goes round once for
-// each element.
+// B64: a loop over a list that contains a script, a SWITCH and a WAIT runs once for each element.
 func TestB064LoopWithSwitchAndWait(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-do_while_with_decision_task.json")
@@ -158,8 +157,8 @@ func TestB064LoopWithSwitchAndWait(t *testing.T) {
 	wantAt(t, r.task("LoopTask").Output, "iteration", 2)
 }
 
-// B65: keepLastN=2 leaves, after round 5, the rounds 4 and 5 in the loop's output and the
-// records of no earlier ones; the loop's record and other workflows keep theirs.
+// B65: with keepLastN=2, only iterations 4 and 5 remain after iteration 5, in the loop's output and as
+// tasks. The loop's own task and other workflows are not affected.
 func TestB065KeepLastNDropsRounds(t *testing.T) {
 	w := begin(t)
 	f := flow("f", rounds("loop", 5, list(simple("a"), simple("b")), in(m{"keepLastN": 2})))
@@ -183,8 +182,8 @@ func TestB065KeepLastNDropsRounds(t *testing.T) {
 	}
 }
 
-// B66: a loop with keepLastN and a SWITCH inside counts on: it ends with iteration 26.
-// A window that is not yet full drops nothing.
+// B66: a loop with keepLastN and a nested SWITCH keeps counting, and ends with iteration 26. Nothing is
+// dropped until the window is full.
 func TestB066KeepLastNCountsOn(t *testing.T) {
 	w := begin(t)
 	body := list(choice("s", "${loop.output.iteration}", m{"3": list(setVariable("three", m{"seen": true}))}, m{"defaultCase": list(setVariable("other", m{"last": "${loop.output.iteration}"}))}))
@@ -196,7 +195,7 @@ func TestB066KeepLastNCountsOn(t *testing.T) {
 	r.wantN(fsm.Completed, 4)
 }
 
-// B67: a loop with a WAIT that is completed ten times by task id makes exactly ten rounds.
+// B67: a loop with a WAIT that is completed ten times by task id creates exactly ten iterations.
 func TestB067WaitInALoopMakesExactRounds(t *testing.T) {
 	w := begin(t)
 	body := list(wait("w"), choice("s", "${w.output.result}", m{"a": list(setVariable("va", m{"x": "a"})), "b": list(setVariable("vb", m{"x": "b"}))}))
@@ -213,8 +212,8 @@ func TestB067WaitInALoopMakesExactRounds(t *testing.T) {
 	wantAt(t, r.task("loop").Output, "iteration", 10)
 }
 
-// B68: items makes one round for each element, in order, with loopItem and loopIndex in
-// the loop's output.
+// B68: items creates one iteration for each element, in order, with loopItem and loopIndex in the loop's
+// output.
 func TestB068LoopOverItems(t *testing.T) {
 	w := begin(t)
 	f := flow("f", loop("loop", "", list(simple("a", in(m{"item": "${loop.output.loopItem}", "index": "${loop.output.loopIndex}"}))), m{"items": "${workflow.input.list}"}))
@@ -233,8 +232,8 @@ func TestB068LoopOverItems(t *testing.T) {
 	r.wantN(fsm.Completed, 2)
 }
 
-// B69: with items and a condition the loop ends at the first of: list used up, condition
-// false.
+// B69: a loop with items and a condition ends when the list is exhausted or the condition is false,
+// whichever comes first.
 func TestB069ItemsAndConditionEndTheLoopTogether(t *testing.T) {
 	w := begin(t)
 	f := flow("f", loop("loop", "if ($.loop['iteration'] < 3) { true; } else { false; }", list(setVariable("v", m{"a": 1})), m{"items": "${workflow.input.list}"}))
@@ -245,8 +244,8 @@ func TestB069ItemsAndConditionEndTheLoopTogether(t *testing.T) {
 	}
 }
 
-// B70: a SWITCH in a loop takes a case of a system task and a worker's: the round does
-// not end before the second has run.
+// B70: when a SWITCH in a loop selects a case with a system task and a worker task, the iteration does not
+// end until the worker task has run.
 func TestB070RoundWaitsForTheWholeCase(t *testing.T) {
 	w := begin(t)
 	body := list(choice("s", "go", m{"go": list(inline("first", "1 + 1"), simple("second"))}))
@@ -263,8 +262,8 @@ func TestB070RoundWaitsForTheWholeCase(t *testing.T) {
 	r.wantN(fsm.Completed, 7)
 }
 
-// B71: a condition over the output of the last task of a round is judged when that has
-// ended, never on a value that is not there yet.
+// B71: a condition on the output of an iteration's last task is evaluated only after that task has
+// finished.
 func TestB071ConditionIsJudgedAtTheEndOfTheRound(t *testing.T) {
 	w := begin(t)
 	body := list(inline("first", "1 + 1"), simple("last"))
@@ -280,8 +279,8 @@ func TestB071ConditionIsJudgedAtTheEndOfTheRound(t *testing.T) {
 	r.wantN(fsm.Completed, 7)
 }
 
-// B72: with two WAITs of 2 s in a loop the second round begins after the last WAIT of the
-// first has ended.
+// B72: with two WAITs of 2 s in a loop the second iteration begins after the last WAIT of the first has
+// ended.
 func TestB072RoundsWithTimersDoNotOverlap(t *testing.T) {
 	w := begin(t)
 	two := in(m{"duration": "2 seconds"})
@@ -297,8 +296,7 @@ func TestB072RoundsWithTimersDoNotOverlap(t *testing.T) {
 	}
 }
 
-// B73: an update by reference name without the suffix reaches the record of the running
-// round.
+// B73: an update by reference name without the suffix reaches the task of the running iteration.
 func TestB073UpdateByPlainNameReachesTheRunningRound(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", rounds("loop", 3, list(simple("a")))), nil)
@@ -310,8 +308,7 @@ func TestB073UpdateByPlainNameReachesTheRunningRound(t *testing.T) {
 	r.wantN(fsm.Completed, 4)
 }
 
-// B74: three loops in three branches, each with its own keepLastN, keep as many records
-// as their windows say.
+// B74: three loops in three branches, each with its own keepLastN, keep as many tasks as their windows say.
 func TestB074WindowsOfParallelLoops(t *testing.T) {
 	w := begin(t)
 	window := func(n int) []m {

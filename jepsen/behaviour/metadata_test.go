@@ -42,8 +42,8 @@ func wantValid(t *testing.T, definition any) {
 	}
 }
 
-// B177: a changed task type keeps its create time; running workflows take the new retry
-// settings for new attempts. One that is not there is not found.
+// B177: an updated task type keeps its creation time, and running workflows use the new retry settings for
+// new attempts. An unknown task type is not found.
 func TestB177TaskTypesAreReadLive(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(0, "t1")
@@ -62,8 +62,8 @@ func TestB177TaskTypesAreReadLive(t *testing.T) {
 	w.refused(&fsm.DeleteTaskType{Name: "nobody"}, fsm.NotFound, "nobody")
 }
 
-// B178: a workflow started with an inline definition runs that one; task types given in it
-// hold for it alone, stored ones are used and not changed.
+// B178: a workflow that is started with an inline definition runs that definition. Inline task types apply
+// only to that workflow. Registered task types are used but not modified.
 func TestB178InlineDefinitionWithInlineTaskTypes(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(1, "stored")
@@ -88,11 +88,10 @@ func TestB178InlineDefinitionWithInlineTaskTypes(t *testing.T) {
 	}
 }
 
-// B179: a definition is refused with one entry for each problem: an empty one misses its
-// name and its tasks.
+// B179: an invalid definition is rejected with one entry for each problem. An empty definition lacks a name
+// and tasks.
 //
-// Different: ownerEmail is not demanded, which is what the original's shipped
-// configuration says too.
+// Different: ownerEmail is not required, which matches Conductor's default configuration.
 func TestB179AllProblemsAreToldTogether(t *testing.T) {
 	w := begin(t)
 	wantProblems(t, m{}, "name cannot be null or empty", "list cannot be empty")
@@ -108,8 +107,8 @@ func TestB180UpdateNeedsATask(t *testing.T) {
 	w.refused(&fsm.UpdateTask{Status: fsm.TaskStatusCompleted}, fsm.Malformed, "")
 }
 
-// B181: an input expression that names a task which is not there, or holds a blank, is
-// refused; several in one value, maps, lists and empty texts are fine.
+// B181: an input expression that references an unknown task or contains a space is rejected. Several
+// expressions in one value, maps, lists and empty strings are accepted.
 func TestB181InputExpressionsAreChecked(t *testing.T) {
 	record(t)
 	wantProblems(t, flow("f", simple("t1", in(m{"a": "${nobody.output.x}"}))), "nobody")
@@ -117,7 +116,7 @@ func TestB181InputExpressionsAreChecked(t *testing.T) {
 	wantValid(t, flow("f", simple("t1"), simple("t2", in(m{"a": "${t1.output.x} and ${workflow.input.y}", "b": m{"c": l{"${t1.output.z}", ""}}, "d": "", "e": nil, "f": 1}))))
 }
 
-// B182: each task type misses its own field with its own message.
+// B182: each task kind reports a missing required field with its own message.
 func TestB182RequiredFieldsOfTaskTypes(t *testing.T) {
 	some := m{"a": list(simple("x"))}
 	for _, c := range []struct {
@@ -198,8 +197,8 @@ func TestB185NamesAndSchemaVersion(t *testing.T) {
 	wantProblems(t, with(flow("f", simple("t1")), m{"schemaVersion": 1}), "schemaVersion: 2 is only supported")
 }
 
-// B186: what is not there is not found, with its id in the text: a task, a workflow; a
-// start without a name and of a definition that is not registered is refused.
+// B186: an unknown task or workflow is not found, and the message contains its id. A start without a name,
+// or of an unregistered definition, is rejected.
 func TestB186UnknownIdsAreNotFound(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", simple("t1")), nil)
@@ -218,11 +217,11 @@ func TestB186UnknownIdsAreNotFound(t *testing.T) {
 	w.refused(&fsm.StartExecution{Name: "nobody"}, fsm.NoDefinition, "nobody")
 }
 
-// A FORK_JOIN that no JOIN follows, and a JOIN on a name that no task has, are refused when
-// they are registered.
+// A FORK_JOIN that no JOIN follows, and a JOIN on a name that no task has, are refused when they are
+// registered.
 //
-// Different: Conductor takes both; the first fails each execution that comes to it, and the
-// second lets it wait for ever.
+// Different: Conductor accepts both. The first fails each execution that reaches it, and the second waits
+// forever.
 func TestForksThatNeverJoinAreRefused(t *testing.T) {
 	w := begin(t)
 	branch := fork("fork", list(simple("a")))
@@ -230,10 +229,10 @@ func TestForksThatNeverJoinAreRefused(t *testing.T) {
 	w.refused(&fsm.PutDefinition{Source: js(flow("f", branch, join("join", "nobody")))}, fsm.InvalidDefinition, "not valid")
 }
 
-// A field that nobody knows is ignored. One that is a known field but for a letter or two,
-// which the definition then lacks, is refused with the field that it may be meant for.
+// An unknown field is ignored. If it differs by one or two letters from a known field that the definition
+// lacks, it is rejected with a suggestion.
 //
-// Different: Conductor ignores that too, and runs without what was meant.
+// Different: Conductor also ignores a misspelt field, and runs without the intended setting.
 func TestUnknownFieldsAreIgnoredUnlessTheyAreSlips(t *testing.T) {
 	w := begin(t)
 	w.define(with(flow("f", simple("a", m{"editor": m{"x": 1}})), m{"x-owner": "me"}))

@@ -7,8 +7,8 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// B22: an optional task whose attempts fail and time out ends COMPLETED_WITH_ERRORS, and
-// the flow goes on.
+// B22: an optional task whose attempts fail and time out ends COMPLETED_WITH_ERRORS, and the workflow
+// continues.
 func TestB022OptionalTaskDoesNotFailTheWorkflow(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-simple_workflow_with_optional_task_integration_test.json")
@@ -23,8 +23,8 @@ func TestB022OptionalTaskDoesNotFailTheWorkflow(t *testing.T) {
 	r.want(fsm.Completed, "t1 FAILED", "t1 COMPLETED_WITH_ERRORS", "t2 COMPLETED")
 }
 
-// B23: a permissive task that failed for good lets the flow go on; when nothing is left
-// the workflow is FAILED with its reason.
+// B23: the workflow continues after a permissive task fails permanently. When no work remains, the workflow
+// is FAILED with that task's reason.
 func TestB023PermissiveTaskFailsTheWorkflowAtTheEnd(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-simple_workflow_with_permissive_task_integration_test.json")

@@ -29,7 +29,7 @@ type section struct {
 var sections = []section{
 	{21, "Simple flow"}, {24, "Optional and permissive"}, {37, "Fork and join"}, {48, "Dynamic fork"}, {55, "Switch and decision"},
 	{74, "Do-while"}, {96, "Sub-workflow"}, {113, "Terminate, variables, wait, human, signal"}, {121, "Events"},
-	{138, "Scripts, jq, HTTP, dynamic, exclusive join, start-workflow"}, {152, "Retry, backoff, time-outs"},
+	{138, "Scripts, jq, HTTP, dynamic, exclusive join, start-workflow"}, {152, "Retry, backoff, timeouts"},
 	{160, "Limits and domains"}, {174, "Control calls"}, {187, "Search, metadata, validation"}, {192, "Expressions"},
 	{202, "External payload, listeners, schedules"},
 }
@@ -173,13 +173,12 @@ func said(n int, f *ast.FuncDecl) (*shown, error) {
 	return s, nil
 }
 
-const intro = `# Conductor's behaviours
+const intro = `# Conductor compatibility
 
-Pawl speaks Conductor's language. What that means is said here one behaviour at a
-time: 202 of them, numbered B1 to B202, taken from what Conductor's own tests and
-those of its clients demand. Each line that says *same* or *different on purpose* is
-held by the test named with it, in ` + "`jepsen/behaviour`" + `, written from the description
-of Conductor and not from this code. The page is made from those tests; do not edit it.
+Pawl implements Conductor's workflow language. This page lists 202 behaviours, numbered B1 to B202,
+that the tests of Conductor and of its clients require. Each row that is marked *same* or
+*different on purpose* is verified by the named test in ` + "`jepsen/behaviour`" + `. The tests were written from a
+description of Conductor, not from Pawl's code. This page is generated from them; do not edit it.
 `
 
 // render writes the page.
@@ -204,7 +203,7 @@ func render(all map[int]*shown, more []shown) (string, error) {
 	b.WriteString(".\n")
 	n := 0
 	for _, s := range sections {
-		fmt.Fprintf(&b, "\n## %s\n\n| | given and seen | | shown by |\n|---|---|---|---|\n", s.title)
+		fmt.Fprintf(&b, "\n## %s\n\n| Id | Behaviour | Result | Test |\n|---|---|---|---|\n", s.title)
 		for n < s.last {
 			n++
 			line, err := row(n, all[n])
@@ -214,7 +213,7 @@ func render(all map[int]*shown, more []shown) (string, error) {
 			b.WriteString(line)
 		}
 	}
-	b.WriteString("\n## Not in the list\n\n| seen | | shown by |\n|---|---|---|\n")
+	b.WriteString("\n## Other differences\n\n| Behaviour | Result | Test |\n|---|---|---|\n")
 	for _, s := range more {
 		fmt.Fprintf(&b, "| %s | %s | `%s` |\n", sentence(s.given), s.verdict(), s.test)
 	}

@@ -20,11 +20,10 @@ func large() m {
 	return out
 }
 
-// B193: a large output: later tasks that refer to it, whole or in part, get the real
-// values, and so does the workflow's own output.
+// B193: later tasks and the workflow's output can read all or part of a large task output.
 //
-// Different: the values stay in the record, up to the hard limit, and reads show them
-// there. There is no external path to fetch them from.
+// Different: the values stay in the task, up to the hard limit, and reads return them directly. There is no
+// external storage path.
 func TestB193LargeOutputIsReadByLaterTasks(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(with(flow("f", simple("t1"), simple("t2", in(m{"whole": "${t1.output}", "part": "${t1.output.part2}", "text": "<${t1.output.part3}>"}))),
@@ -80,9 +79,8 @@ func through(t *testing.T, value string) string {
 	return strings.ReplaceAll(w.everything(), value, "VALUE")
 }
 
-// B194: outputs of hundreds of KiB pass through a decision, a fork and its JOIN, a
-// sub-workflow, a dynamic fork, a loop, scripts and a retry: all that can be read is the
-// same as with small ones.
+// B194: outputs of hundreds of KiB behave like small ones in a decision, a fork and its JOIN, a
+// sub-workflow, a dynamic fork, a loop, scripts and a retry.
 func TestB194LargeOutputsPassThroughEveryOperator(t *testing.T) {
 	record(t)
 	small, big := through(t, "#."), through(t, strings.Repeat("#", 400<<10)+".")
@@ -91,8 +89,8 @@ func TestB194LargeOutputsPassThroughEveryOperator(t *testing.T) {
 	}
 }
 
-// B195: a task's output is updated several times, first with a large value, then with
-// small ones: in the end it is the union, with the newest value of each key.
+// B195: when a task's output is updated with a large value and then with small ones, the final output is
+// their union, with the newest value of each key.
 func TestB195UpdatesAddUp(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", simple("t1"), simple("t2", in(m{"got": "${t1.output}"}))), nil)
@@ -128,12 +126,12 @@ func (r *run) fill(ref string, n int) {
 
 const tooLarge = "is greater than the permissible limit: 10485760 bytes"
 
-// B196: an output that grows over the hard limit, however it is reported, fails its task
-// for good, and so the workflow, with size and limit.
+// B196: an output that exceeds the hard limit fails its task permanently, regardless of how it is reported.
+// The workflow fails, and the reason states the size and the limit.
 //
-// Different: a start whose input takes more than that limit is refused, with
-// what is allowed, and begins nothing; so is one report of that size, which workers turn
-// into a failure for good. What earlier reports of the attempt put out stays.
+// Different: a start whose input exceeds the limit is rejected with the allowed size, and creates nothing.
+// A single report of that size is also rejected, and workers turn that into a permanent failure. Output
+// from earlier reports of the attempt is kept.
 func TestB196OutputOverTheHardLimit(t *testing.T) {
 	w := begin(t)
 	w.taskType("t1", m{"retryCount": 3})

@@ -64,8 +64,8 @@ func (w *world) date(text string) {
 	w.pass(time.Duration(at.UnixMilli()-int64(w.now)) * time.Millisecond)
 }
 
-// B198: A schedule with three cron entries fires each; nothing while it is paused, also
-// when it was created so.
+// B198: a schedule with three cron expressions fires for each of them. A paused schedule does not fire,
+// even if it was created paused.
 func TestB198ScheduleWithSeveralExpressions(t *testing.T) {
 	w := begin(t)
 	w.define(flow("f", simple("a")))
@@ -86,11 +86,11 @@ func TestB198ScheduleWithSeveralExpressions(t *testing.T) {
 	wantList(t, w.fired("still", "UTC"))
 }
 
-// B199: A schedule in a zone fires at local time over the change of clocks. A time that the
-// change skips comes at once behind the gap, and one that is there twice comes once.
+// B199: a schedule with a time zone fires at local time across daylight saving changes. A skipped time
+// fires immediately after the gap, and a repeated time fires once.
 //
-// Different: Conductor leaves out a time that is skipped, and fires twice at one that comes
-// twice. Nobody wants a daily job left out or doubled.
+// Different: Conductor omits a skipped time and fires twice at a repeated time, which skips or duplicates a
+// daily job.
 func TestB199ScheduleKeepsLocalTime(t *testing.T) {
 	w := begin(t)
 	w.define(flow("f", simple("a")))
@@ -108,10 +108,10 @@ func TestB199ScheduleKeepsLocalTime(t *testing.T) {
 	wantList(t, w.fired("skipped", "America/New_York"), "10T02:30:00-04:00", "08T03:00:00-04:00")
 }
 
-// B200: A schedule fires between its start and its end only; the preview of its next runs
-// ends there too. A wrong expression is an error.
+// B200: A schedule fires between its start and its end only; the preview of its next runs ends there too.
+// An invalid expression is an error.
 //
-// Different: Conductor 3.32 registers a schedule with a wrong expression, which then never runs.
+// Different: Conductor 3.32 registers a schedule with an invalid expression, which then never runs.
 func TestB200ScheduleHasAStartAndAnEnd(t *testing.T) {
 	w := begin(t)
 	w.define(flow("f", simple("a")))
@@ -133,8 +133,8 @@ func TestB200ScheduleHasAStartAndAnEnd(t *testing.T) {
 	}
 }
 
-// B201: What a schedule starts gets its name and times; a failed start is recorded with
-// its reason and does not stop later runs.
+// B201: a scheduled execution receives the schedule's name and times. A failed start is recorded with its
+// reason and does not stop later runs.
 func TestB201ScheduledInputAndFailedStart(t *testing.T) {
 	w := begin(t)
 	w.date("2024-01-01T00:30:00Z")
@@ -153,9 +153,9 @@ func TestB201ScheduledInputAndFailedStart(t *testing.T) {
 		"_executionId": x.Runs[0].ID.String(), "_schedulerCron": "0 0 * * * * UTC"})
 }
 
-// B202: Calls about an unknown schedule are not found, but that it is deleted is no error for
-// clients of the REST API; one that is not paused cannot be resumed; an update keeps the
-// create time; a deleted schedule never fires.
+// B202: calls for an unknown schedule return not found, but deleting one succeeds in the REST API. A
+// schedule that is not paused cannot be resumed. An update keeps the creation time. A deleted schedule
+// never fires.
 func TestB202UnknownAndDeletedSchedules(t *testing.T) {
 	w := begin(t)
 	w.define(flow("f", simple("a")))

@@ -37,10 +37,9 @@ func (w *world) answerClaims() (did bool) {
 	return len(answers) > 0
 }
 
-// B187: inputSchema, outputSchema and enforceSchema of workflows and task types are kept as
-// given. A start whose input does not match is refused; a task fails for good; a workflow
-// whose output does not match fails at its end. With enforceSchema false nothing is checked;
-// that is the default of task types.
+// B187: inputSchema, outputSchema and enforceSchema of workflows and task types are kept as given. A start
+// whose input does not match is refused; a task fails permanently; a workflow whose output does not match
+// fails at its end. With enforceSchema false nothing is checked; that is the default of task types.
 func TestB187SchemasAreKeptAndEnforced(t *testing.T) {
 	w := begin(t)
 	number := m{"name": "n", "type": "JSON", "data": m{"properties": m{"n": m{"type": "integer"}}}}

@@ -26,8 +26,8 @@ func TestB122LambdaReturnsItsValue(t *testing.T) {
 	}
 }
 
-// B123: INLINE runs value-param, javascript and graaljs, and javascript if it does not
-// say; a plain expression and an immediately called function both give output.result.
+// B123: INLINE supports value-param, javascript and graaljs, and defaults to javascript. A plain expression
+// and an immediately invoked function both set output.result.
 func TestB123InlineRunsItsEvaluators(t *testing.T) {
 	w := begin(t)
 	for _, c := range []struct {
@@ -61,8 +61,8 @@ func TestB124InlineNamesTheMissingField(t *testing.T) {
 	}
 }
 
-// B125: a script that never ends is stopped at the time limit and fails its workflow;
-// other workflows go on meanwhile.
+// B125: a script that never ends is stopped at the time limit and fails its workflow; other workflows
+// continue meanwhile.
 func TestB125EndlessScriptIsStopped(t *testing.T) {
 	w := begin(t)
 	w.define(flow("other", inline("x", "[1, 2].map(x => x + 1)"), simple("t")))
@@ -87,8 +87,8 @@ func TestB126JqGivesFirstAndAllResults(t *testing.T) {
 	wantJSON(t, r.task("y").Output, m{"result": 3, "resultList": l{3, 2.5, "x"}})
 }
 
-// B127: jq over a text where an object is due leaves the task and the workflow FAILED with
-// the reason of the jq library.
+// B127: a jq program that receives a string instead of an object fails the task and the workflow with the
+// jq library's error.
 func TestB127JqTypeErrorFails(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", jq("x", "{ out: (.in1.array + .in2.array) }", m{"in1": "plain text", "in2": "more text"})), nil)
@@ -96,8 +96,8 @@ func TestB127JqTypeErrorFails(t *testing.T) {
 	wantTexts(t, "the task's reason", r.task("x").Reason, `Cannot index string with string "array"`)
 }
 
-// B128: rerun from the jq task with a corrected input completes a workflow that bad input
-// had failed; there is still one record.
+// B128: rerun from the jq task with a corrected input completes a workflow that bad input had failed; there
+// is still one task.
 func TestB128RerunFromJqWithCorrectedInput(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", jq("x", ".in1.array", m{"in1": "${workflow.input.in1}"})), m{"in1": "plain text"})
@@ -107,8 +107,8 @@ func TestB128RerunFromJqWithCorrectedInput(t *testing.T) {
 	wantAt(t, r.task("x").Output, "result", l{1})
 }
 
-// B129: a jq expression that does not parse leaves the task FAILED with the parser's
-// message, and is not tried again for ever.
+// B129: a jq expression with a syntax error fails the task with the parser's message, and is not retried
+// indefinitely.
 func TestB129JqSyntaxErrorFails(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", jq("x", "{ out: (.a + }", m{"a": 1})), nil)
@@ -192,7 +192,7 @@ func TestB135ExclusiveJoinTakesTheDefault(t *testing.T) {
 	wantJSON(t, r.task("exclusiveJoin").Output, m{"by": "task1"})
 }
 
-// B136: EXCLUSIVE_JOIN has the output of the task that the decisions led to.
+// B136: EXCLUSIVE_JOIN returns the output of the task that the decisions selected.
 func TestB136ExclusiveJoinTakesTheTaskThatRan(t *testing.T) {
 	w := begin(t)
 	for _, c := range []struct {

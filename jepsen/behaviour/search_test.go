@@ -48,8 +48,8 @@ func TestB175SearchByTypeStatusAndCorrelation(t *testing.T) {
 	w.hits("workflowType='nobody'")
 }
 
-// B176: a search gives summaries, or whole workflows with their payloads; by tasks it finds
-// the workflow of a task once; one that is gone is found by nothing.
+// B176: a search returns summaries, or whole workflows with their payloads. A search by tasks returns each
+// workflow once. No search finds a deleted workflow.
 func TestB176SearchGivesSummariesOrWholeWorkflows(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(1, "t2")

@@ -7,9 +7,8 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// B1: two tasks run one after the other; each is SCHEDULED, IN_PROGRESS when polled and
-// COMPLETED when done, the second gets input from the first, and the workflow's output
-// is what outputParameters say.
+// B1: two tasks run in sequence. Each is SCHEDULED, then IN_PROGRESS when polled, then COMPLETED. The
+// second receives input from the first, and outputParameters define the workflow's output.
 func TestB001TasksRunOneAfterAnother(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-simple_workflow_1_integration_test.json")
@@ -26,8 +25,8 @@ func TestB001TasksRunOneAfterAnother(t *testing.T) {
 	wantJSON(t, r.info().Output, m{"o1": "one", "o2": nil, "o3": "x"})
 }
 
-// B2: an input that is null stays a key with null, in the workflow's input and in the
-// task's, whether the caller or the definition gives it.
+// B2: a null input keeps its key in the workflow's input and in the task's input, whether it comes from the
+// caller or the definition.
 func TestB002NullInputsAreKept(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-simple_workflow_1_integration_test.json")
@@ -73,8 +72,8 @@ func TestB005RestartOfARunningWorkflowIsRefused(t *testing.T) {
 	w.refused(restart(r, false), fsm.Conflict, "not in terminal state")
 }
 
-// B6: a polled task whose worker is silent for longer than responseTimeoutSeconds is
-// TIMED_OUT and made again; meanwhile it is handed out to nobody else.
+// B6: a polled task without a heartbeat for responseTimeoutSeconds is TIMED_OUT and retried. Until then, it
+// is not dispatched to another worker.
 func TestB006SilentWorkerTimesOut(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-simple_workflow_with_resp_time_out_integration_test.json")
@@ -94,8 +93,8 @@ func TestB006SilentWorkerTimesOut(t *testing.T) {
 	}
 }
 
-// B7: an update with IN_PROGRESS and callbackAfterSeconds gives the same record back to
-// the queue: SCHEDULED, counted, invisible to polls until the time has passed.
+// B7: an update with IN_PROGRESS and callbackAfterSeconds returns the same task to the queue. It is
+// SCHEDULED and counted, but polls do not return it until the delay has passed.
 func TestB007CallbackHidesTheTaskForItsTime(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", simple("t1")), nil)
@@ -117,8 +116,8 @@ func TestB007CallbackHidesTheTaskForItsTime(t *testing.T) {
 	}
 }
 
-// B8: tasks that come back IN_PROGRESS with output are no new attempts, and what they
-// reported is merged into the final output.
+// B8: an IN_PROGRESS update with output does not create a new attempt, and its output is merged into the
+// final output.
 func TestB008CallbacksKeepAndMergeOutput(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", simple("t1"), simple("t2")), nil)
@@ -143,8 +142,7 @@ func (r *run) callBack(ref string, seconds int32) {
 	r.complete(ref, m{"both": "last", "done": true})
 }
 
-// B9: restart of a FAILED workflow keeps its id, deletes its records and begins at the
-// first task.
+// B9: restart of a FAILED workflow keeps its id, deletes its tasks and begins at the first task.
 func TestB009RestartBeginsAnew(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(0, "t1")
@@ -179,8 +177,8 @@ func TestB010RestartWithTheLatestDefinition(t *testing.T) {
 	}
 }
 
-// B11: each retry is a new record that names the attempt before it, made after the
-// delay; a reference that failed on the way stays in the failed names.
+// B11: each retry is a new task that references the previous attempt and is created after the delay. A
+// reference that failed once stays in the list of failed names.
 func TestB011RetriesNameTheAttemptBefore(t *testing.T) {
 	w := begin(t)
 	w.taskType("t2", m{"retryCount": 3, "retryDelaySeconds": 2})
@@ -225,15 +223,14 @@ func TestB012RetryAddsAnAttempt(t *testing.T) {
 	wantList(t, r.info().FailedRefs, "t1")
 }
 
-// B13: an inline definition without tasks completes at once and has no record.
+// B13: an inline definition without tasks completes immediately and creates none.
 func TestB013NoTasksCompleteAtOnce(t *testing.T) {
 	w := begin(t)
 	r := w.startWith(&fsm.StartExecution{Definition: js(flow("empty"))})
 	r.wantN(fsm.Completed, 0)
 }
 
-// B14: a SIMPLE task whose type nobody registered is scheduled under its name and can be
-// polled.
+// B14: a SIMPLE task whose type is not registered is scheduled under its name and can be polled.
 func TestB014UnregisteredTaskTypesWork(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", simple("t1", m{"name": "nobody_registered_me"})), nil)
@@ -260,8 +257,7 @@ func TestB015InputTemplateIsResolved(t *testing.T) {
 	})
 }
 
-// B16: the inputTemplate of a workflow gives values that the caller does not; what the
-// caller gives wins.
+// B16: the inputTemplate of a workflow provides default input values, which the caller's values override.
 func TestB016WorkflowInputTemplateGivesDefaults(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-simple_workflow_1_input_template_integration_test.json")
@@ -310,11 +306,11 @@ func TestB018PriorityDecidesAndEndedWorkflowsGiveNothing(t *testing.T) {
 	w.wantNothing("t1")
 }
 
-// Of two workflows with the same priority, the next task of the one that has begun is polled before
-// the first task of the other, however long that has waited.
+// When two workflows have the same priority, the next task of a started workflow is polled before the first
+// task of the other, even if that task has waited longer.
 //
-// Different: Conductor goes by the time at which each task was scheduled, so a backlog begins
-// every workflow before it finishes the first.
+// Different: Conductor goes by the time at which each task was scheduled, so a backlog begins every
+// workflow before it finishes the first.
 func TestBegunWorkflowsAreFinishedFirst(t *testing.T) {
 	w := begin(t)
 	w.define(flow("f", simple("t1"), m{"name": "t1", "taskReferenceName": "again", "type": "SIMPLE"}))
@@ -330,8 +326,8 @@ func TestBegunWorkflowsAreFinishedFirst(t *testing.T) {
 	}
 }
 
-// B19: skipping a task that was not scheduled makes a SKIPPED record at once; the flow
-// jumps over it.
+// B19: skipping a task that was not scheduled creates a SKIPPED task immediately; the workflow jumps over
+// it.
 func TestB019SkippedTaskIsJumpedOver(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-simple_workflow_3_integration_test.json")
@@ -348,8 +344,8 @@ func TestB019SkippedTaskIsJumpedOver(t *testing.T) {
 	r.want(fsm.Completed, "t1 COMPLETED", "t2 SKIPPED", "t3 COMPLETED")
 }
 
-// B20: while a workflow is PAUSED its running task may complete, but nothing follows,
-// not by a decide call either; resume goes on.
+// B20: while a workflow is PAUSED, its running task can complete, but no task is scheduled, even by a
+// decide call. Resume continues the workflow.
 func TestB020PauseHoldsWhatFollows(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", simple("t1"), simple("t2")), nil)

@@ -88,8 +88,8 @@ func (w *world) timedOutParent() (parent, child *run) {
 	return r, c
 }
 
-// B76: retry of a child that was terminated because its parent timed out runs it again
-// and brings the parent back to RUNNING with the same record; both complete.
+// B76: retrying a child that was terminated by its parent's timeout runs it again, and returns the parent
+// to RUNNING with the same task. Both then complete.
 func TestB076RetryOfAChildRevivesItsTimedOutParent(t *testing.T) {
 	w := begin(t)
 	r, c := w.timedOutParent()
@@ -106,8 +106,8 @@ func TestB076RetryOfAChildRevivesItsTimedOutParent(t *testing.T) {
 	wantAt(t, r.info().Output, "op", "done")
 }
 
-// B77: retry of the parent with resumeSubworkflowTasks goes on in the same child, with a
-// new attempt of its failed task.
+// B77: retry of the parent with resumeSubworkflowTasks continues in the same child, with a new attempt of
+// its failed task.
 func TestB077ResumeTheChild(t *testing.T) {
 	w := begin(t)
 	w.corpus(parentFile, "wf-simple_workflow_1_integration_test.json")
@@ -130,8 +130,8 @@ func TestB077ResumeTheChild(t *testing.T) {
 	r.wantN(fsm.Completed, 2)
 }
 
-// B78: retry of the root of three failed levels, without resume, makes a new record with a
-// new child that starts from its beginning; the old ones stay FAILED.
+// B78: in three failed levels of sub-workflows, retrying the root without resume creates a new task with a
+// new child that starts from the beginning. The old children stay FAILED.
 func TestB078RetryOfTheRootStartsNewChildren(t *testing.T) {
 	w := begin(t)
 	x := w.threeFailed()
@@ -148,8 +148,8 @@ func TestB078RetryOfTheRootStartsNewChildren(t *testing.T) {
 	x.leaf.want(fsm.Failed, "t1 FAILED")
 }
 
-// B79: retry of the root with resume makes no new record in root or middle; all three run
-// and the leaf has a new attempt.
+// B79: retrying the root with resume creates no new task in the root or the middle workflow. All three
+// levels run, and the leaf gets a new attempt.
 func TestB079ResumeFromTheRoot(t *testing.T) {
 	w := begin(t)
 	x := w.threeFailed()
@@ -163,8 +163,8 @@ func TestB079ResumeFromTheRoot(t *testing.T) {
 	x.root.wantN(fsm.Completed, 2)
 }
 
-// B80: retry of the middle, without resume, gives it a fresh leaf and brings the root back
-// with the same record.
+// B80: retrying the middle workflow without resume starts a new leaf, and resumes the root with the same
+// task.
 func TestB080RetryOfTheMiddle(t *testing.T) {
 	w := begin(t)
 	x := w.threeFailed()
@@ -239,8 +239,8 @@ func startOver(w *world, verb func(r *run) fsm.Body) {
 	x.root.wantN(fsm.Completed, 2)
 }
 
-// B83: restart of root, middle or leaf does as rerun without a task: that one begins
-// anew, a restarted middle makes a new leaf.
+// B83: restarting the root, the middle or the leaf workflow is the same as a rerun without a task: that
+// workflow starts again, and a restarted middle workflow starts a new leaf.
 func TestB083RestartOfEachLevel(t *testing.T) {
 	w := begin(t)
 	startOver(w, func(r *run) fsm.Body { return restart(r, false) })
@@ -364,8 +364,8 @@ func TestB085RetryOfAChildSchedulesItsCanceledSiblings(t *testing.T) {
 	}
 }
 
-// B86: a loop that was canceled because a child beside it failed goes on when the child is
-// retried: it is IN_PROGRESS and its inner task is scheduled.
+// B86: a loop that was canceled because a child beside it failed continues when the child is retried: it is
+// IN_PROGRESS and its inner task is scheduled.
 func TestB086RetryOfAChildRevivesALoopBesideIt(t *testing.T) {
 	w := begin(t)
 	w.define(flow("sub", simple("s")))
@@ -385,8 +385,8 @@ func TestB086RetryOfAChildRevivesALoopBesideIt(t *testing.T) {
 	r.wantTasks("loop COMPLETED", "join COMPLETED")
 }
 
-// B87: a child that fails and is retried three times over behaves the same every time;
-// its canceled sibling does not multiply.
+// B87: a child that fails and is retried three times behaves the same each time, and its canceled sibling
+// is not duplicated.
 func TestB087RepeatedRetriesDoNotMultiply(t *testing.T) {
 	w := begin(t)
 	w.define(flow("sub", simple("s")))
@@ -409,9 +409,9 @@ func TestB087RepeatedRetriesDoNotMultiply(t *testing.T) {
 	r.wantN(fsm.Completed, n)
 }
 
-// B88: of three children of a fork, one COMPLETED, one FAILED, one CANCELED, retry of the
-// parent starts fresh ones for the last two only; with resume the same children go on and
-// what had completed in the canceled one does not run again.
+// B88: a fork has one COMPLETED, one FAILED and one CANCELED child. Retrying the parent starts new children
+// only for the last two. With resume, the same children continue, and completed tasks of the canceled child
+// do not run again.
 func TestB088RetryOfThreeChildren(t *testing.T) {
 	w := begin(t)
 	w.define(flow("sub", simple("s1"), simple("s2")))
@@ -477,8 +477,8 @@ func TestB089OptionalChildrenRunAlone(t *testing.T) {
 	}
 }
 
-// B90: after a restart of the parent its old child is an orphan: retried, it runs alone
-// and its end does not touch the parent nor the new child.
+// B90: after a restart of the parent, its old child is an orphan. If the orphan is retried, its result
+// affects neither the parent nor the new child.
 func TestB090OrphansRunAlone(t *testing.T) {
 	w := begin(t)
 	w.define(flow("sub", simple("s")))
@@ -530,8 +530,8 @@ func TestB091SubWorkflowVersions(t *testing.T) {
 	}
 }
 
-// B92: an inline workflowDefinition runs without being registered; the child's input has
-// _systemMetadata.dynamic=true, which that of a registered one has not.
+// B92: an inline workflowDefinition runs without being registered. Only the input of such a child has
+// _systemMetadata.dynamic=true.
 func TestB092InlineSubWorkflow(t *testing.T) {
 	w := begin(t)
 	w.define(flow("registered", simple("s")))
@@ -568,8 +568,8 @@ func TestB093PriorityAndKeyOfAChild(t *testing.T) {
 	wantAt(t, r.task("c").Input, "idempotencyStrategy", "FAIL")
 }
 
-// B94: the child's end is the task's: COMPLETED, FAILED with a reason that holds the
-// child's id, TIMED_OUT, and CANCELED for TERMINATED.
+// B94: the task's status follows the child's: COMPLETED, FAILED with a reason that contains the child's id,
+// TIMED_OUT, or CANCELED if the child is TERMINATED.
 func TestB094ChildStatesMapToTheTask(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(0, "s")
@@ -596,8 +596,8 @@ func TestB094ChildStatesMapToTheTask(t *testing.T) {
 	}
 }
 
-// B95: a child that is not registered fails the SUB_WORKFLOW task with a reason and no
-// child, and the workflow once its retries are used up.
+// B95: a child that is not registered fails the SUB_WORKFLOW task with a reason and no child, and the
+// workflow once its retries are exhausted.
 func TestB095ChildThatIsNotRegistered(t *testing.T) {
 	w := begin(t)
 	w.taskType("c", m{"retryCount": 2})
@@ -611,8 +611,7 @@ func TestB095ChildThatIsNotRegistered(t *testing.T) {
 	}
 }
 
-// B96: fifty parents started together have one child each, whose parent is right, and
-// there is no stray child.
+// B96: fifty parents that start together each have exactly one child, which references the correct parent.
 func TestB096EveryParentHasOneChild(t *testing.T) {
 	w := begin(t)
 	w.define(flow("sub", simple("s")), flow("f", child("c", "sub")))

@@ -6,16 +6,15 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// B49: a SWITCH without a match and without a default completes, and the main line goes
-// on.
+// B49: a SWITCH without a match and without a default completes, and the main line continues.
 func TestB049SwitchWithoutAMatchGoesOn(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", choice("s", "${workflow.input.x}", m{"a": list(simple("in_a"))}), simple("after")), m{"x": "b"})
 	r.want(fsm.Running, "s COMPLETED", "after SCHEDULED")
 }
 
-// B50: a SWITCH in the chosen case of a SWITCH is decided in the same step, up to the
-// first real task.
+// B50: a SWITCH in the selected case of another SWITCH is evaluated in the same step, up to the first task
+// that does work.
 func TestB050SwitchesNest(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-conditional_switch_task_workflow_integration_test.json")
@@ -27,7 +26,7 @@ func TestB050SwitchesNest(t *testing.T) {
 	wantAt(t, r.task("conditional").Input, "hasChildren", "true")
 }
 
-// B51: the tasks of a case run one after the other, then the task after the SWITCH.
+// B51: the tasks of a case run in sequence, then the task after the SWITCH.
 func TestB051CaseRunsInOrder(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", choice("s", "${workflow.input.x}", m{"a": list(simple("one"), simple("two"))}), simple("after")), m{"x": "a"})

@@ -33,8 +33,8 @@ func records(t *testing.T, c *sdktest.Cluster, id string) int {
 
 const inlineStep = `{"name":"i","taskReferenceName":"i","type":"INLINE","inputParameters":{"evaluatorType":"javascript","n":"${workflow.input.n}","expression":"(function(){ return [$.n].map(function(x){ return x * 2 })[0] })()"}}`
 
-// B170: a start that waits answers with the output once the workflow has ended; with a
-// worker task in the way it answers RUNNING when its time is up.
+// B170: a synchronous start returns the output when the workflow finishes. If a worker task is still
+// pending at the timeout, it returns RUNNING.
 func TestB170StartWaitsForTheEnd(t *testing.T) {
 	record(t)
 	c := sdktest.Start(t, 1,
@@ -50,8 +50,8 @@ func TestB170StartWaitsForTheEnd(t *testing.T) {
 	}
 }
 
-// B171: a start that waits for named tasks answers at the first of them that has ended,
-// before its time is up, with the workflow RUNNING; blanks around the names are ignored.
+// B171: a synchronous start that waits for named tasks returns as soon as one of them finishes, with the
+// workflow RUNNING. Spaces around the names are ignored.
 func TestB171StartWaitsForNamedTasks(t *testing.T) {
 	record(t)
 	c := sdktest.Start(t, 1, `{"name":"f","version":1,"schemaVersion":2,"tasks":[`+inlineStep+`,
@@ -88,8 +88,8 @@ func until(t *testing.T, c *sdktest.Cluster, query string) {
 	t.Fatalf("nothing is found by %s", query)
 }
 
-// B174: in the test call tasks with a mock are COMPLETED with it, attempt by attempt, and
-// the first without one stays SCHEDULED; nothing is started or registered.
+// B174: in the test API, each attempt of a mocked task completes with its mock, and the first task without
+// a mock stays SCHEDULED. Nothing is started or registered.
 func TestB174TestCallUsesMocks(t *testing.T) {
 	record(t)
 	c := sdktest.Start(t, 1, `{"name":"pay","retryCount":3,"retryDelaySeconds":60}`)

@@ -150,8 +150,8 @@ func TestB103FailureWorkflowVersion(t *testing.T) {
 	}
 }
 
-// B104: a hundred workflows that fail together and are retried as soon as they have lose
-// nothing: each fails again with both records.
+// B104: a hundred workflows that fail together and are retried immediately lose no data: each fails again
+// and has both attempts.
 func TestB104RetriesRightAfterTheEnd(t *testing.T) {
 	w := begin(t)
 	w.restoreEvery = 200
@@ -231,8 +231,8 @@ func TestB106EachWorkflowHoldsItsOwnVariables(t *testing.T) {
 	}
 }
 
-// B107: a WAIT without duration or until waits for ever; a task update completes it with
-// the update's output.
+// B107: a WAIT without duration or until waits forever; a task update completes it with the update's
+// output.
 func TestB107WaitForAnUpdate(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", wait("w"), simple("after")), nil)
@@ -259,8 +259,8 @@ func TestB108WaitForADuration(t *testing.T) {
 	}
 }
 
-// B109: a WAIT until a time in the past completes at once; a time with a zone is that
-// instant, by offset or by name.
+// B109: a WAIT until a time in the past completes immediately; a time with a zone is that instant, by
+// offset or by name.
 func TestB109WaitUntilATime(t *testing.T) {
 	w := begin(t)
 	r := w.startFlow(flow("f", wait("w", in(m{"until": "2001-02-03 04:05"}))), nil)
@@ -285,8 +285,8 @@ func newWorldAt(t *testing.T, now fsm.Millis) *world {
 	return w
 }
 
-// B110: a WAIT whose task type times out with RETRY is TIMED_OUT and made again; an update
-// completes the second one.
+// B110: a WAIT whose task type times out with RETRY is TIMED_OUT and retried; an update completes the
+// second one.
 func TestB110WaitMayTimeOut(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-simple_wait_task_workflow_integration_test.json")
@@ -315,7 +315,7 @@ func TestB111WaitHasNoDomain(t *testing.T) {
 	}
 }
 
-// B112: a HUMAN task is IN_PROGRESS until an update ends it as told; no poll returns it.
+// B112: a HUMAN task is IN_PROGRESS until an update sets its final status. Polls never return it.
 func TestB112HumanWaitsForAnUpdate(t *testing.T) {
 	w := begin(t)
 	w.corpus("wf-HumanTaskWorkflow.json")

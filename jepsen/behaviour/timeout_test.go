@@ -55,8 +55,8 @@ func clamped(t *testing.T, settings m) int64 {
 	return def.RetryDelay(kind, math.MaxInt32)
 }
 
-// B139: LINEAR_BACKOFF with 60 s and scale 2 waits 120, 240 and 360 s; after enormously
-// many attempts the largest 32-bit number.
+// B139: LINEAR_BACKOFF with 60 s and scale 2 waits 120, 240 and 360 s. The delay is capped at the largest
+// 32-bit number.
 func TestB139LinearBackoff(t *testing.T) {
 	w := begin(t)
 	linear := m{"retryLogic": "LINEAR_BACKOFF", "retryDelaySeconds": 60, "backoffScaleFactor": 2}
@@ -78,8 +78,8 @@ func TestB140ExponentialAndFixedBackoff(t *testing.T) {
 	wantDelays(t, w.delays(3, m{"retryLogic": "FIXED", "retryDelaySeconds": 60}), 60, 60, 60)
 }
 
-// B141: maxRetryDelaySeconds caps each kind of delay; 0 is no cap, and one below the base
-// holds from the first retry.
+// B141: maxRetryDelaySeconds caps every kind of delay. 0 means no cap, and a cap below the base delay
+// applies from the first retry.
 func TestB141DelaysHaveACap(t *testing.T) {
 	w := begin(t)
 	exponential := m{"retryLogic": "EXPONENTIAL_BACKOFF", "retryDelaySeconds": 60}
@@ -92,8 +92,8 @@ func TestB141DelaysHaveACap(t *testing.T) {
 	wantDelays(t, w.delays(2, with(m{"retryDelaySeconds": 60}, cap(30))), 30, 30)
 }
 
-// B142: backoffJitterMs adds up to so much to the real delay, which varies, after the cap;
-// callbackAfterSeconds shows whole seconds without it.
+// B142: backoffJitterMs adds a varying amount up to its value, after the cap is applied.
+// callbackAfterSeconds shows whole seconds without the jitter.
 func TestB142JitterVariesTheRealDelay(t *testing.T) {
 	w := begin(t)
 	seen := func(shows int64, settings m) map[fsm.Millis]bool {
@@ -131,8 +131,8 @@ func TestB142JitterVariesTheRealDelay(t *testing.T) {
 	}
 }
 
-// B143: totalTimeoutSeconds is a budget from the first scheduling over all attempts: once
-// it is used up there is no further one. Each workflow has its own; 0 is none.
+// B143: totalTimeoutSeconds limits all attempts together, from the first scheduling. No retry follows after
+// it expires. Each workflow has its own budget, and 0 means no limit.
 func TestB143TotalTimeoutIsABudget(t *testing.T) {
 	w := begin(t)
 	w.taskType("t1", m{"retryCount": 10, "retryDelaySeconds": 2, "totalTimeoutSeconds": 5, "timeoutPolicy": "RETRY"})
@@ -161,8 +161,8 @@ func TestB143TotalTimeoutIsABudget(t *testing.T) {
 	r.wantN(fsm.Running, 6)
 }
 
-// B144: a total time-out while IN_PROGRESS: RETRY leaves the task TIMED_OUT, TIME_OUT_WF
-// ends the workflow, ALERT_ONLY does nothing but that a later failure is not retried.
+// B144: when the total timeout expires while a task is IN_PROGRESS, RETRY leaves the task TIMED_OUT and
+// TIME_OUT_WF ends the workflow. ALERT_ONLY only prevents a retry after a later failure.
 func TestB144TotalTimeoutPolicies(t *testing.T) {
 	w := begin(t)
 	for _, c := range []struct {
@@ -188,7 +188,7 @@ func TestB144TotalTimeoutPolicies(t *testing.T) {
 	}
 }
 
-// B145: retryCount on the task in the workflow definition wins over the task type's.
+// B145: retryCount on the task in the workflow definition overrides the task type's.
 func TestB145RetryCountOfTheStepWins(t *testing.T) {
 	w := begin(t)
 	w.taskTypes(3, "t1")
@@ -201,8 +201,8 @@ func TestB145RetryCountOfTheStepWins(t *testing.T) {
 	r.want(fsm.Running, "t2 FAILED", "t2 SCHEDULED")
 }
 
-// B146: a task that times out with RETRY is made again; when its retries are used up the
-// workflow is TIMED_OUT.
+// B146: a task that times out with RETRY is retried; when its retries are exhausted the workflow is
+// TIMED_OUT.
 func TestB146TimeoutWithRetry(t *testing.T) {
 	w := begin(t)
 	w.taskType("t1", m{"retryCount": 1, "timeoutSeconds": 1, "timeoutPolicy": "RETRY", "responseTimeoutSeconds": 1})
@@ -215,8 +215,7 @@ func TestB146TimeoutWithRetry(t *testing.T) {
 	r.want(fsm.TimedOut, "t1 TIMED_OUT", "t1 TIMED_OUT")
 }
 
-// B147: a task's time-out with ALERT_ONLY changes nothing, with TIME_OUT_WF the workflow
-// is TIMED_OUT.
+// B147: a task's timeout with ALERT_ONLY changes nothing, with TIME_OUT_WF the workflow is TIMED_OUT.
 func TestB147TimeoutPoliciesOfATask(t *testing.T) {
 	w := begin(t)
 	limits := m{"retryCount": 3, "timeoutSeconds": 10, "responseTimeoutSeconds": 10}
@@ -267,8 +266,8 @@ func TestB149PollTimeout(t *testing.T) {
 	w.wantNothing("t1")
 }
 
-// B150: a response time-out is noticed at its time, however long the poll time-out is, and
-// without retries the workflow is TIMED_OUT.
+// B150: a response timeout fires on time regardless of the poll timeout. Without retries, the workflow is
+// TIMED_OUT.
 func TestB150ResponseTimeoutIsPrompt(t *testing.T) {
 	w := begin(t)
 	w.taskType("t1", m{"responseTimeoutSeconds": 5, "pollTimeoutSeconds": 3600, "timeoutPolicy": "TIME_OUT_WF"})
@@ -281,8 +280,8 @@ func TestB150ResponseTimeoutIsPrompt(t *testing.T) {
 	wantTexts(t, "the task's reason", r.task("t1").Reason, "responseTimeout: 5 exceeded", r.task("t1").ID.String())
 }
 
-// B151: a lease extension starts the response clock anew and changes nothing else: not the
-// status, the queue, the output nor the poll count.
+// B151: a lease extension restarts the response timeout. It does not change the status, the queue, the
+// output or the poll count.
 func TestB151LeaseExtensionChangesTheClockOnly(t *testing.T) {
 	w := begin(t)
 	w.taskType("t1", m{"responseTimeoutSeconds": 10})
