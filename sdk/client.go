@@ -33,8 +33,8 @@ const (
 	maxMessage = 64 << 20
 )
 
-// Client speaks with a cluster. It is made by Dial, once per process, and is safe for
-// concurrent use.
+// Client is a connection to a cluster. Create one per process with Dial. It is safe for concurrent
+// use.
 type Client struct {
 	nodes     *nodes
 	transport *http.Transport
@@ -73,9 +73,9 @@ type options struct {
 // dialer makes a connection.
 type dialer func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// WithAddresses names nodes of the cluster as host:port or as http:// or https:// with
-// host:port; one that answers is enough to find the leader. Without it the comma list
-// in PAWL_ADDR holds, and without that 127.0.0.1:8080.
+// WithAddresses sets the addresses of nodes, as host:port, http://host:port or https://host:port.
+// One reachable node is enough to find the leader. The default is the comma-separated list in
+// PAWL_ADDR, or else 127.0.0.1:8080.
 func WithAddresses(addrs ...string) Option {
 	return func(o *options) { o.addrs = addrs }
 }
@@ -85,26 +85,24 @@ func WithAddresses(addrs ...string) Option {
 // connects only to the addresses that it was given.
 func WithDiscovery(on bool) Option { return func(o *options) { o.fixed = !on } }
 
-// WithTLS sets what connections to https:// addresses use.
+// WithTLS sets the TLS configuration for https:// addresses.
 func WithTLS(c *tls.Config) Option { return func(o *options) { o.tls = c } }
 
-// WithDialer makes connections in another way than by TCP.
+// WithDialer sets the function that opens connections. The client then ignores HTTPS_PROXY.
 func WithDialer(dial func(ctx context.Context, network, addr string) (net.Conn, error)) Option {
 	return func(o *options) { o.dial, o.proxy = dial, nil }
 }
 
-// WithLogger takes what heals by itself, such as broken streams or a cluster that does not
-// answer yet, and what becomes of a Worker's tasks when they fail. Without it slog.Default is
-// used, which writes to standard error unless the program says otherwise;
-// slog.New(slog.DiscardHandler) keeps it silent.
+// WithLogger sets the logger for recoverable problems, such as a broken stream or an unavailable
+// cluster, and for a Worker's failed tasks. The default is slog.Default. Use
+// slog.New(slog.DiscardHandler) to disable logging.
 func WithLogger(l *slog.Logger) Option { return func(o *options) { o.log = l } }
 
-// Dial gives a client after one node has answered, which it waits for until ctx ends. After
-// a second without any it says so in the log.
-// ctx does not bound the life of the client.
+// Dial returns a client as soon as one node responds. It retries until ctx ends, and logs a
+// warning after one second. ctx does not limit the lifetime of the client.
 //
-// The client stays with the cluster that answered first. When its addresses lead only to another
-// cluster, calls fail with ErrWrongCluster.
+// The client stays with the cluster that responded first. If its addresses later lead only to
+// another cluster, calls fail with ErrWrongCluster.
 func Dial(ctx context.Context, opts ...Option) (*Client, error) {
 	c, err := newClient(opts)
 	if err != nil {
@@ -196,65 +194,64 @@ func (c *Client) locate(ctx context.Context) error {
 	return err
 }
 
-// Close lets go of idle connections. Calls under way go on.
+// Close closes idle connections. Calls in flight continue.
 func (c *Client) Close() {
 	c.transport.CloseIdleConnections()
 	c.http1.CloseIdleConnections()
 }
 
-// Definitions gives the raw service. The raw services follow the leader, repeat what
-// may be repeated and fail with *Error, as everything here does. A request without a
-// request id is given one for the time of the call, so that a message must not be
-// used by two calls at once.
+// Definitions returns the raw DefinitionService client. Like all calls of this package, the raw
+// clients follow the leader, retry when that is safe, and fail with *Error. They set a missing
+// request id for the duration of a call, so concurrent calls must not share a request message.
 func (c *Client) Definitions() apiv1connect.DefinitionServiceClient { return c.definitions }
 
-// Executions gives the raw service; see Definitions.
+// Executions returns the raw ExecutionService client; see Definitions.
 func (c *Client) Executions() apiv1connect.ExecutionServiceClient { return c.executions }
 
-// Tasks gives the raw service; see Definitions.
+// Tasks returns the raw TaskService client; see Definitions.
 func (c *Client) Tasks() apiv1connect.TaskServiceClient { return c.tasks }
 
-// Workers gives the raw service; see Definitions. Most use a Worker.
+// Workers returns the raw WorkerService client; see Definitions. Most programs use Worker instead.
 func (c *Client) Workers() apiv1connect.WorkerServiceClient { return c.workers }
 
-// Queues gives the raw service; see Definitions.
+// Queues returns the raw QueueService client; see Definitions.
 func (c *Client) Queues() apiv1connect.QueueServiceClient { return c.queues }
 
-// Settings gives the raw service for secrets and variables; see Definitions.
+// Settings returns the raw client for secrets and variables; see Definitions.
 func (c *Client) Settings() apiv1connect.SettingServiceClient { return c.settings }
 
-// Retention gives the raw service for how long ended executions are kept; see Definitions.
+// Retention returns the raw client for retention rules; see Definitions.
 func (c *Client) Retention() apiv1connect.RetentionServiceClient { return c.retention }
 
-// Events gives the raw service for event handlers, messages and webhooks; see Definitions.
+// Events returns the raw client for event handlers, messages and webhooks; see Definitions.
 func (c *Client) Events() apiv1connect.EventServiceClient { return c.events }
 
-// Listeners gives the raw service for sinks that hear of changes; see Definitions.
+// Listeners returns the raw client for status listeners; see Definitions.
 func (c *Client) Listeners() apiv1connect.ListenerServiceClient { return c.listeners }
 
-// Schemas gives the raw service for schemas of payloads; see Definitions.
+// Schemas returns the raw client for payload schemas; see Definitions.
 func (c *Client) Schemas() apiv1connect.SchemaServiceClient { return c.schemas }
 
-// Schedules gives the raw service; see Definitions.
+// Schedules returns the raw ScheduleService client; see Definitions.
 func (c *Client) Schedules() apiv1connect.ScheduleServiceClient { return c.schedules }
 
-// Humans gives the raw service for tasks that wait for a person; see Definitions.
+// Humans returns the raw client for human tasks; see Definitions.
 func (c *Client) Humans() apiv1connect.HumanServiceClient { return c.humans }
 
-// Integrations gives the raw service for connections to the outside; see Definitions.
+// Integrations returns the raw client for connections to external systems; see Definitions.
 func (c *Client) Integrations() apiv1connect.IntegrationServiceClient { return c.integrations }
 
-// Cluster gives the raw service; see Definitions.
+// Cluster returns the raw ClusterService client; see Definitions.
 func (c *Client) Cluster() apiv1connect.ClusterServiceClient { return c.cluster }
 
-// Apply registers what a file for "pawl definition apply" holds: a document in JSON or YAML,
-// or a list of them. Each is a workflow definition, a task type, a schema, an integration, an
-// event handler or a schedule. Registering the same again is a success; another definition
-// of the same name and version is ErrAlreadyExists, and the error says where they differ.
-// Documents of the other kinds replace those of their name.
+// Apply registers a JSON or YAML document, or a list of documents, like "pawl definition apply". A
+// document is a workflow definition, a task type, a schema, an integration, an event handler or a
+// schedule. Applying an identical definition again succeeds. A different definition with the same
+// name and version fails with ErrAlreadyExists, and the error shows the difference. Documents of
+// the other kinds replace those with the same name.
 //
-// Nothing is registered of a list with a malformed document. One that the cluster refuses for
-// another reason leaves those registered that went before it.
+// If a list contains a malformed document, nothing is registered. If the cluster rejects a
+// document for another reason, the documents before it stay registered.
 func (c *Client) Apply(ctx context.Context, source []byte) error {
 	_, err := c.definitions.Apply(ctx, &apiv1.ApplyDefinitionRequest{Source: string(source)})
 	if err != nil {

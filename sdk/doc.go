@@ -1,20 +1,22 @@
-// Package pawl is the Go client of a Pawl cluster: it starts executions, waits for
-// their ends, and works on their tasks.
+// Package pawl is the Go SDK for Pawl. It starts executions, waits for their results, and runs
+// workers for their tasks.
 //
-// A Client is made once per process and is safe for concurrent use. It knows some
-// nodes of the cluster, finds the leading one from the answers it gets and follows it
-// when leadership moves. A node that is down is passed over.
+// The public Go API consists of this package, sdk/sdktest and the generated packages below
+// proto/gen. All other packages of the module are internal to the server and may change in any
+// release.
 //
-// What the package promises about lost answers: every change carries an id that is
-// made once per call, so that it is repeated until an answer comes, and happens once.
-// Only when the context ends first is the outcome unknown, and the error says so
-// (ErrUnknownOutcome). Reports of a Worker are fenced by the lease of their task and
-// are repeated until the cluster has taken or refused them.
+// Create one Client per process; it is safe for concurrent use. The client discovers the leader,
+// follows it after an election, and fails over when a node is down. Behind a proxy without
+// end-to-end HTTP/2, it falls back to HTTP/1.1 and polling.
 //
-// What it does not promise: a task may be handed out again while an earlier attempt
-// still runs, after its lease ran out. The lease of a Task only grows; store it with
-// side effects to keep the late attempt out.
+// Every write has a request id, so the client can retry it until it gets a response, and the
+// cluster applies it only once. The outcome is unknown only if the context ends first; the error
+// is then ErrUnknownOutcome. A Worker's reports are fenced by the task's lease, and are retried
+// until the cluster accepts or rejects them.
 //
-// Payloads are JSON objects. Types of Go stand for them where the user meets them:
-// Definition for executions, Handle for tasks.
+// Tasks run at least once. After a lease expires, the cluster may dispatch the task again while
+// the earlier handler is still running. Task.Lease is a fencing token: store it with side effects
+// to reject writes from the earlier handler.
+//
+// Payloads are JSON objects. Definition and Handle map them to Go types.
 package pawl

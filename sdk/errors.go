@@ -11,65 +11,63 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// Errors that calls answer with; test for them with errors.Is.
+// Errors that calls return. Test for them with errors.Is.
 var (
 	// ErrNotFound: the execution, task, definition or queue does not exist.
 	ErrNotFound = errors.New("not found")
-	// ErrAlreadyExists: the key of a start is taken, or another document has the name
-	// and version of a definition.
+	// ErrAlreadyExists: the idempotency key is in use, or a different definition has the same name and
+	// version.
 	ErrAlreadyExists = errors.New("already exists")
-	// ErrConflict: the state does not allow the change.
+	// ErrConflict: the current state does not allow the operation.
 	ErrConflict = errors.New("conflict")
-	// ErrOverloaded: the cluster refused the call for want of room, and it has not
-	// happened.
+	// ErrOverloaded: the cluster rejected the call because it is at capacity. Nothing was changed.
 	ErrOverloaded = errors.New("overloaded")
 	// ErrUnavailable: no node could be reached, or there was no leader.
 	ErrUnavailable = errors.New("unavailable")
-	// ErrUnknownOutcome: the change may have happened, or may still happen.
+	// ErrUnknownOutcome: the write may have been applied, or may still be applied.
 	ErrUnknownOutcome = errors.New("outcome unknown")
-	// ErrLeaseLost: the task belongs to another attempt by now, or has ended
-	// otherwise. It is also the cause of the context of a handler whose lease is lost.
+	// ErrLeaseLost: the task has been dispatched again, or has ended in another way. It is also the
+	// cause of a handler's context when the handler loses its lease.
 	ErrLeaseLost = errors.New("lease lost")
 	// ErrWrongCluster: the client's addresses now lead to another cluster, for example after a restore
 	// from a backup. A client never switches clusters: call Dial again to use the new one.
 	ErrWrongCluster = errors.New("wrong cluster")
 )
 
-// Codes of errors that this package makes itself; the others come from the cluster.
+// Error codes that this package produces itself. All others come from the cluster.
 const (
 	codeUnreachable  = "unreachable"   // no answer from the node
 	codeMalformed    = "malformed"     // does not fit into a message
 	codeWrongCluster = "wrong_cluster" // nodes use it too
 )
 
-// Error is how every call of this package and of the raw clients fails.
+// Error is the error type of all calls in this package, including those of the raw clients.
 type Error struct {
-	// Code is a stable word of the API, such as not_found or stale_lease.
+	// Code is a stable error code, such as not_found or stale_lease.
 	Code string
-	// Message says what is wrong, for people.
+	// Message is a human-readable description.
 	Message string
-	// Field is the field of the request at fault, in its JSON form, if one is.
+	// Field is the JSON name of the invalid request field, if any.
 	Field string
-	// Problems lists what is wrong with a document, when there are several things.
+	// Problems lists all problems of an invalid document.
 	Problems []Problem
-	// ExecutionID and TaskID are set when the error is about one.
+	// ExecutionID and TaskID identify the execution or task that the error concerns, if any.
 	ExecutionID, TaskID string
-	// RetryAfter is how long the cluster asks to wait, 0 when that does not help.
+	// RetryAfter is the minimum delay before a retry; 0 if waiting does not help.
 	RetryAfter time.Duration
-	// Definite says that the change has not happened and will not. It is true for
-	// all that only reads.
+	// Definite reports that the write was not applied and never will be. It is always true for reads.
 	Definite bool
 
 	cause error
 }
 
-// Problem is one thing wrong with a document.
+// Problem is one error in a document.
 type Problem struct {
 	Path    string // as in tasks[0].inputParameters.total
 	Message string
 }
 
-// Error gives the message, and every problem with its path.
+// Error returns the message, followed by each problem and its path.
 func (e *Error) Error() string {
 	var b strings.Builder
 	b.WriteString(e.Message)
@@ -86,10 +84,10 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// Unwrap gives the error of the connection or context beneath.
+// Unwrap returns the underlying connection or context error.
 func (e *Error) Unwrap() error { return e.cause }
 
-// Is reports whether e is of the kind that one of this package's Err… variables names.
+// Is reports whether e matches one of this package's Err variables.
 func (e *Error) Is(target error) bool {
 	switch target {
 	case ErrUnknownOutcome:

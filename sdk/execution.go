@@ -15,14 +15,14 @@ import (
 // what is silent for a minute.
 const waitTime = 30 * time.Second
 
-// Position is a point in the history of the cluster, opaque. Handed to a read it makes
-// that read include everything up to there, on any node.
+// Position is an opaque point in the cluster's log. A read that is given a position includes all
+// changes up to that point, on any node.
 type Position string
 
 // Status is the state of an execution.
 type Status string
 
-// The states of an execution; the last four are ends.
+// The statuses of an execution. The last four are terminal.
 const (
 	Running    Status = "RUNNING"
 	Paused     Status = "PAUSED"
@@ -32,9 +32,8 @@ const (
 	Terminated Status = "TERMINATED"
 )
 
-// Definition names a workflow together with the types of its input and output, which
-// are structs or maps: payloads are JSON objects. It is a value; keep it in a package
-// variable.
+// Definition identifies a workflow and the Go types of its input and output. Both must be structs
+// or maps, because payloads are JSON objects. It is typically a package variable.
 type Definition[In, Out any] struct {
 	Name    string
 	Version int // 0: the newest
@@ -43,24 +42,24 @@ type Definition[In, Out any] struct {
 // Execution is one run of a definition. It is safe for concurrent use.
 type Execution[Out any] struct {
 	ID string
-	// At is the position of the start; empty when the execution was only named.
+	// At is the position of the start. It is empty for a handle from Definition.Execution.
 	At Position
-	// Existing says that Start found it: its key had been used.
+	// Existing reports that Start returned an existing execution with the same idempotency key.
 	Existing bool
 
 	client *Client
 }
 
-// ExecutionError is the end of an execution that did not complete.
+// ExecutionError describes an execution that ended without completing.
 type ExecutionError struct {
 	Execution string
 	Status    Status
-	// Task is the id of the task whose failure ended it, if one did.
+	// Task is the id of the task whose failure ended the execution, if any.
 	Task   string
 	Reason string
 }
 
-// Error says how the execution ended and why.
+// Error returns the execution's status and reason.
 func (e *ExecutionError) Error() string {
 	return fmt.Sprintf("execution %s: %s: %s", e.Execution, e.Status, e.Reason)
 }
@@ -68,39 +67,37 @@ func (e *ExecutionError) Error() string {
 // StartOption configures a start.
 type StartOption func(*apiv1.StartExecutionRequest)
 
-// WithKey makes the start idempotent beyond this call: a second start of the same
-// definition with the same key is ErrAlreadyExists, unless another option says
-// otherwise.
+// WithKey sets an idempotency key. A second start of the same definition with the same key fails
+// with ErrAlreadyExists, unless WithReturnExisting or WithKeyFreeAtEnd is given.
 func WithKey(key string) StartOption {
 	return func(r *apiv1.StartExecutionRequest) { r.Key = key }
 }
 
-// WithReturnExisting answers a start whose key is taken with the execution that has it.
+// WithReturnExisting makes Start return the existing execution if the key is in use.
 func WithReturnExisting() StartOption {
 	return func(r *apiv1.StartExecutionRequest) {
 		r.Strategy = apiv1.StartExecutionRequest_RETURN_EXISTING
 	}
 }
 
-// WithKeyFreeAtEnd refuses a start whose key is taken only while the execution that
-// has it runs.
+// WithKeyFreeAtEnd allows a key to be reused after its execution has ended.
 func WithKeyFreeAtEnd() StartOption {
 	return func(r *apiv1.StartExecutionRequest) {
 		r.Strategy = apiv1.StartExecutionRequest_FAIL_ON_RUNNING
 	}
 }
 
-// WithPriority orders tasks in queues: 0, the lowest, to 99.
+// WithPriority sets the priority of the execution's tasks, from 0 (lowest) to 99.
 func WithPriority(p int) StartOption {
 	return func(r *apiv1.StartExecutionRequest) { r.Priority = int32(p) } //nolint:gosec // refused by the cluster
 }
 
-// WithCorrelation adds a text to find the execution by; it need not be unique.
+// WithCorrelation sets a correlation id to search by. It need not be unique.
 func WithCorrelation(text string) StartOption {
 	return func(r *apiv1.StartExecutionRequest) { r.Correlation = text }
 }
 
-// WithTaskDomain sends tasks of a type, or "*" for all, to the workers of a domain.
+// WithTaskDomain routes tasks of a type, or "*" for all types, to the workers of a domain.
 func WithTaskDomain(taskType, domain string) StartOption {
 	return func(r *apiv1.StartExecutionRequest) {
 		if r.TaskToDomain == nil {
@@ -110,14 +107,14 @@ func WithTaskDomain(taskType, domain string) StartOption {
 	}
 }
 
-// WithCreatedBy notes who started the execution.
+// WithCreatedBy records who started the execution.
 func WithCreatedBy(who string) StartOption {
 	return func(r *apiv1.StartExecutionRequest) { r.CreatedBy = who }
 }
 
-// Start starts an execution and answers when the start is durable on a majority of
-// nodes. After ErrUnknownOutcome it may run; with WithKey and WithReturnExisting the
-// same start can then be made again.
+// Start starts an execution, and returns when the start is durable on a quorum of nodes. After
+// ErrUnknownOutcome, the execution may be running. With WithKey and WithReturnExisting, it is safe
+// to call Start again.
 func (d Definition[In, Out]) Start(ctx context.Context, c *Client, in In, opts ...StartOption) (*Execution[Out], error) {
 	input, err := object(in)
 	if err != nil {
@@ -139,13 +136,13 @@ func startRequest(name string, version int, input string, opts []StartOption) *a
 	return req
 }
 
-// Execution names an execution that was started elsewhere. It makes no call.
+// Execution returns a handle for an existing execution. It does not contact the cluster.
 func (d Definition[In, Out]) Execution(c *Client, id string) *Execution[Out] {
 	return &Execution[Out]{ID: id, client: c}
 }
 
-// Wait waits until the execution has ended and gives its output, or *ExecutionError
-// when it did not complete. It goes on through changes of the leader until ctx ends.
+// Wait waits for the execution to end and returns its output, or an *ExecutionError if it did not
+// complete. It continues across leader changes until ctx ends.
 func (e *Execution[Out]) Wait(ctx context.Context) (Out, error) {
 	var out Out
 	resp, err := e.until(ctx, nil)
@@ -162,16 +159,16 @@ func (e *Execution[Out]) Wait(ctx context.Context) (Out, error) {
 	return out, nil
 }
 
-// Reached is a task that was waited for. A task that failed may be all that is there.
+// Reached describes the task that WaitFor returned. The task may have failed.
 type Reached struct {
 	ID, Ref, Status string
 	Output          []byte // JSON object
 	Reason          string
 }
 
-// WaitFor waits until a task of one of these reference names has ended and is not tried
-// again, and gives the first; nil when the execution has ended before. In a loop a name
-// stands for each iteration. It goes on through changes of the leader until ctx ends.
+// WaitFor waits until a task with one of the reference names has ended and will not be retried,
+// and returns the first such task. It returns nil if the execution ends first. In a loop, a name
+// matches every iteration. It continues across leader changes until ctx ends.
 func (e *Execution[Out]) WaitFor(ctx context.Context, refs ...string) (*Reached, error) {
 	resp, err := e.until(ctx, refs)
 	if err != nil {
@@ -210,11 +207,10 @@ func (e *Execution[Out]) until(ctx context.Context, refs []string) (*apiv1.WaitE
 	}
 }
 
-// Signal ends the first open WAIT of the execution or of its running children: the
-// one of that reference name, or any when ref is empty. Name it: a signal that is sent
-// twice then finds nothing the second time, where one without a name ends the next WAIT.
-// payload is the output of the WAIT; nil is the empty object. When nothing waits it is
-// ErrConflict.
+// Signal ends the first open WAIT task with the reference name ref, in the execution or its
+// running sub-workflows. An empty ref matches any WAIT. Prefer to set ref, because a duplicate
+// signal without it also ends the next WAIT. payload becomes the task's output; nil means {}.
+// Signal returns ErrConflict if no such task is waiting.
 func (e *Execution[Out]) Signal(ctx context.Context, ref string, payload any) error {
 	output, err := object(payload)
 	if err == nil {
@@ -226,9 +222,9 @@ func (e *Execution[Out]) Signal(ctx context.Context, ref string, payload any) er
 	return nil
 }
 
-// Message gives the execution a message, a JSON object, for its PULL_WORKFLOW_MESSAGES
-// tasks, and answers with its id. Once the execution has ended it is ErrConflict; while it
-// keeps as many as it may, ErrOverloaded.
+// Message sends a JSON object to the execution's PULL_WORKFLOW_MESSAGES tasks, and returns the
+// message id. It returns ErrConflict if the execution has ended, and ErrOverloaded if the
+// execution has too many unread messages.
 func (e *Execution[Out]) Message(ctx context.Context, body any) (string, error) {
 	text, err := object(body)
 	if err != nil {

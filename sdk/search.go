@@ -8,25 +8,25 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// Search says which executions or tasks are wanted. The zero value wants all.
+// Search selects executions or tasks. The zero value selects all.
 type Search struct {
-	// Query is conditions in Conductor's language, such as
-	// status = FAILED AND startTime > 1700000000000.
+	// Query holds conditions in Conductor's query language, such as status = FAILED AND startTime >
+	// 1700000000000.
 	Query string
-	// Text is words and "quoted phrases", each of which some field has.
+	// Text holds words and "quoted phrases". Each must occur in some field.
 	Text string
 	// Sort is field:ASC or field:DESC, several separated by |; newest first when empty.
 	Sort string
-	// Limit bounds how many are given in all; 0: as many as there are.
+	// Limit is the maximum total number of results; 0 for no limit.
 	Limit int
 }
 
 // pageLimit is how many are asked for at a time.
 const pageLimit = 1000
 
-// Search gives the executions that s wants, without their payloads, page by page as they
-// are taken. An error is the last that it gives; that of a wrong query is an *Error that
-// says where it is wrong. What changes meanwhile may be given or not.
+// Search iterates over the matching executions, without their payloads, and fetches pages as
+// needed. An error ends the iteration. For an invalid query, it is an *Error with the location of
+// the mistake. Executions that change during the iteration may or may not be included.
 func (c *Client) Search(ctx context.Context, s Search) iter.Seq2[*apiv1.Execution, error] {
 	return pages(s.Limit, func(cursor string, limit int32) ([]*apiv1.Execution, string, error) {
 		resp, err := c.executions.List(ctx, &apiv1.ListExecutionsRequest{
@@ -39,7 +39,7 @@ func (c *Client) Search(ctx context.Context, s Search) iter.Seq2[*apiv1.Executio
 	})
 }
 
-// SearchTasks gives the tasks that s wants, every attempt being one, as Search does.
+// SearchTasks is like Search for tasks. Each attempt is a separate task.
 func (c *Client) SearchTasks(ctx context.Context, s Search) iter.Seq2[*apiv1.FoundTask, error] {
 	return pages(s.Limit, func(cursor string, limit int32) ([]*apiv1.FoundTask, string, error) {
 		resp, err := c.tasks.List(ctx, &apiv1.ListTasksRequest{

@@ -32,13 +32,12 @@ const (
 
 var errSessionClosed = errors.New("session closed")
 
-// ErrHandedOver is what the end of an execution is to those who only handed it over.
+// ErrHandedOver is the error of Pending.Ended for an execution that was started with HandOver.
 var ErrHandedOver = errors.New("the execution was handed over: its end is not waited for")
 
-// Session starts many executions over one stream and waits for their ends. It is for
-// clients that start hundreds a second; others use Definition. It is safe for
-// concurrent use and outlives nodes: after a break it connects again and repeats what
-// is unanswered, which happens once all the same.
+// Session starts many executions over one stream and waits for their results. Use it for hundreds
+// of starts per second, and Definition otherwise. It is safe for concurrent use. After a
+// disconnect it reconnects and resends unanswered starts, which the cluster deduplicates.
 type Session struct {
 	client *Client
 	cancel context.CancelFunc
@@ -79,15 +78,15 @@ type Pending struct {
 	pause     backoff
 }
 
-// Started tells of the start of an execution.
+// Started describes the start of an execution.
 type Started struct {
 	ID string
 	At Position
-	// Existing says that the execution was there before: its key had been used.
+	// Existing reports that an execution with the same idempotency key already existed.
 	Existing bool
 }
 
-// Ended tells of the end of an execution.
+// Ended describes the end of an execution.
 type Ended struct {
 	ID     string
 	Status Status
@@ -96,7 +95,7 @@ type Ended struct {
 	At     Position
 }
 
-// Session opens a session. It is over when ctx ends or Close has returned.
+// Session opens a session, which lasts until ctx ends or Close returns.
 func (c *Client) Session(ctx context.Context) (*Session, error) {
 	if err := c.locate(ctx); err != nil {
 		return nil, err
@@ -111,15 +110,15 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 	return s, nil
 }
 
-// Start asks for an execution and returns without waiting for the answer. input is a
-// JSON object; empty is {}. It waits for room while 8,000 executions are pending, each until
-// it has ended; HandOver is for those who do not wait for that.
+// Start queues the start of an execution and returns without waiting for the response. input is a
+// JSON object; empty means {}. An execution is pending until it ends, and Start blocks while 8,000
+// are pending. Use HandOver if you do not need the result.
 func (s *Session) Start(ctx context.Context, name string, version int, input []byte, opts ...StartOption) (*Pending, error) {
 	return s.add(ctx, false, name, version, input, opts)
 }
 
-// HandOver is Start for an execution whose end is not waited for: it is pending only until it
-// has started. Its Ended then fails with ErrHandedOver.
+// HandOver is like Start, but the execution is pending only until it has started. Its Ended method
+// returns ErrHandedOver.
 func (s *Session) HandOver(ctx context.Context, name string, version int, input []byte, opts ...StartOption) (*Pending, error) {
 	return s.add(ctx, true, name, version, input, opts)
 }
@@ -153,8 +152,8 @@ func (s *Session) add(ctx context.Context, handed bool, name string, version int
 	return p, nil
 }
 
-// Close waits until everything pending has ended, or ctx has, and ends the session.
-// What is pending then fails: it may run, and its end is not told.
+// Close waits until all pending executions have ended or ctx ends, and then closes the session.
+// Executions that are still pending report an error, although they may continue to run.
 func (s *Session) Close(ctx context.Context) error {
 	s.mu.Lock()
 	s.closing = true
@@ -177,10 +176,10 @@ func (s *Session) over() error {
 	return s.err
 }
 
-// RequestID gives the id that makes the start repeatable.
+// RequestID returns the id that makes the start idempotent.
 func (p *Pending) RequestID() string { return p.start.RequestId }
 
-// Started waits for the answer to the start.
+// Started waits for the response to the start.
 func (p *Pending) Started(ctx context.Context) (Started, error) {
 	select {
 	case <-p.started:
@@ -190,8 +189,8 @@ func (p *Pending) Started(ctx context.Context) (Started, error) {
 	}
 }
 
-// Ended waits for the end of the execution, whatever it is: the status tells. It fails
-// as Started when the execution was not started.
+// Ended waits for the execution to end with any status. If the start failed, it returns the same
+// error as Started.
 func (p *Pending) Ended(ctx context.Context) (Ended, error) {
 	select {
 	case <-p.ended:

@@ -11,11 +11,10 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// Verb is what Bulk does to executions. Each does what the method of its name does to
-// one.
+// Verb is an operation for Bulk. Each behaves like the Execution method with the same name.
 type Verb apiv1.BulkExecutionsRequest_Verb
 
-// The verbs.
+// The operations of Bulk.
 const (
 	PauseVerb           = Verb(apiv1.BulkExecutionsRequest_PAUSE)
 	ResumeVerb          = Verb(apiv1.BulkExecutionsRequest_RESUME)
@@ -42,8 +41,8 @@ type verbOptions struct {
 	err             error
 }
 
-// VerbOption says how a verb is to be done. One that does not belong to the verb is an error,
-// and nothing is done.
+// VerbOption configures an operation. An option that does not apply to the operation is an error,
+// and nothing is changed.
 type VerbOption func(*verbOptions)
 
 // verbOwn are the options that belong to each verb, for one execution; see bulkOwn.
@@ -65,13 +64,12 @@ var bulkOwn = map[Verb][]string{
 	SkipVerb: {"WithRef"}, JumpVerb: {"WithRef"}, SetVariablesVerb: {"WithInput"},
 }
 
-// WithReason says why executions are terminated.
+// WithReason sets the reason for a termination.
 func WithReason(text string) VerbOption {
 	return option("WithReason", func(o *verbOptions) { o.Reason = text })
 }
 
-// WithFailureWorkflow starts the failure workflow of what is terminated, as a failure
-// would.
+// WithFailureWorkflow makes Terminate start the definition's failure workflow.
 func WithFailureWorkflow() VerbOption {
 	return option("WithFailureWorkflow", func(o *verbOptions) { o.TriggerFailureWorkflow = true })
 }
@@ -81,56 +79,55 @@ func WithLatestDefinition() VerbOption {
 	return option("WithLatestDefinition", func(o *verbOptions) { o.Latest = true })
 }
 
-// WithResumedChildren retries inside children that failed instead of starting new ones.
+// WithResumedChildren makes Retry continue inside failed sub-workflows instead of starting new
+// ones.
 func WithResumedChildren() VerbOption {
 	return option("WithResumedChildren", func(o *verbOptions) { o.ResumeSubworkflows = true })
 }
 
-// FromTask reruns from a task, of the execution or of one below it, instead of from the
-// first step. It is for one execution.
+// FromTask makes Rerun start at a task of the execution or of one of its sub-workflows, instead of
+// at the first step. It cannot be used with Bulk.
 func FromTask(id string) VerbOption {
 	return option("FromTask", func(o *verbOptions) { o.task = id })
 }
 
-// WithTaskInput gives the task that FromTask names another input.
+// WithTaskInput replaces the input of the task that FromTask selects.
 func WithTaskInput(in any) VerbOption {
 	return option("WithTaskInput", func(o *verbOptions) { o.taskInput = o.object("task input", in) })
 }
 
-// WithInput gives another input: to the execution by Rerun and Upgrade, to the step by Skip
-// and Jump; the variables by SetVariables.
+// WithInput sets the execution's input for Rerun and Upgrade, the step's input for Skip and Jump,
+// and the variables for SetVariables.
 func WithInput(in any) VerbOption {
 	return option("WithInput", func(o *verbOptions) { o.Input = o.object("input", in) })
 }
 
-// WithOutput gives the output that a skipped step shows; for Upgrade that of each, by
-// reference name.
+// WithOutput sets the output of a skipped step. For Upgrade, it maps reference names to outputs.
 func WithOutput(out any) VerbOption {
 	return option("WithOutput", func(o *verbOptions) { o.Output = o.object("output", out) })
 }
 
-// WithVersion names the version of the definition that Upgrade goes over to, instead of the
-// highest.
+// WithVersion sets the target version of Upgrade. The default is the highest version.
 func WithVersion(version int) VerbOption {
 	return option("WithVersion", func(o *verbOptions) { o.Version = int32(version) })
 }
 
-// WithRef names the step that Skip and Jump are about.
+// WithRef selects the step for Skip and Jump by its reference name.
 func WithRef(ref string) VerbOption {
 	return option("WithRef", func(o *verbOptions) { o.Ref = ref })
 }
 
-// WithNewCorrelation gives what is rerun another correlation id.
+// WithNewCorrelation makes Rerun replace the correlation id.
 func WithNewCorrelation(text string) VerbOption {
 	return option("WithNewCorrelation", func(o *verbOptions) { o.Correlation = text })
 }
 
-// WithAppend adds to variables that are lists instead of replacing them.
+// WithAppend makes SetVariables append to list variables instead of replacing them.
 func WithAppend() VerbOption {
 	return option("WithAppend", func(o *verbOptions) { o.Append = true })
 }
 
-// WithForce deletes executions that have not ended too.
+// WithForce makes Delete also delete executions that have not ended.
 func WithForce() VerbOption {
 	return option("WithForce", func(o *verbOptions) { o.Force = true })
 }
@@ -178,17 +175,17 @@ func optionsOf(verb Verb, opts []VerbOption, more ...string) *verbOptions {
 	return o
 }
 
-// BulkResult is what became of one execution of a Bulk.
+// BulkResult is the outcome of Bulk for one execution.
 type BulkResult struct {
 	ID string
-	// Err is nil when the verb was done, else an *Error as the call for one execution
-	// would have failed with.
+	// Err is nil on success. Otherwise it is the *Error that the call for this single execution would
+	// return.
 	Err error
 }
 
-// Bulk does one verb to at most 1,000 executions. Each is judged for itself; the results
-// stand in the order of ids. The error is that of the call: when it is set, nothing is
-// known of any execution beyond what the error says.
+// Bulk applies one operation to at most 1,000 executions. Each succeeds or fails independently,
+// and the results are in the order of ids. A non-nil error means that the whole call failed, and
+// no individual results are available.
 func (c *Client) Bulk(ctx context.Context, verb Verb, ids []string, opts ...VerbOption) ([]BulkResult, error) {
 	o := optionsOf(verb, opts, bulkOwn[verb]...)
 	if o.task != "" || o.taskInput != "" {
@@ -220,8 +217,8 @@ func (e *Execution[Out]) did(verb string, err error) error {
 	return nil
 }
 
-// Terminate ends the execution and its children. One that has completed is
-// ErrConflict; doing it again is a success.
+// Terminate terminates the execution and its sub-workflows. It returns ErrConflict if the
+// execution has completed. Terminating it again succeeds.
 func (e *Execution[Out]) Terminate(ctx context.Context, reason string, opts ...VerbOption) error {
 	o := optionsOf(TerminateVerb, opts)
 	err := o.err
@@ -233,20 +230,20 @@ func (e *Execution[Out]) Terminate(ctx context.Context, reason string, opts ...V
 	return e.did("terminate", err)
 }
 
-// Pause stops the execution from making further tasks; those under way may finish.
+// Pause stops the execution from scheduling new tasks. Tasks in progress may finish.
 func (e *Execution[Out]) Pause(ctx context.Context) error {
 	_, err := e.client.executions.Pause(ctx, &apiv1.PauseExecutionRequest{ExecutionId: e.ID})
 	return e.did("pause", err)
 }
 
-// Resume lets a paused execution go on. One that is not paused is ErrConflict.
+// Resume resumes a paused execution. It returns ErrConflict if the execution is not paused.
 func (e *Execution[Out]) Resume(ctx context.Context) error {
 	_, err := e.client.executions.Resume(ctx, &apiv1.ResumeExecutionRequest{ExecutionId: e.ID})
 	return e.did("resume", err)
 }
 
-// Restart runs the execution, which has ended, from its first step with its input;
-// WithLatestDefinition is an option. While it runs it is ErrConflict.
+// Restart runs a finished execution again from its first step, with the same input. It accepts
+// WithLatestDefinition, and returns ErrConflict if the execution is running.
 func (e *Execution[Out]) Restart(ctx context.Context, opts ...VerbOption) error {
 	o := optionsOf(RestartVerb, opts)
 	err := o.err
@@ -256,9 +253,8 @@ func (e *Execution[Out]) Restart(ctx context.Context, opts ...VerbOption) error 
 	return e.did("restart", err)
 }
 
-// Retry gives the failed steps of the execution, which has ended, a further attempt each;
-// WithResumedChildren is an option. While it runs, and when nothing has failed, it is
-// ErrConflict.
+// Retry schedules a new attempt for each failed step of a finished execution. It accepts
+// WithResumedChildren, and returns ErrConflict if the execution is running or nothing has failed.
 func (e *Execution[Out]) Retry(ctx context.Context, opts ...VerbOption) error {
 	o := optionsOf(RetryVerb, opts)
 	err := o.err
@@ -268,9 +264,9 @@ func (e *Execution[Out]) Retry(ctx context.Context, opts ...VerbOption) error {
 	return e.did("retry", err)
 }
 
-// Rerun runs the execution, which has ended, again: from its first step, or FromTask, what
-// came after which goes. WithTaskInput, WithInput and WithNewCorrelation are options.
-// While it runs it is ErrConflict.
+// Rerun runs a finished execution again from its first step. With FromTask, it starts at that task
+// and discards later tasks. It also accepts WithTaskInput, WithInput and WithNewCorrelation, and
+// returns ErrConflict if the execution is running.
 func (e *Execution[Out]) Rerun(ctx context.Context, opts ...VerbOption) error {
 	o := optionsOf(RerunVerb, opts)
 	err := o.err
@@ -282,8 +278,8 @@ func (e *Execution[Out]) Rerun(ctx context.Context, opts ...VerbOption) error {
 	return e.did("rerun", err)
 }
 
-// Skip lets the execution pass over a step that it has not come to; WithInput and
-// WithOutput say what the skipped task shows. Otherwise it is ErrConflict.
+// Skip marks a step that the execution has not reached yet as skipped. WithInput and WithOutput
+// set the skipped task's payloads. It returns ErrConflict if the step cannot be skipped.
 func (e *Execution[Out]) Skip(ctx context.Context, ref string, opts ...VerbOption) error {
 	o := optionsOf(SkipVerb, opts)
 	err := o.err
@@ -293,9 +289,8 @@ func (e *Execution[Out]) Skip(ctx context.Context, ref string, opts ...VerbOptio
 	return e.did("skip "+ref+" of", err)
 }
 
-// Jump lets the execution go on at a step of its main line that it has not come to: what
-// is open is canceled, the steps between are skipped. WithInput gives the step an input of
-// its own.
+// Jump continues the execution at a top-level step that it has not reached yet. Open tasks are
+// canceled, and the steps in between are skipped. WithInput sets the step's input.
 func (e *Execution[Out]) Jump(ctx context.Context, ref string, opts ...VerbOption) error {
 	o := optionsOf(JumpVerb, opts)
 	err := o.err
@@ -305,10 +300,10 @@ func (e *Execution[Out]) Jump(ctx context.Context, ref string, opts ...VerbOptio
 	return e.did("jump to "+ref+" in", err)
 }
 
-// Upgrade lets the execution go on by the highest version of its definition, or WithVersion.
-// What has run stays as it is; steps that the version has before it are skipped, WithOutput
-// says with what. WithInput gives the execution another input. When it has ended, or a step
-// cannot go over, it is ErrConflict, and nothing has changed.
+// Upgrade moves the execution to the highest version of its definition, or to WithVersion.
+// Existing tasks are unchanged. New steps before the current one are skipped, with the outputs
+// from WithOutput. WithInput replaces the execution's input. If the execution has ended or a step
+// is incompatible, Upgrade returns ErrConflict and changes nothing.
 func (e *Execution[Out]) Upgrade(ctx context.Context, opts ...VerbOption) error {
 	o := optionsOf(UpgradeVerb, opts)
 	err := o.err
@@ -318,8 +313,8 @@ func (e *Execution[Out]) Upgrade(ctx context.Context, opts ...VerbOption) error 
 	return e.did("upgrade", err)
 }
 
-// SetVariables writes variables, by top-level key; WithAppend is an option. Once the
-// execution has ended it is ErrConflict.
+// SetVariables sets top-level variables. It accepts WithAppend, and returns ErrConflict if the
+// execution has ended.
 func (e *Execution[Out]) SetVariables(ctx context.Context, variables any, opts ...VerbOption) error {
 	o := optionsOf(SetVariablesVerb, opts)
 	text, err := object(variables)
@@ -329,20 +324,21 @@ func (e *Execution[Out]) SetVariables(ctx context.Context, variables any, opts .
 	return e.did("set variables of", err)
 }
 
-// ResetCallbacks makes tasks ready at once that were handed back for later.
+// ResetCallbacks makes tasks that are waiting for a callback time ready now.
 func (e *Execution[Out]) ResetCallbacks(ctx context.Context) error {
 	_, err := e.client.executions.ResetCallbacks(ctx, &apiv1.ResetExecutionCallbacksRequest{ExecutionId: e.ID})
 	return e.did("reset callbacks of", err)
 }
 
-// Decide lets the execution go on as far as it can, which it does by itself.
+// Decide evaluates the execution and schedules any tasks that are due. Pawl does this
+// automatically after every change.
 func (e *Execution[Out]) Decide(ctx context.Context) error {
 	_, err := e.client.executions.Decide(ctx, &apiv1.DecideExecutionRequest{ExecutionId: e.ID})
 	return e.did("decide", err)
 }
 
-// Delete removes the execution with all its tasks. One that has not ended is ErrConflict,
-// unless WithForce is given. WithTree also deletes its descendants.
+// Delete deletes the execution and all its tasks. It returns ErrConflict if the execution has not
+// ended, unless WithForce is given. WithTree also deletes its descendants.
 func (e *Execution[Out]) Delete(ctx context.Context, opts ...VerbOption) error {
 	o := optionsOf(DeleteVerb, opts, "WithTree")
 	err := o.err
@@ -354,8 +350,8 @@ func (e *Execution[Out]) Delete(ctx context.Context, opts ...VerbOption) error {
 	return e.did("delete", err)
 }
 
-// CompleteTask ends the newest open task of a reference name from outside, whoever works
-// on it. The output is merged over what the task has.
+// CompleteTask completes the newest open task with a reference name, even if a worker holds its
+// lease. The output is merged into the task's existing output.
 func (e *Execution[Out]) CompleteTask(ctx context.Context, ref string, output any) error {
 	text, err := object(output)
 	if err == nil {
@@ -364,8 +360,8 @@ func (e *Execution[Out]) CompleteTask(ctx context.Context, ref string, output an
 	return e.did("complete "+ref+" of", err)
 }
 
-// FailTask ends the newest open task of a reference name from outside without success. A
-// reason that is Terminal lets no further attempt follow.
+// FailTask fails the newest open task with a reference name. Wrap the reason with Terminal to
+// prevent a retry.
 func (e *Execution[Out]) FailTask(ctx context.Context, ref string, reason error) error {
 	status := apiv1.Task_FAILED
 	var last *terminalError

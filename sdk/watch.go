@@ -11,29 +11,29 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// StateChange is the Kind of a Change that tells what is: at the beginning of a watch, and
-// after changes were missed.
+// StateChange is the Kind of a Change that reports the current state. It occurs at the start of a
+// watch, and after missed changes.
 const StateChange = "state"
 
-// Change is one thing that happened in an execution that is watched.
+// Change is one event in a watched execution.
 type Change struct {
-	// Kind is a stable word of the API, such as task_completed, or StateChange.
+	// Kind is a stable event name, such as task_completed, or StateChange.
 	Kind string
 	At   Position
 	Time time.Time // cluster time; zero for StateChange
-	// Status is that of the execution, empty when the change is not of its status.
+	// Status is the execution's new status; empty if it did not change.
 	Status Status
-	// Task, Ref and TaskStatus tell of the task, when the change is of one.
+	// Task, Ref and TaskStatus describe the task, if the change concerns one.
 	Task, Ref, TaskStatus string
 	Retry                 int // attempts before it
 	Reason                string
 }
 
-// Watch gives what changes in the execution until it ends: first its state and that of its
-// tasks, as StateChange, then each change as it comes. It goes on through changes of the
-// leader and at other nodes; what was missed meanwhile comes as StateChange of whatever is
-// different. The change that the execution ends with is the last. An error is the last
-// too: ErrNotFound, or that of ctx.
+// Watch iterates over the execution's changes until it ends. It first reports the current state of
+// the execution and its tasks as StateChange, and then each change as it happens. It continues
+// across leader changes and node failures, and reports any differences that it missed as
+// StateChange. The iteration ends after the execution's last change, or with an error such as
+// ErrNotFound or the error of ctx.
 func (e *Execution[Out]) Watch(ctx context.Context) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		w := &watching{client: e.client, id: e.ID, at: e.At, tasks: make(map[string]apiv1.Task_Status), yield: yield}

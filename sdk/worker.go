@@ -34,8 +34,8 @@ const (
 	maxOutput = 10 << 20
 )
 
-// Worker runs handlers for the tasks of a cluster. It is made by NewWorker and given
-// handlers by Handle; then Run is called once.
+// Worker runs task handlers. Create it with NewWorker, register handlers with Handle, and then
+// call Run once.
 type Worker struct {
 	client  *Client
 	options workerOptions
@@ -72,61 +72,59 @@ type workerOption func(o *workerOptions)
 
 func (f workerOption) applyWorker(o *workerOptions) { f(o) }
 
-// Concurrency is an option of a worker and of a single task type; see WithConcurrency.
+// Concurrency is an option for a worker or for a single task type; see WithConcurrency.
 type Concurrency int
 
 func (n Concurrency) applyWorker(o *workerOptions) { o.concurrency = int(n) }
 func (n Concurrency) applyTask(h *handler)         { h.concurrency = int(n) }
 
-// WithConcurrency bounds the tasks that run at once, from 1 to 1,000. Given to
-// NewWorker it holds for all task types together; without it that is 64. Given to
-// Handle it holds for that type alone, which then does not share the worker's.
+// WithConcurrency limits the number of concurrent tasks, from 1 to 1,000. In NewWorker, it sets a
+// limit that all task types share; the default is 64. In Handle, it gives that task type a
+// separate limit.
 func WithConcurrency(n int) Concurrency { return Concurrency(min(max(n, 1), maxConcurrency)) }
 
-// WithName sets the name that people see, which is completed so that no two workers
-// share one; without it, host and process id. It is cut after 200 bytes.
+// WithName sets the worker's display name, truncated to 200 bytes. A random suffix makes it
+// unique. The default is the host name and process id.
 func WithName(name string) WorkerOption {
 	name = validText(name)
 	name = strings.ToValidUTF8(name[:min(len(name), maxWorkerName)], "") // the cut may split a character
 	return workerOption(func(o *workerOptions) { o.name = name })
 }
 
-// WithDomain takes only tasks that were sent to a domain.
+// WithDomain makes the worker process only tasks that are routed to the domain.
 func WithDomain(domain string) WorkerOption {
 	return workerOption(func(o *workerOptions) { o.domain = domain })
 }
 
-// WithDrainTimeout bounds how long Run waits for running handlers after its context
-// has ended; without it, 10 seconds. Then the contexts of the handlers end.
+// WithDrainTimeout sets how long Run waits for running handlers after its context ends, before it
+// cancels their contexts. The default is 10 seconds.
 func WithDrainTimeout(d time.Duration) WorkerOption {
 	return workerOption(func(o *workerOptions) { o.drain = d })
 }
 
-// WithCompletionHook calls f once for every report that the cluster has answered for
-// good. Several goroutines may call f at once; it holds up the worker, so it returns
-// soon.
+// WithCompletionHook calls f once for each report that gets a final response from the cluster. f
+// must be safe for concurrent use, and must return quickly because it blocks the worker.
 func WithCompletionHook(f func(Completion)) WorkerOption {
 	return workerOption(func(o *workerOptions) { o.hook = f })
 }
 
-// Outcome is what the cluster said of a report.
+// Outcome is the cluster's response to a report.
 type Outcome string
 
 const (
-	// Acknowledged: the report holds and is durable on a majority of nodes.
+	// Acknowledged: the report was accepted and is durable on a quorum of nodes.
 	Acknowledged Outcome = "acknowledged"
-	// Stale: it came too late, the lease belongs to another attempt or the task has
-	// ended. It changed nothing.
+	// Stale: the task had been dispatched again or had ended, so the report changed nothing.
 	Stale Outcome = "stale"
-	// Refused: it can not be taken, and changed nothing.
+	// Refused: the report was rejected and changed nothing.
 	Refused Outcome = "refused"
 )
 
-// Verdict is what a handler said of its task.
+// Verdict is a handler's result for its task.
 type Verdict string
 
-// The verdicts: success, a failure that may be tried again, one that may not, and a
-// task that was given back without a verdict.
+// The verdicts: success, a retryable failure, a terminal failure, and a task that was returned to
+// its queue.
 const (
 	VerdictCompleted Verdict = "completed"
 	VerdictFailed    Verdict = "failed"
@@ -134,7 +132,7 @@ const (
 	VerdictReturned  Verdict = "returned"
 )
 
-// Completion tells of a report and of its answer.
+// Completion describes a report and the cluster's response to it.
 type Completion struct {
 	Task, Execution string
 	Type, Ref       string
@@ -156,13 +154,13 @@ type Task[In any] struct {
 	Attempt       int // from 1
 	Iteration     int // of the loop it is in
 	Correlation   string
-	// Lease is a fencing token: it only grows for one task. Store it with side
-	// effects, and refuse those of a smaller one.
+	// Lease is a fencing token, which increases with every dispatch of the task. Store it with side
+	// effects, and reject writes that have a smaller one.
 	Lease uint64
 	Input In
 }
 
-// NewWorker gives a worker without handlers.
+// NewWorker returns a worker without handlers.
 func NewWorker(c *Client, opts ...WorkerOption) *Worker {
 	host, err := os.Hostname()
 	if err != nil {
@@ -178,14 +176,14 @@ func NewWorker(c *Client, opts ...WorkerOption) *Worker {
 	return w
 }
 
-// Handle makes w run f for the tasks of type name. It is called before Run and once
-// for each name; otherwise it panics.
+// Handle registers f as the handler for tasks of type name. It panics if it is called after Run,
+// or twice for the same name.
 //
-// What f returns becomes the task's output, or its failure: a plain error is tried
-// again as the task type says, Terminal is not, Snooze asks for the same attempt
-// later. A panic of f is a failure. An input that does not fit In, or an output that is
-// no JSON object, fails terminally. While f runs its lease is renewed; when it is lost
-// all the same, the context of f ends with ErrLeaseLost as its cause.
+// The result of f becomes the task's output. An error or a panic fails the attempt, and the task
+// type's retry policy applies. An error from Terminal prevents a retry, and an error from Snooze
+// postpones the same attempt. An input that cannot be decoded into In, or an output that is not a
+// JSON object, is a terminal failure. The worker renews the lease while f runs. If the lease is
+// lost anyway, the context of f is canceled with the cause ErrLeaseLost.
 func Handle[In, Out any](w *Worker, name string, f func(context.Context, *Task[In]) (Out, error), opts ...TaskOption) {
 	h := &handler{name: name, run: func(ctx context.Context, l *apiv1.LeasedTask) (string, error) {
 		t := &Task[In]{
@@ -224,15 +222,14 @@ func (w *Worker) add(h *handler) {
 	w.handlers[h.name] = h
 }
 
-// Run takes tasks and runs their handlers until ctx ends. Then it takes nothing new,
-// gives back what has not begun, lets handlers finish within the drain time, and tells
-// the cluster what became of them. A handler that stops with an error because its
-// context ended with the drain time gives its task back for another worker.
+// Run receives tasks and runs their handlers until ctx ends. It then shuts down gracefully: it
+// stops accepting tasks, returns those that have not started, waits for running handlers up to the
+// drain timeout, and reports their results. If a handler returns an error because the drain
+// timeout canceled it, its task returns to the queue for another worker.
 //
-// Run returns nil after such a stop. It fails when the cluster refuses the worker, with
-// ErrWrongCluster when another cluster has taken over the client's addresses, and
-// when handlers outlive the drain time: their tasks are handed out again once their
-// leases have run out.
+// Run returns nil after a graceful shutdown. It returns an error if the cluster rejects the
+// worker, if the client's addresses now lead to another cluster (ErrWrongCluster), or if handlers
+// outlive the drain timeout. Their tasks are dispatched again when their leases expire.
 func (w *Worker) Run(ctx context.Context) error {
 	lanes, err := w.lanes()
 	if err != nil {
@@ -296,7 +293,7 @@ type terminalError struct{ err error }
 func (e *terminalError) Error() string { return e.err.Error() }
 func (e *terminalError) Unwrap() error { return e.err }
 
-// Terminal makes err a failure that is not tried again. Terminal(nil) is nil.
+// Terminal wraps err so that the task fails without a retry. Terminal(nil) is nil.
 func Terminal(err error) error {
 	if err == nil {
 		return nil
@@ -308,13 +305,12 @@ type snoozeError struct{ wait time.Duration }
 
 func (e *snoozeError) Error() string { return "snoozed for " + e.wait.String() }
 
-// Snooze asks for the same attempt again after d, in whole seconds. It is no failure
-// and uses up no attempt.
+// Snooze returns an error that postpones the same attempt by d, rounded up to whole seconds. It
+// does not count as a failure or use up an attempt.
 func Snooze(d time.Duration) error { return &snoozeError{max(d, 0)} }
 
-// ErrAbandon makes the worker forget a task without a word to the cluster, as if it had
-// died: the lease runs out and the task is handed out again. It is for trying out how
-// a workflow bears that.
+// ErrAbandon makes the worker drop a task without reporting it, as if the worker had crashed. The
+// lease expires and the task is dispatched again. Use it to test how a workflow handles crashes.
 var ErrAbandon = errors.New("task abandoned")
 
 // errDrained is the cause of the context of a handler that outlived the drain time.

@@ -29,9 +29,9 @@ const (
 	portTries = 3
 )
 
-// Cluster is a running cluster. It is made by Start.
+// Cluster is a running test cluster, created by Start.
 type Cluster struct {
-	// Client speaks with the cluster and follows its leader. Workers under test use it.
+	// Client is connected to the cluster and follows its leader. Use it for the workers under test.
 	Client *pawl.Client
 
 	t      testing.TB
@@ -70,14 +70,13 @@ func (c *clock) skip(d time.Duration) { c.ahead.Add(int64(d)) }
 // clusters numbers the clusters of this process.
 var clusters atomic.Int64
 
-// Start runs a cluster of 1, 3 or 5 nodes, counted from 0, and registers defs, each
-// as pawl.Client.Apply does. It returns when the cluster takes commands.
+// Start runs a cluster of 1, 3 or 5 nodes, numbered from 0, and registers each of defs with
+// pawl.Client.Apply. It returns when the cluster accepts writes.
 //
-// The cluster stops at the end of the test. The test fails when a node had to end by
-// itself, when one leaves goroutines behind, and when a loss asked for by
-// LoseNextCompletion did not come about; a failed test shows the last log lines of the
-// nodes. Workers have to be stopped before that: those that Work runs are, others are
-// the test's business.
+// The cluster stops at the end of the test. The test fails if a node exited by itself or leaked
+// goroutines, or if a loss requested with LoseNextCompletion did not occur. A failed test prints
+// the nodes' last log lines. Workers that Work runs are stopped automatically; the test must stop
+// any others.
 func Start(t testing.TB, nodes int, defs ...string) *Cluster {
 	t.Helper()
 	if nodes != 1 && nodes != 3 && nodes != 5 {
@@ -274,7 +273,7 @@ func (c *Cluster) halt() {
 	all.Wait()
 }
 
-// Work runs a worker until the end of the test, which fails when the worker does.
+// Work runs a worker until the end of the test. The test fails if the worker returns an error.
 func (c *Cluster) Work(w *pawl.Worker) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)

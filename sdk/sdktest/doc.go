@@ -1,20 +1,20 @@
-// Package sdktest runs real nodes of Pawl inside a test, with time that skips.
+// Package sdktest runs a real Pawl cluster inside a Go test, with a clock that the test can
+// advance. Like sdk and proto/gen, it is public API.
 //
-// Start gives a Cluster of one, three or five nodes on loopback, each with a data
-// folder of its own, in memory. They are the nodes of the program, not a model of them: what
-// passes here has been through the log, the state machine and the wire.
+// Start returns a Cluster of one, three or five nodes on loopback, each with its own in-memory
+// data directory. The nodes run the production code, including the Raft log, the state machine and
+// the network protocol.
 //
-// Cluster time goes on by itself, as it does in production, and Advance skips it: a
-// retry in an hour takes some milliseconds. What is due on the way is fired in order.
-// Only the cluster skips. Workers and clients live in real time: a handler that runs
-// while an hour is skipped has been silent for that hour, and its lease is lost if its
-// response timeout is shorter. Elections and connections take real time as well.
+// Cluster time passes normally, and Advance skips ahead, so a retry after one hour takes
+// milliseconds. Timers that become due fire in order. Only the cluster's clock skips: workers,
+// clients, elections and connections use real time. A handler that is running while an hour is
+// skipped therefore loses its lease, if its response timeout is shorter.
 //
-// The faults are those of production: a node that dies (Kill, Restart), and an answer
-// that does not arrive (LoseNextCompletion). Cut connections are those of
-// Cluster.Client, so the workers under test use that client.
+// A test can inject node crashes (Kill, Restart) and lost responses (LoseNextCompletion). Lost
+// responses affect only the connections of Cluster.Client, so the workers under test must use that
+// client.
 //
-// The methods of a Cluster are called from the goroutine of the test, because they end
-// it when the cluster does not answer; Kill, Restart, Leader and LoseNextCompletion may
-// be called from others as well.
+// Call the methods of a Cluster from the test's goroutine, because they stop the test if the
+// cluster does not respond. Kill, Restart, Leader and LoseNextCompletion may also be called from
+// other goroutines.
 package sdktest

@@ -106,10 +106,10 @@ type loss struct {
 	before   map[string]bool // completed when it was asked for
 }
 
-// LoseNextCompletion loses the answer to the next completion of a task of that type:
-// the cluster takes the completion, and the connections of Client break before the
-// worker hears of it. It is for trying out that the completion is sent again and counts
-// once. It is called before the task is completed; a second call loses another one.
+// LoseNextCompletion drops the response to the next completion of a task of that type. The cluster
+// accepts the completion, but the connections of Client break before the worker gets the response.
+// Use it to test that the completion is retried and counted once. Call it before the task
+// completes; each call drops one response.
 func (c *Cluster) LoseNextCompletion(task string) {
 	before := c.completions(task)
 	c.losses.mu.Lock()

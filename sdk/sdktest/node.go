@@ -6,7 +6,7 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/server"
 )
 
-// Leader gives the number of the node that leads, and waits for one to be elected.
+// Leader returns the number of the leader. It waits for an election if necessary.
 func (c *Cluster) Leader() int {
 	c.t.Helper()
 	leader := -1
@@ -36,12 +36,11 @@ func (c *Cluster) server(i int) *server.Node {
 	return n.run.server
 }
 
-// Kill ends a node without a word to its clients: their connections break where they
-// are, and what was on its way in either direction is lost. What the node has stored
-// stays for Restart. It returns when the node has ended; a node that is down stays so.
+// Kill simulates the crash of a node, and returns when the node has stopped. Its connections break
+// and messages in flight are lost. Its stored data is kept for Restart. Killing a stopped node
+// does nothing.
 //
-// It is a crash to the other nodes too: they lose their links to it and elect another
-// leader, as they would if its process had been killed.
+// The other nodes lose their connections to it and, if it was the leader, elect a new one.
 func (c *Cluster) Kill(node int) {
 	c.t.Helper()
 	n := c.place(node)
@@ -58,8 +57,8 @@ func (c *Cluster) Kill(node int) {
 	n.run = nil
 }
 
-// Restart starts a node that was killed, from what it has stored, at its old addresses.
-// It returns when the node has caught up with what the others had applied by then.
+// Restart starts a killed node with its stored data and its old addresses. It returns when the
+// node has applied everything that the other nodes had applied at the time of the call.
 func (c *Cluster) Restart(node int) {
 	c.t.Helper()
 	n := c.place(node)
@@ -93,6 +92,5 @@ func (c *Cluster) place(node int) *node {
 	return c.nodes[node]
 }
 
-// Address is where clients connect to a node, as host and port. It stays the same when
-// the node is restarted.
+// Address returns the client address of a node as host:port. It stays the same after a restart.
 func (c *Cluster) Address(node int) string { return c.nodes[node].cfg.Listen }

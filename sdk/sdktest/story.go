@@ -91,10 +91,10 @@ func (c *Cluster) completions(taskType string) map[string]bool {
 	return ids
 }
 
-// Story gives an execution and its tasks as text: one line each, in the order in which
-// they were made, with the tasks of sub-workflows below the one that started them. It
-// has no ids and no times, so that it can be compared with a golden file as long as the
-// tasks of parallel branches are made in one order.
+// Story returns an execution and its tasks as text, one line each, in the order of creation. The
+// tasks of a sub-workflow appear below the task that started it. The text has no ids or times, so
+// a test can compare it with a golden file, provided that parallel branches create their tasks in
+// a fixed order.
 func (c *Cluster) Story(execution string) string {
 	c.t.Helper()
 	pause(look)

@@ -60,14 +60,14 @@ func (c *Cluster) newest() (best state) {
 	return best
 }
 
-// Advance skips d of cluster time. It goes from one due time to the next, so that
-// everything due up to the target is fired in order, with the time that it was due at;
-// it has been applied when Advance returns. Changes of the leader delay it only.
+// Advance moves cluster time forward by d. It steps from one timer to the next, so each timer
+// fires in order and at its due time. All of them have been applied when Advance returns. A leader
+// change only delays it.
 //
-// Before the first step and after each that fired something, workers get the time to
-// answer: Advance goes on when no task is ready or leased, or when nothing has happened
-// for 250 ms. So tasks that are retried several times within d are, as long as their
-// handlers answer promptly. A handler that blocks is left behind.
+// Before the first step, and after each step that fired a timer, Advance gives workers time to
+// respond. It continues when no task is ready or leased, or after 250 ms without a change. A task
+// can therefore be retried several times within d if its handler returns promptly. Advance does
+// not wait for a handler that blocks.
 func (c *Cluster) Advance(d time.Duration) {
 	c.t.Helper()
 	c.tick() // what was just started is seen
