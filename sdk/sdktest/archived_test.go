@@ -320,7 +320,7 @@ var (
 	// idPrefix matches the part of an id that an execution shares with its tasks.
 	idPrefix = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){4}`)
 	// varying matches positions, leases, times and durations.
-	varying = regexp.MustCompile(`("(?:position|\w*[lL]ease|\w*Time|\w*Millis|\w*Micros)":) ?"?[\w:.+-]+"?|(lease |by )\d+|\d{4}-\d\d-\d\dT[\d:.]+Z|\b\d{13}\b`)
+	varying = regexp.MustCompile(`("(?:position|\w*[lL]ease|\w*Time|\w*Millis|\w*Micros)":) *"?[\w:.+-]+"?|(lease |by )\d+|\d{4}-\d\d-\d\dT[\d:.]+Z|\b\d{13}\b`)
 )
 
 // call makes one call of archivedCalls and returns the status and the body of the answer.
