@@ -136,12 +136,12 @@ func (p *prompts) single(f *fields) []any {
 	if name := f.text("promptName"); name != "" {
 		kept, ok := p.view.Variable(name)
 		if !ok {
-			f.fail("promptName", []byte(strconv.Quote(name)), "a variable of the environment, which would have the text; or give it as prompt")
+			f.fail("promptName", []byte(strconv.Quote(name)), "the name of an environment variable that holds the prompt; alternatively, set prompt")
 		}
 		text = p.fill(kept.Value)
 	}
 	if text == "" {
-		f.fail("prompt", []byte("nothing"), "a text for the model")
+		f.fail("prompt", []byte("nothing"), "a prompt for the model")
 	}
 	return []any{turn("user", text)}
 }
@@ -278,7 +278,7 @@ type chatAnswer struct {
 func (a *chatAnswer) output(f *fields) (map[string]any, error) {
 	out := a.Usage.output()
 	if len(a.Choices) == 0 {
-		return out, errors.New("the model gave no answer")
+		return out, errors.New("the model returned no choices")
 	}
 	first := &a.Choices[0]
 	out["finishReason"] = strings.ToUpper(cmp.Or(first.FinishReason, "stop"))
@@ -303,7 +303,7 @@ func (a *chatAnswer) output(f *fields) (map[string]any, error) {
 	}
 	out["result"] = text
 	if f.flag("jsonOutput", false) {
-		return out, errors.New("jsonOutput: the answer of the model is no JSON")
+		return out, errors.New("jsonOutput: the model's response is not valid JSON")
 	}
 	return out, nil
 }

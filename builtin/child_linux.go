@@ -12,11 +12,11 @@ import (
 func limitMemory(more uint64) error {
 	statm, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
-		return fmt.Errorf("read the memory in use: %w", err)
+		return fmt.Errorf("read memory usage: %w", err)
 	}
 	var size, resident, shared, text, lib, data uint64
 	if _, err := fmt.Sscan(string(statm), &size, &resident, &shared, &text, &lib, &data); err != nil {
-		return fmt.Errorf("read the memory in use: %w", err)
+		return fmt.Errorf("read memory usage: %w", err)
 	}
 	limit := data*uint64(os.Getpagesize()) + more
 	if err := unix.Setrlimit(unix.RLIMIT_DATA, &unix.Rlimit{Cur: limit, Max: limit}); err != nil {

@@ -114,7 +114,7 @@ func (d *Duties) serve(ctx context.Context, incarnation uint8) {
 	}
 	for ctx.Err() == nil {
 		if err := d.follow(ctx, posts); ctx.Err() == nil {
-			d.log.Debug("duties look at everything anew", "err", err)
+			d.log.Debug("lost the event subscription; leader jobs will rescan the state", "err", err)
 			pause(ctx, dutyPause)
 		}
 	}
@@ -192,7 +192,7 @@ func (p *post) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		p.log.Warn("duty not done", "duty", p.duty.Name, "err", err)
+		p.log.Warn("leader job failed", "duty", p.duty.Name, "err", err)
 		pause(ctx, wait)
 		wait = min(2*wait, dutyPauseMax)
 		poke(p.wake)

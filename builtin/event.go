@@ -30,13 +30,13 @@ type sinks struct {
 func (s *sinks) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 	v, filled, err := completeAt(ctx, s.views, l)
 	if err != nil {
-		s.log.Debug("event not published", "task", l.Task.String(), "err", err)
+		s.log.Debug("failed to publish an event", "task", l.Task.String(), "err", err)
 		return nil, false
 	}
 	sink, named := readFields(filled.Input).text("sink"), readFields(l.Input).text("sink")
 	m := redact.New(filled.Secrets).Strict()
 	if _, err := broker.ParseSink(sink); err != nil {
-		return failTask(l, "Error loading queue:"+named+". "+m.Text(err.Error())+"; steps can use conductor, too"), true
+		return failTask(l, "Error loading queue:"+named+". "+m.Text(err.Error())+"; tasks can also use the sink conductor"), true
 	}
 	went := expr.AppendString(nil, named)
 	body := expr.SetKey(v.Said(l.Task, filled.Input), "event_produced", went)

@@ -154,7 +154,7 @@ func TestEventWhoseSinkIsNotThereFailsAndSaysSo(t *testing.T) {
 	l := newLedger(t)
 	do := Sinks(l.publisher(), l, slog.New(slog.DiscardHandler)).Do
 	for sink, want := range map[string]string{
-		"sqs:queue":      `Error loading queue:sqs:queue. sink "sqs:queue" has no provider that is served`,
+		"sqs:queue":      `Error loading queue:sqs:queue. sink "sqs:queue" has an unsupported provider`,
 		"kafka:nobody:t": "Failed to publish to kafka:nobody:t: integration nobody is not configured",
 	} {
 		answer, done := do(t.Context(), fsm.Leased{Task: fsm.TaskID{Exec: someExec, Serial: 1}, Lease: 1, Input: fmt.Appendf(nil, `{"sink":%q}`, sink)})

@@ -38,7 +38,7 @@ func encode(v any) ([]byte, error) {
 		return nil, fmt.Errorf("input: %w", err)
 	}
 	if len(body) > maxFrame {
-		return nil, fmt.Errorf("source and input take %d bytes; at most %d are allowed", len(body), maxFrame)
+		return nil, fmt.Errorf("source and input have %d bytes; at most %d are allowed", len(body), maxFrame)
 	}
 	return append(binary.BigEndian.AppendUint32(make([]byte, 0, len(body)+4), uint32(len(body))), body...), nil
 }

@@ -189,8 +189,8 @@ func TestWhatIsWrongWithARequestIsNamed(t *testing.T) {
 		`{"method": "GET"}`:                                                          "Missing HTTP URI.  See documentation for HttpTask",
 		`{"uri": "http://a"}`:                                                        "No HTTP method specified",
 		`{"uri": "http://a", "method": "BREW"}`:                                      `method: "BREW" is not one of GET, HEAD`,
-		`{"uri": "ftp://a", "method": "GET"}`:                                        "uri: it has to begin with http",
-		`{"uri": "a/b", "method": "GET"}`:                                            "uri: it has to begin with http",
+		`{"uri": "ftp://a", "method": "GET"}`:                                        "uri: must start with http",
+		`{"uri": "a/b", "method": "GET"}`:                                            "uri: must start with http",
 		`{"uri": "http://a", "method": "GET", "readTimeOut": "soon"}`:                "readTimeOut: \"soon\" is not a whole number from 1 to 86400000",
 		`{"uri": "http://a", "method": "GET", "acceptedStatusCodes": ["4x"]}`:        "acceptedStatusCodes: 4x is not a status code",
 		`{"uri": "http://a", "method": "GET", "hedgingConfig": {"maxAttempts": 99}}`: "maxAttempts: 99 is not a whole number from 1 to 10",
@@ -257,7 +257,7 @@ func TestResponsesAreCutOffAtTheLimit(t *testing.T) {
 	}))
 	defer s.Close()
 	for _, sized = range []bool{false, true} {
-		f := fails(t, loopback(t), `{"uri": "`+s.URL+`", "method": "GET"}`, fmt.Sprintf("the body of the response is larger than %d bytes", maxBody))
+		f := fails(t, loopback(t), `{"uri": "`+s.URL+`", "method": "GET"}`, fmt.Sprintf("the response body is larger than the limit of %d bytes", maxBody))
 		if r := responseOf(t, f.Output); r.StatusCode != 200 || string(r.Body) != "null" {
 			t.Errorf("got %s, want the status without the body", f.Output)
 		}
@@ -284,7 +284,7 @@ func TestTimeOutsAreNamed(t *testing.T) {
 	}))
 	defer s.Close()
 	for _, path := range []string{"/", "/half"} {
-		fails(t, loopback(t), `{"uri": "`+s.URL+path+`", "method": "GET", "readTimeOut": 50}`, "readTimeOut: no answer within 50 ms")
+		fails(t, loopback(t), `{"uri": "`+s.URL+path+`", "method": "GET", "readTimeOut": 50}`, "readTimeOut: no response within 50 ms")
 	}
 	mute, err := net.Listen("tcp", "127.0.0.1:0") // takes connections and never speaks of encryption
 	if err != nil {

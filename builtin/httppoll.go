@@ -59,7 +59,7 @@ func readPolling(input []byte) (polling, error) {
 		f.fail("pollingStrategy", []byte(p.strategy), "FIXED, LINEAR_BACKOFF or EXPONENTIAL_BACKOFF")
 	}
 	if p.condition == "" {
-		f.fail("terminationCondition", []byte("nothing"), "a script that says when to stop")
+		f.fail("terminationCondition", []byte("nothing"), "a script that returns true when polling should stop")
 	}
 	return p, *f.wrong
 }
@@ -116,7 +116,7 @@ func (c *poller) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 	case over:
 		return &fsm.CompleteTask{Task: l.Task, Lease: l.Lease, Output: object(output)}, true
 	case count == p.most:
-		return fail(fmt.Sprintf("the termination condition does not hold after %d calls, which is maxPollCount", count))
+		return fail(fmt.Sprintf("the termination condition is still false after %d calls (maxPollCount)", count))
 	}
 	return &fsm.ProgressTask{Task: l.Task, Lease: l.Lease, Output: object(output), CallbackSeconds: int32(p.pause(count))}, true //nolint:gosec // bounded
 }

@@ -73,7 +73,7 @@ func readRequest(l fsm.Leased) (*httpRequest, error) {
 	if u, err := url.Parse(r.URL); err != nil {
 		return nil, fmt.Errorf("uri: %w", web.Cause(err))
 	} else if u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return nil, errors.New("uri: it has to begin with http:// or https:// and a host")
+		return nil, errors.New("uri: must start with http:// or https:// and a host")
 	}
 	return r, nil
 }
@@ -118,7 +118,7 @@ func requestBody(f *fields, contentType string) ([]byte, error) {
 	}
 	var members map[string]json.RawMessage
 	if json.Unmarshal(v, &members) != nil {
-		return nil, errors.New("body: for a form it has to be an object or a text")
+		return nil, errors.New("body: must be an object or a string for a form")
 	}
 	form := url.Values{}
 	for name, member := range members {

@@ -128,7 +128,7 @@ func credentials(i def.Integration) []string {
 func (g *integrated) request(i def.Integration, f *fields, path ...string) (web.Request, error) {
 	u, err := url.Parse(web.Address(i.Configuration.Text("url")))
 	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return web.Request{}, &setback{why: "the address of the integration does not begin with http:// or https:// and a host", final: true}
+		return web.Request{}, &setback{why: "the integration's url must start with http:// or https:// and a host", final: true}
 	}
 	r := web.Request{
 		URL: u.JoinPath(path...).String(), MaxBody: web.SmallBody, Header: http.Header{"User-Agent": {"pawl"}, "Content-Type": {"application/json"}},

@@ -89,7 +89,7 @@ func TestStepsOfAnIntegrationNameOneOfItsType(t *testing.T) {
 		"nobody":  {true, `llmProvider: there is no integration "nobody"`},
 		"tools":   {true, `llmProvider: integration "tools" is of type mcp, not llm`},
 		"off":     {true, `llmProvider: integration "off" is disabled`},
-		"odd":     {true, "integration odd: the address of the integration does not begin with http"},
+		"odd":     {true, "integration odd: the integration's url must start with http"},
 		"private": {true, "integration private: dial tcp 10.0.0.1:80: address 10.0.0.1 is not allowed (private)"},
 		"lost":    {false, "integration lost: dial tcp 127.0.0.1:1: connect: connection refused"},
 	} {

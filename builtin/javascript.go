@@ -167,7 +167,7 @@ func ended(x any, limit time.Duration) Outcome {
 func thrownText(v goja.Value) (text string) {
 	defer func() {
 		if recover() != nil {
-			text = "a value that has no text was thrown"
+			text = "the script threw a value that cannot be converted to a string"
 		}
 	}()
 	if v == nil {

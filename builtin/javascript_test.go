@@ -87,7 +87,7 @@ func TestScriptsThatThrowSayWhatAndWhere(t *testing.T) {
 		{"1;\nthrow new Error('boom')", "Error: boom", 2, fsm.JobThrew},
 		{"throw 'text'", "text", 1, fsm.JobThrew},
 		{"throw null", "null", 1, fsm.JobThrew}, {"throw undefined", "undefined", 1, fsm.JobThrew}, {"throw {a: 1}", "[object Object]", 1, fsm.JobThrew},
-		{"throw {toString() { throw 1 }}", "a value that has no text was thrown", 1, fsm.JobThrew},
+		{"throw {toString() { throw 1 }}", "the script threw a value that cannot be converted to a string", 1, fsm.JobThrew},
 		{"throw Symbol('s')", "s", 1, fsm.JobThrew},
 		{"\n\n$.a.b", "TypeError: Cannot read property 'b' of undefined", 3, fsm.JobThrew},
 		{"nope", "ReferenceError: nope is not defined", 1, fsm.JobThrew},

@@ -63,7 +63,7 @@ func parseQuery(src string) (*gojq.Query, Outcome) {
 		}
 	})
 	if refused != "" {
-		return nil, failed(fsm.JobMalformed, refused+" is not available: a query sees its input only")
+		return nil, failed(fsm.JobMalformed, refused+" is not available: a query can read only its input")
 	}
 	return query, Outcome{}
 }

@@ -87,13 +87,13 @@ func TestQueriesThatCannotBeParsed(t *testing.T) {
 	for _, c := range []struct{ source, message string }{
 		{".a |", "syntax error: unexpected EOF"}, {"{a:", "syntax error: unexpected EOF"}, {"", "missing query (try \".\")"},
 		{"foo(1)", "Function foo/1 does not exist"}, {"$x", "variable not defined: $x"},
-		{"localtime", "localtime is not available: a query sees its input only"},
-		{`1 as $x | "\(env.PATH)"`, "env is not available: a query sees its input only"},
-		{"$ENV.PATH", "$ENV is not available: a query sees its input only"},
-		{"[inputs]", "inputs is not available: a query sees its input only"},
-		{"input", "input is not available: a query sees its input only"},
-		{"halt_error(1)", "halt_error is not available: a query sees its input only"},
-		{"def f: halt; f", "halt is not available: a query sees its input only"},
+		{"localtime", "localtime is not available: a query can read only its input"},
+		{`1 as $x | "\(env.PATH)"`, "env is not available: a query can read only its input"},
+		{"$ENV.PATH", "$ENV is not available: a query can read only its input"},
+		{"[inputs]", "inputs is not available: a query can read only its input"},
+		{"input", "input is not available: a query can read only its input"},
+		{"halt_error(1)", "halt_error is not available: a query can read only its input"},
+		{"def f: halt; f", "halt is not available: a query can read only its input"},
 		{`import "a" as a; a::f`, "modules are not available"}, {`include "a"; f`, "modules are not available"},
 	} {
 		o := query(c.source, "{}")

@@ -11,7 +11,7 @@ import (
 // machine cannot evaluate by itself.
 func Judge(p *Pool, proposer Proposer) Duty {
 	return Duty{
-		Name: "judge conditions of event handlers",
+		Name: "evaluate conditions of event handlers",
 		Asked: func(a *fsm.Applied) bool {
 			for i := range a.Events {
 				if a.Events[i].Kind == fsm.ConditionAsked {

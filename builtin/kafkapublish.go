@@ -42,7 +42,7 @@ type kafkaPublisher struct {
 func (k *kafkaPublisher) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 	v, filled, err := completeAt(ctx, k.views, l)
 	if err != nil {
-		k.log.Debug("record not published", "task", l.Task.String(), "err", err)
+		k.log.Debug("failed to publish a Kafka record", "task", l.Task.String(), "err", err)
 		return nil, false
 	}
 	m := redact.New(filled.Secrets).Strict()
@@ -128,7 +128,7 @@ func kafkaKey(key, serializer string) (string, error) {
 	}
 	n, err := strconv.ParseInt(key, 10, bits)
 	if err != nil {
-		return "", fmt.Errorf("key: %q is no integer of %d bits", cut(key), bits)
+		return "", fmt.Errorf("key: %q is not a %d-bit integer", cut(key), bits)
 	}
 	out := binary.BigEndian.AppendUint64(nil, uint64(n))
 	return string(out[8-bits/8:]), nil

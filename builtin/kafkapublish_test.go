@@ -61,7 +61,7 @@ func TestKafkaPublishSaysWhatIsMissing(t *testing.T) {
 		`{"kafka_request":{"topic":"t"}}`: "No boot strap servers specified",
 		`{"kafka_request":{"bootStrapServers":"a","value":1}}`:                                                        "Missing Kafka topic.",
 		`{"kafka_request":{"bootStrapServers":"a","topic":"t","value":null}}`:                                         "Missing Kafka value.",
-		`{"kafka_request":{"bootStrapServers":"a","topic":"t","value":1,"key":"x","keySerializer":"LongSerializer"}}`: `key: "x" is no integer of 64 bits`,
+		`{"kafka_request":{"bootStrapServers":"a","topic":"t","value":1,"key":"x","keySerializer":"LongSerializer"}}`: `key: "x" is not a 64-bit integer`,
 		`{"kafka_request":{"bootStrapServers":"a","topic":"t","value":1,"keySerializer":"AvroSerializer"}}`:           `keySerializer: "AvroSerializer" is not one of`,
 		`{"kafka_request":{"bootStrapServers":"a","topic":"t","value":1,"maxBlockMs":"long"}}`:                        "maxBlockMs:",
 		`{"kafka_request":{"integration":"nobody","topic":"t","value":1}}`:                                            "Failed to invoke kafka task due to: integration nobody is not configured",

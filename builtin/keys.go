@@ -22,7 +22,7 @@ const (
 )
 
 // ErrNoKeys says that a node has no key to seal or open secrets with.
-var ErrNoKeys = errors.New("this node has no key for secrets: set secret_key_file, or PAWL_SECRET_KEY, to the same on all nodes")
+var ErrNoKeys = errors.New("this node has no key for secrets: set secret_key_file or PAWL_SECRET_KEY to the same key on all nodes")
 
 // Keys seal the secrets of a cluster on their way into State and open them where a task
 // is handed over. The nil Keys have none. They may be used by many goroutines.
@@ -46,7 +46,7 @@ func ParseKeys(text string) (*Keys, error) {
 		for _, word := range strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(", \t\r\n", r) }) {
 			secret, err := base64.StdEncoding.DecodeString(word)
 			if err != nil || len(secret) != keyBytes {
-				return nil, fmt.Errorf("key %d is not %d bytes of base64, such as `openssl rand -base64 %d` gives", len(k.all)+1, keyBytes, keyBytes)
+				return nil, fmt.Errorf("key %d is not %d bytes of base64; generate one with `openssl rand -base64 %d`", len(k.all)+1, keyBytes, keyBytes)
 			}
 			k.all = append(k.all, newKey(secret))
 		}
@@ -114,7 +114,7 @@ func (k *Keys) Open(name, sealed string) (value string, err error) {
 			return string(plain), nil
 		}
 	}
-	return "", fmt.Errorf("secret %s is damaged: set it anew", name)
+	return "", fmt.Errorf("secret %s is damaged: set it again", name)
 }
 
 // Check says why a secret cannot be opened if its key is missing here. It is quick.
@@ -133,5 +133,5 @@ func (k *Keys) find(name, sealed string) (key, error) {
 			return x, nil
 		}
 	}
-	return key{}, fmt.Errorf("secret %s was sealed with a key that this node does not have: give all nodes the same keys, or set it anew", name)
+	return key{}, fmt.Errorf("secret %s was encrypted with a key that this node does not have: give all nodes the same keys, or set the secret again", name)
 }

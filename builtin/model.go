@@ -82,7 +82,7 @@ func (m *models) embed(ctx context.Context, i def.Integration, f *fields) (map[s
 		return nil, err
 	}
 	if len(a.Data) == 0 || a.Data[0].Embedding == nil {
-		return nil, errors.New("the answer has no embedding")
+		return nil, errors.New("the response has no embedding")
 	}
 	out := a.Usage.output()
 	delete(out, "completionTokens") // there are none
@@ -126,7 +126,7 @@ func (m *models) post(ctx context.Context, i def.Integration, f *fields, path st
 		return refusal(got.Status, got.Header, complaint(got.Body))
 	}
 	if err := json.Unmarshal(got.Body, answer); err != nil {
-		return &setback{why: "the answer is not what a model gives", said: string(got.Body)}
+		return &setback{why: "the response is not a valid model response", said: string(got.Body)}
 	}
 	return nil
 }

@@ -217,7 +217,7 @@ func TestAnswersOfModelsBecomeWhatClientsOfConductorRead(t *testing.T) {
 	}
 	o.Answer = spoken
 	b := does(t, k, "LLM_CHAT_COMPLETE", `{"llmProvider":"m","userInput":"hi","jsonOutput":true}`)
-	wantFailed(t, b, false, "jsonOutput: the answer of the model is no JSON")
+	wantFailed(t, b, false, "jsonOutput: the model's response is not valid JSON")
 	if out := string(b.(*fsm.FailTask).Output); !strings.Contains(out, `"result":"Paris"`) || !strings.Contains(out, `"tokenUsed":33`) {
 		t.Errorf("got %s, want what the model said and used", out)
 	}
@@ -238,7 +238,7 @@ func TestTextsBecomeVectors(t *testing.T) {
 	}
 	wantFailed(t, does(t, k, "LLM_GENERATE_EMBEDDINGS", `{"llmProvider":"m","text":" "}`), true, "text: nothing is not a text to embed")
 	o.Answer = `{"data":[]}`
-	wantFailed(t, does(t, k, "LLM_GENERATE_EMBEDDINGS", `{"llmProvider":"m","text":"cats"}`), false, "the answer has no embedding")
+	wantFailed(t, does(t, k, "LLM_GENERATE_EMBEDDINGS", `{"llmProvider":"m","text":"cats"}`), false, "the response has no embedding")
 }
 
 func TestWhatIsWrongWithAQuestionIsNamed(t *testing.T) {
@@ -256,8 +256,8 @@ func TestWhatIsWrongWithAQuestionIsNamed(t *testing.T) {
 	} {
 		wantFailed(t, does(t, k, "LLM_CHAT_COMPLETE", "{"+input+"}"), true, reason)
 	}
-	wantFailed(t, does(t, k, "LLM_TEXT_COMPLETE", `{"llmProvider":"m"}`), true, "prompt: nothing is not a text for the model")
-	wantFailed(t, does(t, k, "LLM_TEXT_COMPLETE", `{"llmProvider":"m","promptName":"greeter"}`), true, `promptName: "greeter" is not a variable of the environment`)
+	wantFailed(t, does(t, k, "LLM_TEXT_COMPLETE", `{"llmProvider":"m"}`), true, "prompt: nothing is not a prompt for the model")
+	wantFailed(t, does(t, k, "LLM_TEXT_COMPLETE", `{"llmProvider":"m","promptName":"greeter"}`), true, `promptName: "greeter" is not the name of an environment variable`)
 	if o.Asked != nil {
 		t.Errorf("the model was asked %v", o.Asked)
 	}
@@ -279,8 +279,8 @@ func TestRefusalsOfAModelAreRetriedWhereThatCanHelp(t *testing.T) {
 		{404, ``, true, "404 Not Found"},
 		{429, `{"message":"slow down"}`, false, `429 Too Many Requests: "slow down"`},
 		{500, `<html>`, false, `500 Internal Server Error: "<html>"`},
-		{200, `<html>`, false, `the answer is not what a model gives: "<html>"`},
-		{200, `{"choices":[]}`, false, "the model gave no answer"},
+		{200, `<html>`, false, `the response is not a valid model response: "<html>"`},
+		{200, `{"choices":[]}`, false, "the model returned no choices"},
 	} {
 		o.Status, o.Answer = x.status, x.answer
 		wantFailed(t, does(t, k, "LLM_CHAT_COMPLETE", input), x.final, x.reason)
@@ -302,5 +302,5 @@ func TestAModelMayTakeItsTimeButNotForEver(t *testing.T) {
 	}))
 	defer s.Close()
 	k := Models(loopback(t), furnish(t, integration(`{"name":"m","type":"llm","configuration":{"url":"`+s.URL+`","model":"m"}}`)))
-	wantFailed(t, does(t, k, "LLM_CHAT_COMPLETE", `{"llmProvider":"m","userInput":"hi","readTimeOut":50}`), false, "readTimeOut: no answer within 50 ms")
+	wantFailed(t, does(t, k, "LLM_CHAT_COMPLETE", `{"llmProvider":"m","userInput":"hi","readTimeOut":50}`), false, "readTimeOut: no response within 50 ms")
 }

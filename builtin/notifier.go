@@ -80,7 +80,7 @@ func (c *Notifier) send(ctx context.Context, v fsm.View) error {
 		}
 	}
 	if waiting > 0 { // the duty is asked again
-		return fmt.Errorf("%d sinks wait for their turn: %d are being served", waiting, maxRounds)
+		return fmt.Errorf("%d sinks are waiting because %d are already being served", waiting, maxRounds)
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func (r *round) run(ctx context.Context) {
 		left, err := r.load(ctx, at)
 		switch {
 		case err != nil && ctx.Err() == nil:
-			r.log.Warn("sink not told", "sink", r.sink, "err", err)
+			r.log.Warn("failed to notify a sink", "sink", r.sink, "err", err)
 			pause(ctx, wait)
 			wait = min(2*wait, dutyPauseMax)
 		case !left && r.leave(ctx, at):
@@ -155,7 +155,7 @@ func (r *round) load(ctx context.Context, at fsm.Position) (left bool, err error
 		} else if !r.onlyThis(ctx, v, &n) {
 			break
 		} else if err = r.hand(ctx, v, &n); err != nil {
-			r.log.Warn("change left out: its sink takes others, and not this one", "sink", r.sink, "id", n.ID.String(), "err", err)
+			r.log.Warn("skipped a notification that its sink keeps rejecting", "sink", r.sink, "id", n.ID.String(), "err", err)
 			r.missing, err = n.Lost+1, nil
 		}
 		r.done = n.ID

@@ -47,7 +47,7 @@ func Planner(p Proposer) Duty {
 // begins, and when the node's machine has got newer zone data.
 func Corrector(p Proposer, views LeaderViews) Duty {
 	return Duty{
-		Name:  "correct the times of schedules",
+		Name:  "update the next run times of schedules",
 		Asked: func(*fsm.Applied) bool { return false },
 		Do: func(ctx context.Context, v fsm.View) error {
 			for seen := ""; ; {

@@ -27,7 +27,7 @@ const (
 )
 
 // ErrPoolClosed is the error of a Pool that was closed.
-var ErrPoolClosed = errors.New("the pool of children is closed")
+var ErrPoolClosed = errors.New("the pool of script processes is closed")
 
 // PoolConfig is what a Pool is built from. The zero value works in a program that
 // serves as its own child.
@@ -72,11 +72,11 @@ func NewPool(c PoolConfig) (*Pool, error) {
 	p := &Pool{command: c.Command, limit: c.Limit, log: c.Log}
 	if len(p.command) == 0 {
 		if IsChild() {
-			return nil, errors.New("this program was started as a child and does not call ServeChild")
+			return nil, errors.New("this binary was started as a script process but does not call ServeChild")
 		}
 		self, err := platform.Executable()
 		if err != nil {
-			return nil, fmt.Errorf("find this program: %w", err)
+			return nil, fmt.Errorf("locate the executable: %w", err)
 		}
 		p.command = []string{self, ChildArgument}
 	}
@@ -162,7 +162,7 @@ func (p *Pool) ask(ctx context.Context, r *request) (Outcome, error) {
 		if o, err = c.ask(ctx, frame, r.Limit); err == nil || ctx.Err() != nil || p.isClosed() {
 			break
 		}
-		p.log.Warn("a child was killed", "err", err)
+		p.log.Warn("a script process was killed", "err", err)
 		p.forget(c)
 		c, err = p.take(ctx)
 	}
@@ -242,7 +242,7 @@ func (p *Pool) put(c *process, room chan struct{}) {
 		go func() {
 			next, err := p.take(context.Background())
 			if err != nil && !errors.Is(err, ErrPoolClosed) {
-				p.log.Warn("no child can be started", "err", err)
+				p.log.Warn("failed to start a script process", "err", err)
 			}
 			p.free(next, room)
 		}()

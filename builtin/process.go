@@ -44,11 +44,11 @@ func start(command []string) (*process, error) {
 	}
 	childIn, in, err := os.Pipe()
 	if err != nil {
-		return nil, fmt.Errorf("start a child: %w", err)
+		return nil, fmt.Errorf("start a script process: %w", err)
 	}
 	out, childOut, err := os.Pipe()
 	if err != nil {
-		return nil, fmt.Errorf("start a child: %w", errors.Join(err, childIn.Close(), in.Close()))
+		return nil, fmt.Errorf("start a script process: %w", errors.Join(err, childIn.Close(), in.Close()))
 	}
 	p.in, p.out = in, out
 	p.cmd.Stdin, p.cmd.Stdout, p.cmd.Stderr = childIn, childOut, p.last
@@ -60,7 +60,7 @@ func start(command []string) (*process, error) {
 	err = p.cmd.Start()
 	_, _ = childIn.Close(), childOut.Close() // the child has its own
 	if err != nil {
-		return nil, fmt.Errorf("start a child: %w", errors.Join(err, in.Close(), out.Close()))
+		return nil, fmt.Errorf("start a script process: %w", errors.Join(err, in.Close(), out.Close()))
 	}
 	go func() {
 		_ = p.cmd.Wait() // how it ended is in ProcessState
@@ -71,7 +71,7 @@ func start(command []string) (*process, error) {
 	var word string
 	if err := readFrame(p.out, &word); err != nil || word != hello {
 		p.end()
-		return nil, fmt.Errorf("start a child: %s does not serve as one (%s)", command[0], p.how())
+		return nil, fmt.Errorf("start a script process: %s failed the handshake (%s)", command[0], p.how())
 	}
 	return p, nil
 }
@@ -121,7 +121,7 @@ func (p *process) ask(ctx context.Context, frame []byte, limit time.Duration) (O
 	case ctx.Err() != nil:
 		return Outcome{}, ctx.Err()
 	case sent != nil || code < 0:
-		return Outcome{}, fmt.Errorf("a child has ended: %s: %w", p.how(), err)
+		return Outcome{}, fmt.Errorf("a script process exited: %s: %w", p.how(), err)
 	}
 	return failed(fsm.JobDied, p.cause()), nil
 }
@@ -131,11 +131,11 @@ func (p *process) cause() string {
 	words := p.last.text()
 	switch {
 	case p.cmd.ProcessState.ExitCode() == exitMemory, ranOut(words):
-		return fmt.Sprintf("out of memory: a script may take %d MiB", maxMemory>>20)
+		return fmt.Sprintf("out of memory: a script may use at most %d MiB", maxMemory>>20)
 	case strings.Contains(words, "stack exceeds"):
 		return "out of stack: the source or a value is nested too deeply"
 	}
-	return "the evaluating process has ended: " + p.how()
+	return "the script process exited: " + p.how()
 }
 
 // ranOut says whether the last words of a child are those of a Go runtime that got no more

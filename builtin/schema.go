@@ -78,7 +78,7 @@ func (r *registered) Load(address string) (any, error) {
 	case known:
 		return schema, nil
 	case !named:
-		return nil, fmt.Errorf("$ref to %s: only what stands in the schema itself, and registered schemas by name, can be named", address)
+		return nil, fmt.Errorf("$ref to %s: a reference must point into the schema itself or name a registered schema", address)
 	case r.alone:
 		return true, nil
 	}
@@ -215,7 +215,7 @@ func mismatch(k jsonschema.ErrorKind) string {
 	case *kind.AdditionalProperties:
 		return "has " + strings.Join(k.Properties, ", ") + ", which is not allowed"
 	case *kind.Enum:
-		return "is none of the allowed values " + values(k.Want)
+		return "is not one of the allowed values " + values(k.Want)
 	case *kind.Const:
 		return "is not " + values([]any{k.Want})
 	case *kind.Pattern:

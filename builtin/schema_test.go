@@ -21,7 +21,7 @@ func TestSchemaTellsWhereAndNotWhat(t *testing.T) {
 		`{"id":12345678901234567890123,"to":"a"}`:                         ``,
 		`{}`:                                `: lacks id, to`,
 		`{"id":"s3cret","to":"S3CRET"}`:     `id: is string, allowed is integer|to: does not match the pattern ^[a-z]+$`,
-		`{"id":0,"to":"a","kind":"s3cret"}`: `id: breaks the rule minimum 1|kind: is none of the allowed values "a",2`,
+		`{"id":0,"to":"a","kind":"s3cret"}`: `id: breaks the rule minimum 1|kind: is not one of the allowed values "a",2`,
 		`{"id":1,"to":"a","items":[{"price":1},{"price":"s3cret"},{}]}`: `items: breaks the rule maxItems 2|items[1].price: is string, allowed is number`,
 		`{"id":1,"to":"a","one":7,"more":1}`:                            `: has more, which is not allowed|one: does not match exactly what oneOf allows`,
 	} {
@@ -45,7 +45,7 @@ func TestSchemasReachNothingBeyondThemselves(t *testing.T) {
 	for source, want := range map[string]string{
 		`{"$schema":"http://json-schema.org/draft-07/schema#","type":"object"}`: "",
 		`{"type":"objekt"}`:                          "No valid JSON Schema: type: does not match",
-		`{"$ref":"http://127.0.0.1:1/x.json"}`:       "No valid JSON Schema: $ref to http://127.0.0.1:1/x.json: only what stands in the schema itself",
+		`{"$ref":"http://127.0.0.1:1/x.json"}`:       "No valid JSON Schema: $ref to http://127.0.0.1:1/x.json: a reference must point into the schema itself",
 		`{"$ref":"file:///etc/passwd"}`:              "No valid JSON Schema: $ref to file:///etc/passwd",
 		`{"properties":{"a":{"$ref":"other.json"}}}`: "", // whoever registers it knows whether there is one
 	} {

@@ -58,7 +58,7 @@ func (p *SchemaChecker) early() fsm.View {
 func (p *SchemaChecker) Check(ctx context.Context, x *def.Schema, payload []byte) ([]fsm.Problem, error) {
 	switch {
 	case x.External != "" && x.Data == nil:
-		return []fsm.Problem{{Message: "schema " + x.String() + " lies elsewhere, and is not fetched"}}, nil
+		return []fsm.Problem{{Message: "schema " + x.String() + " is external, and Pawl does not fetch external schemas"}}, nil
 	case x.Type != def.SchemaJSON:
 		return []fsm.Problem{{Message: fmt.Sprintf("schema %s is of type %q; only JSON can be enforced", x, x.Type)}}, nil
 	}
@@ -80,8 +80,8 @@ func (p *SchemaChecker) prove(ctx context.Context, v fsm.View, c *fsm.Command) (
 	if err == nil || errors.As(err, &refused) {
 		return proven, err
 	}
-	p.log.Warn("payload not checked", "err", err)
-	return nil, &fsm.OverloadedError{Reason: "the payload cannot be checked against its schema", RetryAfter: fsm.Millis(startPause.Milliseconds())}
+	p.log.Warn("failed to validate a payload", "err", err)
+	return nil, &fsm.OverloadedError{Reason: "failed to validate the payload against its schema", RetryAfter: fsm.Millis(startPause.Milliseconds())}
 }
 
 // within is Check for as long as ctx lasts.
@@ -153,7 +153,7 @@ func (p *SchemaChecker) Enforced(k Kind) Kind {
 		}
 		switch {
 		case err != nil:
-			p.log.Warn("input not checked", "task", l.Task.String(), "err", err)
+			p.log.Warn("failed to validate a task input", "task", l.Task.String(), "err", err)
 			return nil, false
 		case len(list) > 0:
 			return &fsm.FailTask{Task: l.Task, Lease: l.Lease, Terminal: true, Reason: fsm.Mismatch("input", l.Schema, list), Worker: l.Worker}, true

@@ -44,7 +44,7 @@ func (s *scripts) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 	// The source keeps the names of secrets: it may be about them.
 	filled, err := Complete(ctx, s.views, fsm.Leased{Task: l.Task, Input: j.Input, Index: l.Index})
 	if err != nil {
-		s.log.Debug("secrets not filled in", "task", l.Task.String(), "err", err)
+		s.log.Debug("failed to resolve secrets", "task", l.Task.String(), "err", err)
 		return nil, false
 	}
 	j.Input = filled.Input
@@ -57,7 +57,7 @@ func (s *scripts) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 		if ctx.Err() != nil || errors.Is(err, ErrPoolClosed) {
 			return nil, false
 		}
-		s.log.Warn("job not evaluated", "task", l.Task.String(), "err", err)
+		s.log.Warn("failed to evaluate a script", "task", l.Task.String(), "err", err)
 	}
 }
 

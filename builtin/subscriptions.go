@@ -123,7 +123,7 @@ func (s *Subscriptions) wanted(v fsm.View) map[string]broker.Subscription {
 		}
 		i, ok, err := v.Connect(sink.Integration, s.secret)
 		if err != nil || !ok || !i.Enabled || i.Type != sink.Provider {
-			s.log.Warn("no messages for an event handler: its integration is missing, disabled, of another type or names a secret that cannot be opened",
+			s.log.Warn("cannot subscribe an event handler: its integration is missing, is disabled, has the wrong type or uses a secret that cannot be decrypted",
 				"handler", h.Name, "event", h.Event, "err", err)
 			continue
 		}
@@ -135,7 +135,7 @@ func (s *Subscriptions) wanted(v fsm.View) map[string]broker.Subscription {
 		if w, ok := out[h.Event]; ok && w.Since.Before(since) {
 			since = w.Since
 		} else if !ok && len(out) >= maxSubscriptions {
-			s.log.Warn("no messages for an event handler: there are too many subscriptions", "handler", h.Name, "event", h.Event)
+			s.log.Warn("cannot subscribe an event handler: too many subscriptions", "handler", h.Name, "event", h.Event)
 			continue
 		}
 		out[h.Event] = broker.Subscription{Integration: i, Topic: sink.Rest, Name: group + "." + strings.ReplaceAll(h.Event, ":", "."), Since: since}
@@ -146,7 +146,9 @@ func (s *Subscriptions) wanted(v fsm.View) map[string]broker.Subscription {
 // run keeps a subscription open until ctx ends.
 func (s *Subscriptions) run(ctx context.Context, event string, w broker.Subscription) {
 	wait := subscribePause
-	w.Warn = func(err error) { s.log.Warn("some messages of a subscription do not come", "event", event, "err", err) }
+	w.Warn = func(err error) {
+		s.log.Warn("a subscription is not receiving all messages", "event", event, "err", err)
+	}
 	for {
 		opened := time.Now()
 		err := broker.Subscribe(ctx, w, s.policy, func(m broker.Received, done func(bool)) { s.take(ctx, event, m, done) })
@@ -169,7 +171,7 @@ func (s *Subscriptions) run(ctx context.Context, event string, w broker.Subscrip
 func (s *Subscriptions) take(ctx context.Context, event string, m broker.Received, done func(bool)) {
 	c := &fsm.Command{Body: &fsm.PublishEvent{Event: event, ID: m.ID, Payload: m.Body}}
 	if err := fsm.Validate(c); err != nil {
-		s.log.Warn("message left out", "event", event, "id", m.ID, "err", err)
+		s.log.Warn("skipped a message", "event", event, "id", m.ID, "err", err)
 		done(true)
 		return
 	}
@@ -184,7 +186,7 @@ func (s *Subscriptions) take(ctx context.Context, event string, m broker.Receive
 func (s *Subscriptions) warn(event, id, fault string) {
 	last, now := s.warned.Load(), time.Now().UnixNano()
 	if now-last > int64(warnPause) && s.warned.CompareAndSwap(last, now) {
-		s.log.Warn("message looks like JSON and is none: handlers get it as a text", "event", event, "id", id, "fault", fault)
+		s.log.Warn("message looks like JSON but is invalid; handlers receive it as a string", "event", event, "id", id, "fault", fault)
 	}
 }
 

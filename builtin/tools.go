@@ -134,7 +134,7 @@ func callTool(ctx context.Context, c *mcp.Client, name string, arguments json.Ra
 		out["structuredContent"] = v
 	}
 	if *result.wrong != nil {
-		return nil, fmt.Errorf("the result of the tool is not understood: %w", *result.wrong)
+		return nil, fmt.Errorf("cannot parse the tool's result: %w", *result.wrong)
 	}
 	return out, nil
 }

@@ -129,7 +129,7 @@ func (w *bench) run(ctx, parked context.Context) {
 		open, shut := w.opened(parked)
 		err := w.serve(ctx, parked, open, &tasks)
 		if open.Err() == nil {
-			w.log.Warn("no room for work of the server", "queues", w.kind.Queues, "err", err)
+			w.log.Warn("failed to register a built-in worker", "queues", w.kind.Queues, "err", err)
 			pause(parked, parkPause)
 		}
 		shut()
@@ -162,7 +162,7 @@ func (w *bench) serve(ctx, parked, open context.Context, tasks *sync.WaitGroup) 
 	for l := range leases {
 		tasks.Go(func() { w.do(ctx, parked, stream, l) })
 	}
-	return errors.New("the stream of slots has ended")
+	return errors.New("the task stream of a built-in worker ended")
 }
 
 // do answers one lease. Its slot is free again when the work is done, and the answer may
@@ -243,7 +243,7 @@ func (w *bench) report(ctx context.Context, l fsm.Leased, answer fsm.Body) {
 	if refused == nil || refused.Code != fsm.Malformed && refused.Code != fsm.TooLarge {
 		return
 	}
-	w.propose(ctx, w.kind.Failure(l, "the result is not taken: "+refused.Message))
+	w.propose(ctx, w.kind.Failure(l, "the result was rejected: "+refused.Message))
 }
 
 // propose repeats a command, which its lease makes safe, until it is answered or ctx
@@ -263,7 +263,7 @@ func (w *bench) propose(ctx context.Context, body fsm.Body) *fsm.Rejection {
 		case errors.As(err, &refused):
 			return refused
 		}
-		w.log.Debug("answer of the server's own work not taken", "err", err)
+		w.log.Debug("the result of a built-in task was rejected", "err", err)
 		if !pause(ctx, wait) {
 			return nil
 		}

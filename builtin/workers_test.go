@@ -219,7 +219,7 @@ func TestAResultThatIsNotTakenIsAFailure(t *testing.T) {
 	work(t, &d, time.Second)
 	d.leases <- lease(1, Job{Language: script, Source: "1"})
 	await(t, "the job is answered", d.look(func() bool { return len(d.finished) == 1 }))
-	if got := d.finished[0]; got.Failure != fsm.JobThrew || got.Message != "the result is not taken: much" {
+	if got := d.finished[0]; got.Failure != fsm.JobThrew || got.Message != "the result was rejected: much" {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -33,7 +33,7 @@ func readZoned(src string) Outcome {
 	}
 	loc, err := location(strings.TrimSpace(src[len(layout):]))
 	if err != nil {
-		return bad("no zone that is known")
+		return bad("unknown time zone")
 	}
 	return Outcome{Result: json.RawMessage(strconv.FormatInt(inZone(local, loc).UnixMilli(), 10))}
 }

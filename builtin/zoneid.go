@@ -27,7 +27,7 @@ var places = map[string]string{
 func zoneFault(id string) string {
 	found := "found " + strconv.Quote(cut(id)) + ", "
 	if place := places[id]; place != "" {
-		return found + "which is no time zone: write the place whose clocks it is about, such as " + place + ", or an offset such as -06:00"
+		return found + "which is not a time zone: use an IANA name, such as " + place + ", or an offset such as -06:00"
 	}
 	if _, ok := fixedZone(id); ok {
 		return "" // how far it may be is known where schedules are read
@@ -38,7 +38,7 @@ func zoneFault(id string) string {
 	if name := zone.Named(id); name != "" && name != id {
 		return found + "did you mean " + name + "?"
 	}
-	return found + "allowed is the name of a time zone of the IANA or an offset, such as Europe/Paris or +02:00"
+	return found + "expected an IANA time zone name or an offset, such as Europe/Paris or +02:00"
 }
 
 // fixedZone reads an offset: Z, +02:00, UTC+2, GMT-03:30 and the like.

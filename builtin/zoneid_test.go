@@ -31,8 +31,8 @@ func TestZonesOfSchedulesAreThoseOfJava(t *testing.T) {
 	for id, want := range map[string]string{
 		"EST": "such as America/New_York", "MST": "such as America/Denver", "HST": "such as Pacific/Honolulu", "PST": "such as America/Los_Angeles",
 		"CST": "such as America/Chicago", "BST": "such as Europe/London", "IST": "such as Asia/Kolkata", "JST": "such as Asia/Tokyo", "CEST": "such as Europe/Paris",
-		"ROC": "such as Asia/Taipei", "europe/paris": "did you mean Europe/Paris?", "Factory": "allowed is the name", "localtime": "allowed is the name",
-		"Mars/Olympus": "allowed is the name", "right/Europe/Paris": "allowed is the name", "UTCx": "allowed is the name",
+		"ROC": "such as Asia/Taipei", "europe/paris": "did you mean Europe/Paris?", "Factory": "expected an IANA", "localtime": "expected an IANA",
+		"Mars/Olympus": "expected an IANA", "right/Europe/Paris": "expected an IANA", "UTCx": "expected an IANA",
 	} {
 		if got := zoneFault(id); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %s", id, got, want)

@@ -31,7 +31,7 @@ type silentError struct {
 }
 
 func (e *silentError) Error() string {
-	return fmt.Sprintf("%s has not answered for %s", e.host, e.long.Round(100*time.Millisecond))
+	return fmt.Sprintf("%s has not responded for %s", e.host, e.long.Round(100*time.Millisecond))
 }
 
 // watchedConn is a connection that breaks when its node is sent something and is silent

@@ -188,7 +188,7 @@ func fault(err error) *Error {
 	return &Error{Code: codeUnreachable, Message: ce.Message(), Definite: errors.As(err, &dial), cause: err}
 }
 
-const notImplemented = ": the server does not have this call. It runs an older version and has to be upgraded, or it is not a Pawl node"
+const notImplemented = ": the server does not have this call. Either it runs an older version and must be upgraded, or it is not a Pawl node"
 
 func surelyRefused(c connect.Code) bool {
 	switch c {

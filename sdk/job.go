@@ -66,7 +66,7 @@ func (j *job) guarded(ctx context.Context) (output string, err error) {
 			err = fmt.Errorf("panic: %v\n%s", v, panicSite())
 			return
 		}
-		err = errors.New("handler left its goroutine")
+		err = errors.New("handler exited its goroutine without returning")
 	}()
 	output, err = j.handler.run(ctx, j.task)
 	returned = true

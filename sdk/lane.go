@@ -99,7 +99,7 @@ func (l *lane) drain(ctx context.Context) error {
 	jobs, reports := len(l.jobs), len(l.reports)
 	l.mu.Unlock()
 	if jobs+reports > 0 && err == nil {
-		err = fmt.Errorf("stopped with %d tasks running and %d reports unanswered", jobs, reports)
+		err = fmt.Errorf("stopped with %d tasks running and %d reports unacknowledged", jobs, reports)
 	}
 	return err
 }
@@ -132,7 +132,7 @@ func (l *lane) keep(ctx context.Context) error {
 			return err
 		}
 		if err != nil {
-			l.worker.client.log.Warn("worker stream broken", "err", err)
+			l.worker.client.log.Warn("worker stream failed; reconnecting", "err", err)
 		}
 		if time.Since(began) > reconnectMost {
 			pause.reset()
@@ -386,7 +386,7 @@ func (l *lane) answered(res *apiv1.ReportResult) (c Completion, tell bool) {
 // tell passes the answer to a report on: to the hook, and to the log when work was in vain.
 func (l *lane) tell(c Completion, refusal *apiv1.ErrorDetail) {
 	if c.Verdict == VerdictCompleted && c.Outcome != Acknowledged {
-		l.handlers[c.Type].log.warn("result of a task not taken", "execution", c.Execution, "task", c.Task, "attempt", c.Attempt, "err", refusal.GetMessage())
+		l.handlers[c.Type].log.warn("task result was rejected", "execution", c.Execution, "task", c.Task, "attempt", c.Attempt, "err", refusal.GetMessage())
 	}
 	if hook := l.worker.options.hook; hook != nil {
 		hook(c)

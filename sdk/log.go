@@ -40,7 +40,7 @@ func (o *outageLog) complain(began time.Time, err error) {
 		return
 	}
 	if o.last.CompareAndSwap(last, now.UnixNano()) {
-		o.log.Warn("no node of the cluster serves; still trying", "addresses", o.nodes.String(), "err", err)
+		o.log.Warn("cluster is unavailable; retrying", "addresses", o.nodes.String(), "err", err)
 		o.open.Store(true)
 	}
 }
@@ -48,7 +48,7 @@ func (o *outageLog) complain(began time.Time, err error) {
 // answered takes a complaint back.
 func (o *outageLog) answered(n *node) {
 	if o.open.Load() && o.open.CompareAndSwap(true, false) {
-		o.log.Info("a node answers", "address", n.host)
+		o.log.Info("cluster is available again", "address", n.host)
 	}
 }
 
@@ -102,6 +102,6 @@ func (l *taskLog) flush() {
 	}
 	l.mu.Unlock()
 	if more > 0 {
-		l.log.Warn("more tasks went wrong than are shown", "type", l.taskType, "more", more)
+		l.log.Warn("suppressed further task warnings", "type", l.taskType, "more", more)
 	}
 }

@@ -88,10 +88,10 @@ func TestWorkerSaysThatItRunsAndWhatFailed(t *testing.T) {
 		b, logged := loggedBench(t)
 		b.hand(leasedTask("t1", "pay", `{}`), leasedTask("t2", "pack", `{}`), leasedTask("t3", "mail", `{}`))
 		pass(time.Second)
-		logged(1, `"worker takes tasks" types="[mail pack pay]"`)
+		logged(1, `"worker started" types="[mail pack pay]"`)
 		logged(1, `"task failed" type=pay execution=x1 task=t1 attempt=1 terminal=false err="the bank is closed"`)
 		logged(1, `panic: no box\ngithub.com/pawlhq/pawl/sdk.loggedBench`)
-		logged(1, `not taken" type=mail execution=x1 task=t3 attempt=1 err="another has it"`)
+		logged(1, `was rejected" type=mail execution=x1 task=t3 attempt=1 err="another has it"`)
 		if err := b.end(); err != nil {
 			t.Error(err)
 		}
@@ -127,11 +127,11 @@ func TestWorkerSaysThatItsServerIsGoneAndBack(t *testing.T) {
 		b, logged := loggedBench(t)
 		b.node.down()
 		pass(45 * time.Second)
-		logged(2, "no node of the cluster serves")
-		logged(0, "a node answers")
+		logged(2, "cluster is unavailable")
+		logged(0, "cluster is available again")
 		b.node.net.node(t, "a:1", func(f *fakeNode) { f.work = b.work })
 		pass(10 * time.Second)
-		logged(1, "a node answers")
+		logged(1, "cluster is available again")
 		if err := b.end(); err != nil {
 			t.Error(err)
 		}
@@ -151,6 +151,6 @@ func TestWatchWithoutAServerSaysSo(t *testing.T) {
 				t.Errorf("got %v, want the end of the context", err)
 			}
 		}
-		logged(1, "no node of the cluster serves")
+		logged(1, "cluster is unavailable")
 	})
 }

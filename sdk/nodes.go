@@ -80,7 +80,7 @@ func newNodes(addrs []string) (*nodes, error) {
 		}
 	}
 	if len(ns.all) == 0 {
-		return nil, errors.New("no address of the cluster is given")
+		return nil, errors.New("no cluster address was given")
 	}
 	return ns, nil
 }

@@ -33,7 +33,7 @@ const (
 var errSessionClosed = errors.New("session closed")
 
 // ErrHandedOver is the error of Pending.Ended for an execution that was started with HandOver.
-var ErrHandedOver = errors.New("the execution was handed over: its end is not waited for")
+var ErrHandedOver = errors.New("the execution was started with HandOver, so the session does not wait for its end")
 
 // Session starts many executions over one stream and waits for their results. Use it for hundreds
 // of starts per second, and Definition otherwise. It is safe for concurrent use. After a
@@ -217,7 +217,7 @@ func (s *Session) run(ctx context.Context) {
 				pause.reset()
 			}
 			if err != nil && ctx.Err() == nil {
-				s.client.log.Warn("session broken", "err", err)
+				s.client.log.Warn("session stream failed; reconnecting", "err", err)
 			}
 		}
 		if s.finished() || sleep(ctx, pause.next(0)) != nil {
@@ -240,7 +240,7 @@ func (s *Session) fail(ctx context.Context) {
 	s.err = cmp.Or(context.Cause(ctx), errSessionClosed)
 	for _, p := range s.pending {
 		// Whether it was sent or not: a stream before may have carried it.
-		s.settleLocked(p, gaveUp(ctx, &Error{Code: codeUnreachable, Message: "session over"}, true))
+		s.settleLocked(p, gaveUp(ctx, &Error{Code: codeUnreachable, Message: "session ended"}, true))
 	}
 }
 
@@ -268,7 +268,7 @@ func (s *Session) serve(ctx context.Context) error {
 }
 
 // errElsewhere ends the use of a stream whose node is about to stop.
-var errElsewhere = errors.New("the node is about to stop")
+var errElsewhere = errors.New("the node is shutting down")
 
 // again queues everything that has no answer: a new stream knows nothing of it.
 func (s *Session) again() {
@@ -319,7 +319,7 @@ func late(ended <-chan error) error {
 	case err := <-ended:
 		return err
 	case <-t.C:
-		return errors.New("the node does not close the stream")
+		return errors.New("timed out waiting for the node to close the stream")
 	}
 }
 
@@ -357,7 +357,7 @@ func (s *Session) tooLateLocked(p *Pending) bool {
 	if p.isStarted || time.Since(p.since) < maxCallTime {
 		return false
 	}
-	s.settleLocked(p, &Error{Code: codeUnreachable, Message: "no answer to the start"})
+	s.settleLocked(p, &Error{Code: codeUnreachable, Message: "no response to the start request"})
 	return true
 }
 

@@ -235,7 +235,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("run worker: %w", err)
 	}
-	w.client.log.Info("worker takes tasks", "types", slices.Sorted(maps.Keys(w.handlers)), "domain", w.options.domain, "worker", w.options.name)
+	w.client.log.Info("worker started", "types", slices.Sorted(maps.Keys(w.handlers)), "domain", w.options.domain, "worker", w.options.name)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	errs := make([]error, len(lanes))
@@ -314,7 +314,7 @@ func Snooze(d time.Duration) error { return &snoozeError{max(d, 0)} }
 var ErrAbandon = errors.New("task abandoned")
 
 // errDrained is the cause of the context of a handler that outlived the drain time.
-var errDrained = errors.New("worker stops")
+var errDrained = errors.New("worker is shutting down")
 
 // validText makes a text fit into messages: they hold valid UTF-8 only.
 func validText(s string) string {

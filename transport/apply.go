@@ -57,7 +57,7 @@ func sortDocuments(list [][]byte) (map[def.Shape][]string, error) {
 	for i, doc := range list {
 		shape := def.Sniff(doc)
 		if doc[0] != '{' || !slices.Contains(applyOrder, shape) {
-			return nil, badField("source", fmt.Sprintf("[%d] is no definition, task type, schema, integration, event handler or schedule", i))
+			return nil, badField("source", fmt.Sprintf("[%d] is not a definition, task type, schema, integration, event handler or schedule", i))
 		}
 		if problems := shape.Problems(doc); len(problems) > 0 {
 			for j, p := range problems {

@@ -128,7 +128,7 @@ func (b *timedBody) count(n int, err error) (int, error) {
 }
 
 // errLateBody refuses what has not come in time.
-var errLateBody = &fsm.Rejection{Code: CodeLateBody, Message: "the body has not come within " + bodyTime.String()}
+var errLateBody = &fsm.Rejection{Code: CodeLateBody, Message: "the request body did not arrive within " + bodyTime.String()}
 
 // unpackedBody is a body that was sent with gzip.
 type unpackedBody struct {
@@ -154,7 +154,7 @@ func unpackFault(err error) error {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, new(*document.TooLargeError)) {
 		return err
 	}
-	return &fsm.Rejection{Code: fsm.Malformed, Message: "the body is not what Content-Encoding says: " + err.Error()}
+	return &fsm.Rejection{Code: fsm.Malformed, Message: "the body does not match its Content-Encoding: " + err.Error()}
 }
 
 // maxUnread bounds what is read of a body that is refused. Many clients read no answer before

@@ -74,7 +74,7 @@ func (s *share) take(n int) error {
 	}
 	if s.lost {
 		s.releaseLocked()
-		return &fsm.OverloadedError{Reason: "the requests that are being sent take all the room that there is for them", RetryAfter: retryUpload}
+		return &fsm.OverloadedError{Reason: "other uploads are using all the memory for request bodies on this node", RetryAfter: retryUpload}
 	}
 	b.under[s] = struct{}{}
 	s.held += n

@@ -91,7 +91,7 @@ func TestABulkOfAWrongShapeNamesTheField(t *testing.T) {
 		{&apiv1.BulkExecutionsRequest{ExecutionIds: []string{id}}, "verb", "allowed are PAUSE, RESUME,"},
 		{&apiv1.BulkExecutionsRequest{Verb: 99, ExecutionIds: []string{id}}, "verb", "not a known verb"},
 		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_PAUSE}, "executionIds", "cannot be null"},
-		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_PAUSE, ExecutionIds: []string{"x"}}, "executionIds", `not the id of an execution: found "x", allowed is`},
+		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_PAUSE, ExecutionIds: []string{"x"}}, "executionIds", `not the id of an execution: found "x", expected`},
 		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_PAUSE, ExecutionIds: strings.Split(strings.Repeat(id+" ", fsm.MaxBulk)+id, " ")},
 			"executionIds", "more than 1000"},
 		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_SKIP, ExecutionIds: []string{id}}, "ref", "must not be empty"},
@@ -148,7 +148,7 @@ func TestABusyMachineIsAskedAgain(t *testing.T) {
 		says  string
 	}{
 		{"for a while", 3, 4, ""},
-		{"for longer than anybody waits", 1000, 15, "and still is after 5s of further tries"},
+		{"for longer than anybody waits", 1000, 15, "and still is after 5s of retries"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			m := newMachine()

@@ -51,7 +51,7 @@ func (c *strictJSON) Unmarshal(data []byte, message any) error {
 	}
 	var err error
 	if len(data) == 0 {
-		err = errors.New("the body is empty; it has to be a JSON object")
+		err = errors.New("the body is empty; it must be a JSON object")
 	} else {
 		if data, err = charset.Text(data); err == nil {
 			err = protojson.Unmarshal(data, m)
@@ -88,7 +88,7 @@ func decodeFault(message any) error {
 	}
 	// The library begins its texts with "proto:" and a space that varies.
 	text = strings.TrimLeft(strings.TrimPrefix(text, "proto:"), " \u00a0")
-	r := &fsm.Rejection{Code: fsm.Malformed, Message: "the request does not decode: " + text}
+	r := &fsm.Rejection{Code: fsm.Malformed, Message: "cannot decode the request: " + text}
 	if found := fieldInError.FindStringSubmatch(text); found != nil {
 		r.Field = found[1] + found[2] + found[3]
 	}

@@ -56,7 +56,7 @@ func wrongID(field, text, what, sample string) *fsm.Rejection {
 	if len(text) > maxShownID {
 		text = strings.ToValidUTF8(text[:maxShownID], "") + "…"
 	}
-	return badField(field, "not the id of "+what+": found "+strconv.Quote(text)+", allowed is one such as "+sample)
+	return badField(field, "not the id of "+what+": found "+strconv.Quote(text)+", expected an id such as "+sample)
 }
 
 // payload gives the bytes of a JSON text; nil for the empty one.

@@ -35,7 +35,7 @@ func read(source string) ([]byte, apiv1.DefinitionKind, outline, error) {
 		// A wrong type within an object is for the machine to name.
 		var top map[string]json.RawMessage
 		if json.Unmarshal(raw, &top) != nil {
-			return nil, 0, o, badField("source", "not an object of JSON or YAML")
+			return nil, 0, o, badField("source", "not a JSON or YAML object")
 		}
 		o.Tasks = top["tasks"]
 	}
@@ -134,7 +134,7 @@ func numbered(name string, version int32) string {
 // Get gives one version of a definition.
 func (d *definitions) Get(ctx context.Context, req *apiv1.GetDefinitionRequest) (*apiv1.GetDefinitionResponse, error) {
 	if req.Version < 0 {
-		return nil, readError(badField("version", "must be 0 for the latest, or above"))
+		return nil, readError(badField("version", "must be positive, or 0 for the latest version"))
 	}
 	v, err := d.s.view(ctx, req.Read)
 	if err != nil {

@@ -79,7 +79,7 @@ var table = map[fsm.Code]wire{
 }
 
 // errDraining refuses what is new on a node that is about to stop.
-var errDraining = errors.New("the node is about to stop")
+var errDraining = errors.New("the node is shutting down")
 
 // panicError is a panic of a handler.
 type panicError struct{ value any }

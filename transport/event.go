@@ -77,7 +77,7 @@ func (x *handlers) DeleteHandler(ctx context.Context, req *apiv1.DeleteHandlerRe
 // Publish gives a message to the handlers of an event.
 func (x *handlers) Publish(ctx context.Context, req *apiv1.PublishRequest) (*apiv1.PublishResponse, error) {
 	if fault := fsm.BrokenMessage([]byte(req.Payload)); fault != "" {
-		return nil, changeError(badField("payload", fault+"; a text that begins like this is given as a JSON string"))
+		return nil, changeError(badField("payload", fault+"; to send this as text, encode it as a JSON string"))
 	}
 	id := req.MessageId
 	if id == "" {

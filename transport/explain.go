@@ -14,7 +14,7 @@ func (x *executions) Explain(ctx context.Context, req *apiv1.ExplainExecutionReq
 	case err != nil:
 		return nil, readError(wrongID("id", req.Id, "an execution or task", "00000000-0006-8000-8000-000000000000"))
 	case id.Serial != 0 && req.Ref != "":
-		return nil, readError(badField("ref", "goes with the id of an execution, not of a task"))
+		return nil, readError(badField("ref", "requires an execution id, not a task id"))
 	}
 	v, err := x.s.viewOf(ctx, req.Read, id.Exec)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 func (x *executions) Export(ctx context.Context, req *apiv1.ExportExecutionsRequest, conn *connect.ServerStream[apiv1.ExportExecutionsResponse]) error {
 	behind, err := fsm.ParsePosition(req.Behind)
 	if err != nil {
-		return readError(badField("behind", "is not what an answer had as next"))
+		return readError(badField("behind", "must be the value of next from an earlier response"))
 	}
 	v, err := x.s.view(ctx, nil)
 	if err == nil && req.Behind != "" {

@@ -32,7 +32,7 @@ func ParseHosts(list string, own ...string) (Hosts, error) {
 			continue
 		}
 		if bare := strings.TrimPrefix(name, "*."); bare != "*" && strings.ContainsAny(bare, "*:/ @[]") {
-			return h, fmt.Errorf("%q is not the name of a host, such as pawl.example.org or *.example.org, without a port", name)
+			return h, fmt.Errorf("%q is not a host name without a port, such as pawl.example.org or *.example.org", name)
 		}
 		h.names, h.everywhere = append(h.names, strings.TrimSuffix(name, ".")), true
 	}
@@ -77,8 +77,8 @@ func consoleHost(r *http.Request) string {
 
 func (h *Hosts) checkName(r *http.Request, host string) error {
 	if name := hostName(host); (h.everywhere || onLoopback(r)) && !h.has(name) {
-		return &fsm.Rejection{Code: CodeForeign, Message: "the host name " + strconv.Quote(name) + " is not one of this server, and a web page may have pointed it here; " +
-			"if people use it on purpose, start the server with --allow-hosts " + name}
+		return &fsm.Rejection{Code: CodeForeign, Message: "the host name " + strconv.Quote(name) + " is not allowed (DNS rebinding protection); " +
+			"to allow it, start the server with --allow-hosts " + name}
 	}
 	return nil
 }
@@ -142,7 +142,7 @@ func checkPage(r *http.Request) error {
 	if sign == "" {
 		return nil
 	}
-	return &fsm.Rejection{Code: CodeForeign, Message: "a web page of another site may change nothing here; the request has " + sign}
+	return &fsm.Rejection{Code: CodeForeign, Message: "cross-site requests are not allowed; the request has " + sign}
 }
 
 // isSite reports whether the address of a page is on a host.

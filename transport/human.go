@@ -21,7 +21,7 @@ func (x *humans) List(ctx context.Context, req *apiv1.ListHumanTasksRequest) (*a
 	if req.Cursor != "" {
 		var err error
 		if q.From, err = fsm.ParseID(req.Cursor); err != nil {
-			return nil, readError(badField("cursor", "must be the next of a page before"))
+			return nil, readError(badField("cursor", "must be the value of next from the previous page"))
 		}
 	}
 	v, err := x.s.view(ctx, req.Read)
@@ -83,7 +83,7 @@ func (x *humans) target(ctx context.Context, text string) (fsm.TaskID, error) {
 	}
 	known, err := x.s.knows(ctx, fsm.Version4)
 	if err == nil && !known {
-		err = changeError(&fsm.Rejection{Code: fsm.Conflict, Message: "tasks cannot be assigned until all nodes of the cluster have come up with this version: upgrade the others"})
+		err = changeError(&fsm.Rejection{Code: fsm.Conflict, Message: "tasks cannot be assigned until all nodes run this version: upgrade the other nodes"})
 	}
 	return id, err
 }

@@ -226,7 +226,7 @@ func (s *Server) viewOf(ctx context.Context, r *apiv1.Read, id fsm.ExecID) (fsm.
 func (s *Server) viewAt(ctx context.Context, field, pos string) (fsm.View, error) {
 	p, err := fsm.ParsePosition(pos)
 	if err != nil {
-		return fsm.View{}, readError(badField(field, "not a position that this API gave"))
+		return fsm.View{}, readError(badField(field, "not a position that this API returned"))
 	}
 	v, err := s.deps.Views.AtLeast(ctx, p)
 	if err != nil {
@@ -242,7 +242,7 @@ func (s *Server) handBack(ls []fsm.Leased) {
 		l := &ls[i]
 		s.async(&fsm.Command{Body: &fsm.ReturnLease{Task: l.Task, Lease: l.Lease}}, func(_ fsm.Outcome, err error) {
 			if err != nil {
-				s.deps.Log.Debug("lease not returned", "task", l.Task.String(), "err", err)
+				s.deps.Log.Debug("failed to return a lease", "task", l.Task.String(), "err", err)
 			}
 		})
 	}

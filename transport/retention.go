@@ -79,7 +79,7 @@ func (x *retention) change(ctx context.Context, c *fsm.SetRetention, dry bool, r
 func (x *retention) view(ctx context.Context) (fsm.View, error) {
 	v, err := x.s.view(ctx, nil)
 	if err == nil && v.Version() < fsm.Version3 {
-		err = changeError(&fsm.Rejection{Code: fsm.Conflict, Message: "executions stay in memory until all nodes of the cluster have come up with this version: upgrade the others"})
+		err = changeError(&fsm.Rejection{Code: fsm.Conflict, Message: "executions stay in memory until all nodes run this version: upgrade the other nodes"})
 	}
 	return v, err
 }
@@ -87,7 +87,7 @@ func (x *retention) view(ctx context.Context) (fsm.View, error) {
 // SetMemory says how long executions stay in memory.
 func (x *retention) SetMemory(ctx context.Context, req *apiv1.SetMemoryRequest) (*apiv1.SetMemoryResponse, error) {
 	if req.Seconds != 0 && (req.Seconds < int64(fsm.MinStay/1000) || req.Seconds > int64(fsm.MaxStay/1000)) {
-		return nil, changeError(badField("seconds", "must be from 1 to 86400, or 0 for the usual 300"))
+		return nil, changeError(badField("seconds", "must be from 1 to 86400, or 0 for the default of 300"))
 	}
 	if _, err := x.view(ctx); err != nil {
 		return nil, err

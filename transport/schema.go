@@ -41,7 +41,7 @@ func schema(x *fsm.SchemaInfo) *apiv1.Schema {
 // find gives a registered version, and the view that it is in.
 func (x *schemas) find(ctx context.Context, read *apiv1.Read, name string, version int32) (fsm.SchemaInfo, fsm.View, error) {
 	if version < 0 {
-		return fsm.SchemaInfo{}, fsm.View{}, readError(badField("version", "must be 0 for the latest, or above"))
+		return fsm.SchemaInfo{}, fsm.View{}, readError(badField("version", "must be positive, or 0 for the latest version"))
 	}
 	v, err := x.s.view(ctx, read)
 	if err != nil {
@@ -85,8 +85,8 @@ func (x *schemas) Check(ctx context.Context, req *apiv1.CheckSchemaRequest) (*ap
 	}
 	list, err := x.s.deps.Schemas.Check(ctx, v.Whole(info.Schema), []byte(req.Document))
 	if err != nil {
-		x.s.deps.Log.Warn("document not checked", "schema", info.String(), "err", err)
-		return nil, readError(&fsm.OverloadedError{Reason: "the document cannot be checked", RetryAfter: retrySoon})
+		x.s.deps.Log.Warn("failed to validate a document", "schema", info.String(), "err", err)
+		return nil, readError(&fsm.OverloadedError{Reason: "failed to validate the document", RetryAfter: retrySoon})
 	}
 	resp := &apiv1.CheckSchemaResponse{}
 	for _, p := range list {
@@ -105,7 +105,7 @@ func (s *Server) matches(ctx context.Context, l *fsm.Leased) (bool, error) {
 	fail := &fsm.FailTask{Task: l.Task, Lease: l.Lease, Terminal: true, Worker: l.Worker, Reason: fsm.Mismatch("input", l.Schema, list)}
 	s.async(&fsm.Command{Body: fail}, func(_ fsm.Outcome, err error) {
 		if err != nil {
-			s.deps.Log.Debug("wrong input not reported", "task", fail.Task.String(), "err", err)
+			s.deps.Log.Debug("failed to report an invalid task input", "task", fail.Task.String(), "err", err)
 		}
 	})
 	return false, nil

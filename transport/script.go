@@ -22,8 +22,8 @@ func (s *Server) faults(ctx context.Context, programs []def.Program) ([]def.Prob
 	defer cancel()
 	found, err := s.deps.Scripts.Check(ctx, programs)
 	if err != nil {
-		s.deps.Log.Warn("scripts not checked", "err", err)
-		return nil, &fsm.OverloadedError{Reason: "the scripts of the document cannot be checked", RetryAfter: retrySoon}
+		s.deps.Log.Warn("failed to check scripts", "err", err)
+		return nil, &fsm.OverloadedError{Reason: "failed to check the document's scripts", RetryAfter: retrySoon}
 	}
 	return found, nil
 }

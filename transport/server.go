@@ -204,7 +204,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTime)
 	defer cancel()
 	if err := server.Shutdown(grace); err != nil {
-		s.deps.Log.Debug("calls cut off at stop", "err", err)
+		s.deps.Log.Debug("canceled requests at shutdown", "err", err)
 	}
 	stopCalls()
 	_ = server.Close()

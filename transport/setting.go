@@ -98,7 +98,7 @@ func (s *Server) completed(ctx context.Context, ls []fsm.Leased) []fsm.Leased {
 		}
 		switch {
 		case err != nil:
-			s.deps.Log.Error("input not completed: the task is given back", "task", l.Task.String(), "err", err)
+			s.deps.Log.Error("failed to resolve or validate a task's input; returning the task to its queue", "task", l.Task.String(), "err", err)
 			s.handBackLate(*l)
 		case right:
 			kept = append(kept, *l)

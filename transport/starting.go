@@ -41,7 +41,7 @@ func AnswerStarting(ln *net.TCPListener, version string, log *slog.Logger, waits
 	go func() {
 		defer close(s.served)
 		if err := s.server.Serve(s.ln); !errors.Is(err, http.ErrServerClosed) {
-			log.Warn("probes are not answered while the node starts", "err", err)
+			log.Warn("failed to serve health probes during startup", "err", err)
 		}
 	}()
 	return s

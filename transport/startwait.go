@@ -18,7 +18,7 @@ func (x *executions) StartAndWait(ctx context.Context, req *apiv1.StartAndWaitRe
 		return nil, changeError(badField("start", "required"))
 	}
 	if req.Start.RequestId != "" {
-		return nil, changeError(badField("start.requestId", "give the requestId of the call itself"))
+		return nil, changeError(badField("start.requestId", "must be empty; set the top-level requestId instead"))
 	}
 	wait := &apiv1.WaitExecutionRequest{TimeoutMillis: req.TimeoutMillis, UntilRefs: req.UntilRefs}
 	refs, err := checkWait(wait)

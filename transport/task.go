@@ -109,7 +109,7 @@ func unkept(report fsm.Body, refused error) (*fsm.FailTask, error) {
 	if !errors.As(refused, &r) || r.Code != fsm.TooLarge && !strings.Contains(r.Message, "nested deeper") {
 		return nil, nil
 	}
-	fail := &fsm.FailTask{Reason: "The output cannot be kept: " + r.Message, Terminal: true}
+	fail := &fsm.FailTask{Reason: "The output cannot be stored: " + r.Message, Terminal: true}
 	switch c := report.(type) {
 	case *fsm.CompleteTask:
 		fail.Task, fail.Lease, fail.Worker = c.Task, c.Lease, c.Worker
@@ -273,7 +273,7 @@ func checkSpec(s *fsm.SlotSpec, queues string) error {
 			return badField(queues, "a name must have 1 to 511 bytes")
 		}
 		if q[0] == '$' {
-			return badField(queues, "names that begin with $ are the server's own")
+			return badField(queues, "names that start with $ are reserved")
 		}
 	}
 	if len(s.Worker) > fsm.MaxName {

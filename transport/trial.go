@@ -48,7 +48,7 @@ func (s *Server) try(ctx context.Context, t *trial.Trial) (trial.Outcome, error)
 	case s.trials <- struct{}{}:
 		defer func() { <-s.trials }()
 	default:
-		return trial.Outcome{}, &fsm.OverloadedError{Reason: "too many test calls are under way", RetryAfter: retrySoon}
+		return trial.Outcome{}, &fsm.OverloadedError{Reason: "too many test calls are in progress", RetryAfter: retrySoon}
 	}
 	t.Evaluate, t.Check = s.deps.Evaluate, s.deps.Schemas.Check
 	return t.Run(ctx)
@@ -100,7 +100,7 @@ func mocks(m *apiv1.TestMocks, depth int) (*trial.Mocks, error) {
 			}
 			mock := trial.Mock{Status: status, Output: payload(a.Output), Reason: a.Reason, Wait: fsm.Millis(a.QueueMillis), Work: fsm.Millis(a.WorkMillis)}
 			if mock.Wait < 0 || mock.Work < 0 {
-				return nil, badField("mocks", ref+": a time is negative")
+				return nil, badField("mocks", ref+": durations must not be negative")
 			}
 			check := &fsm.Command{Body: &fsm.UpdateTask{Task: fsm.TaskID{Exec: fsm.ExecID{Hi: 1 << 16, Lo: 1 << 63}, Serial: 1},
 				Status: fsm.TaskStatusCompleted, Output: mock.Output, Reason: mock.Reason}}

@@ -111,7 +111,7 @@ func (ws *waiters) add(w *waiter, since uint64) (seen uint64, runs bool, err err
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if ws.size >= maxWaiters {
-		return 0, false, &fsm.OverloadedError{Reason: "too many clients wait for executions", RetryAfter: retrySoon}
+		return 0, false, &fsm.OverloadedError{Reason: "too many clients are waiting for executions", RetryAfter: retrySoon}
 	}
 	ws.size++
 	ws.by[w.exec] = append(ws.by[w.exec], w)
@@ -191,7 +191,7 @@ func (ws *waiters) run(ctx context.Context, open func() (Events, error), log *sl
 			return ctx.Err()
 		}
 		if !errors.Is(err, fsm.ErrLapped) {
-			log.Warn("following applied entries anew", "err", err)
+			log.Warn("resubscribing to applied log entries", "err", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -56,7 +56,7 @@ func (ws *watchers) add(id fsm.ExecID, wake chan struct{}) (w *watcher, seen uin
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if ws.size >= maxWatchers {
-		return nil, 0, &fsm.OverloadedError{Reason: "too many clients watch executions", RetryAfter: retrySoon}
+		return nil, 0, &fsm.OverloadedError{Reason: "too many clients are watching executions", RetryAfter: retrySoon}
 	}
 	w = &watcher{exec: id, wake: wake}
 	if ws.by == nil {

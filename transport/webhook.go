@@ -73,7 +73,7 @@ func (s *Server) deliver(w http.ResponseWriter, r *http.Request) {
 		}
 		body, err = delivered(r.Header, body)
 		if fault := fsm.BrokenMessage(body); err == nil && fault != "" && strings.Contains(r.Header.Get("Content-Type"), "json") {
-			err = &fsm.Rejection{Code: fsm.Malformed, Message: "the body is not JSON, as its Content-Type says: " + fault}
+			err = &fsm.Rejection{Code: fsm.Malformed, Message: "the Content-Type is JSON, but the body is not: " + fault}
 		}
 		if err == nil {
 			err = s.publish(ctx, h.Webhook, r.Header.Get(h.IDHeader), body)
@@ -124,7 +124,7 @@ func (s *Server) publish(ctx context.Context, h *def.Webhook, id string, body []
 func (s *Server) admits(v fsm.View, h *def.Webhook, header http.Header, body []byte) bool {
 	secret, _, err := v.Secret(h.Secret, s.deps.Secrets.Open)
 	if err != nil {
-		s.deps.Log.Warn("secret of a webhook cannot be opened", "webhook", h.Name, "err", err)
+		s.deps.Log.Warn("failed to decrypt a webhook's secret", "webhook", h.Name, "err", err)
 		return false
 	}
 	if secret == "" {

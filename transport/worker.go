@@ -162,7 +162,7 @@ func (ws *workStream) addCredit(n int32) error {
 		return nil
 	}
 	if n < 0 || ws.credit.Add(int64(n)) > maxCredit {
-		return changeError(badField("credit", "at most 4096 open at once, and not negative"))
+		return changeError(badField("credit", "must not be negative, and at most 4096 may be outstanding"))
 	}
 	ws.s.deps.Parking.Credit(ws.id, int(n))
 	return nil

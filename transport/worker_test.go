@@ -248,7 +248,7 @@ func TestAResultThatCannotBeKeptFailsItsTask(t *testing.T) {
 			t.Errorf("task %d: got the answer %v, want %s", i, e, want)
 		}
 		got, err := c.tasks.Get(t.Context(), &apiv1.GetTaskRequest{TaskId: d.tasks[i].TaskId})
-		if err != nil || got.Task.Status != apiv1.Task_FAILED_WITH_TERMINAL_ERROR || !strings.HasPrefix(got.Task.Reason, "The output cannot be kept: ") {
+		if err != nil || got.Task.Status != apiv1.Task_FAILED_WITH_TERMINAL_ERROR || !strings.HasPrefix(got.Task.Reason, "The output cannot be stored: ") {
 			t.Errorf("task %d: got %v, %v, want it failed for good", i, got, err)
 		}
 	}

@@ -38,7 +38,7 @@ func (s Subscription) kafka(ctx context.Context, p web.Policy, take Take) error 
 			continue
 		}
 		if err := client.CommitRecords(ctx, records...); err != nil {
-			return fmt.Errorf("tell how far messages are taken: %w", err)
+			return fmt.Errorf("commit consumer offsets: %w", err)
 		}
 	}
 }
@@ -111,7 +111,7 @@ func (s Subscription) begin(ctx context.Context, options []kgo.Opt, at offsets) 
 		switch {
 		case !told && o == unknownOffset:
 			// Nobody serves the partition now. The library asks again, and the others go on.
-			s.warn(fmt.Errorf("partition %d: nobody tells where it ends: %w", partition, errors.Join(end.Err, first.Err)))
+			s.warn(fmt.Errorf("partition %d: cannot read the end offset: %w", partition, errors.Join(end.Err, first.Err)))
 			at[s.Topic][partition] = kgo.NewOffset().AfterMilli(s.Since.UnixMilli())
 		case !told, o != unknownOffset && (place.Epoch >= 0 || place.Offset <= end.Offset):
 		default:

@@ -91,7 +91,7 @@ func (d *dialer) because(err error) error {
 	case d.last != nil:
 		return d.last
 	case errors.Is(err, context.DeadlineExceeded):
-		return errors.New("no answer in time")
+		return errors.New("timed out waiting for a response")
 	}
 	return err
 }
@@ -102,7 +102,7 @@ func secured(c def.Configuration) (*tls.Config, error) {
 	if pem := c.Text("caCertificate"); pem != "" {
 		out.RootCAs = x509.NewCertPool()
 		if !out.RootCAs.AppendCertsFromPEM([]byte(pem)) {
-			return nil, errors.New("caCertificate holds no certificate in PEM form")
+			return nil, errors.New("caCertificate contains no PEM certificate")
 		}
 	}
 	if pem := c.Text("clientCertificate"); pem != "" {

@@ -75,7 +75,7 @@ func kafkaOptions(c def.Configuration, p web.Policy) ([]kgo.Opt, *dialer, error)
 		}
 	}
 	if len(servers) == 0 {
-		return nil, nil, fmt.Errorf("bootstrapServers names none: a secret may be missing")
+		return nil, nil, fmt.Errorf("bootstrapServers is empty: a secret may be missing")
 	}
 	options := []kgo.Opt{kgo.SeedBrokers(servers...), kgo.Dialer(d.dial), kgo.ClientID("pawl"), kgo.WithHooks(kafkaHooks{d})}
 	if user := c.Text("username"); user != "" {
@@ -197,7 +197,7 @@ func ended(err error) error {
 	case refusesLogin(err):
 		return fmt.Errorf("login refused: %w", err)
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		return errors.New("the broker ends the connection: it may want tls, or another saslMechanism, username or password")
+		return errors.New("the broker closed the connection: check tls, saslMechanism, username and password")
 	}
 	return err
 }

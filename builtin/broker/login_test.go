@@ -35,7 +35,7 @@ func (s settings) with(more settings) settings {
 
 // ends is said of a broker that ends connections without a word. That may pass, so what is
 // published waits.
-const ends = "it may want tls, or another saslMechanism, username or password"
+const ends = "check tls, saslMechanism, username and password"
 
 // login is a configuration, and what is said of it: nothing when it is right.
 type login struct {
@@ -188,7 +188,7 @@ func TestNATSIsUsedByTokenAndKey(t *testing.T) {
 		{"wrong-token", settings{"url": natsURL(token), "token": wrong}, "login refused"},
 		{"key", settings{"url": natsURL(key), "credentials": seed}, ""},
 		{"wrong-key", settings{"url": natsURL(key), "credentials": stranger}, "login refused"},
-		{"no-key", settings{"url": natsURL(key), "credentials": wrong}, "credentials hold no seed of a user"},
+		{"no-key", settings{"url": natsURL(key), "credentials": wrong}, "credentials contain no user seed"},
 		{"key-for-token", settings{"url": natsURL(token), "credentials": seed}, "login refused"},
 		{"tls-wanted", settings{"url": strings.Replace(natsURL(token), "nats:", "tls:", 1), "token": password}, "secure connection not available"},
 	})

@@ -43,7 +43,7 @@ func newNATS(c def.Configuration, p web.Policy) (*natsLink, error) {
 	}
 	for one := range strings.SplitSeq(c.Text("url"), ",") {
 		if u, err := url.Parse(strings.TrimSpace(one)); err != nil || u.Host == "" {
-			return nil, errors.New("url is no address: a secret may be missing") // the cause would repeat it
+			return nil, errors.New("url is not a valid address: a secret may be missing") // the cause would repeat it
 		}
 	}
 	n := &natsLink{url: c.Text("url"), dialer: newDialer(p, nil), refusals: newRefusals(), stream: c.Flag("jetStream"),
@@ -77,7 +77,7 @@ func newNATS(c def.Configuration, p web.Policy) (*natsLink, error) {
 func identified(creds []byte) (nats.Option, error) {
 	pair, err := nkeys.ParseDecoratedUserNKey(creds)
 	if err != nil {
-		return nil, errors.New("credentials hold no seed of a user: give what a .creds file holds, or the seed of an nkey")
+		return nil, errors.New("credentials contain no user seed: use the contents of a .creds file or an nkey seed")
 	}
 	if bytes.Contains(creds, []byte("JWT")) {
 		return nats.UserCredentialBytes(creds), nil
@@ -132,7 +132,7 @@ func refused(err error) error {
 		}
 	}
 	if errors.Is(err, nats.ErrTLS) {
-		return fmt.Errorf("%w: it may want a client certificate", err)
+		return fmt.Errorf("%w: the server may require a client certificate", err)
 	}
 	return err
 }
@@ -200,7 +200,7 @@ func (n *natsLink) hand(ctx context.Context, c *nats.Conn, msg *nats.Msg) error 
 	}
 	ack, err := js.PublishMsg(ctx, msg)
 	if errors.Is(err, jetstream.ErrNoStreamResponse) || errors.Is(err, nats.ErrNoResponders) {
-		return errors.New("no stream takes it: make one that has the subject")
+		return errors.New("no JetStream stream covers this subject: create one")
 	}
 	if err != nil || !ack.Duplicate || n.has(ctx, c, ack, msg) {
 		return err

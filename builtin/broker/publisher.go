@@ -196,7 +196,7 @@ func (p *Publisher) connect(i def.Integration) (link, error) {
 	return newWebhook(i, p.client)
 }
 
-var errClosed = errors.New("this node stops")
+var errClosed = errors.New("this node is shutting down")
 
 // borrow gives the link to an integration, a new one if its configuration has changed.
 func (p *Publisher) borrow(i def.Integration) (*shared, error) {

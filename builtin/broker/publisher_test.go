@@ -85,7 +85,7 @@ func TestJetStreamKeepsAMessageOnceThatIsPublishedTwice(t *testing.T) {
 		t.Errorf("the stream has %+v, %v; want one message", info, err)
 	}
 	err = p.Publish(t.Context(), "nats:bus:nobody", paid)
-	if err == nil || !strings.Contains(err.Error(), "no stream takes it") {
+	if err == nil || !strings.Contains(err.Error(), "no JetStream stream covers this subject") {
 		t.Errorf("a subject without a stream: %v", err)
 	}
 }
@@ -158,7 +158,7 @@ func TestSinkThatCannotTakeAMessageIsNamed(t *testing.T) {
 	r.integration("lost", "kafka", `"bootstrapServers":"${workflow.secrets.NONE}"`)
 	p := newPublisher(t, r, web.Policy{})
 	for sink, want := range map[string]string{
-		"carrier-pigeon:x":  "has no provider that is served",
+		"carrier-pigeon:x":  "has an unsupported provider",
 		"kafka:":            "is incomplete: kafka needs an integration and a topic",
 		"nats:bus:":         "is incomplete: nats needs an integration and a subject",
 		"webhook":           "is incomplete",
@@ -166,7 +166,7 @@ func TestSinkThatCannotTakeAMessageIsNamed(t *testing.T) {
 		"kafka:off:t":       "integration off is disabled",
 		"nats:orders:t":     "is of type kafka, and the sink \"nats:orders:t\" needs one of type nats",
 		"kafka:lost:t":      "a secret may be missing",
-		"kafka:orders:paid": "address 127.0.0.1 is not allowed (loopback): the setting allow_addresses",
+		"kafka:orders:paid": "address 127.0.0.1 is not allowed (loopback): to allow it, add it to the allow_addresses",
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		err := p.Publish(ctx, sink, paid)
@@ -194,7 +194,7 @@ func TestBrokerThatHangsOrIsDownIsLeftInTime(t *testing.T) {
 	var tries sync.WaitGroup
 	defer tries.Wait()
 	for sink, want := range map[string]string{
-		"kafka:kafka-hangs:t": "in time", "nats:nats-hangs:t": "in time", "webhook:webhook-hangs": "in time",
+		"kafka:kafka-hangs:t": "timed out", "nats:nats-hangs:t": "timed out", "webhook:webhook-hangs": "timed out",
 		"kafka:kafka-down:t": "connection refused", "nats:nats-down:t": "connection refused", "webhook:webhook-down": "connection refused",
 	} {
 		tries.Go(func() {

@@ -70,7 +70,7 @@ func (r *refusals) hear(_ *nats.Conn, _ *nats.Subscription, said error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !publish && (subject == "" || strings.HasPrefix(subject, nats.InboxPrefix)) {
-		r.deaf = fmt.Errorf("the server may have it, but its answer is not permitted: %w", err)
+		r.deaf = fmt.Errorf("the server may have stored the message, but permissions block its acknowledgement: %w", err)
 		err = r.deaf
 	}
 	for a := range r.asking {

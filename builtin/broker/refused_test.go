@@ -48,7 +48,7 @@ func TestRedirectIsNoDeliveryOfAWebhook(t *testing.T) {
 		if want := fmt.Sprintf("answered %d %s", status, http.StatusText(status)); err == nil || !strings.Contains(err.Error(), want) || len(calls) != 1 {
 			t.Errorf("%d: got %v after %q, want %s after one call", status, err, calls, want)
 		}
-		if err := p.Check(t.Context(), name); err == nil || !strings.Contains(err.Error(), "the url of the integration has to be") {
+		if err := p.Check(t.Context(), name); err == nil || !strings.Contains(err.Error(), "set the integration's url") {
 			t.Errorf("%d: the check says %v", status, err)
 		}
 	}
@@ -254,7 +254,7 @@ func TestWebhookIsCalledBelowItsURLOnly(t *testing.T) {
 	r.integration("out", "webhook", fmt.Sprintf(`"url":%q`, h.URL+"/base/in?key=k"))
 	p := newPublisher(t, r, loopback(t))
 	for _, rest := range []string{"%2e%2e/x", "../x", "%252e%252e/x", "..%2fx", "..;/x"} {
-		if err := p.Publish(t.Context(), "webhook:out:"+rest, paid); err == nil || !strings.Contains(err.Error(), "leads out of the URL") {
+		if err := p.Publish(t.Context(), "webhook:out:"+rest, paid); err == nil || !strings.Contains(err.Error(), "leads outside") {
 			t.Errorf("%s: got %v after %q", rest, err, asked)
 		}
 	}

@@ -41,7 +41,7 @@ func ParseSink(s string) (Sink, error) {
 			return Sink{}, fmt.Errorf("sink %q is incomplete: webhook needs an integration, as in webhook:billing", s)
 		}
 	default:
-		return Sink{}, fmt.Errorf("sink %q has no provider that is served: use kafka:INTEGRATION:TOPIC, nats:INTEGRATION:SUBJECT "+
+		return Sink{}, fmt.Errorf("sink %q has an unsupported provider: use kafka:INTEGRATION:TOPIC, nats:INTEGRATION:SUBJECT "+
 			"or webhook:INTEGRATION", s)
 	}
 	return out, nil

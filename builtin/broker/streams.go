@@ -55,7 +55,7 @@ func (s Subscription) streams(ctx context.Context, n *natsLink, c *nats.Conn, ta
 		return err
 	}
 	if len(names) == 0 {
-		return fmt.Errorf("no stream has the subject %s: make one", s.Topic)
+		return fmt.Errorf("no stream has the subject %s: create one", s.Topic)
 	}
 	ctx, stop := context.WithCancel(ctx)
 	ends := make(chan error)
@@ -163,7 +163,7 @@ func (s Subscription) consumer(ctx context.Context, js jetstream.JetStream, stre
 		case said.ErrorCode == tooMuchPending && wanted.MaxAckPending != 0:
 			wanted.MaxAckPending = 0 // as many as are allowed
 		case said.ErrorCode == takenByOthers:
-			return nil, fmt.Errorf("another consumer takes messages of the subject, and a work queue gives each to one only: %w", err)
+			return nil, fmt.Errorf("another consumer reads this subject, and a work queue stream allows only one: %w", err)
 		default:
 			return nil, err
 		}
@@ -181,7 +181,7 @@ func (s Subscription) plain(ctx context.Context, c *nats.Conn, take Take) error 
 	for {
 		m, err := sub.NextMsgWithContext(ctx)
 		if errors.Is(err, nats.ErrSlowConsumer) {
-			s.warn(fmt.Errorf("messages came faster than they are taken, and some are lost: %w", err))
+			s.warn(fmt.Errorf("slow consumer: some messages were dropped: %w", err))
 			continue
 		}
 		if err != nil {

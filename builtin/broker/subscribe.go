@@ -63,14 +63,14 @@ func Subscribe(ctx context.Context, s Subscription, p web.Policy, take Take) err
 	case "nats":
 		return s.nats(ctx, p, take)
 	}
-	return fmt.Errorf("integration %s is of type %s, which has no subscriptions", s.Integration.Name, s.Integration.Type)
+	return fmt.Errorf("integration %s is of type %s, which does not support subscriptions", s.Integration.Name, s.Integration.Type)
 }
 
 // memberID is the same on every node, so that a node that takes over gets the partitions
 // at once, and the one before it is shut out.
 const memberID = "pawl"
 
-var errNotTaken = errors.New("a message could not be taken now")
+var errNotTaken = errors.New("failed to process a message")
 
 // receivedRecord names a record by its place, and by its time: a topic that is made anew
 // counts from 0 again.

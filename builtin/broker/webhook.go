@@ -33,7 +33,7 @@ type webhook struct {
 func newWebhook(i def.Integration, client *http.Client) (*webhook, error) {
 	u, err := url.Parse(web.Address(i.Configuration.Text("url")))
 	if err != nil || u.Host == "" {
-		return nil, errors.New("url is no address: a secret may be missing") // the cause would repeat it
+		return nil, errors.New("url is not a valid address: a secret may be missing") // the cause would repeat it
 	}
 	if i.Type == "webhook" {
 		client = unled(client)
@@ -85,8 +85,8 @@ func refusal(status int) error {
 	case status >= 200 && status <= 299:
 		return nil
 	case status >= 300 && status <= 399:
-		return fmt.Errorf("answered %d %s: no redirect is followed, since it would lose the message; "+
-			"the url of the integration has to be the address that it leads to", status, http.StatusText(status))
+		return fmt.Errorf("answered %d %s: redirects are not followed, because the message would be lost; "+
+			"set the integration's url to the redirect target", status, http.StatusText(status))
 	}
 	return fmt.Errorf("answered %d %s", status, http.StatusText(status))
 }
@@ -143,7 +143,7 @@ func (w *webhook) call(r *http.Request) (status int, err error) {
 	answer, err := w.client.Do(r)
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) {
-			return 0, errors.New("no answer in time")
+			return 0, errors.New("timed out waiting for a response")
 		}
 		return 0, fmt.Errorf("not reachable: %w", web.Cause(err))
 	}
@@ -167,7 +167,7 @@ func (w *webhook) check(ctx context.Context) error {
 	case err != nil:
 		return err
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		return fmt.Errorf("answered %d %s: its headers or key are not accepted", status, http.StatusText(status))
+		return fmt.Errorf("answered %d %s: the receiver rejected the integration's headers or key", status, http.StatusText(status))
 	case status >= 300 && status <= 399:
 		return refusal(status)
 	}

@@ -44,7 +44,7 @@ func Fault(text string) string {
 		return "found 0 for the day of week in " + strconv.Quote(text) + ": with seven fields 1 is Sunday and 7 is Saturday, as in Quartz"
 	}
 	if e.Next(time.Time{}).IsZero() {
-		return strconv.Quote(text) + " never comes: no year has such a day"
+		return strconv.Quote(text) + " never matches: no year has such a day"
 	}
 	return ""
 }

@@ -119,9 +119,9 @@ func TestWeekdaysOfFiveSixAndSevenFields(t *testing.T) {
 
 func TestExpressionsThatNeverComeAreFaults(t *testing.T) {
 	for text, want := range map[string]string{
-		"0 0 0 30 2 *": "never comes", "0 0 0 31 4,6,9,11 ?": "never comes", "0 0 0 29 2 ? 2027": "never comes", "0 0 0 ? 2 MON#5 2027": "never comes",
+		"0 0 0 30 2 *": "never matches", "0 0 0 31 4,6,9,11 ?": "never matches", "0 0 0 29 2 ? 2027": "never matches", "0 0 0 ? 2 MON#5 2027": "never matches",
 		"0 0 9 ? * 0 *": "with seven fields 1 is Sunday", "0 0 9 ? * 0-4 *": "with seven fields 1 is Sunday", "0 0 25 * * *": "found \"25\"",
-		"0 0 0 29 2 *": "", "0 0 0 30 2 1": "never comes", "0 0 30 2 1": "", "0 0 0 1 1 ? 2020": "",
+		"0 0 0 29 2 *": "", "0 0 0 30 2 1": "never matches", "0 0 30 2 1": "", "0 0 0 1 1 ? 2020": "",
 	} {
 		if got := cron.Fault(text); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", text, got, want)

@@ -78,7 +78,7 @@ func (s *session) tools(ctx context.Context) ([]json.RawMessage, error) {
 		}
 		page.Tools, page.NextCursor = nil, ""
 		if err := json.Unmarshal(result, &page); err != nil {
-			return nil, fmt.Errorf("the list of tools is not understood: %w", err)
+			return nil, fmt.Errorf("cannot parse the tool list: %w", err)
 		}
 		all = append(all, page.Tools...)
 		if page.NextCursor == "" {
@@ -111,10 +111,10 @@ func (c *Client) Call(ctx context.Context, tool string, arguments json.RawMessag
 		ResultType string `json:"resultType"`
 	}
 	if err := json.Unmarshal(result, &kind); err != nil {
-		return nil, fmt.Errorf("the result is not understood: %w", err)
+		return nil, fmt.Errorf("cannot parse the result: %w", err)
 	}
 	if kind.ResultType != "" && kind.ResultType != "complete" {
-		return nil, errors.New("the server wants more than the call, which is not given: " + kind.ResultType)
+		return nil, errors.New("the MCP server requested additional input, which is not supported: " + kind.ResultType)
 	}
 	return result, nil
 }

@@ -274,19 +274,19 @@ func TestListsOfToolsEnd(t *testing.T) {
 
 func TestASessionMayBeLost(t *testing.T) {
 	c := serve(t, &server{forget: true})
-	if _, err := c.Tools(t.Context()); err == nil || errors.As(err, new(*Error)) || !strings.Contains(err.Error(), "forgotten the session") {
+	if _, err := c.Tools(t.Context()); err == nil || errors.As(err, new(*Error)) || !strings.Contains(err.Error(), "session has expired") {
 		t.Errorf("got %v, want an error that does not blame the call", err)
 	}
 }
 
 func TestWhatIsNoMCPServerIsSaid(t *testing.T) {
 	for body, want := range map[string]string{
-		`<html>`:                           "the answer is no message of the protocol",
-		`{}`:                               "the answer has no result",
-		`{"result":{}}`:                    "without a protocol version",
+		`<html>`:                           "the response is not an MCP message",
+		`{}`:                               "the response has no result",
+		`{"result":{}}`:                    "has no protocol version",
 		"405":                              "405 Method Not Allowed",
-		"events:data: {\"half\": ":         "the stream ended before the answer",
-		"events:data: {}\n\n: no more\n\n": "the stream ended before the answer",
+		"events:data: {\"half\": ":         "the stream ended before the response",
+		"events:data: {}\n\n: no more\n\n": "the stream ended before the response",
 	} {
 		h := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			text, stream := strings.CutPrefix(body, "events:")

@@ -18,7 +18,7 @@ func (e *events) next() ([]byte, error) {
 	for {
 		line, err := e.lines.ReadBytes('\n')
 		if errors.Is(err, io.EOF) {
-			return nil, errors.New("the stream ended before the answer")
+			return nil, errors.New("the stream ended before the response")
 		}
 		if err != nil {
 			return nil, err

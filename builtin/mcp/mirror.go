@@ -32,7 +32,7 @@ func (s *session) mirror(ctx context.Context, tool string, arguments json.RawMes
 			return h, nil
 		}
 	}
-	return nil, fmt.Errorf("the server wants headers for the tool %q, which is not in its list", tool)
+	return nil, fmt.Errorf("the MCP server requires headers for the tool %q, but does not list that tool", tool)
 }
 
 // mirror adds the headers for a value and for what is in it. Those that are absent or

@@ -84,7 +84,7 @@ func (c *Client) open(ctx context.Context) (*session, error) {
 		ProtocolVersion string `json:"protocolVersion"`
 	}
 	if err := json.Unmarshal(result, &agreed); err != nil || agreed.ProtocolVersion == "" {
-		return nil, errors.New("the server answers the handshake without a protocol version")
+		return nil, errors.New("the MCP server's handshake has no protocol version")
 	}
 	s.version = agreed.ProtocolVersion // tools are the same in all revisions that have a handshake
 	if _, err := s.post(ctx, message{Method: "notifications/initialized"}); err != nil {
@@ -134,13 +134,13 @@ func (s *session) ask(ctx context.Context, method string, params map[string]any)
 	}
 	var m message
 	if err := json.Unmarshal(response.Body, &m); err != nil {
-		return nil, errors.New("the answer is no message of the protocol")
+		return nil, errors.New("the response is not an MCP message")
 	}
 	if m.Error != nil {
 		return nil, m.Error.of(response)
 	}
 	if m.Result == nil {
-		return nil, errors.New("the answer has no result")
+		return nil, errors.New("the response has no result")
 	}
 	return m.Result, nil
 }
@@ -171,7 +171,7 @@ func (s *session) post(ctx context.Context, m message) (*web.Response, error) {
 		return response, nil
 	}
 	if response.Status == http.StatusNotFound && s.id != "" {
-		return nil, errors.New("the server has forgotten the session")
+		return nil, errors.New("the MCP session has expired")
 	}
 	var told message
 	if json.Unmarshal(response.Body, &told) == nil && told.Error != nil {

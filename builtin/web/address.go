@@ -38,7 +38,7 @@ func Below(base *url.URL, rest string) (*url.URL, error) {
 		return base, nil
 	}
 	if leadsUp(rest) {
-		return nil, fmt.Errorf("path %q leads out of the URL of the integration", rest)
+		return nil, fmt.Errorf("path %q leads outside the integration's URL", rest)
 	}
 	path, query, _ := strings.Cut(rest, "?")
 	u := *base

@@ -63,7 +63,7 @@ func Cause(err error) error {
 		if unresolved.IsNotFound {
 			return fmt.Errorf("no such host: %s", unresolved.Name)
 		}
-		return fmt.Errorf("the name of the host is not resolved now: %s", unresolved.Name)
+		return fmt.Errorf("DNS lookup failed: %s", unresolved.Name)
 	}
 	var e *url.Error
 	if errors.As(err, &e) {
@@ -82,7 +82,7 @@ func redirect(next *http.Request, via []*http.Request) error {
 		return fmt.Errorf("more than %d redirects", maxRedirects)
 	}
 	if s := next.URL.Scheme; s != "http" && s != "https" {
-		return fmt.Errorf("redirected to the scheme %q: http or https are followed", s)
+		return fmt.Errorf("redirected to the scheme %q: only http and https are followed", s)
 	}
 	next.Header.Del("Referer") // the query of a URL may hold a key
 	if origin(next.URL) == origin(via[0].URL) && !slices.ContainsFunc(via, func(r *http.Request) bool {
@@ -91,7 +91,7 @@ func redirect(next *http.Request, via []*http.Request) error {
 		return nil
 	}
 	if next.Body != nil && next.Body != http.NoBody {
-		return errors.New("redirected to another origin, which does not get the body of a request: call it directly")
+		return errors.New("redirected to another origin; request bodies are not forwarded, so call that URL directly")
 	}
 	for name := range next.Header {
 		if !slices.Contains(plainHeaders, name) {

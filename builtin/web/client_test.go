@@ -78,7 +78,7 @@ func TestRedirectsAreJudgedLikeCalls(t *testing.T) {
 		}
 	}
 	for _, target = range []string{"file:///etc/passwd", "gopher://127.0.0.1/", "ftp://127.0.0.1/"} {
-		if _, err := c.Get(open.URL); err == nil || !strings.Contains(err.Error(), "http or https") {
+		if _, err := c.Get(open.URL); err == nil || !strings.Contains(err.Error(), "only http and https") {
 			t.Errorf("to %s: got %v, want a refusal", target, err)
 		}
 	}

@@ -18,7 +18,7 @@ type EncodingError struct{ Coding string }
 
 // Error tells how the sender can be asked for another one.
 func (e *EncodingError) Error() string {
-	return fmt.Sprintf("the body of the response is packed as %q, which is not read: leave out the header Accept-Encoding, "+
+	return fmt.Sprintf("the response body has the unsupported encoding %q: omit the Accept-Encoding header, "+
 		"or ask for gzip, deflate or identity", e.Coding)
 }
 

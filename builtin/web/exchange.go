@@ -67,7 +67,7 @@ type TooLargeError struct{ Limit int }
 
 // Error tells the limit.
 func (e *TooLargeError) Error() string {
-	return fmt.Sprintf("the body of the response is larger than %d bytes, which is the limit", e.Limit)
+	return fmt.Sprintf("the response body is larger than the limit of %d bytes", e.Limit)
 }
 
 // Do sends r with c and reads the response. Errors hold no URL. With a *TooLargeError
@@ -80,10 +80,10 @@ func (r *Request) Do(ctx context.Context, c *http.Client) (*Response, error) {
 	}
 	connect := late("connectionTimeOut: no connection", r.Connect)
 	defer connect.Stop()
-	silence := late("readTimeOut: no answer", r.Silence)
+	silence := late("readTimeOut: no response", r.Silence)
 	defer silence.Stop()
 	reading := max(maxReading, r.Silence)
-	end := late("no end of the response", reading)
+	end := late("the response did not finish", reading)
 	defer end.Stop()
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { silence.Stop(); connect.Reset(r.Connect) },

@@ -31,7 +31,7 @@ func ParsePolicy(list string) (Policy, error) {
 		if err != nil {
 			a, single := netip.ParseAddr(item)
 			if single != nil || a.Zone() != "" {
-				return Policy{}, fmt.Errorf("%q is no range of addresses such as 10.0.0.0/8, and no address", item)
+				return Policy{}, fmt.Errorf("%q is neither an IP address nor a CIDR range such as 10.0.0.0/8", item)
 			}
 			prefix = netip.PrefixFrom(a, a.BitLen())
 		}
@@ -51,7 +51,7 @@ type RefusedError struct {
 
 // Error tells how the address can be opened.
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("address %s is not allowed (%s): the setting allow_addresses of the nodes opens ranges", e.Address, e.Kind)
+	return fmt.Sprintf("address %s is not allowed (%s): to allow it, add it to the allow_addresses setting of the nodes", e.Address, e.Kind)
 }
 
 // Check gives a *RefusedError when a may not be called.
@@ -90,16 +90,16 @@ var closed = []struct {
 	prefix netip.Prefix
 	kind   string
 }{
-	{netip.MustParsePrefix("169.254.169.254/32"), "metadata of the machine"},
-	{netip.MustParsePrefix("169.254.170.0/24"), "metadata of the machine"},
-	{netip.MustParsePrefix("100.100.100.200/32"), "metadata of the machine"},
-	{netip.MustParsePrefix("168.63.129.16/32"), "metadata of the machine"},
-	{netip.MustParsePrefix("192.0.0.192/32"), "metadata of the machine"},
-	{netip.MustParsePrefix("fd00:ec2::254/128"), "metadata of the machine"},
-	{netip.MustParsePrefix("fd20:ce::254/128"), "metadata of the machine"},
+	{netip.MustParsePrefix("169.254.169.254/32"), "cloud metadata service"},
+	{netip.MustParsePrefix("169.254.170.0/24"), "cloud metadata service"},
+	{netip.MustParsePrefix("100.100.100.200/32"), "cloud metadata service"},
+	{netip.MustParsePrefix("168.63.129.16/32"), "cloud metadata service"},
+	{netip.MustParsePrefix("192.0.0.192/32"), "cloud metadata service"},
+	{netip.MustParsePrefix("fd00:ec2::254/128"), "cloud metadata service"},
+	{netip.MustParsePrefix("fd20:ce::254/128"), "cloud metadata service"},
 	{netip.MustParsePrefix("0.0.0.0/8"), "unspecified"},
 	{netip.MustParsePrefix("10.0.0.0/8"), "private"},
-	{netip.MustParsePrefix("100.64.0.0/10"), "shared by a carrier"},
+	{netip.MustParsePrefix("100.64.0.0/10"), "carrier-grade NAT"},
 	{netip.MustParsePrefix("127.0.0.0/8"), "loopback"},
 	{netip.MustParsePrefix("169.254.0.0/16"), "link-local"},
 	{netip.MustParsePrefix("172.16.0.0/12"), "private"},
@@ -114,7 +114,7 @@ var closed = []struct {
 	{netip.MustParsePrefix("240.0.0.0/4"), "reserved"},
 	{netip.MustParsePrefix("::/128"), "unspecified"},
 	{netip.MustParsePrefix("::1/128"), "loopback"},
-	{netip.MustParsePrefix("64:ff9b:1::/48"), "translated to IPv4 of this network"},
+	{netip.MustParsePrefix("64:ff9b:1::/48"), "local NAT64"},
 	{netip.MustParsePrefix("2001::/23"), "reserved"}, // Teredo among them
 	{netip.MustParsePrefix("2001:db8::/32"), "documentation"},
 	{netip.MustParsePrefix("2002::/16"), "tunnelled to IPv4"},

@@ -47,7 +47,7 @@ type Data struct {
 var BuiltIn = sync.OnceValue(func() *Data {
 	files, err := zip.NewReader(bytes.NewReader(zoneinfo), int64(len(zoneinfo)))
 	if err != nil {
-		panic("the zone data of the program: " + err.Error())
+		panic("embedded time zone data: " + err.Error())
 	}
 	return &Data{Release: releaseOf(files), From: "built in", files: files}
 })

@@ -149,7 +149,7 @@ func TestWorkersMayAnswerInUTF16(t *testing.T) {
 			t.Errorf("an answer saved by %s: got %s, %v", how, got, err)
 		}
 	}
-	for answer, want := range map[string]string{"{\"name\": \"J\xF6rg\"}": "line 1: the byte 0xF6", "[1]": "has to begin with {", "{'a': 1}": "quotation mark", strings.Repeat(" ", maxPayload) + "{}": "has 10485762 bytes; at most 10485760 are allowed"} {
+	for answer, want := range map[string]string{"{\"name\": \"J\xF6rg\"}": "line 1: the byte 0xF6", "[1]": "must start with {", "{'a': 1}": "quotation mark", strings.Repeat(" ", maxPayload) + "{}": "has 10485762 bytes; at most 10485760 are allowed"} {
 		if _, err := runCommand(t.Context(), "cat "+write(t, "answer", answer), &pawl.Task[json.RawMessage]{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: got %v, want %s", answer, err, want)
 		}

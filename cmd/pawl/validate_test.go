@@ -51,7 +51,7 @@ func TestValidateTellsFilesByTheirShapeAndCountsThem(t *testing.T) {
 	for i, want := range []string{
 		"tasks[1].taskReferenceName taskReferenceName: n should be unique",
 		"[1].retryCount TaskDef retryCount: 0 must be >= 0",
-		` line 2: the key "name" is there twice`,
+		` line 2: duplicate key "name"`,
 		"workflowDef.tasks WorkflowTask list cannot be empty",
 		" the list is empty",
 		" is none of a workflow definition",

@@ -36,7 +36,7 @@ func TestApplyTakesTheFilesOfTheCommandLine(t *testing.T) {
 	for _, bad := range []struct{ source, want string }{
 		{`[]`, "a list of 0 documents"},
 		{"[" + strings.Repeat(`{"name":"good"},`, 500) + "{}]", "1 to 500 are allowed"},
-		{`[{"name":"good"}, 7]`, "[1] is no definition"},
+		{`[{"name":"good"}, 7]`, "[1] is not a definition"},
 		{`[{"name":"good"}, {"name":"bad","retryLogic":"SOON"}]`, "[1].retryLogic"},
 		{"[" + strings.Replace(houseDefinition, "c.output", "b.output", 1) + "]", "differs from what is registered"},
 	} {

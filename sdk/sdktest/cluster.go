@@ -181,8 +181,8 @@ func (c *Cluster) plan(nodes int) error {
 		}
 		c.nodes = append(c.nodes, &node{cfg: cfg, opts: server.Options{
 			Log: c.log.logger(fmt.Sprint("node ", i)), FS: server.Memory(), Now: c.clock.now, Version: "sdktest", Quick: true,
-			Exit: func(code int, reason string) { c.t.Errorf("sdktest: node %d ends with code %d: %s", i, code, reason) },
-			Kill: func() { c.t.Errorf("sdktest: node %d kills itself", i) },
+			Exit: func(code int, reason string) { c.t.Errorf("sdktest: node %d exited with code %d: %s", i, code, reason) },
+			Kill: func() { c.t.Errorf("sdktest: node %d killed itself", i) },
 		}})
 	}
 	return nil
@@ -213,7 +213,7 @@ func (r *run) await() error {
 	select {
 	case <-r.opened:
 	case <-timer.C:
-		return errors.New("the node does not open")
+		return errors.New("the node did not start in time")
 	}
 	if r.server == nil {
 		<-r.ended
@@ -243,7 +243,7 @@ func (r *run) end() error {
 	select {
 	case <-r.ended:
 	case <-timer.C:
-		return errors.New("the node does not stop")
+		return errors.New("the node did not stop in time")
 	}
 	if r.server == nil {
 		return nil // it was not open yet

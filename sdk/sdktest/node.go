@@ -11,7 +11,7 @@ func (c *Cluster) Leader() int {
 	c.t.Helper()
 	leader := -1
 	if !await(func() bool { leader = c.leader(); return leader >= 0 }) {
-		c.t.Fatal("sdktest: no node leads")
+		c.t.Fatal("sdktest: no leader was elected")
 	}
 	return leader
 }

@@ -116,7 +116,7 @@ func (c *Cluster) tick() state {
 	defer cancel()
 	err := pawl.Definition[struct{}, struct{}]{}.Execution(c.Client, nobody).Signal(ctx, "", nil)
 	if !errors.Is(err, pawl.ErrNotFound) {
-		c.t.Fatalf("sdktest: the cluster does not answer: %v", err)
+		c.t.Fatalf("sdktest: the cluster does not respond: %v", err)
 	}
 	pause(look)
 	return c.newest()

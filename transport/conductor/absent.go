@@ -19,16 +19,16 @@ var missing = map[string]string{
 	"skills":        noAgents,
 	"providers":     noAgents,
 	"integrations":  "Integrations are registered with pawl integration put, or IntegrationService",
-	"limits":        "There are no limits of an account",
+	"limits":        "There are no account limits",
 }
 
 const noAccess = "There is no access control: every caller may do everything"
 
 const (
-	noAgents      = "There are no endpoints for agents: they are workflows, started by POST /api/workflow/{name}"
-	noQueueConfig = "A queue is set up by the integration that it names: pawl integration put"
+	noAgents      = "There are no agent endpoints: an agent is a workflow, which you start with POST /api/workflow/{name}"
+	noQueueConfig = "Configure a broker queue through its integration: pawl integration put"
 	noTagsThere   = "Only workflows, tasks, schedules and event handlers have tags"
-	noCache       = "There is no cache to clear: a changed secret is told with the next task"
+	noCache       = "There is no cache to clear: a changed secret applies from the next task on"
 )
 
 // absentRoutes are endpoints of Conductor that there is nothing behind. They say what to
@@ -41,9 +41,9 @@ func absentRoutes() []route {
 		{"GET", "/workflow/external-storage-location", noExternal},
 		{"POST", "/workflow/document-store/upload", noExternal},
 		{"GET", "/workflow/{workflowId}/size", "There is no limit on a workflow as a whole: a payload may have 10 MiB"},
-		{"POST", "/workflow/test/sync", "Use POST /api/workflow/test, which answers with the whole workflow"},
+		{"POST", "/workflow/test/sync", "Use POST /api/workflow/test, which returns the whole workflow"},
 		{"POST", "/workflow/bulk/search", "Use GET /api/workflow/search-v2?query=workflowId IN (…)"},
-		{"POST", "/metadata/workflow-importer/import-bpm", "BPMN is not read: POST a definition to /api/metadata/workflow"},
+		{"POST", "/metadata/workflow-importer/import-bpm", "BPMN is not supported: POST a definition to /api/metadata/workflow"},
 		{"POST", "/metadata/workflow-task-defs/upload", "Use PUT /api/metadata/workflow and POST /api/metadata/taskdefs, which take lists"},
 		{"GET", "/event/queue/config", noQueueConfig},
 		{"GET", "/event/queue/config/{queueType}/{queueName}", noQueueConfig},
@@ -52,8 +52,8 @@ func absentRoutes() []route {
 		{"POST", "/event/queue/connectivity", "Use pawl integration check, which connects to a broker now"},
 		{"GET", "/secrets/clearLocalCache", noCache},
 		{"GET", "/secrets/clearRedisCache", noCache},
-		{"GET", "/admin/redisUsage", "There is no Redis: GET /api/admin/config tells of the node"},
-		{"POST", "/admin/cache/clear/{taskDefName}", "A cached output ends with the ttlInSecond of its cacheConfig"},
+		{"GET", "/admin/redisUsage", "There is no Redis: GET /api/admin/config describes the node"},
+		{"POST", "/admin/cache/clear/{taskDefName}", "A cached output expires after the ttlInSecond of its cacheConfig"},
 	}
 	for _, path := range []string{"/secrets/{key}/tags", "/environment/{key}/tags", "/metadata/webhook/{id}/tags"} {
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
@@ -62,7 +62,7 @@ func absentRoutes() []route {
 	}
 	var routes []route
 	for _, m := range singles {
-		routes = append(routes, route{method: m.method, path: m.path, about: "Not there. " + m.instead,
+		routes = append(routes, route{method: m.method, path: m.path, about: "Not implemented. " + m.instead,
 			does: does(func(*API, *call) (any, error) { return nil, absent(m.instead) })})
 	}
 	return routes

@@ -26,20 +26,20 @@ type User struct {
 }
 
 func adminRoutes() []route {
-	repair := "Answer true when there is such a workflow: none needs repair"
+	repair := "Return true if the workflow exists; workflows never need repair"
 	return []route{
-		{method: "GET", path: "/health", about: "Say whether the node should be sent clients", does: does((*API).health), tells: Health{}},
-		{method: "GET", path: "/actuator/health", about: "Say the same in Spring's words", does: does((*API).springHealth), tells: SpringHealth{}},
-		{method: "GET", path: "/actuator/info", about: "Say what program this is, in Spring's words", does: does((*API).springInfo), tells: SpringInfo{}},
-		{method: "GET", path: "/version", about: "Get the version of the program", does: does((*API).version), tells: plain("")},
-		{method: "GET", path: "/api-docs", about: "Get this document", does: does((*API).apiDocs), tells: Object{}},
-		{method: "POST", path: "/token", about: "Get a token: any credentials are good while there is no access control",
+		{method: "GET", path: "/health", about: "Check the node's health; the status is 503 if the node is not ready", does: does((*API).health), tells: Health{}},
+		{method: "GET", path: "/actuator/health", about: "Check the node's health, in the format of Spring Boot Actuator", does: does((*API).springHealth), tells: SpringHealth{}},
+		{method: "GET", path: "/actuator/info", about: "Get the server's name and version, in the format of Spring Boot Actuator", does: does((*API).springInfo), tells: SpringInfo{}},
+		{method: "GET", path: "/version", about: "Get the server version", does: does((*API).version), tells: plain("")},
+		{method: "GET", path: "/api-docs", about: "Get this OpenAPI document", does: does((*API).apiDocs), tells: Object{}},
+		{method: "POST", path: "/token", about: "Get a token: any credentials are accepted, because there is no access control",
 			does: does((*API).token), tells: Token{}},
-		{method: "GET", path: "/token/userInfo", about: "Say who the caller is", does: does((*API).userInfo), tells: User{}},
-		{method: "GET", path: "/admin/config", about: "Get facts about the node", does: does((*API).config), tells: map[string]any{}},
+		{method: "GET", path: "/token/userInfo", about: "Get the current user", does: does((*API).userInfo), tells: User{}},
+		{method: "GET", path: "/admin/config", about: "Get the node's version, address and counters", does: does((*API).config), tells: map[string]any{}},
 		{method: "GET", path: "/admin/task/{taskType}", about: "List open tasks of a type",
 			query: []param{number("start", 0, 0, fsm.MaxStart), number("count", 100, 1, fsm.MaxSearch)}, does: does((*API).openTasks), tells: []Task{}},
-		{method: "POST", path: "/admin/sweep/requeue/{workflowId}", about: "Let a workflow go on as far as it can", does: does((*API).sweep), tells: plain("")},
+		{method: "POST", path: "/admin/sweep/requeue/{workflowId}", about: "Evaluate a workflow and schedule any tasks that are due", does: does((*API).sweep), tells: plain("")},
 		{method: "POST", path: "/admin/consistency/verifyAndRepair/{workflowId}", about: repair, does: does((*API).sweep), tells: plain("")},
 	}
 }

@@ -36,7 +36,7 @@ func (a *API) pollAhead(c *call, r *TaskResult) *ahead {
 	go func() { // ends with the call
 		leased, err := a.deps.Polls.Poll(ctx, nextOf(r, queue), callTime, h.enough)
 		if err != nil {
-			a.deps.Log.Debug("poll not served", "queue", string(queue), "err", err)
+			a.deps.Log.Debug("poll failed", "queue", string(queue), "err", err)
 		}
 		select {
 		case h.got <- leased:

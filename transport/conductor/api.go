@@ -167,13 +167,13 @@ func (a *API) answer(w http.ResponseWriter, asked *http.Request, r *route, answe
 		write(w, http.StatusPartialContent, "application/json", answer)
 	case long:
 		if err := answer.send(w, asked); err != nil {
-			a.deps.Log.Debug("answer cut short", "err", err)
+			a.deps.Log.Debug("failed to send the whole response", "err", err)
 			panic(http.ErrAbortHandler) // the client must not take it for whole
 		}
 	default:
 		body, err := encode(answer)
 		if err != nil {
-			a.fail(w, fmt.Errorf("encode the answer: %w", err))
+			a.fail(w, fmt.Errorf("encode the response: %w", err))
 			return
 		}
 		write(w, http.StatusOK, "application/json", packed(w, asked, body))

@@ -74,7 +74,7 @@ func readFailure(err error) error {
 	case errors.As(err, &refused), errors.As(err, &full):
 		return err
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return &refusal{status: http.StatusRequestTimeout, message: "The body has not come in time"}
+		return &refusal{status: http.StatusRequestTimeout, message: "Timed out reading the request body"}
 	}
 	return badRequest("cannot read the body: " + err.Error())
 }

@@ -22,18 +22,18 @@ func eventRoutes() []route {
 		{method: "GET", path: "/event", about: "List event handlers", does: does((*API).listHandlers), tells: []Payload{}},
 		{method: "GET", path: "/event/{event...}", about: "List the handlers of an event", query: []param{flag("activeOnly", true)},
 			does: does((*API).handlersOf), tells: []Payload{}},
-		{method: "DELETE", path: "/event/{event...}", about: "Delete the event handler of a name", does: does((*API).deleteHandler)},
+		{method: "DELETE", path: "/event/{event...}", about: "Delete an event handler", does: does((*API).deleteHandler)},
 		{method: "GET", path: "/event/handler/{name}", about: "Get an event handler", does: does((*API).getHandler), tells: Payload{}},
-		{method: "POST", path: "/event/handleIncomingEvent", about: "Publish a message: the body names its event, may name an id, and has the message as payload",
+		{method: "POST", path: "/event/handleIncomingEvent", about: "Publish a message: the body has the event, an optional id and the payload",
 			does: reads((*API).publish), tells: plain("")},
-		{method: "GET", path: "/event/execution", about: "Count what event handlers have done of late", does: does((*API).countHandled), tells: SearchResult[HandledEvents]{}},
-		{method: "GET", path: "/event/execution/{name}", about: "List what an event handler has done of late", query: since,
+		{method: "GET", path: "/event/execution", about: "Count the recent actions of event handlers", does: does((*API).countHandled), tells: SearchResult[HandledEvents]{}},
+		{method: "GET", path: "/event/execution/{name}", about: "List the recent actions of an event handler", query: since,
 			does: does((*API).handledBy), tells: []EventExecution{}},
-		{method: "GET", path: "/event/message", about: "Count the messages that event handlers had of late", does: does((*API).countHandled),
+		{method: "GET", path: "/event/message", about: "Count the messages that event handlers received recently", does: does((*API).countHandled),
 			tells: SearchResult[HandledEvents]{}},
-		{method: "GET", path: "/event/message/{event...}", about: "List the messages of an event that its handlers had of late", query: since,
+		{method: "GET", path: "/event/message/{event...}", about: "List the recently handled messages of an event", query: since,
 			does: does((*API).messagesOf), tells: []EventMessage{}},
-		{method: "GET", path: "/admin/queues", about: "List the events that active handlers wait for", does: does((*API).eventQueues), tells: map[string]string{}},
+		{method: "GET", path: "/admin/queues", about: "List the events that have active handlers", does: does((*API).eventQueues), tells: map[string]string{}},
 	}
 }
 
@@ -54,7 +54,7 @@ func (a *API) putHandlers(c *call, sources OneOrMany, when fsm.PutWhen) (any, er
 		}
 		if found = append(found, faults...); h != nil && slices.Contains(statusQueues, h.Event) {
 			found = append(found, def.Problem{Path: "event", Message: "found " + strconv.Quote(h.Event) +
-				", to which Conductor publishes what becomes of workflows, and nobody here: use pawl listener put, which sends that to a broker or a webhook"})
+				", to which Conductor publishes workflow status changes, but Pawl does not: use pawl listener put to send them to a broker or a webhook"})
 		}
 		if len(found) > 0 {
 			return nil, fsm.Invalid(within(i, len(sources), found))
@@ -138,7 +138,7 @@ func (a *API) publish(c *call, body Object) (any, error) {
 	}
 	event, id := text("event"), text("id")
 	if event == "" {
-		return nil, badRequest("event: is required: what event handlers name in their field event, such as shop:orders")
+		return nil, badRequest("event: is required and must match the event field of a handler, such as shop:orders")
 	}
 	if id == "" {
 		id = rand.Text()

@@ -71,17 +71,17 @@ func executeRoutes() []route {
 	return []route{
 		{method: "POST", path: "/workflow/execute/{name}/{version}", about: "Start a workflow and wait for its end, or for a task",
 			query: append([]param{strategy, text("consistency")}, waiting...), does: reads((*API).execute), tells: SignalResponse{}, patience: maxWait},
-		{method: "POST", path: "/workflow/execute/{name}", about: "Start a workflow with the body as its input, and get its output: with status 206 that of so far",
+		{method: "POST", path: "/workflow/execute/{name}", about: "Start a workflow with the body as its input, and get its output; status 206 means that it is still running",
 			query: []param{text("version")}, does: reads((*API).executeForOutput), tells: Payload{}, partly: true, patience: maxWait},
-		{method: "GET", changes: true, path: "/workflow/execute/{name}", about: "Start a workflow without input, and get its output: with status 206 that of so far",
+		{method: "GET", changes: true, path: "/workflow/execute/{name}", about: "Start a workflow without input, and get its output; status 206 means that it is still running",
 			query: []param{text("version")}, does: does(func(a *API, c *call) (any, error) { return a.executeForOutput(c, nil) }), tells: Payload{}, partly: true, patience: maxWait},
-		{method: "POST", path: "/workflow/{workflowId}/state", about: "Set variables, report on a task, and wait", query: waiting,
+		{method: "POST", path: "/workflow/{workflowId}/state", about: "Set variables, update a task, and wait", query: waiting,
 			does: reads((*API).updateState), tells: SignalResponse{}, patience: maxWait},
-		{method: "POST", path: "/tasks/{workflowId}/{status}/signal", about: "End the task that a workflow waits for", does: reads((*API).signal)},
-		{method: "POST", path: "/tasks/{workflowId}/{status}/signal/sync", about: "End the task that a workflow waits for, and wait",
+		{method: "POST", path: "/tasks/{workflowId}/{status}/signal", about: "Signal the task that a workflow is waiting for", does: reads((*API).signal)},
+		{method: "POST", path: "/tasks/{workflowId}/{status}/signal/sync", about: "Signal the task that a workflow is waiting for, and wait",
 			query: []param{strategy, number("timeoutMillis", 5000, 0, 1<<31-1)}, does: reads((*API).signalAndWait),
 			tells: SignalResponse{}, patience: maxWait},
-		{method: "POST", path: "/tasks/{workflowId}/{taskRefName}/{status}/sync", about: "Report on the open task of a reference name, and get the workflow",
+		{method: "POST", path: "/tasks/{workflowId}/{taskRefName}/{status}/sync", about: "Update an open task by its reference name, and get the workflow",
 			query: []param{text("workerid")}, does: reads((*API).updateByRefSync), tells: Workflow{}},
 	}
 }

@@ -91,7 +91,7 @@ func TestBodiesAreBounded(t *testing.T) {
 		says   string
 	}{
 		"packed":              {packed(t, `{"name":"greet"}`), []string{"Content-Encoding", "gzip"}, 200, ""},
-		"packed in a lie":     {strings.NewReader(`{"name":"greet"}`), []string{"Content-Encoding", "gzip"}, 400, "not what Content-Encoding says"},
+		"packed in a lie":     {strings.NewReader(`{"name":"greet"}`), []string{"Content-Encoding", "gzip"}, 400, "does not match its Content-Encoding"},
 		"unknown packing":     {strings.NewReader("x"), []string{"Content-Encoding", "br"}, 415, "want gzip"},
 		"doubled type":        {strings.NewReader(`{"name":"greet"}`), []string{"Content-Type", "*/*", "Content-Type", "application/json", "Accept", "text/html"}, 200, ""},
 		"payload over 10 MiB": {strings.NewReader(large), nil, 413, "at most 10485760 are allowed"},

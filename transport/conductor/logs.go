@@ -10,8 +10,8 @@ import (
 
 func logRoutes() []route {
 	return []route{
-		{method: "POST", path: "/tasks/{taskId}/log", about: "Log a line about a task", does: reads((*API).addLog)},
-		{method: "GET", path: "/tasks/{taskId}/log", about: "Get what is logged about a task", does: does((*API).getLogs), tells: []TaskLog{}},
+		{method: "POST", path: "/tasks/{taskId}/log", about: "Add a line to a task's log", does: reads((*API).addLog)},
+		{method: "GET", path: "/tasks/{taskId}/log", about: "Get a task's log", does: does((*API).getLogs), tells: []TaskLog{}},
 	}
 }
 

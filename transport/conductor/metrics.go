@@ -12,7 +12,7 @@ import (
 const maxQueueFigures = 500
 
 func metricRoutes() []route {
-	about := "Get the figures of this node, as Prometheus reads them"
+	about := "Get this node's metrics in the Prometheus text format"
 	return []route{
 		{method: "GET", path: "/metrics", about: about, does: does((*API).metrics), tells: plain("")},
 		{method: "GET", path: "/actuator/prometheus", about: about, does: does((*API).metrics), tells: plain("")},
@@ -40,7 +40,7 @@ func (a *API) metrics(c *call) (any, error) {
 	}
 	text, err := meter.Text(all)
 	if err != nil { // the others are as good as ever
-		a.deps.Log.Error("figures left out", "err", err)
+		a.deps.Log.Error("failed to collect some metrics", "err", err)
 	}
 	return figures(text), nil
 }

@@ -58,7 +58,7 @@ func (d *describer) operation(r *route) jsonObject {
 		p := &r.query[i]
 		params = append(params, jsonObject{"name": p.name, "in": "query", "required": p.required, "schema": p.schema()})
 	}
-	failed := jsonObject{"description": "Why it was not done", "content": jsonObject{"application/json": jsonObject{"schema": d.schema(reflect.TypeFor[ErrorBody]())}}}
+	failed := jsonObject{"description": "Error", "content": jsonObject{"application/json": jsonObject{"schema": d.schema(reflect.TypeFor[ErrorBody]())}}}
 	operation := jsonObject{
 		"summary": r.about, "tags": []string{segments(r.path)[0]}, "parameters": params,
 		"responses": jsonObject{"default": failed},
@@ -71,10 +71,10 @@ func (d *describer) operation(r *route) jsonObject {
 		responses["200"] = jsonObject{"description": "Done", "content": d.content(r.tells)}
 	}
 	if r.partly {
-		responses["206"] = jsonObject{"description": "Not done yet", "content": d.content(r.tells)}
+		responses["206"] = jsonObject{"description": "The workflow is still running", "content": d.content(r.tells)}
 	}
 	if r.none != 0 || r.tells == nil {
-		responses[strconv.Itoa(max(r.none, http.StatusOK))] = jsonObject{"description": "Done, and there is nothing to tell"}
+		responses[strconv.Itoa(max(r.none, http.StatusOK))] = jsonObject{"description": "Success, with no content"}
 	}
 	if body := r.does.body; body != nil {
 		operation["requestBody"] = jsonObject{"content": jsonObject{"application/json": jsonObject{"schema": d.schema(body)}}}

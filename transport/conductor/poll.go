@@ -44,13 +44,13 @@ func (a *API) pollOne(c *call) (any, error) {
 func (c *call) slots(count int) (fsm.SlotSpec, error) {
 	queue := c.path["taskType"]
 	if queue[0] == '$' {
-		return fsm.SlotSpec{}, badRequest("taskType: names that begin with $ are the server's own")
+		return fsm.SlotSpec{}, badRequest("taskType: names that start with $ are reserved")
 	}
 	if domain := c.text("domain"); domain != "" {
 		queue = domain + ":" + queue
 	}
 	if worker := c.text("workerid"); len(worker) > fsm.MaxName || len(queue) > 2*fsm.MaxName+1 {
-		return fsm.SlotSpec{}, badRequest("workerid may have 255 bytes, domain and taskType together 511")
+		return fsm.SlotSpec{}, badRequest("workerid may have at most 255 bytes, and domain and taskType together at most 511")
 	}
 	return fsm.SlotSpec{Worker: c.text("workerid"), Queues: []fsm.Queue{fsm.Queue(queue)}, Credit: count, Once: true}, nil
 }
@@ -62,7 +62,7 @@ func (a *API) lease(c *call, spec fsm.SlotSpec, wait time.Duration) []Task {
 	begun := time.Now()
 	leased, err := a.deps.Polls.Poll(c.ctx, spec, wait, nil)
 	if err != nil {
-		a.deps.Log.Debug("poll not served", "queue", string(spec.Queues[0]), "err", err)
+		a.deps.Log.Debug("poll failed", "queue", string(spec.Queues[0]), "err", err)
 		idle(c, wait-time.Since(begun))
 		return nil
 	}

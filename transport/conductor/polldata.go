@@ -25,9 +25,9 @@ type PollData struct {
 func pollDataRoutes() []route {
 	local := flag("local", false) // what this node alone knows, for the others
 	return []route{
-		{method: "GET", path: "/tasks/queue/polldata", about: "List when workers asked for tasks of a type", query: []param{needed("taskType"), local},
+		{method: "GET", path: "/tasks/queue/polldata", about: "List the last poll times of workers for a task type", query: []param{needed("taskType"), local},
 			does: does((*API).pollData), tells: []PollData{}},
-		{method: "GET", path: "/tasks/queue/polldata/all", about: "List when workers asked for tasks", query: []param{local},
+		{method: "GET", path: "/tasks/queue/polldata/all", about: "List the last poll times of workers", query: []param{local},
 			does: does((*API).pollData), tells: []PollData{}},
 	}
 }
@@ -64,7 +64,7 @@ func (a *API) polledElsewhere(ctx context.Context) (all []PollData) {
 		asked.Go(func() {
 			found, err := askPolled(ctx, address, cluster)
 			if err != nil {
-				a.deps.Log.Debug("polls of another node are not known", "address", address, "err", err)
+				a.deps.Log.Debug("failed to get poll data from another node", "address", address, "err", err)
 				return
 			}
 			mu.Lock()

@@ -12,21 +12,21 @@ func queueRoutes() []route {
 	taskType := needed("taskType")
 	return []route{
 		{method: "GET", path: "/tasks/queue/all", about: "Get the depth of every queue", does: does((*API).queueDepths), tells: map[string]int{}},
-		{method: "GET", path: "/tasks/queue/all/verbose", about: "Get the depth of every queue and what workers have of it",
+		{method: "GET", path: "/tasks/queue/all/verbose", about: "Get the depth of every queue and its number of leased tasks",
 			does: does((*API).queueDetails), tells: map[string]map[string]QueueSize{}},
 		{method: "GET", path: "/tasks/queue/size", about: "Get the depth of a queue",
 			query: []param{taskType, text("domain"), text("isolationGroupId"), text("executionNamespace")}, does: does((*API).queueDepth), tells: 0},
 		{method: "GET", path: "/tasks/queue/sizes", about: "Get the depths of queues", query: []param{list("taskType")},
 			does: does((*API).queueSizes), tells: map[string]int{}},
 		{method: "GET", path: "/tasks/queue/{taskType}/{taskId}", about: "Does nothing: a task leaves its queue when it ends", does: does((*API).ack), tells: true},
-		{method: "POST", path: "/tasks/queue/requeue/{taskType}", about: "Count the tasks that wait in a queue: none is ever lost from it",
+		{method: "POST", path: "/tasks/queue/requeue/{taskType}", about: "Count the pending tasks of a queue; tasks never need to be requeued",
 			does: does((*API).requeue), tells: plain("")},
 		{method: "GET", path: "/queue/size", about: "Get the depth of every queue", does: does((*API).queueDepths), tells: map[string]int{}},
-		{method: "GET", path: "/queue", about: "Tell where a message ends a task with a status: there is no queue between", does: does((*API).statusQueues),
+		{method: "GET", path: "/queue", about: "Get the endpoint that ends a task with each status; no queue is involved", does: does((*API).statusQueues),
 			tells: map[string]string{}},
-		{method: "POST", path: "/queue/update/{workflowId}/{taskRefName}/{status}", about: "Report on the open task of a reference name",
+		{method: "POST", path: "/queue/update/{workflowId}/{taskRefName}/{status}", about: "Update an open task by its reference name",
 			does: reads((*API).updateByRef), tells: plain("")},
-		{method: "POST", path: "/queue/update/{workflowId}/task/{taskId}/{status}", about: "Report on a task", does: reads((*API).updateByID), tells: plain("")},
+		{method: "POST", path: "/queue/update/{workflowId}/task/{taskId}/{status}", about: "Update a task", does: reads((*API).updateByID), tells: plain("")},
 	}
 }
 

@@ -20,7 +20,7 @@ const maxPreview = 5
 func scheduleRoutes() []route {
 	page := []param{text("freeText"), number("start", 0, 0, fsm.MaxStart), number("size", 100, 0, fsm.MaxSearch), list("sort")}
 	routes := []route{
-		{method: "POST", path: "/scheduler/schedules", about: "Register a schedule, or replace the one of its name",
+		{method: "POST", path: "/scheduler/schedules", about: "Create or replace a schedule",
 			does: reads((*API).putSchedule), tells: Payload{}},
 		{method: "GET", path: "/scheduler/schedules", about: "List schedules", query: []param{text("workflowName")},
 			does: does((*API).listSchedules), tells: []Payload{}},
@@ -31,18 +31,18 @@ func scheduleRoutes() []route {
 			does: does((*API).taggedSchedules), tells: []Payload{}},
 		{method: "GET", path: "/scheduler/schedules/{name}", about: "Get a schedule", does: does((*API).getSchedule), tells: Payload{}},
 		{method: "DELETE", path: "/scheduler/schedules/{name}", about: "Delete a schedule", does: does((*API).deleteSchedule)},
-		{method: "GET", path: "/scheduler/nextFewSchedules", about: "Tell the next times of a cron expression",
+		{method: "GET", path: "/scheduler/nextFewSchedules", about: "Get the next run times of a cron expression",
 			query: []param{needed("cronExpression"), text("zoneId"), number("scheduleStartTime", 0, 0, 1<<62), number("scheduleEndTime", 0, 0, 1<<62),
 				number("limit", maxPreview, 0, 1<<31-1)}, does: does((*API).nextFewSchedules), tells: []int64{}},
-		{method: "GET", path: "/scheduler/search/executions", about: "Search among the last runs of each schedule", query: append([]param{text("query")}, page...),
+		{method: "GET", path: "/scheduler/search/executions", about: "Search the recent runs of schedules", query: append([]param{text("query")}, page...),
 			does: does((*API).searchRuns), tells: SearchResult[ScheduleExecution]{}},
 		{method: "PUT", path: "/scheduler/bulk/pause", about: "Pause schedules", does: reads((*API).pauseSchedules), tells: BulkResponse{}, patience: maxWait},
 		{method: "PUT", path: "/scheduler/bulk/resume", about: "Resume schedules", does: reads((*API).resumeSchedules), tells: BulkResponse{}, patience: maxWait},
-		{method: "GET", changes: true, path: "/scheduler/admin/pause", about: "Keep all schedules from starting anything, also those that are registered meanwhile", does: does((*API).pauseScheduler),
+		{method: "GET", changes: true, path: "/scheduler/admin/pause", about: "Pause all schedules, including those that are registered later", does: does((*API).pauseScheduler),
 			tells: SchedulerState{}, patience: maxWait},
-		{method: "GET", changes: true, path: "/scheduler/admin/resume", about: "Let schedules go on: what they missed is treated as after an outage", does: does((*API).resumeScheduler),
+		{method: "GET", changes: true, path: "/scheduler/admin/resume", about: "Resume all schedules; missed runs are handled as after an outage", does: does((*API).resumeScheduler),
 			tells: SchedulerState{}, patience: maxWait},
-		{method: "GET", path: "/scheduler/admin/requeue", about: "Count the schedules that run by themselves: none ever loses its next time",
+		{method: "GET", path: "/scheduler/admin/requeue", about: "Count the active schedules; schedules never need to be requeued",
 			does: does((*API).requeueScheduler), tells: SchedulerState{}},
 	}
 	for _, method := range []string{"PUT", "GET"} { // clients are split over which it is

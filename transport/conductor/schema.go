@@ -9,9 +9,9 @@ import (
 
 func schemaRoutes() []route {
 	return []route{
-		{method: "POST", path: "/schema", about: "Register schemas, each in the place of its name and version", query: []param{flag("newVersion", false)},
+		{method: "POST", path: "/schema", about: "Create or replace schemas", query: []param{flag("newVersion", false)},
 			does: reads((*API).putSchemas)},
-		{method: "GET", path: "/schema", about: "List all versions of all schemas; short ones come without what they say",
+		{method: "GET", path: "/schema", about: "List all versions of all schemas; with short, the schema data is omitted",
 			query: []param{flag("short", false)}, does: does((*API).listSchemas), tells: []Payload{}},
 		{method: "GET", path: "/schema/{name}", about: "Get the latest version of a schema", does: does((*API).getSchema), tells: Payload{}},
 		{method: "GET", path: "/schema/{name}/{version}", about: "Get a version of a schema", does: does((*API).getSchema), tells: Payload{}},

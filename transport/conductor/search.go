@@ -20,14 +20,14 @@ func searchRoutes() []route {
 	return []route{
 		{method: "GET", path: "/workflow/search", about: "Search for workflows", query: workflows,
 			does: does((*API).searchWorkflows), tells: SearchResult[WorkflowSummary]{}},
-		{method: "GET", path: "/workflow/search-v2", about: "Search for workflows and get them whole, without tasks", query: workflows,
+		{method: "GET", path: "/workflow/search-v2", about: "Search for workflows and return the full workflows, without tasks", query: workflows,
 			does: does((*API).searchWhole), tells: SearchResult[Workflow]{}},
 		{method: "GET", path: "/workflow/search-by-tasks", about: "Search for workflows by their tasks", query: query,
 			does: does((*API).searchByTasks), tells: SearchResult[WorkflowSummary]{}},
-		{method: "GET", path: "/workflow/search-by-tasks-v2", about: "Search for workflows by their tasks and get them whole", query: query,
+		{method: "GET", path: "/workflow/search-by-tasks-v2", about: "Search for workflows by their tasks and return the full workflows", query: query,
 			does: does((*API).searchWholeByTasks), tells: SearchResult[Workflow]{}},
 		{method: "GET", path: "/tasks/search", about: "Search for tasks", query: query, does: does((*API).searchTasks), tells: SearchResult[TaskSummary]{}},
-		{method: "GET", path: "/tasks/search-v2", about: "Search for tasks and get them whole", query: query,
+		{method: "GET", path: "/tasks/search-v2", about: "Search for tasks and return the full tasks", query: query,
 			does: does((*API).searchWholeTasks), tells: SearchResult[Task]{}},
 	}
 }

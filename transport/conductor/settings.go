@@ -17,17 +17,17 @@ type NamedValue struct {
 func settingRoutes() []route {
 	return []route{
 		{method: "PUT", path: "/secrets/{key}", about: "Set a secret", does: reads((*API).putSecret)},
-		{method: "GET", path: "/secrets/{key}", about: "Refuse to show a secret", does: does((*API).getSecret), tells: plain("")},
-		{method: "GET", path: "/secrets/{key}/exists", about: "Say whether there is a secret", does: does((*API).secretExists), tells: true},
+		{method: "GET", path: "/secrets/{key}", about: "Always fails: secret values cannot be read", does: does((*API).getSecret), tells: plain("")},
+		{method: "GET", path: "/secrets/{key}/exists", about: "Check whether a secret exists", does: does((*API).secretExists), tells: true},
 		{method: "DELETE", path: "/secrets/{key}", about: "Delete a secret", does: does((*API).deleteSecret)},
 		{method: "GET", path: "/secrets", about: "List the names of secrets", does: does((*API).secretNames), tells: []string{}},
 		{method: "POST", path: "/secrets", about: "List the names of secrets", does: does((*API).secretNames), tells: []string{}},
 		{method: "GET", path: "/secrets-v2", about: "List secrets by name", does: does((*API).secrets), tells: []NamedValue{}},
 		{method: "GET", path: "/secrets/v2", about: "List secrets by name", does: does((*API).secrets), tells: []NamedValue{}},
-		{method: "PUT", path: "/environment/{key}", about: "Set a variable of the environment", does: reads((*API).putVariable)},
-		{method: "GET", path: "/environment/{key}", about: "Get a variable of the environment", does: does((*API).getVariable), tells: plain("")},
-		{method: "DELETE", path: "/environment/{key}", about: "Delete a variable of the environment", does: does((*API).deleteVariable), tells: plain("")},
-		{method: "GET", path: "/environment", about: "List the variables of the environment", does: does((*API).environment), tells: []NamedValue{}},
+		{method: "PUT", path: "/environment/{key}", about: "Set an environment variable", does: reads((*API).putVariable)},
+		{method: "GET", path: "/environment/{key}", about: "Get an environment variable", does: does((*API).getVariable), tells: plain("")},
+		{method: "DELETE", path: "/environment/{key}", about: "Delete an environment variable", does: does((*API).deleteVariable), tells: plain("")},
+		{method: "GET", path: "/environment", about: "List environment variables", does: does((*API).environment), tells: []NamedValue{}},
 	}
 }
 
@@ -46,7 +46,7 @@ func (a *API) getSecret(c *call) (any, error) {
 	}
 	for _, s := range names {
 		if s.Name == c.path["key"] {
-			return nil, &refusal{status: http.StatusForbidden, message: "Secrets are told to workers only: name ${workflow.secrets." + s.Name + "} in the input of a task"}
+			return nil, &refusal{status: http.StatusForbidden, message: "Only workers receive secret values: use ${workflow.secrets." + s.Name + "} in the input of a task"}
 		}
 	}
 	return nil, notFound("No such secret: " + c.path["key"])

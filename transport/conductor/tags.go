@@ -38,7 +38,7 @@ func tagRoutes() []route {
 				})},
 			route{method: "POST", path: of.path, about: "Add tags to a definition", does: change(withTags)},
 			route{method: "PUT", path: of.path, about: "Replace the tags of a definition", does: change(func(_, given []Tag) []Tag { return given })},
-			route{method: "DELETE", path: of.path, about: "Take tags from a definition", does: change(withoutTags)})
+			route{method: "DELETE", path: of.path, about: "Remove tags from a definition", does: change(withoutTags)})
 	}
 	return routes
 }
@@ -60,7 +60,7 @@ func limited(source []byte, old, now []Tag) ([]byte, error) {
 	if i := slices.IndexFunc(now, limits); i >= 0 {
 		most, err := strconv.ParseInt(string(now[i].Value), 10, 32)
 		if err != nil || most < 1 {
-			return nil, badRequest("value: found " + strconv.Quote(string(now[i].Value)) + " for the rate limit, want how many workflows may run at a time")
+			return nil, badRequest("value: found " + strconv.Quote(string(now[i].Value)) + " for the rate limit, want the maximum number of concurrent workflows")
 		}
 		limit, err := encode(map[string]any{"rateLimitKey": nameOf(source), "concurrentExecLimit": most})
 		return expr.SetKey(source, "rateLimitConfig", limit), err
@@ -139,7 +139,7 @@ func (a *API) tag(c *call, doc tagged, given OneOrMany, how func(old, given []Ta
 			return bodyFault(err)
 		}
 		if tags[i].Type == rateLimitTag && !doc.limits {
-			return absent("Only a workflow is limited by a tag: a task type has rateLimitPerFrequency and concurrentExecLimit")
+			return absent("A rate limit tag applies only to workflows: a task type has rateLimitPerFrequency and concurrentExecLimit")
 		}
 	}
 	source, err := doc.get(a, c)

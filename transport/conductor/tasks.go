@@ -15,17 +15,17 @@ func taskRoutes() []route {
 	long := number("timeout", 100, 0, 5000)
 	long.message = "Long Poll Timeout value cannot be more than 5 seconds"
 	return []route{
-		{method: "GET", changes: true, path: "/tasks/poll/batch/{taskType}", about: "Lease tasks of a type to a worker",
+		{method: "GET", changes: true, path: "/tasks/poll/batch/{taskType}", about: "Poll for a batch of tasks",
 			query: append([]param{number("count", 1, 0, 1<<31-1), long}, poll...), does: does((*API).pollBatch), tells: []Task{}},
-		{method: "GET", changes: true, path: "/tasks/poll/{taskType}", about: "Lease one task of a type to a worker",
+		{method: "GET", changes: true, path: "/tasks/poll/{taskType}", about: "Poll for one task",
 			query: poll, does: does((*API).pollOne), tells: Task{}, none: http.StatusNoContent},
-		{method: "POST", path: "/tasks", about: "Report on a task", does: reads((*API).updateTask), tells: plain("")},
-		{method: "POST", path: "/tasks/update-v2", about: "Report on a task and lease the next one of its type",
+		{method: "POST", path: "/tasks", about: "Update a task", does: reads((*API).updateTask), tells: plain("")},
+		{method: "POST", path: "/tasks/update-v2", about: "Update a task and poll for the next task of its type",
 			does: reads((*API).updateAndPoll), tells: Task{}, none: http.StatusNoContent},
-		{method: "POST", path: "/tasks/{workflowId}/{taskRefName}/{status}", about: "Report on the open task of a reference name",
+		{method: "POST", path: "/tasks/{workflowId}/{taskRefName}/{status}", about: "Update an open task by its reference name",
 			query: []param{text("workerid")}, does: reads((*API).updateByRef), tells: plain("")},
 		{method: "GET", path: "/tasks/{taskId}", about: "Get a task", does: does((*API).getTask), tells: Task{}},
-		{method: "POST", path: "/tasks/{taskId}/ack", about: "Does nothing: a polled task is taken",
+		{method: "POST", path: "/tasks/{taskId}/ack", about: "Does nothing: polling already acknowledges a task",
 			query: []param{text("workerid")}, does: does((*API).ack), tells: true},
 	}
 }
@@ -70,7 +70,7 @@ func (a *API) result(c *call, r *TaskResult) (out fsm.Outcome, ended bool, err e
 	}
 	if err == nil && out.Result.Ignored {
 		a.late.Add(1)
-		a.deps.Log.Debug("late report on a task", "task", r.TaskID, "worker", r.WorkerID)
+		a.deps.Log.Debug("ignored a late task update", "task", r.TaskID, "worker", r.WorkerID)
 	}
 	return out, err == nil && !out.Result.Ignored && !r.ExtendLease && r.Status != inProgress, err
 }
@@ -78,7 +78,7 @@ func (a *API) result(c *call, r *TaskResult) (out fsm.Outcome, ended bool, err e
 // giveUp fails the task for good, as Conductor does, because its output will never be taken.
 // Workers would only send it again, lose it in the end and leave the task to its time-out.
 func (r *TaskResult) giveUp(reason string) {
-	r.Status, r.ReasonForIncompletion, r.OutputData = fsm.TaskStatusFailedTerminal.String(), Remark("The output cannot be kept: "+reason), nil
+	r.Status, r.ReasonForIncompletion, r.OutputData = fsm.TaskStatusFailedTerminal.String(), Remark("The output cannot be stored: "+reason), nil
 }
 
 // unfit says why the machine will never take an output, if that is why it refused a report:
@@ -129,7 +129,7 @@ func (r *TaskResult) command(id fsm.TaskID) (fsm.Body, error) {
 	}
 	n, err := strconv.ParseUint(r.Lease, 10, 63)
 	if err != nil {
-		return nil, badRequest("lease: want what the task had when it was polled")
+		return nil, badRequest("lease: must be the value that the poll returned")
 	}
 	lease := fsm.Lease(n)
 	switch {

@@ -25,7 +25,7 @@ type TaskMock struct {
 
 func trialRoutes() []route {
 	return []route{
-		{method: "POST", path: "/workflow/test", about: "Run a workflow with mocked tasks, and leave no trace",
+		{method: "POST", path: "/workflow/test", about: "Test a workflow with mocked tasks; nothing is stored",
 			does: reads((*API).test), tells: Workflow{}},
 	}
 }

@@ -22,7 +22,7 @@ func verbRoutes() []route {
 			})},
 		{method: "POST", path: "/workflow/{workflowId}/retry", about: "Retry the failed tasks of a workflow",
 			query: []param{flag("resumeSubworkflowTasks", false)}, none: http.StatusNoContent, does: does((*API).retry)},
-		{method: "POST", path: "/workflow/{workflowId}/rerun", about: "Run a workflow again from one of its tasks",
+		{method: "POST", path: "/workflow/{workflowId}/rerun", about: "Rerun a workflow from one of its tasks",
 			does: reads((*API).rerun), tells: plain("")},
 		{method: "DELETE", path: "/workflow/{workflowId}", about: "Terminate a workflow",
 			query: []param{reason, flag("triggerFailureWorkflow", false)},
@@ -33,18 +33,18 @@ func verbRoutes() []route {
 			query: []param{flag("archiveWorkflow", true), flag("tree", false)}, does: does((*API).remove)},
 		{method: "DELETE", path: "/workflow/{workflowId}/terminate-remove", about: "Terminate a workflow and remove it",
 			query: []param{reason, flag("archiveWorkflow", true), flag("tree", false)}, does: does((*API).terminateAndRemove)},
-		{method: "PUT", path: "/workflow/{workflowId}/skiptask/{taskReferenceName}", about: "Let a workflow pass over a task",
+		{method: "PUT", path: "/workflow/{workflowId}/skiptask/{taskReferenceName}", about: "Skip a task of a workflow",
 			does: reads((*API).skip)},
-		{method: "POST", path: "/workflow/{workflowId}/jump/{taskReferenceName}", about: "Let a workflow go on at a task",
+		{method: "POST", path: "/workflow/{workflowId}/jump/{taskReferenceName}", about: "Jump to a task of a workflow",
 			does: reads((*API).jump)},
-		{method: "POST", path: "/workflow/{workflowId}/upgrade", about: "Let a running workflow go on by another version of its definition",
+		{method: "POST", path: "/workflow/{workflowId}/upgrade", about: "Upgrade a running workflow to another version of its definition",
 			does: reads((*API).upgrade)},
-		{method: "POST", path: "/workflow/{workflowId}/resetcallbacks", about: "Make waiting tasks of a workflow ready", none: http.StatusNoContent,
+		{method: "POST", path: "/workflow/{workflowId}/resetcallbacks", about: "Reset the callback times of a workflow's tasks, so that they run now", none: http.StatusNoContent,
 			does: verb(func(_ *call, id fsm.ExecID) fsm.Body { return &fsm.ResetCallbacks{Exec: id} })},
-		{method: "PUT", path: "/workflow/decide/{workflowId}", about: "Let a workflow go on as far as it can",
+		{method: "PUT", path: "/workflow/decide/{workflowId}", about: "Evaluate a workflow and schedule any tasks that are due",
 			does: verb(func(_ *call, id fsm.ExecID) fsm.Body { return &fsm.Decide{Exec: id} })},
 		{method: "POST", path: "/workflow/{workflowId}/variables", about: "Set variables of a workflow", does: reads((*API).setVariables), tells: Workflow{}},
-		{method: "POST", path: "/workflow/{workflowId}/messages", about: "Give a message to a workflow", does: reads((*API).pushMessage), tells: plain("")},
+		{method: "POST", path: "/workflow/{workflowId}/messages", about: "Send a message to a workflow", does: reads((*API).pushMessage), tells: plain("")},
 	}
 }
 
@@ -173,7 +173,7 @@ func (a *API) upgrade(c *call, r UpgradeWorkflowRequest) (any, error) {
 		return nil, err
 	}
 	if e, ok := v.Execution(id); ok && r.Name != e.Definition {
-		return nil, badRequest("name: is '" + r.Name + "', and the workflow can only go over to versions of " + e.Definition)
+		return nil, badRequest("name: is '" + r.Name + "', but the workflow can only be upgraded to versions of " + e.Definition)
 	}
 	_, err = a.change(c, &fsm.UpgradeExecution{Exec: id, Version: r.Version.int32(), Output: objectOrNone(r.TaskOutput), Input: objectOrNone(r.WorkflowInput)})
 	return empty{}, err

@@ -36,7 +36,7 @@ func webhookRoutes() []route {
 		{method: "GET", path: "/metadata/webhook", about: "List webhooks, without their secrets", does: does((*API).listWebhooks), tells: []WebhookConfig{}},
 		{method: "GET", path: "/metadata/webhook/{id}", about: "Get a webhook, without its secret", does: does((*API).getWebhook), tells: WebhookConfig{}},
 		{method: "PUT", path: "/metadata/webhook/{id}", about: "Replace a webhook", does: reads((*API).putWebhook), tells: WebhookConfig{}},
-		{method: "DELETE", path: "/metadata/webhook/{id}", about: "Delete a webhook, with its secret and what it starts", does: does((*API).deleteWebhook)},
+		{method: "DELETE", path: "/metadata/webhook/{id}", about: "Delete a webhook, with its secret and its event handler", does: does((*API).deleteWebhook)},
 	}
 }
 
@@ -83,7 +83,7 @@ func (a *API) putWebhook(c *call, w WebhookConfig) (any, error) {
 		}
 		before, ok := v.Webhook(w.Name)
 		if !ok {
-			return nil, badRequest("the value that the sender shows is hidden, and there is no webhook " + w.Name + " that has it")
+			return nil, badRequest("the secret is masked, and there is no webhook " + w.Name + " that has it")
 		}
 		kept = before.Secret
 	}
@@ -99,7 +99,7 @@ func (a *API) putWebhook(c *call, w WebhookConfig) (any, error) {
 		return nil, fsm.Invalid(found)
 	}
 	if secret == "" {
-		return nil, badRequest("the value that the sender shows must not be empty")
+		return nil, badRequest("the webhook's secret must not be empty")
 	}
 	if secret != hidden {
 		if _, err := a.change(c, &fsm.PutSecret{Name: ofWebhook + w.Name, Value: secret}); err != nil {

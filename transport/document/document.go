@@ -36,7 +36,7 @@ func JSON(src []byte) ([]byte, error) {
 		return nil, err
 	}
 	if bytes.HasPrefix(bytes.TrimSpace(src), []byte("```")) {
-		return nil, errors.New("line 1: ``` begins a block of Markdown: leave out the first and the last line")
+		return nil, errors.New("line 1: ``` starts a Markdown code block: remove the first and the last line")
 	}
 	if looksLikeJSON(src) {
 		return src, Check(src)
@@ -91,10 +91,10 @@ func Check(src []byte) error {
 	at := max(int(syntax.Offset)-1, 0)
 	rest := src[min(at, len(src)):]
 	if syntax.Error() == "unexpected end of JSON input" || len(rest) == 0 {
-		return fmt.Errorf("not JSON: line %d: it ends too early", line(bytes.TrimRight(src, " \t\r\n")))
+		return fmt.Errorf("not JSON: line %d: unexpected end of input", line(bytes.TrimRight(src, " \t\r\n")))
 	}
 	before, found := src[:at], string([]rune(string(rest[:min(len(rest), utf8.UTFMax)]))[:1])
-	what := fmt.Sprintf("%q cannot stand there", found)
+	what := fmt.Sprintf("unexpected character %q", found)
 	switch {
 	case comments(rest), found == "#":
 		what = "JSON has no comments"

@@ -44,12 +44,12 @@ func TestBadYAMLIsRefusedWithItsLine(t *testing.T) {
 		merges += string(c) + ": &" + string(c) + "\n  <<: [" + strings.TrimSuffix(strings.Repeat("*"+string(c-1)+",", 10), ",") + "]\n"
 	}
 	for src, want := range map[string]string{
-		merges:                          "merges bring more than the 65536 members",
+		merges:                          "merges add more than the limit of 65536 keys",
 		"":                              "the document is empty",
-		"a: 1\na: 2\n":                  `line 2: the key "a" is there twice`,
-		"a: .inf\n":                     `line 1: ".inf" has no place in JSON`,
+		"a: 1\na: 2\n":                  `line 2: duplicate key "a"`,
+		"a: .inf\n":                     `line 1: ".inf" cannot be represented in JSON`,
 		"a: !!binary aGk=\n":            "line 1: binary values are not allowed",
-		"? [a]\n: 1\n":                  "line 1: a key is no text",
+		"? [a]\n: 1\n":                  "line 1: a key must be a string",
 		"a: b: c\n":                     "not YAML: mapping values are not allowed",
 		"a:\n  <<: 1\n":                 "line 2: << takes a mapping",
 		"a: *nothing\n":                 "not YAML: unknown anchor",

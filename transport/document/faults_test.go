@@ -12,11 +12,11 @@ func TestFaultsOfJSONAreToldWithTheirPlace(t *testing.T) {
 		"{\r\n  \"a\": 1, // one\r\n}": "not JSON: line 2, column 11: JSON has no comments",
 		"{\"é\": “a”}":                 "not JSON: line 1, column 7: the quotation mark “",
 		"{'a': 1}":                     "not JSON: line 1, column 2: the quotation mark '",
-		"{\"a\": 1,\n}":                `not JSON: line 2, column 1: "}" cannot stand there`,
-		"{\"a\": 1\n\n":                "not JSON: line 1: it ends too early",
-		"{\"a\": \u00A01}":             `not JSON: line 1, column 7: "\u00a0" cannot stand there`,
-		"[1] [2]":                      `not JSON: line 1, column 5: "["`,
-		"\n```json\n{}\n```\n":         "a block of Markdown",
+		"{\"a\": 1,\n}":                `not JSON: line 2, column 1: unexpected character "}"`,
+		"{\"a\": 1\n\n":                "not JSON: line 1: unexpected end of input",
+		"{\"a\": \u00A01}":             `not JSON: line 1, column 7: unexpected character "\u00a0"`,
+		"[1] [2]":                      `not JSON: line 1, column 5: unexpected character "["`,
+		"\n```json\n{}\n```\n":         "a Markdown code block",
 	} {
 		if got, err := JSON([]byte(src)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %s, %v, want %s", src, got, err, want)

@@ -52,7 +52,7 @@ func (w *writer) node(n *yaml.Node, depth int) error {
 
 // unknownTag refuses what other programs would put something else in the place of.
 func unknownTag(n *yaml.Node) error {
-	return fmt.Errorf("line %d: the tag %s is not known here", n.Line, n.Tag)
+	return fmt.Errorf("line %d: the tag %s is not supported", n.Line, n.Tag)
 }
 
 func (w *writer) list(n *yaml.Node, depth int) error {
@@ -117,10 +117,10 @@ func (w *writer) members(n *yaml.Node, depth int) ([]pair, error) {
 		case key.Kind == yaml.AliasNode && key.Alias.Kind == yaml.ScalarNode:
 			key = key.Alias
 		case key.Kind != yaml.ScalarNode:
-			return nil, fmt.Errorf("line %d: a key is no text, number or boolean", key.Line)
+			return nil, fmt.Errorf("line %d: a key must be a string, number or boolean", key.Line)
 		}
 		if seen[key.Value] {
-			return nil, fmt.Errorf("line %d: the key %s is there twice", key.Line, quote(key.Value))
+			return nil, fmt.Errorf("line %d: duplicate key %s", key.Line, quote(key.Value))
 		}
 		seen[key.Value] = true
 		own = append(own, pair{key, value})
@@ -143,7 +143,7 @@ func (w *writer) members(n *yaml.Node, depth int) ([]pair, error) {
 // merge takes one member from the budget of merges.
 func (w *writer) merge(n *yaml.Node) error {
 	if w.merges--; w.merges < 0 {
-		return fmt.Errorf("line %d: merges bring more than the %d members that are allowed", n.Line, maxMerges)
+		return fmt.Errorf("line %d: merges add more than the limit of %d keys", n.Line, maxMerges)
 	}
 	return nil
 }
@@ -221,7 +221,7 @@ func ambiguous(n *yaml.Node) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("line %d: %s would be a number, without %s: put it in quotes if it is a text, or write the plain number", n.Line, n.Value, why)
+	return fmt.Errorf("line %d: %s would be a number, without %s: quote it if it is a string, or write the plain number", n.Line, n.Value, why)
 }
 
 // integer keeps decimal digits as they are; other notations are turned into them.
@@ -231,7 +231,7 @@ func (w *writer) integer(n *yaml.Node) error {
 	}
 	v, err := strconv.ParseInt(strings.ReplaceAll(n.Value, "_", ""), 0, 64)
 	if err != nil {
-		return fmt.Errorf("line %d: %s is no integer of 64 bits", n.Line, quote(n.Value))
+		return fmt.Errorf("line %d: %s is not a 64-bit integer", n.Line, quote(n.Value))
 	}
 	return w.add(strconv.FormatInt(v, 10), n)
 }
@@ -242,11 +242,11 @@ func (w *writer) float(n *yaml.Node) error {
 	}
 	var f float64
 	if err := n.Decode(&f); err != nil {
-		return fmt.Errorf("line %d: %s is no number", n.Line, quote(n.Value))
+		return fmt.Errorf("line %d: %s is not a number", n.Line, quote(n.Value))
 	}
 	b, err := json.Marshal(f)
 	if err != nil {
-		return fmt.Errorf("line %d: %s has no place in JSON", n.Line, quote(n.Value))
+		return fmt.Errorf("line %d: %s cannot be represented in JSON", n.Line, quote(n.Value))
 	}
 	return w.add(string(b), n)
 }

@@ -72,7 +72,7 @@ test('secrets are told by their names only', async () => {
   const key = named('secret');
   await secrets.putSecret(key, 'swordfish');
   assert.ok((await secrets.listAllSecretNames()).includes(key));
-  await assert.rejects(secrets.getSecret(key), /workers only/);
+  await assert.rejects(secrets.getSecret(key), /Only workers/);
   await secrets.deleteSecret(key);
   assert.ok(!(await secrets.listAllSecretNames()).includes(key));
 });
