@@ -2,8 +2,8 @@ package fsm
 
 import "github.com/pawlhq/pawl/fsm/store"
 
-// execution is a run of a definition. It is changed by execution.go and flow only. Verify
-// holds it to what is said here.
+// execution is a run of a definition. Commands, timers and the flow change its fields. Verify
+// checks the invariants that the comments below state.
 type execution struct {
 	store.Meta
 	id     ExecID

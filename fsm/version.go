@@ -5,7 +5,7 @@ import "github.com/pawlhq/pawl/fsm/store"
 // Version counts what entries mean. Nodes of different programs apply the same log while
 // a cluster is upgraded, and an old log is applied anew by every later program, so an
 // entry keeps the meaning it had: what has been changed holds from the entry on that
-// raises the version of State, and that is proposed once every voter knows it.
+// raises the version of State, and that is proposed once every member, standbys included, knows it.
 type Version uint16
 
 // The versions, each with the first program that knows it.

@@ -211,8 +211,8 @@ type Check struct {
 	Warns bool
 }
 
-// Deps is what a Server is built from. All but Checks, Figures, After,
-// Evaluate, Past, History, Hosts and Version is required.
+// Deps holds the dependencies of a Server. Checks, Figures, After, Now, TimeZone,
+// Evaluate, Past, History, Hosts and Version are optional. All other fields are required.
 type Deps struct {
 	Proposer Proposer
 	Views    Views

@@ -149,12 +149,12 @@ func (x *Read) GetAtLeast() string {
 // ErrorDetail is attached to every error of this API.
 type ErrorDetail struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A stable word: not_found, already_exists, conflict, stale_lease, busy, malformed,
-	// invalid_definition, no_definition, too_large, duplicate_request, nothing_waits,
-	// not_restartable, nothing_to_retry, not_migratable, faulted, exhausted; or, from the way
-	// to the machine:
-	// unknown_outcome, no_leader, not_leader, overloaded, deadline, canceled, draining,
-	// internal.
+	// A stable error code, such as not_found, malformed or no_leader. The manual lists every
+	// code with its meaning and its HTTP and Connect status: see docs/codes.md, which each node
+	// also serves at /docs/codes.
+	//
+	// Later versions may add codes. A client should handle an unknown code according to the
+	// status of the error.
 	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
 	// The request's field at fault, when one is, by its name in the JSON form.
 	Field string `protobuf:"bytes,2,opt,name=field,proto3" json:"field,omitempty"`
