@@ -25,7 +25,14 @@ export default defineConfig({
     modulePreload: false,
     license: { fileName: 'assets/licenses.txt' },
     // Names without hashes: while nodes are upgraded, a page of one version may ask a node of another.
-    rolldownOptions: { output: { entryFileNames: 'assets/console.js', assetFileNames: 'assets/console[extname]' } },
+    rolldownOptions: {
+      output: {
+        entryFileNames: 'assets/console.js',
+        chunkFileNames: 'assets/[name].js',
+        assetFileNames: 'assets/console[extname]',
+        minifyInternalExports: false,
+      },
+    },
   },
   server: {
     proxy: { '^/(pawl\\.api|dev/|docs)': `http://${process.env.PAWL_ADDR?.split(',')[0] ?? '127.0.0.1:8080'}` },

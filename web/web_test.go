@@ -101,6 +101,18 @@ func TestAddressesOfTheConsoleAreServedAndNoOthers(t *testing.T) {
 	}
 }
 
+func TestEveryBuiltAssetIsServed(t *testing.T) {
+	assets, err := dist.ReadDir("dist/assets")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, asset := range assets {
+		if w := get("/assets/"+asset.Name(), nil); w.Code != http.StatusOK {
+			t.Errorf("%s: got %d, want 200", asset.Name(), w.Code)
+		}
+	}
+}
+
 func TestFileThatABrowserHasIsNotSentAgain(t *testing.T) {
 	has := http.Header{"If-None-Match": {get("/assets/console.js", nil).Header().Get("ETag")}}
 	if same, other := get("/assets/console.js", has).Code, get("/assets/console.css", has).Code; same != http.StatusNotModified || other != http.StatusOK {

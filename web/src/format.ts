@@ -43,7 +43,7 @@ export const words = (name = ''): string =>
 /** The part of an id that tells executions apart. */
 export function shortId(id = ''): string {
   // A seeded id has no leading zeros to drop: show the ends of its counter and of its ordinal.
-  if (id && !id.startsWith('0000')) return `${id.slice(6, 13)}…${id.slice(24, 27)}`
+  if (id && !id.startsWith('0000')) return `${id.slice(6, 13)}-${id.slice(24, 27)}`
   const [entry, within] = [id.slice(0, 13), id.slice(14, 28)]
   return entry.replace(/^[0-]{1,9}/, '') + within.replace(/^(8000-)*0*/, '…').replace(/…$/, '')
 }
@@ -54,6 +54,9 @@ export const indexOf = (position: string): number => parseInt(position.slice(-12
 /** Why an execution failed, without the sentence that Conductor puts around the reason of its task. */
 export const cause = (reason = ''): string =>
   /^Task \S+ failed with status: \w+ and reason: '(.+)'$/s.exec(reason)?.[1] ?? reason
+
+/** The IANA name of the browser's time zone, in which the console shows and reads times. */
+export const ownZone = (): string => Intl.DateTimeFormat().resolvedOptions().timeZone
 
 /** A word for the shell. */
 export const shellWord = (word: string): string =>

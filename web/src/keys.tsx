@@ -7,11 +7,11 @@ export function showKeys(): void {
     ['/', 'Search'],
     ['j', 'Next row or step'],
     ['k', 'Previous row or step'],
-    ['?', 'This list'],
+    ['?', 'Show shortcuts'],
     ...menu.map(({ key, name }) => [`g ${key}`, name]),
   ]
   openDialog(
-    'Keyboard',
+    'Keyboard shortcuts',
     <ul class="keys">
       {keys.map(([key, what]) => (
         <li>
@@ -25,7 +25,9 @@ export function showKeys(): void {
 export function listenToKeys(): void {
   let previous = ''
   addEventListener('keydown', (event) => {
-    const typing = (event.target as Element).closest('input:not([type=checkbox]), textarea, select, dialog[open]')
+    const typing = (event.target as Element).closest(
+      'input:not([type=checkbox]), textarea, select, .source, dialog[open]',
+    )
     if (typing || event.ctrlKey || event.metaKey || event.altKey) return
     const entry = previous === 'g' && menu.find(({ key }) => key === event.key)
     previous = event.key
@@ -40,7 +42,7 @@ export function listenToKeys(): void {
 }
 
 function search(): void {
-  const box = () => document.querySelector<HTMLElement>('[role=search] input')
+  const box = () => document.querySelector<HTMLElement>('[role=search] input, .filter input')
   if (!box()) go('/executions')
   queueMicrotask(() => box()?.focus()) // behind the rendering of that page
 }

@@ -1,5 +1,5 @@
 // What stands around every page.
-import { useEffect, useErrorBoundary, useLayoutEffect } from 'preact/hooks'
+import { useEffect, useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks'
 import { address, go } from './address'
 import { readOnly } from './api/access'
 import { showKeys } from './keys'
@@ -17,18 +17,30 @@ export function Shell() {
   const theme = useStore(chosenTheme)
   const locked = useStore(readOnly)
   useLayoutEffect(() => void (document.documentElement.dataset.theme = theme), [theme])
+  const [menuOpen, setMenuOpen] = useState(false) // only narrow screens collapse the menu
+  useLayoutEffect(() => address.watch(() => setMenuOpen(false)), [])
+  const current = menu.find(({ sections }) => sections.includes(pathname.split('/')[1]))
   return (
     <>
-      <nav class="menu" aria-label="Console">
+      <nav class={`menu ${menuOpen ? 'open' : ''}`} aria-label="Console">
         <a class="skip" href="#page">
-          Skip to the page
+          Skip to content
         </a>
         <span class="brand">
           <img src="/icon.svg" alt="" width="26" height="26" />
           Pawl
         </span>
+        <button
+          class="toggle"
+          aria-label={`Menu: ${current?.name}`}
+          aria-expanded={menuOpen}
+          onClick={() => setMenuOpen(!menuOpen)}
+        >
+          {current?.name}
+          <Icon name={menuOpen ? 'close' : 'menu'} />
+        </button>
         {menu.map(({ name, icon, sections }) => (
-          <a href={`/${sections[0]}`} aria-current={sections.includes(pathname.split('/')[1])}>
+          <a href={`/${sections[0]}`} aria-current={name === current?.name}>
             <Icon name={icon} />
             {name}
           </a>
@@ -39,7 +51,7 @@ export function Shell() {
         </a>
         <button onClick={showKeys}>
           <Icon name="keys" />
-          Keyboard
+          Shortcuts
         </button>
         <button onClick={() => chosenTheme.set(themes[(themes.indexOf(theme) + 1) % themes.length])}>
           <Icon name="theme" />
@@ -47,7 +59,7 @@ export function Shell() {
         </button>
         <label>
           <input type="checkbox" checked={locked} onChange={() => readOnly.set(!locked)} />
-          Read only
+          Read-only
         </label>
       </nav>
       <main id="page" tabIndex={-1}>
@@ -61,7 +73,7 @@ export function Shell() {
 /** A page that cannot be drawn says so, and leaves the menu working. */
 function Boundary({ pathname }: { pathname: string }) {
   const [error] = useErrorBoundary((error) => console.error(error))
-  return error ? <Failure error={new Error(`This page cannot be shown: ${error}`)} /> : <Route pathname={pathname} />
+  return error ? <Failure error={new Error(`This page failed to render: ${error}`)} /> : <Route pathname={pathname} />
 }
 
 function Route({ pathname }: { pathname: string }) {

@@ -63,18 +63,36 @@ test('work goes on when the leader is killed, also if it served the page', async
   expected.push(/Failed to load resource/)
   // A busy machine may fail a hand-over, and hold elections of its own.
   for (const [node, role] of [
-    [row(page, 'Follower').filter({ hasNotText: 'this page' }), 'Follower'],
-    [row(page, 'this page'), 'Leader'],
+    [row(page, 'Follower').filter({ hasNotText: 'this node' }), 'Follower'],
+    [row(page, 'this node'), 'Leader'],
   ] as const) {
     await expect(async () => {
       await open(page, '/cluster')
-      if (await button(node, 'Hand over').count()) await act(node, 'Hand over')
-      await expect(row(page, 'this page')).toContainText(role)
+      if (await button(node, 'Make leader').count()) await act(node, 'Make leader')
+      await expect(row(page, 'this node')).toContainText(role)
     }).toPass()
   }
   await button(page, 'Kill the leader').click()
-  await expect(card(page, 'Break it')).toContainText('is dead')
-  await expect(card(page, 'Break it')).toContainText(/leads.*was killed: [1-9]/)
+  await expect(card(page, 'Test failover')).toContainText(': down')
+  await expect(card(page, 'Test failover')).toContainText(/: leader.*was killed: [1-9]/)
   await expect(button(page, 'Kill the leader')).toBeEnabled()
   await expect(row(page, 'Follower')).toHaveCount(2)
+})
+
+test('the home page reports a killed leader consistently, and marks stale data', async ({
+  page,
+  context,
+  expected,
+}) => {
+  expected.push(/Failed to load resource/)
+  await open(page, '/')
+  await button(page, 'Kill the leader').click()
+  const snapshot = await page.waitForFunction(
+    () => document.body.innerText.includes(': down') && document.querySelector('.tile')!.textContent,
+  )
+  expect(await snapshot.jsonValue()).toMatch(/(No leader|Degraded|Unknown)2 of 3 up/)
+  await expect(page.locator('.tile').first()).toContainText('3 of 3 up')
+  await context.setOffline(true)
+  await expect(page.locator('.tile').first()).toContainText('Unknown')
+  await expect(page.locator('.tile').last()).toHaveCSS('filter', 'grayscale(1)')
 })

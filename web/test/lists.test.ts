@@ -13,17 +13,17 @@ test('a query is completed, kept in the address and saved', async ({ page, pawl,
   await page.keyboard.type('= parc')
   await page.getByRole('option', { name: 'parcel' }).click()
   await page.keyboard.press('Enter')
-  await expect(page).toHaveURL('/executions?query=workflowType+%3D+parcel')
+  await expect(page).toHaveURL('/executions?search=workflowType+%3D+parcel')
   await expect(link(page, 'Running 1')).toBeVisible()
   await pawl.start('parcel')
   await expect(row(page, 'parcel')).toHaveCount(2)
-  await page.getByLabel('Free text').fill('timbuktu')
+  await page.getByRole('combobox').fill('timbuktu')
   await button(page, 'Search').click()
   await act(page, 'Save query', { Name: 'Far away' })
   await page.goto('/executions')
   await link(page, 'Far away').click()
   await expect(page.locator('[data-row]')).toHaveCount(1)
-  await button(page, 'Forget Far away').click()
+  await button(page, 'Delete Far away').click()
   await expect(link(page, 'Far away')).toBeHidden()
 
   expected.push(/status of 400/)
@@ -33,6 +33,36 @@ test('a query is completed, kept in the address and saved', async ({ page, pawl,
   await page.getByRole('combobox').fill(id)
   await page.keyboard.press('Enter')
   await expect(page).toHaveURL(`/executions/${id}`)
+})
+
+test('one box finds a key, a correlation ID, a short ID, words, payload fields and local times', async ({
+  page,
+  pawl,
+}) => {
+  await pawl.apply(waits('basket'))
+  await pawl.start('basket', { customer: { name: 'alice' } })
+  const correlation = '123e4567-e89b-42d3-a456-426614174000'
+  const input = '{"customer": {"name": "bob"}}'
+  const { executionId } = await pawl.call('Execution.Start', { name: 'basket', key: 'B2', correlation, input })
+  await page.goto('/executions')
+  const box = page.getByRole('combobox')
+  await box.pressSequentially('input.cu')
+  await page.getByRole('option', { name: 'input.customer.name' }).click()
+  await box.pressSequentially('= ')
+  await expect(page.getByRole('option')).toHaveText(['bob'])
+
+  // The browser is in New York. Read as UTC, this minute would end hours before the execution started.
+  const { created } = await pawl.execution(executionId!)
+  const minute = (offset: number) =>
+    new Date(Date.parse(created!) + offset).toLocaleString('sv', { timeZone: 'America/New_York' }).slice(0, 16)
+  const local = `idempotencyKey = B2 AND startTime BETWEEN '${minute(0)}' AND '${minute(60_000)}'`
+  const shown = await row(page, 'B2').locator('.mono').innerText()
+  for (const search of ['B2', correlation, shown, 'bob', 'input.customer.name = bob', local]) {
+    await box.fill(search)
+    await box.press('Enter')
+    await expect(page).toHaveURL(`/executions?${new URLSearchParams({ search })}`)
+    await expect(page.locator('[data-row]')).toHaveText([/basket.*B2/])
+  }
 })
 
 test('the server knows every field and value that is offered', async ({ pawl }) => {
@@ -56,15 +86,15 @@ test('many are acted on after a dry run, and no others', async ({ page, pawl }) 
   await expect(row(page, 'batch')).toHaveCount(5)
   await link(page, 'First page').click()
   const dialog = page.getByRole('dialog')
-  await page.getByLabel('Select all that match').check()
+  await page.getByLabel('Select all matches').check()
   await button(page, 'Pause').click()
-  await expect(dialog).toContainText(/would be done for 54 executions.*Refused for 1 execution/)
+  await expect(dialog).toContainText(/would apply to 54 executions.*Rejected for 1 execution/)
   expect(await copiedCommand(dialog)).toContain("pawl execution pause --query '(workflowType=batch)'")
   expect((await pawl.execution(ids[1])).status).toBe('RUNNING')
   const late = await pawl.start('batch')
   await dialog.getByLabel('Reason').fill('stocktaking')
   await button(dialog, 'Pause 54').click()
-  await expect(dialog).toContainText('Done for 54 executions')
+  await expect(dialog).toContainText('Applied to 54 executions')
   await button(dialog, 'Close').click()
   await expect(link(page, 'Paused 54')).toBeVisible()
   expect((await pawl.execution(late)).status).toBe('RUNNING')
@@ -85,14 +115,14 @@ test('many are acted on after a dry run, and no others', async ({ page, pawl }) 
     await row(page, 'batch').getByRole('checkbox').check()
     await button(page, verb).click()
     await button(dialog, `${verb} 1`).click()
-    await expect(dialog).toContainText('Done for 1 execution')
+    await expect(dialog).toContainText('Applied to 1 execution')
     await button(dialog, 'Close').click()
     await expect(link(page, then)).toBeVisible()
   }
 })
 
 test('no list is behind the page of an execution, on any node', async ({ page, pawl }) => {
-  const index = async () => Number((await page.locator('.as-of').innerText()).replace(/\D/g, ''))
+  const index = async () => Number((await page.locator('.as-of').getAttribute('title'))!.replace(/\D/g, ''))
   await pawl.apply(waits('fresh'))
   for (const url of pawl.urls) {
     const executionId = await pawl.start('fresh')
@@ -111,14 +141,14 @@ test('no list is behind the page of an execution, on any node', async ({ page, p
 test('a page that loses its node says so, and goes on when it is back', async ({ page, context, expected }) => {
   expected.push(/ERR_INTERNET_DISCONNECTED/)
   await page.goto('/executions')
-  await expect(page.locator('.as-of')).toHaveText(/^live/)
+  await expect(page.locator('.as-of')).toHaveText('Live')
   await context.setOffline(true)
-  await expect(page.getByRole('alert')).toContainText('does not answer')
-  await expect(page.locator('.as-of')).toHaveText(/^not live/)
+  await expect(page.getByRole('alert')).toContainText('is not responding')
+  await expect(page.locator('.as-of')).toHaveText('Out of date')
   await context.setOffline(false)
-  await expect(page.locator('.as-of')).toHaveText(/^live/)
+  await expect(page.locator('.as-of')).toHaveText('Live')
   await page.route('**/List', () => {}) // as with a node that is frozen
-  await expect(page.locator('.as-of')).toHaveText(/^not live/)
+  await expect(page.locator('.as-of')).toHaveText('Out of date')
 })
 
 test('keys lead everywhere, and settings are remembered', async ({ page, pawl }) => {
@@ -133,7 +163,7 @@ test('keys lead everywhere, and settings are remembered', async ({ page, pawl })
   await expect(row(page, 'keyed')).toHaveCount(2)
   await page.keyboard.type('jjk\n')
   await expect(page).toHaveURL(`/executions/${newest}`)
-  await page.getByLabel('Read only').check()
+  await page.getByLabel('Read-only').check()
   await button(page, 'Theme: system').click()
   await button(page, 'Theme: light').click()
   await page.reload()

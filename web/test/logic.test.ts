@@ -1,10 +1,11 @@
 // What needs no browser.
 import { expect, test } from '@playwright/test'
+import { toJson, toYaml } from '../src/definition/yaml'
 import { idleSpans, scaleOf } from '../src/execution/scale'
 import { cause, duration, shortId } from '../src/format'
 import { layout, overlaps } from '../src/graph/layout'
 import { flatten, stepsOf } from '../src/graph/steps'
-import { members, pretty } from '../src/json'
+import { members, parse, pretty, stringify } from '../src/json'
 import { answerForm } from '../src/pages/answer'
 import { complete, executionFields } from '../src/search/complete'
 
@@ -34,7 +35,7 @@ test('durations, ids and reasons are short', () => {
       '00000010-8000-8000-8000-000000000000',
       '01a2b3c4-d5e6-8000-8005-f17000000000',
     ].map(shortId),
-  ).toEqual(['001c', '10-8000…10', '10-8000', 'c4-d5e6…f17'])
+  ).toEqual(['001c', '10-8000…10', '10-8000', 'c4-d5e6-f17'])
   expect(cause("Task 1 failed with status: FAILED and reason: 'it's down'")).toBe("it's down")
 })
 
@@ -46,6 +47,7 @@ test('completion offers what can come next', () => {
   expect(options('status IN (FAILED ')).toEqual([',', ')'])
   expect(options("correlationId = 'a and b' ")).toEqual(['AND', 'OR'])
   expect(options('version = 1 and workflowType = ')).toEqual(['order', "'Ada\\'s flow'"])
+  expect(options('new york ')).toEqual([])
   expect(options('constructor = ')).toEqual([])
 })
 
@@ -115,5 +117,29 @@ test('an answer has the types of its schema', () => {
   )
   const values = { a: '-.5', b: '009007199254740993', c: '1', d: '', e: '', f: '[1]' }
   expect(form.answer(values)).toBe('{"a":-0.5,"b":9007199254740993,"c":1,"d":false,"f":[1]}')
-  expect(() => form.answer({ ...values, f: '[' })).toThrow('f: not JSON')
+  expect(() => form.answer({ ...values, f: '[' })).toThrow('f: invalid JSON')
+})
+
+test('JSON and YAML round trips change no value', () => {
+  const json =
+    '{"n":[1234567890123456789,0.1234567890123456789012,1.10,-0,1e400,7],"s":["no","007","1.5","2027-01-31","a\\nb"],' +
+    '"__proto__":{"e":{},"l":[],"z":null}}'
+  expect(stringify(parse(json))).toBe(json)
+  expect(toJson(toYaml(json))).toBe(pretty(json))
+  expect(() => toJson('a: [')).toThrow()
+})
+
+test('a form accepts recursive schemas and choices that look alike', () => {
+  const { fields, answer } = answerForm(
+    JSON.stringify({
+      $ref: '#/$defs/Root',
+      $defs: {
+        Loop: { anyOf: [{ $ref: '#/$defs/Loop' }, { $ref: '#/$defs/Loop' }] },
+        Root: { properties: { loop: { $ref: '#/$defs/Loop' }, one: { oneOf: [{ const: 1 }, { const: '1' }] } } },
+      },
+    }),
+  )
+  expect(fields.loop.kind).toBe('code')
+  expect(fields.one.options).toEqual(['', '1', '"1"'])
+  expect(answer({ loop: '', one: '"1"' })).toBe('{"one":"1"}')
 })

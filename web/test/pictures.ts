@@ -14,14 +14,16 @@ async function shoot(page: Page, name: string) {
 }
 
 test('pictures', async ({ page, pawl }) => {
+  test.slow()
   const pages = await tour(pawl)
   await expect
     .poll(async () => (await pawl.call('Cluster.Activity')).samples?.length ?? 0, { timeout: 90_000 })
     .toBeGreaterThan(22)
   for (const [suffix, colorScheme, width] of [
-    ['', 'light', 1360],
-    ['-dark', 'dark', 1360],
-    ['-phone', 'light', 380],
+    ['', 'light', 1440],
+    ['-dark', 'dark', 1440],
+    ['-phone', 'light', 390],
+    ['-phone-dark', 'dark', 390],
   ] as const) {
     await page.emulateMedia({ colorScheme })
     await page.setViewportSize({ width, height: 860 })
@@ -30,7 +32,7 @@ test('pictures', async ({ page, pawl }) => {
       await shoot(page, name + suffix)
     }
   }
-  await page.setViewportSize({ width: 1360, height: 780 })
+  await page.setViewportSize({ width: 1440, height: 780 })
   await open(page, pages.waterfall)
   await button(page, 'Retry').click()
   await page.getByLabel('Reason').fill('the customer has raised the limit')
@@ -61,7 +63,7 @@ test('figures', async ({ browser, pawl }) => {
       await page.close()
     }
     times.sort((a, b) => a - b)
-    console.log(`${what}: ${times[4]} ms in the middle, ${times[0]} to ${times[8]}`)
+    console.log(`${what}: ${times[4]} ms median, ${times[0]} to ${times[8]}`)
   }
   await measure('home takes clicks', '/', '.tile')
   await measure('home has its numbers', '/', '.as-of')

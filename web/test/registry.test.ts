@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { act, badge, button, card, expect, flow, link, row, step, test } from './rig'
+import { act, badge, button, card, expect, flow, link, retype, row, step, test } from './rig'
 
 const documentOf = (value: object) => ({ Document: JSON.stringify(value) })
 
@@ -13,17 +13,17 @@ test('a definition is checked as it is typed, tried, registered, compared and st
   await link(page, 'New workflow').click()
   await page.getByLabel('Mocked results').fill('{"hello": [{"output": {"whom": "Ada"}}]}')
   await button(page, 'Run with mocks').click()
-  await expect(card(page, 'Try it')).toContainText('Hello Ada')
+  await expect(card(page, 'Test run')).toContainText('Hello Ada')
   await expect(row(page, 'moment')).toContainText('Completed')
   await act(page, 'Register')
   await link(page, 'Edit').click()
-  const source = page.locator('.source')
-  await source.fill(JSON.stringify(flow('greeting', [step('hello'), step('hello')])))
+  const source = page.getByLabel('Definition in YAML or JSON')
+  await retype(source, JSON.stringify(flow('greeting', [step('hello'), step('hello')])))
   await expect(page.getByRole('alert')).toContainText('hello')
   await expect(button(page, 'Register')).toBeDisabled()
   await button(page, 'Discard changes').click()
-  await expect(source).toHaveValue(/a_moment/)
-  await source.fill(JSON.stringify(flow('greeting', [step('hello'), step('bye')], { version: 2 })))
+  await expect(source).toContainText('a_moment')
+  await retype(source, JSON.stringify(flow('greeting', [step('hello'), step('bye')], { version: 2 })))
   await link(page, 'Queues').click()
   await page.goBack()
   await act(page, 'Register', {}, 'greeting version 2')
@@ -51,11 +51,11 @@ test('task types and schemas are made, changed and deleted', async ({ page }) =>
   await link(page, 'Schemas').click()
   await act(page, 'New schema')
   await link(page, 'person').click()
-  await button(page, 'Check').click()
+  await button(page, 'Validate').click()
   await expect(page.getByRole('alert')).toContainText('name')
   await act(page, 'Edit', documentOf({ name: 'person', version: 1, type: 'JSON', data: { type: 'object' } }))
-  await button(page, 'Check').click()
-  await expect(card(page, 'Try it')).toContainText('Valid.')
+  await button(page, 'Validate').click()
+  await expect(card(page, 'Validate a payload')).toContainText('Valid.')
   await act(page, 'Delete')
   await expect(page.locator('.card')).not.toContainText('person')
 })
@@ -68,13 +68,13 @@ test('a queue shows its workers, its limit and whom that holds up', async ({ pag
   await expect(row(page, 'print')).toContainText('No worker')
   await link(page, 'print').click()
   await pawl.lease('print')
-  await expect(row(page, '1 at once')).toContainText('At its limit')
+  await expect(row(page, '1 concurrent')).toContainText('Limit reached')
   await expect(card(page, 'Workers')).toContainText('print-worker')
   await expect(row(page, 'poster')).toHaveCount(1)
   await act(page, 'Pause')
   await expect(row(page, 'poster')).toContainText('paused')
   await act(page, 'Resume')
-  await link(row(page, '1 at once'), '1').click()
+  await link(row(page, '1 concurrent'), '1').click()
   await expect(page.locator('[data-row]')).toHaveText([/printScheduled/])
 })
 
@@ -89,11 +89,11 @@ test('a schedule shows ten times in two zones, and those that it missed', async 
   await page.goto('/schedules')
   await act(page, 'New schedule', documentOf({ ...schedule, cronExpression: '0 3 2 1 *' }), '03:00:00 GMT+9')
   await link(page, 'nightly').click()
-  await expect(card(page, 'Next ten times').locator('[data-row]')).toHaveText(
+  await expect(card(page, 'Upcoming runs').locator('[data-row]')).toHaveText(
     Array(10).fill(/2 Jan.*03:00:00.*1 Jan.*13:00:00/),
   )
   await act(page, 'Run')
-  await expect(card(page, 'Last runs')).toContainText('by hand')
+  await expect(card(page, 'Recent runs')).toContainText('Started manually')
   await act(page, 'Edit', documentOf({ ...schedule, cronExpression: '* * * * * *' }))
   await expect(page.locator('.notice')).toContainText('Missed')
   await act(page, 'Pause', { Reason: 'holidays' })
@@ -153,7 +153,7 @@ test('a human task is assigned, escalated and answered by its form', async ({ pa
   await expect(row(page, 'Days off')).toContainText(/ada.*to grace in/)
   await act(page, 'Assign', { Assignee: 'alan' })
   await expect(assignee).toHaveText('alan')
-  await act(page, 'Escalate', {}, 'goes to grace')
+  await act(page, 'Escalate', {}, 'to grace now')
   await expect(assignee).toHaveText('grace')
   await page.getByLabel('Assigned to').fill('grace')
   await page.keyboard.press('Enter')
@@ -163,9 +163,9 @@ test('a human task is assigned, escalated and answered by its form', async ({ pa
   await form.getByLabel('pay').selectOption('half')
   for (const days of ['', '6', '3']) {
     await form.getByLabel('days').fill(days)
-    await button(form, 'Send the answer').click()
+    await button(form, 'Submit').click()
   }
-  await expect(page.locator('main')).toContainText('Nothing waits for grace')
+  await expect(page.locator('main')).toContainText('No open tasks are assigned to grace')
   expect(JSON.parse((await pawl.execution(id)).output!)).toEqual({ granted: true, days: 3, pay: 'half' })
 })
 
@@ -178,10 +178,10 @@ test('an integration is checked, and a secret is known by name only', async ({ p
   await page.goto('/integrations')
   await act(page, 'New integration', documentOf({ name: 'hook', type: 'webhook', configuration: { url } }))
   await button(page, 'Check').click()
-  await expect(row(page, 'hook')).toContainText('Works')
+  await expect(row(page, 'hook')).toContainText('Connected')
   hook.close().closeAllConnections()
   await button(page, 'Check').click()
-  await expect(row(page, 'hook')).toContainText('Fails')
+  await expect(row(page, 'hook')).toContainText('Failed')
   await button(page, 'Show').click()
   await expect(page.getByRole('dialog')).toContainText('"webhook"')
   await button(page, 'Close').click()

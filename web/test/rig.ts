@@ -93,6 +93,7 @@ export const test = base.extend<{ expected: RegExp[] }, { pawl: Pawl; flags: str
   ],
   baseURL: ({ pawl }, use) => use(pawl.urls[0]),
   // Browsers log each request that fails. A test adds what it brings about; a busy node may always say 503.
+  // eslint-disable-next-line no-empty-pattern -- Playwright requires a destructuring pattern here
   expected: ({}, use) => use([/status of 503/]),
   async page({ page, pawl, expected }, use) {
     const errors: string[] = []
@@ -131,4 +132,10 @@ export async function act(within: Page | Locator, name: string, fields: Record<s
 export async function copiedCommand(within: Locator): Promise<string> {
   await button(within, 'Copy as command').click()
   return within.evaluate(() => navigator.clipboard.readText())
+}
+
+/** Replaces the text of the definition editor, as a user does who selects all and types. */
+export async function retype(editor: Locator, text: string) {
+  await editor.press('ControlOrMeta+a')
+  await editor.page().keyboard.insertText(text)
 }

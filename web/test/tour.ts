@@ -33,6 +33,7 @@ export async function tour(pawl: Pawl): Promise<Record<string, string>> {
     schemas: '/schemas',
     schema: `/schemas/${schema.name}`,
     queues: '/queues',
+    workers: '/queues?view=workers',
     queue: `/queues/${type.name}`,
     inbox: `/inbox?task=${human.task?.id}`,
     schedules: '/schedules',

@@ -11,7 +11,7 @@ const reads = /\.(Get\w*|List\w*|Inspect|Explain|Logs|Status|Activity|Next|Runs|
 
 /** Why the page may not do something; undefined when it may. */
 export function refusal(operation: Operation): string | undefined {
-  return readOnly.value && !reads.test(operation) ? 'The console is set to read only.' : undefined
+  return readOnly.value && !reads.test(operation) ? 'The console is in read-only mode.' : undefined
 }
 
 /** Pawl has no users: requests carry only what a proxy in front of the node has asked the browser for. */

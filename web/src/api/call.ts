@@ -28,13 +28,20 @@ export async function send<T>(operation: Operation, path: string, body?: object)
   const refused = refusal(operation)
   if (refused) throw new CallError(refused, 403)
   // Pawl-Console lets the node accept the request behind a proxy that replaces the Host header.
-  const post = body && { method: 'POST', headers: { 'Content-Type': 'application/json', 'Pawl-Console': '1' }, body: JSON.stringify(body) }
+  const post = body && {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json', 'Pawl-Console': '1' },
+    body: JSON.stringify(body),
+  }
   const response = await fetch(path, withCredentials({ ...post, signal: AbortSignal.timeout(timeout) })).catch(() => {
-    throw new CallError(`The node at ${location.host} does not answer.`)
+    throw new CallError(`The node at ${location.host} is not responding.`)
   })
   const answer = await response.json().catch(() => undefined)
   if (response.ok && answer) return answer
-  throw new CallError(answer?.message ?? `The node answered with ${response.status} and no JSON.`, response.status)
+  throw new CallError(
+    answer?.message ?? `The node returned HTTP ${response.status} without a JSON body.`,
+    response.status,
+  )
 }
 
 /** An id that makes a change safe to repeat. crypto.randomUUID is not there without TLS. */

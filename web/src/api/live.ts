@@ -26,7 +26,7 @@ const restFactor = 9
 
 /** A page whose read takes so much longer than the one before is not live. */
 const patience = 5000
-const overdue = new Error('The node is slow to answer.')
+const overdue = new Error('The node is responding slowly.')
 
 /** Calls load now, when key changes, and every so many milliseconds while the page is visible. */
 export function useLive<T>(load: () => Promise<T>, key: unknown, every = 1000): Live<T> {

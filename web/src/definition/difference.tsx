@@ -4,7 +4,7 @@ import { useCall } from '../api/live'
 import type { Definition } from '../api/types'
 import { Graph, type Mark } from '../graph/graph'
 import { flatten, type Step, stepsOf } from '../graph/steps'
-import { pretty } from '../json'
+import { pretty, stringify } from '../json'
 import { Card, Empty, Loaded } from '../ui/page'
 import { Notice } from '../ui/status'
 
@@ -30,7 +30,7 @@ export function Difference({ name, from, to }: { name: string; from: number; to:
 function Changes({ title, before, after }: { title: string; before: string; after: string }) {
   const { steps, old, removed, patch } = useMemo(() => {
     const steps = stepsOf(after)
-    const old = new Map(flatten(stepsOf(before)).map((step) => [step.ref, JSON.stringify(step.own)]))
+    const old = new Map(flatten(stepsOf(before)).map((step) => [step.ref, stringify(step.own)]))
     const kept = new Set(flatten(steps).map(({ ref }) => ref))
     const patch = structuredPatch('', '', pretty(before) + '\n', pretty(after) + '\n', '', '', { maxEditLength })
     return { steps, old, patch, removed: [...old.keys()].filter((ref) => !kept.has(ref)) }
@@ -38,7 +38,7 @@ function Changes({ title, before, after }: { title: string; before: string; afte
   const mark = ({ ref, own }: Step): Mark =>
     !old.has(ref)
       ? { tone: 'good', note: 'Added' }
-      : old.get(ref) === JSON.stringify(own)
+      : old.get(ref) === stringify(own)
         ? {}
         : { tone: 'warn', note: 'Changed' }
   return (
@@ -50,7 +50,9 @@ function Changes({ title, before, after }: { title: string; before: string; afte
         </Card>
         <Card title={title}>
           {!patch?.hunks.length && (
-            <Empty>{patch ? 'They are the same.' : 'They differ too much to be compared line by line.'}</Empty>
+            <Empty>
+              {patch ? 'The versions are identical.' : 'The versions differ too much for a line-by-line comparison.'}
+            </Empty>
           )}
           {patch?.hunks.map(({ lines }) => (
             <pre class="hunk">

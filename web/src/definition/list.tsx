@@ -1,13 +1,20 @@
+import { useMemo } from 'preact/hooks'
 import { href } from '../address'
-import { useCall } from '../api/live'
-import { executionsWhere } from '../search/links'
+import { once, useCall } from '../api/live'
+import type { Definition } from '../api/types'
+import { count, words } from '../format'
+import { asText, fieldsOf } from '../json'
+import { executionStatuses } from '../search/complete'
+import { query } from '../search/links'
+import { WhenVisible } from '../ui/lazy'
 import { Card, Empty, Page, Tabs } from '../ui/page'
+import { StatusIcon } from '../ui/status'
 import { Table } from '../ui/table'
 import { Time } from '../ui/text'
 
 export const DefinitionTabs = ({ current }: { current: string }) => (
   <Tabs
-    label="Kinds"
+    label="Definition types"
     current={current}
     tabs={{ Workflows: '/definitions', 'Task types': '/task-types', Schemas: '/schemas' }}
   />
@@ -32,16 +39,58 @@ export function DefinitionsPage() {
           <Table
             rows={[...newest.values()]}
             id={(d) => d.name}
-            empty={<Empty command="pawl definition apply FILE">No workflow is registered.</Empty>}
+            filterBy={(d) => d.name}
+            empty={<Empty command="pawl definition apply FILE">No workflows are registered.</Empty>}
             columns={[
               ['Name', (d) => <a href={href(['definitions', d.name])}>{d.name}</a>],
-              ['Newest version', (d) => d.version ?? 0],
-              ['Changed', (d) => <Time of={d.updated ?? d.created} />],
-              ['Executions', (d) => <a href={executionsWhere({ workflowType: d.name })}>Executions</a>, 'controls'],
+              ['Latest version', (d) => d.version ?? 0],
+              ['Updated', (d) => <Time of={d.updated ?? d.created} />],
+              [
+                'Executions',
+                (d) => (
+                  <WhenVisible>
+                    <Counts name={d.name} />
+                  </WhenVisible>
+                ),
+              ],
+              [
+                'Description',
+                (d) => (
+                  <WhenVisible key={`${d.version} ${d.updated}`}>
+                    <Description of={d} />
+                  </WhenVisible>
+                ),
+                'prose',
+              ],
             ]}
           />
         </Card>
       )}
     </Page>
+  )
+}
+
+function Description({ of: { name, version } }: { of: Definition }) {
+  const source = useCall('Definition.Get', { name, version }, once).data?.definition?.source
+  return <>{useMemo(() => asText(fieldsOf(source).description).slice(0, 200), [source])}</>
+}
+
+/** Counts may scan the archive, so they are refreshed less often than the list. */
+const countInterval = 15_000
+
+function Counts({ name }: { name?: string }) {
+  const filter = query({ workflowType: name })
+  const { data } = useCall('Execution.List', { query: filter, limit: 1, tally: true }, countInterval)
+  const statuses = executionStatuses.filter((status) => Number(data?.statuses?.[status]))
+  return (
+    <div class="counts">
+      {data && !statuses.length && <span class="muted">None</span>}
+      {statuses.map((status) => (
+        <a href={href(['executions'], { query: filter, status })} title={words(status)}>
+          <StatusIcon of={status} /> {data?.statusesPartial && '≥ '}
+          {count(data?.statuses?.[status])}
+        </a>
+      ))}
+    </div>
   )
 }

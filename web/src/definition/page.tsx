@@ -5,12 +5,13 @@ import { useCall } from '../api/live'
 import type { Definition } from '../api/types'
 import { Graph } from '../graph/graph'
 import { flatten, stepsOf } from '../graph/steps'
-import { asList, asText, fieldsOf, members, objectOf, pretty } from '../json'
+import { asList, asText, fieldsOf, members, objectOf, pretty, stringify } from '../json'
 import { executionsWhere } from '../search/links'
 import { type Action, ActionButton } from '../ui/action'
 import { Card, Page } from '../ui/page'
+import { Json } from '../ui/payload'
 import { deleteAction } from '../ui/registry'
-import { command, Json } from '../ui/text'
+import { command } from '../ui/text'
 import { Difference } from './difference'
 
 export function DefinitionPage({ name }: { name: string }) {
@@ -24,7 +25,7 @@ export function DefinitionPage({ name }: { name: string }) {
   const remove = deleteAction(
     `${name} version ${version}`,
     'Definition.Delete',
-    'This version cannot be started any more. Executions that run by it go on.',
+    'This version can no longer be started. Its running executions continue.',
     (requestId) => call('Definition.Delete', { name, version, requestId }).then(() => go('/definitions')),
   )
   const choice = (label: string, param: string, value: string, options: string[]) => (
@@ -91,7 +92,7 @@ function Steps({ source }: { source: string }) {
       <Card>
         <div class="stack tall">
           {selected ? (
-            <Json title={`Step ${selected.ref}`} text={JSON.stringify(selected.own)} />
+            <Json title={`Step ${selected.ref}`} text={stringify(selected.own)} />
           ) : (
             <Json title="Definition" text={source} />
           )}
@@ -115,10 +116,10 @@ function start({ name, version, source }: Definition): Action {
     subject: name,
     look: 'primary',
     operation: 'Execution.Start',
-    says: `A new execution of version ${version} begins at once.`,
+    says: `Starts a new execution of version ${version}.`,
     fields: {
       input: { label: 'Input', kind: 'code', initial: blankInput(source) },
-      key: { label: 'Key', hint: 'Optional. A second start with the same key is refused.' },
+      key: { label: 'Idempotency key', hint: 'Optional. A second start with the same key is rejected.' },
     },
     command: ({ input, key }) => command('execution start', [name], { version: String(version ?? ''), input, key }),
     run: async ({ input, key }, requestId) =>

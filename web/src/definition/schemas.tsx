@@ -5,15 +5,20 @@ import type { CheckSchemaResponse } from '../api/types'
 import { ActionButton, Button, useAttempt } from '../ui/action'
 import { Form, useFields } from '../ui/form'
 import { Card, Empty, Page } from '../ui/page'
+import { Json } from '../ui/payload'
 import { deleteAction, putAction } from '../ui/registry'
 import { Failure, Problems } from '../ui/status'
 import { Table } from '../ui/table'
-import { Json, Time } from '../ui/text'
+import { Time } from '../ui/text'
 import { DefinitionTabs } from './list'
 
 const put = (label: string, initial: string | object) =>
-  putAction(label, 'Schema.Put', 'It replaces the schema of the same name and version.', initial, (request) =>
-    call('Schema.Put', request),
+  putAction(
+    label,
+    'Schema.Put',
+    'Saves the schema, replacing any schema with the same name and version.',
+    initial,
+    (request) => call('Schema.Put', request),
   )
 
 const create = put('New schema', {
@@ -32,17 +37,18 @@ export function SchemasPage() {
         <Card>
           <Table
             rows={live.data.schemas}
+            filterBy={(s) => s.name}
             id={(s) => `${s.name} ${s.version}`}
             empty={
               <Empty command="pawl schema put FILE">
-                No schema is registered. They check payloads, and make the forms of human tasks.
+                No schemas are registered. Schemas validate payloads and define the forms of human tasks.
               </Empty>
             }
             columns={[
               ['Name', (s) => <a href={href(['schemas', s.name], { version: s.version })}>{s.name}</a>],
               ['Version', (s) => s.version],
               ['Type', (s) => s.type],
-              ['Changed', (s) => <Time of={s.updated ?? s.created} />],
+              ['Updated', (s) => <Time of={s.updated ?? s.created} />],
             ]}
           />
         </Card>
@@ -62,7 +68,7 @@ export function SchemaPage({ name }: { name: string }) {
   const remove = deleteAction(
     `${name} version ${version}`,
     'Schema.Delete',
-    'Definitions that name it check nothing from then on.',
+    'Definitions that refer to this schema will no longer validate their payloads against it.',
     (requestId) => call('Schema.Delete', { name, version, requestId }).then(() => go('/schemas')),
   )
   return (
@@ -86,11 +92,11 @@ export function SchemaPage({ name }: { name: string }) {
               <Json title="Schema" text={source} />
             </div>
           </Card>
-          <Card title="Try it">
+          <Card title="Validate a payload">
             <Form onSubmit={() => attempt(() => call('Schema.Check', { name, version, document }))}>
               {inputs}
               <div class="actions">
-                <Button operation="Schema.Check">Check</Button>
+                <Button operation="Schema.Check">Validate</Button>
               </div>
               <Failure error={error} />
               {data && <Problems of={data.problems} />}

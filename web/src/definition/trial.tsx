@@ -7,19 +7,21 @@ import { asText, checked, fieldsOf, members, objectOf, pretty } from '../json'
 import { Button, useAttempt } from '../ui/action'
 import { Form, useFields } from '../ui/form'
 import { Card } from '../ui/page'
+import { Json } from '../ui/payload'
 import { Failure, Notice, Status } from '../ui/status'
-import { Json } from '../ui/text'
 import { blankInput } from './page'
 
 interface TrialProps {
   source: string
+  /** The source converted to JSON. */
+  json: string
   steps: Step[]
   disabled: boolean
   onResult: (result: TestDefinitionResponse) => void
 }
 
 /** Runs a definition with mocked results. Nothing is registered or kept, and time skips. */
-export function Trial({ source, steps, disabled, onResult }: TrialProps) {
+export function Trial({ source, json, steps, disabled, onResult }: TrialProps) {
   const blankMocks = useMemo(
     () =>
       pretty(
@@ -32,12 +34,12 @@ export function Trial({ source, steps, disabled, onResult }: TrialProps) {
     [steps],
   )
   const { values, inputs } = useFields({
-    input: { label: 'Input', kind: 'code', initial: useMemo(() => blankInput(source), [source]) },
+    input: { label: 'Input', kind: 'code', initial: useMemo(() => blankInput(json), [json]) },
     mocks: {
       label: 'Mocked results',
       kind: 'code',
       initial: blankMocks,
-      hint: 'For each step its output, or a list of attempts: [{"status": "FAILED", "reason": "down"}, {"output": {}}]',
+      hint: 'Give each step an output or a list of attempts: [{"status": "FAILED", "reason": "down"}, {"output": {}}]',
     },
   })
   const { data, error, busy, attempt } = useAttempt<TestDefinitionResponse>()
@@ -51,7 +53,7 @@ export function Trial({ source, steps, disabled, onResult }: TrialProps) {
     return result
   }
   return (
-    <Card title="Try it">
+    <Card title="Test run">
       <Form onSubmit={() => attempt(run)}>
         {inputs}
         <div class="actions">
@@ -64,10 +66,11 @@ export function Trial({ source, steps, disabled, onResult }: TrialProps) {
         <Failure error={error} />
         {data?.waiting && (
           <Notice tone="warn">
-            It stopped for want of a result of: {data.waiting.map(({ ref }) => ref).join(', ')}
+            The test run stopped because these steps have no mocked result:{' '}
+            {data.waiting.map(({ ref }) => ref).join(', ')}
           </Notice>
         )}
-        {data?.cut && <Notice tone="warn">It went on for longer than a trial may.</Notice>}
+        {data?.cut && <Notice tone="warn">The test run was stopped because it exceeded its limit.</Notice>}
         {data?.execution?.ended && <Json title="Output" text={data.execution.output} />}
       </Form>
     </Card>

@@ -1,13 +1,15 @@
 // What stands beside the steps of an execution.
 import { go, here, useParams } from '../address'
-import { words } from '../format'
+import { count, millis, relative, words } from '../format'
 import { flatten, type Step } from '../graph/steps'
+import { stringify } from '../json'
 import { executionOf, executionsWhere, taskHref } from '../search/links'
 import { ActionButton } from '../ui/action'
 import { Icon } from '../ui/icon'
 import { Card } from '../ui/page'
+import { Json } from '../ui/payload'
 import { StatusIcon } from '../ui/status'
-import { ExecutionLink, Json, Time } from '../ui/text'
+import { ExecutionLink, Time } from '../ui/text'
 import type { Inspected } from './rows'
 import { TaskDetail } from './task'
 import { skip } from './verbs'
@@ -36,14 +38,16 @@ export function Selection({ run, nested, steps }: { run: Inspected; nested: Map<
       <Card title={step.ref} actions={close}>
         <div class="stack">
           <p>
-            {run.more ? 'None of the tasks on this page is of this step.' : 'The execution has not come to this step.'}
+            {run.more
+              ? 'The tasks of this step are not loaded on this page.'
+              : 'The execution has not reached this step.'}
           </p>
           {execution.status === 'RUNNING' && (
             <div class="actions">
               <ActionButton action={skip(execution.id!, step.ref)} />
             </div>
           )}
-          <Json title="Definition" text={JSON.stringify(step.own)} />
+          <Json title="Definition" text={stringify(step.own)} />
         </div>
       </Card>
     )
@@ -67,8 +71,10 @@ export function Family({ run: { execution = {}, tasks = [] } }: { run: Inspected
   if (!execution.parentTaskId && !starters.length) return null
   return (
     <Card
-      title="Family"
-      actions={starters.length > 0 && <a href={executionsWhere({ parentWorkflowId: execution.id })}>All children</a>}
+      title="Related executions"
+      actions={
+        starters.length > 0 && <a href={executionsWhere({ parentWorkflowId: execution.id })}>All sub-workflows</a>
+      }
     >
       <ul>
         {execution.parentTaskId && (
@@ -86,6 +92,24 @@ export function Family({ run: { execution = {}, tasks = [] } }: { run: Inspected
           </li>
         ))}
       </ul>
+    </Card>
+  )
+}
+
+const messagesShown = 20
+
+export function UnreadMessages({ run: { execution, unreadMessages } }: { run: Inspected }) {
+  if (!unreadMessages) return null
+  const total = execution?.unreadMessageCount ?? 0
+  return (
+    <Card title="Unread messages" actions={<span class="muted">{count(total)}</span>}>
+      <div class="stack">
+        <p class="muted">These messages are kept until a PULL_WORKFLOW_MESSAGES step reads them.</p>
+        {unreadMessages.slice(0, messagesShown).map(({ id, received, body }) => (
+          <Json key={id} title={`Received ${relative(millis(received))}`} text={body} />
+        ))}
+        {total > messagesShown && <p class="muted">Showing the oldest {messagesShown} messages.</p>}
+      </div>
     </Card>
   )
 }

@@ -25,7 +25,7 @@ export function History({ run }: { run: Inspected }) {
       <ol class="history">{lines.slice(0, shown).map(({ line }) => line)}</ol>
       {lines.length > shown && (
         <footer>
-          <button onClick={() => setShown(shown + batch)}>Show more of {count(lines.length)}</button>
+          <button onClick={() => setShown(shown + batch)}>Show more ({count(lines.length - shown)} left)</button>
         </footer>
       )}
     </>

@@ -9,7 +9,8 @@ import { ActionButton } from '../ui/action'
 import { Card, Facts, Page, Tabs } from '../ui/page'
 import { Notice, Status } from '../ui/status'
 import { command, Copy, Time } from '../ui/text'
-import { Family, Selection, Trace } from './aside'
+import { Family, Selection, Trace, UnreadMessages } from './aside'
+import { FailureWorkflowLinks } from './failure-workflow'
 import { History } from './history'
 import { Progress } from './progress'
 import { hasFailed, type Inspected, type Row, rowsOf } from './rows'
@@ -95,15 +96,16 @@ export function ExecutionPage({ id }: { id: string }) {
             {(run.more || hidden > 0) && (
               <footer>
                 <span class="muted">
-                  {count(run.tasks?.length)} of {count(run.execution?.taskCount)} tasks are shown one by one.
+                  {count(run.tasks?.length)} of {count(run.execution?.taskCount)} tasks are shown.
                 </span>
-                <a href={tasksWhere({ workflowId: id })}>Search all of them</a>
+                <a href={tasksWhere({ workflowId: id })}>View all tasks</a>
               </footer>
             )}
           </Card>
           <Trace run={run} />
         </div>
         <div class="column">
+          <UnreadMessages run={run} />
           <Selection run={run} nested={nested} steps={steps} />
           <Family run={run} />
         </div>
@@ -121,17 +123,19 @@ function Summary({ run }: { run: Inspected }) {
       <div class="summary">
         <Facts
           of={{
-            Id: (
+            ID: (
               <>
                 <span class="mono">{id}</span>
-                <Copy text={id} label="Copy the id" />
+                <Copy text={id} label="Copy execution ID" />
               </>
             ),
             Definition: <a href={href(['definitions', definition], { version })}>version {version ?? 0}</a>,
             Started: <Time of={created} />,
-            [ended ? 'Took' : 'So far']: duration(millis(ended ?? run.now) - millis(created)),
-            Key: execution.key,
-            Correlation: correlation && <a href={executionsWhere({ correlationId: correlation })}>{correlation}</a>,
+            [ended ? 'Duration' : 'Elapsed']: duration(millis(ended ?? run.now) - millis(created)),
+            'Idempotency key': execution.key,
+            'Correlation ID': correlation && (
+              <a href={executionsWhere({ correlationId: correlation })}>{correlation}</a>
+            ),
             Priority: execution.priority,
           }}
         />
@@ -151,7 +155,8 @@ function Summary({ run }: { run: Inspected }) {
           {cause(reason)}
         </Notice>
       )}
-      {!ended && <Why reasons={run.reasons} />}
+      <FailureWorkflowLinks execution={execution} />
+      {!ended && <Why reasons={run.reasons?.filter(({ kind }) => kind !== 'failure_workflow')} />}
     </>
   )
 }

@@ -44,6 +44,12 @@ export function timesOf(task: Task, now: number): [number, number, number] {
   return [made, Math.min(end, Math.max(made, millis(task.started) || (task.queue ? end : made))), end]
 }
 
+/** Returns the time at which the retry or start delay of a task ended, and the task became available to workers. */
+export function readyAt(task: Task, now: number): number {
+  const [made, begun] = timesOf(task, now)
+  return Math.min(begun, made + 1000 * Number(task.startDelaySeconds ?? 0))
+}
+
 /** How long a step took, with all its attempts. */
 export const took = (attempts: Task[], now: number): number =>
   timesOf(attempts.at(-1)!, now)[2] - timesOf(attempts[0], now)[0]

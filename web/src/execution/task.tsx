@@ -2,13 +2,15 @@ import { href } from '../address'
 import { call } from '../api/call'
 import { useLive } from '../api/live'
 import type { Fold, Task } from '../api/types'
-import { count, duration, millis, words } from '../format'
+import { count, duration, millis } from '../format'
+import { kindName } from '../graph/kinds'
 import { tasksWhere } from '../search/links'
 import { ActionButton } from '../ui/action'
 import { Facts, Loaded } from '../ui/page'
+import { Json } from '../ui/payload'
 import { Notice, Status, StatusIcon } from '../ui/status'
-import { Copy, ExecutionLink, Json, Time } from '../ui/text'
-import { attemptsOf, hasFailed, type Inspected, isOpen, onlyWaits, timesOf } from './rows'
+import { Copy, ExecutionLink, Time } from '../ui/text'
+import { attemptsOf, hasFailed, type Inspected, isOpen, onlyWaits, readyAt, timesOf } from './rows'
 import { taskActions } from './verbs'
 import { Why } from './why'
 
@@ -64,7 +66,7 @@ export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected;
               <pre tabIndex={0}>
                 {lines
                   .map(({ time, text }) => `${new Date(millis(time)).toLocaleTimeString('en-GB')}  ${text ?? ''}`)
-                  .join('\n') || 'None.'}
+                  .join('\n') || 'No log entries.'}
               </pre>
             </div>
           </>
@@ -76,19 +78,20 @@ export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected;
 
 function TaskFacts({ task, now, fold }: { task: Task; now: number; fold?: Fold }) {
   const [made, begun, end] = timesOf(task, now)
+  const ready = readyAt(task, now)
   return (
     <Facts
       of={{
         Status: <Status of={task.status} />,
-        Kind: words(task.kind),
+        Type: kindName(task.kind),
         Queue: task.queue && <a href={href(['queues', task.queue])}>{task.queue}</a>,
         Worker: task.worker,
-        Lease: task.lease ?? task.doneLease,
         Scheduled: <Time of={task.scheduled} />,
-        'In the queue': task.queue && duration(begun - made),
-        [onlyWaits(task) ? 'Waited' : 'Ran']: task.started && duration(end - begun),
-        Child: task.childId && <ExecutionLink id={task.childId} />,
-        'Within it':
+        [task.retry ? 'Retry delay' : 'Start delay']: ready > made && duration(ready - made),
+        'Queue wait': task.queue && duration(begun - ready),
+        [onlyWaits(task) ? 'Wait time' : 'Run time']: task.started && duration(end - begun),
+        'Sub-workflow': task.childId && <ExecutionLink id={task.childId} />,
+        'Nested tasks':
           fold &&
           Object.entries(fold.counts ?? {}).map(([status, n]) => (
             <p>
@@ -97,10 +100,10 @@ function TaskFacts({ task, now, fold }: { task: Task; now: number; fold?: Fold }
               </a>
             </p>
           )),
-        Id: (
+        ID: (
           <>
             <span class="mono">…{task.id?.slice(-8)}</span>
-            <Copy text={task.id!} label="Copy the id of the task" />
+            <Copy text={task.id!} label="Copy task ID" />
           </>
         ),
       }}

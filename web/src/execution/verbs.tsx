@@ -8,26 +8,29 @@ import { type Action, reasonField } from '../ui/action'
 import type { Field } from '../ui/form'
 import { Notice } from '../ui/status'
 import { command } from '../ui/text'
+import { confirmRepeat } from './failure-workflow'
 import { hasFailed, type Inspected, isOpen } from './rows'
 
 /** The verbs that take nothing but a reason, and so are offered for many executions too. */
 export const plainVerbs = {
-  Pause: 'No further step begins until it is resumed. Tasks that are under way may finish.',
-  Resume: 'It goes on where it was paused.',
-  Retry: 'Steps that failed or were canceled get another attempt. Completed steps are kept, and do not run again.',
-  Restart: 'It runs again from its first step, with the same id and input. All its tasks so far are discarded.',
-  Terminate: 'It ends now, with its children. Open tasks are canceled; what workers have done is not undone.',
-  Delete: 'It is removed for good, with its tasks and its trace.',
+  Pause: 'No new steps start until the execution is resumed. Running tasks can finish.',
+  Resume: 'The execution continues from where it was paused.',
+  Retry: 'Failed and canceled steps get another attempt. Completed steps do not run again.',
+  Restart:
+    'The execution runs again from its first step, with the same ID and input. Its existing tasks are discarded.',
+  Terminate: 'The execution and its sub-workflows stop now. Open tasks are canceled. Completed work is not undone.',
+  Delete: 'The execution is permanently deleted, with its tasks and its trace.',
 }
 
 export type PlainVerb = keyof typeof plainVerbs
 
 const outputField: Field = { label: 'Output', kind: 'code', initial: '{}' }
 
-/** Fails with the refusal that the verb would get. */
-async function dryRun(id: string, request: BulkExecutionsRequest): Promise<undefined> {
+/** Throws the error that the operation would return, and asks for confirmation if it would return a warning. */
+async function dryRun(id: string, request: BulkExecutionsRequest) {
   const { results } = await call('Execution.Bulk', { ...request, executionIds: [id], dryRun: true })
   if (results?.[0].error) throw new Error(results[0].error.message)
+  return confirmRepeat(results?.[0].warning)
 }
 
 export function executionActions({ execution = {}, tasks = [] }: Inspected): Action[] {
@@ -48,9 +51,10 @@ export function executionActions({ execution = {}, tasks = [] }: Inspected): Act
     const wait = tasks.find(takesSignal)
     return [
       ...(wait ? [signal(wait)] : []),
+      sendMessage(id, subject),
       status === 'PAUSED' ? plain('Resume', 'primary') : plain('Pause'),
       upgrade(execution, subject),
-      plain('Terminate', 'danger', named('Open now', tasks.filter(isOpen))),
+      plain('Terminate', 'danger', named('Open tasks', tasks.filter(isOpen))),
     ]
   }
   const unfinished = tasks.filter((task) => !task.retried && (hasFailed(task) || task.status === 'CANCELED'))
@@ -94,7 +98,7 @@ function signal({ executionId, step: ref }: Task): Action {
     label: 'Signal',
     subject: ref,
     operation: 'Execution.Signal',
-    says: 'The wait ends now, with this status and output.',
+    says: 'The waiting step finishes now, with this status and output.',
     fields: resultFields,
     command: ({ status, output, reason }) =>
       command('execution signal', [executionId], { ref, status, payload: output, reason }),
@@ -111,17 +115,29 @@ function signal({ executionId, step: ref }: Task): Action {
   }
 }
 
+function sendMessage(executionId: string, subject: string): Action {
+  return {
+    label: 'Send message',
+    subject: `to ${subject}`,
+    operation: 'Execution.PushMessage',
+    says: 'A PULL_WORKFLOW_MESSAGES step receives the message. If no such step is waiting, the execution keeps the message until one reads it.',
+    fields: { body: { label: 'Message', kind: 'code', initial: '{}', hint: 'A JSON object.', required: true } },
+    command: ({ body }) => command('execution message', [executionId], { body }),
+    run: ({ body }, requestId) => call('Execution.PushMessage', { executionId, body, requestId }),
+  }
+}
+
 function finish({ id: taskId, ref }: Task): Action {
   return {
     label: 'Finish',
-    subject: `${ref} by hand`,
+    subject: `${ref} manually`,
     operation: 'Task.Update',
-    says: 'The task ends with this status and output. If a worker has it, its report will be refused.',
+    says: 'The task finishes with this status and output. If a worker is running it, the result of that worker will be rejected.',
     fields: resultFields,
     command: ({ status, output, reason }) => command('task update', [taskId], { status, result: output, reason }),
     async run({ status, output, reason }, requestId) {
       const { ignored } = await call('Task.Update', { taskId, status: status as TaskStatus, output, reason, requestId })
-      if (ignored) throw new Error('The task has ended meanwhile; nothing was changed.')
+      if (ignored) throw new Error('The task has already finished. Nothing was changed.')
     },
   }
 }
@@ -134,11 +150,11 @@ function rerun({ id: executionId }: Execution, task: Task): Action {
     label: 'Rerun from here',
     subject: `(${task.ref})`,
     operation: 'Execution.Rerun',
-    says: 'This step runs again. The tasks that came after it are discarded and run again too; those before it are kept.',
+    says: 'This step runs again. Later tasks are discarded and also run again. Earlier tasks are kept.',
     fields: { input: { label: 'Input', kind: 'code', initial }, reason: reasonField },
     preview: ({ input }) =>
       call('Execution.Rerun', { executionId, taskId: task.id, taskInput: edited(input), dryRun: true }).then(
-        () => null,
+        ({ warning }) => confirmRepeat(warning),
       ),
     command: ({ input, reason }) =>
       command('execution rerun', [executionId], { from: task.id, 'task-input': edited(input), reason }),
@@ -152,7 +168,7 @@ export function skip(executionId: string, ref: string): Action {
     label: 'Skip',
     subject: ref,
     operation: 'Execution.Skip',
-    says: 'The step will not run. Later steps read this output in its place.',
+    says: 'The step will not run. Later steps use this output instead.',
     fields: { output: outputField, reason: reasonField },
     preview: ({ output }) => dryRun(executionId, { verb: 'SKIP', ref, output }),
     command: ({ output, reason }) => command('execution skip', [executionId], { ref, result: output, reason }),
@@ -165,8 +181,11 @@ function upgrade({ id: executionId, version: current }: Execution, subject: stri
     label: 'Upgrade',
     subject,
     operation: 'Execution.Upgrade',
-    says: 'It goes on by another version of its definition. What has run stays as it is.',
-    fields: { version: { label: 'Version', kind: 'number', hint: 'Empty for the highest.' }, reason: reasonField },
+    says: 'The execution continues with another version of its definition. Finished steps do not change.',
+    fields: {
+      version: { label: 'Version', kind: 'number', hint: 'Leave empty for the highest version.' },
+      reason: reasonField,
+    },
     async preview(values) {
       const { version, skipped = [] } = await call('Execution.Upgrade', {
         executionId,

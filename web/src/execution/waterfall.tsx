@@ -1,11 +1,12 @@
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
 import { here } from '../address'
 import type { Task } from '../api/types'
-import { count, duration, sum, words } from '../format'
+import { count, duration, sum } from '../format'
+import { kindName } from '../graph/kinds'
 import { Icon } from '../ui/icon'
 import { look, StatusIcon, statusWords } from '../ui/status'
 import { useViewport } from '../ui/viewport'
-import { hasFailed, isOpen, onlyWaits, type Row, timesOf, took } from './rows'
+import { hasFailed, isOpen, onlyWaits, readyAt, type Row, timesOf, took } from './rows'
 import { idleSpans, type Scale, scaleOf, type Span } from './scale'
 
 const rowHeight = 32
@@ -13,6 +14,16 @@ const rowHeight = 32
 const overscan = 10
 /** The brush shows no more lines than this. */
 const brushLines = 100
+
+const legend = [
+  ['delayed', 'Retry or start delay'],
+  ['queued', 'Queued'],
+  ['ran active', 'Running'],
+  ['ran active waits', 'Waiting'],
+  ['ran good', 'Completed'],
+  ['ran bad', 'Failed'],
+  ['fold', 'Idle time (collapsed)'],
+]
 
 interface WaterfallProps {
   rows: Row[]
@@ -37,7 +48,7 @@ export function Waterfall({ rows, now, selected, onToggle }: WaterfallProps) {
     <div class="waterfall">
       <div class="line head">
         <label>
-          <input type="checkbox" checked={folding} onChange={() => setFolding(!folding)} /> Fold idle time
+          <input type="checkbox" checked={folding} onChange={() => setFolding(!folding)} /> Collapse idle time
         </label>
         <Brush rows={rows} now={now} scale={scaleOf(whole, folding ? idle : [])} zoom={zoom} onZoom={setZoom} />
         {zoom && <button onClick={() => setZoom(undefined)}>Reset</button>}
@@ -45,11 +56,11 @@ export function Waterfall({ rows, now, selected, onToggle }: WaterfallProps) {
       <div class="line axis">
         <span>Step</span>
         <div class="track">
-          {[0, 0.25, 0.5, 0.75, 1].map((place) => (
-            <span style={{ left: percent(place) }}>{duration(scale.time(place) - whole[0])}</span>
+          {ticks(scale, whole[0]).map(([place, label]) => (
+            <span style={{ left: percent(place) }}>{label}</span>
           ))}
         </div>
-        <span class="took">Took</span>
+        <span class="took">Duration</span>
       </div>
       <div class="rows" ref={view.ref}>
         <div style={{ height: `${rows.length * rowHeight}px`, paddingTop: `${first * rowHeight}px` }}>
@@ -62,7 +73,11 @@ export function Waterfall({ rows, now, selected, onToggle }: WaterfallProps) {
               <Label row={row} onToggle={onToggle} />
               <div class="track">
                 {scale.folds.slice(0, brushLines).map((fold) => (
-                  <i class="fold" style={stretch(scale, fold)} title={`${duration(fold[1] - fold[0])} idle, folded`} />
+                  <i
+                    class="fold"
+                    style={stretch(scale, fold)}
+                    title={`${duration(fold[1] - fold[0])} idle (collapsed)`}
+                  />
                 ))}
                 {row.attempts.map((task) => (
                   <Bar task={task} now={now} scale={scale} numbered={row.attempts.length > 1} />
@@ -74,21 +89,11 @@ export function Waterfall({ rows, now, selected, onToggle }: WaterfallProps) {
         </div>
       </div>
       <p class="key">
-        <span>
-          <i class="queued" /> in the queue
-        </span>
-        <span>
-          <i class="ran" /> running
-        </span>
-        <span>
-          <i class="ran waits" /> waiting
-        </span>
-        <span>
-          <i class="ran bad" /> failed
-        </span>
-        <span>
-          <i class="fold" /> idle, folded
-        </span>
+        {legend.map(([style, meaning]) => (
+          <span>
+            <i class={style} /> {meaning}
+          </span>
+        ))}
       </p>
     </div>
   )
@@ -109,6 +114,14 @@ function extent(rows: Row[], now: number): { whole: Span; idle: Span[] } {
     busy[0] ?? [now, now],
   )
   return { whole, idle: idleSpans(whole, busy) }
+}
+
+/** Returns the positions and labels of the time axis, without repeated labels. */
+function ticks(scale: Scale, start: number): [number, string][] {
+  if (scale.time(1) === start) return [[0, 'All steps took less than 1 ms']]
+  return [0, 0.25, 0.5, 0.75, 1]
+    .map((place): [number, string] => [place, duration(scale.time(place) - start)])
+    .filter(([, label], i, all) => label !== all[i - 1]?.[1])
 }
 
 const percent = (share: number): string => `${100 * share}%`
@@ -136,10 +149,10 @@ function Label({ row, onToggle }: { row: Row; onToggle: (row: Row) => void }) {
       <a href={here({ task: task.id, step: '' })} title={task.ref} data-replace>
         {task.ref}
       </a>
-      {task.kind !== 'SIMPLE' && !fold && <small class="kind">{words(task.kind)}</small>}
+      {task.kind !== 'SIMPLE' && !fold && <small class="kind">{kindName(task.kind)}</small>}
       {attempts.length > 1 && <small title="Attempts">×{attempts.length}</small>}
       {fold && (
-        <small title={`${count(fold.hidden)} are not listed`}>
+        <small title={`${count(fold.hidden)} tasks are not listed`}>
           {count(sum(Object.values(fold.counts ?? {})))} tasks
         </small>
       )}
@@ -151,10 +164,13 @@ function Bar({ task, now, scale, numbered }: { task: Task; now: number; scale: S
   const [made, begun, end] = timesOf(task, now)
   if (end < scale.time(0) || made > Math.ceil(scale.time(1))) return null
   const attempt = (task.retry ?? 0) + 1
-  const title = `Attempt ${attempt}: ${statusWords(task.status)}; ${duration(begun - made)} in the queue, ${duration(end - begun)} ${onlyWaits(task) ? 'waiting' : 'running'}`
+  const ready = readyAt(task, now)
+  const delay = ready > made ? `${duration(ready - made)} delayed, ` : ''
+  const title = `Attempt ${attempt}: ${statusWords(task.status)}; ${delay}${duration(begun - ready)} queued, ${duration(end - begun)} ${onlyWaits(task) ? 'waiting' : 'running'}`
   return (
     <a href={here({ task: task.id, step: '' })} title={title} tabIndex={-1} aria-hidden="true" data-replace>
-      <i class="queued" style={stretch(scale, [made, begun])} />
+      {delay && <i class="delayed" style={stretch(scale, [made, ready])} />}
+      <i class="queued" style={stretch(scale, [ready, begun])} />
       {task.status !== 'SCHEDULED' && (
         <i class={`ran ${look(task.status)[0]} ${onlyWaits(task) ? 'waits' : ''}`} style={stretch(scale, [begun, end])}>
           {numbered && attempt}
@@ -213,6 +229,7 @@ function Brush({ rows, now, scale, zoom, onZoom }: BrushProps) {
       onPointerMove={(event) => anchor !== undefined && select(anchor, placeOf(event))}
       onLostPointerCapture={() => setAnchor(undefined)}
     >
+      <span>Overview: drag to zoom</span>
       <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
         <path d={lines.join('')} />
       </svg>

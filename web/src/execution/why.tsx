@@ -15,7 +15,7 @@ export function Why({ reasons = [] }: { reasons?: WaitReason[] }) {
   const troubled = (reason: WaitReason) => Number(troubles.has(reason.kind ?? ''))
   return (
     <Notice tone={reasons.some(troubled) ? 'warn' : 'active'}>
-      <strong>Why it waits</strong>
+      <strong>Why it is waiting</strong>
       <ul>
         {reasons
           .toSorted((a, b) => troubled(b) - troubled(a))
@@ -37,12 +37,12 @@ export function Why({ reasons = [] }: { reasons?: WaitReason[] }) {
               {queue && kind !== 'leased' && (
                 <>
                   {' '}
-                  · <a href={href(['queues', queue])}>see the queue</a>
+                  · <a href={href(['queues', queue])}>View queue</a>
                 </>
               )}
             </li>
           ))}
-        {reasons.length > most && <li>and more: select a step for its own reason</li>}
+        {reasons.length > most && <li>More steps are waiting. Select a step to see its reason.</li>}
       </ul>
     </Notice>
   )

@@ -1,8 +1,9 @@
 import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
-import { count, words } from '../format'
-import { icons } from '../ui/icon'
+import { count } from '../format'
+import { Icon, icons } from '../ui/icon'
 import { look, statusWords, type Tone } from '../ui/status'
 import { useViewport } from '../ui/viewport'
+import { caption, kindIcon, outline } from './kinds'
 import { type Box, layout, type Node, overlaps } from './layout'
 import type { Step } from './steps'
 
@@ -25,8 +26,12 @@ interface GraphProps {
   startAt?: string
 }
 
-/** A graph is shrunk to fit the width only as far as its text stays legible. */
-const legible = 0.7
+/** A graph is initially scaled to fit only as far as its text stays legible. */
+const legible = 0.6
+const minZoom = 0.1
+
+/** The maximum height of the canvas, as a share of the window's height. */
+const heightShare = 0.78
 
 /** Drawn beyond the view, so that scrolling and the Tab key find something there. */
 const overscan = 400
@@ -35,7 +40,10 @@ export function Graph({ steps, mark, startAt }: GraphProps) {
   const picture = useMemo(() => layout(steps), [steps])
   const view = useViewport()
   const [chosen, setChosen] = useState<{ zoom: number; x: number; y: number }>()
-  const zoom = chosen?.zoom ?? Math.max(legible, Math.min(1, view.width / picture.width))
+  const maxHeight = Math.floor(heightShare * innerHeight)
+  const fitWidth = Math.min(1, (view.width - 1) / picture.width)
+  const fit = Math.max(minZoom, Math.min(fitWidth, (maxHeight - 1) / picture.height))
+  const zoom = chosen?.zoom ?? (fit >= legible ? fit : Math.max(legible, fitWidth))
   useLayoutEffect(() => {
     const node = picture.nodes.find(({ step }) => step.ref === startAt)
     const { x, y } = chosen ?? (node ? { x: node.x + node.width / 2, y: node.y } : { x: picture.width / 2, y: 0 })
@@ -44,10 +52,14 @@ export function Graph({ steps, mark, startAt }: GraphProps) {
   }, [chosen, view.width > 0])
   const zoomBy = (factor: number) =>
     setChosen({
-      zoom: Math.max(0.2, Math.min(2, zoom * factor)),
+      zoom: Math.max(minZoom, Math.min(2, zoom * factor)),
       x: Math.min((view.left + view.width / 2) / zoom, view.left / zoom + picture.width / 2),
       y: (view.top + view.height / 2) / zoom,
     })
+  function fitToView() {
+    setChosen({ zoom: fit, x: picture.width / 2, y: 0 })
+    view.ref.current!.parentElement!.scrollIntoView({ block: 'nearest' })
+  }
   const area = {
     x: view.left / zoom - overscan,
     y: view.top / zoom - overscan,
@@ -55,6 +67,7 @@ export function Graph({ steps, mark, startAt }: GraphProps) {
     height: view.height / zoom + 2 * overscan,
   }
   const inView = (box: Box) => overlaps(box, area)
+  const edges = picture.edges.filter(inView)
   const drag = (event: PointerEvent) =>
     event.buttons === 1 &&
     event.pointerType === 'mouse' &&
@@ -68,8 +81,18 @@ export function Graph({ steps, mark, startAt }: GraphProps) {
         <button aria-label="Zoom out" onClick={() => zoomBy(0.8)}>
           −
         </button>
+        <button aria-label="Fit to view" title="Fit to view" onClick={fitToView}>
+          <Icon name="fit" />
+        </button>
       </div>
-      <div class="canvas" ref={view.ref} tabIndex={0} role="group" aria-label="Graph">
+      <div
+        class="canvas"
+        ref={view.ref}
+        style={{ maxHeight: `${maxHeight}px` }}
+        tabIndex={0}
+        role="group"
+        aria-label="Graph"
+      >
         <svg
           width={picture.width * zoom}
           height={picture.height * zoom}
@@ -79,13 +102,8 @@ export function Graph({ steps, mark, startAt }: GraphProps) {
           {picture.frames.filter(inView).map((frame) => (
             <rect class="frame" rx="12" {...frame} />
           ))}
-          <path
-            class="edges"
-            d={picture.edges
-              .filter(inView)
-              .map((edge) => edge.path)
-              .join('')}
-          />
+          <path class="edges" d={edges.map((edge) => edge.path).join('')} />
+          <path class="arrows" d={edges.map((edge) => edge.arrow).join('')} />
           {picture.labels.filter(inView).map(({ x, y, width, text }) => (
             <text class="case" x={x + width / 2} y={y + 14}>
               {cut(text, width / 7)}
@@ -102,25 +120,27 @@ export function Graph({ steps, mark, startAt }: GraphProps) {
 
 function StepNode({ node: { step, x, y, width, height, folded }, mark }: { node: Node; mark: Mark }) {
   const [tone, icon] = mark.status ? look(mark.status) : [mark.tone ?? '']
-  const left = icon ? 36 : 12
-  const note = mark.note ?? (step.type === 'SIMPLE' ? step.name : words(step.type))
+  const left = 38
+  const textWidth = width - left - (icon ? 28 : 10)
+  const note = mark.note ?? caption(step)
   const counted = Object.entries(mark.counts ?? {})
     .sort(([a, m], [b, n]) => Number(look(b)[0] === 'bad') - Number(look(a)[0] === 'bad') || n - m)
     .map(([status, n]) => `${count(n)} ${statusWords(status).toLowerCase()}`)
   const lines = counted.length
     ? counted
-    : [step.branches.length ? `${count(step.branches.length)} branches` : 'branches by its input']
+    : [step.branches.length ? `${count(step.branches.length)} branches` : 'branches from input']
   const picture = (
     <>
       <title>{[step.ref, statusWords(mark.status), note, ...(folded ? lines : [])].filter(Boolean).join(', ')}</title>
-      {folded && <rect x="5" y="5" width={width} height={height} rx="8" />}
-      <rect width={width} height={height} rx="8" />
-      {icon && <path class="icon" transform="translate(12 15)" d={icons[icon]} />}
+      {folded && <path class="shape" transform="translate(5 5)" d={outline(step.type, width, height)} />}
+      <path class="shape" d={outline(step.type, width, height)} />
+      <path class="icon kind" transform="translate(14 15)" d={icons[kindIcon(step.type)]} />
+      {icon && <path class="icon" transform={`translate(${width - 28} 15)`} d={icons[icon]} />}
       <text class="name" x={left} y="20">
-        {cut(step.ref, (width - left) / 8)}
+        {cut(step.ref, textWidth / 7.6)}
       </text>
       <text x={left} y="36">
-        {cut(note, (width - left) / 6.4)}
+        {cut(note, textWidth / 6)}
       </text>
       {folded &&
         lines.slice(0, 3).map((line, i) => (

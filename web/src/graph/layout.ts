@@ -17,6 +17,8 @@ export interface Node extends Box {
 
 export interface Edge extends Box {
   path: string
+  /** The path of the arrowhead; empty if the edge does not end at a step. */
+  arrow: string
 }
 
 export interface Layout {
@@ -28,13 +30,13 @@ export interface Layout {
   labels: (Box & { text: string })[]
 }
 
-const nodeWidth = 196
+const nodeWidth = 208
 const nodeHeight = 46
 const foldedHeight = 104
-const gap = 22
+const gap = 24
 /** Room for edges to spread out, or to come together. */
 const fan = 32
-const labelHeight = 20
+const labelHeight = 26
 const emptyWidth = 90
 /** Forks with more branches are folded. */
 const widest = 20
@@ -70,7 +72,7 @@ function sequence(steps: Step[]): Block {
     ),
     place(out, middle, top) {
       blocks.forEach((block, i) => {
-        if (i > 0) out.edges.push(edge(middle, top - gap, middle, top))
+        if (i > 0) out.edges.push(withArrow(edge(middle, top - gap, middle, top), middle))
         block.place(out, middle, top)
         top += block.height + gap
       })
@@ -100,7 +102,7 @@ function loop(step: Step): Block {
     place(out, middle, top) {
       out.frames.push({ x: middle - width / 2, y: top + nodeHeight / 2, width, height: height - nodeHeight / 2 })
       out.edges.push(
-        edge(middle, top + nodeHeight, middle, top + nodeHeight + gap),
+        withArrow(edge(middle, top + nodeHeight, middle, top + nodeHeight + gap), middle),
         edge(middle, top + height - gap, middle, top + height),
       )
       node(step).place(out, middle, top)
@@ -123,11 +125,12 @@ function branches(step: Step): Block {
       blocks.forEach((block, i) => {
         const { label, steps } = step.branches[i]
         const x = left + block.width / 2
-        out.edges.push(edge(middle, top + nodeHeight, x, top + head, top + nodeHeight + fan / 2))
+        const entry = edge(middle, top + nodeHeight, x, top + head, top + nodeHeight + fan / 2)
+        out.edges.push(steps.length ? withArrow(entry, x) : entry)
         if (label)
           out.labels.push({
             x: left,
-            y: top + head - labelHeight - 6,
+            y: top + head - labelHeight - 8,
             width: block.width,
             height: labelHeight,
             text: label,
@@ -148,8 +151,18 @@ function edge(x1: number, y1: number, x2: number, y2: number, turn = y1): Edge {
   const r = Math.min(corner, Math.abs(x2 - x1) / 2)
   const side = Math.sign(x2 - x1) * r
   const across = r ? `V${turn - r}q0 ${r} ${side} ${r}H${x2 - side}q${side} 0 ${side} ${r}` : ''
-  return { x: Math.min(x1, x2), y: y1, width: Math.abs(x2 - x1), height: y2 - y1, path: `M${x1} ${y1}${across}V${y2}` }
+  return {
+    x: Math.min(x1, x2),
+    y: y1,
+    width: Math.abs(x2 - x1),
+    height: y2 - y1,
+    path: `M${x1} ${y1}${across}V${y2}`,
+    arrow: '',
+  }
 }
+
+/** Adds an arrowhead to an edge whose lower end is at x. */
+const withArrow = (edge: Edge, x: number): Edge => ({ ...edge, arrow: `M${x} ${edge.y + edge.height}l-4.5 -8h9Z` })
 
 export const overlaps = (a: Box, b: Box): boolean =>
   a.x <= b.x + b.width && b.x <= a.x + a.width && a.y <= b.y + b.height && b.y <= a.y + a.height

@@ -26,7 +26,7 @@ function sequence(tasks: unknown): Step[] {
     if (type === 'FORK_JOIN') branches = asList(forkTasks).map((branch) => ({ steps: sequence(branch) }))
     if (type === 'DO_WHILE') branches = [{ steps: sequence(loopOver) }]
     if (type === 'SWITCH' || type === 'DECISION') {
-      const cases: [string, unknown][] = [...Object.entries(asObject(decisionCases)), ['otherwise', defaultCase]]
+      const cases: [string, unknown][] = [...Object.entries(asObject(decisionCases)), ['default', defaultCase]]
       branches = cases.map(([label, branch]) => ({ label, steps: sequence(branch) }))
     }
     return { ref: asText(own.taskReferenceName), name: asText(own.name), type, branches, own }

@@ -1,31 +1,69 @@
 import { call } from '../api/call'
-import { useCall } from '../api/live'
-import type { ClusterStatusResponse, Member } from '../api/types'
-import { bytes, count } from '../format'
+import type { HistoryStatus, Member } from '../api/types'
+import { bytes, count, words } from '../format'
 import { type Action, ActionButton } from '../ui/action'
 import { Card, Facts, Page } from '../ui/page'
-import { Badge, Notice } from '../ui/status'
+import { Badge, Notice, type Tone } from '../ui/status'
 import { Table } from '../ui/table'
 import { command, Time } from '../ui/text'
-import { DevPanel } from './dev'
+import { type Cluster, DevPanel, roleOf, useCluster } from './dev'
 
-export function Health({ cluster: { leaderId, members = [] } }: { cluster: ClusterStatusResponse }) {
+const historyLost = (member: Member) => member.history?.state === 'lost'
+const historyMissing = (member: Member) => historyLost(member) || member.history?.state === 'unavailable'
+
+export function Health({ cluster: { data, error } }: { cluster: Cluster }) {
+  if (error) return <Badge tone="quiet">Unknown</Badge>
+  if (!data) return null
+  const { leaderId, members = [] } = data
   if (!leaderId) return <Badge tone="bad">No leader</Badge>
-  if (members.some((member) => !member.alive)) return <Badge tone="warn">Degraded</Badge>
+  if (members.some(historyLost)) return <Badge tone="bad">History lost</Badge>
+  if (members.some((member) => !member.alive || historyMissing(member))) return <Badge tone="warn">Degraded</Badge>
   return members.some((member) => member.warnings) ? (
-    <Badge tone="warn">Needs a look</Badge>
+    <Badge tone="warn">Warnings</Badge>
   ) : (
     <Badge tone="good">Healthy</Badge>
   )
 }
 
+const historyTones: Partial<Record<string, Tone>> = {
+  complete: 'good',
+  copying: 'active',
+  unavailable: 'warn',
+  lost: 'bad',
+}
+
+function HistoryState({ of: { state = 'unknown', extent } = {} }: { of?: HistoryStatus }) {
+  return (
+    <span title={extent}>
+      <Badge tone={historyTones[state] ?? 'quiet'}>{words(state)}</Badge>
+    </span>
+  )
+}
+
+function HistoryWarning({ member }: { member: Member }) {
+  const lost = historyLost(member)
+  return (
+    <Notice tone={lost ? 'bad' : 'warn'}>
+      <strong>
+        {member.name}: archived history is {member.history?.state}.
+      </strong>{' '}
+      Missing: {member.history?.extent}.{' '}
+      {lost ? 'No member has a copy.' : 'Only a member that is down or lagging can have a copy.'} See{' '}
+      <a href="/docs/history">History</a> in the manual for the recovery steps.
+    </Notice>
+  )
+}
+
 export function ClusterPage() {
-  const live = useCall('Cluster.Status')
+  const live = useCluster()
   if (!live.data) return <Page title="Cluster" live={live} />
   const { members = [], history = {}, ...cluster } = live.data
   const furthest = Math.max(...members.map((m) => Number(m.applied ?? 0)))
   return (
-    <Page title="Cluster" live={live} badge={<Health cluster={live.data} />}>
+    <Page title="Cluster" live={live} badge={<Health cluster={live} />}>
+      {members.filter(historyMissing).map((member) => (
+        <HistoryWarning member={member} />
+      ))}
       {members.flatMap(({ name, warnings = [], waits }) =>
         [...warnings, ...(waits ? [waits] : [])].map((text) => (
           <Notice tone="warn">
@@ -42,71 +80,62 @@ export function ClusterPage() {
               'Node',
               (m) => (
                 <span title={m.nodeId}>
-                  {m.name} {m.self && <small>(this page)</small>}
+                  {m.name} {m.self && <small>(this node)</small>}
                 </span>
               ),
             ],
             [
               'Role',
-              (m) =>
-                !m.alive ? (
-                  <Badge tone="bad">Out of contact</Badge>
-                ) : m.leader ? (
-                  <Badge tone="active">Leader</Badge>
-                ) : (
-                  <Badge tone="good">{m.voter ? 'Follower' : 'Standby'}</Badge>
-                ),
+              (m) => {
+                const [tone, role] = roleOf(m)
+                return <Badge tone={tone}>{role}</Badge>
+              },
             ],
+            ['History', (m) => <HistoryState of={m.history} />],
             ['Address', (m) => m.clientAddress],
-            ['Entries behind', (m) => (m.applied ? count(furthest - Number(m.applied)) : '–'), 'number'],
+            ['Lag (entries)', (m) => (m.applied ? count(furthest - Number(m.applied)) : '–'), 'number'],
             [
-              'Disk',
+              'Disk space',
               (m) =>
                 m.diskTotal
                   ? `${Math.floor((100 * Number(m.diskFree ?? 0)) / Number(m.diskTotal))} % of ${bytes(m.diskTotal)} free`
                   : '–',
             ],
-            [
-              'Snapshot',
-              (m) =>
-                m.snapshotIndex ? (
-                  <>
-                    index {count(m.snapshotIndex)}, <Time of={m.snapshotTime} />
-                  </>
-                ) : (
-                  'none yet'
-                ),
-            ],
+            ['Last snapshot', (m) => (m.snapshotIndex ? <Time of={m.snapshotTime} /> : 'None')],
             ['Version', (m) => m.version],
-            ['Actions', (m) => m.voter && m.alive && !m.leader && <ActionButton action={handOver(m)} />, 'controls'],
+            [
+              'Actions',
+              (m) => m.voter && m.alive && !m.leader && <ActionButton action={transferLeadership(m)} />,
+              'controls',
+            ],
           ]}
         />
       </Card>
-      <DevPanel />
+      <DevPanel cluster={live} />
       <div class="halves">
-        <Card title="Log">
+        <Card title="Raft log">
           <div class="stack">
             <Facts
               of={{
                 Term: count(cluster.term),
-                Committed: count(cluster.committed),
-                Applied: count(cluster.applied),
+                'Commit index': count(cluster.committed),
+                'Applied index': count(cluster.applied),
                 Digest: <code>{cluster.digest}</code>,
                 'State version': cluster.stateVersion,
-                Cluster: <code>{cluster.clusterId}</code>,
+                'Cluster ID': <code>{cluster.clusterId}</code>,
               }}
             />
           </div>
         </Card>
-        <Card title="History on this node" actions={<a href="/docs/retention">Retention</a>}>
+        <Card title="Archived history on this node" actions={<a href="/docs/retention">Retention</a>}>
           <div class="stack">
             <Facts
               of={{
                 Executions: count(history.executions),
-                Size: bytes(history.bytes),
+                'Disk usage': history.bytes && bytes(history.bytes),
                 Oldest: history.oldest && <Time of={history.oldest} />,
-                'Entries to fetch': history.missing,
-                Damages: history.damages,
+                'Entries to copy': history.missing,
+                'Read errors': history.damages,
               }}
             />
           </div>
@@ -116,12 +145,12 @@ export function ClusterPage() {
   )
 }
 
-function handOver({ nodeId, name }: Member): Action {
+function transferLeadership({ nodeId, name }: Member): Action {
   return {
-    label: 'Hand over',
-    subject: `to ${name}`,
+    label: 'Make leader',
+    subject: `(${name})`,
     operation: 'Cluster.Transfer',
-    says: 'This node becomes the leader. Changes wait for a moment, and nothing is lost.',
+    says: 'Transfers leadership to this node. Writes pause briefly, and no data is lost.',
     command: () => command('cluster transfer', [nodeId]),
     run: () => call('Cluster.Transfer', { to: nodeId }),
   }

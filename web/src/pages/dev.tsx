@@ -1,9 +1,10 @@
 import { send } from '../api/call'
-import { once, useCall, useLive } from '../api/live'
+import { type Live, once, useCall, useLive } from '../api/live'
+import type { ClusterStatusResponse, Member } from '../api/types'
 import { count } from '../format'
 import { Button, useAttempt } from '../ui/action'
 import { Card } from '../ui/page'
-import { Badge, Failure } from '../ui/status'
+import { Badge, Failure, type Tone } from '../ui/status'
 
 interface DevState {
   nodes: { name: string; address: string; up: boolean }[]
@@ -11,29 +12,50 @@ interface DevState {
 
 const readState = () => send<DevState>('Dev.Get', '/dev/state')
 
-/** Lets people kill the leader and watch the work go on. Only pawl dev has nodes to offer for that. */
-export function DevPanel() {
-  return (useLive(readState, null, once).data?.nodes.length ?? 0) > 1 ? <Panel /> : null
+export interface Cluster extends Live<ClusterStatusResponse> {
+  /** True if pawl dev runs the nodes, and the leader can be killed. */
+  dev: boolean
 }
 
-function Panel() {
-  const nodes = useLive(readState, null, 500).data?.nodes ?? []
-  const cluster = useCall('Cluster.Status', {}, 500).data
+/**
+ * Reads the cluster status. pawl dev knows that a node is down before the failure detector does, so its state is
+ * merged into the members. All parts of a page then agree.
+ */
+export function useCluster(): Cluster {
+  const dev = (useLive(readState, null, once).data?.nodes.length ?? 0) > 1
+  const nodes = useLive(async () => (dev ? (await readState()).nodes : []), dev, dev ? 500 : once).data ?? []
+  const { data, error } = useCall('Cluster.Status')
+  const members = data?.members?.map((member) =>
+    nodes.some(({ name, up }) => name === member.name && !up) ? { ...member, alive: false, leader: false } : member,
+  )
+  const leaderId = members?.find(({ leader }) => leader)?.nodeId
+  return { dev, error, data: data && { ...data, members, leaderId } }
+}
+
+export function roleOf({ alive, leader, voter }: Member): [Tone, string] {
+  if (!alive) return ['bad', 'Down']
+  return leader ? ['active', 'Leader'] : ['good', voter ? 'Follower' : 'Standby']
+}
+
+/** Lets the user kill the leader of a pawl dev cluster and watch the failover. */
+export const DevPanel = ({ cluster }: { cluster: Cluster }) =>
+  cluster.dev ? <Panel members={cluster.data?.members ?? []} /> : null
+
+function Panel({ members }: { members: Member[] }) {
   const completed = Number(useCall('Execution.List', { limit: 1, tally: true }).data?.statuses?.COMPLETED ?? 0)
   const { data, error, busy, attempt } = useAttempt<{ killed: string; completed: number }>()
   const kill = async () => ({
     completed,
     ...(await send<{ killed: string }>('Dev.KillLeader', '/dev/kill-leader', {})),
   })
-  const leader = cluster?.members?.find((member) => member.leader)?.name
   return (
     <Card
-      title="Break it"
+      title="Test failover"
       actions={
         <Button
           operation="Dev.KillLeader"
           look="danger"
-          disabled={busy || nodes.some(({ up }) => !up)}
+          disabled={busy || members.some(({ alive }) => !alive)}
           onClick={() => attempt(kill)}
         >
           Kill the leader
@@ -42,15 +64,18 @@ function Panel() {
     >
       <div class="stack">
         <div class="actions">
-          {nodes.map(({ name, up }) => (
-            <Badge tone={!up ? 'bad' : name === leader ? 'active' : 'good'}>
-              {name} {!up ? 'is dead' : name === leader ? 'leads' : 'follows'}
-            </Badge>
-          ))}
+          {members.map((member) => {
+            const [tone, role] = roleOf(member)
+            return (
+              <Badge tone={tone}>
+                {member.name}: {role.toLowerCase()}
+              </Badge>
+            )
+          })}
           <span class="muted">
             {data
-              ? `Completed since ${data.killed} was killed: ${count(Math.max(0, completed - data.completed))}`
-              : 'The leader dies without warning, and is back after some seconds.'}
+              ? `Executions completed since ${data.killed} was killed: ${count(Math.max(0, completed - data.completed))}`
+              : 'The leader stops without warning and restarts after a few seconds.'}
           </span>
         </div>
         <Failure error={error} />

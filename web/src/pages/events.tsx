@@ -6,14 +6,19 @@ import { words } from '../format'
 import { asText, fieldsOf } from '../json'
 import { type Action, ActionButton } from '../ui/action'
 import { Card, Empty, Loaded, Page } from '../ui/page'
+import { Json } from '../ui/payload'
 import { deleteAction, putAction } from '../ui/registry'
 import { Badge, Status } from '../ui/status'
 import { Table } from '../ui/table'
-import { command, ExecutionLink, Json, Time } from '../ui/text'
+import { command, ExecutionLink, Time } from '../ui/text'
 
 const put = (label: string, initial: string | object) =>
-  putAction(label, 'Event.PutHandler', 'It replaces the handler of the same name.', initial, (request) =>
-    call('Event.PutHandler', request),
+  putAction(
+    label,
+    'Event.PutHandler',
+    'Saves the handler, replacing any handler with the same name.',
+    initial,
+    (request) => call('Event.PutHandler', request),
   )
 
 const create = put('New handler', {
@@ -28,7 +33,7 @@ function publish(initial?: string): Action {
     label: 'Publish',
     subject: 'a message',
     operation: 'Event.Publish',
-    says: 'Every active handler of the event acts on it, as on any other message.',
+    says: 'Publishes the message to every active handler of the event.',
     fields: {
       event: { label: 'Event', initial, required: true },
       payload: { label: 'Payload', kind: 'code', initial: '{}' },
@@ -60,8 +65,9 @@ export function EventsPage() {
           <Card title="Handlers">
             <Table
               rows={live.data.handlers}
+              filterBy={(h) => `${h.name} ${h.event}`}
               id={(h) => h.name}
-              empty={<Empty command="pawl handler put FILE">No event handler is registered.</Empty>}
+              empty={<Empty command="pawl handler put FILE">No event handlers are registered.</Empty>}
               columns={[
                 ['Name', (h) => <a href={href(['events', h.name])}>{h.name}</a>],
                 ['State', (h) => <State handler={h} />],
@@ -80,7 +86,7 @@ export function EventsPage() {
 export function HandlerPage({ name }: { name: string }) {
   const live = useCall('Event.GetHandler', { name }, 3000)
   const { handler } = live.data ?? {}
-  const remove = deleteAction(name, 'Event.DeleteHandler', 'It acts on no further message.', (requestId) =>
+  const remove = deleteAction(name, 'Event.DeleteHandler', 'The handler stops processing messages.', (requestId) =>
     call('Event.DeleteHandler', { name, requestId }).then(() => go('/events')),
   )
   return (
@@ -120,18 +126,18 @@ function Handled({ name }: { name?: string }) {
     )
   }
   return (
-    <Card title="What was done">
+    <Card title="Recent messages">
       <Loaded live={useCall('Event.ListHandled', { name, limit: 50 })}>
         {({ handled }) => (
           <Table
             rows={handled}
             id={(h) => `${h.name} ${h.id}`}
-            empty={<Empty>No message has been handled yet.</Empty>}
+            empty={<Empty>No messages have been handled yet.</Empty>}
             columns={[
-              ['When', (h) => <Time of={h.created} />],
+              ['Time', (h) => <Time of={h.created} />],
               ['Handler', (h) => <span title={`Message ${h.messageId} of ${h.event}`}>{h.name}</span>],
               ['Action', (h) => words(h.action)],
-              ['Outcome', (h) => <Status of={h.status} />],
+              ['Status', (h) => <Status of={h.status} />],
               ['Result', (h) => result(h.output), 'prose'],
             ]}
           />

@@ -8,22 +8,25 @@ import { Card, Empty, Loaded, Page } from '../ui/page'
 import { StatusIcon, type Tone } from '../ui/status'
 import { Table } from '../ui/table'
 import { Health } from './cluster'
-import { DevPanel } from './dev'
+import { DevPanel, useCluster } from './dev'
 import { Oldest, QueueState, queueTasks, useQueues } from './queues'
 
 export function HomePage() {
   const live = useCall('Execution.List', { limit: 1, tally: true })
-  const cluster = useCall('Cluster.Status').data
+  const cluster = useCluster()
+  const members = cluster.data?.members
   const activity = useCall('Cluster.Activity', {}, 2000)
   const statuses = live.data?.statuses ?? {}
   return (
     <Page title="Home" live={live}>
       <div class="tiles">
         <a class="card tile wide" href="/cluster">
-          <span>Cluster {cluster && <Health cluster={cluster} />}</span>
+          <span>
+            Cluster <Health cluster={cluster} />
+          </span>
           <strong>
-            {cluster ? `${cluster.members?.filter((m) => m.alive).length} of ${cluster.members?.length} up` : '–'}{' '}
-            <small>{cluster?.members?.filter((m) => m.leader).map((m) => `${m.name} leads`)}</small>
+            {members ? `${members.filter((m) => m.alive).length} of ${members.length} up` : '–'}{' '}
+            <small>{members?.filter((m) => m.leader).map((m) => `Leader: ${m.name}`)}</small>
           </strong>
         </a>
         {['RUNNING', 'COMPLETED', 'FAILED', 'TIMED_OUT'].map((status) => (
@@ -44,16 +47,17 @@ export function HomePage() {
       {live.data && !sum(Object.values(statuses)) && (
         <Card>
           <Empty>
-            Nothing has run yet. <a href="/editor">Write a workflow</a> and try it here, or follow{' '}
-            <a href="/docs/first-hour">the first hour</a>.
+            No executions yet. <a href="/editor">Write a workflow</a> and test it here, or follow{' '}
+            <a href="/docs/first-hour">the tutorial</a>.
           </Empty>
         </Card>
       )}
-      <div class="halves">
+      <div class="thirds">
         <Rates samples={activity.data?.samples} />
-        <Latency samples={activity.data?.samples} />
+        <CommitLatency samples={activity.data?.samples} />
+        <QueueWait samples={activity.data?.samples} />
       </div>
-      <DevPanel />
+      <DevPanel cluster={cluster} />
       <div class="halves">
         <Failing activity={activity} />
         <Backlog />
@@ -83,7 +87,7 @@ function smoothed(series: Series): Series {
 function Rates({ samples = [] }: { samples?: ActivitySample[] }) {
   const list = (query: string) => href(['executions'], { query })
   return (
-    <Card title="Executions a second">
+    <Card title="Throughput (executions per second)">
       <Chart
         times={samples.map(({ time }) => millis(time))}
         format={count}
@@ -97,22 +101,34 @@ function Rates({ samples = [] }: { samples?: ActivitySample[] }) {
   )
 }
 
-function Latency({ samples = [] }: { samples?: ActivitySample[] }) {
+const latency = (ms: number) => (ms ? duration(ms) : '–')
+
+function CommitLatency({ samples = [] }: { samples?: ActivitySample[] }) {
   return (
-    <Card title="Latency">
+    <Card title="Commit latency">
       <Chart
         times={samples.map(({ time }) => millis(time))}
-        format={(ms) => (ms ? duration(ms) : '–')}
+        format={latency}
         series={[
-          series(samples, 'Commit p50', 'commitP50Millis', 'active', '/cluster'),
-          series(samples, 'Commit p99', 'commitP99Millis', 'quiet', '/cluster'),
-          series(
-            samples,
-            'Queue p99',
-            'queueP99Millis',
-            'warn',
-            href(['tasks'], { query: 'scheduledTime > -5m', sort: 'queueWaitTime:DESC' }),
-          ),
+          series(samples, 'p50', 'commitP50Millis', 'active', '/cluster'),
+          series(samples, 'p99', 'commitP99Millis', 'quiet', '/cluster'),
+        ]}
+      />
+    </Card>
+  )
+}
+
+/** Queue waits can be thousands of times longer than commits, so they have their own axis. */
+function QueueWait({ samples = [] }: { samples?: ActivitySample[] }) {
+  const slowest = href(['tasks'], { query: 'scheduledTime > -5m', sort: 'queueWaitTime:DESC' })
+  return (
+    <Card title="Queue wait time">
+      <Chart
+        times={samples.map(({ time }) => millis(time))}
+        format={latency}
+        series={[
+          series(samples, 'p50', 'queueP50Millis', 'active', slowest),
+          series(samples, 'p99', 'queueP99Millis', 'quiet', slowest),
         ]}
       />
     </Card>
@@ -130,7 +146,7 @@ function Failing({ activity }: { activity: Live<ActivityResponse> }) {
             <Table
               rows={failing}
               id={(f) => f.name}
-              empty={<Empty>Nothing has failed.</Empty>}
+              empty={<Empty>No executions have failed.</Empty>}
               columns={[
                 ['Definition', (f) => <a href={list(f.name)}>{f.name}</a>],
                 [
@@ -143,7 +159,7 @@ function Failing({ activity }: { activity: Live<ActivityResponse> }) {
                   ),
                   'number',
                 ],
-                ['Newest reason', (f) => cause(f.reason).slice(0, 200), 'prose'],
+                ['Latest reason', (f) => cause(f.reason).slice(0, 200), 'prose'],
               ]}
             />
           )
@@ -165,7 +181,7 @@ function Backlog() {
           <Table
             rows={queues.toSorted((a, b) => since(a.oldest) - since(b.oldest)).slice(0, queuesShown)}
             id={(q) => q.name}
-            empty={<Empty>No task has been queued yet.</Empty>}
+            empty={<Empty>No tasks have been queued yet.</Empty>}
             columns={[
               ['Queue', (q) => <a href={href(['queues', q.name])}>{q.name}</a>],
               ['State', (q) => <QueueState queue={q} />],

@@ -4,11 +4,12 @@ import { call } from '../api/call'
 import { useCall } from '../api/live'
 import type { HumanTask } from '../api/types'
 import { shortId } from '../format'
-import { members } from '../json'
+import { members, objectOf } from '../json'
 import { taskHref } from '../search/links'
 import { type Action, ActionButton, Button, reasonField, useAttempt } from '../ui/action'
 import { Form, useFields } from '../ui/form'
 import { Card, Empty, Facts, Loaded, Page } from '../ui/page'
+import { Json } from '../ui/payload'
 import { Badge, Failure, Problems } from '../ui/status'
 import { Pager, Table } from '../ui/table'
 import { Time } from '../ui/text'
@@ -37,8 +38,8 @@ export function InboxPage() {
               id={(h) => h.task?.id}
               empty={
                 <Empty>
-                  Nothing waits for {assignee ?? 'a person'}. Steps of the kind <a href="/docs/tasks/human">HUMAN</a>{' '}
-                  show here.
+                  No open tasks{assignee && ` are assigned to ${assignee}`}. <a href="/docs/tasks/human">HUMAN</a> steps
+                  appear here while they wait for an answer.
                 </Empty>
               }
               columns={[
@@ -50,8 +51,8 @@ export function InboxPage() {
                     </a>
                   ),
                 ],
-                ['Assigned to', (h) => h.assignee ?? 'nobody'],
-                ['Since', (h) => <Time of={h.task?.scheduled} />],
+                ['Assigned to', (h) => h.assignee ?? 'Unassigned'],
+                ['Created', (h) => <Time of={h.task?.scheduled} />],
                 [
                   'Escalation',
                   (h) =>
@@ -88,13 +89,30 @@ function Selected({ id }: { id: string }) {
         ) : (
           <Card>
             <Empty>
-              This task waits no more. <a href={taskHref(id)}>See its execution</a>.
+              This task is no longer open. <a href={taskHref(id)}>View its execution</a>.
             </Empty>
           </Card>
         )
       }
     </Loaded>
   )
+}
+
+/** Limits on the input fields that are listed above the form. */
+const maxFacts = 20
+const maxFactLength = 500
+
+/** Splits the input of a task into short values for a list, and a JSON object with all other fields. */
+function splitInput(input: string): { facts: Record<string, string>; rest?: string } {
+  const fields = members(input).filter(([name]) => !name.startsWith('__'))
+  const short = fields
+    .filter(([name, json]) => name.length + json.length <= maxFactLength && !'{['.includes(json[0]))
+    .slice(0, maxFacts)
+  const others = fields.filter((field) => !short.includes(field))
+  return {
+    facts: Object.fromEntries(short.map(([name, json]) => [name, json[0] === '"' ? JSON.parse(json) : json])),
+    rest: others.length ? objectOf(others) : undefined,
+  }
 }
 
 function Answer({ human }: { human: HumanTask }) {
@@ -109,22 +127,21 @@ function Answer({ human }: { human: HumanTask }) {
       output: form.answer(values),
       requestId,
     })
-    if (ignored) throw new Error('The task has ended meanwhile; your answer was not taken.')
+    if (ignored) throw new Error('Your answer was not saved because the task has already finished.')
     go(here({ task: '' }))
   }
-  const question = members(input)
-    .filter(([name]) => !name.startsWith('__'))
-    .map(([name, json]) => [name, json[0] === '"' ? JSON.parse(json) : json])
+  const { facts, rest } = useMemo(() => splitInput(input), [input])
   return (
     <Card title={human.title}>
       <Form onSubmit={() => attempt(submit)}>
-        <Facts of={{ Execution: <a href={taskHref(taskId)}>{human.definition}</a>, ...Object.fromEntries(question) }} />
+        <Facts of={{ Execution: <a href={taskHref(taskId)}>{human.definition}</a>, ...facts }} />
+        {rest && <Json title="Input" text={rest} />}
         {human.problems && <Problems of={human.problems} />}
         {inputs}
         <Failure error={error} />
         <div class="actions">
           <Button operation="Task.Update" look="primary" disabled={busy}>
-            Send the answer
+            Submit
           </Button>
           <ActionButton action={assign(human)} />
           {human.nextAssignee && <ActionButton action={escalate(human)} />}
@@ -139,8 +156,8 @@ function assign({ task, title }: HumanTask): Action {
     label: 'Assign',
     subject: title,
     operation: 'Human.Assign',
-    says: 'The task is listed under this name from now on.',
-    fields: { assignee: { label: 'Assignee', hint: 'Empty for nobody.' }, reason: reasonField },
+    says: 'Assigns the task to another person.',
+    fields: { assignee: { label: 'Assignee', hint: 'Leave empty to unassign the task.' }, reason: reasonField },
     run: ({ assignee, reason }, requestId) => call('Human.Assign', { taskId: task?.id, assignee, reason, requestId }),
   }
 }
@@ -150,7 +167,7 @@ function escalate({ task, title, nextAssignee }: HumanTask): Action {
     label: 'Escalate',
     subject: title,
     operation: 'Human.Escalate',
-    says: `The task goes to ${nextAssignee} now.`,
+    says: `Reassigns the task to ${nextAssignee} now.`,
     fields: { reason: reasonField },
     run: ({ reason }, requestId) => call('Human.Escalate', { taskId: task?.id, reason, requestId }),
   }

@@ -4,22 +4,25 @@ import type { CheckIntegrationResponse } from '../api/types'
 import { ActionButton, Button, useAttempt } from '../ui/action'
 import { openDialog } from '../ui/dialog'
 import { Card, Empty, Loaded, Page } from '../ui/page'
+import { Json } from '../ui/payload'
 import { deleteAction, putAction } from '../ui/registry'
 import { Badge } from '../ui/status'
 import { Table } from '../ui/table'
-import { Json } from '../ui/text'
 
 const create = putAction(
   'New integration',
   'Integration.Put',
-  'It replaces the one of the same name. Write passwords as ${workflow.secrets.NAME}.',
+  'Saves the integration, replacing any integration with the same name. Refer to passwords as ${workflow.secrets.NAME}.',
   { name: 'orders', type: 'nats', configuration: { url: 'nats://127.0.0.1:4222' } },
   (request) => call('Integration.Put', request),
 )
 
 const remove = (name = '') =>
-  deleteAction(name, 'Integration.Delete', 'Steps and handlers that name it stop working.', (requestId) =>
-    call('Integration.Delete', { name, requestId }),
+  deleteAction(
+    name,
+    'Integration.Delete',
+    'Steps and handlers that use this integration will stop working.',
+    (requestId) => call('Integration.Delete', { name, requestId }),
   )
 
 export function IntegrationsPage() {
@@ -30,10 +33,12 @@ export function IntegrationsPage() {
         <Card>
           <Table
             rows={live.data.integrations}
+            filterBy={(i) => `${i.name} ${i.type}`}
             id={(i) => i.name}
             empty={
               <Empty command="pawl integration put FILE">
-                There is no connection to Kafka, NATS, a webhook, a model or a server of tools.
+                No integrations are configured. An integration connects to Kafka, NATS, a webhook, an LLM or an MCP
+                server.
               </Empty>
             }
             columns={[
@@ -83,11 +88,11 @@ function Check({ name }: { name?: string }) {
       </Button>
       {problem ? (
         <>
-          <Badge tone="bad">Fails</Badge>
+          <Badge tone="bad">Failed</Badge>
           {problem}
         </>
       ) : (
-        data && <Badge tone="good">Works</Badge>
+        data && <Badge tone="good">Connected</Badge>
       )}
     </div>
   )

@@ -1,11 +1,11 @@
-import { href } from '../address'
+import { href, useParams } from '../address'
 import { call } from '../api/call'
 import { useLive } from '../api/live'
 import type { Queue, TaskStatus, Worker } from '../api/types'
-import { count, duration, millis, sum } from '../format'
+import { count, duration, millis } from '../format'
 import { query, taskHref, tasksWhere } from '../search/links'
 import { type Action, ActionButton } from '../ui/action'
-import { Card, Empty, Loaded, Page } from '../ui/page'
+import { Card, Empty, Loaded, Page, Tabs } from '../ui/page'
 import { Badge, Notice } from '../ui/status'
 import { Table } from '../ui/table'
 import { command, Time } from '../ui/text'
@@ -41,10 +41,10 @@ export function QueueState({ queue: { paused, ready, leased, permits, servers } 
         Paused
       </Badge>
     )
-  if (ready && !permits) return <Badge tone="warn">At its limit</Badge>
+  if (ready && !permits) return <Badge tone="warn">Limit reached</Badge>
   if (ready && !leased && !servers.length) return <Badge tone="bad">No worker</Badge>
   return ready || leased ? (
-    <Badge tone="active">Working</Badge>
+    <Badge tone="active">Active</Badge>
   ) : (
     <Badge tone="quiet" icon="done">
       Idle
@@ -63,71 +63,83 @@ export function Oldest({ queue }: { queue: Queue }) {
 /** All queues and workers, or one queue with its workers and who waits in it. */
 export function QueuesPage({ name }: { name?: string }) {
   const live = useQueues()
+  const view = useParams().view === 'workers' ? 'Workers' : 'Queues'
   const queues = live.data?.queues.filter((queue) => !name || queue.name === name)
   return (
     <Page title={name || 'Queues and workers'} parent={name ? ['Queues', '/queues'] : undefined} live={live}>
+      {!name && <Tabs label="Lists" current={view} tabs={{ Queues: '/queues', Workers: '/queues?view=workers' }} />}
       {live.data?.unreached && (
-        <Notice tone="warn">Workers of {live.data.unreached.join(', ')} are missing: no answer from there.</Notice>
+        <Notice tone="warn">
+          The list of workers is incomplete. These nodes did not respond: {live.data.unreached.join(', ')}.
+        </Notice>
       )}
       {live.data && (
         <>
-          <Card>
-            <Table
-              rows={queues}
-              id={(q) => q.name}
-              empty={<Empty>A queue appears with its first task.</Empty>}
-              columns={[
-                ['Queue', (q) => <a href={href(['queues', q.name])}>{q.name}</a>],
-                ['State', (q) => <QueueState queue={q} />],
-                ['Ready', (q) => <a href={queueTasks(q, 'SCHEDULED')}>{count(q.ready)}</a>, 'number'],
-                ['Delayed', (q) => count(q.delayed), 'number'],
-                ['Running', (q) => <a href={queueTasks(q, 'IN_PROGRESS')}>{count(q.leased)}</a>, 'number'],
-                ['Oldest', (q) => <Oldest queue={q} />, 'number'],
-                ['Workers', (q) => count(q.servers.length), 'number'],
-                ['Free slots', (q) => count(sum(q.servers.map((worker) => worker.free))), 'number'],
-                [
-                  'Limits',
-                  (q) =>
-                    q.concurrency || q.rate ? (
-                      <a href={href(['task-types', q.type])}>
-                        {[q.concurrency && `${q.concurrency} at once`, q.rate && `${q.rate} in ${q.rateSeconds} s`]
-                          .filter(Boolean)
-                          .join(', ')}
-                      </a>
-                    ) : (
-                      '–'
-                    ),
-                ],
-                ['Actions', (q) => <ActionButton action={toggle(q)} />, 'controls'],
-              ]}
-            />
-          </Card>
+          {(name || view === 'Queues') && (
+            <Card>
+              <Table
+                rows={queues}
+                filterBy={name ? undefined : (q) => q.name}
+                id={(q) => q.name}
+                empty={<Empty>No queues yet. A queue is created when its first task is scheduled.</Empty>}
+                columns={[
+                  ['Queue', (q) => <a href={href(['queues', q.name])}>{q.name}</a>],
+                  ['State', (q) => <QueueState queue={q} />],
+                  ['Ready', (q) => <a href={queueTasks(q, 'SCHEDULED')}>{count(q.ready)}</a>, 'number'],
+                  ['Delayed', (q) => count(q.delayed), 'number'],
+                  ['Running', (q) => <a href={queueTasks(q, 'IN_PROGRESS')}>{count(q.leased)}</a>, 'number'],
+                  ['Oldest', (q) => <Oldest queue={q} />, 'number'],
+                  ['Workers', (q) => count(q.servers.length), 'number'],
+                  [
+                    'Limits',
+                    (q) =>
+                      q.concurrency || q.rate ? (
+                        <a href={href(['task-types', q.type])}>
+                          {[
+                            q.concurrency && `${q.concurrency} concurrent`,
+                            q.rate && `${q.rate} per ${q.rateSeconds} s`,
+                          ]
+                            .filter(Boolean)
+                            .join(', ')}
+                        </a>
+                      ) : (
+                        '–'
+                      ),
+                  ],
+                  ['Actions', (q) => <ActionButton action={toggle(q)} />, 'controls'],
+                ]}
+              />
+            </Card>
+          )}
           {name && queues?.[0] && <HeldUp queue={queues[0]} />}
-          <Card title="Workers">
-            <Table
-              rows={live.data.workers.filter((w) => !name || w.queues?.includes(name))}
-              id={(w) => `${w.name} ${w.node} ${w.polls}`}
-              empty={
-                <Empty
-                  command={command('worker run', [], {
-                    type: queues?.length === 1 ? queues[0].type : 'TYPE',
-                    exec: 'COMMAND',
-                  })}
-                >
-                  No worker asks for tasks.
-                </Empty>
-              }
-              columns={[
-                ['Worker', (w) => w.name],
-                ['Asks', (w) => `${w.node} by ${w.polls ? 'polls' : 'stream'}`],
-                ['Running', (w) => count(w.leased), 'number'],
-                ['Free slots', (w) => count(w.free), 'number'],
-                ['Tasks a second', (w) => count(w.rate), 'number'],
-                ['Seen', (w) => <Time of={w.seen} />, 'number'],
-                ['Queues', (w) => w.queues?.join(', '), 'prose'],
-              ]}
-            />
-          </Card>
+          {(name || view === 'Workers') && (
+            <Card title={name ? 'Workers' : undefined}>
+              <Table
+                rows={live.data.workers.filter((w) => !name || w.queues?.includes(name))}
+                filterBy={name ? undefined : (w) => `${w.name} ${w.queues?.join(' ')}`}
+                id={(w) => `${w.name} ${w.node} ${w.polls}`}
+                empty={
+                  <Empty
+                    command={command('worker run', [], {
+                      type: queues?.length === 1 ? queues[0].type : 'TYPE',
+                      exec: 'COMMAND',
+                    })}
+                  >
+                    No workers are polling for tasks.
+                  </Empty>
+                }
+                columns={[
+                  ['Worker', (w) => w.name || <span class="muted">(unnamed)</span>],
+                  ['Connection', (w) => `${w.polls ? 'Polling' : 'Streaming from'} ${w.node}`],
+                  ['Running', (w) => count(w.leased), 'number'],
+                  ['Free slots (all queues)', (w) => count(w.free), 'number'],
+                  ['Tasks per second', (w) => count(w.rate), 'number'],
+                  ['Last seen', (w) => <Time of={w.seen} />, 'number'],
+                  ['Queues', (w) => w.queues?.join(', '), 'prose'],
+                ]}
+              />
+            </Card>
+          )}
         </>
       )}
     </Page>
@@ -157,13 +169,13 @@ function HeldUp({ queue }: { queue: Queue }) {
     2000,
   )
   return (
-    <Card title="Who waits longest, and why" actions={<a href={queueTasks(queue, 'SCHEDULED')}>All that wait</a>}>
+    <Card title="Longest-waiting tasks" actions={<a href={queueTasks(queue, 'SCHEDULED')}>All waiting tasks</a>}>
       <Loaded live={live}>
         {(tasks) => (
           <Table
             rows={tasks}
             id={(t) => t.id}
-            empty={<Empty>Nobody waits.</Empty>}
+            empty={<Empty>No tasks are waiting.</Empty>}
             columns={[
               [
                 'Step',
@@ -173,8 +185,8 @@ function HeldUp({ queue }: { queue: Queue }) {
                   </a>
                 ),
               ],
-              ['Since', (t) => <Time of={t.scheduled} />],
-              ['Why', (t) => t.why?.map(({ text }) => text).join('; '), 'prose'],
+              ['Scheduled', (t) => <Time of={t.scheduled} />],
+              ['Reason', (t) => t.why?.map(({ text }) => text).join('; '), 'prose'],
             ]}
           />
         )}
@@ -190,8 +202,8 @@ function toggle({ name, paused, ready }: Queue): Action {
     subject: `queue ${name}`,
     operation: `Queue.${label}`,
     says: paused
-      ? `Its tasks are handed out again; ready now: ${count(ready)}.`
-      : 'No task of it is handed out until it is resumed. Those that workers have may finish.',
+      ? `Workers receive tasks from this queue again. Ready tasks: ${count(ready)}.`
+      : 'Workers receive no tasks from this queue until it is resumed. Running tasks can finish.',
     command: () => command(`queue ${label.toLowerCase()}`, [name]),
     run: (_, requestId) => call(`Queue.${label}`, { name, requestId }),
   }

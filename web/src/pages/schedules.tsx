@@ -2,27 +2,30 @@ import { go, href, useParams } from '../address'
 import { call } from '../api/call'
 import { useCall } from '../api/live'
 import type { Schedule } from '../api/types'
-import { count, millis, plural } from '../format'
+import { count, millis, ownZone, plural } from '../format'
 import { asList, asObject, asText, fieldsOf } from '../json'
 import { type Action, ActionButton } from '../ui/action'
 import { Card, Empty, Loaded, Page } from '../ui/page'
+import { Json } from '../ui/payload'
 import { deleteAction, putAction } from '../ui/registry'
 import { Badge, Notice, Status } from '../ui/status'
 import { Pager, Table } from '../ui/table'
-import { command, ExecutionLink, Json, Time } from '../ui/text'
-
-const ownZone = () => Intl.DateTimeFormat().resolvedOptions().timeZone
+import { command, ExecutionLink, Time } from '../ui/text'
 
 function put(label: string, initial: string | object): Action {
   return {
-    ...putAction(label, 'Schedule.Put', 'It replaces the schedule of the same name.', initial, (request) =>
-      call('Schedule.Put', request),
+    ...putAction(
+      label,
+      'Schedule.Put',
+      'Saves the schedule, replacing any schedule with the same name.',
+      initial,
+      (request) => call('Schedule.Put', request),
     ),
     async preview({ source }) {
       const next = (await call('Schedule.Next', { source, count: 1 })).runs?.[0]
       return (
         <Notice tone="active">
-          {next ? `It would run next on ${inZone(next.time, next.zoneId)}.` : 'It would never run.'}
+          {next ? `Next run: ${inZone(next.time, next.zoneId)}.` : 'This schedule would never run.'}
         </Notice>
       )
     },
@@ -56,14 +59,15 @@ export function SchedulesPage() {
         <Card>
           <Table
             rows={live.data.schedules}
+            filterBy={(s) => s.name}
             id={(s) => s.name}
-            empty={<Empty command="pawl schedule put FILE">No schedule is registered.</Empty>}
+            empty={<Empty command="pawl schedule put FILE">No schedules are registered.</Empty>}
             columns={[
               ['Name', (s) => <a href={href(['schedules', s.name])}>{s.name}</a>],
               ['State', (s) => <State schedule={s} />],
-              ['Starts', (s) => asText(asObject(fieldsOf(s.source).startWorkflowRequest).name)],
-              ['When', (s) => <code>{expressions(s.source)}</code>],
-              ['Next', (s) => <Time of={s.nextRun} />, 'number'],
+              ['Workflow', (s) => asText(asObject(fieldsOf(s.source).startWorkflowRequest).name)],
+              ['Cron expression', (s) => <code>{expressions(s.source)}</code>],
+              ['Next run', (s) => <Time of={s.nextRun} />, 'number'],
               ['Missed', (s) => count(s.missed), 'number'],
             ]}
           />
@@ -88,8 +92,8 @@ export function SchedulePage({ name }: { name: string }) {
       {schedule?.pausedReason && <Notice tone="warn">Paused: {schedule.pausedReason}</Notice>}
       {schedule?.missed && (
         <Notice tone="warn">
-          Missed {plural(Number(schedule.missed), 'time')}, last <Time of={schedule.lastMissed} />: the cluster was
-          down, or the run before had not ended.
+          Missed {plural(Number(schedule.missed), 'run')}, most recently <Time of={schedule.lastMissed} />. The cluster
+          was down, or the previous run had not finished.
         </Notice>
       )}
       {schedule && (
@@ -119,7 +123,7 @@ function inZone(time?: string, timeZone = 'UTC'): string {
 
 function Upcoming({ name }: { name: string }) {
   return (
-    <Card title="Next ten times">
+    <Card title="Upcoming runs">
       <Loaded live={useCall('Schedule.Next', { name, count: 10 })}>
         {({ runs = [] }) => {
           const zones = [...new Set(runs.map((run) => run.zoneId ?? 'UTC'))].join(', ')
@@ -128,11 +132,11 @@ function Upcoming({ name }: { name: string }) {
             <Table
               rows={runs}
               id={(r) => r.time}
-              empty={<Empty>It will not run again.</Empty>}
+              empty={<Empty>The schedule will not run again.</Empty>}
               columns={[
-                [`Its zone: ${zones}`, (r) => inZone(r.time, r.zoneId)],
-                [other === ownZone() ? `Yours: ${other}` : other, (r) => inZone(r.time, other)],
-                ['From now', (r) => <Time of={r.time} />, 'number'],
+                [`Schedule time zone: ${zones}`, (r) => inZone(r.time, r.zoneId)],
+                [other === ownZone() ? `Your time zone: ${other}` : other, (r) => inZone(r.time, other)],
+                ['Starts', (r) => <Time of={r.time} />, 'number'],
               ]}
             />
           )
@@ -144,18 +148,18 @@ function Upcoming({ name }: { name: string }) {
 
 function Runs({ name }: { name: string }) {
   return (
-    <Card title="Last runs">
+    <Card title="Recent runs">
       <Loaded live={useCall('Schedule.Runs', { name })}>
         {({ runs }) => (
           <Table
             rows={runs}
             id={(r) => r.id}
-            empty={<Empty>It has not run yet.</Empty>}
+            empty={<Empty>The schedule has not run yet.</Empty>}
             columns={[
-              ['Due', (r) => <Time of={r.scheduled} />],
-              ['Outcome', (r) => <Status of={r.state} />],
+              ['Scheduled', (r) => <Time of={r.scheduled} />],
+              ['Status', (r) => <Status of={r.state} />],
               ['Execution', (r) => <ExecutionLink id={r.executionId} />],
-              ['Remark', (r) => r.reason ?? (r.manual && 'by hand'), 'prose'],
+              ['Details', (r) => r.reason ?? (r.manual && 'Started manually'), 'prose'],
             ]}
           />
         )}
@@ -175,13 +179,16 @@ function actions({ name = '', paused, source = '' }: Schedule): Action[] {
     run: (values, requestId) => call(`Schedule.${label}`, { ...values, name, requestId }),
   })
   return [
-    verb('Run', 'One execution starts now, beside those that are planned.'),
+    verb('Run', 'Starts one execution now, in addition to the scheduled runs.'),
     paused
-      ? verb('Resume', 'It goes on with its next time. Those that have passed are not made up for.')
-      : verb('Pause', 'It starts nothing until it is resumed.', { reason: { label: 'Reason' } }),
+      ? verb('Resume', 'The schedule continues with its next run. Runs that were due during the pause are skipped.')
+      : verb('Pause', 'The schedule starts no executions until it is resumed.', { reason: { label: 'Reason' } }),
     put('Edit', source),
-    deleteAction(name, 'Schedule.Delete', 'What it has started goes on.', (requestId) =>
-      call('Schedule.Delete', { name, requestId }).then(() => go('/schedules')),
+    deleteAction(
+      name,
+      'Schedule.Delete',
+      'Deletes the schedule. Executions that it has started continue.',
+      (requestId) => call('Schedule.Delete', { name, requestId }).then(() => go('/schedules')),
     ),
   ]
 }

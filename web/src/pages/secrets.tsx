@@ -9,14 +9,17 @@ import { Time } from '../ui/text'
 const put: Action = {
   label: 'Set a secret',
   operation: 'Setting.PutSecret',
-  says: 'It replaces the secret of the same name. Its value is never shown again; tasks that name it get it.',
+  says: 'Saves the secret, replacing any secret with the same name. Tasks that refer to it receive its value, which is never shown again.',
   fields: { name: { label: 'Name', required: true }, value: { label: 'Value', kind: 'password', required: true } },
   run: ({ name, value }, requestId) => call('Setting.PutSecret', { name, value, requestId }),
 }
 
 const remove = (name = '') =>
-  deleteAction(name, 'Setting.DeleteSecret', 'Tasks that name it no longer get its value.', (requestId) =>
-    call('Setting.DeleteSecret', { name, requestId }),
+  deleteAction(
+    name,
+    'Setting.DeleteSecret',
+    'Tasks that refer to this secret will no longer receive its value.',
+    (requestId) => call('Setting.DeleteSecret', { name, requestId }),
   )
 
 export function SecretsPage() {
@@ -27,12 +30,13 @@ export function SecretsPage() {
         <Card>
           <Table
             rows={live.data.secrets}
+            filterBy={(s) => s.name}
             id={(s) => s.name}
-            empty={<Empty command="pawl secret put NAME">There is no secret.</Empty>}
+            empty={<Empty command="pawl secret put NAME">No secrets are stored.</Empty>}
             columns={[
               ['Name', (s) => s.name],
-              ['In a definition', (s) => <code>{`\${workflow.secrets.${s.name}}`}</code>],
-              ['Changed', (s) => <Time of={s.updated ?? s.created} />],
+              ['Reference', (s) => <code>{`\${workflow.secrets.${s.name}}`}</code>],
+              ['Updated', (s) => <Time of={s.updated ?? s.created} />],
               ['Actions', (s) => <ActionButton action={remove(s.name)} />, 'controls'],
             ]}
           />

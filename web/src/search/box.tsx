@@ -1,39 +1,62 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { go, here, href, useParams } from '../address'
-import { once, useCall } from '../api/live'
-import { complete, type Vocabulary } from './complete'
+import { once, useCall, useLive } from '../api/live'
+import { ownZone } from '../format'
+import { complete, payloadFields, type Payloads, type Vocabulary } from './complete'
 import { executionOf, taskHref } from './links'
 
 /** So many completions are offered. */
 const most = 10
 
-/** The query and the free text of a list. Both go to the address; an id leads to its page. */
-export function SearchBox({ fields, example }: { fields: (definitions: string[]) => Vocabulary; example: string }) {
+/** Pawl's IDs are UUIDs of version 8. Other UUIDs are searched for, because they are often keys or correlation IDs. */
+const pawlId = /^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-8[0-9a-f]{3}-[0-9a-f]{12}$/
+
+/** Returns the selectors of a list request from the URL. Links within the console set query; the box sets search. */
+export function useSelectors() {
+  const { search, query, text, sort } = useParams()
+  return { search, query, text, sort, timeZone: search || query || text ? ownZone() : undefined }
+}
+
+interface SearchBoxProps {
+  fields: (definitions: string[]) => Vocabulary
+  /** Loads a few records, whose payload fields are offered as completions. Absent while the list loads. */
+  samples?: () => Promise<Payloads[]>
+  example: string
+}
+
+/** One box for conditions, keys, IDs and words. A full ID opens its page; the server interprets any other text. */
+export function SearchBox({ fields, samples, example }: SearchBoxProps) {
   const params = useParams()
-  const [query, setQuery] = useState(params.query ?? '')
-  const [text, setText] = useState(params.text ?? '')
-  useLayoutEffect(() => {
-    setQuery(params.query ?? '')
-    setText(params.text ?? '')
-  }, [params.query, params.text])
+  const applied = params.search ?? params.query ?? ''
+  const [typed, setTyped] = useState(applied)
+  useLayoutEffect(() => setTyped(applied), [applied])
+  const [focusCount, setFocusCount] = useState(0)
+  const paths = useLive(
+    async () => (focusCount && samples ? payloadFields(await samples()) : {}),
+    [focusCount, !!samples],
+    once,
+  ).data
   const names = useCall('Definition.List', {}, once).data?.definitions?.map(({ name }) => name!)
   function submit(event: Event) {
     event.preventDefault()
-    const id = query.trim()
-    if (!/^[0-9a-f]{8}-[0-9a-f-]{27}$/.test(id)) go(here({ query: id, text: text.trim(), cursor: '' }))
-    else go(id === executionOf(id) ? href(['executions', id]) : taskHref(id))
+    const search = typed.trim()
+    if (!pawlId.test(search)) go(here({ search, query: '', cursor: '' }))
+    else go(search === executionOf(search) ? href(['executions', search]) : taskHref(search))
   }
   return (
     <form class="search" role="search" onSubmit={submit}>
-      <QueryInput value={query} onChange={setQuery} fields={fields([...new Set(names)])} example={example} />
-      <input
-        type="text"
-        aria-label="Free text"
-        placeholder="Free text"
-        value={text}
-        onInput={(event) => setText(event.currentTarget.value)}
+      <QueryInput
+        value={typed}
+        onChange={setTyped}
+        onFocus={() => setFocusCount(focusCount + 1)}
+        fields={{ ...fields([...new Set(names)]), ...paths }}
+        example={example}
       />
       <button class="primary">Search</button>
+      <small>
+        Enter a key, a correlation ID, a short ID, words, or conditions. Times are in your time zone ({ownZone()}).{' '}
+        {params.text && <a href={here({ text: '', cursor: '' })}>Remove the text filter “{params.text}”</a>}
+      </small>
     </form>
   )
 }
@@ -41,11 +64,13 @@ export function SearchBox({ fields, example }: { fields: (definitions: string[])
 function QueryInput({
   value,
   onChange,
+  onFocus,
   fields,
   example,
 }: {
   value: string
   onChange: (value: string) => void
+  onFocus: () => void
   fields: Vocabulary
   example: string
 }) {
@@ -84,7 +109,7 @@ function QueryInput({
         type="text"
         class="mono"
         role="combobox"
-        aria-label="Query"
+        aria-label="Search"
         aria-autocomplete="list"
         aria-controls="completions"
         aria-expanded={options.length > 0}
@@ -96,6 +121,7 @@ function QueryInput({
         value={value}
         onInput={changed}
         onClick={changed}
+        onFocus={onFocus}
         onBlur={() => setOffer(undefined)}
         onKeyDown={press}
       />

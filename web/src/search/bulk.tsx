@@ -1,5 +1,6 @@
 // One verb for many executions. A dry run comes first, and the verb is then done to just those that
 // it named: what comes to match the query meanwhile is left alone.
+import { useState } from 'preact/hooks'
 import { call } from '../api/call'
 import { once, useLive } from '../api/live'
 import type { BulkExecutionsRequest, BulkResult, ListExecutionsRequest } from '../api/types'
@@ -35,17 +36,28 @@ export function BulkButtons({ targets, onDone }: { targets: Targets; onDone: () 
   )
 }
 
-async function gather(targets: Targets): Promise<{ ids: string[]; more?: boolean }> {
+async function gather(targets: Targets): Promise<{ ids: string[]; more?: boolean; query?: string }> {
   if (Array.isArray(targets)) return { ids: targets }
   const ids: string[] = []
   let cursor: string | undefined = ''
+  let mode: string | undefined
   for (let page = 0; cursor !== undefined && page < mostPages; page++) {
     const request: ListExecutionsRequest = { ...targets, cursor, limit: batch }
-    const { executions = [], next } = await call('Execution.List', request)
+    const { executions = [], next, searchMode } = await call('Execution.List', request)
     ids.push(...executions.map(({ id }) => id!))
     cursor = next
+    mode = searchMode
   }
-  return { ids, more: !!cursor }
+  return { ids, more: !!cursor, query: commandQuery(targets, mode) }
+}
+
+/**
+ * Returns the --query that selects the same executions on the command line, or '' if the command needs their IDs.
+ * That flag takes no words, and it reads dates in UTC.
+ */
+function commandQuery({ search, query, text, status }: ListExecutionsRequest, searchMode?: string): string {
+  if (text || (search && searchMode !== 'conditions') || /\d{4}-\d\d-\d\d/.test(`${search} ${query}`)) return ''
+  return [search && `(${search})`, query && `(${query})`, status && `status = ${status}`].filter(Boolean).join(' AND ')
 }
 
 async function apply(ids: string[], request: BulkExecutionsRequest) {
@@ -60,6 +72,9 @@ async function apply(ids: string[], request: BulkExecutionsRequest) {
   return {
     done: results.flatMap(({ error, executionId }) => (error ? [] : [executionId!])),
     refused: results.filter(({ error }) => error),
+    compensated: new Set(
+      results.flatMap(({ error, warning, executionId }) => (warning && !error ? [executionId!] : [])),
+    ),
   }
 }
 
@@ -72,39 +87,52 @@ function Bulk({ verb: label, targets, onDone }: { verb: PlainVerb; targets: Targ
   } = useFields(label === 'Delete' ? {} : { reason: reasonField })
   const plan = useLive(
     async () => {
-      const { ids, more } = await gather(targets)
-      return { more, ...(await apply(ids, { verb, dryRun: true })) }
+      const { ids, more, query } = await gather(targets)
+      return { more, query, ...(await apply(ids, { verb, dryRun: true })) }
     },
     null,
     once,
   )
   const outcome = useAttempt<Awaited<ReturnType<typeof apply>>>()
+  const [includeCompensated, setIncludeCompensated] = useState(false)
   if (outcome.data) {
     return (
       <div class="stack">
-        <Notice tone="good">Done for {plural(outcome.data.done.length, 'execution')}.</Notice>
+        <Notice tone="good">Applied to {plural(outcome.data.done.length, 'execution')}.</Notice>
         <Refused results={outcome.data.refused} />
       </div>
     )
   }
-  const ids = plan.data?.done ?? []
-  // The command line selects by a query or by ids, not by free text.
-  const query =
-    Array.isArray(targets) || targets.text
-      ? ''
-      : [targets.query && `(${targets.query})`, targets.status && `status = ${targets.status}`]
-          .filter(Boolean)
-          .join(' AND ')
+  const ids = plan.data?.done.filter((id) => includeCompensated || !plan.data?.compensated.has(id)) ?? []
+  const query = ids.length === plan.data?.done.length ? plan.data.query : ''
   return (
     <Form onSubmit={() => outcome.attempt(() => apply(ids, { verb, reason, requestId }).finally(onDone))}>
-      <p>For each: {plainVerbs[label]}</p>
+      <p>This applies to each execution. {plainVerbs[label]}</p>
       <Loaded live={plan}>
-        {({ refused, more }) => (
+        {({ refused, more, compensated }) => (
           <>
             <Notice tone="active">
-              Dry run: this would be done for {plural(ids.length, 'execution')}.
-              {more && ' More may match than a page acts on at a time; the command takes them all.'}
+              Dry run: this would apply to {plural(ids.length, 'execution')}.
+              {more &&
+                ' More executions may match than the console can change at once. Use the command to change all of them.'}
             </Notice>
+            {compensated.size > 0 && (
+              <Notice tone="warn">
+                <p>
+                  The failure workflow has already run for {plural(compensated.size, 'execution')}. Running such an
+                  execution again does not undo its compensation, and another failure repeats it. These executions are
+                  skipped unless you include them.
+                </p>
+                <label class="confirm">
+                  <input
+                    type="checkbox"
+                    checked={includeCompensated}
+                    onChange={() => setIncludeCompensated(!includeCompensated)}
+                  />{' '}
+                  Include executions whose failure workflow has already run
+                </label>
+              </Notice>
+            )}
             <Refused results={refused} />
           </>
         )}
@@ -133,8 +161,8 @@ function Refused({ results }: { results: BulkResult[] }) {
   if (!results.length) return null
   return (
     <Notice tone="warn">
-      Refused for {plural(results.length, 'execution')}
-      {results.length > 3 && ', such as'}:
+      Rejected for {plural(results.length, 'execution')}
+      {results.length > 3 && ', for example'}:
       <ul>
         {results.slice(0, 3).map(({ executionId, error }) => (
           <li>

@@ -1,4 +1,5 @@
 // What may come next in a query.
+import { asText, childrenOf, fieldsOf } from '../json'
 
 /** The fields of a list, each with values to offer. */
 export type Vocabulary = Record<string, string[]>
@@ -55,6 +56,35 @@ export const taskFields = (definitions: string[]): Vocabulary => ({
   taskId: [],
 })
 
+export interface Payloads {
+  input?: string
+  output?: string
+  variables?: string
+}
+
+/** Limits on the payload fields and values that are offered. */
+const maxPaths = 200
+const maxDepth = 4
+const maxValueLength = 40
+
+/** Returns the paths in some payloads, such as input.customer.name, each with the values found there. */
+export function payloadFields(records: Payloads[]): Vocabulary {
+  const paths = new Map<string, Set<string>>()
+  function visit(value: unknown, path: string, depth: number) {
+    if (depth > maxDepth || paths.size >= maxPaths) return
+    // A path without an index matches any element of an array.
+    if (Array.isArray(value)) return visit(value[0], path, depth + 1)
+    const children = childrenOf(value)
+    for (const [name, child] of children ?? []) if (/^[\w-]+$/.test(name)) visit(child, `${path}.${name}`, depth + 1)
+    if (children) return
+    const [values, text] = [paths.get(path) ?? new Set<string>(), asText(value)]
+    paths.set(path, text && text.length <= maxValueLength ? values.add(text) : values)
+  }
+  for (const record of records)
+    for (const root of ['input', 'output', 'variables'] as const) visit(fieldsOf(record[root]), root, 0)
+  return Object.fromEntries([...paths].map(([path, values]) => [path, [...values]]))
+}
+
 /** A value as a query has to write it. */
 export const literal = (value: string): string =>
   /^[\w.-]+$/.test(value) && !/^(and|or|in|is|not|null)$/i.test(value) ? value : `'${value.replace(/['\\*]/g, '\\$&')}'`
@@ -71,6 +101,8 @@ export function complete(text: string, fields: Vocabulary): { from: number; opti
   const inList = operator?.toUpperCase() === 'IN' && !values.includes(')')
   let options = ['AND', 'OR']
   if (!field) options = Object.keys(fields)
+  else if (!Object.hasOwn(fields, field) && !/^(input|output|variables)\./.test(field))
+    options = [] // plain words
   else if (!operator) options = field.endsWith('Time') ? ['>', '<'] : ['=', '!=', 'IN (']
   else if (!values.length || values.at(-1) === ',')
     options = Object.hasOwn(fields, field) ? fields[field].map(literal) : []

@@ -7,9 +7,10 @@ import { Card, Empty, Page, Tabs } from '../ui/page'
 import { Status, StatusIcon } from '../ui/status'
 import { Pager, Table } from '../ui/table'
 import { Time } from '../ui/text'
-import { SearchBox } from './box'
+import { SearchBox, useSelectors } from './box'
 import { BulkButtons } from './bulk'
 import { executionFields, executionStatuses } from './complete'
+import { sampleExecutions } from './samples'
 import { SavedQueries } from './saved'
 import { useSteady } from './steady'
 
@@ -20,26 +21,32 @@ export const SearchTabs = ({ current }: { current: string }) => (
 )
 
 export function ExecutionsPage() {
-  const { query, text, status, sort, cursor } = useParams()
-  const filter = { query, text, sort, status: status as ExecutionStatus | undefined }
+  const { status, cursor } = useParams()
+  const selectors = useSelectors()
+  const { search, query, text } = selectors
+  const filter = { ...selectors, status: status as ExecutionStatus | undefined }
   const [live, aim] = useSteady(useCall('Execution.List', { ...filter, cursor, limit: pageSize, tally: true }))
   const [selected, setSelected] = useState<string[] | 'all'>([])
-  useLayoutEffect(() => setSelected([]), [query, text, status])
+  useLayoutEffect(() => setSelected([]), [search, query, text, status])
   const all = selected === 'all'
   const ids = all ? (live.data?.executions ?? []).map(({ id }) => id!) : selected
   const toggle = (id: string) => setSelected(ids.includes(id) ? ids.filter((other) => other !== id) : [...ids, id])
   return (
     <Page title="Executions" live={live} actions={<SavedQueries />}>
       <SearchTabs current="Executions" />
-      <SearchBox fields={executionFields} example="workflowType = order AND startTime > -1h, or an id" />
+      <SearchBox
+        fields={executionFields}
+        samples={live.data && (() => sampleExecutions(live.data?.executions))}
+        example="order-17, or input.customer = bob AND startTime > -1h"
+      />
       {live.data && (
         <>
           <Counts list={live.data} current={status} />
           <Card>
             <header>
               <label>
-                <input type="checkbox" checked={all} onChange={() => setSelected(all ? [] : 'all')} /> Select all that
-                match
+                <input type="checkbox" checked={all} onChange={() => setSelected(all ? [] : 'all')} /> Select all
+                matches
               </label>
               {ids.length > 0 && (
                 <div class="actions">
@@ -53,10 +60,10 @@ export function ExecutionsPage() {
                 rows={live.data.executions}
                 id={(e) => e.id}
                 empty={
-                  query || text || status ? (
-                    <Empty>No execution matches.</Empty>
+                  search || query || text || status ? (
+                    <Empty>No executions match.</Empty>
                   ) : (
-                    <Empty command="pawl execution start NAME">Nothing has run yet.</Empty>
+                    <Empty command="pawl execution start NAME">No executions yet.</Empty>
                   )
                 }
                 columns={[
@@ -81,9 +88,9 @@ export function ExecutionsPage() {
                       </a>
                     ),
                   ],
-                  ['Key or correlation', (e) => e.key ?? e.correlation],
+                  ['Key or correlation ID', (e) => e.key ?? e.correlation],
                   ['Started', (e) => <Time of={e.created} />, 'number'],
-                  ['Took', (e) => e.ended && duration(millis(e.ended) - millis(e.created)), 'number'],
+                  ['Duration', (e) => e.ended && duration(millis(e.ended) - millis(e.created)), 'number'],
                   ['Reason', (e) => cause(e.reason).slice(0, 200), 'prose'],
                 ]}
               />

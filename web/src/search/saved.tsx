@@ -10,7 +10,7 @@ const without = (name: string) => saved.value.filter((query) => query.name !== n
 const save: Action = {
   label: 'Save query',
   operation: 'Execution.List',
-  says: 'This browser keeps the query. To share it, send the address of the page.',
+  says: 'The query is saved in this browser. To share it, send the URL of the page.',
   fields: { name: { label: 'Name', required: true } },
   run: async ({ name }) => saved.set([...without(name), { name, href: here({ cursor: '' }) }]),
 }
@@ -21,7 +21,7 @@ export function SavedQueries() {
       {useStore(saved).map(({ name, href }) => (
         <span class="saved" key={name}>
           <a href={href}>{name}</a>
-          <button class="plain" aria-label={`Forget ${name}`} onClick={() => saved.set(without(name))}>
+          <button class="plain" aria-label={`Delete ${name}`} onClick={() => saved.set(without(name))}>
             <Icon name="close" />
           </button>
         </span>

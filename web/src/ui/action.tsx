@@ -25,7 +25,7 @@ export interface Action {
   run: (values: Values, requestId: string) => Promise<unknown>
 }
 
-export const reasonField: Field = { label: 'Reason', hint: 'Kept in the trace of the execution.' }
+export const reasonField: Field = { label: 'Reason', hint: "Recorded in the execution's trace." }
 
 interface ButtonProps {
   operation: Operation

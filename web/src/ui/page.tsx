@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect } from 'preact/hooks'
 import type { Live } from '../api/live'
-import { count, indexOf } from '../format'
+import { indexOf } from '../format'
 import { Failure } from './status'
 
 interface PageProps {
@@ -29,8 +29,11 @@ export function Page({ title, parent, badge, actions, live, children }: PageProp
         <h1>{title}</h1>
         {badge}
         {live?.data?.position && (
-          <span class={`as-of ${live.error ? 'warn' : 'good'}`} title="The entry of the log that this page is as of">
-            {live.error ? 'not live' : 'live'} · index {count(indexOf(live.data.position))}
+          <span
+            class={`as-of ${live.error ? 'warn' : 'good'}`}
+            title={`Data as of log index ${indexOf(live.data.position)}`}
+          >
+            {live.error ? 'Out of date' : 'Live'}
           </span>
         )}
         <div class="actions">{actions}</div>

@@ -72,10 +72,10 @@ export function Notice({ tone, children }: { tone: Tone; children: ComponentChil
 export const Failure = ({ error }: { error?: Error }) => (error ? <Notice tone="bad">{error.message}</Notice> : null)
 
 /** What the server finds wrong with a document, or that it finds nothing. */
-export function Problems({ of }: { of?: Problem[] }) {
+export function Problems({ of, tone = 'bad' }: { of?: Problem[]; tone?: Tone }) {
   if (!of) return <Notice tone="good">Valid.</Notice>
   return (
-    <Notice tone="bad">
+    <Notice tone={tone}>
       <ul>
         {of.map(({ path, message }) => (
           <li>

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { here, useParams } from '../address'
+import { go, here, useParams } from '../address'
 import { count } from '../format'
 
 /** A heading, the cell of a row, and how the column is set. */
@@ -11,12 +11,38 @@ interface TableProps<T> {
   id: (row: T) => string | undefined
   columns: Column<T>[]
   empty?: ComponentChildren
+  /** Returns the text of a row that the filter box searches. Without it the table has no filter. */
+  filterBy?: (row: T) => string | undefined
 }
 
 /** Rows are drawn so many at a time. */
 const batch = 200
 
-export function Table<T>({ rows = [], id, columns, empty }: TableProps<T>) {
+export function Table<T>({ filterBy, ...table }: TableProps<T>) {
+  const { filter = '' } = useParams()
+  if (!filterBy || !table.rows?.length) return <Rows {...table} />
+  const terms = filter.toLowerCase().split(/\s+/)
+  const rows = table.rows.filter((row) => terms.every((term) => filterBy(row)?.toLowerCase().includes(term)))
+  return (
+    <>
+      <div class="filter">
+        <input
+          type="search"
+          aria-label="Filter"
+          placeholder="Filter"
+          value={filter}
+          onInput={(event) => go(here({ filter: event.currentTarget.value }), true)}
+        />
+        <small role="status">
+          {count(rows.length)} of {count(table.rows.length)}
+        </small>
+      </div>
+      <Rows {...table} rows={rows} empty={<p class="empty">No rows on this page match the filter.</p>} />
+    </>
+  )
+}
+
+function Rows<T>({ rows = [], id, columns, empty }: TableProps<T>) {
   const [shown, setShown] = useState(batch)
   if (!rows.length) return <>{empty}</>
   return (
@@ -34,8 +60,10 @@ export function Table<T>({ rows = [], id, columns, empty }: TableProps<T>) {
         <tbody>
           {rows.slice(0, shown).map((row) => (
             <tr key={id(row)} data-row>
-              {columns.map(([, cell, kind]) => (
-                <td class={kind}>{cell(row)}</td>
+              {columns.map(([heading, cell, kind]) => (
+                <td class={kind} data-label={heading}>
+                  {cell(row)}
+                </td>
               ))}
             </tr>
           ))}
@@ -43,7 +71,7 @@ export function Table<T>({ rows = [], id, columns, empty }: TableProps<T>) {
       </table>
       {rows.length > shown && (
         <footer>
-          <button onClick={() => setShown(shown + batch)}>Show more of {count(rows.length)}</button>
+          <button onClick={() => setShown(shown + batch)}>Show more ({count(rows.length - shown)} left)</button>
         </footer>
       )}
     </div>
@@ -56,7 +84,7 @@ export function Pager({ next, partial }: { next?: string; partial?: boolean }) {
   if (!cursor && !next) return null
   return (
     <footer>
-      {partial && <span class="muted">The search has not looked at everything yet; the next page goes on.</span>}
+      {partial && <span class="muted">The search is incomplete. It continues on the next page.</span>}
       {cursor && (
         <a class="button" href={here({ cursor: '' })}>
           First page

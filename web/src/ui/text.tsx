@@ -1,9 +1,7 @@
-// Values that are read and copied: times, ids, payloads, commands.
-import type { ComponentChildren } from 'preact'
-import { useMemo, useState } from 'preact/hooks'
+// Values that are read and copied: times, ids and commands.
+import { useState } from 'preact/hooks'
 import { href } from '../address'
-import { bytes, millis, relative, shellWord, shortId } from '../format'
-import { pretty, token } from '../json'
+import { millis, relative, shellWord, shortId } from '../format'
 import { Icon } from './icon'
 
 export function Time({ of }: { of?: string }) {
@@ -33,10 +31,10 @@ async function copy(text: string): Promise<void> {
   document.execCommand('copy')
 }
 
-export function Copy({ text, label, named }: { text: string; label: string; named?: boolean }) {
+export function Copy({ text, label, named }: { text: string | (() => string); label: string; named?: boolean }) {
   const [outcome, setOutcome] = useState<'done' | 'failed'>()
   const click = () =>
-    copy(text).then(
+    copy(typeof text === 'string' ? text : text()).then(
       () => setOutcome('done'),
       () => setOutcome('failed'),
     )
@@ -68,40 +66,4 @@ export function command(
   const operands = args.filter((arg) => arg !== undefined)
   const rest = operands.some((arg) => arg.startsWith('-')) ? [...options, '--', ...operands] : [...operands, ...options]
   return ['pawl', name, ...rest.map(shellWord)].join(' ')
-}
-
-/** Longer payloads are shown in full only when somebody asks, and then without colours. */
-const colouredUpTo = 20_000
-
-export function Json({ title, text = '{}' }: { title: string; text?: string }) {
-  const [whole, setWhole] = useState(false)
-  const indented = useMemo(() => pretty(text), [text])
-  const body = useMemo(
-    () => <code>{whole ? indented : coloured(indented.slice(0, colouredUpTo))}</code>,
-    [indented, whole],
-  )
-  return (
-    <div class="json">
-      <div class="caption">
-        {title}
-        <Copy text={indented} label={`Copy ${title.toLowerCase()}`} />
-      </div>
-      <pre tabIndex={0}>{body}</pre>
-      {!whole && indented.length > colouredUpTo && (
-        <button onClick={() => setWhole(true)}>Show all {bytes(text.length)}</button>
-      )}
-    </div>
-  )
-}
-
-function coloured(json: string): ComponentChildren[] {
-  const out: ComponentChildren[] = []
-  let done = 0
-  for (const { 0: part, index } of json.matchAll(token)) {
-    const end = index + part.length
-    if ('{}[],:'.includes(part[0]) || json[end] === ':') continue
-    out.push(json.slice(done, index), <span class={part[0] === '"' ? 'string' : 'literal'}>{part}</span>)
-    done = end
-  }
-  return [...out, json.slice(done)]
 }
