@@ -13,10 +13,13 @@ var flagAliases = map[string]string{
 	"correlation-id":   "correlation",
 	"data-dir":         "data",
 	"failover-after":   "take-over",
+	"faults":           "nemesis",
 	"idempotency-key":  "key",
 	"max-age":          "age",
 	"max-count":        "number",
+	"max-memory":       "footprint",
 	"max-size":         "bytes",
+	"max-wait":         "patience",
 }
 
 // commandAliases maps the path of a command to its conventional name.

@@ -27,10 +27,11 @@ func newBackup(g *globals) *cobra.Command {
 func newBackupCreate(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use: "create FILE|STORE", Short: "Write a full backup of a running cluster",
-		Long: `Write a full backup to a file, to standard output (-), or to a backup store: an existing directory or
-s3://BUCKET/PREFIX. It contains every acknowledged change, but no deleted or expired executions. The
-cluster keeps working meanwhile. Secrets stay encrypted, so a restored cluster needs the same secret
-key file. Except on standard output, the backup is verified before it gets its name.
+		Long: `Write a full backup to a file, to standard output (-), or to a backup store: an
+existing directory or s3://BUCKET/PREFIX. It contains every acknowledged change,
+but no deleted or expired executions. The cluster keeps working meanwhile.
+Secrets stay encrypted, so a restored cluster needs the same secret key file.
+Except on standard output, the backup is verified before it gets its name.
 
 Nodes that run with --backup keep a store up to date by themselves.`,
 		Example: "  pawl backup create /backups/$(date +%F).pawl\n  pawl backup create s3://backups/pawl", Args: wantArgs(1, 1),
@@ -234,9 +235,9 @@ type backupRange struct {
 func newBackupList(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use: "list STORE", Short: "List the indexes and times to which a store can be restored",
-		Long: `List the full backups in a store, those of the newest cluster first. Each line is a range: a restore
-can go to any index or time in it. The command reads only object names; "pawl backup verify" checks
-the contents.`,
+		Long: `List the full backups in a store, those of the newest cluster first. Each line
+is a range: a restore can go to any index or time in it. The command reads only
+object names; "pawl backup verify" checks the contents.`,
 		Example: "  pawl backup list s3://backups/pawl", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, timelines, err := listStore(cmd.Context(), g, args[0])

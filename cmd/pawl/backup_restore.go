@@ -24,13 +24,15 @@ func newBackupRestore(g *globals) *cobra.Command {
 	var r restoreFlags
 	c := &cobra.Command{
 		Use: "restore FILE|STORE", Short: "Restore a backup into the data directories of a new cluster",
-		Long: `Restore a backup file (- is standard input) or a store into a data directory that no node has used.
-Do this for each node of the new cluster, with the same file, or with the same store and index. Then
-start the servers as for any new cluster, with --data, --expect and --join. Tasks that were leased are
-dispatched again, and workers of the old cluster are refused.
+		Long: `Restore a backup file (- is standard input) or a store into a data directory
+that no node has used. Do this for each node of the new cluster, with the same
+file, or with the same store and index. Then start the servers as for any new
+cluster, with --data, --expect and --join. Tasks that were leased are dispatched
+again, and workers of the old cluster are refused.
 
-A store can be restored to any index or time that "pawl backup list" shows. The default is the newest
-entry. A backup with an incomplete history is refused without --allow-incomplete-history.`,
+A store can be restored to any index or time that "pawl backup list" shows. The
+default is the newest entry. A backup with an incomplete history is refused
+without --allow-incomplete-history.`,
 		Example: "  pawl backup restore today.pawl --data /var/lib/pawl\n  pawl backup restore s3://backups/pawl --time 2026-12-01T11:59:00Z --data /var/lib/pawl\n  pawl backup restore s3://backups/pawl --check",
 		Args:    wantArgs(1, 1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return r.run(cmd, g, args[0]) },
@@ -113,7 +115,7 @@ func (r *restoreFlags) load(cmd *cobra.Command, g *globals, name string, report 
 	if r.time != "" {
 		at, err := time.Parse(time.RFC3339, r.time)
 		if err != nil || r.target.Index > 0 {
-			return nil, usagef("time: want one such as 2026-12-01T11:59:00Z, and no index with it")
+			return nil, usagef("time: use a time such as 2026-12-01T11:59:00Z, and do not combine it with --index")
 		}
 		r.target.Time = at
 	}

@@ -13,9 +13,10 @@ import (
 func newBackupVerify(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use: "verify FILE|STORE", Short: "Check that a backup can be restored",
-		Long: `Check that a backup file (- is standard input) or a store can be restored with its complete history.
-For a store, that covers every range that "pawl backup list" shows, and the newest entry. The command
-names each damaged or missing object and then exits with 1.`,
+		Long: `Check that a backup file (- is standard input) or a store can be restored with
+its complete history. For a store, that covers every range that "pawl backup
+list" shows, and the newest entry. The command names each damaged or missing
+object and then exits with 1.`,
 		Example: "  pawl backup verify today.pawl\n  pawl backup verify s3://backups/pawl", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := args[0]

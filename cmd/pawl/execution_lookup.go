@@ -106,6 +106,12 @@ func (l *executionLookup) resolve(cmd *cobra.Command, args []string) ([]string, 
 	if l.key == "" && !slices.ContainsFunc(ids, isShortID) || nounOf(cmd) == "human" && flagText(cmd, "ref") == "" {
 		return args, nil
 	}
+	for _, id := range ids {
+		// An order number such as 1001 can match the middle group of an unrelated execution.
+		if cmd.Flag("dry-run") != nil && isShortID(id) && !strings.ContainsAny(id, "-.…") {
+			return nil, usagef("%s is too short for a command that makes changes; use a short id such as 3f-05c2-a71, or --key", id)
+		}
+	}
 	err := l.g.call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
 		for i := 0; i < len(ids) && err == nil; i++ {
 			if l.key != "" {

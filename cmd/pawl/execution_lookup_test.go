@@ -51,8 +51,9 @@ func TestEveryCommandWithAnExecutionIDTakesAKeyOrAShortID(t *testing.T) {
 func TestAmbiguousShortIDIsRefused(t *testing.T) {
 	d := newDesk(t)
 	d.document("execution start parent") // one log entry creates the parent and its child
-	d.vars["group"], d.vars["short"] = d.vars["executionId"][9:13], search.Shorten(d.vars["executionId"])
+	d.vars["group"], d.vars["short"] = d.vars["executionId"][6:13], search.Shorten(d.vars["executionId"])
 	d.want(exitUsage, "execution terminate $group", "matches several executions", "$executionId  parent RUNNING", "  order RUNNING")
+	d.want(exitUsage, "execution terminate "+d.vars["executionId"][9:13], "too short")
 	d.want(0, "execution get $short", "$executionId", "RUNNING")
 }
 

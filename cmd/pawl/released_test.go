@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/fsm/search"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/jepsen/upgrade"
@@ -115,6 +116,12 @@ func TestDataOfRelease020OpensComplete(t *testing.T) {
 	t.Parallel()
 	r, ctx := unpackReleased(t, "complete")
 	r.start(t, ctx)
+	e, s := r.ledger.Live[0], shell{t, []string{"PAWL_ADDR=" + r.node.Client}}
+	for _, text := range []string{"input.key = " + e.Key, "key = " + e.Key, e.Key, search.Shorten(e.ID)} { // by the terms that 0.2.0 stored
+		if got := s.want(0, "execution", "list", "-q", text).out; got != e.ID+"\n" {
+			t.Errorf("search for %s: got %q, want %s", text, got, e.ID)
+		}
+	}
 	r.check(t, ctx)
 }
 

@@ -32,19 +32,20 @@ func newWorkerRun(g *globals) *cobra.Command {
 	var f workerFlags
 	c := &cobra.Command{
 		Use: "run", Short: "Run a shell command for each task of a type",
-		Long: `Run a shell command for each task. The command reads the task's input as JSON on standard
-input and writes its result as a JSON object to standard output. A non-zero exit code fails
-the attempt, with the end of standard error as the reason. PAWL_TASK_ID, PAWL_EXECUTION_ID,
-PAWL_LEASE and PAWL_ATTEMPT are set in the command's environment.
+		Long: `Run a shell command for each task. The command reads the task's input as JSON on
+standard input and writes its result as a JSON object to standard output. A
+non-zero exit code fails the attempt, with the end of standard error as the
+reason. PAWL_TASK_ID, PAWL_EXECUTION_ID, PAWL_LEASE and PAWL_ATTEMPT are set in
+the command's environment.
 
-The task ends when the command exits, even if the command started background processes.
-If the task is canceled or its lease is lost, the command's process group gets SIGTERM, and
-SIGKILL 2 seconds later. After Ctrl-C or SIGTERM, the worker gives running commands
-10 seconds to finish.`,
+The task ends when the command exits, even if the command started background
+processes. If the task is canceled or its lease is lost, the command's process
+group gets SIGTERM, and SIGKILL 2 seconds later. After Ctrl-C or SIGTERM, the
+worker gives running commands 10 seconds to finish.`,
 		Example: "  pawl worker run --type resize --exec './resize.sh --fast' --concurrency 4", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(f.types) == 0 || f.command == "" {
-				return usagef("name a task type with --type and a command with --exec")
+				return usagef("pass a task type with --type and a command with --exec")
 			}
 			if f.concurrency < 1 || f.concurrency > maxConcurrency {
 				return usagef("concurrency: %d is not from 1 to %d", f.concurrency, maxConcurrency)
@@ -78,7 +79,7 @@ func runWorker(cmd *cobra.Command, g *globals, f workerFlags) error {
 			return runCommand(ctx, f.command, t)
 		}, pawl.WithConcurrency(f.concurrency))
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "working on %s for %s, %s of a type at a time; ^C ends it\n", strings.Join(f.types, ", "), g.address, count(f.concurrency, "task"))
+	fmt.Fprintf(cmd.ErrOrStderr(), "working on %s for %s, up to %s per type at a time; press Ctrl-C to stop\n", strings.Join(f.types, ", "), g.address, count(f.concurrency, "task"))
 	if err := printIf(g.json(), cmd, map[string]any{"types": f.types, "address": g.address, "concurrency": f.concurrency}); err != nil {
 		return err
 	}
