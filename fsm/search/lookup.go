@@ -7,6 +7,8 @@ import (
 	"github.com/pawlhq/pawl/fsm/query"
 )
 
+const blanks = " \t\r\n"
+
 // IsConditions reports whether the text of a search box is read as conditions. Any other text is a
 // lookup. A single word such as a=b is a lookup unless it begins with a field, because it may be a key.
 func IsConditions(text string, fields []Named) bool {
@@ -16,7 +18,7 @@ func IsConditions(text string, fields []Named) bool {
 	}
 	_, known := find(fields, name)
 	payload, _ := payloadField(fields, name)
-	return known || payload != None || name == idField || sign && strings.ContainsAny(strings.TrimSpace(text), " \t\n")
+	return known || payload != None || name == idField || sign && strings.ContainsAny(strings.Trim(text, blanks), blanks)
 }
 
 // addSearch narrows the filter by the text of a search box.
@@ -33,7 +35,7 @@ func (f *filter) addSearch(text string) error {
 	if len(text) > query.MaxLength {
 		return &query.Error{At: query.MaxLength, Found: text[query.MaxLength:], Want: "a shorter text"}
 	}
-	if text = strings.TrimSpace(text); text != "" && text != "*" {
+	if text = strings.Trim(text, blanks); text != "" && text != "*" {
 		f.free = free{kind: query.FreeAll, kids: []free{f.free, f.lookup(text)}}
 	}
 	return nil

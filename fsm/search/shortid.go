@@ -1,6 +1,10 @@
 package search
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/query"
+)
 
 // Offsets in the text of an execution id, cccccccc-cccc-8000-8ioo-oook00000000. The digits c are the
 // counter, and the digits o tell apart the executions that one log entry created.
@@ -26,7 +30,7 @@ func Shorten(id string) string {
 // ParseShortID accepts 3f-05c2-a71, the same with an ellipsis or dots before the last part, 3f-05c2,
 // 05c2, and any prefix of an id that includes its second group.
 func ParseShortID(text string) (ShortID, bool) {
-	text = strings.ReplaceAll(strings.ToLower(text), "…", ".")
+	text = strings.NewReplacer("…", ".", "A", "a", "B", "b", "C", "c", "D", "d", "E", "e", "F", "f").Replace(text)
 	if len(text) > idLength || strings.Trim(text, "0123456789abcdef-.") != "" {
 		return ShortID{}, false
 	}
@@ -59,5 +63,5 @@ func (s ShortID) Matches(id string) bool {
 
 // term returns a word term that every matching execution has: the second group of its id.
 func (s ShortID) term() uint64 {
-	return wordTerm(strings.ToUpper(s.counter[len(s.counter)-groupSize:]))
+	return wordTerm(query.Fold(s.counter[len(s.counter)-groupSize:]))
 }

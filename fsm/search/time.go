@@ -93,19 +93,19 @@ func (f *filter) period(v query.Value) (period, error) {
 // wallClock parses a date or time that has no zone. It returns the time as if it were in UTC, and the
 // length of its smallest unit.
 func wallClock(text string) (wall, length int64, ok bool) {
-	words := strings.Fields(strings.Replace(text, "T", " ", 1))
-	switch {
-	case len(words) == 1:
-		wall, ok, _ = def.ParseUntil(words[0])
-		return wall, day, ok
-	case len(words) != 2:
+	date, clock, _ := strings.Cut(strings.Trim(strings.Replace(text, "T", " ", 1), blanks), " ")
+	switch clock = strings.Trim(clock, blanks); {
+	case strings.ContainsAny(date, blanks), strings.ContainsAny(clock, blanks): // a zone follows
 		return 0, 0, false
+	case clock == "":
+		wall, ok, _ = def.ParseUntil(date)
+		return wall, day, ok
 	}
-	if wall, ok, _ = def.ParseUntil(words[0] + " " + words[1]); ok {
+	if wall, ok, _ = def.ParseUntil(date + " " + clock); ok {
 		return wall, minute, true
 	}
-	wall, ok = def.ParseInstant(words[0] + "T" + words[1] + "Z")
-	if strings.Contains(words[1], ".") {
+	wall, ok = def.ParseInstant(date + "T" + clock + "Z")
+	if strings.Contains(clock, ".") {
 		return wall, 1, ok
 	}
 	return wall, second, ok
