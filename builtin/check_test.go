@@ -13,7 +13,7 @@ import (
 
 func TestCheckFindsWhatCannotBeParsed(t *testing.T) {
 	p := newPool(t, 0)
-	const bad = "Expression is not well formatted: "
+	const bad = "invalid expression: "
 	for _, c := range []struct{ language, source, want string }{
 		{script, "while(true){}", ""}, {script, "a b", bad + "SyntaxError: Unexpected identifier at line 1"},
 		{script, "return 1", bad + "SyntaxError: Illegal return statement at line 1"},

@@ -44,9 +44,9 @@ func TestSchemasReachNothingBeyondThemselves(t *testing.T) {
 	p := newPool(t, 0)
 	for source, want := range map[string]string{
 		`{"$schema":"http://json-schema.org/draft-07/schema#","type":"object"}`: "",
-		`{"type":"objekt"}`:                          "No valid JSON Schema: type: does not match",
-		`{"$ref":"http://127.0.0.1:1/x.json"}`:       "No valid JSON Schema: $ref to http://127.0.0.1:1/x.json: a reference must point into the schema itself",
-		`{"$ref":"file:///etc/passwd"}`:              "No valid JSON Schema: $ref to file:///etc/passwd",
+		`{"type":"objekt"}`:                          "is not a valid JSON Schema: type: does not match",
+		`{"$ref":"http://127.0.0.1:1/x.json"}`:       "is not a valid JSON Schema: $ref to http://127.0.0.1:1/x.json: a reference must point into the schema itself",
+		`{"$ref":"file:///etc/passwd"}`:              "is not a valid JSON Schema: $ref to file:///etc/passwd",
 		`{"properties":{"a":{"$ref":"other.json"}}}`: "", // whoever registers it knows whether there is one
 	} {
 		found, err := p.Check(t.Context(), []def.Program{{Path: "data", Language: def.LanguageSchema, Source: source}})

@@ -161,7 +161,7 @@ func TestClusterSaysWhyItDoesNotTakeANodeIn(t *testing.T) {
 			tune func(*Config)
 			says string
 		}{
-			"wrong":    {withToken("guessed"), "`pawl cluster token` makes a new one"},
+			"wrong":    {withToken("guessed"), "create a new one with `pawl cluster token`"},
 			"stranger": {func(c *Config) { c.Token, c.Replaces = token, "n9" }, `"n9" names 0 nodes; there are `},
 			"nowhere":  {func(c *Config) { c.Token, c.Join = token, []string{"void"} }, "nobody answers at void"},
 		} {

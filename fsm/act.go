@@ -48,16 +48,20 @@ func (s *State) unfinished(e *execution, serial uint32) itemKind {
 	return itemExpand
 }
 
-const faultText = "the machine caught a fault of its own and changed nothing"
+// internalError rejects a command that broke an invariant and was rolled back.
+func internalError() *Rejection {
+	return reject(Faulted, "an internal error occurred, and nothing was changed").
+		inVersion7("the machine caught a fault of its own and changed nothing")
+}
 
 // ask does to another execution what a step asks for. A fault there is not the step's: it
 // is told of it.
 func (s *State) ask(f func() *Rejection) (failure string) {
 	switch refused, fault := s.guarded(f); {
 	case fault:
-		return faultText
+		return s.storedMessage(internalError())
 	case refused != nil:
-		return refused.Error()
+		return s.storedMessage(refused)
 	}
 	return ""
 }

@@ -77,7 +77,7 @@ func TestAFaultInWhatIsActedOnIsToldToTheStep(t *testing.T) {
 	ids, list := w.many(2)
 	heal := w.poison(TaskID{Exec: ids[0], Serial: 1})
 	id := w.start("updates", fmt.Sprintf(`{"id":%q}`, ids[0]))
-	if e := w.execution(id); e.Status != Failed || !strings.Contains(e.Reason, "a fault of its own") {
+	if e := w.execution(id); e.Status != Failed || !strings.Contains(e.Reason, "an internal error") {
 		t.Errorf("%s %q", e.Status, e.Reason)
 	}
 	heal()

@@ -295,7 +295,8 @@ func (s *State) quarantine(id ExecID) {
 	if e.status.Terminal() {
 		return
 	}
-	e.reason = "the machine caught a fault in this execution: resume it to try again"
+	e.reason = s.wording("an internal error paused this execution; resume it to try again",
+		"the machine caught a fault in this execution: resume it to try again")
 	if e.status == Running {
 		s.moveStatus(e, Paused)
 	}

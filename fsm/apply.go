@@ -98,7 +98,7 @@ func (s *State) step(c *Command) Result {
 	switch {
 	case fault:
 		s.emit(Event{Kind: CommandFaulted})
-		return Result{Index: s.index, Rejection: reject(Faulted, faultText)}
+		return Result{Index: s.index, Rejection: internalError()}
 	case refused != nil:
 		return Result{Index: s.index, Rejection: refused}
 	case res.Index == 0:

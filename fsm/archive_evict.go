@@ -61,7 +61,7 @@ func (c *SetStay) fields(f *store.Codec) { store.Signed(f, 1, &c.For) }
 
 func (c *SetStay) validate() *Rejection {
 	if c.For != 0 && (c.For < MinStay || c.For > MaxStay) {
-		return badField("for", "is ", itoa(int64(c.For)), " ms; ", itoa(int64(MinStay)), " to ", itoa(int64(MaxStay)), " are allowed, or 0 for the usual")
+		return badField("for", "is ", itoa(int64(c.For)), " ms; ", itoa(int64(MinStay)), " to ", itoa(int64(MaxStay)), " are allowed, or 0 for the default")
 	}
 	return nil
 }
@@ -242,6 +242,9 @@ func (r *remains) sizes() (all, large int) {
 	add(r.exec.input.size() + r.exec.output.size() + r.exec.variables.size() + len(r.exec.trace.bytes()))
 	for _, t := range r.tasks {
 		add(t.input.size() + t.output.size())
+	}
+	for _, m := range r.messages {
+		add(m.body.size())
 	}
 	return all, large
 }

@@ -100,6 +100,10 @@ func (r *remains) split() []*remains {
 		p := takes(32 + len(l.text))
 		p.logs = append(p.logs, l)
 	}
+	for _, m := range r.messages {
+		p := takes(64 + m.body.size())
+		p.messages = append(p.messages, m)
+	}
 	part.fragments, part.latest = r.fragments, r.latest
 	return all
 }
@@ -108,13 +112,13 @@ func (c *RecallExecution) do(s *State) (Result, *Rejection) {
 	e, here := s.executions.Get(c.Exec)
 	switch {
 	case !s.since(Version3):
-		return Result{}, reject(Conflict, "no execution has left State yet")
+		return Result{}, reject(Conflict, "archiving is unavailable until all nodes are upgraded")
 	case here && !e.gone:
 		return Result{Exec: c.Exec, Repeated: true}, nil
 	case here && e.sweep == sweepPurging:
 		return Result{}, busy(e)
 	case here && (e.parts+1 != c.Part || e.loaded() && e.copyIndex != c.Left) || !here && c.Part != 1:
-		return Result{}, reject(Busy, "execution ", c.Exec.String(), " comes back: ask again shortly")
+		return Result{}, reject(Busy, "execution ", c.Exec.String(), " is being loaded from the archive; try again shortly")
 	}
 	var from archivedCopy
 	if s.since(loadsAreInvisible) && !(here && e.loaded()) {
@@ -133,7 +137,7 @@ func (c *RecallExecution) do(s *State) (Result, *Rejection) {
 			return Result{}, badField("shared", err.Error())
 		}
 	}
-	s.spend(len(r.tasks) + len(r.logs))
+	s.spend(len(r.tasks) + len(r.logs) + len(r.messages))
 	e = s.executions.Mut(e)
 	e.parts++
 	if !e.loaded() {

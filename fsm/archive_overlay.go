@@ -164,6 +164,9 @@ func (s *State) putRecords(e *execution, r *remains) {
 	for _, l := range r.logs {
 		s.logs.Put(l.logKey, l.logged)
 	}
+	for _, m := range r.messages {
+		s.inbox.Put(m.inboxKey, m.message)
+	}
 	for _, serial := range r.latest {
 		if t, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: serial}); ok {
 			s.latest.Put(latestKey{exec: e.id, ref: t.ref}, serial)

@@ -37,6 +37,7 @@ type remains struct {
 	latest    []uint32 // serials of the records that are the newest of their steps
 	logs      []loggedLine
 	queues    []namedQueue // that its records have been in
+	messages  []inboxRow   // unread
 }
 
 type loggedLine struct {
@@ -65,6 +66,7 @@ func (r *remains) fields(f *store.Codec) {
 	store.Each(f, 4, &r.latest, store.Num)
 	store.List(f, 5, &r.logs, (*loggedLine).fields)
 	store.List(f, 6, &r.queues, (*namedQueue).fields)
+	store.List(f, 7, &r.messages, (*inboxRow).fields)
 }
 
 // recordFields is a field that repeats, once for each record.
@@ -107,6 +109,7 @@ func (s *State) remainsOf(e *execution) remains {
 		}
 		r.logs = append(r.logs, loggedLine{k, l})
 	}
+	r.messages = s.messagesOf(e)
 	return r
 }
 

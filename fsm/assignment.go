@@ -26,8 +26,8 @@ func (a *assignment) fields(f *store.Codec) {
 // assignmentAt is the assignment that holds at a time. The last one holds beyond its end.
 func (t *task) assignmentAt(h *def.HumanTask, now Millis) assignment {
 	a := assignment{since: t.start}
-	if t.assigned != nil {
-		a = *t.assigned
+	if assigned := t.rareState().assigned; assigned != nil {
+		a = *assigned
 	}
 	for end := a.end(h); end != 0 && end <= now && !a.last(h); end = a.end(h) {
 		a = assignment{n: a.n + 1, since: end}
@@ -105,7 +105,7 @@ func (c *EscalateTask) do(s *State) (Result, *Rejection) {
 	h := def.ReadHumanTask(t.input.bytes())
 	a := t.assignmentAt(&h, s.now)
 	if a.last(&h) {
-		return Result{}, reject(Conflict, "task ", t.id.String(), " has no further assignment: assign it to somebody instead")
+		return Result{}, reject(Conflict, "task ", t.id.String(), " has no further assignee to escalate to; assign it to a person instead")
 	}
 	return s.assign(t, assignment{n: a.n + 1, since: s.now}), nil
 }
@@ -113,7 +113,7 @@ func (c *EscalateTask) do(s *State) (Result, *Rejection) {
 // assignable finds a HUMAN task that waits for its answer.
 func (s *State) assignable(id TaskID) (*task, *Rejection) {
 	if !s.since(Version4) {
-		return nil, reject(Conflict, "tasks cannot be assigned until all nodes run this version")
+		return nil, reject(Conflict, "tasks cannot be assigned until all nodes are upgraded")
 	}
 	t, ok := s.findTask(id)
 	if !ok {
@@ -136,7 +136,7 @@ func (s *State) awaitsPerson(e *execution, t *task) bool {
 
 func (s *State) assign(t *task, a assignment) Result {
 	t = s.tasks.Mut(t)
-	t.assigned, t.updated = &a, s.now
+	t.rare, t.updated = &rareState{assigned: &a}, s.now
 	s.armHuman(t)
 	return Result{Exec: t.id.Exec, Task: t.id}
 }

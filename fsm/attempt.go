@@ -8,6 +8,7 @@ import (
 // attempt says how a record is made that is not the first of its step: as a further
 // attempt with a new number, or in the place of one that is taken away for it.
 type attempt struct {
+	rare        *rareState
 	serial, seq uint32 // of the record that it takes the place of; 0: new numbers
 	retry       uint32
 	retriedOf   uint32
@@ -25,7 +26,7 @@ func (s *State) remakeTask(r *run, ref nodeRef, n *def.Node, loop, iteration uin
 		id: TaskID{Exec: r.e.id, Serial: as.serial}, node: ref, ref: n.Ref,
 		loop: loop, iteration: iteration, seq: as.seq, retry: as.retry, retriedOf: as.retriedOf,
 		status: TaskStatusInProgress, scheduled: s.now, firstScheduled: s.now,
-		last: as.last,
+		last: as.last, rare: as.rare,
 	}
 	if as.serial == 0 {
 		t.id.Serial, t.seq = r.e.nextSerial, r.e.nextSeq
@@ -56,6 +57,7 @@ func (s *State) tryAgain(r *run, t *task) {
 func (s *State) remake(r *run, t *task, retry uint32, input Data) {
 	as := &attempt{
 		serial: t.id.Serial, seq: t.seq, retry: retry, retriedOf: t.retriedOf, last: t.last,
+		rare: s.supersede(t),
 	}
 	st := step{node: s.base(r.e, t.node), ref: t.ref, member: t.member, loop: t.loop, iteration: t.iteration}
 	s.emit(Event{Kind: TaskReopened, Exec: r.e.id, Serial: as.serial, Ref: visibleRef(s, t), Retry: retry})

@@ -246,7 +246,7 @@ var (
 type adrift struct{}
 
 func (adrift) Error() string {
-	return "no leader: this node has lost contact with the others or has to catch up with them, ask another one"
+	return "no leader: this node has lost contact with the cluster or is catching up; try another node"
 }
 
 func (adrift) Unwrap() error { return ErrNoLeader }
@@ -261,7 +261,7 @@ func (e *NotLeaderError) Error() string {
 	if e.Leader.IsZero() {
 		return "not the leader"
 	}
-	return "not the leader: " + e.Leader.String() + " leads"
+	return "not the leader: the leader is " + e.Leader.String()
 }
 
 // OverloadedError says that a bounded queue is full; the command was not taken.

@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/pawlhq/pawl/fsm/store"
+import (
+	"cmp"
+
+	"github.com/pawlhq/pawl/fsm/store"
+)
 
 // MaxBulk bounds the executions that one Bulk names.
 const MaxBulk = 1000
@@ -68,9 +72,9 @@ func (c *Bulk) validate() *Rejection {
 	case c.Verb < BulkPause || c.Verb >= bulkEnd:
 		return badField("verb", "is not known")
 	case len(c.IDs) == 0:
-		return badField("ids", "WorkflowIds list cannot be null.")
+		return badField("ids", "must not be empty")
 	case len(c.IDs) > MaxBulk:
-		return badField("ids", "Cannot process more than ", itoa(MaxBulk), " workflows. Please use multiple requests.")
+		return badField("ids", "has ", itoa(int64(len(c.IDs))), " entries; at most ", itoa(MaxBulk), " are allowed in one request")
 	}
 	for _, id := range c.IDs {
 		if rej := checkExec("ids", id); rej != nil {
@@ -78,7 +82,7 @@ func (c *Bulk) validate() *Rejection {
 		}
 	}
 	if c.Verb == BulkSetVariables && len(c.Input) == 0 {
-		return badField("input", "must not be empty: it holds the variables")
+		return badField("input", "must contain the variables to set")
 	}
 	if rej := first(checkText("reason", c.Reason), checkObject("input", c.Input)); rej != nil {
 		return rej
@@ -93,7 +97,7 @@ func (c *Bulk) do(s *State) (Result, *Rejection) {
 	for _, id := range c.IDs {
 		refused, fault := s.guarded(func() *Rejection { return s.bulkOne(c, id) })
 		if fault {
-			refused = reject(Faulted, "the machine caught a fault of its own and changed nothing")
+			refused = internalError()
 		}
 		res.Items = append(res.Items, BulkItem{Exec: id, Rejection: refused})
 	}
@@ -144,7 +148,7 @@ func (c *Bulk) one(id ExecID) Body {
 const maxRefused = 64 << 10
 
 // refusedItems is what a repeated request needs to be answered as the first.
-func refusedItems(items []BulkItem) []byte {
+func (s *State) refusedItems(items []BulkItem) []byte {
 	if len(items) == 0 {
 		return nil
 	}
@@ -154,8 +158,12 @@ func refusedItems(items []BulkItem) []byte {
 			continue
 		}
 		x := refusedItem{n: uint64(n), code: i.Rejection.Code}
-		if len(f.Written()) < maxRefused {
-			x.message = cut(i.Rejection.Message)
+		switch {
+		case len(f.Written()) >= maxRefused:
+		case s.since(plainMessages):
+			x.message, x.conductor = cut(i.Rejection.Message), cut(i.Rejection.Conductor)
+		default:
+			x.message = cut(s.storedMessage(i.Rejection))
 		}
 		f.Message(1, x.fields)
 	}
@@ -163,15 +171,17 @@ func refusedItems(items []BulkItem) []byte {
 }
 
 type refusedItem struct {
-	n       uint64
-	code    Code
-	message string
+	n         uint64
+	code      Code
+	message   string
+	conductor string
 }
 
 func (x *refusedItem) fields(f *store.Codec) {
 	store.Num(f, 1, &x.n)
 	store.Str(f, 2, &x.code)
 	store.Str(f, 3, &x.message)
+	store.Str(f, 4, &x.conductor)
 }
 
 // itemsOf is the answer to a repeated Bulk.
@@ -192,8 +202,8 @@ func itemsOf(b Body, refused []byte) []BulkItem {
 			continue
 		}
 		item := &items[x.n]
-		if item.Rejection = noExecution(item.Exec); x.message != item.Rejection.Message { // which names what to look for
-			item.Rejection = &Rejection{Code: x.code, Message: x.message}
+		if item.Rejection = noExecution(item.Exec); cmp.Or(x.conductor, x.message) != item.Rejection.Conductor { // which names what to look for
+			item.Rejection = &Rejection{Code: x.code, Message: x.message, Conductor: x.conductor}
 		}
 	}
 	return items

@@ -17,7 +17,8 @@ func (c *ResetCallbacks) do(s *State) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	if e.status.Terminal() {
-		return Result{}, reject(Conflict, "Workflow is in terminal state. Status = ", e.status.String())
+		return Result{}, reject(Conflict, "execution ", e.id.String(), " is ", e.status.String(), " and has no delayed tasks").
+			inConductor("Workflow is in terminal state. Status = ", e.status.String())
 	}
 	s.scratch.soon = append(s.scratch.soon, item{kind: itemCallbacks, exec: e.id, serial: 1})
 	return Result{Exec: e.id}, nil

@@ -128,7 +128,7 @@ func (s *State) childPlan(e *execution, t *task, n *def.Node) (p *plan, dynamic 
 	v := int32(max(0, min(version, 1<<31-1)))
 	d, ok := s.lookup(text, v)
 	if !ok {
-		return nil, nil, noDefinition(text, v)
+		return nil, nil, noDefinitionText(text, v)
 	}
 	p, _ = s.plans.Get(d.plan)
 	return p, nil, ""
@@ -149,7 +149,7 @@ func (s *State) planOfSource(source []byte) (*plan, string) {
 		compiled, problems = nil, compiled.Newer
 	}
 	if compiled == nil {
-		return nil, join("sub-workflow: its workflowDefinition is not valid: ", problems[0].Path, ": ", problems[0].Message)
+		return nil, join("sub-workflow: its workflowDefinition is not valid: ", problems[0].Path, ": ", problems[0].LegacyMessage())
 	}
 	return s.intern(compiled), ""
 }

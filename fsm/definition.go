@@ -26,7 +26,7 @@ func (s *State) same(shape def.Shape, registered, source []byte) bool {
 }
 
 // paddedText is why a name is refused that looks like another in every list.
-const paddedText = "must not begin or end with a blank"
+const paddedText = "must not begin or end with a space"
 
 // padded says whether a new name has blanks around it. Version 1 took such names, and what
 // has one keeps it.
@@ -138,9 +138,10 @@ func (c *PutDefinition) do(s *State) (Result, *Rejection) {
 			return Result{Version: key.version, Repeated: true}, nil
 		}
 		if !c.Overwrite {
-			rej := reject(AlreadyExists, "Workflow with ", key.name, ".", itoa(int64(key.version)), " already exists!")
+			rej := reject(AlreadyExists, "workflow ", quote(key.name), " version ", itoa(int64(key.version)), " is already registered with different contents").
+				inConductor("Workflow with ", key.name, ".", itoa(int64(key.version)), " already exists!")
 			for _, path := range def.ShapeWorkflow.Differences(p.source.raw, compiled.Source) {
-				rej.Problems = append(rej.Problems, Problem{Path: path, Message: "differs from what is registered"})
+				rej.Problems = append(rej.Problems, Problem{Path: path, Message: "differs from the registered definition"})
 			}
 			return Result{}, rej
 		}
@@ -191,7 +192,8 @@ func (c *DeleteDefinition) do(s *State) (Result, *Rejection) {
 	key := definitionKey{name: c.Name, version: c.Version}
 	d, ok := s.definitions.Get(key)
 	if !ok {
-		return Result{}, notFound("No such workflow definition: ", c.Name, " version: ", itoa(int64(c.Version)))
+		return Result{}, notFound("workflow ", quote(c.Name), " version ", itoa(int64(c.Version)), " not found").
+			inConductor("No such workflow definition: ", c.Name, " version: ", itoa(int64(c.Version)))
 	}
 	s.release(d.plan)
 	s.definitions.Remove(d)
@@ -244,7 +246,8 @@ func (c *DeleteTaskType) validate() *Rejection { return checkName("name", c.Name
 func (c *DeleteTaskType) do(s *State) (Result, *Rejection) {
 	t, ok := s.taskTypes.Get(c.Name)
 	if !ok {
-		return Result{}, notFound("No such task definition: ", c.Name)
+		return Result{}, notFound("task type ", quote(c.Name), " not found").
+			inConductor("No such task definition: ", c.Name)
 	}
 	s.taskTypes.Remove(t)
 	s.retune(c.Name)

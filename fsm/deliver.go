@@ -46,7 +46,7 @@ func (s *State) deliverMore(i item) (again bool) {
 		}
 		i.cursor = join(name, "\x00") // the least name behind it
 		if _, fault := s.guarded(func() *Rejection { s.consider(d, name); return nil }); fault {
-			s.keepHandled(i.message, name, 0, handled{at: s.now, event: m.event, id: m.id}.failed(faultText))
+			s.keepHandled(i.message, name, 0, handled{at: s.now, event: m.event, id: m.id}.failed(s.storedMessage(internalError())))
 		}
 	}
 	if i.done > 0 && (!strings.HasPrefix(m.event, webhookEvent) || s.wakeMore(d, &i)) {

@@ -53,13 +53,6 @@ type workflowEnv struct {
 	e *execution
 }
 
-// workflowKeys lists the members of workflow in the order in which they are walked.
-func workflowKeys() []string {
-	return []string{"input", "output", "status", "workflowId", "parentWorkflowId", "parentWorkflowTaskId",
-		"workflowType", "version", "correlationId", "reasonForIncompletion", "schemaVersion", "variables",
-		"createTime", "idempotencyKey", "priority", "taskToDomain"}
-}
-
 // Get answers one fact of the execution.
 func (v *workflowEnv) Get(key string) (expr.Value, bool) {
 	e := v.e
@@ -109,7 +102,7 @@ func (v *workflowEnv) getMore(key string) (expr.Value, bool) {
 
 // Range walks all facts.
 func (v *workflowEnv) Range(yield func(key string, val expr.Value) bool) {
-	for _, k := range workflowKeys() {
+	for _, k := range def.WorkflowKeys() {
 		if val, ok := v.Get(k); ok && !yield(k, val) {
 			return
 		}
@@ -120,12 +113,6 @@ type taskEnv struct {
 	s *State
 	e *execution
 	t *task
-}
-
-func taskKeys() []string {
-	return []string{"input", "output", "taskType", "status", "referenceTaskName", "retryCount", "correlationId",
-		"pollCount", "taskDefName", "scheduledTime", "startTime", "endTime", "workflowInstanceId", "taskId",
-		"reasonForIncompletion", "callbackAfterSeconds", "workerId", "iteration"}
 }
 
 // Get answers one fact of the step's latest record.
@@ -181,7 +168,7 @@ func (v *taskEnv) getMore(key string) (expr.Value, bool) {
 
 // Range walks all facts.
 func (v *taskEnv) Range(yield func(key string, val expr.Value) bool) {
-	for _, k := range taskKeys() {
+	for _, k := range def.TaskKeys() {
 		if val, ok := v.Get(k); ok && !yield(k, val) {
 			return
 		}

@@ -67,6 +67,7 @@ type execution struct {
 	// parts is how many it has of the parts in which it comes back, while it does.
 	parts uint32
 	trace *trace
+	links *links // nil for most; never changed in place
 	// retainFrom is the time from which its age counts, once it has finished; see startAge.
 	retainFrom Micros
 	// copyIndex is Kept.Left of the archived copy that it was loaded from, and 0 unless it is loaded.
@@ -162,4 +163,5 @@ func (e *execution) Fields(f *store.Codec) {
 	store.Signed(f, 60, &e.retainFrom)
 	store.Num(f, 61, &e.copyIndex)
 	f.Flag(62, &e.keyShared)
+	store.Optional(f, 63, &e.links, (*links).fields)
 }

@@ -74,23 +74,23 @@ func (x *explainer) task(e *execution, t *task) {
 		x.waiting(e, t)
 	}
 	if x.s.questions.Has(t.id) {
-		x.say(WhySchema, "it was told to end, and its output is being checked against its schema")
+		x.say(WhySchema, "The task's output is being validated against its schema.")
 	}
 	if x.overdue(t.id) {
-		x.say(WhyHeld, "a time limit of it has passed; it is judged when the execution is resumed")
+		x.say(WhyHeld, "A timeout of the task has expired. It takes effect when the execution is resumed.")
 	}
 }
 
 // ended is said of a record that is over, and of what has not come of it yet.
 func (x *explainer) ended(e *execution, t *task, st TaskStatus) {
-	x.say(WhyEnded, "the task is ", st.String())
+	x.say(WhyEnded, "The task is ", st.String(), ".")
 	n := x.s.nodeOf(e, t.node)
 	switch {
 	case e.status.Terminal():
 	case unexpanded(t, n):
 		x.expanding(t, n)
 	case !t.passedOn && !t.retried && t.id.Serial >= e.jumped:
-		x.say(WhyHeld, "what follows it has not been made: the execution has to go on first")
+		x.say(WhyHeld, "The next task will be scheduled when the execution continues.")
 	}
 }
 
@@ -101,24 +101,24 @@ func (x *explainer) expanding(t *task, n *def.Node) {
 		all = int(t.width)
 	}
 	x.add(Reason{Kind: WhyAgenda, Count: all - int(t.done), Text: join(
-		itoa(int64(t.done)), " of the ", itoa(int64(all)), " branches of ", visibleRef(x.s, t), " have been begun; the others follow by themselves")})
+		"Fork ", quote(visibleRef(x.s, t)), " has started ", itoa(int64(t.done)), " of ", itoa(int64(all)), " branches. The others will start automatically.")})
 }
 
 // delayed is said of a record that becomes ready, or acts, at a time.
 func (x *explainer) delayed(t *task) {
-	r := Reason{Kind: WhyDelayed, Until: t.ready, Text: "its delay is over"}
+	r := Reason{Kind: WhyDelayed, Until: t.ready, Text: "The task's start delay ends"}
 	switch {
 	case t.callback > 0 && t.updated != 0:
-		r.Kind, r.Text = WhyCallback, join("the ", itoa(t.callback), " s that its worker asked for are over")
+		r.Kind, r.Text = WhyCallback, join("The worker asked for a callback after ", itoa(t.callback), " s. The task becomes ready")
 	case t.polls == 0 && t.retry > 0:
-		r.Kind, r.Text = WhyBackoff, join("the delay of attempt ", itoa(int64(t.retry)+1), " is over")
+		r.Kind, r.Text = WhyBackoff, join("The task is waiting to be retried. Attempt ", itoa(int64(t.retry)+1), " becomes ready")
 	case t.polls > 0 || t.startDelay == 0:
-		r.Text = "its queue has more types with limits than it can tell apart; it is looked at again"
+		r.Text = "The queue holds too many task types with limits. The task is checked again"
 	}
 	if q, ok := x.s.queues.Get(t.queue); ok {
 		r.Queue = q.name
 	}
-	r.Text = join(r.Text, x.in(t.ready))
+	r.Text = join(r.Text, x.in(t.ready), ".")
 	x.add(r)
 	x.due(t.ready)
 }
@@ -141,13 +141,13 @@ func (x *explainer) due(at Millis) {
 		last.Until = 0
 	}
 	if !x.overdue(x.at) { // else it waits for more than that
-		x.say(WhyDue, "its time has come; the next entry with room for it acts on that")
+		x.say(WhyDue, "The task's timer has expired and will be processed shortly.")
 	}
 }
 
 // leased is said of a task that a worker is at.
 func (x *explainer) leased(e *execution, t *task) {
-	r := Reason{Kind: WhyLeased, Text: join("worker ", t.worker, " holds lease ", t.lease.String(), " on node ", t.holder.Node.String())}
+	r := Reason{Kind: WhyLeased, Text: join(workerName(t.worker), " is running the task (lease ", t.lease.String(), ", node ", t.holder.Node.String(), ").")}
 	if q, ok := x.s.queues.Get(t.queue); ok {
 		r.Queue = q.name
 	}
@@ -155,14 +155,22 @@ func (x *explainer) leased(e *execution, t *task) {
 	switch {
 	case at != 0:
 		r.Until = at
-		r.Text = join(r.Text, "; ", what, x.in(at))
+		r.Text = join(r.Text, " ", what, x.in(at), ".")
 	case t.due.at == 0 && !x.overdue(t.id):
-		r.Text = join(r.Text, "; no time limit ends it")
+		r.Text = join(r.Text, " The task has no timeout.")
 	}
 	x.add(r)
 	if at != 0 {
 		x.due(at)
 	}
+}
+
+// workerName names a worker at the start of a sentence.
+func workerName(name string) string {
+	if name == "" {
+		return "A worker"
+	}
+	return join("Worker ", quote(name))
 }
 
 // overdue says whether a time limit of a record has passed that is judged on resume.
@@ -187,13 +195,13 @@ func (x *explainer) limit(e *execution, t *task) (at Millis, what string) {
 	case first.at == 0:
 		return 0, ""
 	case first.what == dueResponse:
-		what = "its response time ends"
+		what = "The response timeout expires"
 	case first.what == dueAttempt:
-		what = "its attempt times out"
+		what = "The attempt times out"
 	case first.what == dueLease:
-		what = "without a sign of life of that node its lease ends"
+		what = "Without a heartbeat from that node, the lease expires"
 	default:
-		what = "the time of all its attempts ends"
+		what = "The total timeout for all attempts expires"
 	}
 	return max(first.at, t.due.at), what // a limit that became shorter is noticed when its timer fires
 }
@@ -204,7 +212,7 @@ func (x *explainer) parked(e *execution, t *task) {
 		return
 	}
 	if e.quotaState != quotaWaits {
-		x.say(WhyAgenda, "the execution has got its part of the quota of its definition and is about to begin")
+		x.say(WhyAgenda, "The execution is now within its concurrency limit and is about to start.")
 		return
 	}
 	var holders []TaskID
@@ -218,8 +226,18 @@ func (x *explainer) parked(e *execution, t *task) {
 		}
 	}
 	ahead := x.s.aheadOf(e)
-	x.add(Reason{Kind: WhyQuota, Count: ahead, Of: holders, Names: []string{e.quota[len(quotaPrefix(x.s.planOf(e).Name)):]}, Text: join(
-		"the execution waits for its part of the quota of its definition, with ", itoa(int64(ahead)), " before it; held by ", list.text)})
+	p := x.s.planOf(e)
+	key := e.quota[len(quotaPrefix(p.Name)):]
+	text := join("The limit of ", itoa(int64(x.s.quotaOf(p))), " for key ", quote(key), " is reached. ")
+	if ahead == 0 {
+		text = join(text, "This execution is next.")
+	} else {
+		text = join(text, plural(ahead, "execution is", "executions are"), " ahead of this one.")
+	}
+	if list.text != "" {
+		text = join(text, " Running: ", list.text, ".")
+	}
+	x.add(Reason{Kind: WhyQuota, Count: ahead, Of: holders, Names: []string{key}, Text: text})
 }
 
 // notBegun says of a record that has just been made that its execution has to go on
@@ -228,7 +246,7 @@ func (x *explainer) notBegun(e *execution, t *task) bool {
 	if !x.s.held.Has(heldKey{exec: e.id, list: heldBatch, serial: t.id.Serial}) {
 		return false
 	}
-	x.say(WhyHeld, "it has just been made, and begins when its execution goes on")
+	x.say(WhyHeld, "The task was just scheduled. It starts when the execution continues.")
 	return true
 }
 
@@ -242,7 +260,7 @@ func (x *explainer) waiting(e *execution, t *task) {
 	case def.SubWorkflow:
 		x.child(t)
 	case def.Human:
-		x.say(WhyUpdate, "it waits for an update from outside")
+		x.say(WhyUpdate, "The task is waiting for a person to complete it.")
 	case def.AwaitWebhook:
 		x.webhook(e, t)
 	case def.Inline, def.Lambda, def.Jq:
@@ -250,15 +268,15 @@ func (x *explainer) waiting(e *execution, t *task) {
 			x.lost(e)
 		}
 	case def.Call:
-		x.say(WhyUpdate, "its call is made; it waits for an update from outside")
+		x.say(WhyUpdate, "The call was made. The task is waiting for an external update (asyncComplete).")
 	case def.PullMessages:
-		x.say(WhyMessage, "it waits for a message to its execution")
+		x.say(WhyMessage, "The task is waiting for a message. Send one with `pawl execution message`.")
 	case def.StartWorkflow, def.TerminateWorkflow, def.UpdateTask:
 		if x.s.held.Has(heldKey{exec: e.id, list: heldExpand, serial: t.id.Serial}) {
-			x.say(WhyHeld, "what it does to others is done when its execution is resumed")
+			x.say(WhyHeld, "The task will run when the execution is resumed.")
 			return
 		}
-		x.say(WhyAgenda, "what it does to other executions is about to be done")
+		x.say(WhyAgenda, "The task is about to run.")
 	case def.ExclusiveJoin:
 		x.exclusive(e, t, n)
 	case def.Join:
@@ -275,20 +293,20 @@ func (x *explainer) waiting(e *execution, t *task) {
 // webhook is said of a WAIT_FOR_WEBHOOK.
 func (x *explainer) webhook(e *execution, t *task) {
 	if l, _ := lookoutOf(t.input.bytes()); l.paths == "" {
-		x.say(WhyUpdate, "it waits for an update from outside; as it has no matches, no webhook ends it")
+		x.say(WhyUpdate, "The task is waiting for an external update. No webhook can complete it, because its input has no \"matches\".")
 		return
 	}
 	matches, _ := expr.Get(expr.Mask(t.input.bytes(), x.s.planOf(e).Masked), "matches")
-	x.say(WhyWebhook, "it waits for a webhook to bring what matches ", string(matches), ", or for an update")
+	x.say(WhyWebhook, "The task is waiting for a webhook that matches ", string(matches), ", or for an external update.")
 }
 
 // wait is said of a WAIT or YIELD.
 func (x *explainer) wait(t *task) {
 	switch {
 	case t.ready == 0:
-		x.say(WhySignal, "it waits for a signal or an update")
+		x.say(WhySignal, "The task is waiting for a signal or an external update.")
 	default:
-		x.add(Reason{Kind: WhyTimer, Until: t.ready, Text: join("its time comes", x.in(t.ready), "; a signal ends it sooner")})
+		x.add(Reason{Kind: WhyTimer, Until: t.ready, Text: join("The wait ends", x.in(t.ready), ". A signal ends it earlier.")})
 		x.due(t.ready)
 	}
 }
@@ -296,10 +314,10 @@ func (x *explainer) wait(t *task) {
 // lost is said of a record that nothing will move but what holds its execution up.
 func (x *explainer) lost(e *execution) {
 	if x.s.mayRun(e) {
-		x.say(WhyFault, "nothing is known that would move it: this is a fault of the machine")
+		x.say(WhyFault, "The task cannot make progress. This is a bug in Pawl; please report it.")
 		return
 	}
-	x.say(WhyHeld, "it goes on with its execution")
+	x.say(WhyHeld, "The task will proceed when the execution continues.")
 }
 
 // child is said of the record of an execution below, and then what that waits for.
@@ -310,13 +328,13 @@ func (x *explainer) child(t *task) {
 	case t.child.IsZero():
 		x.lost(x.s.execOf(t))
 	case !ok:
-		x.add(Reason{Kind: WhyAgenda, Of: of, Text: join("execution ", t.child.String(), " is deleted; its end is about to be told")})
+		x.add(Reason{Kind: WhyAgenda, Of: of, Text: join("Child execution ", t.child.String(), " was deleted. The task is about to end.")})
 	case c.status.Terminal():
-		x.add(Reason{Kind: WhyAgenda, Of: of, Text: join("execution ", t.child.String(), " is ", c.status.String(),
-			"; that is about to be told, or it is about to go on")})
+		x.add(Reason{Kind: WhyAgenda, Of: of, Text: join("Child execution ", t.child.String(), " is ", c.status.String(),
+			". The task is about to receive the result, or the child is about to be retried.")})
 	default:
-		x.add(Reason{Kind: WhyChild, Of: of, Count: int(c.openAll), Text: join("it waits for execution ", t.child.String(), " of ",
-			x.s.planOf(c).Name, ", which is ", c.status.String())})
+		x.add(Reason{Kind: WhyChild, Of: of, Count: int(c.openAll), Text: join("The task is waiting for child execution ", t.child.String(), " (",
+			x.s.planOf(c).Name, "), which is ", c.status.String(), ".")})
 		x.below(c)
 	}
 }

@@ -1,5 +1,7 @@
 package fsm
 
+import "strings"
+
 // ExplainExecution says what an execution waits for, and whether it is known. An
 // execution that has not ended has at least one reason, unless it is too large to tell.
 func (v View) ExplainExecution(id ExecID) (Explanation, bool) {
@@ -9,7 +11,40 @@ func (v View) ExplainExecution(id ExecID) (Explanation, bool) {
 	}
 	x := explainer{s: v.s(), left: maxExplainSteps}
 	more := x.whole(e, maxReasons)
+	x.notes(e)
 	return Explanation{Status: e.status, Reasons: x.out, More: more}, true
+}
+
+// notes adds the unread messages and the failure workflow of an execution.
+func (x *explainer) notes(e *execution) {
+	x.at, x.ref = TaskID{Exec: e.id}, ""
+	if n := x.s.unread(e); n > 0 {
+		next := "The next PULL_WORKFLOW_MESSAGES task receives unread messages."
+		if e.status.Terminal() {
+			next = "Unread messages are kept for a retry, restart or rerun."
+		}
+		x.add(Reason{Kind: WhyUnreadMessages, Count: n, Text: join("The execution has ", plural(n, "unread message", "unread messages"), ". ", next)})
+	}
+	l := e.linked()
+	switch {
+	case l.failureError != "":
+		x.say(WhyFailureWorkflow, "The failure workflow did not start: ", l.failureError, period(l.failureError))
+	case !l.failureWorkflow.IsZero() && e.status.Terminal():
+		x.add(Reason{Kind: WhyFailureWorkflow, Of: []TaskID{{Exec: l.failureWorkflow}},
+			Text: join("Failure workflow ", quote(l.failureName), " (", l.failureWorkflow.String(), ") was started for this execution.")})
+	}
+	if l.truncated {
+		x.add(Reason{Kind: WhyFailureWorkflow, Of: []TaskID{{Exec: l.failed}}, Text: join("Failed execution ", l.failed.String(),
+			" was too large for the input of this failure workflow. Omitted values are marked with ", quote(omittedKey), ".")})
+	}
+}
+
+// period returns the period that a sentence needs, unless it is a question.
+func period(sentence string) string {
+	if strings.HasSuffix(sentence, "?") {
+		return ""
+	}
+	return "."
 }
 
 // NewestTask is the task that a reference name stands for in an execution: the newest
@@ -48,10 +83,11 @@ func (x *explainer) whole(e *execution, most int) (more bool) {
 	}
 	x.at, x.ref = TaskID{Exec: e.id}, ""
 	if open == 0 {
-		x.say(WhyFault, "nothing of it is open, and nothing will move it: this is a fault of the machine")
+		x.say(WhyFault, "The execution has no open task and cannot make progress. This is a bug in Pawl; please report it.")
 		return false
 	}
-	x.add(Reason{Kind: WhyStuck, Count: open, Text: "all that is open waits for each other, or for what never comes: only a person can move it"})
+	x.add(Reason{Kind: WhyStuck, Count: open, Text: "The execution is stuck: its open tasks wait for each other or for steps that will never run. " +
+		"Skip a step, jump to one, or terminate the execution."})
 	return false
 }
 
@@ -110,33 +146,36 @@ func waitsForItself(list []Reason, depth int) bool {
 func (x *explainer) execution(e *execution) {
 	x.at, x.ref = TaskID{Exec: e.id}, ""
 	if e.status.Terminal() {
-		x.say(WhyEnded, "the execution is ", e.status.String())
+		x.say(WhyEnded, "The execution is ", e.status.String(), ".")
 		if e.sweep != sweepNone {
-			x.add(Reason{Kind: WhyClosing, Count: int(e.openAll) + int(e.ending), Text: join("what it left behind is being swept: ",
-				plural(int(e.openAll), "task", "tasks"), " and ", plural(int(e.ending), "execution", "executions"), " below it")})
+			x.add(Reason{Kind: WhyClosing, Count: int(e.openAll) + int(e.ending), Text: join("The server is canceling ",
+				plural(int(e.openAll), "open task", "open tasks"), " and ", plural(int(e.ending), "child execution", "child executions"), ".")})
 		}
 		return
 	}
 	switch {
 	case e.faulted:
-		x.say(WhyFault, "the machine caught a fault in it and paused it; resume lets it try again")
+		x.say(WhyFault, "An internal error paused the execution. Resume it to try again.")
 	case e.status == Paused:
-		x.say(WhyPaused, "the execution is paused: what ends meanwhile has no successor until it is resumed")
+		x.say(WhyPaused, "The execution is paused. Running tasks can finish, but no new task is scheduled until you resume it.")
 	}
 	if e.counted {
-		x.say(WhyClosing, "its parent has ended, and it is about to end with it")
+		x.say(WhyClosing, "The parent execution has ended, so this execution is about to be terminated.")
 	}
 	agenda := x.s.agenda.Len()
 	switch {
 	case x.s.asked(e):
 		q, _ := x.s.questions.Get(TaskID{Exec: e.id})
-		x.say(WhySchema, "its ", x.s.checkOf(e, q).What, " is being checked against its schema")
+		x.say(WhySchema, "The execution's ", x.s.checkOf(e, q).What, " is being validated against its schema.")
 	case e.sweep != sweepNone:
-		x.add(Reason{Kind: WhySweep, Count: agenda, Text: "its records are being put in order after a verb; it goes on behind that"})
+		x.add(Reason{Kind: WhySweep, Count: agenda, Text: "The server is updating the execution's tasks after an operation such as a retry. The execution continues afterwards."})
 	case e.advancing:
-		x.add(Reason{Kind: WhyAgenda, Count: agenda, Text: join("it has more to do than one entry may; ",
-			plural(agenda, "item stands", "items stand"), " in the agenda")})
+		x.add(Reason{Kind: WhyAgenda, Count: agenda, Text: join("The execution is advancing in several batches. ", backlog(agenda))})
 	case e.nextSerial == 1 && !e.ended && !e.faulted:
-		x.add(Reason{Kind: WhyAgenda, Count: agenda, Text: join("it is about to begin; ", plural(agenda, "item stands", "items stand"), " in the agenda")})
+		x.add(Reason{Kind: WhyAgenda, Count: agenda, Text: join("The execution is about to start. ", backlog(agenda))})
 	}
+}
+
+func backlog(n int) string {
+	return join("The server's work queue holds ", plural(n, "item", "items"), ".")
 }

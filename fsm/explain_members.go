@@ -6,9 +6,9 @@ import "github.com/pawlhq/pawl/fsm/def"
 func (x *explainer) join(e *execution, t *task, n *def.Node) {
 	switch {
 	case x.s.held.Has(heldKey{exec: e.id, list: heldJoins, serial: t.id.Serial}):
-		x.say(WhyHeld, "its members have all settled; it is judged when its execution goes on")
+		x.say(WhyHeld, "All joined tasks have finished. The join is evaluated when the execution continues.")
 	case t.join.pending == 0 && n.Source != "" && x.s.mayRun(e):
-		x.say(WhyNever, "its expression told it to wait on, and no member is left that could change")
+		x.say(WhyNever, "The join's expression returned false, and no joined task is left that could change the result.")
 	case t.join.pending == 0:
 		x.lost(e)
 	case t.fork != 0:
@@ -21,7 +21,7 @@ func (x *explainer) join(e *execution, t *task, n *def.Node) {
 // exclusive is said of an EXCLUSIVE_JOIN.
 func (x *explainer) exclusive(e *execution, t *task, n *def.Node) {
 	if x.s.held.Has(heldKey{exec: e.id, list: heldJoins, serial: t.id.Serial}) {
-		x.say(WhyHeld, "the step that it stands for has settled; it is judged when its execution goes on")
+		x.say(WhyHeld, "The selected step has finished. The join is evaluated when the execution continues.")
 		return
 	}
 	on := append(n.JoinOn[:len(n.JoinOn):len(n.JoinOn)], n.Fallback...)
@@ -66,17 +66,17 @@ func (x *explainer) members(e *execution, t *task, on []int32, count int, first 
 	}
 	switch {
 	case first && waited.n > 1:
-		r.Text = join("it waits for the first of ", waited.text)
+		r.Text = join("The join is waiting for the first of ", waited.text, ".")
 	case waited.n > 0:
-		r.Text = join("it waits for ", waited.text)
+		r.Text = join("The join is waiting for ", waited.text, ".")
 	case never.n == 0:
-		r.Text = join("it waits for ", plural(count, "step", "steps"))
+		r.Text = join("The join is waiting for ", plural(count, "step", "steps"), ".")
 	}
 	if r.Text != "" {
 		x.add(r)
 	}
 	if never.n > 0 && !(first && waited.n > 0) {
-		dead.Text = join("it waits for ", never.text, ", to which no open task leads any more")
+		dead.Text = join("The join is waiting for ", never.text, ", which the execution can no longer reach.")
 		x.add(dead)
 	}
 }
@@ -105,16 +105,16 @@ func (x *explainer) forked(e *execution, t *task) {
 		}
 	}
 	if list.text != "" { // else all that were looked at have settled
-		list.text = join(list.text, ", ")
+		list.text = join(": ", list.text)
 	}
-	r.Text = join("it waits for ", list.text, itoa(int64(r.Count)), " of ", itoa(int64(m.Len())), " in all")
+	r.Text = join("The join is waiting for ", itoa(int64(r.Count)), " of ", plural(m.Len(), "branch", "branches"), list.text, ".")
 	x.add(r)
 }
 
 // loop is said of a DO_WHILE.
 func (x *explainer) loop(e *execution, t *task) {
 	if x.s.held.Has(heldKey{exec: e.id, list: heldLoops, serial: t.id.Serial}) {
-		x.say(WhyHeld, "its iteration is over; its condition is judged when its execution goes on")
+		x.say(WhyHeld, "The iteration has finished. The loop condition is evaluated when the execution continues.")
 		return
 	}
 	if t.loops.open == 0 && x.s.mayRun(e) {
@@ -135,9 +135,9 @@ func (x *explainer) loop(e *execution, t *task) {
 			r.Names = append(r.Names, ref)
 		}
 	}
-	r.Text = join("iteration ", itoa(int64(t.loops.cur)), " is under way")
+	r.Text = join("Iteration ", itoa(int64(t.loops.cur)), " is running.")
 	if list.text != "" {
-		r.Text = join(r.Text, ", with ", list.text)
+		r.Text = join(r.Text, " Open tasks: ", list.text, ".")
 	}
 	x.add(r)
 }

@@ -8,25 +8,25 @@ import (
 
 // job is said of a record that waits for work of the server itself.
 func (x *explainer) job(t *task) {
-	what := "a script worker"
+	what := "script evaluation"
 	switch t.job {
 	case jobJq:
-		what = "a jq worker"
+		what = "jq evaluation"
 	case jobTime:
-		what = "a worker that knows time zones"
+		what = "time zone lookup"
 	case jobRecall:
-		what = "a lookup in the archive"
+		what = "archive lookup"
 	}
 	r := Reason{Kind: WhyJob, Queue: t.job.queue(), Count: int(t.grants)}
 	if t.place != placeLeased {
-		r.Text = join("it waits for ", what)
+		r.Text = join("The task is waiting for its ", what, ".")
 		x.add(r)
 		x.ready(t)
 		return
 	}
 	r.Until = max(t.granted+ownLease, x.s.noExpiryBefore)
-	r.Text = join(what, " of node ", t.holder.Node.String(), " is at it, try ", itoa(int64(t.grants)), " of ", itoa(maxTries),
-		"; its time ends", x.in(r.Until))
+	r.Text = join("Node ", t.holder.Node.String(), " is running the ", what, " (attempt ", itoa(int64(t.grants)), " of ", itoa(maxTries),
+		"). The attempt times out", x.in(r.Until), ".")
 	x.add(r)
 	x.due(r.Until)
 }
@@ -35,28 +35,54 @@ func (x *explainer) job(t *task) {
 func (x *explainer) ready(t *task) {
 	q, _ := x.s.queues.Get(t.queue)
 	if q.paused {
-		x.add(Reason{Kind: WhyQueuePaused, Queue: q.name, Text: join("queue ", string(q.name), " is paused")})
+		x.add(Reason{Kind: WhyQueuePaused, Queue: q.name, Text: join("Queue ", quote(string(q.name)), " is paused.")})
 	}
 	own, others := x.ahead(q, t)
 	blocked := x.limited(q, t, own)
 	ahead := own + others
 	if ahead > 0 {
-		x.add(Reason{Kind: WhyBehind, Queue: q.name, Count: ahead, Text: join(plural(ahead, "task is", "tasks are"), " ahead of it in queue ",
-			string(q.name), "; workers have ", plural(int(q.leased), "task", "tasks"), " of it")})
+		x.add(Reason{Kind: WhyBehind, Queue: q.name, Count: ahead, Text: join(plural(ahead, "task is", "tasks are"), " ahead of this one in queue ",
+			quote(string(q.name)), ". ", running(q))})
 	}
 	if ahead > 0 || blocked || q.paused {
 		return
 	}
-	asked := ""
+	x.add(Reason{Kind: WhyNoWorker, Queue: q.name, Text: x.noWorker(q)})
+}
+
+// noWorker explains why the first task of a queue has not been dispatched.
+func (x *explainer) noWorker(q *queue) string {
+	name := string(q.name)
+	integration := def.IntegrationOf(name)
+	text := join("No worker is polling ", quote(name), ".")
+	switch {
+	case q.leased > 0:
+		text = join("The task is next in queue ", quote(name), ", but no worker has a free slot. ", running(q))
+	case integration != "" && !x.s.integrates(integration):
+		text = join(text, " The server runs the task itself once an integration of type ", integration, " is enabled.")
+	case integration != "" || strings.HasPrefix(name, "$"):
+		text = join("The task is next in queue ", quote(name), ". The server runs it as soon as it has a free slot.")
+	default:
+		text = join(text, startHint(name))
+	}
 	if q.seen != 0 {
-		asked = join("; a worker was last known to ask for it ", spanText(x.s.now-q.seen), " ago")
+		text = join(text, " The last recorded poll was ", spanText(x.s.now-q.seen), " ago.")
 	}
-	if i := def.IntegrationOf(string(q.name)); i != "" && !x.s.integrates(i) {
-		asked = join(asked, "; the server itself takes it once an integration of type ", i, " is enabled")
+	return join(text, x.elsewhere(q))
+}
+
+// startHint suggests the command that serves a queue, unless a shell would need the name quoted.
+func startHint(queue string) string {
+	if strings.ContainsFunc(queue, func(r rune) bool {
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("_-.:@/", r)
+	}) {
+		return ""
 	}
-	asked = join(asked, x.elsewhere(q))
-	x.add(Reason{Kind: WhyNoWorker, Queue: q.name, Text: join("it is the next of queue ", string(q.name), " and waits for a worker with a free slot; workers have ",
-		plural(int(q.leased), "task", "tasks"), " of the queue", asked)})
+	return join(" Start one with `pawl worker run --type ", queue, " --exec COMMAND`.")
+}
+
+func running(q *queue) string {
+	return join("Workers are running ", plural(int(q.leased), "task", "tasks"), " from this queue.")
 }
 
 // askedLately is how long after workers asked for a queue they are taken to do so still.
@@ -81,11 +107,11 @@ func (x *explainer) elsewhere(q *queue) string {
 	}
 	switch {
 	case list.text != "" && inDomain:
-		return join("; workers ask for ", own, " in another domain than ", domain, ": ", list.text)
+		return join(" The task is in domain ", quote(domain), ", but workers poll ", quote(own), " in: ", list.text, ".")
 	case list.text != "":
-		return join("; workers ask for ", own, " in a domain, which it is not in: ", list.text)
+		return join(" The task has no domain, but workers poll ", quote(own), " in: ", list.text, ".")
 	case inDomain && q.seen == 0:
-		return join("; only workers that ask in the domain ", domain, " get it")
+		return join(" Only workers that poll in domain ", quote(domain), " receive the task.")
 	}
 	return ""
 }
@@ -102,8 +128,8 @@ func (x *explainer) limited(q *queue, t *task, ahead int) bool {
 	all := x.s.permits(name).Free
 	full := false
 	if rate == 0 {
-		x.add(Reason{Kind: WhyRate, Type: name, Until: next, Count: most, Text: join("task type ", name, " has had the ",
-			plural(most, "lease", "leases"), " of this window; the next is given", x.in(next))})
+		x.add(Reason{Kind: WhyRate, Type: name, Until: next, Count: most, Text: join("Task type ", quote(name), " has reached its rate limit of ",
+			plural(most, "task", "tasks"), " per window. The next task is dispatched", x.in(next), ".")})
 	}
 	if tt, ok := x.s.taskTypes.Get(name); ok && tt.parsed.ConcurrentLimit > 0 {
 		l, known := x.s.limits.Get(name)
@@ -116,8 +142,8 @@ func (x *explainer) limited(q *queue, t *task, ahead int) bool {
 	case rate == 0 || full:
 		return true
 	case all >= 0 && ahead >= all:
-		x.add(Reason{Kind: WhyLimit, Type: name, Count: all, Text: join("task type ", name, " may have ",
-			plural(all, "further lease", "further leases"), ", and as many of it are ahead")})
+		x.add(Reason{Kind: WhyLimit, Type: name, Count: all, Text: join("The limits of task type ", quote(name), " allow ",
+			plural(all, "more task", "more tasks"), ", and at least that many are ahead of this one.")})
 		return true
 	}
 	return false
@@ -139,13 +165,13 @@ func (x *explainer) holders(name string, most int) {
 		if q, ok := x.s.queues.Get(t.queue); !ok || x.s.limitOf(t, q) != name {
 			continue
 		}
-		if list.add(join(k.task.String(), " at ", t.worker)) {
+		if list.add(join(k.task.String(), " (worker ", quote(t.worker), ")")) {
 			r.Of = append(r.Of, k.task)
 		}
 	}
-	r.Text = join("task type ", name, " has as many leases as it may, ", itoa(int64(most)))
+	r.Text = join("Task type ", quote(name), " has reached its concurrency limit of ", itoa(int64(most)), ".")
 	if list.text != "" {
-		r.Text = join(r.Text, "; held by ", list.text)
+		r.Text = join(r.Text, " Running: ", list.text, ".")
 	}
 	x.add(r)
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -9,6 +10,9 @@ import (
 // The failure workflow of an execution is started once for each of its ends by failure,
 // in an item behind that end. A verb that comes before the item starts it first, so that
 // it is told of the execution as it ended.
+
+// failureWorkflowKey is the output member in which Conductor names the failure workflow.
+const failureWorkflowKey = "conductor.failure_workflow"
 
 // announceFailure lets the failure workflow of an execution that has failed be started.
 func (s *State) announceFailure(r *run) {
@@ -40,20 +44,30 @@ func (s *State) startFailure(e *execution) {
 	value, err := s.evaluate(e, nil, from.FailureWorkflow)
 	name, isText := expr.Unquote(value)
 	if err != nil || !isText || name == "" {
+		s.link(e, func(l *links) { l.failureError = "the failureWorkflow expression did not evaluate to a workflow name" })
 		return
 	}
 	d, ok := s.lookup(name, from.FailureWorkflowVersion)
 	if !ok {
 		s.noteFailureWorkflow(e, notStarted(name, "not registered"))
+		s.link(e, func(l *links) { l.failureError = s.notRegistered(name, from.FailureWorkflowVersion) })
 		return
 	}
 	p, _ := s.plans.Get(d.plan)
-	x := &execution{input: raw(s.failureInput(e)), corr: e.corr, domains: e.domains, createdBy: e.createdBy}
-	if why := s.refusedByQuota(p, x); why != "" {
+	input, omitted := s.failureInput(e)
+	x := &execution{input: raw(input), corr: e.corr, domains: e.domains, createdBy: e.createdBy}
+	why := s.refusedByQuota(p, x)
+	if omitted == omittedTasks && bytes.Contains(p.compiled.Source, []byte("failedWorkflow.tasks")) {
+		why = join("workflow ", quote(name), " reads failedWorkflow.tasks, but the failed execution has too many tasks to fit into its input")
+	}
+	if why != "" {
 		s.noteFailureWorkflow(e, notStarted(name, why))
+		s.link(e, func(l *links) { l.failureError = cut(why) })
 		return
 	}
+	s.link(x, func(l *links) { l.failed, l.truncated = e.id, omitted != omittedNothing })
 	c := s.addExecution(p, x)
+	s.link(e, func(l *links) { l.failureWorkflow, l.failureName, l.failureError = c.id, name, "" })
 	s.askInput(c)
 	s.noteFailureWorkflow(e, c.id.String())
 	s.scratch.soon = append(s.scratch.soon, item{kind: itemBegin, exec: c.id})
@@ -64,8 +78,9 @@ func (s *State) noFailureWorkflow(e *execution) {
 	s.emit(Event{Kind: ExecutionFaulted, Exec: e.id})
 	e = s.executions.Mut(e)
 	e.failing = false
+	s.link(e, func(l *links) { l.failureError = "an internal error occurred" })
 	if e.output.kind <= dataRaw { // else it may be what cannot be rendered
-		s.noteFailureWorkflow(e, "Error workflow failed to start.  reason: the machine caught a fault of its own")
+		s.noteFailureWorkflow(e, join("Error workflow failed to start.  reason: ", s.wording("an internal error occurred", "the machine caught a fault of its own")))
 	}
 }
 
@@ -78,11 +93,11 @@ func (s *State) noteFailureWorkflow(e *execution, text string) {
 	if err != nil {
 		return // what failed says more
 	}
-	e.output = raw(expr.SetKey(out, "conductor.failure_workflow", expr.AppendString(nil, text)))
+	e.output = raw(expr.SetKey(out, failureWorkflowKey, expr.AppendString(nil, text)))
 }
 
 // failureInput is the failed execution's input, and why it failed.
-func (s *State) failureInput(e *execution) []byte {
+func (s *State) failureInput(e *execution) ([]byte, omission) {
 	in := expr.SetKey(e.input.bytes(), "workflowId", expr.AppendString(nil, e.id.String()))
 	in = expr.SetKey(in, "reason", expr.AppendString(nil, e.reason))
 	in = expr.SetKey(in, "failureStatus", expr.AppendString(nil, e.status.String()))
@@ -90,10 +105,17 @@ func (s *State) failureInput(e *execution) []byte {
 		id := TaskID{Exec: e.id, Serial: e.failedTask}
 		in = expr.SetKey(in, "failureTaskId", expr.AppendString(nil, id.String()))
 	}
-	if s.since(Version2) {
-		return expr.SetKey(in, "failedWorkflow", s.failedWhole(e))
+	var failed []byte
+	omitted := omittedNothing
+	switch {
+	case s.since(failureInputIsTruncated):
+		failed, omitted = s.failedWithin(e, max(maxFailed, MaxPayload-len(in)-len(`,"failedWorkflow":`)))
+	case s.since(Version2):
+		failed = s.failedWhole(e)
+	default:
+		failed = s.snapshotJSON(e)
 	}
-	return expr.SetKey(in, "failedWorkflow", s.snapshotJSON(e))
+	return expr.SetKey(in, "failedWorkflow", failed), omitted
 }
 
 // snapshotJSON is failedWhole as version 1 had it, under the names that templates read.

@@ -34,7 +34,7 @@ func (s *State) getWorkflow(r *run, t *task) {
 func (s *State) shownWorkflow(e *execution, withTasks bool) (out []byte, err error) {
 	b := expr.Budget{Steps: expr.MaxEvalSteps}
 	if s.since(Version2) {
-		out, err = s.wholeWorkflow(e, withTasks, true, &b)
+		out, err = s.wholeWorkflow(e, &rendering{tasks: withTasks, defined: true, budget: &b})
 	}
 	if len(out) == 0 || len(out) > MaxPayload { // version 1 had the names that templates read alone, which take less room
 		b.Steps = expr.MaxEvalSteps

@@ -65,7 +65,8 @@ func (c *PutHandler) do(s *State) (Result, *Rejection) {
 	case !known && s.padded(h.Name):
 		return Result{}, badField("name", paddedText)
 	case known && c.When == PutNew:
-		return Result{}, reject(AlreadyExists, "EventHandler with name ", h.Name, " already exists!")
+		return Result{}, reject(AlreadyExists, "event handler ", quote(h.Name), " already exists").
+			inConductor("EventHandler with name ", h.Name, " already exists!")
 	case !known && c.When == PutReplace:
 		return Result{}, noHandler(h.Name)
 	case known && s.same(def.ShapeEventHandler, old.source.raw, h.Source):
@@ -81,7 +82,8 @@ func (c *PutHandler) do(s *State) (Result, *Rejection) {
 }
 
 func noHandler(name string) *Rejection {
-	return notFound("EventHandler with name ", name, " not found!")
+	return notFound("event handler ", quote(name), " not found").
+		inConductor("EventHandler with name ", name, " not found!")
 }
 
 func (c *DeleteHandler) do(s *State) (Result, *Rejection) {

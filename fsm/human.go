@@ -75,7 +75,7 @@ func (v View) HumanTask(id TaskID, now Millis) (HumanTask, bool) {
 		x.Escalates, x.Next = x.Due, h.Assignments[a.n+1].User
 	}
 	if x.Schema = v.schemaData(h.Form, 0); x.Schema == nil && h.Form != nil {
-		x.Problems = append(x.Problems, def.Problem{Path: def.HumanKey + ".userFormTemplate", Message: "must name a JSON Schema that is registered"})
+		x.Problems = append(x.Problems, def.Problem{Path: def.HumanKey + ".userFormTemplate", Message: "must name a registered JSON Schema"})
 	}
 	n := v.s().nodeOf(e, t.node)
 	for _, source := range [...][]byte{n.Written, v.s().typeOf(n).Source} {

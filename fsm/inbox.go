@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"iter"
 
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -14,11 +15,66 @@ const (
 	MaxMessages = 1000
 	// MaxMessageBytes bounds their size, so that one step can take them all.
 	MaxMessageBytes = 4 << 20
-	// keepMessages is how long they are kept after the last of them came.
+	// keepMessages is how long they are kept after the last of them came, before messagesOutliveEnd.
 	keepMessages Millis = 86_400_000
 	// maxBatch bounds the messages that one step takes.
 	maxBatch = 100
 )
+
+// messagesOutliveEnd is the version from which an unread message is kept until a task reads it or its
+// execution is deleted. Before, it was dropped when the execution ended, or after keepMessages.
+const messagesOutliveEnd = Version8
+
+// UnreadMessage is a message that an execution has accepted and that no task has read.
+type UnreadMessage struct {
+	ID       TaskID
+	Received Millis
+	Body     []byte // read only, with the definition's maskedFields hidden
+}
+
+// UnreadMessages returns the unread messages of an execution, oldest first.
+func (v View) UnreadMessages(id ExecID) iter.Seq[UnreadMessage] {
+	return func(yield func(UnreadMessage) bool) {
+		e, ok := v.s().find(id)
+		if !ok || v.s().unread(e) == 0 {
+			return
+		}
+		for _, m := range v.s().messagesOf(e) {
+			if !yield(UnreadMessage{ID: messageID(id, m.n), Received: m.at, Body: v.masked(e, m.body.raw)}) {
+				return
+			}
+		}
+	}
+}
+
+// inboxRow is an unread message with its key, as the archive stores it.
+type inboxRow struct {
+	inboxKey
+	message
+}
+
+func (m *inboxRow) fields(f *store.Codec) { inboxFields(f, &m.inboxKey, &m.message) }
+
+func (s *State) messagesOf(e *execution) (rows []inboxRow) {
+	if e.inboxBytes == 0 {
+		return nil
+	}
+	for k, m := range s.inbox.From(inboxKey{exec: e.id, list: inboxMessages}) {
+		if k.exec != e.id || k.list != inboxMessages {
+			break
+		}
+		rows = append(rows, inboxRow{k, m})
+	}
+	return rows
+}
+
+// unread counts the messages that readers see.
+func (s *State) unread(e *execution) int {
+	if e.inboxBytes == 0 || e.status.Terminal() && !s.since(messagesOutliveEnd) {
+		return 0
+	}
+	return s.messages(e.id)
+}
 
 // message is one that an execution was given and no step has taken.
 type message struct {
@@ -98,7 +154,8 @@ func (c *PushMessage) do(s *State) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	if e.status.Terminal() {
-		return Result{}, reject(Conflict, "Workflow ", e.id.String(), " has ended and takes no message.")
+		return Result{}, reject(Conflict, "execution ", e.id.String(), " is ", e.status.String(), " and does not accept messages; retry or restart it first").
+			inConductor("Workflow ", e.id.String(), " has ended and takes no message.")
 	}
 	body := c.Message
 	if len(body) == 0 {
@@ -125,12 +182,12 @@ func (c *PushMessage) do(s *State) (Result, *Rejection) {
 func (s *State) fullInbox(e *execution, size int) string {
 	switch {
 	case s.messages(e.id) >= MaxMessages:
-		return join("Workflow ", e.id.String(), " keeps ", itoa(MaxMessages), " messages that no step has taken; more are not allowed")
+		return join("execution ", e.id.String(), " has reached the limit of ", itoa(MaxMessages), " unread messages")
 	case int(e.inboxBytes)+size > MaxMessageBytes:
-		return join("Workflow ", e.id.String(), " keeps ", itoa(int64(e.inboxBytes)), " bytes of messages that no step has taken; with this one they would be ",
+		return join("execution ", e.id.String(), " has ", itoa(int64(e.inboxBytes)), " bytes of unread messages; this message would raise that to ",
 			itoa(int64(e.inboxBytes)+int64(size)), ", and at most ", itoa(MaxMessageBytes), " are allowed")
 	case e.received == 1<<32-1:
-		return join("Workflow ", e.id.String(), " has been given as many messages as can be numbered")
+		return join("execution ", e.id.String(), " has received the maximum number of messages")
 	}
 	return ""
 }
@@ -187,6 +244,9 @@ func (s *State) forgetMessage(e *execution, k inboxKey, m message) {
 
 // expireMessages forgets what an execution keeps when the newest of it is too old.
 func (s *State) expireMessages(e *execution) {
+	if s.since(messagesOutliveEnd) {
+		return
+	}
 	for k, m := range s.inbox.Before(inboxKey{exec: e.id, list: inboxPulls}) {
 		if k.exec != e.id || k.list != inboxMessages || m.at > s.now-keepMessages {
 			return
@@ -218,7 +278,7 @@ func (s *State) verifyInbox() error {
 	bytes := map[ExecID]uint32{}
 	for k, m := range s.inbox.All() {
 		e, ok := s.executions.Get(k.exec)
-		if !ok || e.status.Terminal() && e.sweep == sweepNone {
+		if !ok || e.status.Terminal() && e.sweep == sweepNone && (k.list == inboxPulls || !s.since(messagesOutliveEnd)) {
 			return broken("inbox of ", k.exec.String(), ": its execution is over")
 		}
 		if k.list == inboxMessages {
@@ -234,7 +294,7 @@ func (s *State) verifyInbox() error {
 		}
 	}
 	for id, e := range s.executions.All() {
-		if e.inboxBytes != bytes[id] || e.inboxBytes > MaxMessageBytes {
+		if e.inboxBytes != bytes[id] && !e.gone || e.inboxBytes > MaxMessageBytes {
 			return broken("inbox of ", id.String(), ": bytes are ", itoa(int64(e.inboxBytes)), ", recounted ", itoa(int64(bytes[id])))
 		}
 	}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -46,8 +47,12 @@ func TestMessagesOfAnExecutionAreBounded(t *testing.T) {
 	if n > entryBound {
 		t.Errorf("the end changed %d rows and records", n)
 	}
-	if w.settle(); w.a.inbox.Len() > 0 || w.execution(id).Messages > 0 {
-		t.Error("messages outlive their execution")
+	if w.settle(); w.execution(id).Messages != MaxMessages-maxBatch {
+		t.Errorf("got %d unread messages after the end, want them all", w.execution(id).Messages)
+	}
+	w.must(&DeleteExecution{Exec: id})
+	if w.settle(); w.a.inbox.Len() > 0 {
+		t.Error("messages outlive the deletion of their execution")
 	}
 }
 
@@ -124,5 +129,36 @@ func TestVerifySeesBrokenInboxes(t *testing.T) {
 		if err := w.a.Verify(Full); err == nil || !strings.Contains(err.Error(), "messages") && !strings.Contains(err.Error(), "inbox") {
 			t.Errorf("%s: got %v", name, err)
 		}
+	}
+}
+
+func TestUnreadMessagesSurviveFailureArchivingAndRetry(t *testing.T) {
+	w, past := leavers(t)
+	w.define(`{"name":"order","tasks":[{"name":"work","taskReferenceName":"work"},
+ {"name":"p","taskReferenceName":"p","type":"PULL_WORKFLOW_MESSAGES","inputParameters":{"batchSize":5}}]}`)
+	id := w.start("order", `{}`)
+	for n := range 3 { // large enough to be loaded in several parts
+		w.must(&PushMessage{Exec: id, Message: fmt.Appendf(nil, `{"n":%d,"x":%q}`, n, strings.Repeat("x", 300_000))})
+	}
+	w.must(&UpdateTask{Exec: id, Ref: "work", Status: TaskStatusFailedTerminal})
+	w.tick(2 * keepMessages)
+	w.archiveAll()
+	if past.kept[id] == nil || w.a.inbox.Len() > 0 {
+		t.Fatalf("got %d messages in memory, want the execution archived with them", w.a.inbox.Len())
+	}
+	v, err := w.a.View().With(id, past)
+	if err != nil {
+		t.Fatal(err)
+	}
+	why, _ := v.ExplainExecution(id)
+	last := why.Reasons[len(why.Reasons)-1]
+	if unread := slices.Collect(v.UnreadMessages(id)); len(unread) != 3 || last.Kind != WhyUnreadMessages || last.Count != 3 {
+		t.Errorf("got %d messages and the reason %+v from the archive, want 3", len(unread), last)
+	}
+	w.recall(past.kept[id])
+	w.must(&RetryExecution{Exec: id})
+	w.complete(w.mustPoll("work"), `{}`)
+	if x := w.execution(id); x.Status != Completed || x.Messages != 0 || !strings.HasSuffix(string(x.Output), `"count":3}`) {
+		t.Errorf("got %s with %d unread messages, want it completed with all three read", x.Status, x.Messages)
 	}
 }

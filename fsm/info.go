@@ -33,6 +33,12 @@ type ExecutionInfo struct {
 	Jobs int
 	// Messages counts those that it was given and no step has taken.
 	Messages int
+	// FailureWorkflow is the most recent failure workflow that was started for it, also after a retry.
+	// FailureWorkflowError says why none could be started for its current failure.
+	FailureWorkflow      ExecID
+	FailureWorkflowError string
+	// FailedExecution is set on a failure workflow: the execution that it was started for.
+	FailedExecution ExecID
 	// Source is the definition that it runs, as it was given.
 	Source []byte
 	// Domains are as given at start, Event is what started it, Revived is when a verb last

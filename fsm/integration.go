@@ -82,7 +82,7 @@ func (c *PutIntegration) do(s *State) (Result, *Rejection) {
 
 func (c *DeleteIntegration) do(s *State) (Result, *Rejection) {
 	if !s.integrations.Drop(c.Name) {
-		return Result{}, notFound("No such integration: ", c.Name)
+		return Result{}, notFound("integration ", quote(c.Name), " not found")
 	}
 	s.emit(Event{Kind: IntegrationDeleted, Ref: c.Name})
 	return Result{}, nil

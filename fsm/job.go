@@ -252,7 +252,7 @@ func (c *FinishJob) do(s *State) (Result, *Rejection) {
 	}
 	e := s.execOf(t)
 	if !evaluates(s.nodeOf(e, t.node).Kind) {
-		return Result{}, reject(Conflict, "task ", c.Task.String(), ": lease ", c.Lease.String(), " is of a worker, not of a job of the server")
+		return Result{}, reject(Conflict, "task ", c.Task.String(), ": lease ", c.Lease.String(), " belongs to a worker, not to a server job")
 	}
 	if done {
 		return again(t), nil

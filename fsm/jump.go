@@ -34,21 +34,26 @@ func (c *JumpTo) do(s *State) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	if e.status != Running {
-		return Result{}, reject(Conflict, "The workflow ", e.id.String(), " is not running so it cannot jump to ", c.Ref)
+		return Result{}, reject(Conflict, "execution ", e.id.String(), " is ", e.status.String(), "; only a running execution can jump to a step").
+			inConductor("The workflow ", e.id.String(), " is not running so it cannot jump to ", c.Ref)
 	}
 	p := s.planOf(e)
 	number, ok := p.ByRef[c.Ref]
 	if !ok {
-		return Result{}, reject(Conflict, "The task referenced by ", c.Ref, " does not exist in the WorkflowDefinition ", p.Name)
+		return Result{}, reject(Conflict, "workflow ", quote(p.Name), " has no step ", quote(c.Ref)).
+			inConductor("The task referenced by ", c.Ref, " does not exist in the WorkflowDefinition ", p.Name)
 	}
 	if e.parkedTask != 0 {
-		return Result{}, reject(Conflict, "The workflow ", e.id.String(), " has not begun so it cannot jump to ", c.Ref)
+		return Result{}, reject(Conflict, "execution ", e.id.String(), " has not started yet, so it cannot jump to step ", quote(c.Ref)).
+			inVersion7("The workflow ", e.id.String(), " has not begun so it cannot jump to ", c.Ref)
 	}
 	if !onMainLine(p, number) {
-		return Result{}, reject(Conflict, "The task referenced by ", c.Ref, " is no step to jump to: it is reached through a fork or loop")
+		return Result{}, reject(Conflict, "cannot jump to step ", quote(c.Ref), ": it is inside a fork or loop").
+			inVersion7("The task referenced by ", c.Ref, " is no step to jump to: it is reached through a fork or loop")
 	}
 	if s.passed(e, p, number) {
-		return Result{}, reject(Conflict, "The task referenced ", c.Ref, " has already been processed, cannot be jumped to")
+		return Result{}, reject(Conflict, "cannot jump to step ", quote(c.Ref), ": the execution has already reached it").
+			inConductor("The task referenced ", c.Ref, " has already been processed, cannot be jumped to")
 	}
 	e = s.executions.Mut(e)
 	e.updated = s.now

@@ -56,7 +56,7 @@ func (c *PutListener) do(s *State) (Result, *Rejection) {
 	}
 	for _, l := range s.listeners.All() {
 		if l.parsed.Sink == parsed.Sink && l.parsed.Name != parsed.Name {
-			return Result{}, reject(AlreadyExists, "listener ", l.parsed.Name, " has the sink ", parsed.Sink, " already; a sink has one at most")
+			return Result{}, reject(AlreadyExists, "listener ", quote(l.parsed.Name), " already uses the sink ", parsed.Sink, "; a sink can have only one listener")
 		}
 	}
 	old, known := s.listeners.Get(parsed.Name)
@@ -76,7 +76,7 @@ func (c *PutListener) do(s *State) (Result, *Rejection) {
 func (c *DeleteListener) do(s *State) (Result, *Rejection) {
 	l, ok := s.listeners.Get(c.Name)
 	if !ok {
-		return Result{}, notFound("No such listener: ", c.Name)
+		return Result{}, notFound("listener ", quote(c.Name), " not found")
 	}
 	s.listeners.Remove(l)
 	s.out.Noted = true // what it was not told is to be dropped

@@ -45,7 +45,7 @@ func (c *AppendLogs) validate() *Rejection {
 	}
 	for _, l := range c.Lines {
 		if len(l.Text) > MaxLogLine {
-			return badField("lines", "one has ", itoa(int64(len(l.Text))), " bytes; at most ", itoa(MaxLogLine), " are allowed")
+			return badField("lines", "a line has ", itoa(int64(len(l.Text))), " bytes; at most ", itoa(MaxLogLine), " are allowed")
 		}
 		if rej := checkText("lines", l.Text); rej != nil {
 			return rej

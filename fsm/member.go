@@ -148,7 +148,7 @@ func checkPlace(id NodeID, r Role, replaces NodeID, takeOver Millis) *Rejection 
 	case replaces == id, r != Voter && !replaces.IsZero():
 		return badField("replaces", "must be another node, and only a voter can replace one")
 	case takeOver < 0 || takeOver > MaxTakeOver || r != Standby && takeOver != 0:
-		return badField("take_over", "is for a standby, and at most ", itoa(int64(MaxTakeOver/3600_000)), " hours")
+		return badField("take_over", "applies only to a standby and must be at most ", itoa(int64(MaxTakeOver/3600_000)), " hours")
 	}
 	return nil
 }
@@ -164,7 +164,7 @@ func (c *PutToken) do(s *State) (Result, *Rejection) {
 		s.tokens.Drop(hash)
 	}
 	if s.tokens.Len() >= maxTokens {
-		return Result{}, crowded(maxTokens, "tokens that can be used")
+		return Result{}, crowded(maxTokens, "unused join tokens")
 	}
 	s.tokens.Put(c.Hash, token{expires: s.now + c.Life})
 	return Result{}, nil
@@ -174,12 +174,12 @@ func (c *AdmitMember) do(s *State) (Result, *Rejection) {
 	m := c.Member
 	old, known := s.members.Get(m.ID)
 	if known && old.Role == Removed {
-		return Result{}, reject(Conflict, "node ", m.ID.String(), " was removed from the cluster; a new one needs an empty data folder")
+		return Result{}, reject(Conflict, "node ", m.ID.String(), " was removed from the cluster; to join again, start it with an empty data directory")
 	}
 	if c.Token != ([32]byte{}) {
 		t, ok := s.tokens.Get(c.Token)
 		if !ok || t.expires <= s.now || !t.used.IsZero() && t.used != m.ID {
-			return Result{}, badField("token", "is unknown, too old, or was used by another node; `pawl cluster token` makes a new one")
+			return Result{}, badField("token", "is unknown, expired, or was used by another node; create a new one with `pawl cluster token`")
 		}
 		if t.used.IsZero() {
 			t.used = m.ID
@@ -215,7 +215,7 @@ func (s *State) fits(id NodeID, r Role, replaces NodeID) *Rejection {
 		case other == id || other == replaces || m.Role == Removed:
 			continue
 		case !replaces.IsZero() && m.Replaces == replaces:
-			return reject(Conflict, "node ", other.String(), " is about to replace ", replaces.String(), " already; if it never came up, remove it first: `pawl cluster remove`")
+			return reject(Conflict, "node ", other.String(), " is already replacing ", replaces.String(), "; if it never started, remove it first with `pawl cluster remove`")
 		case m.Role == Voter && !s.replaced(other):
 			voters++
 		}
@@ -223,7 +223,7 @@ func (s *State) fits(id NodeID, r Role, replaces NodeID) *Rejection {
 	}
 	switch {
 	case voters > MaxVoters:
-		return reject(Exhausted, "the cluster has ", itoa(MaxVoters), " voters, which is all that it can have: the node can be a standby, or replace one")
+		return reject(Exhausted, "the cluster already has the maximum of ", itoa(MaxVoters), " voters; join as a standby, or replace a voter")
 	case all > MaxMembers:
 		return crowded(MaxMembers, "nodes")
 	}
@@ -244,11 +244,11 @@ func (c *ChangeMember) do(s *State) (Result, *Rejection) {
 	m, ok := s.members.Get(c.ID)
 	switch {
 	case !ok:
-		return Result{}, notFound("No such node: ", c.ID.String())
+		return Result{}, notFound("node ", c.ID.String(), " not found")
 	case m.Role == c.Role && m.Replaces == c.Replaces && m.TakeOver == c.TakeOver:
 		return Result{Repeated: true}, nil
 	case m.Role == Removed:
-		return Result{}, reject(Conflict, "node ", c.ID.String(), " was removed from the cluster; a new one needs an empty data folder")
+		return Result{}, reject(Conflict, "node ", c.ID.String(), " was removed from the cluster; to join again, start it with an empty data directory")
 	}
 	if rej := s.fits(c.ID, c.Role, c.Replaces); rej != nil {
 		return Result{}, rej

@@ -44,16 +44,18 @@ func (s *State) migrate(e *execution, p *def.Plan) *migration {
 func (m *migration) judge(outputs []byte) *Rejection {
 	for ref := range expr.Members(outputs) {
 		if _, ok := m.p.ByRef[ref]; !ok {
-			m.refuse(ref, "has an output given, and the version has no such step")
+			m.refuse(ref, "an output was given for this step, but the new version does not have it")
 		}
 	}
 	switch {
 	case len(m.problems) == 0 && m.busy:
-		return reject(Busy, "The workflow ", m.s.named(m.e), " has begun only some branches of a fork: ask again shortly")
+		return reject(Busy, "execution ", m.e.id.String(), " is still starting the branches of a fork; try again shortly").
+			inVersion7("The workflow ", m.s.named(m.e), " has begun only some branches of a fork: ask again shortly")
 	case len(m.problems) == 0:
 		return nil
 	}
-	rej := reject(NotMigratable, "The workflow ", m.s.named(m.e), " cannot go over to version ", itoa(int64(m.p.Version)))
+	rej := reject(NotMigratable, "execution ", m.e.id.String(), " cannot be upgraded to version ", itoa(int64(m.p.Version))).
+		inVersion7("The workflow ", m.s.named(m.e), " cannot go over to version ", itoa(int64(m.p.Version)))
 	rej.Problems = m.problems
 	return rej
 }
@@ -74,18 +76,18 @@ func (m *migration) moves(number int32, newest *task) string {
 	under := newest.open() || !newest.passedOn && !newest.retried
 	switch {
 	case now.Gone && under:
-		return "is under way, and the version has no such step"
+		return "is running, but the new version does not have this step"
 	case now.Gone && old.Kind == def.DynamicFork:
-		return "has started steps, and the version has no such step"
+		return "has started other steps, but the new version does not have this step"
 	case now.Gone:
 	case old.Kind != now.Kind && (under || !plain(old.Kind) || !plain(now.Kind)):
-		return join("has run as ", old.Type, ", and is ", now.Type, " in the version")
+		return join("ran as ", old.Type, ", but is ", now.Type, " in the new version")
 	case old.In != now.In || old.List != now.List:
-		return join("has run ", m.place(m.s.planOf(m.e), old), ", and is ", m.place(m.p, now), " in the version")
+		return join("ran ", m.place(m.s.planOf(m.e), old), ", but is ", m.place(m.p, now), " in the new version")
 	case old.Kind == def.Dynamic && !bytes.Equal(old.Written, now.Written):
-		return "has run, and is written in another way in the version: what a DYNAMIC step became follows from that"
+		return "is a DYNAMIC step that has already run, so the new version must not change it"
 	case old.Kind == def.DynamicFork && !sameFork(old, now):
-		return "has run, and the version reads its steps from elsewhere, or has another step behind it than its JOIN"
+		return "is a dynamic fork that has already run, so the new version must keep its task parameters and its JOIN"
 	}
 	m.busy = m.busy || old.Kind == def.Fork && unexpanded(newest, old)
 	return ""
@@ -108,7 +110,7 @@ func sameFork(a, b *def.Node) bool {
 
 func (m *migration) place(p *def.Plan, n *def.Node) string {
 	if n.In == def.None {
-		return "in the main line"
+		return "at the top level"
 	}
 	in := join("inside ", p.Nodes[n.In].Ref)
 	if n.List != "" {
@@ -135,7 +137,7 @@ func (m *migration) list(head, stop int32, loop, iteration uint32, past bool) (h
 			joined := past || i+1 < last || i+1 == last && m.over(steps[last], loop, iteration)
 			here = m.step(number, t, past || i < last, joined)
 			if here && i < last {
-				m.refuse(t.ref, "is under way, and comes before ", m.p.Nodes[steps[last]].Ref, " in the version, which has run")
+				m.refuse(t.ref, "is running, but the new version puts it before ", m.p.Nodes[steps[last]].Ref, ", which has already run")
 			}
 		case !ok && (i < last || past && !here):
 			m.skips = append(m.skips, overtaken{node: number, loop: loop, iteration: iteration})

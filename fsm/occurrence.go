@@ -107,9 +107,9 @@ func (c *PlanSchedule) do(s *State) (Result, *Rejection) {
 	}
 	switch {
 	case x.revision != c.Revision || x.paused || x.over && c.After == 0 || len(stay)+len(c.Times) > MaxPlanned || c.After > 0 && c.After < s.now:
-		return Result{}, reject(Conflict, "Schedule '", c.Name, "' has changed")
+		return Result{}, reject(Conflict, "schedule ", quote(c.Name), " has changed")
 	case c.After == 0 && len(c.Times) > 0 && c.Times[0].At <= x.planned:
-		return Result{}, badField("times", "must come after those that are planned")
+		return Result{}, badField("times", "must be later than the times already planned")
 	}
 	x = s.schedules.Mut(x)
 	x.revision++
@@ -219,24 +219,28 @@ func (s *State) fireSchedule(name string) {
 // meet runs a schedule for one of its times, unless the run before has not ended and the
 // schedule minds.
 func (s *State) meet(x *schedule, o Occurrence) *schedule {
-	before, ok := s.find(x.last)
-	if !ok || before.status.Terminal() {
+	open := s.openRuns(x)
+	if len(open) == 0 {
 		return s.startScheduled(x, o)
 	}
 	switch x.parsed.Overlap {
 	case def.OverlapSkip:
-		s.skipRun(x, o)
+		s.skipRun(x, o, open[0])
 		return x
 	case def.OverlapBuffer:
 		if x.buffered.At != 0 {
-			s.skipRun(x, o)
+			s.skipRun(x, o, open[0])
 			return x
 		}
 		x.buffered = o
-		s.awaits.Put(awaitKey{exec: x.last, name: x.parsed.Name}, none{})
+		s.awaitRun(x, open[0])
 		return x
 	case def.OverlapCancel:
-		s.endChild(before, join("Schedule '", x.parsed.Name, "' has started its next run"))
+		for _, id := range open {
+			if before, ok := s.find(id); ok && !before.status.Terminal() {
+				s.endChild(before, join("Schedule '", x.parsed.Name, "' has started its next run"))
+			}
+		}
 	}
 	return s.startScheduled(x, o)
 }
@@ -247,10 +251,10 @@ func (s *State) miss(x *schedule, m Missed) {
 	}
 }
 
-func (s *State) skipRun(x *schedule, o Occurrence) {
+func (s *State) skipRun(x *schedule, o Occurrence, running ExecID) {
 	s.miss(x, Missed{Count: 1, Last: o.At})
 	r := s.newScheduleRun(x, o)
-	r.State, r.Reason = RunSkipped, join("The run before has not ended: ", x.last.String())
+	r.State, r.Reason = RunSkipped, join(s.wording("A previous run is still running: ", "The run before has not ended: "), running.String())
 	s.noteRun(x, r)
 }
 
@@ -280,10 +284,10 @@ func (s *State) startScheduled(x *schedule, o Occurrence) *schedule {
 	}
 	r.State = RunExecuted
 	if fault || refused != nil {
-		r.State, r.Exec, r.Reason = RunFailed, ExecID{}, "the machine caught a fault of its own"
+		r.State, r.Exec, r.Reason = RunFailed, ExecID{}, s.wording("an internal error occurred", "the machine caught a fault of its own")
 	}
 	if refused != nil {
-		r.Reason = cut(reasonOf(refused))
+		r.Reason = cut(s.storedReason(refused))
 	}
 	x = s.schedules.Mut(x)
 	if r.State == RunExecuted {
@@ -317,6 +321,9 @@ func (s *State) startRun(x *schedule, r *ScheduleRun) (ExecID, *Rejection) {
 		return ExecID{}, rej
 	}
 	res, rej := s.startAsked(c)
+	if rej == nil {
+		s.startedBy(x.parsed.Name, res)
+	}
 	return res.Exec, rej
 }
 
@@ -328,20 +335,12 @@ func (x *schedule) startRequest() (c *StartExecution, failure string) {
 	return c, q.start(c)
 }
 
-// reasonOf is a rejection with all that it says.
-func reasonOf(rej *Rejection) string {
-	text := rej.Error()
-	for _, p := range rej.Problems {
-		text = join(text, "; ", p.Path, ": ", p.Message)
-	}
-	return text
-}
-
 func (c *RunSchedule) do(s *State) (Result, *Rejection) {
 	x, ok := s.schedules.Get(c.Name)
 	if !ok {
 		return Result{}, noSchedule(c.Name)
 	}
+	x = s.schedules.Mut(x) // the start changes it too
 	r := s.newScheduleRun(x, Occurrence{At: s.now})
 	r.State, r.Manual = RunExecuted, true
 	exec, rej := s.startRun(x, &r)
@@ -349,7 +348,7 @@ func (c *RunSchedule) do(s *State) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	r.Exec = exec
-	s.noteRun(s.schedules.Mut(x), r)
+	s.noteRun(x, r)
 	return Result{Exec: exec}, nil
 }
 
@@ -376,9 +375,13 @@ func (s *State) runBuffered(i item) (again bool) {
 	s.awaits.Drop(k)
 	x, _ := s.schedules.Get(k.name)
 	x = s.schedules.Mut(x)
-	o := x.buffered
-	x.buffered = Occurrence{}
-	s.startScheduled(x, o)
+	if open := s.openRuns(x); len(open) > 0 {
+		s.awaitRun(x, open[0])
+	} else {
+		o := x.buffered
+		x.buffered = Occurrence{}
+		s.startScheduled(x, o)
+	}
 	if _, more := s.awaiting(i.exec); more { // several schedules may have met the same execution, by its key
 		s.push(i)
 		return true
@@ -394,7 +397,8 @@ func (s *State) faultSchedule(name string) {
 	}
 	x = s.schedules.Mut(x)
 	x.due = dueKey{}
-	x.paused, x.reason = true, "the machine caught a fault in this schedule: resume it to try again"
+	x.paused, x.reason = true, s.wording("an internal error paused this schedule; resume it to try again",
+		"the machine caught a fault in this schedule: resume it to try again")
 	s.planAnew(x)
 	s.emit(Event{Kind: SchedulePaused, Ref: name, Reason: x.reason})
 }

@@ -79,13 +79,13 @@ func (c *Piece) do(s *State) (Result, *Rejection) {
 	u, _ := s.uploads.Get(c.Upload)
 	switch {
 	case !s.since(Version5):
-		return Result{}, reject(Conflict, "large requests are taken once all nodes are upgraded")
+		return Result{}, reject(Conflict, "large requests are unavailable until all nodes are upgraded")
 	case int(c.N) <= len(u.pieces):
 		return Result{Repeated: true}, nil
 	case !c.follows(u):
-		return Result{}, reject(Busy, "a large request was broken off: ask again shortly")
+		return Result{}, reject(Busy, "a large request was interrupted; try again shortly")
 	case c.N == 1 && s.gathered()+c.Of > maxGathered:
-		return Result{}, reject(Busy, "too many large requests are under way: ask again shortly")
+		return Result{}, reject(Busy, "too many large requests are in progress; try again shortly")
 	}
 	s.uploads.Put(c.Upload, upload{of: c.Of, at: s.now, pieces: append(slices.Clip(u.pieces), raw(c.Bytes))})
 	return Result{}, nil

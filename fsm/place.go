@@ -290,7 +290,7 @@ func (c *ResumeQueue) do(s *State) (Result, *Rejection) { return s.setQueuePause
 func (s *State) setQueuePaused(name Queue, paused bool) (Result, *Rejection) {
 	q, ok := s.findQueue(name)
 	if !ok {
-		return Result{}, reject(NotFound, "no queue of the name ", string(name))
+		return Result{}, reject(NotFound, "queue ", quote(string(name)), " not found")
 	}
 	if q.paused == paused {
 		return Result{Repeated: true}, nil

@@ -166,7 +166,7 @@ func TestFaultInTheStartOfAFailureWorkflowIsTold(t *testing.T) {
 	id := w.start("w", `{}`)
 	w.must(&UpdateTask{Exec: id, Ref: "t", Status: TaskStatusFailedTerminal})
 	w.wantSwept(id, Failed)
-	const want = `{"o":1,"conductor.failure_workflow":"Error workflow failed to start.  reason: the machine caught a fault of its own"}`
+	const want = `{"o":1,"conductor.failure_workflow":"Error workflow failed to start.  reason: an internal error occurred"}`
 	if e := w.execution(id); string(e.Output) != want {
 		t.Errorf("got %s", e.Output)
 	}

@@ -65,7 +65,8 @@ func (c *PublishEvent) do(s *State) (Result, *Rejection) {
 		return Result{Repeated: true}, nil
 	}
 	if s.agenda.Len() > MaxAgenda || s.undecided() >= maxQuestions {
-		return Result{}, reject(Exhausted, "too many messages wait to be acted on: ask again later")
+		return Result{}, reject(Exhausted, "too many messages are waiting for event handlers; try again later").
+			inVersion7("too many messages wait to be acted on: ask again later")
 	}
 	s.publishedIDs[name] = s.publish(published{event: c.Event, id: c.ID, payload: raw(payloadOf(s.unmarked(c.Payload)))})
 	return Result{}, nil

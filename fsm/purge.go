@@ -36,7 +36,8 @@ func (c *DeleteExecution) do(s *State) (Result, *Rejection) {
 	e = s.settleFailure(s.changing(e))
 	if !e.status.Terminal() {
 		if !c.Force {
-			return Result{}, reject(Conflict, "Cannot archive workflow: ", e.id.String(), " with status: ", e.status.String())
+			return Result{}, reject(Conflict, "execution ", e.id.String(), " is ", e.status.String(), "; terminate it first, or force the deletion").
+				inConductor("Cannot archive workflow: ", e.id.String(), " with status: ", e.status.String())
 		}
 		r := s.enter(e)
 		s.end(r, Terminated, "", ending{asked: true})
@@ -70,7 +71,8 @@ func (s *State) forgetOutside(id ExecID, left uint64) Result {
 }
 
 func noExecution(id ExecID) *Rejection {
-	rej := notFound("No such workflow found by id: ", id.String())
+	rej := notFound("execution ", id.String(), " not found").
+		inConductor("No such workflow found by id: ", id.String())
 	rej.Exec = id
 	return rej
 }
@@ -114,6 +116,7 @@ func (s *State) purge(e *execution, i item) (again bool) {
 		return true
 	}
 	e = s.executions.Mut(e)
+	s.dropMessages(e)
 	s.takeFaults(e)
 	s.disarmExecution(e)
 	s.release(e.plan)

@@ -96,8 +96,9 @@ func (s *State) refusedByQuota(p *plan, e *execution) string {
 	if l, ok := s.limits.Get(name); !ok || most == 0 || l.inflight < most {
 		return ""
 	}
-	return join("definition ", p.compiled.Name, " has ", itoa(int64(most)), " executions of the key ",
-		name[len(quotaPrefix(p.compiled.Name)):], " running, and no more are allowed")
+	key, limit := name[len(quotaPrefix(p.compiled.Name)):], itoa(int64(most))
+	return s.wording(join("workflow ", quote(p.compiled.Name), " has reached its limit of ", limit, " running executions for key ", quote(key)),
+		join("definition ", p.compiled.Name, " has ", limit, " executions of the key ", key, " running, and no more are allowed"))
 }
 
 // acquireQuota takes an execution's part, or a place in the line.

@@ -54,6 +54,10 @@ const (
 	WhyUpdate      = "update"       // an update from outside
 	WhyMessage     = "message"      // a message to its execution
 	WhyWebhook     = "webhook"      // what a webhook brings, or an update from outside
+
+	// These two are notes about an execution; it does not wait for them.
+	WhyUnreadMessages  = "unread_messages"  // it has messages that no task has read
+	WhyFailureWorkflow = "failure_workflow" // its failure workflow was started, or could not be
 )
 
 // Explanation says what an execution waits for.

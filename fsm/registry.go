@@ -14,7 +14,7 @@ func checkSource(source []byte) *Rejection {
 
 // crowded refuses one more of what there are so many of already.
 func crowded(most int, what string) *Rejection {
-	return reject(Exhausted, "there are ", itoa(int64(most)), " ", what, ", and no more are kept: delete some")
+	return reject(Exhausted, "the limit of ", itoa(int64(most)), " ", what, " is reached; delete some first")
 }
 
 // infos gives what readers see of the rows of a table, in their order.

@@ -1,5 +1,7 @@
 package fsm
 
+import "cmp"
+
 // Code classifies a Rejection. Codes are stored by nobody and may be renamed.
 type Code string
 
@@ -35,6 +37,7 @@ func Codes() []Code {
 type Problem struct {
 	Path    string // of the field, e.g. tasks[0].inputParameters.total
 	Message string // what is wrong and what is allowed
+	Legacy  string // see def.Problem
 }
 
 // Rejection is why a command was refused. It is a value that the machine returns, the
@@ -47,6 +50,11 @@ type Rejection struct {
 	Exec      ExecID    // AlreadyExists: the execution that has the key; NotFound: the one that is not in State
 	Task      TaskID
 	Got, Want Lease // StaleLease
+	// Conductor is Conductor's wording of Message, if it has one. Its clients match on it, so
+	// Conductor's API returns it and failure reasons store it.
+	Conductor string
+
+	version7 string // the wording that State stores before plainMessages, if it differs
 }
 
 // Error gives the message, or the first problem when there is no message.
@@ -64,6 +72,52 @@ func reject(code Code, parts ...string) *Rejection {
 func badField(field string, parts ...string) *Rejection {
 	return &Rejection{Code: Malformed, Field: field, Message: field + ": " + join(parts...)}
 }
+
+// plainMessages is the version from which State stores the current wording of Pawl's own messages.
+const plainMessages = Version8
+
+// inConductor sets Conductor's wording.
+func (r *Rejection) inConductor(parts ...string) *Rejection {
+	r.Conductor = join(parts...)
+	return r
+}
+
+// inVersion7 sets the wording that earlier versions store. Every rejection of a bulk operation, a start
+// or a task update needs it when its text changes, because old logs must replay to the same digest.
+func (r *Rejection) inVersion7(parts ...string) *Rejection {
+	r.version7 = join(parts...)
+	return r
+}
+
+// ConductorMessage returns the message for clients of Conductor's API.
+func (r *Rejection) ConductorMessage() string { return cmp.Or(r.Conductor, r.Error()) }
+
+// storedMessage returns the message of a rejection as State stores it in a failure reason.
+func (s *State) storedMessage(r *Rejection) string {
+	if s.since(plainMessages) {
+		return r.ConductorMessage()
+	}
+	return cmp.Or(r.version7, r.ConductorMessage())
+}
+
+// storedReason is storedMessage followed by all problems.
+func (s *State) storedReason(r *Rejection) string {
+	text := s.storedMessage(r)
+	for _, p := range r.Problems {
+		text = join(text, "; ", p.Path, ": ", cmp.Or(p.Legacy, p.Message))
+	}
+	return text
+}
+
+// wording selects the text that State stores at its version.
+func (s *State) wording(current, version7 string) string {
+	if s.since(plainMessages) {
+		return current
+	}
+	return version7
+}
+
+func quote(name string) string { return join(`"`, name, `"`) }
 
 // join concatenates; the machine has no use for fmt, whose output may change.
 func join(parts ...string) string {

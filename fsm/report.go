@@ -27,7 +27,7 @@ func (s *State) fenced(id TaskID, lease Lease) (t *task, done bool, rej *Rejecti
 func (s *State) workerFenced(id TaskID, lease Lease) (t *task, done bool, rej *Rejection) {
 	t, done, rej = s.fenced(id, lease)
 	if rej == nil && evaluates(s.nodeOf(s.execOf(t), t.node).Kind) {
-		return nil, false, reject(Conflict, "task ", id.String(), ": lease ", lease.String(), " is of a job of the server, which takes no report")
+		return nil, false, reject(Conflict, "task ", id.String(), ": lease ", lease.String(), " belongs to a server job, so a worker cannot report on it")
 	}
 	return t, done, rej
 }
@@ -37,13 +37,13 @@ func stale(e *execution, t *task, lease Lease) *Rejection {
 	var why string
 	switch {
 	case lease > t.last:
-		why = "was never given"
+		why = "was never granted"
 	case lease != t.last && t.open():
-		why = join("superseded by ", t.last.String())
+		why = join("was superseded by lease ", t.last.String())
 	case e.over(t):
-		why = join("is over: the task is ", effective(e, t).String())
+		why = join("has ended: the task is ", effective(e, t).String())
 	default:
-		why = "was given back"
+		why = "was released"
 	}
 	rej := reject(StaleLease, "task ", t.id.String(), ": lease ", lease.String(), " ", why)
 	rej.Task, rej.Got, rej.Want = t.id, lease, t.last
@@ -53,7 +53,8 @@ func stale(e *execution, t *task, lease Lease) *Rejection {
 func notFound(parts ...string) *Rejection { return reject(NotFound, parts...) }
 
 func noTask(id TaskID) *Rejection {
-	rej := notFound("No such task found by id: ", id.String())
+	rej := notFound("task ", id.String(), " not found").
+		inConductor("No such task found by id: ", id.String())
 	rej.Exec = id.Exec
 	return rej
 }

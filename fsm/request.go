@@ -97,7 +97,7 @@ func (s *State) repeated(c *Command) (Result, *Rejection, bool) {
 		return Result{}, nil, false
 	}
 	if a.content != s.contentOf(c) && a.content != s.hashOf(c.Body) { // the second of before version 2
-		return Result{}, reject(Duplicate, "request id: was used for another request"), true
+		return Result{}, reject(Duplicate, "request id: was already used for a different request"), true
 	}
 	x := a.more()
 	return Result{Exec: a.exec, Task: x.task, Version: x.version, Ignored: x.ignored, Index: a.index, Repeated: true,
@@ -116,7 +116,7 @@ func (s *State) remember(c *Command, res Result) {
 		index = s.index
 	}
 	a := answer{content: s.contentOf(c), index: index, exec: res.Exec}
-	a.setMore(answerRest{task: res.Task, version: res.Version, ignored: res.Ignored, refused: refusedItems(res.Items)})
+	a.setMore(answerRest{task: res.Task, version: res.Version, ignored: res.Ignored, refused: s.refusedItems(res.Items)})
 	s.nextRequest++
 	if !s.since(Version6) {
 		s.requests.Put(c.RequestID, a)

@@ -30,7 +30,7 @@ func (c *RerunExecution) validate() *Rejection {
 			return rej
 		}
 	} else if len(c.TaskInput) > 0 {
-		return badField("task_input", "needs a task")
+		return badField("task_input", "requires a task id")
 	}
 	return first(checkExec("execution", c.Exec), checkObject("task_input", c.TaskInput),
 		checkObject("workflow_input", c.WorkflowInput), checkName("correlation", c.Correlation, false))
@@ -77,7 +77,8 @@ func (c *RerunExecution) do(s *State) (Result, *Rejection) {
 
 // taskBelow finds a record in an execution or in one that it reports to.
 func (s *State) taskBelow(c *RerunExecution, e *execution) (*task, *Rejection) {
-	none := reject(Malformed, "Task ", c.Task.String(), " not found")
+	none := reject(Malformed, "task ", c.Task.String(), " not found in execution ", e.id.String(), " or its children").
+		inConductor("Task ", c.Task.String(), " not found")
 	none.Field = "task"
 	t, ok := s.findTask(c.Task)
 	if !ok {
@@ -92,10 +93,10 @@ func (s *State) taskBelow(c *RerunExecution, e *execution) (*task, *Rejection) {
 		x = s.execOf(p)
 	}
 	if s.nodeOf(s.execOf(t), t.node).Gone {
-		return nil, reject(Conflict, "Task ", c.Task.String(), " is of a step that the version of its workflow does not have")
+		return nil, reject(Conflict, "cannot rerun from task ", c.Task.String(), ": the execution's current workflow version does not have its step")
 	}
 	if t.status == TaskStatusSkipped && s.nodeOf(s.execOf(t), t.node).Kind == def.Join {
-		return nil, reject(Conflict, "Task ", c.Task.String(), " is a join that was skipped: its fork has not run")
+		return nil, reject(Conflict, "cannot rerun from task ", c.Task.String(), ": it is a skipped join whose fork has not run")
 	}
 	return t, nil
 }

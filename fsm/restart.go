@@ -9,7 +9,8 @@ func (s *State) again(id ExecID, verb string) (*execution, *Rejection) {
 		return nil, rej
 	}
 	if !e.status.Terminal() {
-		return nil, reject(Conflict, "Workflow: ", s.named(e), ".", e.status.String(), " is not in terminal state, unable to ", verb, ".")
+		return nil, reject(Conflict, "cannot ", verb, " execution ", e.id.String(), ": it is still ", e.status.String()).
+			inConductor("Workflow: ", s.named(e), ".", e.status.String(), " is not in terminal state, unable to ", verb, ".")
 	}
 	return s.settleFailure(s.changing(e)), nil
 }
@@ -37,7 +38,8 @@ func (c *RestartExecution) do(s *State) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	if p := s.planOf(e); e.status == Completed && !p.Restartable {
-		return Result{}, reject(NotRestartable, "Workflow: ", s.named(e), ".", e.status.String(), " is non-restartable")
+		return Result{}, reject(NotRestartable, "cannot restart execution ", e.id.String(), ": it is COMPLETED, and its definition sets restartable to false").
+			inConductor("Workflow: ", s.named(e), ".", e.status.String(), " is non-restartable")
 	}
 	e = s.executions.Mut(e)
 	if c.Latest {
@@ -59,7 +61,7 @@ func (s *State) takeLatest(e *execution) *Rejection {
 	name := s.planOf(e).Name
 	d, ok := s.lookup(name, 0)
 	if !ok {
-		return reject(NoDefinition, noDefinition(name, 0))
+		return s.noDefinition(name, 0)
 	}
 	if p, _ := s.plans.Get(d.plan); p.id != e.plan {
 		s.plans.Mut(p).refs++

@@ -78,9 +78,9 @@ func (c *SetRetention) fields(f *store.Codec) {
 func (c *SetRetention) validate() *Rejection {
 	switch {
 	case c.Status != 0 && !c.Status.Terminal() || c.Status > Terminated:
-		return badField("status", "is none with which executions end; COMPLETED, FAILED, TIMED_OUT and TERMINATED are")
+		return badField("status", "must be COMPLETED, FAILED, TIMED_OUT or TERMINATED")
 	case c.Age < 0:
-		return badField("age", "must not be below 0")
+		return badField("age", "must not be negative")
 	}
 	return checkName("definition", c.Definition, false)
 }
@@ -89,13 +89,13 @@ func (c *SetRetention) do(s *State) (Result, *Rejection) {
 	k := retentionKey{definition: c.Definition, status: c.Status}
 	old, _ := s.retention.Get(k)
 	if c.Remove && !old.rule {
-		return Result{}, notFound("No such rule of retention")
+		return Result{}, notFound("retention rule not found")
 	}
 	s.settleRetention()
 	s.noteRetentionChange()
 	if !s.retention.Has(retentionKey{c.Definition, Completed}) {
 		if s.retention.Len() >= MaxRetentions*retentionRows {
-			return Result{}, crowded(MaxRetentions, "definitions with rules of retention")
+			return Result{}, crowded(MaxRetentions, "definitions with retention rules")
 		}
 		for st := Completed; st <= Terminated; st++ {
 			s.retention.Put(retentionKey{c.Definition, st}, retention{gone: View{s}.goneUntil(c.Definition, st)})

@@ -32,13 +32,16 @@ func (c *RetryExecution) do(s *State) (Result, *Rejection) {
 	}
 	switch {
 	case !e.status.Terminal():
-		return Result{}, reject(Conflict, "Workflow is still running.  status=", e.status.String())
+		return Result{}, reject(Conflict, "cannot retry execution ", e.id.String(), ": it is still ", e.status.String()).
+			inConductor("Workflow is still running.  status=", e.status.String())
 	case s.empty(e):
-		return Result{}, reject(Conflict, "Workflow has not started yet")
+		return Result{}, reject(Conflict, "cannot retry execution ", e.id.String(), ": it ended before its first task; restart it instead").
+			inConductor("Workflow has not started yet")
 	}
 	left := maxRetryScan
 	if !s.retriable(e, &left) {
-		return Result{}, reject(NothingToRetry, "There are no retryable tasks! Use restart if you want to attempt entire workflow execution again.")
+		return Result{}, reject(NothingToRetry, "execution ", e.id.String(), " has no failed or canceled task to retry; restart it to run it again from the beginning").
+			inConductor("There are no retryable tasks! Use restart if you want to attempt entire workflow execution again.")
 	}
 	if c.ResumeSubworkflows {
 		if e, rej = s.deepestFailed(e); rej != nil {

@@ -79,6 +79,8 @@ func (s *State) revive(e *execution, mode revivalMode, phase revivalPhase) *exec
 	e.updated, e.endTime, e.endIndex = s.now, 0, 0
 	e.reason, e.failedTask, e.output, e.ended, e.before = "", 0, Data{}, false, 0
 	e.begun, e.turn = 0, 0
+	s.link(e, func(l *links) { l.failureError = "" })
+	s.trackRun(e.linked().schedule, e.id)
 	e.lastRetried = s.now
 	if mode == reviveRestart {
 		e.lastRetried = 0

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
@@ -21,8 +22,8 @@ const (
 	keepRuns = 10
 )
 
-// PutSchedule registers a schedule, or replaces the one of its name. One that is paused
-// stays so.
+// PutSchedule registers a schedule, or replaces the one of its name. A paused schedule stays
+// paused, unless the previous document paused it and the new one says "paused": false.
 type PutSchedule struct{ Source []byte }
 
 // DeleteSchedule removes a schedule. What it has started goes on.
@@ -100,11 +101,11 @@ func (c *PauseSchedule) validate() *Rejection {
 
 func (c *PlanSchedule) validate() *Rejection {
 	if len(c.Times) > MaxPlanned || len(c.Times) == 0 && !c.Last || len(c.Zones) > def.MaxCrons {
-		return badField("times", "needs 1 to ", itoa(MaxPlanned), " of them")
+		return badField("times", "needs 1 to ", itoa(MaxPlanned), " entries")
 	}
 	for i, o := range c.Times {
 		if o.At <= c.After || i > 0 && o.At <= c.Times[i-1].At {
-			return badField("times", "must ascend")
+			return badField("times", "must be in ascending order")
 		}
 	}
 	for i := range c.Zones {
@@ -129,7 +130,8 @@ type schedule struct {
 	next             []Occurrence
 	due              dueKey     // armed for the first of them
 	buffered         Occurrence // waits for the end of last, At is 0 when none does
-	last             ExecID     // started by the last time that came
+	last             ExecID     // started by the last time that came, or awaited by buffered
+	running          []ExecID   // runs that may not have ended; see openRuns
 	runs             []ScheduleRun
 	missed           Missed
 }
@@ -154,6 +156,7 @@ func (x *schedule) Fields(f *store.Codec) {
 	store.List(f, 14, &x.runs, (*ScheduleRun).fields)
 	store.Num(f, 15, &x.missed.Count)
 	store.Signed(f, 16, &x.missed.Last)
+	store.Each(f, 17, &x.running, execID)
 	if f.Reading() {
 		if x.parsed, _ = def.ParseSchedule(x.source.raw); x.parsed == nil {
 			f.Fail(ErrCorrupt)
@@ -177,7 +180,10 @@ func awaitFields(f *store.Codec, k *awaitKey, _ *none) {
 	store.Str(f, 2, &k.name)
 }
 
-func noSchedule(name string) *Rejection { return notFound("Schedule '", name, "' not found") }
+func noSchedule(name string) *Rejection {
+	return notFound("schedule ", quote(name), " not found").
+		inConductor("Schedule '", name, "' not found")
+}
 
 func (c *PutSchedule) do(s *State) (Result, *Rejection) {
 	parsed, problems := def.ParseSchedule(c.Source)
@@ -185,7 +191,7 @@ func (c *PutSchedule) do(s *State) (Result, *Rejection) {
 		return Result{}, Invalid(problems)
 	}
 	if parsed.Newer && !s.since(Version2) {
-		return Result{}, badField("cronExpression", "is of a form that not all nodes know: wait until each runs this version")
+		return Result{}, badField("cronExpression", "uses a syntax that is unavailable until all nodes are upgraded")
 	}
 	if rej := checkName("name", parsed.Name, true); rej != nil {
 		return Result{}, rej
@@ -203,6 +209,9 @@ func (c *PutSchedule) do(s *State) (Result, *Rejection) {
 	default:
 		x = s.schedules.Mut(x)
 	}
+	if s.resumes(x, parsed) {
+		x.paused, x.reason = false, ""
+	}
 	x.source, x.parsed, x.updated = raw(parsed.Source), parsed, s.now
 	if parsed.Paused {
 		x.paused, x.reason = true, cut(parsed.PausedReason)
@@ -210,6 +219,21 @@ func (c *PutSchedule) do(s *State) (Result, *Rejection) {
 	s.planAnew(x)
 	s.emit(Event{Kind: SchedulePut, Ref: parsed.Name})
 	return Result{}, nil
+}
+
+// documentResumesSchedule is the version from which a document can undo the pause that a document set.
+const documentResumesSchedule = Version8
+
+// resumes reports whether a new document says "paused": false where the previous one said true.
+func (s *State) resumes(x *schedule, next *def.Schedule) bool {
+	paused, given := expr.Get(next.Source, "paused")
+	return s.since(documentResumesSchedule) && x.parsed.Paused && given && !next.Paused && expr.KindOf(paused) != expr.Null
+}
+
+// StaysPaused reports whether a schedule remains paused after a document that does not pause it is registered.
+func (v View) StaysPaused(next *def.Schedule) bool {
+	x, ok := v.s().schedules.Get(next.Name)
+	return ok && x.paused && !next.Paused && !v.s().resumes(x, next)
 }
 
 func (c *DeleteSchedule) do(s *State) (Result, *Rejection) {
@@ -243,7 +267,8 @@ func (c *ResumeSchedule) do(s *State) (Result, *Rejection) {
 	case !ok:
 		return Result{}, noSchedule(c.Name)
 	case !x.paused:
-		return Result{}, reject(Conflict, "Schedule '", c.Name, "' is not paused")
+		return Result{}, reject(Conflict, "schedule ", quote(c.Name), " is not paused").
+			inConductor("Schedule '", c.Name, "' is not paused")
 	}
 	x = s.schedules.Mut(x)
 	x.paused, x.reason = false, ""

@@ -51,7 +51,7 @@ func (c *PutSchema) validate() *Rejection {
 
 func (c *DeleteSchema) validate() *Rejection {
 	if c.Version < 0 {
-		return badField("version", "must be 0 for all, or above")
+		return badField("version", "must be a positive version, or 0 for all versions")
 	}
 	return checkName("name", c.Name, true)
 }
@@ -82,7 +82,7 @@ func (c *PutSchema) do(s *State) (Result, *Rejection) {
 		version := int32(1)
 		if k, _, known := s.newestSchema(parsed.Name); known {
 			if k.version == 1<<31-1 {
-				return Result{}, reject(Exhausted, "schema ", parsed.Name, " has the highest version that there is")
+				return Result{}, reject(Exhausted, "schema ", quote(parsed.Name), " has reached the highest possible version")
 			}
 			version = k.version + 1
 		}
@@ -120,7 +120,8 @@ func (c *DeleteSchema) do(s *State) (Result, *Rejection) {
 		gone++
 	}
 	if gone == 0 {
-		return Result{}, notFound("No such schema: ", c.Name, versionText(c.Version))
+		return Result{}, notFound("schema ", quote(c.Name), versionText(c.Version), " not found").
+			inConductor("No such schema: ", c.Name, versionText(c.Version))
 	}
 	s.checkAgain()
 	s.emit(Event{Kind: SchemaDeleted, Ref: c.Name})

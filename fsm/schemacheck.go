@@ -57,8 +57,8 @@ func (p *Proof) validate() *Rejection { return checkText("fault", p.Fault) }
 // known.
 type Checker func(x *def.Schema, payload []byte) ([]Problem, error)
 
-// Prove gives a command the proof that it needs as of the View. A start whose input does
-// not match is refused with a *Rejection; other errors are those of checker.
+// Prove gives a command the proof that it needs as of the View. A start or a person's answer
+// that does not match is refused with a *Rejection; other errors are those of checker.
 func (v View) Prove(c *Command, checker Checker) (*Command, error) {
 	check, needed := v.SchemaCheckOf(c.Body)
 	if !needed || check.Sum == c.Proof.Sum {
@@ -70,14 +70,27 @@ func (v View) Prove(c *Command, checker Checker) (*Command, error) {
 	}
 	proven := *c
 	proven.Proof = check.proof(list)
-	if _, start := c.Body.(*StartExecution); start && len(list) > 0 {
-		rej := badField("input", proven.Proof.Fault)
+	if len(list) > 0 && v.s().senderCanCorrect(c.Body) {
+		rej := badField(check.What, proven.Proof.Fault)
 		for _, p := range list {
-			rej.Problems = append(rej.Problems, Problem{Path: fieldPath("input", p.Path), Message: p.Message})
+			rej.Problems = append(rej.Problems, Problem{Path: fieldPath(check.What, p.Path), Message: p.Message})
 		}
 		return nil, rej
 	}
 	return &proven, nil
+}
+
+// senderCanCorrect reports whether a payload that does not match its schema is refused, so that its
+// sender can correct it. The output of a worker fails its task instead.
+func (s *State) senderCanCorrect(b Body) bool {
+	switch c := b.(type) {
+	case *StartExecution:
+		return true
+	case *UpdateTask:
+		t, rej := s.taskToUpdate(c)
+		return rej == nil && s.nodeOf(s.execOf(t), t.node).Kind == def.Human
+	}
+	return false
 }
 
 // Answer is the command that tells the execution that waits what check has found.
@@ -190,7 +203,7 @@ func (s *State) unproven(c *SchemaCheck) *Rejection {
 	if s.scratch.proof.Sum == c.Sum {
 		return nil
 	}
-	return reject(Unproven, "the ", c.What, " has not been checked against schema ", c.Schema.String())
+	return reject(Unproven, "the ", c.What, " has not been validated against schema ", c.Schema.String(), " yet; try again shortly")
 }
 
 // judge holds a report to the schema of its task's output.
@@ -233,7 +246,7 @@ func (c *AnswerSchemaCheck) answerOutput(s *State) (Result, *Rejection) {
 	q, asked := s.questions.Get(id)
 	t, ok := s.findTask(id)
 	if !asked || !ok || s.execOf(t).over(t) {
-		return Result{}, notFound("No output of task ", id.String(), " waits to be checked")
+		return Result{}, notFound("task ", id.String(), " has no output that is waiting for validation")
 	}
 	p := report{status: TaskStatusCompleted, output: q.payload.given(), reason: q.reason, unfenced: true}
 	if check, needed := s.outputCheck(t.bare(q.replace), p.output); needed {
@@ -252,7 +265,7 @@ func (c *AnswerSchemaCheck) answerOutput(s *State) (Result, *Rejection) {
 }
 
 func checkedOther(c *SchemaCheck) *Rejection {
-	return reject(Conflict, "the ", c.What, " was checked against another schema than holds now")
+	return reject(Conflict, "the schema changed while the ", c.What, " was being validated")
 }
 
 // asked says whether an execution waits for an answer.
@@ -311,7 +324,7 @@ func (c *AnswerSchemaCheck) do(s *State) (Result, *Rejection) {
 	}
 	e, ok := s.find(c.Exec)
 	if !ok || !s.asked(e) || e.status != Running {
-		return Result{}, notFound("No payload of workflow ", c.Exec.String(), " waits to be checked")
+		return Result{}, notFound("execution ", c.Exec.String(), " has no payload that is waiting for validation")
 	}
 	q, _ := s.questions.Get(TaskID{Exec: e.id})
 	if check := s.checkOf(e, q); check.Sum != 0 && check.Sum != c.Proof.Sum {

@@ -76,7 +76,7 @@ func (s *State) checkRefs(k definitionKey, x *def.Schema) *Rejection {
 	parts, missing := s.partsOf(k, x)
 	for _, p := range parts {
 		if p.key == k && p.by != k {
-			return Invalid([]def.Problem{{Path: "data", Message: join("refers to itself by way of schema ", p.by.name, " version ", itoa(int64(p.by.version)))}})
+			return Invalid([]def.Problem{{Path: "data", Message: join("refers to itself through schema ", p.by.name, " version ", itoa(int64(p.by.version)))}})
 		}
 	}
 	if missing != nil {

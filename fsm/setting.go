@@ -52,7 +52,7 @@ func checkSettingName(name string) *Rejection {
 		switch c := name[i]; {
 		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '_', c == '-':
 		default:
-			return badField("name", "may have letters, digits, _ and -")
+			return badField("name", "may contain only letters, digits, _ and -")
 		}
 	}
 	return checkName("name", name, true)
@@ -84,7 +84,7 @@ func (s *State) putSetting(t *settings, kind EventKind, name, value string) (Res
 	old, known := t.Get(name)
 	switch {
 	case !known && t.Len() >= MaxSettings:
-		return Result{}, crowded(MaxSettings, "of them")
+		return Result{}, crowded(MaxSettings, "entries")
 	case !known:
 		old.created = s.now
 	case old.value == value:
@@ -97,7 +97,8 @@ func (s *State) putSetting(t *settings, kind EventKind, name, value string) (Res
 
 func (s *State) deleteSetting(t *settings, kind EventKind, what, name string) (Result, *Rejection) {
 	if !t.Drop(name) {
-		return Result{}, notFound("No such ", what, ": ", name)
+		return Result{}, notFound(what, " ", quote(name), " not found").
+			inConductor("No such ", what, ": ", name)
 	}
 	s.emit(Event{Kind: kind, Ref: name})
 	return Result{}, nil

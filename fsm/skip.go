@@ -33,19 +33,22 @@ func (c *SkipTask) do(s *State) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	if e.status != Running {
-		return Result{}, reject(Conflict, "The workflow ", e.id.String(), " is not running so the task referenced by ", c.Ref, " cannot be skipped")
+		return Result{}, reject(Conflict, "cannot skip step ", quote(c.Ref), ": execution ", e.id.String(), " is ", e.status.String()).
+			inConductor("The workflow ", e.id.String(), " is not running so the task referenced by ", c.Ref, " cannot be skipped")
 	}
 	p := s.planOf(e)
 	number, ok := p.ByRef[c.Ref]
 	if !ok {
-		return Result{}, reject(Conflict, "The task referenced by ", c.Ref, " does not exist in the WorkflowDefinition ", p.Name)
+		return Result{}, reject(Conflict, "workflow ", quote(p.Name), " has no step ", quote(c.Ref)).
+			inConductor("The task referenced by ", c.Ref, " does not exist in the WorkflowDefinition ", p.Name)
 	}
 	loop, iteration, rej := s.scopeOf(e, p, number)
 	if rej != nil {
 		return Result{}, rej
 	}
 	if _, made := s.recordOf(e, c.Ref, loop, iteration); made {
-		return Result{}, reject(Conflict, "The task referenced ", c.Ref, " has already been processed, cannot be skipped")
+		return Result{}, reject(Conflict, "cannot skip step ", quote(c.Ref), ": the execution has already reached it").
+			inConductor("The task referenced ", c.Ref, " has already been processed, cannot be skipped")
 	}
 	r := s.enter(e)
 	t := s.skip(r, number, loop, iteration)
@@ -77,7 +80,8 @@ func (s *State) scopeOf(e *execution, p *def.Plan, number int32) (loop, iteratio
 	}
 	l, ok := s.latestOf(e, p.Nodes[around].Ref)
 	if !ok || !l.open() || l.loops.cur == 0 {
-		return 0, 0, reject(Conflict, "The task referenced by ", p.Nodes[number].Ref, " is inside the loop ", p.Nodes[around].Ref, ", which is not running")
+		return 0, 0, reject(Conflict, "step ", quote(p.Nodes[number].Ref), " is inside the loop ", quote(p.Nodes[around].Ref), ", which is not running").
+			inVersion7("The task referenced by ", p.Nodes[number].Ref, " is inside the loop ", p.Nodes[around].Ref, ", which is not running")
 	}
 	return l.id.Serial, l.loops.cur, nil
 }

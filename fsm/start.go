@@ -94,7 +94,8 @@ func (c *StartExecution) validate() *Rejection {
 
 func (c *StartExecution) do(s *State) (Result, *Rejection) {
 	if s.agenda.Len() > MaxAgenda {
-		return Result{}, reject(Exhausted, "too much unfinished background work: ask again later")
+		return Result{}, reject(Exhausted, "the server has too much pending background work; try again later").
+			inVersion7("too much unfinished background work: ask again later")
 	}
 	return s.start(c, true)
 }
@@ -150,7 +151,8 @@ func (s *State) holderForStart(key startKey, strategy Strategy, byClient bool) (
 		return old, nil
 	}
 	if s.scratch.outside.At < s.leftWithKey {
-		return ExecID{}, reject(Unsearched, "whether an execution has this idempotency key is to be looked up outside of State")
+		return ExecID{}, reject(Unsearched, "the idempotency key must be looked up in the archive").
+			inVersion7("whether an execution has this idempotency key is to be looked up outside of State")
 	}
 	return s.scratch.outside.Holder, nil
 }
@@ -180,13 +182,38 @@ func (s *State) planToStart(c *StartExecution) (*def.Plan, *Rejection) {
 	}
 	d, ok := s.lookup(c.Name, c.Version)
 	if !ok {
-		return nil, reject(NoDefinition, noDefinition(c.Name, c.Version))
+		return nil, s.noDefinition(c.Name, c.Version)
 	}
 	p, _ := s.plans.Get(d.plan)
 	return p.compiled, nil
 }
 
-func noDefinition(name string, version int32) string {
+// maxSuggestionScan bounds the definitions that are compared with an unknown name.
+const maxSuggestionScan = 512
+
+// noDefinition rejects a workflow that is not registered, and suggests the one that was probably meant.
+func (s *State) noDefinition(name string, version int32) *Rejection {
+	return reject(NoDefinition, s.notRegistered(name, version)).inConductor(noDefinitionText(name, version))
+}
+
+func (s *State) notRegistered(name string, version int32) string {
+	if latest, ok := s.lookup(name, 0); ok {
+		return join("workflow ", quote(name), " has no version ", itoa(int64(version)), "; the latest is ", itoa(int64(latest.version)))
+	}
+	text, scanned := join("workflow ", quote(cut(name)), " is not registered"), 0
+	for k := range s.definitions.All() {
+		if scanned++; scanned > maxSuggestionScan {
+			break
+		}
+		if def.Similar(name, k.name) {
+			return join(text, "; did you mean ", quote(k.name), "?")
+		}
+	}
+	return text
+}
+
+// noDefinitionText is Conductor's message for a workflow that is not registered.
+func noDefinitionText(name string, version int32) string {
 	text := "latest"
 	if version != 0 {
 		text = itoa(int64(version))

@@ -18,10 +18,7 @@ func (s *State) startByTask(e *execution, t *task) {
 	if failure == "" {
 		var rej *Rejection
 		if res, rej = s.startAsked(c); rej != nil {
-			failure = rej.Error()
-			for _, p := range rej.Problems {
-				failure = join(failure, "; ", p.Path, ": ", p.Message)
-			}
+			failure = s.storedReason(rej)
 		}
 	}
 	var out []byte

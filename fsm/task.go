@@ -71,9 +71,9 @@ type task struct {
 	// FORK of a dynamic fork: how many members, and the numbers reserved for the first of
 	// them; the JOIN's follow the last's. 0: members get the next numbers.
 	width, first, firstSeq uint32
-	loops                  loopState   // DO_WHILE
-	child                  ExecID      // SUB_WORKFLOW
-	assigned               *assignment // HUMAN: as the last verb left it, nil before one
+	loops                  loopState  // DO_WHILE
+	child                  ExecID     // SUB_WORKFLOW
+	rare                   *rareState // nil for most
 
 	// opened is the type under which the record stands in openTasks, nil when it does
 	// not. It is derived, and changed by noteOpen only.
@@ -219,9 +219,27 @@ func (t *task) structure(f *store.Codec) {
 	store.Num(f, 63, &t.first)
 	store.Num(f, 64, &t.firstSeq)
 	store.Num(f, 80, &t.lane)
-	if t.assigned != nil || f.Has(81) {
-		store.Optional(f, 81, &t.assigned, (*assignment).fields)
+	if f.Has(81) || f.Has(82) {
+		t.rare = &rareState{}
 	}
+	if r := t.rare; r != nil {
+		store.Optional(f, 81, &r.assigned, (*assignment).fields)
+		store.Each(f, 82, &r.superseded, store.Str)
+	}
+}
+
+// rareState holds the fields that few tasks have, so that a task stays within its allocation size class.
+// It is never changed in place.
+type rareState struct {
+	assigned   *assignment // HUMAN: as the last verb left it, nil before one
+	superseded []string    // workers that had the task before a rerun and never reported on it
+}
+
+func (t *task) rareState() rareState {
+	if t.rare == nil {
+		return rareState{}
+	}
+	return *t.rare
 }
 
 // addSorted puts a serial into an ascending list without repeats.

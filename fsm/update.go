@@ -72,11 +72,12 @@ func (s *State) updateTask(c *UpdateTask, own bool) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	e := s.execOf(t)
-	if e.over(t) {
+	if e.over(t) || t.supersedes(c.Worker) {
 		return Result{Exec: e.id, Task: t.id, Ignored: true}, nil
 	}
 	if t.place == placeParked {
-		return Result{}, reject(Conflict, "task ", t.id.String(), ": its execution waits for its quota and has not begun")
+		return Result{}, reject(Conflict, "task ", t.id.String(), " cannot be updated: its execution is queued by a concurrency limit and has not started").
+			inVersion7("task ", t.id.String(), ": its execution waits for its quota and has not begun")
 	}
 	if c.ExtendLease {
 		s.tasks.Mut(t).updated = s.now
@@ -86,10 +87,12 @@ func (s *State) updateTask(c *UpdateTask, own bool) (Result, *Rejection) {
 	switch n.Kind {
 	case def.Join, def.ExclusiveJoin, def.DoWhile, def.SubWorkflow, def.StartWorkflow,
 		def.TerminateWorkflow, def.UpdateTask:
-		return Result{}, reject(Conflict, "task ", t.id.String(), ": a ", n.Type, " ends by its own rules and takes no report")
+		return Result{}, reject(Conflict, "task ", t.id.String(), " cannot be updated: the server completes ", n.Type, " tasks itself").
+			inVersion7("task ", t.id.String(), ": a ", n.Type, " ends by its own rules and takes no report")
 	}
 	if t.job != jobNone {
-		return Result{}, reject(Conflict, "task ", t.id.String(), ": the server evaluates it, and takes no report meanwhile")
+		return Result{}, reject(Conflict, "task ", t.id.String(), " cannot be updated while the server is evaluating it").
+			inVersion7("task ", t.id.String(), ": the server evaluates it, and takes no report meanwhile")
 	}
 	p := report{status: c.Status, output: c.Output, unfenced: true, reason: c.Reason, worker: c.Worker}
 	if own {
@@ -134,7 +137,8 @@ func (s *State) taskToUpdate(c *UpdateTask) (*task, *Rejection) {
 	if t, found := s.openByRef(e, c.Ref); found {
 		return t, nil
 	}
-	return nil, notFound("Found no running task ", c.Ref, " of workflow ", c.Exec.String(), " to update")
+	return nil, notFound("execution ", c.Exec.String(), " has no open task ", quote(c.Ref)).
+		inConductor("Found no running task ", c.Ref, " of workflow ", c.Exec.String(), " to update")
 }
 
 // openByRef finds the newest open record of a reference name, given plain or with the

@@ -66,7 +66,7 @@ func (s *State) updateRequest(e *execution, t *task) (c *UpdateTask, failure str
 		}
 	}
 	if rej := c.validate(); rej != nil {
-		return nil, rej.Error()
+		return nil, s.storedMessage(rej)
 	}
 	return c, ""
 }

@@ -34,14 +34,14 @@ func (c *UpgradeExecution) fields(f *store.Codec) {
 
 func (c *UpgradeExecution) validate() *Rejection {
 	if c.Version < 0 {
-		return badField("version", "must not be below 0")
+		return badField("version", "must not be negative")
 	}
 	if rej := first(checkExec("execution", c.Exec), checkObject("output", c.Output), checkObject("input", c.Input)); rej != nil {
 		return rej
 	}
 	for ref, v := range expr.Members(c.Output) {
 		if expr.KindOf(v) != expr.Map {
-			return badField("output", "what step ", cut(ref), " gives must be an object")
+			return badField("output", "the output of step ", quote(cut(ref)), " must be an object")
 		}
 	}
 	return nil
@@ -87,13 +87,16 @@ func (s *State) upgradable(c *UpgradeExecution) (*execution, *definition, *Rejec
 	d, ok := s.lookup(name, c.Version)
 	switch {
 	case e.status.Terminal():
-		rej = reject(Conflict, "The workflow ", s.named(e), " has ended: restart it with the latest definition instead")
+		rej = reject(Conflict, "execution ", e.id.String(), " has ended and cannot be upgraded; restart it with the latest definition instead").
+			inVersion7("The workflow ", s.named(e), " has ended: restart it with the latest definition instead")
 	case e.parkedTask != 0:
-		rej = reject(Conflict, "The workflow ", s.named(e), " has not begun: it waits for its quota")
+		rej = reject(Conflict, "execution ", e.id.String(), " is queued by a concurrency limit and cannot be upgraded until it starts").
+			inVersion7("The workflow ", s.named(e), " has not begun: it waits for its quota")
 	case !ok:
-		rej = reject(NoDefinition, noDefinition(name, c.Version))
+		rej = s.noDefinition(name, c.Version)
 	case s.upgrades(e.plan) >= MaxUpgrades:
-		rej = reject(Exhausted, "The workflow ", s.named(e), " has gone over to another version ", itoa(MaxUpgrades), " times, and may not again")
+		rej = reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxUpgrades), " upgrades").
+			inVersion7("The workflow ", s.named(e), " has gone over to another version ", itoa(MaxUpgrades), " times, and may not again")
 	}
 	return e, d, rej
 }

@@ -34,7 +34,8 @@ func (c *SetVariables) do(s *State) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	if e.status.Terminal() {
-		return Result{}, reject(Conflict, "Workflow ", s.named(e), " has ended, its variables cannot be updated.")
+		return Result{}, reject(Conflict, "execution ", e.id.String(), " has ended, so its variables cannot be changed").
+			inConductor("Workflow ", s.named(e), " has ended, its variables cannot be updated.")
 	}
 	vars := c.Variables
 	if c.Append {
@@ -51,8 +52,9 @@ func (c *SetVariables) do(s *State) (Result, *Rejection) {
 }
 
 func tooManyVariables(e *execution, size int) *Rejection {
-	return reject(TooLarge, "The variables payload size: ", itoa(int64(size)), " of workflow: ", e.id.String(),
-		" is greater than the permissible limit: ", itoa(MaxVariables>>10), " kilobytes")
+	return reject(TooLarge, "the variables would have ", itoa(int64(size)), " bytes; at most ", itoa(MaxVariables), " are allowed").
+		inConductor("The variables payload size: ", itoa(int64(size)), " of workflow: ", e.id.String(),
+			" is greater than the permissible limit: ", itoa(MaxVariables>>10), " kilobytes")
 }
 
 // appended replaces the new value of each variable that is a list by the list with the

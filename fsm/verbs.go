@@ -14,7 +14,8 @@ func (s *State) idle(id ExecID) (*execution, *Rejection) {
 			return nil, busy(x)
 		}
 		if s.asked(x) {
-			return nil, reject(Busy, "execution ", x.id.String(), " waits until a payload is checked against its schema: ask again shortly")
+			return nil, reject(Busy, "execution ", x.id.String(), " is waiting for a schema validation; try again shortly").
+				inVersion7("execution ", x.id.String(), " waits until a payload is checked against its schema: ask again shortly")
 		}
 		if x.parent.IsZero() {
 			break
@@ -29,9 +30,11 @@ func (s *State) idle(id ExecID) (*execution, *Rejection) {
 // busy refuses a verb while an execution is being swept.
 func busy(e *execution) *Rejection {
 	if e.faulted {
-		return reject(Busy, "execution ", e.id.String(), " cannot be swept, as the machine caught a fault in it: resume it to try again")
+		return reject(Busy, "an internal error interrupted the cleanup of execution ", e.id.String(), "; resume it to try again").
+			inVersion7("execution ", e.id.String(), " cannot be swept, as the machine caught a fault in it: resume it to try again")
 	}
-	return reject(Busy, "execution ", e.id.String(), " is being swept: ask again shortly")
+	return reject(Busy, "execution ", e.id.String(), " is still processing a previous operation; try again shortly").
+		inVersion7("execution ", e.id.String(), " is being swept: ask again shortly")
 }
 
 // PauseExecution stops an execution from making further tasks.
@@ -50,7 +53,8 @@ func (c *PauseExecution) do(s *State) (Result, *Rejection) {
 	case e.status == Paused:
 		return Result{Exec: e.id, Repeated: true}, nil
 	case e.status.Terminal():
-		return Result{}, reject(Conflict, "Workflow ", s.named(e), " has ended, status cannot be updated.")
+		return Result{}, reject(Conflict, "cannot pause execution ", e.id.String(), ": it is ", e.status.String()).
+			inConductor("Workflow ", s.named(e), " has ended, status cannot be updated.")
 	}
 	e = s.executions.Mut(e)
 	e.updated = s.now
@@ -79,7 +83,8 @@ func (c *ResumeExecution) do(s *State) (Result, *Rejection) {
 		return Result{Exec: e.id}, nil
 	}
 	if e.status != Paused {
-		return Result{}, reject(Conflict, "The workflow ", e.id.String(), " is not PAUSED so cannot resume. Current status is ", e.status.String())
+		return Result{}, reject(Conflict, "cannot resume execution ", e.id.String(), ": it is ", e.status.String(), ", not PAUSED").
+			inConductor("The workflow ", e.id.String(), " is not PAUSED so cannot resume. Current status is ", e.status.String())
 	}
 	e = s.executions.Mut(e)
 	s.moveStatus(e, Running)
@@ -142,7 +147,8 @@ func (c *TerminateExecution) do(s *State) (Result, *Rejection) {
 	case !ok:
 		return Result{}, noExecution(c.Exec)
 	case e.status == Completed:
-		return Result{}, reject(Conflict, "Cannot terminate a COMPLETED workflow.")
+		return Result{}, reject(Conflict, "cannot terminate execution ", e.id.String(), ": it is COMPLETED").
+			inConductor("Cannot terminate a COMPLETED workflow.")
 	case e.status == Terminated:
 		return Result{Exec: e.id, Repeated: true}, nil
 	case e.status.Terminal():
@@ -215,14 +221,17 @@ func (s *State) signaled(c *Signal) (*task, *Rejection) {
 		return nil, rej
 	}
 	if e.status.Terminal() {
-		return nil, reject(Conflict, "Workflow ", e.id.String(), " has ended and takes no signal.")
+		return nil, reject(Conflict, "execution ", e.id.String(), " has ended and does not accept signals").
+			inConductor("Workflow ", e.id.String(), " has ended and takes no signal.")
 	}
 	left := maxSignalWalk
 	t, ok := s.findWait(e, func(_ *execution, t *task) bool {
 		return c.Ref == "" || t.ref == c.Ref || visibleRef(s, t) == c.Ref
 	}, &left, new([]ExecID))
 	if !ok {
-		return nil, reject(NothingWaits, "Found no blocked task in workflow ", c.Exec.String(), " to signal")
+		return nil, reject(NothingWaits, "execution ", c.Exec.String(), " has no WAIT task that is waiting for this signal; ",
+			"if the signal can arrive early, send a message to a PULL_WORKFLOW_MESSAGES task instead").
+			inConductor("Found no blocked task in workflow ", c.Exec.String(), " to signal")
 	}
 	return t, nil
 }

@@ -206,7 +206,7 @@ func (s *State) verifyPlace(e *execution, t *task, n *def.Node) error {
 			return err
 		}
 	}
-	if t.assigned != nil && (t.open() && n.Kind != def.Human || !s.since(Version4)) {
+	if t.rareState().assigned != nil && (t.open() && n.Kind != def.Human || !s.since(Version4)) {
 		return broken(id, ": is assigned and cannot be")
 	}
 	if t.due.at == 0 {

@@ -110,9 +110,9 @@ func (v View) summary(e *execution) ExecutionInfo {
 	if e.quota != "" {
 		i.Quota, i.Parked = e.quota[len(quotaPrefix(p.Name)):], e.quotaState == quotaWaits
 	}
-	if !e.status.Terminal() {
-		i.Messages = v.s().messages(e.id)
-	}
+	i.Messages = v.s().unread(e)
+	l := e.linked()
+	i.FailureWorkflow, i.FailureWorkflowError, i.FailedExecution = l.failureWorkflow, l.failureError, l.failed
 	if e.failedTask != 0 {
 		i.FailedTask = TaskID{Exec: e.id, Serial: e.failedTask}
 	}

@@ -45,7 +45,7 @@ func (c *PutWebhook) do(s *State) (Result, *Rejection) {
 
 func (c *DeleteWebhook) do(s *State) (Result, *Rejection) {
 	if !s.receivers.Drop(receiverKey{list: receiveWebhook, name: c.Name}) {
-		return Result{}, notFound("No such webhook: ", c.Name)
+		return Result{}, notFound("webhook ", quote(c.Name), " not found")
 	}
 	s.emit(Event{Kind: ReceiverDeleted, Ref: c.Name})
 	return Result{}, nil

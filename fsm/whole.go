@@ -38,10 +38,44 @@ func (o *object) flag(key string, on bool) {
 	o.raw(key, []byte("false"))
 }
 
+func (o *object) close() []byte {
+	if len(o.b) == 0 {
+		return []byte(emptyObject)
+	}
+	return append(o.b, '}')
+}
+
+// rendering selects the parts of an execution to render, and bounds their size.
+type rendering struct {
+	tasks   bool
+	defined bool // include the definitions of the workflow and of its tasks
+	budget  *expr.Budget
+	// maxPayload truncates larger payloads, each of which then has a budget of its own. maxTotal fails
+	// the rendering once the tasks take more. 0 means no limit.
+	maxPayload, maxTotal int
+
+	rendered  int // bytes of payloads and tasks that were produced
+	truncated bool
+}
+
+// render returns one payload.
+func (r *rendering) render(v expr.Value) ([]byte, error) {
+	if r.maxPayload == 0 {
+		return v.AppendWithin(nil, r.budget)
+	}
+	raw, err := v.AppendWithin(nil, &expr.Budget{Steps: expr.MaxEvalSteps})
+	r.rendered += len(raw)
+	r.truncated = r.truncated || err != nil || len(raw) > r.maxPayload
+	if err != nil {
+		return expr.SetKey(nil, omittedKey, []byte(`"too large"`)), nil
+	}
+	return truncate(raw, r.maxPayload), nil
+}
+
 // payload adds a payload under the name that Conductor's clients read and under the one
 // that templates do, which version 1 alone had.
-func (o *object) payload(v expr.Value, budget *expr.Budget, keys ...string) error {
-	raw, err := v.AppendWithin(nil, budget)
+func (o *object) payload(v expr.Value, r *rendering, keys ...string) error {
+	raw, err := r.render(v)
 	if len(raw) == 0 || string(raw) == "null" {
 		raw = []byte("{}")
 	}
@@ -72,9 +106,8 @@ func idText(zero bool, id interface{ String() string }) string {
 // maxDefined is up to how many records an execution shows with what is defined of each.
 const maxDefined = quantum
 
-// wholeWorkflow renders an execution as a client of the REST API reads it. defined says whether
-// that holds its definition and those of its tasks.
-func (s *State) wholeWorkflow(e *execution, withTasks, defined bool, budget *expr.Budget) ([]byte, error) {
+// wholeWorkflow renders an execution as a client of the REST API reads it.
+func (s *State) wholeWorkflow(e *execution, r *rendering) ([]byte, error) {
 	v, p := View{s}, s.planOf(e)
 	i := v.summary(e)
 	i.FailedRefs, i.FailedNames = v.failed(e)
@@ -104,8 +137,8 @@ func (s *State) wholeWorkflow(e *execution, withTasks, defined bool, budget *exp
 	o.text("ownerApp", ownerApp)
 	o.text("createdBy", e.createdBy)
 	o.number("priority", int64(e.priority))
-	err := cmp.Or(o.payload(s.dataValue(e, nil, e.input), budget, "input"), o.payload(s.dataValue(e, nil, e.output), budget, "output"),
-		o.payload(s.dataValue(e, nil, e.variables), budget, "variables"))
+	err := cmp.Or(o.payload(s.dataValue(e, nil, e.input), r, "input"), o.payload(s.dataValue(e, nil, e.output), r, "output"),
+		o.payload(s.dataValue(e, nil, e.variables), r, "variables"))
 	if err != nil {
 		return nil, err
 	}
@@ -121,11 +154,11 @@ func (s *State) wholeWorkflow(e *execution, withTasks, defined bool, budget *exp
 	o.text("rateLimitKey", i.Quota)
 	o.flag("rateLimited", i.Parked)
 	o.number("schemaVersion", 2)
-	if defined {
+	if r.defined {
 		o.raw("workflowDefinition", expr.SetKey(def.StrictWorkflow(p.Source), "version", appendInt(nil, int64(p.Version))))
 	}
-	if withTasks {
-		tasks, err := s.wholeTasks(e, defined && i.Tasks <= maxDefined, budget)
+	if r.tasks {
+		tasks, err := s.wholeTasks(e, r.defined && i.Tasks <= maxDefined, r)
 		if err != nil {
 			return nil, err
 		}
@@ -135,22 +168,25 @@ func (s *State) wholeWorkflow(e *execution, withTasks, defined bool, budget *exp
 	return append(o.b, '}'), nil
 }
 
-func (s *State) wholeTasks(e *execution, defined bool, budget *expr.Budget) ([]byte, error) {
+func (s *State) wholeTasks(e *execution, defined bool, r *rendering) ([]byte, error) {
 	b := []byte{'['}
 	for t := range (View{s}).recordsOf(e, 0) {
 		if len(b) > 1 {
 			b = append(b, ',')
 		}
-		one, err := s.wholeTask(e, t, defined, budget)
+		one, err := s.wholeTask(e, t, defined, r)
 		if err != nil {
 			return nil, err
 		}
-		b = append(b, one...)
+		r.rendered += len(one)
+		if b = append(b, one...); r.maxTotal > 0 && len(b) > r.maxTotal {
+			return nil, expr.ErrBudget
+		}
 	}
 	return append(b, ']'), nil
 }
 
-func (s *State) wholeTask(e *execution, t *task, defined bool, budget *expr.Budget) ([]byte, error) {
+func (s *State) wholeTask(e *execution, t *task, defined bool, r *rendering) ([]byte, error) {
 	v := View{s}
 	i := v.brief(e, t)
 	var o object
@@ -189,7 +225,7 @@ func (s *State) wholeTask(e *execution, t *task, defined bool, budget *expr.Budg
 		domain = ""
 	}
 	o.text("domain", domain)
-	err := cmp.Or(o.payload(s.shownInput(e, t), budget, "inputData", "input"), o.payload(s.dataValue(e, t, t.output), budget, "outputData", "output"))
+	err := cmp.Or(o.payload(s.shownInput(e, t), r, "inputData", "input"), o.payload(s.dataValue(e, t, t.output), r, "outputData", "output"))
 	if err != nil {
 		return nil, err
 	}
@@ -208,15 +244,15 @@ func (s *State) wholeTask(e *execution, t *task, defined bool, budget *expr.Budg
 	return append(o.b, '}'), nil
 }
 
-// maxFailed bounds what a failure workflow is told of the execution that failed.
-const maxFailed = 4 * MaxCommandBytes
+// maxFailed is the size that failedWorkflow may always have in the input of a failure workflow.
+const maxFailed = 4 << 20
 
-// failedWhole is wholeWorkflow for the input of a failure workflow. What would make it too large is
-// left out: definitions first, then the tasks, then all payloads.
+// failedWhole is failedWithin before failureInputIsTruncated. It leaves out the definitions first, then
+// the tasks, then all payloads.
 func (s *State) failedWhole(e *execution) []byte {
 	for _, part := range [...]struct{ tasks, defined bool }{{true, true}, {true, false}, {false, false}} {
 		b := expr.Budget{Steps: expr.MaxEvalSteps}
-		all, err := s.wholeWorkflow(e, part.tasks, part.defined, &b)
+		all, err := s.wholeWorkflow(e, &rendering{tasks: part.tasks, defined: part.defined, budget: &b})
 		all = s.read(all)
 		s.spend(len(all) / payloadUnit)
 		switch {

@@ -20,6 +20,10 @@ func (x *executions) Bulk(ctx context.Context, req *apiv1.BulkExecutionsRequest)
 	if err != nil {
 		return nil, changeError(err)
 	}
+	warnings, err := x.s.compensationWarnings(ctx, byConnect, body)
+	if err != nil {
+		return nil, readError(x.s.noted(err))
+	}
 	var out fsm.Outcome
 	if req.DryRun {
 		if out, err = x.s.dryRun(ctx, body); err != nil {
@@ -32,8 +36,12 @@ func (x *executions) Bulk(ctx context.Context, req *apiv1.BulkExecutionsRequest)
 		}
 	}
 	resp := &apiv1.BulkExecutionsResponse{Position: out.Position.String()}
-	for _, item := range out.Result.Items {
-		resp.Results = append(resp.Results, x.bulkResult(item, err))
+	for i, item := range out.Result.Items {
+		result := x.bulkResult(item, err)
+		if item.Rejection == nil && i < len(warnings) {
+			result.Warning = validText(warnings[i])
+		}
+		resp.Results = append(resp.Results, result)
 	}
 	for i, err := range refused {
 		if err != nil {

@@ -90,12 +90,12 @@ func TestABulkOfAWrongShapeNamesTheField(t *testing.T) {
 	}{
 		{&apiv1.BulkExecutionsRequest{ExecutionIds: []string{id}}, "verb", "allowed are PAUSE, RESUME,"},
 		{&apiv1.BulkExecutionsRequest{Verb: 99, ExecutionIds: []string{id}}, "verb", "not a known verb"},
-		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_PAUSE}, "executionIds", "cannot be null"},
+		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_PAUSE}, "executionIds", "must not be empty"},
 		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_PAUSE, ExecutionIds: []string{"x"}}, "executionIds", `not the id of an execution: found "x", expected`},
 		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_PAUSE, ExecutionIds: strings.Split(strings.Repeat(id+" ", fsm.MaxBulk)+id, " ")},
-			"executionIds", "more than 1000"},
+			"executionIds", "at most 1000"},
 		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_SKIP, ExecutionIds: []string{id}}, "ref", "must not be empty"},
-		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_SET_VARIABLES, ExecutionIds: []string{id}}, "input", "must not be empty"},
+		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_SET_VARIABLES, ExecutionIds: []string{id}}, "input", "must contain the variables"},
 		{&apiv1.BulkExecutionsRequest{Verb: apiv1.BulkExecutionsRequest_JUMP, Ref: "w", Input: "[]", ExecutionIds: []string{id}}, "input", "JSON object"},
 	} {
 		_, err := c.executions.Bulk(t.Context(), test.req)
@@ -116,7 +116,7 @@ func busyFor(m *machine, n int) (tries *int, waited *time.Duration) {
 		return now
 	}
 	sweep := func(id fsm.ExecID) *fsm.Rejection {
-		return &fsm.Rejection{Code: fsm.Busy, Message: "execution " + id.String() + " is being swept: ask again shortly"}
+		return &fsm.Rejection{Code: fsm.Busy, Message: "execution " + id.String() + " is still processing a previous operation; try again shortly"}
 	}
 	m.instead = func(c *fsm.Command) (fsm.Outcome, bool) {
 		*tries++

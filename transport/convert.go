@@ -126,7 +126,23 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		FailedRefs:   x.FailedRefs,
 		FailedTaskId: taskIDText(x.FailedTask),
 		TaskCount:    int32(x.Tasks),
+
+		UnreadMessageCount:   int32(x.Messages),
+		FailureWorkflowId:    taskIDText(fsm.TaskID{Exec: x.FailureWorkflow}),
+		FailureWorkflowError: validText(x.FailureWorkflowError),
+		FailedExecutionId:    taskIDText(fsm.TaskID{Exec: x.FailedExecution}),
 	}
+}
+
+// unreadMessages converts the oldest unread messages of an execution.
+func unreadMessages(v fsm.View, id fsm.ExecID, limit int) (list []*apiv1.UnreadMessage) {
+	for m := range v.UnreadMessages(id) {
+		if len(list) == limit {
+			break
+		}
+		list = append(list, &apiv1.UnreadMessage{Id: m.ID.String(), Received: instant(m.Received), Body: text(m.Body)})
+	}
+	return list
 }
 
 // task converts t. The numbers of the statuses are the same on both sides.

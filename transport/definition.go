@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strconv"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -75,12 +76,11 @@ func (d *definitions) put(ctx context.Context, req *apiv1.ApplyDefinitionRequest
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.ApplyDefinitionResponse{
-		Name:     o.Name,
-		Version:  out.Result.Version,
-		Kind:     kind,
-		Position: out.Position.String(),
-	}, nil
+	resp := &apiv1.ApplyDefinitionResponse{Name: o.Name, Version: out.Result.Version, Kind: kind, Position: out.Position.String()}
+	if kind == apiv1.DefinitionKind_WORKFLOW {
+		resp.Warnings = wireProblems(d.s.definitionWarnings(source))
+	}
+	return resp, nil
 }
 
 // Validate says what Apply would find wrong with a document, without registering it.
@@ -95,12 +95,11 @@ func (d *definitions) Validate(ctx context.Context, req *apiv1.ValidateDefinitio
 		if resp.Version, problems, err = d.judge(ctx, source, &o); err != nil {
 			return nil, readError(err)
 		}
+		resp.Warnings = wireProblems(d.s.definitionWarnings(source))
 	} else if problems, err = d.judgeType(ctx, source); err != nil {
 		return nil, readError(err)
 	}
-	for _, p := range problems {
-		resp.Problems = append(resp.Problems, &apiv1.Problem{Path: validText(p.Path), Message: validText(p.Message)})
-	}
+	resp.Problems = wireProblems(problems)
 	return resp, nil
 }
 
@@ -120,7 +119,7 @@ func (d *definitions) judge(ctx context.Context, source []byte, o *outline) (ver
 func (d *definitions) judgeType(ctx context.Context, source []byte) ([]def.Problem, error) {
 	_, problems := def.ParseTaskType(source)
 	found, err := d.s.faults(ctx, def.ShapeTaskType.Programs(source))
-	return append(problems, found...), err
+	return slices.Concat(problems, def.NameProblems(fsm.DefinitionName(source)), found), err
 }
 
 // numbered names one version of something, or the latest.

@@ -89,7 +89,8 @@ type treeDeletion struct {
 func (d treeDeletion) plan(ctx context.Context) (*tree, error) {
 	t, err := d.find(ctx)
 	if err == nil && !t.rootExists && len(t.levels) == 1 {
-		err = &fsm.Rejection{Code: fsm.NotFound, Exec: d.root, Message: "No such workflow found by id: " + d.root.String()}
+		err = &fsm.Rejection{Code: fsm.NotFound, Exec: d.root, Message: "execution " + d.root.String() + " not found",
+			Conductor: "No such workflow found by id: " + d.root.String()}
 	}
 	return t, err
 }

@@ -87,7 +87,8 @@ func (x *handlers) Publish(ctx context.Context, req *apiv1.PublishRequest) (*api
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.PublishResponse{MessageId: id, Repeated: out.Result.Repeated, Position: out.Position.String()}, nil
+	return &apiv1.PublishResponse{MessageId: id, Repeated: out.Result.Repeated, Position: out.Position.String(),
+		Warning: payloadWarning([]byte(req.Payload))}, nil
 }
 
 // ListHandled gives what event handlers did.

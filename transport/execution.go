@@ -58,6 +58,7 @@ func (x *executions) Start(ctx context.Context, req *apiv1.StartExecutionRequest
 		ExecutionId: out.Result.Exec.String(),
 		Position:    out.Position.String(),
 		Existing:    out.Result.Repeated,
+		Warnings:    wireProblems(x.s.definitionWarnings(body.Definition)),
 	}, nil
 }
 
@@ -79,6 +80,9 @@ func (x *executions) Get(ctx context.Context, req *apiv1.GetExecutionRequest) (*
 		return nil, readError(notFound("execution", req.ExecutionId))
 	}
 	resp := &apiv1.GetExecutionResponse{Execution: execution(&info), Position: position(v).String()}
+	if req.Messages {
+		resp.UnreadMessages = unreadMessages(v, id, fsm.MaxMessages)
+	}
 	if !req.Tasks {
 		return resp, nil
 	}

@@ -7,6 +7,9 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
+// maxInspectedMessages bounds the unread messages that Inspect returns.
+const maxInspectedMessages = 100
+
 // Inspect gives what it takes to show an execution.
 func (x *executions) Inspect(ctx context.Context, req *apiv1.InspectExecutionRequest) (*apiv1.InspectExecutionResponse, error) {
 	id, err := execID("executionId", req.ExecutionId)
@@ -23,7 +26,7 @@ func (x *executions) Inspect(ctx context.Context, req *apiv1.InspectExecutionReq
 	}
 	resp := &apiv1.InspectExecutionResponse{
 		Execution: execution(&in.Execution), Definition: text(in.Execution.Source), More: in.More,
-		Position: position(v).String(), Now: instant(v.Time()),
+		Position: position(v).String(), Now: instant(v.Time()), UnreadMessages: unreadMessages(v, id, maxInspectedMessages),
 	}
 	for i := range in.Tasks {
 		resp.Tasks = append(resp.Tasks, task(&in.Tasks[i]))

@@ -85,6 +85,9 @@ func (s *Server) propose(ctx context.Context, by caller, c *fsm.Command) (fsm.Ou
 	if err := fsm.Validate(c); err != nil {
 		return fsm.Outcome{}, err
 	}
+	if err := s.checkDocument(c.Body); err != nil {
+		return fsm.Outcome{}, err
+	}
 	try := func() (fsm.Outcome, error) { return s.deps.Proposer.Propose(ctx, c) }
 	if _, bulk := c.Body.(*fsm.Bulk); bulk {
 		try = s.partly(ctx, c)

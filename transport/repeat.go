@@ -124,6 +124,6 @@ func lasting(r *fsm.Rejection, waited time.Duration) *fsm.Rejection {
 		return r
 	}
 	told := *r // the machine's own is shared
-	told.Message = strings.TrimSuffix(r.Message, ": ask again shortly") + ", and still is after " + waited.String() + " of retries: try again later"
+	told.Message = strings.TrimSuffix(r.Message, "; try again shortly") + ", and still is after " + waited.String() + " of retries; try again later"
 	return &told
 }

@@ -44,8 +44,9 @@ func (x *schedules) Put(ctx context.Context, req *apiv1.PutScheduleRequest) (*ap
 	if err != nil {
 		return nil, changeError(err)
 	}
+	warnings := wireProblems(x.s.scheduleWarnings(source))
 	at, err := x.s.changed(ctx, req.RequestId, &fsm.PutSchedule{Source: source})
-	return &apiv1.PutScheduleResponse{Position: at}, err
+	return &apiv1.PutScheduleResponse{Position: at, Warnings: warnings}, err
 }
 
 // find gives a schedule and the state that it is read from.

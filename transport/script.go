@@ -47,8 +47,48 @@ func (s *Server) parsed(ctx context.Context, source []byte, mayBeEmpty bool) err
 // unusable lists what keeps a definition from working that the machine would take.
 func (s *Server) unusable(ctx context.Context, v fsm.View, source []byte) ([]def.Problem, error) {
 	found, err := s.faults(ctx, def.ShapeWorkflow.Programs(source))
-	return append(found, def.Slips(source, func(taskType string) bool {
+	return append(found, slips(v, source)...), err
+}
+
+// slips finds the names, step types and expressions of a workflow definition that cannot work.
+func slips(v fsm.View, source []byte) []def.Problem {
+	return append(def.NameProblems(fsm.DefinitionName(source)), def.Slips(source, func(taskType string) bool {
 		_, ok := v.TaskType(taskType)
 		return ok
-	})...), err
+	})...)
+}
+
+// checkDocument refuses a document that the state machine would register under an unusable name, and a
+// schedule whose inline definition cannot work.
+func (s *Server) checkDocument(body fsm.Body) error {
+	var source []byte
+	var problems []def.Problem
+	switch c := body.(type) {
+	case *fsm.PutTaskType:
+		source = c.Source
+	case *fsm.PutHandler:
+		source = c.Source
+	case *fsm.PutSchema:
+		source = c.Source
+	case *fsm.PutIntegration:
+		source = c.Source
+	case *fsm.PutListener:
+		source = c.Source
+	case *fsm.PutWebhook:
+		source = c.Source
+	case *fsm.PutSchedule:
+		source = c.Source
+		if x, _ := def.ParseSchedule(source); x != nil && x.Start.Plan != nil {
+			v, _ := s.deps.Views.Stale()
+			for _, p := range slips(v, x.Start.Plan.Source) {
+				problems = append(problems, def.Problem{Path: "startWorkflowRequest.workflowDef." + p.Path, Message: p.Message})
+			}
+		}
+	default:
+		return nil
+	}
+	if problems = append(problems, def.NameProblems(fsm.DefinitionName(source))...); len(problems) > 0 {
+		return fsm.Invalid(problems)
+	}
+	return nil
 }

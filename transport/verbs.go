@@ -86,11 +86,12 @@ func (x *executions) Restart(ctx context.Context, req *apiv1.RestartExecutionReq
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.intervene(ctx, req, &fsm.RestartExecution{Exec: id, Latest: req.Latest})
+	body := &fsm.RestartExecution{Exec: id, Latest: req.Latest}
+	at, warning, err := x.s.runAgain(ctx, body, func() (fsm.Outcome, error) { return x.s.intervene(ctx, req, body) })
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.RestartExecutionResponse{Position: out.Position.String()}, nil
+	return &apiv1.RestartExecutionResponse{Position: at, Warning: warning}, nil
 }
 
 // Retry gives failed steps a further attempt.
@@ -99,11 +100,12 @@ func (x *executions) Retry(ctx context.Context, req *apiv1.RetryExecutionRequest
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.intervene(ctx, req, &fsm.RetryExecution{Exec: id, ResumeSubworkflows: req.ResumeSubworkflows})
+	body := &fsm.RetryExecution{Exec: id, ResumeSubworkflows: req.ResumeSubworkflows}
+	at, warning, err := x.s.runAgain(ctx, body, func() (fsm.Outcome, error) { return x.s.intervene(ctx, req, body) })
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.RetryExecutionResponse{Position: out.Position.String()}, nil
+	return &apiv1.RetryExecutionResponse{Position: at, Warning: warning}, nil
 }
 
 // Rerun runs an execution again from one of its tasks.
@@ -120,16 +122,16 @@ func (x *executions) Rerun(ctx context.Context, req *apiv1.RerunExecutionRequest
 			return nil, changeError(err)
 		}
 	}
-	var out fsm.Outcome
-	if req.DryRun {
-		out, err = x.s.dryRun(ctx, body)
-	} else {
-		out, err = x.s.intervene(ctx, req, body)
-	}
+	at, warning, err := x.s.runAgain(ctx, body, func() (fsm.Outcome, error) {
+		if req.DryRun {
+			return x.s.dryRun(ctx, body)
+		}
+		return x.s.intervene(ctx, req, body)
+	})
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.RerunExecutionResponse{Position: out.Position.String()}, nil
+	return &apiv1.RerunExecutionResponse{Position: at, Warning: warning}, nil
 }
 
 // Skip lets an execution pass over a step.

@@ -173,7 +173,7 @@ func TestVerbsThatRunAnEndedExecutionAgain(t *testing.T) {
 	first := l.get().Tasks[0].Id
 	nobody := first[:35] + "9"
 	_, err = x.Rerun(ctx, &apiv1.RerunExecutionRequest{ExecutionId: l.id, TaskId: nobody})
-	if d, _ := detail(t, err); d.Field != "taskId" || d.Message != "Task "+nobody+" not found" {
+	if d, _ := detail(t, err); d.Field != "taskId" || !strings.HasPrefix(d.Message, "task "+nobody+" not found") {
 		t.Errorf("rerun from a task that is not there: %v", d)
 	}
 	_, err = x.Rerun(ctx, &apiv1.RerunExecutionRequest{ExecutionId: l.id, TaskId: first, TaskInput: `{"to":"bob"}`, Correlation: "c2"})

@@ -76,7 +76,7 @@ func (p *Proposer) retryArchived(ctx context.Context, out fsm.Outcome) []fsm.Bul
 			v, err = v.With(item.Exec, p.archive.Past(ctx, v))
 		}
 		if _, is := v.Execution(item.Exec); is || err != nil { // an error of the call would hide what was done to the others
-			items[i].Rejection = &fsm.Rejection{Code: fsm.Busy, Message: "execution " + item.Exec.String() + " is looked for on disk: ask again shortly"}
+			items[i].Rejection = &fsm.Rejection{Code: fsm.Busy, Message: "execution " + item.Exec.String() + " is being looked up in the archive; try again shortly"}
 		}
 	}
 	return items

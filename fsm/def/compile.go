@@ -47,7 +47,8 @@ func (p *parser) compile(src []byte, mayBeEmpty bool) (*Plan, []Problem) {
 	plan := p.header(raw, rec)
 	root := p.branch(rootField("tasks"), "", rec.raw("tasks"))
 	if len(root.steps) == 0 && !mayBeEmpty {
-		p.add(rootField("tasks"), "WorkflowTask list cannot be empty")
+		p.addReworded(rootField("tasks"), "must contain at least one step",
+			"WorkflowTask list cannot be empty")
 	}
 	if out := rec.raw("outputParameters"); expr.Count(out) > 0 {
 		plan.Output = p.template(rootField("outputParameters"), out)
@@ -87,12 +88,15 @@ func (p *parser) header(raw []byte, rec record) *Plan {
 	p.workflow = rec.text("name")
 	switch name := rootField("name"); {
 	case p.workflow == "":
-		p.add(name, "WorkflowDef name cannot be null or empty")
+		p.addReworded(name, "is required",
+			"WorkflowDef name cannot be null or empty")
 	case strings.Contains(p.workflow, ":"):
-		p.add(name, "Invalid name '"+clip(p.workflow)+"'. A colon is not allowed")
+		p.addReworded(name, "found "+quote(p.workflow)+"; a workflow name must not contain a colon",
+			"Invalid name '"+clip(p.workflow)+"'. A colon is not allowed")
 	}
 	if v := rec.int("schemaVersion", 2); v != 2 {
-		p.add(rootField("schemaVersion"), "workflowDef schemaVersion: 2 is only supported")
+		p.addReworded(rootField("schemaVersion"), "must be 2",
+			"workflowDef schemaVersion: 2 is only supported")
 	}
 	plan := &Plan{
 		Source:                 raw,

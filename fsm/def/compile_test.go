@@ -301,7 +301,7 @@ func TestFragmentMembersAreBranches(t *testing.T) {
 	if _, problems := CompileFragment(plan, []byte(`{}`)); len(problems) != 1 {
 		t.Errorf("an object: got %v", problems)
 	}
-	if _, problems := CompileFragment(plan, []byte(`[{"name":"n"}]`)); !mentions(problems, Problem{"[0].taskReferenceName", "cannot be empty"}) {
+	if _, problems := CompileFragment(plan, []byte(`[{"name":"n"}]`)); !mentions(problems, Problem{Path: "[0].taskReferenceName", Message: "cannot be empty"}) {
 		t.Errorf("without a reference name: got %v", problems)
 	}
 }

@@ -43,7 +43,7 @@ var faulty = map[string]string{
 	// A template with names in the place of its two times.
 	"schedule-bounded-schedule-template.json": "_MS__",
 	// What a read answers, without the part that says what is started.
-	"schedule-examples-README-b3.json": "is required: what the schedule starts",
+	"schedule-examples-README-b3.json": "is required: the workflow that the schedule starts",
 }
 
 func TestCorpusDefinitionsAreValid(t *testing.T) {
@@ -53,7 +53,7 @@ func TestCorpusDefinitionsAreValid(t *testing.T) {
 			problems := Sniff(src).Problems(src)
 			excuse, known := faulty[name]
 			for _, p := range problems {
-				if !known || !strings.Contains(p.Message, excuse) {
+				if !known || !strings.Contains(p.LegacyMessage(), excuse) {
 					t.Errorf("%s[%d]: %s: %s", name, i, p.Path, p.Message)
 				}
 			}
@@ -69,19 +69,19 @@ func TestCorpusDefinitionsAreValid(t *testing.T) {
 
 func TestCorpusInvalidDefinitionsAreRefused(t *testing.T) {
 	want := map[string]Problem{
-		"event-b5-orkes.json":                         {"", "not JSON"},
-		"image_convert_resize_multipleformat.json":    {"", "not JSON"},
-		"image_effects_pipeline.json":                 {"", "not JSON"},
-		"index-b3-swift.json":                         {"", "not JSON"},
-		"task-inputs-b30.json":                        {"", "not JSON"},
-		"task-issue-netflix-1848-trailing-comma.json": {"", "not JSON"},
-		"taskdef-isolationgroups-b3.json":             {"responseTimeoutSeconds", "responseTimeoutSeconds: 3600 must be less than timeoutSeconds: 1200"},
-		"wf-MakerCheckerFlow2.json":                   {"tasks[2].defaultCase[0].inputParameters.terminationStatus", "must have an terminationStatus"},
-		"wf-beginner-b9.json":                         {"tasks[1].decisionCases", "decisionCases should have atleast one task"},
-		"wf-dynamic-task-b3.json":                     {"tasks[1].inputParameters.taskToExecute", "taskReferenceName: shipping_info for given task: shipping_task"},
-		"wf-review_approval.json":                     {"tasks[0].loopOver[3].inputParameters.switchCaseValue", "taskReferenceName: user_action for given task: Review1Check"},
-		"wf-sub-workflow-task-b7.json":                {"tasks[1].joinOn[1]", "upload_toS3_webp_ref"},
-		"wf-wf1.json":                                 {"schemaVersion", "workflowDef schemaVersion: 2 is only supported"},
+		"event-b5-orkes.json":                         {Path: "", Message: "not JSON"},
+		"image_convert_resize_multipleformat.json":    {Path: "", Message: "not JSON"},
+		"image_effects_pipeline.json":                 {Path: "", Message: "not JSON"},
+		"index-b3-swift.json":                         {Path: "", Message: "not JSON"},
+		"task-inputs-b30.json":                        {Path: "", Message: "not JSON"},
+		"task-issue-netflix-1848-trailing-comma.json": {Path: "", Message: "not JSON"},
+		"taskdef-isolationgroups-b3.json":             {Path: "responseTimeoutSeconds", Message: "responseTimeoutSeconds: 3600 must be less than timeoutSeconds: 1200"},
+		"wf-MakerCheckerFlow2.json":                   {Path: "tasks[2].defaultCase[0].inputParameters.terminationStatus", Message: "must have an terminationStatus"},
+		"wf-beginner-b9.json":                         {Path: "tasks[1].decisionCases", Message: "decisionCases should have atleast one task"},
+		"wf-dynamic-task-b3.json":                     {Path: "tasks[1].inputParameters.taskToExecute", Message: "taskReferenceName: shipping_info for given task: shipping_task"},
+		"wf-review_approval.json":                     {Path: "tasks[0].loopOver[3].inputParameters.switchCaseValue", Message: "taskReferenceName: user_action for given task: Review1Check"},
+		"wf-sub-workflow-task-b7.json":                {Path: "tasks[1].joinOn[1]", Message: "upload_toS3_webp_ref"},
+		"wf-wf1.json":                                 {Path: "schemaVersion", Message: "workflowDef schemaVersion: 2 is only supported"},
 	}
 	// Conductor takes these, and so does this package.
 	accepted := map[string]func(*Plan){
@@ -124,7 +124,7 @@ func TestCorpusInvalidDefinitionsAreRefused(t *testing.T) {
 // is, and says what is wanted.
 func mentions(problems []Problem, want Problem) bool {
 	for _, p := range problems {
-		if (want.Path == "" || p.Path == want.Path) && strings.Contains(p.Message, want.Message) {
+		if (want.Path == "" || p.Path == want.Path) && (strings.Contains(p.Message, want.Message) || strings.Contains(p.Legacy, want.Message)) {
 			return true
 		}
 	}

@@ -119,7 +119,7 @@ func ParseCron(s string) (c Cron, fault string) {
 		days = quartzWeek
 	default:
 		return c, "found " + strconv.Itoa(len(fields)) + " fields in " + quote(s) +
-			", allowed are five: minute, hour, day of month, month, day of week; six, with the second before them; or seven, with the year behind them"
+			", allowed are five: minute, hour, day of month, month, day of week; six, with seconds first; or seven, with the year last"
 	}
 	for i, field := range fields {
 		p := parts[i]

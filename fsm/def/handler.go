@@ -115,10 +115,12 @@ func (r *report) eventHandler(raw []byte) *EventHandler {
 		return nil
 	}
 	if h.Name == "" {
-		r.add(rootField("name"), "Missing event handler name")
+		r.addReworded(rootField("name"), "is required",
+			"Missing event handler name")
 	}
 	if h.Event == "" {
-		r.add(rootField("event"), "Missing event location")
+		r.addReworded(rootField("event"), "is required: the event to subscribe to",
+			"Missing event location")
 	}
 	r.evaluator(rec, "evaluatorType")
 	h.Evaluator = JavaScript
@@ -141,7 +143,8 @@ func (r *report) eventHandler(raw []byte) *EventHandler {
 		i++
 	}
 	if i == 0 {
-		r.add(rootField("actions"), "No actions specified. Please specify at-least one action")
+		r.addReworded(rootField("actions"), "must contain at least one action",
+			"No actions specified. Please specify at-least one action")
 	}
 	return h
 }

@@ -24,21 +24,21 @@ func TestParseEventHandler(t *testing.T) {
 
 func TestParseEventHandlerRefuses(t *testing.T) {
 	for src, want := range map[string]Problem{
-		`{"event":"e","actions":[]}`:                                       {"name", "Missing event handler name"},
-		`{"name":"h","actions":[]}`:                                        {"event", "Missing event location"},
-		`{"name":"h","event":"e"}`:                                         {"actions", "No actions specified. Please specify at-least one action"},
-		`{"name":"h","event":"e","actions":{}}`:                            {"actions", "allowed is a list"},
-		`{"name":"h","event":"e","actions":[{"action":"dance"}]}`:          {"actions[0].action", `found "dance", allowed are start_workflow`},
-		`{"name":"h","event":"e","actions":[{"action":"start_workflow"}]}`: {"actions[0].start_workflow", "is required for action start_workflow"},
-		`{"name":"h","event":"e","actions":[{"action":"start_workflow","start_workflow":{"version":1}}]}`:                     {"actions[0].start_workflow.name", "is required"},
-		`{"name":"h","event":"e","actions":[{"action":"start_workflow","start_workflow":{"name":"w","input":[]}}]}`:           {"actions[0].start_workflow.input", "allowed is an object"},
-		`{"name":"h","event":"e","actions":[{"action":"start_workflow","start_workflow":{"name":"w","input":{"k":"${[}"}}}]}`: {"actions[0].start_workflow.input.k", "${[} is not valid"},
-		`{"name":"h","event":"e","actions":[{"action":"complete_task","complete_task":{"workflowId":"x"}}]}`:                  {"actions[0].complete_task", "names no task"},
-		`{"name":"h","event":"e","actions":[{"action":"terminate_workflow","terminate_workflow":{"workflowId":""}}]}`:         {"actions[0].terminate_workflow.workflowId", "is required"},
-		`{"name":"h","event":"e","evaluatorType":"perl","actions":[{"action":"start_agent","start_agent":{"name":"a"}}]}`:     {"evaluatorType", `found "perl", allowed are javascript`},
-		`{"name":"h","event":"e","activ":true,"actions":[]}`:                                                                  {"activ", `the nearest known one is "active"`},
-		`[]`:  {"", "found a list, allowed is an object"},
-		`{"n`: {"", "not JSON"},
+		`{"event":"e","actions":[]}`:                                       {Path: "name", Message: "Missing event handler name"},
+		`{"name":"h","actions":[]}`:                                        {Path: "event", Message: "Missing event location"},
+		`{"name":"h","event":"e"}`:                                         {Path: "actions", Message: "No actions specified. Please specify at-least one action"},
+		`{"name":"h","event":"e","actions":{}}`:                            {Path: "actions", Message: "allowed is a list"},
+		`{"name":"h","event":"e","actions":[{"action":"dance"}]}`:          {Path: "actions[0].action", Message: `found "dance", allowed are start_workflow`},
+		`{"name":"h","event":"e","actions":[{"action":"start_workflow"}]}`: {Path: "actions[0].start_workflow", Message: "is required for action start_workflow"},
+		`{"name":"h","event":"e","actions":[{"action":"start_workflow","start_workflow":{"version":1}}]}`:                     {Path: "actions[0].start_workflow.name", Message: "is required"},
+		`{"name":"h","event":"e","actions":[{"action":"start_workflow","start_workflow":{"name":"w","input":[]}}]}`:           {Path: "actions[0].start_workflow.input", Message: "allowed is an object"},
+		`{"name":"h","event":"e","actions":[{"action":"start_workflow","start_workflow":{"name":"w","input":{"k":"${[}"}}}]}`: {Path: "actions[0].start_workflow.input.k", Message: "${[} is not valid"},
+		`{"name":"h","event":"e","actions":[{"action":"complete_task","complete_task":{"workflowId":"x"}}]}`:                  {Path: "actions[0].complete_task", Message: "names no task"},
+		`{"name":"h","event":"e","actions":[{"action":"terminate_workflow","terminate_workflow":{"workflowId":""}}]}`:         {Path: "actions[0].terminate_workflow.workflowId", Message: "is required"},
+		`{"name":"h","event":"e","evaluatorType":"perl","actions":[{"action":"start_agent","start_agent":{"name":"a"}}]}`:     {Path: "evaluatorType", Message: `found "perl", allowed are javascript`},
+		`{"name":"h","event":"e","activ":true,"actions":[]}`:                                                                  {Path: "activ", Message: `the nearest known one is "active"`},
+		`[]`:  {Path: "", Message: "found a list, allowed is an object"},
+		`{"n`: {Path: "", Message: "not JSON"},
 	} {
 		h, problems := ParseEventHandler([]byte(src))
 		if h != nil || !mentions(problems, want) {
@@ -54,15 +54,15 @@ func TestParseStart(t *testing.T) {
 		t.Errorf("got %+v, %v", s, problems)
 	}
 	for src, want := range map[string]Problem{
-		`{"input":{}}`:                                {"name", "is required"},
-		`{"name":"w","version":-1}`:                   {"version", "found -1, allowed are 1 and above"},
-		`{"name":"w","priority":100}`:                 {"priority", "found 100, allowed are 0 to 99"},
-		`{"name":"w","input":[1]}`:                    {"input", "allowed is an object"},
-		`{"name":"w","taskToDomain":{"a":[]}}`:        {"taskToDomain.a", "found a list, allowed is a string"},
-		`{"name":"w","idempotencyStrategy":"MAYBE"}`:  {"idempotencyStrategy", `found "MAYBE", allowed are FAIL`},
-		`{"name":"w","workflowDef":{"name":"x"}}`:     {"workflowDef.tasks", "WorkflowTask list cannot be empty"},
-		`{"name":"w","workflowDef":{"tasks":[{}]}}`:   {"workflowDef.tasks[0].name", "cannot be empty"},
-		`{"name":"w","workflowDef":"${not.allowed}"}`: {"workflowDef", "allowed is an object"},
+		`{"input":{}}`:                                {Path: "name", Message: "is required"},
+		`{"name":"w","version":-1}`:                   {Path: "version", Message: "found -1, allowed are 1 and above"},
+		`{"name":"w","priority":100}`:                 {Path: "priority", Message: "found 100, allowed are 0 to 99"},
+		`{"name":"w","input":[1]}`:                    {Path: "input", Message: "allowed is an object"},
+		`{"name":"w","taskToDomain":{"a":[]}}`:        {Path: "taskToDomain.a", Message: "found a list, allowed is a string"},
+		`{"name":"w","idempotencyStrategy":"MAYBE"}`:  {Path: "idempotencyStrategy", Message: `found "MAYBE", allowed are FAIL`},
+		`{"name":"w","workflowDef":{"name":"x"}}`:     {Path: "workflowDef.tasks", Message: "WorkflowTask list cannot be empty"},
+		`{"name":"w","workflowDef":{"tasks":[{}]}}`:   {Path: "workflowDef.tasks[0].name", Message: "cannot be empty"},
+		`{"name":"w","workflowDef":"${not.allowed}"}`: {Path: "workflowDef", Message: "allowed is an object"},
 	} {
 		if s, problems := ParseStart([]byte(src)); s != nil || !mentions(problems, want) {
 			t.Errorf("%s: got %v, want %v", src, problems, want)

@@ -93,7 +93,7 @@ func (r *report) integration(raw []byte) *Integration {
 		Enabled: rec.flag("enabled", true), Configuration: rec.raw("configuration"),
 	}
 	if i.Name == "" {
-		r.add(rootField("name"), "is required: what sinks and events call the integration")
+		r.add(rootField("name"), "is required: the name by which sinks and events refer to the integration")
 	} else if strings.Trim(i.Name, nameLetters) != "" || len(i.Name) > maxIntegrationName {
 		r.add(rootField("name"), "found "+quote(i.Name)+", allowed are up to "+strconv.Itoa(maxIntegrationName)+" letters, digits, _, - and .")
 	}
@@ -102,7 +102,7 @@ func (r *report) integration(raw []byte) *Integration {
 			continue
 		}
 		if i.Configuration == nil {
-			r.add(rootField("configuration"), "is required: what to connect with, at least "+t.fields[0].name)
+			r.add(rootField("configuration"), "is required: the connection settings, at least "+t.fields[0].name)
 			return i
 		}
 		r.configuration(r.record(rootField("configuration"), i.Configuration, t.fields), t.fields[0].name, t.schemes)
@@ -124,7 +124,7 @@ const (
 // secret is known only where it is used.
 func (r *report) configuration(rec record, address string, schemes []string) {
 	if rec.text(address) == "" {
-		r.add(rec.at.member(address), "is required: where to connect to")
+		r.add(rec.at.member(address), "is required: the address to connect to")
 	}
 	if url := rec.text("url"); url != "" && !strings.Contains(url, "${") {
 		r.url(rec.at.member("url"), url, schemes)
@@ -153,7 +153,7 @@ func (r *report) configuration(rec record, address string, schemes []string) {
 // notHidden refuses what a read has shown instead of a value.
 func (r *report) notHidden(at *place, value []byte) {
 	if s, _ := textOf(value); s == Hidden || strings.Contains(s, "://"+Hidden+"@") { // files of credentials have stars too
-		r.add(at, "holds "+Hidden+", which reads show instead of a value: give the value itself or ${workflow.secrets.NAME}")
+		r.add(at, "contains the mask "+Hidden+"; give the real value or ${workflow.secrets.NAME}")
 	}
 }
 
@@ -180,7 +180,7 @@ func (r *report) login(rec record) {
 	for _, pair := range [][2]string{{"username", "password"}, {"password", "username"}, {"saslMechanism", "username"},
 		{"clientCertificate", "clientKey"}, {"clientKey", "clientCertificate"}} {
 		if rec.text(pair[0]) != "" && rec.text(pair[1]) == "" {
-			r.add(rec.at.member(pair[1]), "is required beside "+pair[0])
+			r.add(rec.at.member(pair[1]), "is required together with "+pair[0])
 		}
 	}
 }
@@ -193,7 +193,7 @@ func (r *report) secretsOnly(at *place, raw []byte) {
 	}
 	for _, ref := range t.Refs() {
 		if ref.Root != "workflow" || ref.Second != "secrets" {
-			r.addUnder(at, ref.At, "found ${"+clip(ref.Text)+"}, allowed is ${workflow.secrets.NAME}")
+			r.addUnder(at, ref.At, "found ${"+clip(ref.Text)+"}, allowed is ${workflow.secrets.NAME}", "")
 		}
 	}
 }

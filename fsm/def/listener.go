@@ -50,7 +50,7 @@ func ParseListener(src []byte) (*Listener, []Problem) {
 	}
 	r.sink(rootField("sink"), l.Sink)
 	if !l.Workflows && !l.Tasks {
-		r.add(rootField("tasks"), "is false as workflows is: there is nothing to tell")
+		r.add(rootField("tasks"), "tasks and workflows are both false, so the listener would receive nothing")
 	}
 	if len(r.problems) > 0 {
 		return nil, r.problems

@@ -173,7 +173,7 @@ func javaText(raw []byte) string {
 
 // because is invalid, and the first thing that is wrong with a member.
 func (f *forker) because(problems []Problem) string {
-	return f.invalid() + ": " + problems[0].Path + ": " + problems[0].Message
+	return f.invalid() + ": " + problems[0].Path + ": " + problems[0].LegacyMessage()
 }
 
 func (f *forker) finishMembers(p *Plan) (*Members, string) {

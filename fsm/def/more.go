@@ -44,7 +44,8 @@ func (p *parser) anyOf(s *step, keys ...string) {
 	}
 	a := Ask{Name: s.name, Keys: keys, Problem: Problem{
 		Path:    s.at.member("inputParameters").String(),
-		Message: required("inputParameters."+strings.Join(keys, " or inputParameters."), s),
+		Message: "must contain " + strings.Join(keys, " or ") + " for a step of type " + s.typ,
+		Legacy:  required("inputParameters."+strings.Join(keys, " or inputParameters."), s),
 	}}
 	if embedded, ok := expr.Get(s.raw("taskDefinition"), "inputTemplate"); !ok || !a.Given(&TaskType{InputTemplate: embedded}) {
 		p.asks = append(p.asks, a)

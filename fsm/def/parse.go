@@ -134,10 +134,12 @@ func (p *parser) step(at *place, raw []byte) *step {
 		s.name = s.typ
 	}
 	if s.name == "" {
-		p.add(at.member("name"), "WorkflowTask name cannot be empty or null")
+		p.addReworded(at.member("name"), "is required",
+			"WorkflowTask name cannot be empty or null")
 	}
 	if s.ref == "" {
-		p.add(at.member("taskReferenceName"), "WorkflowTask taskReferenceName name cannot be empty or null")
+		p.addReworded(at.member("taskReferenceName"), "is required",
+			"WorkflowTask taskReferenceName name cannot be empty or null")
 	} else {
 		p.claim(s)
 	}
@@ -165,8 +167,9 @@ func (p *parser) step(at *place, raw []byte) *step {
 // claim enters the step under its reference name, which must be free.
 func (p *parser) claim(s *step) {
 	if _, taken := p.byRef[s.ref]; taken {
-		p.add(s.at.member("taskReferenceName"), "taskReferenceName: "+clip(s.ref)+
-			" should be unique across tasks for a given workflowDefinition: "+clip(p.workflow))
+		p.addReworded(s.at.member("taskReferenceName"), quote(s.ref)+" is already used by another step; reference names must be unique",
+			"taskReferenceName: "+clip(s.ref)+
+				" should be unique across tasks for a given workflowDefinition: "+clip(p.workflow))
 		return
 	}
 	p.byRef[s.ref] = s
@@ -232,9 +235,11 @@ func (p *parser) input(at *place, raw []byte) *expr.Template {
 		return nil
 	}
 	for _, e := range t.Problems() {
-		p.addUnder(at, e.Path, "key: "+clip(e.Path)+" input parameter value: ${"+clip(e.Expr)+"} is not valid: "+e.Message)
+		p.addUnder(at, e.Path, "${"+clip(e.Expr)+"} is not valid: "+e.Message,
+			"key: "+clip(e.Path)+" input parameter value: ${"+clip(e.Expr)+"} is not valid: "+e.Message)
 	}
 	p.old(at, t)
+	p.collectRefs(at, t)
 	return t
 }
 
@@ -249,9 +254,10 @@ func (r *report) template(at *place, raw []byte) *expr.Template {
 		return nil
 	}
 	for _, e := range t.Problems() {
-		r.addUnder(at, e.Path, "${"+clip(e.Expr)+"} is not valid: "+e.Message)
+		r.addUnder(at, e.Path, "${"+clip(e.Expr)+"} is not valid: "+e.Message, "")
 	}
 	r.old(at, t)
+	r.collectRefs(at, t)
 	return t
 }
 
@@ -265,9 +271,9 @@ func (r *report) old(at *place, t *expr.Template) {
 }
 
 // addUnder adds a problem at a path that is relative to a place.
-func (r *report) addUnder(at *place, path, message string) {
+func (r *report) addUnder(at *place, path, message, legacy string) {
 	if r.full() {
 		return
 	}
-	r.problems = append(r.problems, Problem{Path: below(at, clip(path)), Message: message})
+	r.problems = append(r.problems, Problem{Path: below(at, clip(path)), Message: message, Legacy: legacy})
 }

@@ -1,6 +1,7 @@
 package def
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -10,7 +11,13 @@ import (
 type Problem struct {
 	Path    string // where, such as tasks[0].decisionCases.yes[1].name; empty for the whole document
 	Message string // what
+	// Legacy is the wording of release 0.2.0, mostly Conductor's, if Message differs from it. Conductor's
+	// API returns it because clients match on it, and failure reasons store it.
+	Legacy string
 }
+
+// LegacyMessage returns Legacy, or Message if the wording has not changed.
+func (p Problem) LegacyMessage() string { return cmp.Or(p.Legacy, p.Message) }
 
 const (
 	// maxProblems bounds a report: nobody reads more before mending these.
@@ -23,15 +30,20 @@ const (
 type report struct {
 	problems []Problem
 	programs []Program
-	newer    []Problem // what is none but in version 1 of the machine
-	lenient  bool      // no unknown field is a problem
-	strict   bool      // each one is, slip or not
-	compared int       // unknown fields that were looked at for slips
+	newer    []Problem   // what is none but in version 1 of the machine
+	linting  bool        // collect refs
+	refs     []placedRef // the expressions of all templates
+	lenient  bool        // no unknown field is a problem
+	strict   bool        // each one is, slip or not
+	compared int         // unknown fields that were looked at for slips
 }
 
-func (r *report) add(at *place, message string) {
+func (r *report) add(at *place, message string) { r.addReworded(at, message, "") }
+
+// addReworded adds a problem that also has a legacy wording.
+func (r *report) addReworded(at *place, message, legacy string) {
 	if !r.full() {
-		r.problems = append(r.problems, Problem{Path: at.String(), Message: message})
+		r.problems = append(r.problems, Problem{Path: at.String(), Message: message, Legacy: legacy})
 	}
 }
 

@@ -29,14 +29,14 @@ type Program struct {
 
 // Problem is what to say of a program that its engine cannot parse.
 func (p *Program) Problem(fault string) Problem {
-	what := "Expression is not well formatted: "
+	what, legacy := "invalid expression: ", "Expression is not well formatted: "
 	switch p.Language {
 	case LanguageZone, LanguageZoneID, LanguageCron:
-		what = ""
+		what, legacy = "", ""
 	case LanguageSchema:
-		what = "No valid JSON Schema: "
+		what, legacy = "is not a valid JSON Schema: ", "No valid JSON Schema: "
 	}
-	return Problem{Path: p.Path, Message: what + fault + p.of}
+	return Problem{Path: p.Path, Message: what + fault, Legacy: legacy + fault + p.of}
 }
 
 // Programs returns the programs of a document of the shape in textual order, whether
@@ -88,7 +88,7 @@ func (r *report) javaScript(at *place, source, of string, function bool) {
 // under adds what was found in a document that stands inside this one.
 func (r *report) under(at *place, inner *report) {
 	for _, p := range inner.problems {
-		r.addUnder(at, p.Path, p.Message)
+		r.addUnder(at, p.Path, p.Message, p.Legacy)
 	}
 	for _, p := range inner.programs {
 		p.Path = below(at, p.Path)

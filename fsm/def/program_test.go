@@ -65,7 +65,7 @@ func TestProgramsAreWhatTakesAnEngineToBeParsed(t *testing.T) {
 	}
 	p := ShapeWorkflow.Programs([]byte(inline(`"expression":"f()"`)))[0]
 	const message = "Expression is not well formatted: bad, taskType: INLINE taskName a"
-	if got := p.Problem("bad"); got != (Problem{"tasks[0].inputParameters.expression", message}) {
+	if got := p.Problem("bad"); got != (Problem{Path: "tasks[0].inputParameters.expression", Message: "invalid expression: bad", Legacy: message}) {
 		t.Errorf("got %+v, want %q", got, message)
 	}
 }

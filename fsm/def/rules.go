@@ -10,7 +10,8 @@ import (
 func (p *parser) rules(s *step) {
 	s.kind = kindOf(s.typ)
 	if s.kind == Worker && reserved(s.queue()) {
-		p.add(s.at.member("name"), "found "+quote(s.queue())+"; names that begin with $ are the server's own")
+		p.addReworded(s.at.member("name"), "found "+quote(s.queue())+reservedText,
+			"found "+quote(s.queue())+"; names that begin with $ are the server's own")
 	}
 	switch s.typ {
 	case "SWITCH":
@@ -19,7 +20,7 @@ func (p *parser) rules(s *step) {
 		p.decisionRules(s)
 	case "FORK_JOIN":
 		if expr.Count(s.raw("forkTasks")) == 0 {
-			p.add(s.at.member("forkTasks"), atLeastOne("forkTasks", s))
+			p.addReworded(s.at.member("forkTasks"), "must contain at least one branch", atLeastOne("forkTasks", s))
 		}
 	case "JOIN":
 		s.joinOn = s.names("joinOn")
@@ -37,6 +38,11 @@ func (p *parser) rules(s *step) {
 	}
 }
 
+func requiredFor(s *step) string { return "is required for a step of type " + s.typ }
+
+const reservedText = "; names that begin with $ are reserved for the server"
+
+// required and atLeastOne return Conductor's wording.
 func required(field string, s *step) string {
 	return field + " field is required for taskType: " + s.typ + " taskName: " + clip(s.name)
 }
@@ -50,13 +56,15 @@ func (p *parser) require(s *step, field string) bool {
 	if s.raw(field) != nil {
 		return true
 	}
-	p.add(s.at.member(field), required(field, s))
+	p.addReworded(s.at.member(field), requiredFor(s),
+		required(field, s))
 	return false
 }
 
 func (p *parser) requireCases(s *step) {
 	if expr.Count(s.raw("decisionCases")) == 0 && !p.fragment { // Conductor asks only when it is registered
-		p.add(s.at.member("decisionCases"), atLeastOne("decisionCases", s))
+		p.addReworded(s.at.member("decisionCases"), "must contain at least one case",
+			atLeastOne("decisionCases", s))
 	}
 }
 
@@ -67,7 +75,8 @@ func (p *parser) loopRules(s *step) {
 		p.loopScript(s)
 	}
 	if expr.Count(s.raw("loopOver")) == 0 {
-		p.add(s.at.member("loopOver"), required("loopOver", s))
+		p.addReworded(s.at.member("loopOver"), "must contain at least one step",
+			required("loopOver", s))
 	}
 	p.keepLast(s, in)
 }
@@ -110,7 +119,8 @@ func (p *parser) subWorkflowRules(s *step) {
 	if raw := rec.raw("workflowDefinition"); raw != nil {
 		p.inlineDefinition(s, at.member("workflowDefinition"), raw)
 	} else if rec.text("name") == "" {
-		p.add(at.member("name"), "SubWorkflowParams name cannot be empty")
+		p.addReworded(at.member("name"), "is required unless workflowDefinition is given",
+			"SubWorkflowParams name cannot be empty")
 	}
 	if rec.text("idempotencyKey") != "" {
 		s.sub.key = p.template(at.member("idempotencyKey"), asString(rec.raw("idempotencyKey")))
@@ -174,11 +184,13 @@ func (p *parser) waitRules(s *step) {
 	at := s.at.member("inputParameters")
 	duration, until := parameter(in, "duration"), parameter(in, "until")
 	if duration != "" && until != "" {
-		p.add(at, "Both 'duration' and 'until' specified. Please provide only one input")
+		p.addReworded(at, "has both duration and until; only one is allowed",
+			"Both 'duration' and 'until' specified. Please provide only one input")
 	}
 	if duration != "" && !strings.Contains(duration, "${") {
 		if _, ok := ParseDuration(duration); !ok {
-			p.add(at.member("duration"), "Not valid duration: "+clip(duration))
+			p.addReworded(at.member("duration"), "found "+quote(duration)+", allowed is a duration such as \"30s\" or \"2 days 4 hours\"",
+				"Not valid duration: "+clip(duration))
 		}
 	}
 	if until == "" || strings.Contains(until, "${") {
@@ -189,7 +201,8 @@ func (p *parser) waitRules(s *step) {
 	case zone:
 		s.zone = true
 	default:
-		p.add(at.member("until"), "Invalid/Unsupported Wait Until format.  Provided: "+clip(until))
+		p.addReworded(at.member("until"), "found "+quote(until)+", allowed is a date or time such as \"2030-01-31\" or \"2030-01-31 09:00\"",
+			"Invalid/Unsupported Wait Until format.  Provided: "+clip(until))
 	}
 }
 
@@ -217,13 +230,14 @@ func valueText(raw []byte) string {
 
 func (p *parser) terminateRules(s *step) {
 	if s.flag("optional", false) {
-		p.add(s.at.member("optional"), "terminate task cannot be optional, taskName: "+clip(s.name))
+		p.addReworded(s.at.member("optional"), "a TERMINATE step cannot be optional",
+			"terminate task cannot be optional, taskName: "+clip(s.name))
 	}
 	switch status := parameter(s.raw("inputParameters"), "terminationStatus"); {
 	case status == "COMPLETED", status == "FAILED", status == "TERMINATED":
 	case strings.Contains(status, "${"), p.fragment: // judged when it runs
 	default:
-		p.add(s.at.member("inputParameters").member("terminationStatus"),
+		p.addReworded(s.at.member("inputParameters").member("terminationStatus"), "must be COMPLETED, FAILED or TERMINATED",
 			"terminate task must have an terminationStatus parameter and must be set to COMPLETED, FAILED or TERMINATED, taskName: "+clip(s.name))
 	}
 }
@@ -252,8 +266,9 @@ func (p *parser) dynamicForkRules(s *step) {
 	tasks, inputs := s.raw("dynamicForkTasksParam") != nil, s.raw("dynamicForkTasksInputParamName") != nil
 	if s.raw("dynamicForkJoinTasksParam") != nil {
 		if tasks || inputs {
-			p.add(s.at, "dynamicForkJoinTasksParam or combination of dynamicForkTasksInputParamName and dynamicForkTasksParam "+
-				"can be used for taskType: FORK_JOIN_DYNAMIC taskName: "+clip(s.name))
+			p.addReworded(s.at, "dynamicForkJoinTasksParam cannot be combined with dynamicForkTasksParam or dynamicForkTasksInputParamName",
+				"dynamicForkJoinTasksParam or combination of dynamicForkTasksInputParamName and dynamicForkTasksParam "+
+					"can be used for taskType: FORK_JOIN_DYNAMIC taskName: "+clip(s.name))
 		}
 		return
 	}

@@ -132,7 +132,7 @@ func (r *report) schedule(raw []byte) *Schedule {
 	if req := rec.raw("startWorkflowRequest"); req != nil {
 		s.Start = r.start(rootField("startWorkflowRequest"), req)
 	} else {
-		r.add(rootField("startWorkflowRequest"), "is required: what the schedule starts")
+		r.add(rootField("startWorkflowRequest"), "is required: the workflow that the schedule starts")
 	}
 	return s
 }

@@ -20,18 +20,18 @@ func TestParseSchedule(t *testing.T) {
 		t.Errorf("got %+v, %v", s, problems)
 	}
 	for src, want := range map[string]Problem{
-		`{"name":"s","cronExpression":"@daily","startWorkflowRequest":{"name":"w"},"catchupPolicy":"none"}`:                    {"catchupPolicy", "allowed are LATEST, ALL and ONCE"},
-		`{"name":"s","cronExpression":"@daily","startWorkflowRequest":{"name":"w"},"overlapPolicy":"no"}`:                      {"overlapPolicy", "allowed are ALLOW, SKIP"},
-		`{"name":"s","cronExpression":"@daily","startWorkflowRequest":{"name":"w"},"jitterSeconds":-1}`:                        {"jitterSeconds", "allowed are 0 to 86400"},
-		`{"name":"s","cronExpression":"@daily","zoneId":"GMT+20:00","startWorkflowRequest":{"name":"w"}}`:                      {"zoneId", "allowed is the name of a time zone"},
-		`{"cronExpression":"@daily","startWorkflowRequest":{"name":"w"}}`:                                                      {"name", "is required"},
-		`{"name":"s","cronExpression":"@daily"}`:                                                                               {"startWorkflowRequest", "is required"},
-		`{"name":"s","startWorkflowRequest":{"name":"w"}}`:                                                                     {"cronExpression", "is required"},
-		`{"name":"s","cronExpression":"@daily","startWorkflowRequest":{}}`:                                                     {"startWorkflowRequest.name", "is required"},
-		`{"name":"s","cronExpression":"@daily","zoneId":"half past","startWorkflowRequest":{"name":"w"}}`:                      {"zoneId", "allowed is the name of a time zone"},
-		`{"name":"s","cronExpression":"@daily","scheduleStartTime":5,"scheduleEndTime":5,"startWorkflowRequest":{"name":"w"}}`: {"scheduleEndTime", "is not after"},
-		`{"name":"s","cronSchedules":[{"cronExpression":"* * *"}],"startWorkflowRequest":{"name":"w"}}`:                        {"cronSchedules[0].cronExpression", "found 3 fields"},
-		`{"name":"s","cronExpression":"@daily","scheduleStartTime":"soon","startWorkflowRequest":{"name":"w"}}`:                {"scheduleStartTime", "allowed is an integer"},
+		`{"name":"s","cronExpression":"@daily","startWorkflowRequest":{"name":"w"},"catchupPolicy":"none"}`:                    {Path: "catchupPolicy", Message: "allowed are LATEST, ALL and ONCE"},
+		`{"name":"s","cronExpression":"@daily","startWorkflowRequest":{"name":"w"},"overlapPolicy":"no"}`:                      {Path: "overlapPolicy", Message: "allowed are ALLOW, SKIP"},
+		`{"name":"s","cronExpression":"@daily","startWorkflowRequest":{"name":"w"},"jitterSeconds":-1}`:                        {Path: "jitterSeconds", Message: "allowed are 0 to 86400"},
+		`{"name":"s","cronExpression":"@daily","zoneId":"GMT+20:00","startWorkflowRequest":{"name":"w"}}`:                      {Path: "zoneId", Message: "allowed is the name of a time zone"},
+		`{"cronExpression":"@daily","startWorkflowRequest":{"name":"w"}}`:                                                      {Path: "name", Message: "is required"},
+		`{"name":"s","cronExpression":"@daily"}`:                                                                               {Path: "startWorkflowRequest", Message: "is required"},
+		`{"name":"s","startWorkflowRequest":{"name":"w"}}`:                                                                     {Path: "cronExpression", Message: "is required"},
+		`{"name":"s","cronExpression":"@daily","startWorkflowRequest":{}}`:                                                     {Path: "startWorkflowRequest.name", Message: "is required"},
+		`{"name":"s","cronExpression":"@daily","zoneId":"half past","startWorkflowRequest":{"name":"w"}}`:                      {Path: "zoneId", Message: "allowed is the name of a time zone"},
+		`{"name":"s","cronExpression":"@daily","scheduleStartTime":5,"scheduleEndTime":5,"startWorkflowRequest":{"name":"w"}}`: {Path: "scheduleEndTime", Message: "is not after"},
+		`{"name":"s","cronSchedules":[{"cronExpression":"* * *"}],"startWorkflowRequest":{"name":"w"}}`:                        {Path: "cronSchedules[0].cronExpression", Message: "found 3 fields"},
+		`{"name":"s","cronExpression":"@daily","scheduleStartTime":"soon","startWorkflowRequest":{"name":"w"}}`:                {Path: "scheduleStartTime", Message: "allowed is an integer"},
 	} {
 		if s, problems := ParseSchedule([]byte(src)); s != nil || !mentions(problems, want) {
 			t.Errorf("%s: got %v, want %v", src, problems, want)
@@ -52,7 +52,7 @@ func TestParseCron(t *testing.T) {
 	}
 	for bad, want := range map[string]string{
 		"":                "is required: a cron expression such as 0 0 9 * * MON-FRI",
-		"0 9 * *":         `found 4 fields in "0 9 * *", allowed are five: minute, hour, day of month, month, day of week; six, with the second before them; or seven, with the year behind them`,
+		"0 9 * *":         `found 4 fields in "0 9 * *", allowed are five: minute, hour, day of month, month, day of week; six, with seconds first; or seven, with the year last`,
 		"0 0 0 1 1 * 25":  `found "25" for the year in "0 0 0 1 1 * 25", allowed is *, numbers from 1970 to 2199, ranges, steps with / and lists with commas`,
 		"60 * * * * *":    `found "60" for the second in "60 * * * * *", allowed is *, numbers from 0 to 59, ranges, steps with / and lists with commas`,
 		"0 0 24 * * *":    `found "24" for the hour in "0 0 24 * * *", allowed is *, numbers from 0 to 23, ranges, steps with / and lists with commas`,

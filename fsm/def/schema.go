@@ -53,7 +53,8 @@ func ParseSchema(src []byte) (*Schema, []Problem) {
 // schemaRules checks a schema that is to be registered.
 func (r *report) schemaRules(s *Schema) {
 	if s.Name == "" {
-		r.add(rootField("name"), "SchemaDef name cannot be null or empty")
+		r.addReworded(rootField("name"), "is required",
+			"SchemaDef name cannot be null or empty")
 	}
 	if s.Version < 1 {
 		r.add(rootField("version"), "found "+strconv.Itoa(int(s.Version))+", allowed are 1 and above")

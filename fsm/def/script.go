@@ -67,7 +67,8 @@ func (p *parser) decides(s *step, field string, by Evaluator, source string) {
 		at := s.at.member(field)
 		x := Program{Path: at.String(), Language: LanguageJavaScript, Source: source, of: ofStep(s)}
 		if what := expr.Broken(source); what != "" {
-			p.add(at, x.Problem(what).Message)
+			problem := x.Problem(what)
+			p.addReworded(at, problem.Message, problem.Legacy)
 		} else {
 			p.programs = append(p.programs, x)
 		}
@@ -89,7 +90,8 @@ func (p *parser) switchRules(s *step) {
 // decisionRules reads what a DECISION decides by: an expression comes before an input.
 func (p *parser) decisionRules(s *step) {
 	if s.raw("caseValueParam") == nil && s.raw("caseExpression") == nil {
-		p.add(s.at, required("caseValueParam or caseExpression", s))
+		p.addReworded(s.at, "caseValueParam or caseExpression "+requiredFor(s),
+			required("caseValueParam or caseExpression", s))
 	}
 	if source := s.text("caseExpression"); !blank(source) {
 		p.decides(s, "caseExpression", JavaScript, source)
@@ -121,7 +123,8 @@ func (p *parser) loopScript(s *step) {
 	condition := s.text("loopCondition")
 	if blank(condition) {
 		if s.items == nil {
-			p.add(s.at.member("loopCondition"), "loopCondition is blank and there are no items to go over")
+			p.addReworded(s.at.member("loopCondition"), "must not be empty unless the loop has items",
+				"loopCondition is blank and there are no items to go over")
 		}
 		return
 	}

@@ -147,8 +147,8 @@ func (s Shape) Problems(src []byte) []Problem {
 func unknownDocument(src []byte) []Problem {
 	var r report
 	if r.document(src) != nil {
-		r.add(nil, "is none of a workflow definition (name, tasks), task definition (name), event handler (name, event, actions), "+
-			"schedule (name, cronExpression, startWorkflowRequest), integration (name, type, configuration), schema (name, type, data) and start request (name, input or workflowDef)")
+		r.add(nil, "the document must be a workflow definition (name, tasks), task definition (name), event handler (name, event, actions), "+
+			"schedule (name, cronExpression, startWorkflowRequest), integration (name, type, configuration), schema (name, type, data) or start request (name, input or workflowDef)")
 	}
 	return r.problems
 }

@@ -12,24 +12,30 @@ const maxQueue = 511
 
 // Slips finds steps of a workflow definition that can never run, though the machine takes
 // them: of a type that is a built-in one but for its spelling, or with a name that no worker
-// can ask for. registered tells whether there is a task type of a name, which makes a type of
+// can ask for. It also finds misspelled expressions. registered tells whether there is a task type of a name, which makes a type of
 // one's own of every other.
 func Slips(source []byte, registered func(taskType string) bool) []Problem {
-	p := newParser()
-	p.compile(source, true)
-	var found report
+	return lint(source, func(p *parser, found *report) {
+		p.slips(found, registered)
+		p.unknownMembers(found, true)
+	})
+}
+
+func (p *parser) slips(found *report, registered func(taskType string) bool) {
 	for _, s := range p.all {
+		if s.kind == Worker && dotSegment(s.queue()) {
+			found.add(s.at.member("name"), dotSegmentText)
+		}
 		if n := len(s.queue()); s.kind == Worker && n > maxQueue {
-			found.add(s.at.member("name"), "has "+strconv.Itoa(n)+" bytes; workers can ask for names of at most "+strconv.Itoa(maxQueue))
+			found.add(s.at.member("name"), "has "+strconv.Itoa(n)+" bytes; workers can only poll for names of at most "+strconv.Itoa(maxQueue))
 		}
 		if s.typ == "" || kindOf(s.typ) != Worker || Served(s.typ) || s.embedded != nil {
 			continue
 		}
 		if meant := builtinLike(s.typ); meant != "" && !registered(s.name) {
-			found.add(s.at.member("type"), "found "+quote(s.typ)+", which is no type of Pawl's, and no task type is called "+quote(s.name)+"; did you mean "+meant+"?")
+			found.add(s.at.member("type"), "found "+quote(s.typ)+", which is not a built-in type, and no task type "+quote(s.name)+" is registered; did you mean "+meant+"?")
 		}
 	}
-	return found.problems
 }
 
 // builtinLike gives the built-in type that a text is most likely meant to be.
@@ -67,20 +73,23 @@ func letters(s string) string {
 }
 
 // Idle lists what a workflow definition says and what has no effect where it stands: limits
-// and retries of a task type that were written into a step.
+// and retries of a task type that were written into a step, and expressions that are always null.
 func Idle(source []byte) []Problem {
-	p := newParser()
-	p.compile(source, true)
-	var found report
+	return lint(source, func(p *parser, found *report) {
+		p.idleFields(found)
+		p.unknownMembers(found, false)
+	})
+}
+
+func (p *parser) idleFields(found *report) {
 	for _, s := range p.all {
 		for name, value := range expr.Members(s.written) {
 			if _, ofType := known(taskTypeFields, name); !ofType || stepHeeds(name) || expr.KindOf(value) == expr.Null {
 				continue
 			}
-			found.add(s.at.member(name), "has no effect in a step: it belongs to the task type, or to the step's taskDefinition")
+			found.add(s.at.member(name), "has no effect in a step; set it on the task type or in the step's taskDefinition")
 		}
 	}
-	return found.problems
 }
 
 // stepHeeds reports whether a field of task types means something in a step too, or is a note.
@@ -90,4 +99,11 @@ func stepHeeds(name string) bool {
 		return true
 	}
 	return strings.HasPrefix(name, "create") || strings.HasPrefix(name, "update") || strings.HasPrefix(name, "owner")
+}
+
+// Similar reports whether two different names are so close that one is probably a misspelling of the other.
+func Similar(a, b string) bool {
+	const maxCompared = 64 // the comparison takes quadratic time
+	most := min(max(len(b)/3, 1), 2)
+	return a != b && len(a) <= maxCompared && len(a) <= len(b)+most && len(b) <= len(a)+most && len(b) > 2 && edits(a, b) <= most
 }

@@ -96,10 +96,11 @@ func (r *report) policies(at *place, rec record, t *TaskType) {
 // taskTypeRules checks a task type that is to be registered.
 func (r *report) taskTypeRules(t *TaskType, raw []byte) {
 	if t.Name == "" {
-		r.add(rootField("name"), "TaskDef name cannot be null or empty")
+		r.addReworded(rootField("name"), "is required",
+			"TaskDef name cannot be null or empty")
 	}
 	if reserved(t.Name) {
-		r.add(rootField("name"), "found "+quote(t.Name)+"; names that begin with $ are the server's own")
+		r.add(rootField("name"), "found "+quote(t.Name)+reservedText)
 	}
 	var quiet report // wrong sorts are in r already
 	rec := quiet.record(nil, raw, taskTypeFields)
@@ -128,15 +129,17 @@ func (r *report) taskTypeRules(t *TaskType, raw []byte) {
 		if message == "" {
 			message = "TaskDef responseTimeoutSeconds: " + strconv.FormatInt(n, 10) + " should be minimum 1 second"
 		}
-		r.add(rootField(rule.field), message)
+		r.addReworded(rootField(rule.field), "is "+strconv.FormatInt(n, 10)+"; it must be at least "+strconv.FormatInt(rule.least, 10), message)
 	}
 	if t.Timeout > 0 && t.ResponseTimeout > t.Timeout {
-		r.add(rootField("responseTimeoutSeconds"), "TaskDef: "+clip(t.Name)+" responseTimeoutSeconds: "+strconv.FormatInt(t.ResponseTimeout, 10)+
-			" must be less than timeoutSeconds: "+strconv.FormatInt(t.Timeout, 10))
+		r.addReworded(rootField("responseTimeoutSeconds"), "is "+strconv.FormatInt(t.ResponseTimeout, 10)+"; it must not exceed timeoutSeconds ("+strconv.FormatInt(t.Timeout, 10)+")",
+			"TaskDef: "+clip(t.Name)+" responseTimeoutSeconds: "+strconv.FormatInt(t.ResponseTimeout, 10)+
+				" must be less than timeoutSeconds: "+strconv.FormatInt(t.Timeout, 10))
 	}
 	if t.TotalTimeout > 0 && t.Timeout > t.TotalTimeout {
-		r.add(rootField("timeoutSeconds"), "TaskDef: "+clip(t.Name)+" timeoutSeconds: "+strconv.FormatInt(t.Timeout, 10)+
-			" must be less than or equal to totalTimeoutSeconds: "+strconv.FormatInt(t.TotalTimeout, 10))
+		r.addReworded(rootField("timeoutSeconds"), "is "+strconv.FormatInt(t.Timeout, 10)+"; it must not exceed totalTimeoutSeconds ("+strconv.FormatInt(t.TotalTimeout, 10)+")",
+			"TaskDef: "+clip(t.Name)+" timeoutSeconds: "+strconv.FormatInt(t.Timeout, 10)+
+				" must be less than or equal to totalTimeoutSeconds: "+strconv.FormatInt(t.TotalTimeout, 10))
 	}
 }
 

@@ -71,12 +71,12 @@ func ParseWebhook(src []byte) (*Webhook, []Problem) {
 	case "hmac-sha256":
 		w.Verifier = ByHMAC
 	default:
-		r.add(rootField("verifier"), "found "+quote(by)+", allowed are header and hmac-sha256: a webhook that verifies nothing is open to everybody")
+		r.add(rootField("verifier"), "found "+quote(by)+", allowed are header and hmac-sha256; without a verifier, anyone could call the webhook")
 	}
 	for _, need := range []struct{ name, what, value string }{
-		{"name", "the last part of its address", w.Name},
-		{"header", "the header that the verifier looks at", w.Header},
-		{"secret", "the name of the secret that the sender knows", w.Secret},
+		{"name", "the last segment of the webhook's URL", w.Name},
+		{"header", "the header that the verifier checks", w.Header},
+		{"secret", "the name of the secret shared with the sender", w.Secret},
 	} {
 		if need.value == "" {
 			r.add(rootField(need.name), "is required: "+need.what)

@@ -15,13 +15,13 @@ func TestParseWebhook(t *testing.T) {
 		t.Errorf("receivers %v", w.receivers)
 	}
 	for src, want := range map[string]Problem{
-		`{"name":"w","header":"h","secret":"s"}`:                    {"verifier", `found "", allowed are header and hmac-sha256`},
-		`{"name":"w","verifier":"header","header":"h"}`:             {"secret", "is required"},
-		`{"name":"w","verifier":"header","secret":"s"}`:             {"header", "is required"},
-		`{"verifier":"header","header":"h","secret":"s"}`:           {"name", "is required"},
-		`{"name":"w","verifier":"header","header":1,"secrett":"s"}`: {"secrett", `the nearest known one is "secret"`},
-		`{"name":"w","receiverWorkflowNamesToVersions":{"a":"x"}}`:  {"receiverWorkflowNamesToVersions.a", "allowed is a version, or null for any"},
-		`[]`: {"", "allowed is an object"},
+		`{"name":"w","header":"h","secret":"s"}`:                    {Path: "verifier", Message: `found "", allowed are header and hmac-sha256`},
+		`{"name":"w","verifier":"header","header":"h"}`:             {Path: "secret", Message: "is required"},
+		`{"name":"w","verifier":"header","secret":"s"}`:             {Path: "header", Message: "is required"},
+		`{"verifier":"header","header":"h","secret":"s"}`:           {Path: "name", Message: "is required"},
+		`{"name":"w","verifier":"header","header":1,"secrett":"s"}`: {Path: "secrett", Message: `the nearest known one is "secret"`},
+		`{"name":"w","receiverWorkflowNamesToVersions":{"a":"x"}}`:  {Path: "receiverWorkflowNamesToVersions.a", Message: "allowed is a version, or null for any"},
+		`[]`: {Path: "", Message: "allowed is an object"},
 	} {
 		if w, problems := ParseWebhook([]byte(src)); w != nil || !mentions(problems, want) {
 			t.Errorf("%s: got %v, want %v", src, problems, want)

@@ -34,7 +34,8 @@ func (p *parser) followedByJoin(s *step) {
 	if s.after != nil && s.after.typ == "JOIN" || p.fragment && s.top {
 		return
 	}
-	p.add(s.at, "Fork task definition is not followed by a join task.  Check the blueprint: "+clip(s.ref))
+	p.addReworded(s.at, "FORK_JOIN step "+quote(s.ref)+" must be followed by a JOIN step",
+		"Fork task definition is not followed by a join task.  Check the blueprint: "+clip(s.ref))
 }
 
 // joinRules resolves what a JOIN waits for. Without names it waits for the end
@@ -61,7 +62,8 @@ func (p *parser) known(s *step, field string, names []string) {
 		at := s.at.member(field).element(i)
 		switch other, ok := p.byRef[name]; {
 		case !ok:
-			p.add(at, field+" of "+clip(s.ref)+" names "+quote(name)+", which is no task of the definition")
+			p.addReworded(at, "step "+quote(name)+" is not in the definition",
+				field+" of "+clip(s.ref)+" names "+quote(name)+", which is no task of the definition")
 		case other == s:
 			p.add(at, field+" of "+clip(s.ref)+" names the JOIN itself")
 		}
@@ -78,8 +80,9 @@ func (p *parser) references(s *step) {
 		if _, ok := p.byRef[ref.Root]; ok || !s.top && p.growing() {
 			continue
 		}
-		p.addUnder(s.at.member("inputParameters"), ref.At, "taskReferenceName: "+clip(ref.Root)+" for given task: "+clip(s.name)+
-			" input value: ${"+clip(ref.Text)+"} of input parameter: "+clip(ref.At)+" is not defined in workflow definition.")
+		p.addUnder(s.at.member("inputParameters"), ref.At, "${"+clip(ref.Text)+"} refers to step "+quote(ref.Root)+", which is not in the definition",
+			"taskReferenceName: "+clip(ref.Root)+" for given task: "+clip(s.name)+
+				" input value: ${"+clip(ref.Text)+"} of input parameter: "+clip(ref.At)+" is not defined in workflow definition.")
 	}
 }
 

@@ -242,12 +242,12 @@ func TestB168BulkCallsJudgeEachId(t *testing.T) {
 	if _, ok := w.at().Execution(failed.id); ok {
 		t.Error("the removed workflow can be read")
 	}
-	w.refused(&fsm.Bulk{Verb: fsm.BulkPause}, fsm.Malformed, "WorkflowIds list cannot be null")
+	w.refused(&fsm.Bulk{Verb: fsm.BulkPause}, fsm.Malformed, "ids: must not be empty")
 	many := &fsm.Bulk{Verb: fsm.BulkPause}
 	for range 1001 {
 		many.IDs = append(many.IDs, running.id)
 	}
-	w.refused(many, fsm.Malformed, "Cannot process more than 1000 workflows")
+	w.refused(many, fsm.Malformed, "at most 1000 are allowed")
 }
 
 // B172: variables that an API call sets on a running workflow are visible to later tasks.

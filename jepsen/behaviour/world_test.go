@@ -216,7 +216,7 @@ func (w *world) refused(b fsm.Body, code fsm.Code, text string) *fsm.Rejection {
 	if r.Rejection == nil {
 		w.t.Fatalf("%T was done, want it refused with %s", b, code)
 	}
-	if r.Rejection.Code != code || !strings.Contains(r.Rejection.Error(), text) {
+	if r.Rejection.Code != code || !strings.Contains(r.Rejection.ConductorMessage(), text) {
 		w.t.Errorf("%T: refused with %s %q, want %s with %q", b, r.Rejection.Code, r.Rejection.Error(), code, text)
 	}
 	if after := w.everything(); after != before {

@@ -38,7 +38,7 @@ func TestApplyTakesTheFilesOfTheCommandLine(t *testing.T) {
 		{"[" + strings.Repeat(`{"name":"good"},`, 500) + "{}]", "1 to 500 are allowed"},
 		{`[{"name":"good"}, 7]`, "[1] is not a definition"},
 		{`[{"name":"good"}, {"name":"bad","retryLogic":"SOON"}]`, "[1].retryLogic"},
-		{"[" + strings.Replace(houseDefinition, "c.output", "b.output", 1) + "]", "differs from what is registered"},
+		{"[" + strings.Replace(houseDefinition, "c.output", "b.output", 1) + "]", "differs from the registered definition"},
 	} {
 		if err := c.Apply(ctx, []byte(bad.source)); err == nil || !strings.Contains(err.Error(), bad.want) {
 			t.Errorf("%.60s: got %v, want %q", bad.source, err, bad.want)

@@ -66,7 +66,7 @@ func (a *API) doBulk(c *call, body fsm.Bulk, ids []string) (any, error) {
 		if id := item.Exec.String(); item.Rejection == nil {
 			told.BulkSuccessfulResults = append(told.BulkSuccessfulResults, id)
 		} else {
-			told.BulkErrorResults[id] = item.Rejection.Error()
+			told.BulkErrorResults[id] = item.Rejection.ConductorMessage()
 		}
 	}
 	return told, nil

@@ -2,6 +2,8 @@ package conductor
 
 import (
 	"crypto/rand"
+	"strconv"
+	"strings"
 
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -9,7 +11,29 @@ import (
 // change takes a command to the machine. Its request id makes it safe to ask again when the
 // outcome of a try is not known.
 func (a *API) change(c *call, body fsm.Body) (fsm.Outcome, error) {
-	return a.deps.Changes.Change(c.ctx, &fsm.Command{RequestID: newRequestID(), Body: body})
+	warnings, err := a.deps.Changes.Warnings(c.ctx, body)
+	if err != nil {
+		return fsm.Outcome{}, err
+	}
+	out, err := a.deps.Changes.Change(c.ctx, &fsm.Command{RequestID: newRequestID(), Body: body})
+	if err == nil {
+		c.warn(warnings)
+	}
+	return out, err
+}
+
+// maxWarningBytes bounds the Warning headers of a response: nginx allows 4 KiB for all headers by default.
+const maxWarningBytes = 2 << 10
+
+// warn adds Warning headers, as Kubernetes does. Conductor's response bodies have no field for warnings.
+func (c *call) warn(warnings []string) {
+	for _, text := range warnings {
+		value := "299 - " + strconv.QuoteToASCII(text)
+		if len(strings.Join(c.w.Header().Values("Warning"), "Warning: "))+len(value) > maxWarningBytes {
+			return
+		}
+		c.w.Header().Add("Warning", value)
+	}
 }
 
 func newRequestID() (id fsm.RequestID) {

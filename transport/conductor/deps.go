@@ -23,6 +23,8 @@ type Changes interface {
 	DeleteTree(ctx context.Context, requestID fsm.RequestID, root fsm.ExecID, force bool) error
 	// Parsed refuses a workflow definition with scripts that no engine can parse.
 	Parsed(ctx context.Context, source []byte, mayBeEmpty bool) error
+	// Warnings lists the probable mistakes in a command that is about to be proposed.
+	Warnings(ctx context.Context, body fsm.Body) ([]string, error)
 	// Faults finds the programs that no engine can parse. An error says that it is not
 	// known.
 	Faults(ctx context.Context, programs []def.Program) ([]def.Problem, error)

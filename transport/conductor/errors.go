@@ -79,12 +79,15 @@ func (a *API) failure(err error) (ErrorBody, http.Header) {
 	if f.RetryAfter > 0 {
 		header.Set("Retry-After", strconv.FormatInt(int64(f.RetryAfter+999)/1000, 10))
 	}
+	if r := f.Rejection; r != nil && r.Conductor != "" {
+		body.Message = r.Conductor
+	}
 	if r := f.Rejection; r != nil && len(r.Problems) > 0 {
 		if r.Code != fsm.NotMigratable && r.Code != fsm.AlreadyExists { // else what was sent is right
 			body.Message = validation
 		}
 		for _, p := range r.Problems {
-			body.ValidationErrors = append(body.ValidationErrors, ValidationError{Path: p.Path, Message: p.Message})
+			body.ValidationErrors = append(body.ValidationErrors, ValidationError{Path: p.Path, Message: def.Problem(p).LegacyMessage()})
 		}
 	}
 	return body, header

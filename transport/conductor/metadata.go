@@ -160,6 +160,11 @@ func (a *API) validateDefinition(c *call, source Object) (any, error) {
 	if _, found := v.Compile(orEmpty(source), false); len(found) > 0 {
 		return nil, fsm.Invalid(found)
 	}
+	warnings, err := a.deps.Changes.Warnings(c.ctx, &fsm.PutDefinition{Source: source})
+	if err != nil {
+		return nil, err
+	}
+	c.warn(warnings)
 	return empty{}, a.deps.Changes.Parsed(c.ctx, source, false)
 }
 
@@ -266,7 +271,12 @@ func (a *API) deleteDefinition(c *call) (any, error) {
 // createTaskTypes registers task types. All are looked at before the first is registered.
 func (a *API) createTaskTypes(c *call, sources OneOrMany) (any, error) {
 	for i, source := range sources {
-		if _, found := def.ParseTaskType(source); len(found) > 0 {
+		_, found := def.ParseTaskType(source)
+		faults, err := a.deps.Changes.Faults(c.ctx, def.ShapeTaskType.Programs(source))
+		if err != nil {
+			return nil, err
+		}
+		if found = slices.Concat(found, def.NameProblems(nameOf(source)), faults); len(found) > 0 {
 			return nil, fsm.Invalid(within(i, len(sources), found))
 		}
 	}

@@ -239,7 +239,7 @@ func (a *API) resumeSchedule(c *call, name string) error {
 	_, err := a.change(c, &fsm.ResumeSchedule{Name: name})
 	var rejected *fsm.Rejection
 	if errors.As(err, &rejected) && rejected.Code == fsm.Conflict {
-		return notFound(rejected.Message)
+		return notFound(rejected.ConductorMessage())
 	}
 	return err
 }

@@ -82,10 +82,10 @@ func (r *TaskResult) giveUp(reason string) {
 }
 
 // unfit says why the machine will never take an output, if that is why it refused a report:
-// it is too large, or nested too deeply.
+// it is too large, or nested too deeply. An answer that a person can correct has problems instead.
 func unfit(err error) string {
 	var rejected *fsm.Rejection
-	if errors.As(err, &rejected) && (rejected.Code == fsm.TooLarge || rejected.Code == fsm.Malformed && strings.HasPrefix(rejected.Message, "output:")) {
+	if errors.As(err, &rejected) && (rejected.Code == fsm.TooLarge || rejected.Code == fsm.Malformed && len(rejected.Problems) == 0 && strings.HasPrefix(rejected.Message, "output:")) {
 		return rejected.Message
 	}
 	return ""

@@ -69,8 +69,8 @@ func (a *API) retry(c *call) (any, error) {
 	}
 	_, err = a.change(c, &fsm.RetryExecution{Exec: id, ResumeSubworkflows: c.flag("resumeSubworkflowTasks")})
 	var rejected *fsm.Rejection
-	if errors.As(err, &rejected) && strings.HasPrefix(rejected.Message, "Workflow is still running") {
-		return nil, notFound(rejected.Message)
+	if errors.As(err, &rejected) && strings.HasPrefix(rejected.ConductorMessage(), "Workflow is still running") {
+		return nil, notFound(rejected.ConductorMessage())
 	}
 	return empty{}, err
 }

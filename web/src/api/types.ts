@@ -152,7 +152,7 @@ export type ExecutionStatus = 'STATUS_UNSPECIFIED' | 'RUNNING' | 'PAUSED' | 'COM
 export interface UnreadMessage { id?: string; received?: string; body?: string; }
 export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; }
 export type StartExecutionRequestStrategy = 'FAIL' | 'RETURN_EXISTING' | 'FAIL_ON_RUNNING'
-export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; }
+export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; warnings?: Problem[]; }
 export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; messages?: boolean; pageBySize?: boolean; }
 export interface GetExecutionResponse { execution?: Execution; tasks?: Task[]; nextSerial?: number; position?: string; unreadMessages?: UnreadMessage[]; }
 export interface ListExecutionsRequest { definition?: string; status?: ExecutionStatus; correlation?: string; cursor?: string; limit?: number; read?: Read; query?: string; text?: string; sort?: string; count?: boolean; tally?: boolean; search?: string; timeZone?: string; }
@@ -250,7 +250,7 @@ export interface ListHandlersResponse { handlers?: EventHandler[]; position?: st
 export interface DeleteHandlerRequest { name?: string; requestId?: string; }
 export interface DeleteHandlerResponse { position?: string; }
 export interface PublishRequest { event?: string; messageId?: string; payload?: string; }
-export interface PublishResponse { messageId?: string; repeated?: boolean; position?: string; }
+export interface PublishResponse { messageId?: string; repeated?: boolean; position?: string; warning?: string; }
 export interface HandledEvent { id?: string; messageId?: string; name?: string; event?: string; created?: string; status?: HandledEventStatus; action?: string; output?: string; }
 export type HandledEventStatus = 'UNKNOWN' | 'IN_PROGRESS' | 'COMPLETED' | 'FAILED' | 'SKIPPED'
 export interface ListHandledRequest { event?: string; name?: string; messageId?: string; limit?: number; read?: Read; }
@@ -315,7 +315,7 @@ export interface NodeErasure { nodeId?: string; name?: string; clientAddress?: s
 export type NodeErasureState = 'STATE_UNSPECIFIED' | 'READY' | 'RUNNING' | 'ERASED' | 'FAILED' | 'UNREACHABLE'
 export interface Schedule { name?: string; source?: string; created?: string; updated?: string; paused?: boolean; pausedReason?: string; nextRun?: string; missed?: string; lastMissed?: string; }
 export interface PutScheduleRequest { source?: string; requestId?: string; }
-export interface PutScheduleResponse { position?: string; }
+export interface PutScheduleResponse { position?: string; warnings?: Problem[]; }
 export interface GetScheduleRequest { name?: string; read?: Read; }
 export interface GetScheduleResponse { schedule?: Schedule; position?: string; }
 export interface ListSchedulesRequest { read?: Read; limit?: number; cursor?: string; }

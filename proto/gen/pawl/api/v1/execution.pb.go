@@ -659,7 +659,9 @@ type StartExecutionResponse struct {
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	Position    string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	// The execution was there before: the key or the request_id had been used.
-	Existing      bool `protobuf:"varint,3,opt,name=existing,proto3" json:"existing,omitempty"`
+	Existing bool `protobuf:"varint,3,opt,name=existing,proto3" json:"existing,omitempty"`
+	// Probable mistakes in an inline definition, as in ApplyDefinitionResponse.
+	Warnings      []*Problem `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -713,6 +715,13 @@ func (x *StartExecutionResponse) GetExisting() bool {
 		return x.Existing
 	}
 	return false
+}
+
+func (x *StartExecutionResponse) GetWarnings() []*Problem {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type GetExecutionRequest struct {
@@ -5199,11 +5208,12 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\bStrategy\x12\b\n" +
 	"\x04FAIL\x10\x00\x12\x13\n" +
 	"\x0fRETURN_EXISTING\x10\x01\x12\x13\n" +
-	"\x0fFAIL_ON_RUNNING\x10\x02\"s\n" +
+	"\x0fFAIL_ON_RUNNING\x10\x02\"\xa5\x01\n" +
 	"\x16StartExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x1a\n" +
-	"\bexisting\x18\x03 \x01(\bR\bexisting\"\xf5\x01\n" +
+	"\bexisting\x18\x03 \x01(\bR\bexisting\x120\n" +
+	"\bwarnings\x18\x04 \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings\"\xf5\x01\n" +
 	"\x13GetExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05tasks\x18\x02 \x01(\bR\x05tasks\x12!\n" +
@@ -5700,11 +5710,12 @@ var file_pawl_api_v1_execution_proto_goTypes = []any{
 	nil,                                     // 69: pawl.api.v1.ListExecutionsResponse.StatusesEntry
 	nil,                                     // 70: pawl.api.v1.Fold.CountsEntry
 	(*timestamppb.Timestamp)(nil),           // 71: google.protobuf.Timestamp
-	(*Read)(nil),                            // 72: pawl.api.v1.Read
-	(*Task)(nil),                            // 73: pawl.api.v1.Task
-	(*GoElsewhere)(nil),                     // 74: pawl.api.v1.GoElsewhere
-	(Task_Status)(0),                        // 75: pawl.api.v1.Task.Status
-	(*ErrorDetail)(nil),                     // 76: pawl.api.v1.ErrorDetail
+	(*Problem)(nil),                         // 72: pawl.api.v1.Problem
+	(*Read)(nil),                            // 73: pawl.api.v1.Read
+	(*Task)(nil),                            // 74: pawl.api.v1.Task
+	(*GoElsewhere)(nil),                     // 75: pawl.api.v1.GoElsewhere
+	(Task_Status)(0),                        // 76: pawl.api.v1.Task.Status
+	(*ErrorDetail)(nil),                     // 77: pawl.api.v1.ErrorDetail
 }
 var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
@@ -5714,113 +5725,114 @@ var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	71, // 4: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
 	1,  // 5: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
 	68, // 6: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	72, // 7: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 8: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	73, // 9: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	4,  // 10: pawl.api.v1.GetExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	0,  // 11: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
-	72, // 12: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 13: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
-	69, // 14: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	3,  // 15: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	73, // 16: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
-	5,  // 17: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
-	3,  // 18: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
-	73, // 19: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
-	3,  // 20: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	73, // 21: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	17, // 22: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
-	74, // 23: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	71, // 24: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
-	0,  // 25: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
-	75, // 26: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
-	75, // 27: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
-	2,  // 28: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
-	52, // 29: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
-	76, // 30: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
-	72, // 31: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
-	0,  // 32: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
-	55, // 33: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	71, // 34: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
-	72, // 35: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 36: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	71, // 37: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
-	73, // 38: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	58, // 39: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
-	55, // 40: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	59, // 41: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
-	4,  // 42: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	70, // 43: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
-	71, // 44: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
-	61, // 45: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	62, // 46: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
-	5,  // 47: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	64, // 48: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	65, // 49: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	74, // 50: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	76, // 51: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
-	0,  // 52: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	76, // 53: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	71, // 54: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
-	5,  // 55: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
-	7,  // 56: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
-	9,  // 57: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
-	13, // 58: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
-	11, // 59: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	66, // 60: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
-	15, // 61: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
-	18, // 62: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
-	20, // 63: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
-	22, // 64: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
-	24, // 65: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
-	26, // 66: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
-	28, // 67: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
-	30, // 68: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
-	32, // 69: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
-	34, // 70: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
-	36, // 71: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
-	38, // 72: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
-	40, // 73: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
-	42, // 74: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
-	44, // 75: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
-	46, // 76: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	48, // 77: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
-	50, // 78: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	53, // 79: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	56, // 80: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
-	60, // 81: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	6,  // 82: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	8,  // 83: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	10, // 84: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	14, // 85: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	12, // 86: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	67, // 87: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	16, // 88: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	19, // 89: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	21, // 90: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	23, // 91: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	25, // 92: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	27, // 93: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	29, // 94: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	31, // 95: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	33, // 96: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	35, // 97: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	37, // 98: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	39, // 99: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	41, // 100: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	43, // 101: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	45, // 102: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	47, // 103: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	49, // 104: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
-	51, // 105: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	54, // 106: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	57, // 107: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
-	63, // 108: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	82, // [82:109] is the sub-list for method output_type
-	55, // [55:82] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	72, // 7: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
+	73, // 8: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 9: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	74, // 10: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	4,  // 11: pawl.api.v1.GetExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	0,  // 12: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
+	73, // 13: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 14: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
+	69, // 15: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	3,  // 16: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	74, // 17: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
+	5,  // 18: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
+	3,  // 19: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
+	74, // 20: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
+	3,  // 21: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	74, // 22: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	17, // 23: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
+	75, // 24: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	71, // 25: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
+	0,  // 26: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
+	76, // 27: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
+	76, // 28: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
+	2,  // 29: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
+	52, // 30: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
+	77, // 31: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
+	73, // 32: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
+	0,  // 33: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
+	55, // 34: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	71, // 35: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
+	73, // 36: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 37: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	71, // 38: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	74, // 39: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	58, // 40: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	55, // 41: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	59, // 42: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	4,  // 43: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	70, // 44: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	71, // 45: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	61, // 46: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	62, // 47: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	5,  // 48: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
+	64, // 49: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	65, // 50: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	75, // 51: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	77, // 52: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	0,  // 53: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
+	77, // 54: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	71, // 55: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	5,  // 56: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
+	7,  // 57: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
+	9,  // 58: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
+	13, // 59: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
+	11, // 60: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
+	66, // 61: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	15, // 62: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
+	18, // 63: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
+	20, // 64: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
+	22, // 65: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
+	24, // 66: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
+	26, // 67: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
+	28, // 68: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
+	30, // 69: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
+	32, // 70: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
+	34, // 71: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
+	36, // 72: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
+	38, // 73: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
+	40, // 74: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
+	42, // 75: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
+	44, // 76: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
+	46, // 77: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
+	48, // 78: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
+	50, // 79: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	53, // 80: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	56, // 81: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	60, // 82: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	6,  // 83: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	8,  // 84: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	10, // 85: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	14, // 86: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	12, // 87: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	67, // 88: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	16, // 89: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	19, // 90: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	21, // 91: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	23, // 92: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	25, // 93: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	27, // 94: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	29, // 95: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	31, // 96: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	33, // 97: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	35, // 98: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	37, // 99: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	39, // 100: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	41, // 101: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	43, // 102: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	45, // 103: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	47, // 104: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	49, // 105: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
+	51, // 106: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	54, // 107: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	57, // 108: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	63, // 109: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	83, // [83:110] is the sub-list for method output_type
+	56, // [56:83] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_execution_proto_init() }

@@ -240,8 +240,10 @@ func (x *PutScheduleRequest) GetRequestId() string {
 }
 
 type PutScheduleResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// Reasons why the schedule will not start anything, such as a pause that stays in effect.
+	Warnings      []*Problem `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,6 +283,13 @@ func (x *PutScheduleResponse) GetPosition() string {
 		return x.Position
 	}
 	return ""
+}
+
+func (x *PutScheduleResponse) GetWarnings() []*Problem {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type GetScheduleRequest struct {
@@ -1324,9 +1333,10 @@ const file_pawl_api_v1_schedule_proto_rawDesc = "" +
 	"\x12PutScheduleRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"1\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\"c\n" +
 	"\x13PutScheduleResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"O\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\x120\n" +
+	"\bwarnings\x18\x02 \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings\"O\n" +
 	"\x12GetScheduleRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
 	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"d\n" +
@@ -1449,49 +1459,51 @@ var file_pawl_api_v1_schedule_proto_goTypes = []any{
 	(*ListRunsResponse)(nil),       // 20: pawl.api.v1.ListRunsResponse
 	(*ScheduleRun)(nil),            // 21: pawl.api.v1.ScheduleRun
 	(*timestamppb.Timestamp)(nil),  // 22: google.protobuf.Timestamp
-	(*Read)(nil),                   // 23: pawl.api.v1.Read
+	(*Problem)(nil),                // 23: pawl.api.v1.Problem
+	(*Read)(nil),                   // 24: pawl.api.v1.Read
 }
 var file_pawl_api_v1_schedule_proto_depIdxs = []int32{
 	22, // 0: pawl.api.v1.Schedule.created:type_name -> google.protobuf.Timestamp
 	22, // 1: pawl.api.v1.Schedule.updated:type_name -> google.protobuf.Timestamp
 	22, // 2: pawl.api.v1.Schedule.next_run:type_name -> google.protobuf.Timestamp
 	22, // 3: pawl.api.v1.Schedule.last_missed:type_name -> google.protobuf.Timestamp
-	23, // 4: pawl.api.v1.GetScheduleRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 5: pawl.api.v1.GetScheduleResponse.schedule:type_name -> pawl.api.v1.Schedule
-	23, // 6: pawl.api.v1.ListSchedulesRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 7: pawl.api.v1.ListSchedulesResponse.schedules:type_name -> pawl.api.v1.Schedule
-	22, // 8: pawl.api.v1.NextRunsRequest.after:type_name -> google.protobuf.Timestamp
-	23, // 9: pawl.api.v1.NextRunsRequest.read:type_name -> pawl.api.v1.Read
-	18, // 10: pawl.api.v1.NextRunsResponse.runs:type_name -> pawl.api.v1.NextRun
-	22, // 11: pawl.api.v1.NextRun.time:type_name -> google.protobuf.Timestamp
-	23, // 12: pawl.api.v1.ListRunsRequest.read:type_name -> pawl.api.v1.Read
-	21, // 13: pawl.api.v1.ListRunsResponse.runs:type_name -> pawl.api.v1.ScheduleRun
-	22, // 14: pawl.api.v1.ScheduleRun.scheduled:type_name -> google.protobuf.Timestamp
-	22, // 15: pawl.api.v1.ScheduleRun.executed:type_name -> google.protobuf.Timestamp
-	0,  // 16: pawl.api.v1.ScheduleRun.state:type_name -> pawl.api.v1.ScheduleRun.State
-	2,  // 17: pawl.api.v1.ScheduleService.Put:input_type -> pawl.api.v1.PutScheduleRequest
-	4,  // 18: pawl.api.v1.ScheduleService.Get:input_type -> pawl.api.v1.GetScheduleRequest
-	6,  // 19: pawl.api.v1.ScheduleService.List:input_type -> pawl.api.v1.ListSchedulesRequest
-	8,  // 20: pawl.api.v1.ScheduleService.Delete:input_type -> pawl.api.v1.DeleteScheduleRequest
-	10, // 21: pawl.api.v1.ScheduleService.Pause:input_type -> pawl.api.v1.PauseScheduleRequest
-	12, // 22: pawl.api.v1.ScheduleService.Resume:input_type -> pawl.api.v1.ResumeScheduleRequest
-	14, // 23: pawl.api.v1.ScheduleService.Run:input_type -> pawl.api.v1.RunScheduleRequest
-	16, // 24: pawl.api.v1.ScheduleService.Next:input_type -> pawl.api.v1.NextRunsRequest
-	19, // 25: pawl.api.v1.ScheduleService.Runs:input_type -> pawl.api.v1.ListRunsRequest
-	3,  // 26: pawl.api.v1.ScheduleService.Put:output_type -> pawl.api.v1.PutScheduleResponse
-	5,  // 27: pawl.api.v1.ScheduleService.Get:output_type -> pawl.api.v1.GetScheduleResponse
-	7,  // 28: pawl.api.v1.ScheduleService.List:output_type -> pawl.api.v1.ListSchedulesResponse
-	9,  // 29: pawl.api.v1.ScheduleService.Delete:output_type -> pawl.api.v1.DeleteScheduleResponse
-	11, // 30: pawl.api.v1.ScheduleService.Pause:output_type -> pawl.api.v1.PauseScheduleResponse
-	13, // 31: pawl.api.v1.ScheduleService.Resume:output_type -> pawl.api.v1.ResumeScheduleResponse
-	15, // 32: pawl.api.v1.ScheduleService.Run:output_type -> pawl.api.v1.RunScheduleResponse
-	17, // 33: pawl.api.v1.ScheduleService.Next:output_type -> pawl.api.v1.NextRunsResponse
-	20, // 34: pawl.api.v1.ScheduleService.Runs:output_type -> pawl.api.v1.ListRunsResponse
-	26, // [26:35] is the sub-list for method output_type
-	17, // [17:26] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	23, // 4: pawl.api.v1.PutScheduleResponse.warnings:type_name -> pawl.api.v1.Problem
+	24, // 5: pawl.api.v1.GetScheduleRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 6: pawl.api.v1.GetScheduleResponse.schedule:type_name -> pawl.api.v1.Schedule
+	24, // 7: pawl.api.v1.ListSchedulesRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 8: pawl.api.v1.ListSchedulesResponse.schedules:type_name -> pawl.api.v1.Schedule
+	22, // 9: pawl.api.v1.NextRunsRequest.after:type_name -> google.protobuf.Timestamp
+	24, // 10: pawl.api.v1.NextRunsRequest.read:type_name -> pawl.api.v1.Read
+	18, // 11: pawl.api.v1.NextRunsResponse.runs:type_name -> pawl.api.v1.NextRun
+	22, // 12: pawl.api.v1.NextRun.time:type_name -> google.protobuf.Timestamp
+	24, // 13: pawl.api.v1.ListRunsRequest.read:type_name -> pawl.api.v1.Read
+	21, // 14: pawl.api.v1.ListRunsResponse.runs:type_name -> pawl.api.v1.ScheduleRun
+	22, // 15: pawl.api.v1.ScheduleRun.scheduled:type_name -> google.protobuf.Timestamp
+	22, // 16: pawl.api.v1.ScheduleRun.executed:type_name -> google.protobuf.Timestamp
+	0,  // 17: pawl.api.v1.ScheduleRun.state:type_name -> pawl.api.v1.ScheduleRun.State
+	2,  // 18: pawl.api.v1.ScheduleService.Put:input_type -> pawl.api.v1.PutScheduleRequest
+	4,  // 19: pawl.api.v1.ScheduleService.Get:input_type -> pawl.api.v1.GetScheduleRequest
+	6,  // 20: pawl.api.v1.ScheduleService.List:input_type -> pawl.api.v1.ListSchedulesRequest
+	8,  // 21: pawl.api.v1.ScheduleService.Delete:input_type -> pawl.api.v1.DeleteScheduleRequest
+	10, // 22: pawl.api.v1.ScheduleService.Pause:input_type -> pawl.api.v1.PauseScheduleRequest
+	12, // 23: pawl.api.v1.ScheduleService.Resume:input_type -> pawl.api.v1.ResumeScheduleRequest
+	14, // 24: pawl.api.v1.ScheduleService.Run:input_type -> pawl.api.v1.RunScheduleRequest
+	16, // 25: pawl.api.v1.ScheduleService.Next:input_type -> pawl.api.v1.NextRunsRequest
+	19, // 26: pawl.api.v1.ScheduleService.Runs:input_type -> pawl.api.v1.ListRunsRequest
+	3,  // 27: pawl.api.v1.ScheduleService.Put:output_type -> pawl.api.v1.PutScheduleResponse
+	5,  // 28: pawl.api.v1.ScheduleService.Get:output_type -> pawl.api.v1.GetScheduleResponse
+	7,  // 29: pawl.api.v1.ScheduleService.List:output_type -> pawl.api.v1.ListSchedulesResponse
+	9,  // 30: pawl.api.v1.ScheduleService.Delete:output_type -> pawl.api.v1.DeleteScheduleResponse
+	11, // 31: pawl.api.v1.ScheduleService.Pause:output_type -> pawl.api.v1.PauseScheduleResponse
+	13, // 32: pawl.api.v1.ScheduleService.Resume:output_type -> pawl.api.v1.ResumeScheduleResponse
+	15, // 33: pawl.api.v1.ScheduleService.Run:output_type -> pawl.api.v1.RunScheduleResponse
+	17, // 34: pawl.api.v1.ScheduleService.Next:output_type -> pawl.api.v1.NextRunsResponse
+	20, // 35: pawl.api.v1.ScheduleService.Runs:output_type -> pawl.api.v1.ListRunsResponse
+	27, // [27:36] is the sub-list for method output_type
+	18, // [18:27] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_schedule_proto_init() }

@@ -1,0 +1,47 @@
+package fsm
+
+import "github.com/pawlhq/pawl/fsm/store"
+
+// executionsAreLinked is the version from which executions have links.
+const executionsAreLinked = Version8
+
+// links connects an execution with its failure workflow and its schedule.
+type links struct {
+	failureWorkflow ExecID // the most recent one that was started for this execution
+	failureName     string // the name of its definition
+	failureError    string // why none could be started for the current failure
+
+	failed    ExecID // of a failure workflow: the execution that it was started for
+	truncated bool   // of a failure workflow: its input lacks large values of that execution
+
+	schedule string // the schedule that started this execution
+}
+
+func (l *links) fields(f *store.Codec) {
+	execID(f, 1, &l.failureWorkflow)
+	store.Str(f, 2, &l.failureName)
+	store.Str(f, 3, &l.failureError)
+	execID(f, 4, &l.failed)
+	f.Flag(5, &l.truncated)
+	store.Str(f, 6, &l.schedule)
+}
+
+// linked returns a copy of the links of an execution.
+func (e *execution) linked() links {
+	if e.links == nil {
+		return links{}
+	}
+	return *e.links
+}
+
+// link changes the links of an execution that the caller may change.
+func (s *State) link(e *execution, change func(*links)) {
+	if !s.since(executionsAreLinked) {
+		return
+	}
+	l := e.linked()
+	change(&l)
+	if e.links = &l; l == (links{}) {
+		e.links = nil
+	}
+}

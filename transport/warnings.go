@@ -1,0 +1,126 @@
+package transport
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"slices"
+	"strconv"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// A warning reports a probable mistake in a request that the server nevertheless carries out. The RPCs
+// return warnings in their responses, and Conductor's API returns them in Warning headers.
+
+// Warnings returns the warnings for a command that is about to be proposed.
+func (r rest) Warnings(ctx context.Context, body fsm.Body) (texts []string, err error) {
+	var problems []def.Problem
+	switch c := body.(type) {
+	case *fsm.PutDefinition:
+		problems = r.s.definitionWarnings(c.Source)
+	case *fsm.StartExecution:
+		problems = r.s.definitionWarnings(c.Definition)
+	case *fsm.PutSchedule:
+		problems = r.s.scheduleWarnings(c.Source)
+	case *fsm.PublishEvent:
+		texts = []string{payloadWarning(c.Payload)}
+	default:
+		texts, err = r.s.compensationWarnings(ctx, byREST, body)
+	}
+	for _, p := range problems {
+		texts = append(texts, p.Path+": "+p.Message)
+	}
+	return slices.DeleteFunc(texts, func(text string) bool { return text == "" }), err
+}
+
+// compensationWarnings returns one text for each execution that a command runs again, and nil for other
+// commands. A text is empty unless a failure workflow has already been started.
+func (s *Server) compensationWarnings(ctx context.Context, by caller, body fsm.Body) (texts []string, err error) {
+	var ids []fsm.ExecID
+	switch c := body.(type) {
+	case *fsm.RetryExecution:
+		ids = []fsm.ExecID{c.Exec}
+	case *fsm.RestartExecution:
+		ids = []fsm.ExecID{c.Exec}
+	case *fsm.RerunExecution:
+		ids = []fsm.ExecID{c.Exec}
+	case *fsm.Bulk:
+		if c.Verb == fsm.BulkRetry || c.Verb == fsm.BulkRestart || c.Verb == fsm.BulkRerun {
+			ids = c.IDs
+		}
+	}
+	if len(ids) == 0 || len(ids) > fsm.MaxBulk { // validation refuses the latter
+		return nil, nil
+	}
+	_, err = s.repeat(ctx, by, func() (fsm.Outcome, error) {
+		v, err := s.deps.Views.Linearizable(ctx)
+		if err == nil {
+			v = s.present(v)
+			texts, err = fsm.CompensationWarnings(v, s.meteredPast(ctx, v), ids)
+		}
+		return fsm.Outcome{}, err
+	})
+	return texts, err
+}
+
+// runAgain proposes a retry, restart or rerun through do, and also returns its warning.
+func (s *Server) runAgain(ctx context.Context, body fsm.Body, do func() (fsm.Outcome, error)) (position, warning string, err error) {
+	warnings, err := s.compensationWarnings(ctx, byConnect, body)
+	if err != nil {
+		return "", "", readError(s.noted(err))
+	}
+	out, err := do()
+	return out.Position.String(), validText(warnings[0]), err
+}
+
+// definitionWarnings finds probable mistakes in a workflow definition, which may be empty.
+func (s *Server) definitionWarnings(source []byte) []def.Problem {
+	if len(source) == 0 {
+		return nil
+	}
+	v, _ := s.deps.Views.Stale()
+	return append(def.Idle(source), def.Unregistered(source, func(shape def.Shape, name string, version int32) (ok bool) {
+		if shape == def.ShapeSchema {
+			_, ok = v.Schema(name, version)
+		} else {
+			_, ok = v.Definition(name, version)
+		}
+		return ok
+	})...)
+}
+
+// scheduleWarnings says why a schedule will not start anything once it is registered.
+func (s *Server) scheduleWarnings(source []byte) (found []def.Problem) {
+	x, _ := def.ParseSchedule(source)
+	if x == nil {
+		return nil
+	}
+	v, _ := s.deps.Views.Stale()
+	if v.StaysPaused(x) {
+		found = append(found, def.Problem{Path: "paused", Message: "schedule " + strconv.Quote(x.Name) + " stays paused; resume it with `pawl schedule resume`"})
+	}
+	if _, ok := v.Definition(x.Start.Name, x.Start.Version); !ok && x.Start.Plan == nil {
+		found = append(found, def.Problem{Path: "startWorkflowRequest.name",
+			Message: "workflow " + strconv.Quote(x.Start.Name) + " is not registered; until it is, every run fails"})
+	}
+	return found
+}
+
+// payloadWarning warns of an event payload that handlers receive as plain text.
+func payloadWarning(payload []byte) string {
+	if len(payload) == 0 || json.Valid(bytes.TrimPrefix(payload, []byte("\xEF\xBB\xBF"))) {
+		return ""
+	}
+	return "the payload is not JSON, so handlers receive it as plain text and expressions such as ${order} are null; " +
+		"check the quotes, or publish the text as a JSON string"
+}
+
+func wireProblems(problems []def.Problem) (list []*apiv1.Problem) {
+	for _, p := range problems {
+		list = append(list, &apiv1.Problem{Path: validText(p.Path), Message: validText(p.Message)})
+	}
+	return list
+}
