@@ -153,7 +153,7 @@ func apply(g *globals, cmd *cobra.Command, c *pawl.Client, docs []doc, overwrite
 			warnOfIdle(cmd.Context(), g, cmd, c, d.source)
 		}
 		if d.shape == def.ShapeWorkflow && failed == nil {
-			warnOfSchemas(cmd, g, c, d)
+			warnOfUnregistered(cmd, g, c, d)
 		}
 	}
 	if g.json() {
@@ -162,24 +162,16 @@ func apply(g *globals, cmd *cobra.Command, c *pawl.Client, docs []doc, overwrite
 	return errors.Join(failed, t.flush())
 }
 
-// warnOfSchemas tells of schemas that a definition is to enforce and nobody has registered. They
-// may still come: Conductor's clients register them in any order.
-func warnOfSchemas(cmd *cobra.Command, g *globals, c *pawl.Client, d doc) {
-	plan, _ := def.Compile(d.source)
-	if plan == nil {
-		return
-	}
-	for _, x := range []*def.Schema{plan.InputSchema, plan.OutputSchema} {
-		if x == nil || x.Data != nil || x.Name == "" {
-			continue
-		}
-		_ = g.once(cmd.Context(), func(ctx context.Context) error {
-			_, err := kindOf(def.ShapeSchema).get(ctx, c, doc{name: x.Name, version: x.Version})
-			if errors.Is(err, pawl.ErrNotFound) {
-				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: schema %s is not registered, so payloads are not validated against it yet\n", d.name, x)
-			}
-			return nil // a warning is no reason to fail
-		})
+// warnOfUnregistered warns of the failure workflow and schemas that a definition names and that are not
+// registered. They may be registered later: Conductor's clients register documents in any order.
+func warnOfUnregistered(cmd *cobra.Command, g *globals, c *pawl.Client, d doc) {
+	for _, p := range def.Unregistered(d.source, func(shape def.Shape, name string, version int32) bool {
+		return !errors.Is(g.once(cmd.Context(), func(ctx context.Context) error {
+			_, err := kindOf(shape).get(ctx, c, doc{name: name, version: version})
+			return err
+		}), pawl.ErrNotFound)
+	}) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: %s: %s\n", d.name, p.Path, p.Message)
 	}
 }
 

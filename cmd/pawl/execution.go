@@ -181,9 +181,14 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 	if hasFailed(e) { // otherwise the failed attempts were retried or optional
 		failed = strings.Join(e.FailedRefs, ", ")
 	}
+	unread := ""
+	if e.UnreadMessageCount > 0 {
+		unread = fmt.Sprintf("%d unread", e.UnreadMessageCount)
+	}
 	printFields(out, [][2]string{
 		{"reason", reason}, {"created", when(e.Created)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
-		{"parent", e.ParentTaskId}, {"failed", failed}, {"input", shownPayload(cmd, e.Input)}, {"output", shownPayload(cmd, e.Output)},
+		{"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
+		{"messages", unread}, {"input", shownPayload(cmd, e.Input)}, {"output", shownPayload(cmd, e.Output)},
 	})
 	return nil
 }
@@ -254,13 +259,18 @@ func upright(payload string) string {
 }
 
 func newExecutionGet(g *globals) *cobra.Command {
-	var tasks bool
+	var tasks, messages bool
 	c := &cobra.Command{
 		Use: "get [ID]", Short: "Show an execution", Example: "  pawl execution get 3f-05c2-a71 --tasks\n  pawl execution get --key order-1",
 		Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				res, err := withFirstTasks(ctx, c, args[0], tasks)
+				if err == nil && messages && res.Execution.UnreadMessageCount > 0 {
+					var more *apiv1.GetExecutionResponse
+					more, err = c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: args[0], Messages: true})
+					res.UnreadMessages = more.GetUnreadMessages()
+				}
 				if err != nil {
 					return err
 				}
@@ -268,8 +278,14 @@ func newExecutionGet(g *globals) *cobra.Command {
 					return printJSON(cmd, res)
 				}
 				reason := failureText(res.Execution, failedTaskOf(ctx, c, res.Execution))
-				if err := printExecution(g, cmd, res.Execution, reason); err != nil || !tasks {
+				if err := printExecution(g, cmd, res.Execution, reason); err != nil {
 					return err
+				}
+				for _, m := range res.UnreadMessages {
+					printFields(cmd.OutOrStdout(), [][2]string{{"message", when(m.Received) + " " + shownPayload(cmd, m.Body)}})
+				}
+				if !tasks {
+					return nil
 				}
 				fmt.Fprintln(cmd.OutOrStdout())
 				rows := [][]string{{"SEQ", "REF", "TYPE", "STATUS", "ATTEMPT", "WORKER", "TASK", "REASON"}}
@@ -281,6 +297,7 @@ func newExecutionGet(g *globals) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&tasks, "tasks", false, "also list the tasks")
+	c.Flags().BoolVar(&messages, "messages", false, "also list the unread messages")
 	c.Flags().Bool("full", false, fullUsage)
 	return c
 }

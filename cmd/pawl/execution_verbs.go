@@ -33,6 +33,8 @@ type steering struct {
 	task, taskInput string // rerun of one
 	query           string
 	tree            bool // delete descendants too
+	yes             bool // run again without confirmation
+	warned          bool // the confirmation has printed the warnings
 }
 
 // steer asks for a verb on one execution.
@@ -84,6 +86,9 @@ func (v verb) command(g *globals) *cobra.Command {
 			if err := s.read(cmd); err != nil {
 				return err
 			}
+			if err := v.confirmCompensated(g, cmd, args, s); err != nil {
+				return err
+			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				if s.tree {
 					return deleteTrees(ctx, g, cmd, c, args, s)
@@ -99,6 +104,9 @@ func (v verb) command(g *globals) *cobra.Command {
 		v.flags(c.Flags(), s)
 	}
 	c.Flags().StringVar(&s.query, "query", "", "select the executions with a search query, instead of ids")
+	if v.runsAgain() {
+		c.Flags().BoolVarP(&s.yes, "yes", "y", false, "do not ask for confirmation when a failure workflow has already run")
+	}
 	if !v.traceless {
 		c.Flags().StringVar(&s.Reason, "reason", "", reasonUsage)
 	}
@@ -124,6 +132,9 @@ func (v verb) steerOne(ctx context.Context, g *globals, cmd *cobra.Command, c *p
 	res, err := v.one(ctx, c.Executions(), id, s)
 	if err != nil {
 		return err
+	}
+	if !s.warned {
+		printWarning(cmd, res)
 	}
 	if up, ok := res.(*apiv1.UpgradeExecutionResponse); ok && s.DryRun {
 		return done(g, cmd, res, wouldUpgrade(up))
@@ -153,6 +164,9 @@ func (v verb) steerMany(ctx context.Context, g *globals, cmd *cobra.Command, c *
 		}
 	}
 	res, failed := bulk(ctx, c, ids, s)
+	if !s.warned {
+		warnOfCompensation(cmd, res.Results)
+	}
 	outcome := "were not " + v.done
 	switch {
 	case failed != nil && (len(res.Results) == 0 || s.DryRun):
@@ -376,8 +390,10 @@ func verbsOfSteps() []verb {
 			return x.SetVariables(ctx, &apiv1.SetExecutionVariablesRequest{ExecutionId: id, Variables: s.Input, Append: s.Append, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "reset-callbacks", short: "Run delayed tasks and pending retries now", example: "  pawl execution reset-callbacks 3f-05c2-a71",
-		done: "reset", kind: apiv1.BulkExecutionsRequest_RESET_CALLBACKS,
+		name: "reset-callbacks", short: "Run delayed tasks and pending retries now",
+		long:    "This ends start delays, retry delays and the callback delays that workers have asked for.",
+		example: "  pawl execution reset-callbacks 3f-05c2-a71",
+		done:    "reset", kind: apiv1.BulkExecutionsRequest_RESET_CALLBACKS,
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
 			return x.ResetCallbacks(ctx, &apiv1.ResetExecutionCallbacksRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
 		},

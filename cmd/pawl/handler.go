@@ -127,6 +127,7 @@ func newHandlerPublish(g *globals) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				printWarning(cmd, res)
 				if res.Repeated {
 					return done(g, cmd, res, "message "+res.MessageId+" was already published")
 				}

@@ -136,22 +136,31 @@ func namePattern(names []string) (*regexp.Regexp, error) {
 
 // askToImport asks on a terminal. Without one the answer is no, and says what would be yes.
 func askToImport(cmd *cobra.Command, changes int, where string) (bool, error) {
-	in, ok := cmd.InOrStdin().(*os.File)
-	if !ok || !term.IsTerminal(int(in.Fd())) {
+	if !inputIsTerminal(cmd) {
 		_, err := fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; pass --yes to register the new and changed documents")
 		return false, err
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "register %s at %s? [y/N] ", count(changes, "document"), where)
-	line, err := bufio.NewReader(io.LimitReader(in, maxAnswer)).ReadString('\n')
+	agreed, err := ask(cmd, fmt.Sprintf("register %s at %s?", count(changes, "document"), where))
+	if err == nil && !agreed {
+		_, err = fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed")
+	}
+	return agreed, err
+}
+
+func inputIsTerminal(cmd *cobra.Command) bool {
+	in, ok := cmd.InOrStdin().(*os.File)
+	return ok && term.IsTerminal(int(in.Fd()))
+}
+
+// ask prints a question and reports whether the user answers yes.
+func ask(cmd *cobra.Command, question string) (bool, error) {
+	fmt.Fprint(cmd.ErrOrStderr(), question+" [y/N] ")
+	line, err := bufio.NewReader(io.LimitReader(cmd.InOrStdin(), maxAnswer)).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return false, err
 	}
-	switch strings.ToLower(strings.TrimSpace(line)) {
-	case "y", "yes":
-		return true, nil
-	}
-	_, err = fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed")
-	return false, err
+	answer := strings.ToLower(strings.TrimSpace(line))
+	return answer == "y" || answer == "yes", nil
 }
 
 // maxAnswer bounds what is read as yes or no.

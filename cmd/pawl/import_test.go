@@ -107,7 +107,7 @@ SCHEDULE asleep 0 new is also paused on the source server; its priority is enfor
 		if unset := strings.Join(p.Unset, ","); unset != "secret SHIP-KEY,variable REGION" {
 			t.Errorf("got %s as what is not set", unset)
 		}
-		if problem := p.Documents[4].Problems[0]; problem.Path != "schemaVersion" || !strings.Contains(problem.Message, "2 is only supported") {
+		if problem := p.Documents[4].Problems[0]; problem.Path != "schemaVersion" || !strings.Contains(problem.Message, "must be 2") {
 			t.Errorf("got %+v, want to know what is wrong", problem)
 		}
 	}

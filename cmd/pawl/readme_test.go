@@ -48,7 +48,7 @@ func TestTourOfTheReadmeRuns(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	for _, want := range []string{"it is the next of queue greet and waits for a worker with a free slot", `{"said": "Hello Grace"}`, "leader"} {
+	for _, want := range []string{`No worker is polling "greet".`, `{"said": "Hello Grace"}`, "leader"} {
 		if !strings.Contains(string(out), want) {
 			t.Errorf("the tour does not show %q:\n%s", want, out)
 		}

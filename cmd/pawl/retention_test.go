@@ -138,7 +138,7 @@ func TestWhatIsWrongWithARuleIsSaid(t *testing.T) {
 		{"set --age -1d", `age: "-1d" is not a duration`},
 		{"set --bytes many", `bytes: "many" is not a size; use a value such as 500MB`},
 		{"set --age 1d --status RUNNING", `status: "RUNNING" is not a final status; use COMPLETED`},
-		{"remove", "No such rule of retention"},
+		{"remove", "retention rule not found"},
 		{"memory 2d", `memory: "2d" is not allowed; use 1s to 24h, or 0 for the default of 5m`},
 		{"memory 100ms", "use 1s to 24h"},
 	} {

@@ -62,6 +62,9 @@ func idleSchedule(ctx context.Context, c *pawl.Client, source []byte) string {
 	if s == nil {
 		return ""
 	}
+	if now, err := c.Schedules().Get(ctx, &apiv1.GetScheduleRequest{Name: s.Name}); err == nil && now.Schedule.Paused && !s.Paused {
+		return staysPaused(s.Name)
+	}
 	if next, err := c.Schedules().Next(ctx, &apiv1.NextRunsRequest{Source: string(raw), Count: 1}); err == nil && len(next.Runs) == 0 {
 		return "schedule " + s.Name + " has no future run times"
 	}
@@ -75,6 +78,10 @@ func idleSchedule(ctx context.Context, c *pawl.Client, source []byte) string {
 	return "schedule " + s.Name + " starts a definition that is not registered, so its runs will fail: " + s.Start.Name
 }
 
+func staysPaused(name string) string {
+	return "schedule " + name + " is paused, although its document does not say so; resume it with: pawl schedule resume " + name
+}
+
 func newScheduleGet(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use: "get NAME", Short: "Show a schedule as it was registered", Example: "  pawl schedule get nightly", Args: wantArgs(1, 1),
@@ -83,6 +90,9 @@ func newScheduleGet(g *globals) *cobra.Command {
 				res, err := c.Schedules().Get(ctx, &apiv1.GetScheduleRequest{Name: args[0]})
 				if err != nil {
 					return err
+				}
+				if s, _ := def.ParseSchedule([]byte(res.Schedule.Source)); s != nil && res.Schedule.Paused && !s.Paused {
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+staysPaused(s.Name))
 				}
 				return printSource(g, cmd, res, res.Schedule.Source)
 			})

@@ -144,24 +144,14 @@ func problemsOf(ctx context.Context, engines *builtin.Pool, d doc, registered fu
 	return out, err
 }
 
-const (
-	// maxDocument is what a server takes in one request, less room for what a request has
-	// beside the document.
-	maxDocument = fsm.MaxCommandBytes - 256
-	// maxName is how many bytes of a name a server takes.
-	maxName = 255
-)
+// maxDocument is the size that a server accepts in one request, less the request's other fields.
+const maxDocument = fsm.MaxCommandBytes - 256
 
-// overBounds finds what no server takes for its size.
+// overBounds reports a name or a size that no server accepts.
 func (d doc) overBounds() []def.Problem {
-	var out []def.Problem
-	for _, b := range []struct {
-		path       string
-		have, most int
-	}{{"name", len(d.name), maxName}, {"", len(d.source), maxDocument}} {
-		if b.have > b.most {
-			out = append(out, def.Problem{Path: b.path, Message: fmt.Sprintf("has %d bytes; at most %d are allowed", b.have, b.most)})
-		}
+	out := def.NameProblems(d.name)
+	if len(d.source) > maxDocument {
+		out = append(out, def.Problem{Message: fmt.Sprintf("has %d bytes; at most %d are allowed", len(d.source), maxDocument)})
 	}
 	return out
 }

@@ -49,12 +49,12 @@ func TestValidateTellsFilesByTheirShapeAndCountsThem(t *testing.T) {
 		}
 	}
 	for i, want := range []string{
-		"tasks[1].taskReferenceName taskReferenceName: n should be unique",
-		"[1].retryCount TaskDef retryCount: 0 must be >= 0",
+		"tasks[1].taskReferenceName \"n\" is already used by another step",
+		"[1].retryCount is -1; it must be at least 0",
 		` line 2: duplicate key "name"`,
-		"workflowDef.tasks WorkflowTask list cannot be empty",
+		"workflowDef.tasks must contain at least one step",
 		" the list is empty",
-		" is none of a workflow definition",
+		" the document must be a workflow definition",
 	} {
 		f := got.Files[len(good)+i]
 		if f.OK || len(f.Problems) == 0 || !strings.HasPrefix(f.Problems[0].Path+" "+f.Problems[0].Message, want) {
@@ -74,7 +74,7 @@ func TestValidatePrintsOneObject(t *testing.T) {
 	s := shell{t: t}
 	good, bad := write(t, "good.json", `{"name":"a"}`), write(t, "bad.json", `{"name":"b","retryCount":-1}`)
 	want := `{"accepted":1,"rejected":1,"files":[{"file":"` + good + `","ok":true,"problems":[]},` +
-		`{"file":"` + bad + `","ok":false,"problems":[{"path":"retryCount","message":"TaskDef retryCount: 0 must be >= 0"}]}]}` + "\n"
+		`{"file":"` + bad + `","ok":false,"problems":[{"path":"retryCount","message":"is -1; it must be at least 0"}]}]}` + "\n"
 	if got := s.want(exitFailed, "definition", "validate", "-o", "json", good, bad).out; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -100,9 +100,9 @@ func TestValidateParsesScriptsWithTheirEngines(t *testing.T) {
 		t.Fatalf("%v: %s", err, r.out)
 	}
 	for i, want := range [][]string{
-		{"tasks[1].retryCount must be", "tasks[0].expression Expression is not well formatted: SyntaxError", "tasks[2].inputParameters.scriptExpression Expression is not well formatted: SyntaxError",
-			"tasks[3].inputParameters.queryExpression Expression is not well formatted: "},
-		{"[1].condition Expression is not well formatted: SyntaxError"},
+		{"tasks[1].retryCount must be", "tasks[0].expression invalid expression: SyntaxError", "tasks[2].inputParameters.scriptExpression invalid expression: SyntaxError",
+			"tasks[3].inputParameters.queryExpression invalid expression: "},
+		{"[1].condition invalid expression: SyntaxError"},
 	} {
 		if found := got.Files[i].Problems; len(found) != len(want) {
 			t.Errorf("%s: got %+v, want %q", got.Files[i].File, found, want)
@@ -149,7 +149,7 @@ func TestValidateSaysWhatWasMeant(t *testing.T) {
 	own := write(t, "own.json", `{"name":"w","tasks":[{"name":"n","taskReferenceName":"n","type":"CHARGE_CARD"}]}`)
 	s.want(0, "definition", "validate", own)
 	long := write(t, "long.json", `{"name":"w","tasks":[{"name":"`+strings.Repeat("n", 600)+`","taskReferenceName":"n"}]}`)
-	if out := s.want(exitFailed, "definition", "validate", long).out; !strings.Contains(out, "tasks[0].name: has 600 bytes; workers can ask for names of at most 511") {
+	if out := s.want(exitFailed, "definition", "validate", long).out; !strings.Contains(out, "tasks[0].name: has 600 bytes; workers can only poll for names of at most 511") {
 		t.Errorf("a name that is too long: %s", out)
 	}
 	idle := write(t, "idle.json", `{"name":"w","tasks":[{"name":"mail","taskReferenceName":"n","retryCount":3,"retryDelaySeconds":5,"timeoutSeconds":9}]}`)

@@ -280,7 +280,7 @@ func TestMistakesAreNamedAndNothingIsHalfDone(t *testing.T) {
 		{"sort", exitRefused, "want ASC or DESC", []string{"task", "list", "--sort", "status:DOWN"}},
 		{"no id to retry", exitUsage, "at least one id, --key or --query", []string{"execution", "retry"}},
 		{"ids and query", exitUsage, "cannot be combined", []string{"execution", "retry", nobody, "--query", "a = b"}},
-		{"dry run of nobody", exitNotFound, "No such workflow", []string{"execution", "retry", nobody, "--dry-run"}},
+		{"dry run of nobody", exitNotFound, "not found", []string{"execution", "retry", nobody, "--dry-run"}},
 		{"rerun of many from one task", exitUsage, "one execution", []string{"execution", "rerun", nobody, nobody, "--from", nobody}},
 		{"task input alone", exitUsage, "requires --from", []string{"execution", "rerun", nobody, "--task-input", "{}"}},
 		{"rerun from no task", exitRefused, "taskId: not the id of a task", []string{"execution", "rerun", nobody, "--from", "xyz"}},

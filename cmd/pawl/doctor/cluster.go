@@ -47,6 +47,7 @@ func Cluster(ctx context.Context, addrs []string, discovery bool) *Report {
 		r.versions(best)
 		r.upgrade(best, nodes)
 		r.waiting(ctx, best)
+		r.definitions(ctx, best)
 	}
 	for _, n := range nodes {
 		if n.silent != nil && (best == nil || member(best, n.addr) == nil) {
