@@ -60,25 +60,6 @@ func (l *listener) take(t *testing.T, want ...string) (ids []string) {
 	return ids
 }
 
-// takeNew is take, and passes over messages that were taken before: the broker may not
-// have heard of that yet.
-func (l *listener) takeNew(t *testing.T, before []string, want ...string) {
-	t.Helper()
-	for _, w := range want {
-		m := Received{ID: before[0]}
-		for slices.Contains(before, m.ID) {
-			select {
-			case m = <-l.got:
-			case <-time.After(soon):
-				t.Fatalf("%s does not come", w)
-			}
-		}
-		if string(m.Body) != w {
-			t.Fatalf("got %s, want %s", m.Body, w)
-		}
-	}
-}
-
 func kafkaSubscription(servers string) Subscription {
 	return Subscription{Integration: def.Integration{Name: "k", Type: "kafka", Configuration: fmt.Appendf(nil, `{"bootstrapServers":%q}`, servers)},
 		Topic: "orders", Name: "pawl-x.orders", Since: time.Now().Add(-time.Minute)}
@@ -114,8 +95,21 @@ func TestNextSubscriberGoesOnWhereTheLastOneWas(t *testing.T) {
 		t.Errorf("ids %v", ids)
 	}
 	third := listen(t, s, nil) // while the second still thinks that it is the one
-	produce(t, servers, "5")
-	third.takeNew(t, ids, "5")
+	// The second subscriber can take messages until the third has joined. None may be lost meanwhile.
+	deadline := time.After(soon)
+	for n, joined := 5, false; !joined; n++ {
+		want := fmt.Sprint(n)
+		produce(t, servers, want)
+		for m := (Received{}); string(m.Body) != want; {
+			select {
+			case m = <-again.got:
+			case m = <-third.got:
+				joined = true
+			case <-deadline:
+				t.Fatalf("message %s did not arrive", want)
+			}
+		}
+	}
 	if err := <-again.end; err == nil {
 		t.Error("the subscriber before it goes on")
 	}
