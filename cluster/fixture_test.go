@@ -546,9 +546,3 @@ func (c *testCluster) snapshots(but ...*node) {
 		}
 	}
 }
-
-func (c *testCluster) work(name string, n int) {
-	for i := range n {
-		c.mustPropose(c.leader(), fmt.Sprint(name, i))
-	}
-}
