@@ -143,7 +143,7 @@ chaos: ## real servers under five kinds of faults, four of them for CHAOS_FOR ea
 SEAWEEDFS ?= $(CURDIR)/bin/seaweedfs
 
 s3: s3-packages ## backups in SeaweedFS, an S3 server that checks signatures; needs micromamba
-	PAWL_TEST_WEED=$(SEAWEEDFS)/bin/weed $(GO) test -vet=off -count=1 -timeout 5m -run SeaweedFS ./backup/store ./cmd/pawl
+	SEAWEEDFS_BINARY=$(SEAWEEDFS)/bin/weed $(GO) test -vet=off -count=1 -timeout 5m -run SeaweedFS ./backup/store ./cmd/pawl
 
 s3-packages: $(SEAWEEDFS)/bin/weed
 $(SEAWEEDFS)/bin/weed:

@@ -251,13 +251,14 @@ func (c *testCluster) view() fsm.View {
 	return v
 }
 
+const testDefinition = `{"name":"d","schemaVersion":2,"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`
+
 // archive runs executions whose input contains word, and waits until they are archived.
 func (c *testCluster) archive(word string, count int) (ids []fsm.ExecID) {
 	c.t.Helper()
-	const definition = `{"name":"d","schemaVersion":2,"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`
 	for i := range count {
 		input := fmt.Appendf(nil, `{"word":"%s-%d"}`, word, i)
-		ids = append(ids, c.do(&fsm.StartExecution{Definition: []byte(definition), Input: input}).Exec)
+		ids = append(ids, c.do(&fsm.StartExecution{Definition: []byte(testDefinition), Input: input}).Exec)
 	}
 	c.until(time.Minute, "archiving", func() bool {
 		c.do(&fsm.SetStay{For: fsm.MinStay}) // an entry does the work that is due

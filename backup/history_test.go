@@ -249,6 +249,48 @@ func TestUnfilteredObjectsAreReadAndThenReplaced(t *testing.T) {
 	})
 }
 
+// Version 0.2.0 deleted the oldest history objects after their executions had expired.
+func TestExpiredStartOfAnOldHistoryIsNotAGap(t *testing.T) {
+	const minute = 60_000
+	for age, complete := range map[fsm.Millis]bool{25 * minute: false, 15 * minute: true} {
+		source, err := newBackup(Info{}, fsm.Blank(0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer source.Close()
+		apply := func(at fsm.Millis, body fsm.Body) {
+			e, err := fsm.Decode((&fsm.Entry{Time: at, Work: fsm.MaxWork, Commands: []*fsm.Command{{Body: body}}}).AppendTo(nil))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if applied, err := source.applyEntry(source.state.Index()+1, e); err != nil || applied.Results[0].Rejection != nil {
+				t.Fatalf("%T: got %v, %v", body, applied.Results[0].Rejection, err)
+			}
+		}
+		apply(minute, &fsm.RaiseVersion{To: fsm.Version7})
+		var ends []uint64
+		for _, at := range []fsm.Millis{10 * minute, 20 * minute, 30 * minute} {
+			apply(at-6*minute, &fsm.StartExecution{Definition: []byte(testDefinition)})
+			apply(at, &fsm.SetStay{})
+			ends = append(ends, source.state.Index())
+		}
+		apply(40*minute, &fsm.SetRetention{Retain: fsm.Retain{Age: age}})
+
+		b, err := newBackup(Info{}, source.state)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer b.Close()
+		p, err := source.history.Export(history.Range{From: ends[0], To: ends[2]}, historyPartBytes)
+		if err = errors.Join(err, b.history.Import(p), b.coverExpiredPrefix(), b.checkHistory()); err != nil || p.Executions() != 2 {
+			t.Fatalf("got %d executions, %v", p.Executions(), err)
+		}
+		if (b.Incomplete() == nil) != complete {
+			t.Errorf("with an age limit of %d minutes: got %v", age/minute, b.Incomplete())
+		}
+	}
+}
+
 func TestCountLiveAgreesWithTheExport(t *testing.T) {
 	withHarness(t, 1, func(t *testing.T, h *harness) {
 		var ids []fsm.ExecID

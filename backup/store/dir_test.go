@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -67,6 +68,19 @@ func TestDirectorySurvivesPowerLossAtAnyStep(t *testing.T) {
 				t.Errorf("power loss after step %d (stored at %d, deleted at %d): got %d of %d bytes, %v", step, stored, deleted, len(got), len(content), err)
 			}
 		}
+	}
+}
+
+// Crash images never lose a directory, so this test looks at the calls.
+func TestDirectorySyncsTheParentOfANewTimeline(t *testing.T) {
+	fsys := disk.Faulty(disk.Mem(), disk.Plan{Trace: true})
+	if err := open(t, "volume", Options{FS: fsys}).Put(t.Context(), one+"a", strings.NewReader("a")); err != nil {
+		t.Fatal(err)
+	}
+	steps := fsys.Trace()
+	created := slices.IndexFunc(steps, func(s disk.Step) bool { return s.Op == disk.OpMkdir })
+	if !slices.ContainsFunc(steps[created+1:], func(s disk.Step) bool { return s.Op == disk.OpSyncDir && s.Name == "." }) {
+		t.Errorf("got the calls %v", steps)
 	}
 }
 

@@ -16,10 +16,10 @@ const SeaweedFSPorts = 8
 
 // SeaweedFS runs an S3 server that checks signatures, with one bucket, until the test ends. It listens on
 // the given free loopback addresses, and sets the variables by which clients find it. The test is
-// skipped unless PAWL_TEST_WEED names the binary, as "make s3" does.
+// skipped unless SEAWEEDFS_BINARY names the binary, as "make s3" does.
 func SeaweedFS(t testing.TB, addrs []string, bucket string) {
 	t.Helper()
-	weed := os.Getenv("PAWL_TEST_WEED")
+	weed := os.Getenv("SEAWEEDFS_BINARY")
 	if weed == "" {
 		t.Skip("make s3 runs this test")
 	}
@@ -32,7 +32,7 @@ func SeaweedFS(t testing.TB, addrs []string, bucket string) {
 	args := []string{
 		"server", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false", "-master.volumeSizeLimitMB=64", "-volume.max=32",
 		"-s3", "-s3.config=s3.json", "-s3.port.iceberg=0", "-s3.localSocket=s3.sock", "-filer.localSocket=filer.sock",
-		"-master.raftHashicorp", "-master.electionTimeout=500ms", // the default takes 15 seconds to elect a single master
+		"-master.raftHashicorp", "-master.electionTimeout=500ms",
 	}
 	for i, service := range []string{"s3", "filer", "master", "volume"} {
 		args = append(args, "-"+service+".port="+strings.TrimPrefix(addrs[2*i], "127.0.0.1:"), "-"+service+".port.grpc="+strings.TrimPrefix(addrs[2*i+1], "127.0.0.1:"))
