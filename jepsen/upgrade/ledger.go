@@ -94,7 +94,8 @@ func (l *Ledger) Change(ctx context.Context, c *pawl.Client, deletions, restarts
 	return nil
 }
 
-// Check compares the node at address with the ledger: by search, by id and by idempotency key.
+// Check compares the node at address with the ledger: by search, by id and by idempotency key. It
+// stops at the first call that fails, and wraps its error.
 func (l *Ledger) Check(ctx context.Context, address string) error {
 	node := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+address)
 	page, err := node.List(ctx, &apiv1.ListExecutionsRequest{Definition: Definition, Limit: 5000, Count: true})
@@ -116,13 +117,20 @@ func (l *Ledger) Check(ctx context.Context, address string) error {
 		if x := got.Execution; x.Output != StartRequest(e.Key).Input || x.Ended.AsTime().UnixMilli() != e.Ended || len(got.Tasks) != 1 {
 			errs = append(errs, fmt.Errorf("%s: got %v, want its key as output, the end time %d and one task", e.Key, got, e.Ended))
 		}
-		if again, err := node.Start(ctx, StartRequest(e.Key)); again.GetExecutionId() != e.ID {
-			errs = append(errs, fmt.Errorf("a start with %s returned %q and %v, want %s", e.Key, again.GetExecutionId(), err, e.ID))
+		again, err := node.Start(ctx, StartRequest(e.Key))
+		if err != nil {
+			return fmt.Errorf("start with %s: %w", e.Key, err)
+		}
+		if again.ExecutionId != e.ID {
+			errs = append(errs, fmt.Errorf("a start with %s returned %s, want %s", e.Key, again.ExecutionId, e.ID))
 		}
 	}
 	for _, e := range slices.Concat(l.Deleted, l.Lost) {
-		if _, err := node.Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: e.ID}); connect.CodeOf(err) != connect.CodeNotFound {
-			errs = append(errs, fmt.Errorf("get %s, which is deleted or lost: got %v, want not found", e.Key, err))
+		switch _, err := node.Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: e.ID}); {
+		case err == nil:
+			errs = append(errs, fmt.Errorf("%s is found, but was deleted or lost", e.Key))
+		case connect.CodeOf(err) != connect.CodeNotFound:
+			return fmt.Errorf("get %s: %w", e.Key, err)
 		}
 	}
 	return errors.Join(errs...)

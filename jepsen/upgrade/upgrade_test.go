@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
+
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/jepsen/fleet"
@@ -127,7 +129,12 @@ func (j *journey) changeHistory(t *testing.T, ctx context.Context) {
 	// Older versions can start a second execution for a key while the first is being archived.
 	j.load.more(t, ctx, 2*between)
 	for _, n := range j.Nodes {
-		if err := j.ledger.Check(ctx, n.Client); err != nil {
+		var err error
+		until(t, ctx, n.Name+" stays unavailable", func() bool { // as during an election
+			err = j.ledger.Check(ctx, n.Client)
+			return connect.CodeOf(err) != connect.CodeUnavailable
+		})
+		if err != nil {
 			t.Fatalf("%s: %v", n.Name, err)
 		}
 	}
