@@ -134,6 +134,9 @@ func (w *keyOwner) useKeys(ctx context.Context) {
 	if !w.startKey(ctx, k) {
 		return
 	}
+	if w.created%groupSize == 1 && w.delete(ctx, k) && !w.startKey(ctx, k) { // some are deleted before they are archived
+		return
+	}
 	for time.Since(k.ended) < raceFrom && len(w.keys) > 0 && Pause(ctx, visitPause) == nil {
 		if old := w.keys[w.random.IntN(len(w.keys))]; time.Since(old.ended) > raceUntil {
 			w.visit(ctx, old)
@@ -159,12 +162,20 @@ func (w *keyOwner) visit(ctx context.Context, k *ownedKey) {
 		if w.change(ctx, k, Op{Do: doRevive}, func() error { return revive(ctx) }) {
 			w.terminate(ctx, k)
 		}
-	case !k.inDoubt:
-		if w.change(ctx, k, Op{Do: doDelete}, func() error { return e.Delete(ctx) }) {
-			k.holder = ""
-			w.load(ctx, e.ID)
-		}
+	default:
+		w.delete(ctx, k)
 	}
+}
+
+// delete deletes the holder of a key unless the key is in doubt, and reports whether it did.
+func (w *keyOwner) delete(ctx context.Context, k *ownedKey) bool {
+	e := pawl.Definition[any, any]{}.Execution(w.Client, k.holder)
+	if k.inDoubt || !w.change(ctx, k, Op{Do: doDelete}, func() error { return e.Delete(ctx) }) {
+		return false
+	}
+	k.holder = ""
+	w.load(ctx, e.ID)
+	return true
 }
 
 // startKey sends a keyed start to one node, and terminates the execution if it is a new one.
