@@ -19,7 +19,7 @@ const chaosLimit = 3 * time.Minute
 func TestChaosBreaksACutAndAKilledNodeAndReports(t *testing.T) {
 	seed.SkipIfShort(t)
 	dir := filepath.Join(t.TempDir(), "report")
-	r := runWithin(t, chaosLimit, nil, "", "chaos", "run", "--duration", "8s", "--nemesis", "kill,cut", "--seed", "3", "--report", dir, "-o", "json")
+	r := runWithin(t, chaosLimit, nil, "", "chaos", "run", "--duration", "8s", "--nemesis", "kill,cut", "--seed", "3", "--patience", "15s", "--report", dir, "-o", "json")
 	if r.code != 0 {
 		t.Fatalf("exit code %d\n%s%s", r.code, r.out, r.errs)
 	}
