@@ -46,7 +46,7 @@ func Write(w io.Writer, info Info, v fsm.View, h *history.Store) error {
 	defer h.Hold(fullTimeout)()
 	manifest := v.Manifest()
 	if err := incomplete(findMissing(h, manifest)); err != nil {
-		return fmt.Errorf("this node cannot write a complete backup: %w", err)
+		return fmt.Errorf("this node cannot write a complete backup: %w; \"pawl cluster members\" shows whether they are being copied", err)
 	}
 	if err := write(w, info, v, h); err != nil {
 		return err

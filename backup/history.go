@@ -36,6 +36,9 @@ func (e *IncompleteError) Error() string {
 	return "the history is incomplete: archived executions of log entries " + strings.Join(ranges, ", ") + " are missing"
 }
 
+// Unwrap makes the API report the error like every other request that depends on missing history.
+func (e *IncompleteError) Unwrap() error { return &fsm.IncompleteHistoryError{} }
+
 func incomplete(missing []history.Range) error {
 	if len(missing) == 0 {
 		return nil

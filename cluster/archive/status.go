@@ -88,9 +88,9 @@ func (s Status) String() string {
 	case Copying:
 		return "copying " + s.Extent() + " from other nodes"
 	case Unavailable:
-		return "unavailable until a node that is down or behind returns: " + s.Extent()
+		return "only a node that is down or behind can have " + s.Extent() + "; start that node"
 	case Lost:
-		return "lost on all nodes: " + s.Extent() + "; restore a backup, or run `pawl cluster accept-loss`"
+		return "all nodes have lost " + s.Extent() + "; restore a backup, or run `pawl cluster accept-loss`"
 	}
 	return string(s.State)
 }

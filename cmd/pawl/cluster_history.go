@@ -31,11 +31,11 @@ If a node that is down may still have them, the command refuses unless --force i
 				case isDryRun(cmd) && extent == "":
 					return printDryRun(g, cmd)
 				case isDryRun(cmd):
-					return printDryRun(g, cmd, "give up "+extent)
+					return printDryRun(g, cmd, "accept the loss of "+extent)
 				case extent == "":
 					return done(g, cmd, res, "no history is lost")
 				}
-				return done(g, cmd, res, "gave up "+extent)
+				return done(g, cmd, res, "accepted the loss of "+extent)
 			})
 		},
 	}

@@ -153,6 +153,9 @@ func (g *globals) late(err error) error {
 	if !errors.As(err, &remote) || !errors.Is(err, context.DeadlineExceeded) || errors.As(err, new(*codedError)) {
 		return err
 	}
+	if remote.Code == "unsearched" { // the cluster did answer, and says which history is missing
+		return &lateError{err, remote.Message}
+	}
 	if errors.Is(err, pawl.ErrUnknownOutcome) {
 		return &lateError{err, fmt.Sprintf("no answer within %s; the change may have happened, or may still happen", g.timeout)}
 	}

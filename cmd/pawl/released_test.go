@@ -162,7 +162,10 @@ func TestGapInDataOfRelease020IsReportedUntilItsLossIsAccepted(t *testing.T) {
 			t.Errorf("%s %s: got %s with Retry-After %q, want 503 with a time", call.method, call.path, res.Status, res.Header.Get("Retry-After"))
 		}
 	}
-	shell{t, []string{"PAWL_ADDR=" + r.node.Client}}.want(0, "cluster", "accept-loss")
+	s := shell{t, []string{"PAWL_ADDR=" + r.node.Client}}
+	s.says(exitRefused, "history is incomplete", "execution", "list", "--timeout", "3s")
+	s.says(exitRefused, "cannot write a complete backup", "backup", "create", filepath.Join(t.TempDir(), "backup.pawl"))
+	s.says(0, "accepted the loss of", "cluster", "accept-loss")
 	r.awaitStatus(t, ctx, "the end of the gap", func(st *apiv1.ClusterStatusResponse) bool { return st.History.GetMissing() == 0 })
 	r.check(t, ctx)
 }

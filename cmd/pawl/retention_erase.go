@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -74,7 +75,7 @@ func printErasure(cmd *cobra.Command, res *apiv1.EraseResponse) error {
 		if n.State == apiv1.NodeErasure_READY {
 			result = "would erase"
 		}
-		t.row(n.Name, n.ClientAddress, result, when(n.ErasedUntil))
+		t.row(n.Name, n.ClientAddress, result, cmp.Or(when(n.ErasedUntil), "-"))
 		if n.Error != "" {
 			notes = append(notes, n.Name+": "+n.Error)
 		}
