@@ -63,8 +63,10 @@ func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.
 	until("a full backup exists", func() bool { return inProcess(ctx, "backup", "restore", backups, "--check").code == 0 })
 	want(0, "definition apply "+write(t, "waits.yaml", "---\n"+deskFiles["waits.yaml"]))
 	start := func(size int) (id, marker string) {
-		marker = rand.Text()
-		input := write(t, "input.json", fmt.Sprintf(`{"name":%q,"padding":%q}`, marker, strings.Repeat("x", size)))
+		// Compression can merge the ends of the name with the text around it, so the marker is its middle.
+		name := rand.Text()
+		marker = name[5 : len(name)-5]
+		input := write(t, "input.json", fmt.Sprintf(`{"name":%q,"padding":%q}`, name, strings.Repeat("x", size)))
 		return field(t, want(0, "execution start waits -o json --input @"+input).out, "executionId"), marker
 	}
 	kept, keptMarker := start(0)
