@@ -31,3 +31,16 @@ func TestPageOfErrorsHasEveryCode(t *testing.T) {
 		t.Errorf("docs/codes.md has %s, which is no code", code)
 	}
 }
+
+func TestAPIReferenceListsEveryCode(t *testing.T) {
+	reference, err := os.ReadFile("../proto/api/v1/common.proto")
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := regexp.MustCompile(`(?s)message ErrorDetail \{.*?string code`).Find(reference)
+	for code := range table {
+		if !regexp.MustCompile(`\b` + string(code) + `\b`).Match(list) {
+			t.Errorf("the comment of ErrorDetail.code does not list %s", code)
+		}
+	}
+}

@@ -22,16 +22,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// MemberRole is what a node is to be in its cluster.
+// MemberRole is the desired role of a node in its cluster.
 type MemberRole int32
 
 const (
 	MemberRole_MEMBER_ROLE_UNSPECIFIED MemberRole = 0
-	// Counts for commits and elections, and may lead. A cluster has 1, 3 or 5.
+	// Counts towards the quorum for commits and elections, and can become the leader. A cluster has 1,
+	// 3 or 5 voters.
 	MemberRole_MEMBER_ROLE_VOTER MemberRole = 1
-	// Has everything, and no vote.
+	// Replicates all data, but does not vote.
 	MemberRole_MEMBER_ROLE_STANDBY MemberRole = 2
-	// Is no member any more.
+	// Is no longer a member.
 	MemberRole_MEMBER_ROLE_REMOVED MemberRole = 3
 )
 
@@ -83,39 +84,38 @@ type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32 hexadecimal digits.
 	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// The beginning of its id, by which people and calls may name it.
+	// A prefix of node_id. Commands and requests accept it in place of the id.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	// Takes part in elections.
+	// The node votes in leader elections.
 	Voter  bool `protobuf:"varint,3,opt,name=voter,proto3" json:"voter,omitempty"`
 	Leader bool `protobuf:"varint,4,opt,name=leader,proto3" json:"leader,omitempty"`
-	// This is the node that answered.
+	// This is the responding node.
 	Self bool `protobuf:"varint,5,opt,name=self,proto3" json:"self,omitempty"`
-	// Where clients reach it, empty when unknown.
+	// The node's advertised client address; empty if unknown.
 	ClientAddress string `protobuf:"bytes,6,opt,name=client_address,json=clientAddress,proto3" json:"client_address,omitempty"`
 	PeerAddress   string `protobuf:"bytes,7,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
-	// It was heard of lately.
+	// The node has responded recently.
 	Alive bool `protobuf:"varint,8,opt,name=alive,proto3" json:"alive,omitempty"`
-	// Index that it has applied, 0 when unknown. Nodes tell it ten times a second.
+	// The last log index that the node has applied; 0 if unknown. Nodes report it ten times a second.
 	Applied uint64 `protobuf:"varint,9,opt,name=applied,proto3" json:"applied,omitempty"`
-	// Version of its program.
+	// The version of the node's binary.
 	Version string `protobuf:"bytes,10,opt,name=version,proto3" json:"version,omitempty"`
-	// Bytes that are free on the disk with its data, and in all; both 0 when unknown.
+	// Free and total bytes on the disk of the node's data directory; both 0 if unknown.
 	DiskFree  uint64 `protobuf:"varint,11,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`
 	DiskTotal uint64 `protobuf:"varint,12,opt,name=disk_total,json=diskTotal,proto3" json:"disk_total,omitempty"`
-	// What a person should do about its disk and its memory.
+	// Warnings about disk space and memory that need an operator's attention.
 	Warnings []string `protobuf:"bytes,13,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// What it is to be.
+	// The node's desired role.
 	Role MemberRole `protobuf:"varint,14,opt,name=role,proto3,enum=pawl.api.v1.MemberRole" json:"role,omitempty"`
-	// Why it is not yet that, as the rest of a sentence; empty when it is.
+	// Why the node does not have its desired role yet, as a sentence fragment; empty if it has.
 	Waits string `protobuf:"bytes,15,opt,name=waits,proto3" json:"waits,omitempty"`
-	// Index of its newest snapshot, and when that was written; absent when there is none, or it is
-	// not known.
+	// The log index and time of the node's newest snapshot; unset if there is none or it is unknown.
 	SnapshotIndex uint64                 `protobuf:"varint,16,opt,name=snapshot_index,json=snapshotIndex,proto3" json:"snapshot_index,omitempty"`
 	SnapshotTime  *timestamppb.Timestamp `protobuf:"bytes,17,opt,name=snapshot_time,json=snapshotTime,proto3" json:"snapshot_time,omitempty"`
 	// The highest state version that its binary supports; 0 while it is not connected to the node that
 	// answered, or if that node runs a version without this field.
 	NewestVersion uint32 `protobuf:"varint,30,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"`
-	// The archived executions that it lacks.
+	// The archived executions that the node is missing.
 	History       *HistoryStatus `protobuf:"bytes,31,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -410,16 +410,16 @@ type ClusterStatusResponse struct {
 	LeaderId string    `protobuf:"bytes,2,opt,name=leader_id,json=leaderId,proto3" json:"leader_id,omitempty"`
 	Term     uint64    `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
 	Members  []*Member `protobuf:"bytes,4,rep,name=members,proto3" json:"members,omitempty"`
-	// Index that this node has applied, and the last it knows to be committed.
+	// The last log index that this node has applied, and the last that it knows to be committed.
 	Applied   uint64 `protobuf:"varint,5,opt,name=applied,proto3" json:"applied,omitempty"`
 	Committed uint64 `protobuf:"varint,6,opt,name=committed,proto3" json:"committed,omitempty"`
 	Position  string `protobuf:"bytes,7,opt,name=position,proto3" json:"position,omitempty"`
 	// Digest of the state at applied, as 32 hexadecimal digits.
 	Digest string `protobuf:"bytes,8,opt,name=digest,proto3" json:"digest,omitempty"`
-	// Version of the state. It is raised to the newest that the programs of all nodes know, and
-	// programs that do not know it cannot run from then on.
+	// The state version. The cluster raises it to the highest version that all members support. After
+	// that, older binaries cannot run.
 	StateVersion uint32 `protobuf:"varint,20,opt,name=state_version,json=stateVersion,proto3" json:"state_version,omitempty"`
-	// The newest that the program of this node knows.
+	// The highest state version that this node's binary supports.
 	NewestVersion uint32   `protobuf:"varint,21,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"`
 	History       *History `protobuf:"bytes,22,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -533,17 +533,17 @@ func (x *ClusterStatusResponse) GetHistory() *History {
 	return nil
 }
 
-// History is what a node has of the executions that have ended and left its memory.
+// History describes the archived executions on one node's disk.
 type History struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Executions uint64                 `protobuf:"varint,1,opt,name=executions,proto3" json:"executions,omitempty"`
-	// What they take on its disk.
+	// The disk space that they use.
 	Bytes uint64 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// When the oldest of them finished.
+	// The end time of the oldest archived execution.
 	Oldest *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=oldest,proto3" json:"oldest,omitempty"`
-	// Entries of the log whose executions it still has to get from other nodes.
+	// The number of log entries whose archived executions the node still has to copy from other nodes.
 	Missing uint64 `protobuf:"varint,4,opt,name=missing,proto3" json:"missing,omitempty"`
-	// Files and blocks that could not be read since it started.
+	// The number of files and blocks that were unreadable since the node started.
 	Damages       uint64 `protobuf:"varint,5,opt,name=damages,proto3" json:"damages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -652,16 +652,16 @@ func (*ActivityRequest) Descriptor() ([]byte, []int) {
 
 type ActivityResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One for every 2 seconds of the last 5 minutes, oldest first.
+	// One sample for every 2 seconds of the last 5 minutes, oldest first.
 	Samples []*ActivitySample `protobuf:"bytes,1,rep,name=samples,proto3" json:"samples,omitempty"`
-	// Definitions of executions that ended as FAILED or TIMED_OUT in the last hour, and still are:
-	// those with most first, at most 10.
+	// The definitions whose executions ended as FAILED or TIMED_OUT in the last hour and still have
+	// that status. At most 10, those with the most failures first.
 	Failing []*FailingDefinition `protobuf:"bytes,2,rep,name=failing,proto3" json:"failing,omitempty"`
-	// That failing is of.
+	// The position at which failing was computed.
 	Position string `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
-	// The query that lists these executions, of all definitions.
+	// A query that lists these executions for all definitions.
 	FailingQuery string `protobuf:"bytes,4,opt,name=failing_query,json=failingQuery,proto3" json:"failing_query,omitempty"`
-	// Counting them ended at its budget: there are at least so many.
+	// The count reached its scan limit, so the numbers are lower bounds.
 	FailingPartial bool `protobuf:"varint,5,opt,name=failing_partial,json=failingPartial,proto3" json:"failing_partial,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -732,22 +732,22 @@ func (x *ActivityResponse) GetFailingPartial() bool {
 	return false
 }
 
-// ActivitySample is what the cluster did in 2 seconds.
+// ActivitySample holds the cluster's metrics for an interval of 2 seconds.
 type ActivitySample struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// When they were over.
+	// The end of the interval.
 	Time *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
-	// Executions a second; failed includes those that timed out.
+	// Executions per second. failed includes executions that timed out.
 	Started   float64 `protobuf:"fixed64,2,opt,name=started,proto3" json:"started,omitempty"`
 	Completed float64 `protobuf:"fixed64,3,opt,name=completed,proto3" json:"completed,omitempty"`
 	Failed    float64 `protobuf:"fixed64,4,opt,name=failed,proto3" json:"failed,omitempty"`
-	// Tasks that ended, a second.
+	// Finished tasks per second.
 	Tasks float64 `protobuf:"fixed64,5,opt,name=tasks,proto3" json:"tasks,omitempty"`
-	// From when the leader proposed an entry until it had applied it. Like the next two they are
-	// estimated from a histogram, and 0 when nothing was measured.
+	// Commit latency: the time from the leader's proposal of an entry until the leader has applied it.
+	// This field and the next two are estimated from a histogram, and are 0 without measurements.
 	CommitP50Millis float64 `protobuf:"fixed64,6,opt,name=commit_p50_millis,json=commitP50Millis,proto3" json:"commit_p50_millis,omitempty"`
 	CommitP99Millis float64 `protobuf:"fixed64,7,opt,name=commit_p99_millis,json=commitP99Millis,proto3" json:"commit_p99_millis,omitempty"`
-	// From when a task was ready until it was leased.
+	// Queue latency: the time from when a task was ready until it was leased.
 	QueueP50Millis float64 `protobuf:"fixed64,8,opt,name=queue_p50_millis,json=queueP50Millis,proto3" json:"queue_p50_millis,omitempty"`
 	QueueP99Millis float64 `protobuf:"fixed64,9,opt,name=queue_p99_millis,json=queueP99Millis,proto3" json:"queue_p99_millis,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -847,12 +847,12 @@ func (x *ActivitySample) GetQueueP99Millis() float64 {
 	return 0
 }
 
-// FailingDefinition is a definition whose executions fail.
+// FailingDefinition is a definition with recently failed executions.
 type FailingDefinition struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Failed int64                  `protobuf:"varint,2,opt,name=failed,proto3" json:"failed,omitempty"`
-	// Of the one that ended last.
+	// The failure reason of the execution that ended last.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -911,7 +911,7 @@ func (x *FailingDefinition) GetReason() string {
 
 type TransferLeadershipRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// An id, the beginning of one, or an address; empty: the most up-to-date voter.
+	// A node id, an id prefix or an address. If empty, the most up-to-date voter is selected.
 	To            string `protobuf:"bytes,1,opt,name=to,proto3" json:"to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1000,7 +1000,7 @@ func (x *TransferLeadershipResponse) GetLeaderId() string {
 
 type CreateTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// How long it can be used; an hour when 0.
+	// How long the token is valid; one hour if 0.
 	TtlSeconds    int64 `protobuf:"varint,1,opt,name=ttl_seconds,json=ttlSeconds,proto3" json:"ttl_seconds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1089,12 +1089,13 @@ func (x *CreateTokenResponse) GetToken() string {
 
 type ChangeMemberRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// An id, the beginning of one, or an address.
+	// A node id, an id prefix or an address.
 	Node string     `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	Role MemberRole `protobuf:"varint,2,opt,name=role,proto3,enum=pawl.api.v1.MemberRole" json:"role,omitempty"`
-	// For a standby: it takes the place of a voter that was out of contact for so long; 0 is never.
+	// For a standby: it automatically replaces a voter that has been unreachable for this long. 0
+	// disables this failover.
 	TakeOverSeconds int64 `protobuf:"varint,3,opt,name=take_over_seconds,json=takeOverSeconds,proto3" json:"take_over_seconds,omitempty"`
-	// Only tell what would follow.
+	// Only report the steps; change nothing.
 	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1160,9 +1161,9 @@ func (x *ChangeMemberRequest) GetDryRun() bool {
 
 type ChangeMemberResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What follows, in order.
+	// The steps of the change, in order.
 	Steps []string `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
-	// Why the node is not yet what it is to be; empty when nothing is in the way.
+	// Why the node does not have its desired role yet; empty if nothing blocks the change.
 	Waits         string `protobuf:"bytes,2,opt,name=waits,proto3" json:"waits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1356,7 +1357,7 @@ func (x *BackupRequest) GetRead() *Read {
 
 type BackupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The next piece of the file.
+	// The next chunk of the file.
 	Data          []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

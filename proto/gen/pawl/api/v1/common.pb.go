@@ -4,27 +4,27 @@
 // 	protoc        (unknown)
 // source: pawl/api/v1/common.proto
 
-// Package apiv1 is the public API of a Pawl cluster. What holds for all of it:
+// Package apiv1 is the public API of a Pawl cluster. The Go packages below proto/gen are public
+// API, like sdk and sdk/sdktest; all other packages of the module are internal to the server.
+// These rules apply to every service:
 //
-//   - Ids are UUIDs in lower case. A task's id is its execution's id with the task's
-//     serial in the last eight digits.
-//   - Payloads are strings that hold JSON text, so that every digit and unknown key
-//     survives. The text must be one JSON object; the empty string reads as {}.
-//   - A position is opaque text. It grows with every change of the cluster. Hand the
-//     position of an answer to a later read as at_least, on any node, and that read
-//     includes what the answer told.
+//   - Ids are lower-case UUIDs. A task id is its execution's id with the task's serial number in
+//     the last eight digits.
+//   - Payloads are strings that contain JSON, so that every digit and every unknown key is
+//     preserved. A payload must be one JSON object; the empty string means {}.
+//   - A position is an opaque string that increases with every change in the cluster. To read your
+//     own writes on any node, pass the position of a response as at_least in a later read.
 //   - Queues are named [domain:]type, as in "mail" or "eu:mail".
-//   - request_id makes a change repeatable for ten minutes: the same id with the same
-//     content is answered with the first answer; with other content it is refused
-//     (duplicate_request). It is made by the client, at most 64 characters. Without
-//     one, a change whose answer was lost may happen twice when it is sent again.
-//   - A request has at most 1 MiB, but that the input of a start and the output of a
-//     report may have 10 MiB. A JSON request with a field that does not exist is
-//     refused.
-//   - Errors carry an ErrorDetail. Whatever the error, ErrorDetail.definite says whether
-//     the change has surely not happened.
-//   - The response header Pawl-Leader names the client address of the leading node when
-//     it is known. Any node answers; the leader answers with one hop less.
+//   - request_id makes a write idempotent for ten minutes. The same id with the same content
+//     returns the first response; with different content it is rejected (duplicate_request). The
+//     client chooses the id, which has at most 64 characters. Without an id, a write that is
+//     retried after a lost response may be applied twice.
+//   - A request may have at most 1 MiB, except that an execution's input and a task's output may
+//     have 10 MiB. A JSON request with an unknown field is rejected.
+//   - Every error has an ErrorDetail. ErrorDetail.definite reports whether the write was
+//     definitely not applied.
+//   - The response header Pawl-Leader contains the leader's client address, if it is known. Any
+//     node can serve a request; the leader saves one network hop.
 
 package apiv1
 
@@ -46,9 +46,10 @@ const (
 type Read_Consistency int32
 
 const (
-	// The answer includes everything that was acknowledged before the read began.
+	// The response includes every write that was acknowledged before the read started.
 	Read_LINEARIZABLE Read_Consistency = 0
-	// The answer is what the node has, however old; it needs no leader.
+	// The response comes from the node's local state, which may be arbitrarily old. It works without a
+	// leader.
 	Read_STALE Read_Consistency = 1
 )
 
@@ -91,12 +92,11 @@ func (Read_Consistency) EnumDescriptor() ([]byte, []int) {
 	return file_pawl_api_v1_common_proto_rawDescGZIP(), []int{0, 0}
 }
 
-// Read says how fresh the answer of a read has to be. Without one a read is
-// linearizable.
+// Read selects the consistency of a read. The default is linearizable.
 type Read struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Consistency Read_Consistency       `protobuf:"varint,1,opt,name=consistency,proto3,enum=pawl.api.v1.Read_Consistency" json:"consistency,omitempty"`
-	// Answer at or after this position, without asking the leader. Excludes STALE.
+	// Read at or after this position, without contacting the leader. Cannot be combined with STALE.
 	AtLeast       string `protobuf:"bytes,2,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -149,31 +149,41 @@ func (x *Read) GetAtLeast() string {
 // ErrorDetail is attached to every error of this API.
 type ErrorDetail struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A stable error code, such as not_found, malformed or no_leader. The manual lists every
-	// code with its meaning and its HTTP and Connect status: see docs/codes.md, which each node
-	// also serves at /docs/codes.
+	// A stable error code.
 	//
-	// Later versions may add codes. A client should handle an unknown code according to the
-	// status of the error.
+	// The request was rejected: not_found, already_exists, conflict, stale_lease, malformed,
+	// invalid_definition, no_definition, too_large, duplicate_request, nothing_waits, not_restartable,
+	// nothing_to_retry, not_migratable, faulted, exhausted.
+	//
+	// A temporary condition; retry later: busy, no_leader, not_leader, overloaded, draining, unproven
+	// (schema validation is unavailable), unsearched (the archive lookup is unavailable).
+	//
+	// The request did not complete; check definite: unknown_outcome, deadline, canceled, internal.
+	//
+	// An HTTP-level check failed: foreign (a cross-site request, or a host name that is not allowed),
+	// wrong_cluster (the request is for another cluster), late_body (the request body timed out).
+	//
+	// The manual explains each code at /docs/codes. Later versions may add codes; handle an unknown
+	// code according to the status of the error.
 	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
-	// The request's field at fault, when one is, by its name in the JSON form.
+	// The JSON name of the invalid request field, if any.
 	Field string `protobuf:"bytes,2,opt,name=field,proto3" json:"field,omitempty"`
-	// What is wrong with a document, when there are several things.
+	// All problems of an invalid document.
 	Problems []*Problem `protobuf:"bytes,3,rep,name=problems,proto3" json:"problems,omitempty"`
-	// The execution that has the key (already_exists), or that was named.
+	// The execution that holds the idempotency key (already_exists), or that the request named.
 	ExecutionId string `protobuf:"bytes,4,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	TaskId      string `protobuf:"bytes,5,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	// The lease that was sent, and the one that holds (stale_lease).
+	// For stale_lease: the lease in the request, and the task's current lease.
 	GotLease  uint64 `protobuf:"varint,6,opt,name=got_lease,json=gotLease,proto3" json:"got_lease,omitempty"`
 	WantLease uint64 `protobuf:"varint,7,opt,name=want_lease,json=wantLease,proto3" json:"want_lease,omitempty"`
-	// Ask again no sooner than this; 0 when waiting does not help.
+	// The minimum delay before a retry; 0 if waiting does not help.
 	RetryAfterMillis int64 `protobuf:"varint,8,opt,name=retry_after_millis,json=retryAfterMillis,proto3" json:"retry_after_millis,omitempty"`
-	// Client address of the leader, when it is known and asking it helps.
+	// The leader's client address, if it is known and a retry there can help.
 	LeaderAddress string `protobuf:"bytes,9,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
-	// True: the change has not happened and will not. False: it may happen, or have
-	// happened; repeat it with the same request_id to learn which.
+	// True: the write was not applied and never will be. False: the outcome is unknown; retry with the
+	// same request_id to find out.
 	Definite bool `protobuf:"varint,10,opt,name=definite,proto3" json:"definite,omitempty"`
-	// The message of the error, without the name of the protocol's code.
+	// The error message, without the name of the protocol's status code.
 	Message       string `protobuf:"bytes,11,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -286,12 +296,12 @@ func (x *ErrorDetail) GetMessage() string {
 	return ""
 }
 
-// Problem is one thing wrong with a document.
+// Problem is one error or warning in a document.
 type Problem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Path of the field, as in tasks[0].inputParameters.total.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// What is wrong and what is allowed.
+	// A description of the problem and of the allowed values.
 	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -341,12 +351,12 @@ func (x *Problem) GetMessage() string {
 	return ""
 }
 
-// GoElsewhere tells the client of a stream that the node is about to stop. The stream
-// stays open for what is under way; the client opens a new one at another node.
+// GoElsewhere asks the client of a stream to reconnect to another node, usually because this node
+// is shutting down. The stream stays open for calls that are in flight.
 type GoElsewhere struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Reason string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Client address of the leader, empty when it is unknown or this node.
+	// The leader's client address; empty if it is unknown or is this node.
 	LeaderAddress string `protobuf:"bytes,2,opt,name=leader_address,json=leaderAddress,proto3" json:"leader_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

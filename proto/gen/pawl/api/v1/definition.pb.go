@@ -22,7 +22,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// DefinitionKind tells the two documents apart.
+// DefinitionKind identifies the type of a document.
 type DefinitionKind int32
 
 const (
@@ -224,7 +224,7 @@ type ApplyDefinitionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The JSON document.
 	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
-	// Replace a definition of the same name and version.
+	// Replace an existing definition with the same name and version.
 	Overwrite     bool   `protobuf:"varint,2,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
 	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -407,7 +407,7 @@ func (x *ValidateDefinitionRequest) GetSource() string {
 
 type ValidateDefinitionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty when Apply would take the document.
+	// Empty if Apply would accept the document.
 	Problems []*Problem     `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
 	Kind     DefinitionKind `protobuf:"varint,2,opt,name=kind,proto3,enum=pawl.api.v1.DefinitionKind" json:"kind,omitempty"`
 	Name     string         `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
@@ -485,13 +485,13 @@ func (x *ValidateDefinitionResponse) GetWarnings() []*Problem {
 
 type TestDefinitionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// JSON documents, workflow definitions and task types, that come before the registered
-	// ones of the same names.
+	// Workflow definitions and task types as JSON. They take precedence over registered ones with the
+	// same names.
 	Sources []string `protobuf:"bytes,1,rep,name=sources,proto3" json:"sources,omitempty"`
-	// How to start. Without a name or definition the first workflow of sources is run.
+	// The start request. Without a name or a definition, the first workflow in sources is run.
 	Start *StartExecutionRequest `protobuf:"bytes,2,opt,name=start,proto3" json:"start,omitempty"`
 	Mocks *TestMocks             `protobuf:"bytes,3,opt,name=mocks,proto3" json:"mocks,omitempty"`
-	// Of the registered definitions.
+	// The consistency with which registered definitions are read.
 	Read          *Read `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -555,12 +555,12 @@ func (x *TestDefinitionRequest) GetRead() *Read {
 	return nil
 }
 
-// TestMocks are what the tasks of one execution come to.
+// TestMocks holds the mocked task results of one execution.
 type TestMocks struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By reference name, in loops without the suffix of the iteration.
+	// Keyed by reference name, without the iteration suffix.
 	Tasks map[string]*TestAttempts `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Of the executions that SUB_WORKFLOW tasks start, by their reference name.
+	// The mocks of sub-workflows, keyed by the reference name of their SUB_WORKFLOW task.
 	Children      map[string]*TestMocks `protobuf:"bytes,2,rep,name=children,proto3" json:"children,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -610,7 +610,7 @@ func (x *TestMocks) GetChildren() map[string]*TestMocks {
 	return nil
 }
 
-// TestAttempts are used up one by one, by attempts and by iterations.
+// TestAttempts lists mocked results. Each attempt and each iteration consumes the next one.
 type TestAttempts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Attempts      []*TestAttempt         `protobuf:"bytes,1,rep,name=attempts,proto3" json:"attempts,omitempty"`
@@ -662,7 +662,7 @@ type TestAttempt struct {
 	// JSON object.
 	Output string `protobuf:"bytes,2,opt,name=output,proto3" json:"output,omitempty"`
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// How long it lies in its queue, and is worked on: time-outs hold.
+	// The simulated time in the queue and at the worker. Timeouts apply to both.
 	QueueMillis   int64 `protobuf:"varint,4,opt,name=queue_millis,json=queueMillis,proto3" json:"queue_millis,omitempty"`
 	WorkMillis    int64 `protobuf:"varint,5,opt,name=work_millis,json=workMillis,proto3" json:"work_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -736,13 +736,13 @@ func (x *TestAttempt) GetWorkMillis() int64 {
 
 type TestDefinitionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Their ids mean nothing elsewhere.
+	// Execution and task ids are valid only within this response.
 	Execution *Execution `protobuf:"bytes,1,opt,name=execution,proto3" json:"execution,omitempty"`
 	// At most 1,000, with payloads.
 	Tasks []*Task `protobuf:"bytes,2,rep,name=tasks,proto3" json:"tasks,omitempty"`
-	// The open tasks that have no mock, those of children too; at most 1,000.
+	// The open tasks that have no mock, including those of sub-workflows; at most 1,000.
 	Waiting []*Task `protobuf:"bytes,3,rep,name=waiting,proto3" json:"waiting,omitempty"`
-	// It went on for longer than a test call may, as with a loop for ever.
+	// The run was stopped at the limit of a test call, for example because of an endless loop.
 	Cut           bool `protobuf:"varint,4,opt,name=cut,proto3" json:"cut,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -809,7 +809,7 @@ func (x *TestDefinitionResponse) GetCut() bool {
 type GetDefinitionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// 0: the highest registered.
+	// 0 selects the highest registered version.
 	Version       int32 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	Read          *Read `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields

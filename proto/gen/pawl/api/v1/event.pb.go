@@ -22,15 +22,15 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutMode says whether what is put may replace something.
+// PutMode controls whether a Put call may create or replace an object.
 type PutMode int32
 
 const (
-	// It may, and need not.
+	// Create or replace.
 	PutMode_PUT_ALWAYS PutMode = 0
-	// A name that is taken is refused (already_exists).
+	// Only create; an existing name is rejected (already_exists).
 	PutMode_PUT_NEW PutMode = 1
-	// A name that is not taken is refused (not_found).
+	// Only replace; an unknown name is rejected (not_found).
 	PutMode_PUT_REPLACE PutMode = 2
 )
 
@@ -79,11 +79,11 @@ type HandledEvent_Status int32
 
 const (
 	HandledEvent_UNKNOWN HandledEvent_Status = 0
-	// The handler's condition is being judged.
+	// The handler's condition is being evaluated.
 	HandledEvent_IN_PROGRESS HandledEvent_Status = 1
 	HandledEvent_COMPLETED   HandledEvent_Status = 2
 	HandledEvent_FAILED      HandledEvent_Status = 3
-	// The condition did not hold.
+	// The condition was false.
 	HandledEvent_SKIPPED HandledEvent_Status = 4
 )
 
@@ -136,9 +136,9 @@ type EventHandler struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Event string                 `protobuf:"bytes,2,opt,name=event,proto3" json:"event,omitempty"`
-	// Only active handlers act.
+	// Only active handlers run their actions.
 	Active bool `protobuf:"varint,3,opt,name=active,proto3" json:"active,omitempty"`
-	// As it was registered.
+	// The document as it was registered.
 	Source        string                 `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
 	Created       *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=created,proto3" json:"created,omitempty"`
 	Updated       *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=updated,proto3" json:"updated,omitempty"`
@@ -437,7 +437,7 @@ func (x *GetHandlerResponse) GetPosition() string {
 
 type ListHandlersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty for all.
+	// Empty for all events.
 	Event         string `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
 	ActiveOnly    bool   `protobuf:"varint,2,opt,name=active_only,json=activeOnly,proto3" json:"active_only,omitempty"`
 	Read          *Read  `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
@@ -647,11 +647,10 @@ func (x *DeleteHandlerResponse) GetPosition() string {
 type PublishRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Event string                 `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
-	// Tells the messages of an event apart: one that is sent again within a day is not
-	// acted on again. Without one the server makes one, and a message whose answer was
-	// lost may act twice when it is sent again.
+	// Deduplicates the messages of an event: a message that is sent again within a day is ignored. If
+	// it is empty, the server generates an id, and a retry after a lost response may be handled twice.
 	MessageId string `protobuf:"bytes,2,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
-	// Any JSON value. What is no JSON is taken as a text.
+	// Any JSON value. Text that is not JSON is treated as a string.
 	Payload       string `protobuf:"bytes,3,opt,name=payload,proto3" json:"payload,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -711,7 +710,7 @@ func (x *PublishRequest) GetPayload() string {
 type PublishResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	MessageId string                 `protobuf:"bytes,1,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
-	// The event has had this message before.
+	// The message is a duplicate and was ignored.
 	Repeated bool   `protobuf:"varint,2,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	Position string `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	// Set if the payload is not JSON and was published as plain text.
@@ -778,21 +777,21 @@ func (x *PublishResponse) GetWarning() string {
 	return ""
 }
 
-// HandledEvent is what one action of a handler did with a message. A handler that did
-// not act has one record.
+// HandledEvent is the result of one handler action for one message. A handler that ran no action
+// has one record.
 type HandledEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The message's id with the place of the action in its handler.
+	// The message id, followed by the index of the action in its handler.
 	Id        string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	MessageId string `protobuf:"bytes,2,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
-	// Of the handler.
+	// The handler's name.
 	Name    string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Event   string                 `protobuf:"bytes,4,opt,name=event,proto3" json:"event,omitempty"`
 	Created *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=created,proto3" json:"created,omitempty"`
 	Status  HandledEvent_Status    `protobuf:"varint,6,opt,name=status,proto3,enum=pawl.api.v1.HandledEvent_Status" json:"status,omitempty"`
 	// start_workflow, complete_task and so on.
 	Action string `protobuf:"bytes,7,opt,name=action,proto3" json:"action,omitempty"`
-	// JSON: what was started or ended, or an exception.
+	// JSON: the execution or task that the action started or ended, or the error.
 	Output        string `protobuf:"bytes,8,opt,name=output,proto3" json:"output,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -886,7 +885,7 @@ func (x *HandledEvent) GetOutput() string {
 
 type ListHandledRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each narrows the answer when it is given.
+	// Optional filters.
 	Event     string `protobuf:"bytes,1,opt,name=event,proto3" json:"event,omitempty"`
 	Name      string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	MessageId string `protobuf:"bytes,3,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
@@ -1017,7 +1016,7 @@ func (x *ListHandledResponse) GetPosition() string {
 type Webhook struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// As it was registered.
+	// The document as it was registered.
 	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
 	Created       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=created,proto3" json:"created,omitempty"`
 	Updated       *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=updated,proto3" json:"updated,omitempty"`
@@ -1085,13 +1084,14 @@ func (x *Webhook) GetUpdated() *timestamppb.Timestamp {
 
 type PutWebhookRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// JSON or YAML: {"name": "github", "verifier": "hmac-sha256", "header":
-	// "X-Hub-Signature-256", "secret": "GITHUB", "idHeader": "X-GitHub-Delivery"}.
-	// verifier is hmac-sha256, when the header has the signature of the body in
-	// hexadecimal or base64, or header, when it has the secret itself. secret is the name
-	// of a secret of SettingService. A delivery whose idHeader has come before is not
-	// acted on again. receiverWorkflowNamesToVersions may name the definitions whose
-	// WAIT_FOR_WEBHOOK tasks it is for.
+	// JSON or YAML: {"name": "github", "verifier": "hmac-sha256", "header": "X-Hub-Signature-256",
+	// "secret": "GITHUB", "idHeader": "X-GitHub-Delivery"}.
+	//
+	// With the verifier hmac-sha256, the header contains the body's signature in hexadecimal or
+	// base64. With the verifier header, it contains the secret itself. secret is the name of a secret
+	// in SettingService. A delivery that repeats an earlier idHeader value is ignored.
+	// receiverWorkflowNamesToVersions optionally lists the definitions whose WAIT_FOR_WEBHOOK tasks
+	// receive the deliveries.
 	Source        string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -83,15 +83,15 @@ func (Execution_Status) EnumDescriptor() ([]byte, []int) {
 	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{0, 0}
 }
 
-// What to do when the key is taken.
+// The behavior when the idempotency key is already in use.
 type StartExecutionRequest_Strategy int32
 
 const (
-	// Refuse, naming the execution that has the key.
+	// Reject the start; the error names the execution that has the key.
 	StartExecutionRequest_FAIL StartExecutionRequest_Strategy = 0
-	// Answer with the execution that has the key.
+	// Return the execution that has the key.
 	StartExecutionRequest_RETURN_EXISTING StartExecutionRequest_Strategy = 1
-	// Refuse only while that execution runs or is paused.
+	// Reject the start only while that execution is running or paused.
 	StartExecutionRequest_FAIL_ON_RUNNING StartExecutionRequest_Strategy = 2
 )
 
@@ -136,7 +136,7 @@ func (StartExecutionRequest_Strategy) EnumDescriptor() ([]byte, []int) {
 	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{2, 0}
 }
 
-// The verbs, each as the call of its name.
+// The operations. Each behaves like the call with the same name.
 type BulkExecutionsRequest_Verb int32
 
 const (
@@ -149,7 +149,7 @@ const (
 	BulkExecutionsRequest_DELETE           BulkExecutionsRequest_Verb = 6
 	// Terminate, then delete.
 	BulkExecutionsRequest_TERMINATE_DELETE BulkExecutionsRequest_Verb = 7
-	// From the first step.
+	// Rerun from the first step.
 	BulkExecutionsRequest_RERUN           BulkExecutionsRequest_Verb = 8
 	BulkExecutionsRequest_SKIP            BulkExecutionsRequest_Verb = 9
 	BulkExecutionsRequest_JUMP            BulkExecutionsRequest_Verb = 10
@@ -231,11 +231,11 @@ type Execution struct {
 	Definition string                 `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`
 	Version    int32                  `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	Status     Execution_Status       `protobuf:"varint,4,opt,name=status,proto3,enum=pawl.api.v1.Execution_Status" json:"status,omitempty"`
-	// Why it failed or was terminated.
+	// Why the execution failed or was terminated.
 	Reason  string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	Created *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=created,proto3" json:"created,omitempty"`
 	Updated *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=updated,proto3" json:"updated,omitempty"`
-	// Absent while it runs.
+	// Unset while the execution is running.
 	Ended *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=ended,proto3" json:"ended,omitempty"`
 	// JSON objects; empty in lists.
 	Input       string `protobuf:"bytes,9,opt,name=input,proto3" json:"input,omitempty"`
@@ -245,13 +245,13 @@ type Execution struct {
 	Priority    int32  `protobuf:"varint,13,opt,name=priority,proto3" json:"priority,omitempty"`
 	Key         string `protobuf:"bytes,14,opt,name=key,proto3" json:"key,omitempty"`
 	CreatedBy   string `protobuf:"bytes,15,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
-	// The SUB_WORKFLOW task that started it, when one did.
+	// The SUB_WORKFLOW task that started this execution, if any.
 	ParentTaskId string `protobuf:"bytes,16,opt,name=parent_task_id,json=parentTaskId,proto3" json:"parent_task_id,omitempty"`
-	// Reference names that have a failed attempt, by first failure.
+	// The reference names that have a failed attempt, in the order of their first failure.
 	FailedRefs []string `protobuf:"bytes,17,rep,name=failed_refs,json=failedRefs,proto3" json:"failed_refs,omitempty"`
-	// The task whose failure ended it.
+	// The task whose failure ended the execution.
 	FailedTaskId string `protobuf:"bytes,18,opt,name=failed_task_id,json=failedTaskId,proto3" json:"failed_task_id,omitempty"`
-	// How many tasks it has, every attempt counted.
+	// The number of tasks, counting every attempt.
 	TaskCount int32 `protobuf:"varint,19,opt,name=task_count,json=taskCount,proto3" json:"task_count,omitempty"`
 	// The number of messages that no PULL_WORKFLOW_MESSAGES task has read yet. Get lists them when
 	// messages is set, and Inspect always does.
@@ -525,19 +525,19 @@ type StartExecutionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of a registered definition; empty when definition is given.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// 0: the highest registered.
+	// 0 selects the highest registered version.
 	Version int32 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	// JSON object.
 	Input string `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
 	// Idempotency key, scoped to the definition's name.
 	Key      string                         `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
 	Strategy StartExecutionRequest_Strategy `protobuf:"varint,5,opt,name=strategy,proto3,enum=pawl.api.v1.StartExecutionRequest_Strategy" json:"strategy,omitempty"`
-	// Text to find the execution by; need not be unique.
+	// A correlation id to search by. It need not be unique.
 	Correlation string `protobuf:"bytes,6,opt,name=correlation,proto3" json:"correlation,omitempty"`
-	// 0 to 99; higher goes first.
+	// 0 to 99. Tasks with a higher priority are dispatched first.
 	Priority int32 `protobuf:"varint,7,opt,name=priority,proto3" json:"priority,omitempty"`
-	// Sends tasks of a type ("*" for all) to workers of a domain; the value is a comma
-	// list tried in order, NO_DOMAIN for the plain queue.
+	// Routes tasks of a type ("*" for all types) to the workers of a domain. The value is a
+	// comma-separated list of domains, tried in order; NO_DOMAIN selects the queue without a domain.
 	TaskToDomain map[string]string `protobuf:"bytes,8,rep,name=task_to_domain,json=taskToDomain,proto3" json:"task_to_domain,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// A workflow definition as JSON, run without being registered.
 	Definition    string `protobuf:"bytes,9,opt,name=definition,proto3" json:"definition,omitempty"`
@@ -658,7 +658,7 @@ type StartExecutionResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	Position    string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
-	// The execution was there before: the key or the request_id had been used.
+	// The execution already existed, because the key or the request_id had been used before.
 	Existing bool `protobuf:"varint,3,opt,name=existing,proto3" json:"existing,omitempty"`
 	// Probable mistakes in an inline definition, as in ApplyDefinitionResponse.
 	Warnings      []*Problem `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
@@ -727,8 +727,8 @@ func (x *StartExecutionResponse) GetWarnings() []*Problem {
 type GetExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// Give tasks too, from first_serial (1 when 0), at most task_limit (1,000 when 0,
-	// which is also the most).
+	// Also return tasks, starting at first_serial (default 1). task_limit is the page size; its
+	// default and maximum are 1,000.
 	Tasks       bool   `protobuf:"varint,2,opt,name=tasks,proto3" json:"tasks,omitempty"`
 	FirstSerial uint32 `protobuf:"varint,3,opt,name=first_serial,json=firstSerial,proto3" json:"first_serial,omitempty"`
 	TaskLimit   int32  `protobuf:"varint,4,opt,name=task_limit,json=taskLimit,proto3" json:"task_limit,omitempty"`
@@ -823,7 +823,7 @@ func (x *GetExecutionRequest) GetPageBySize() bool {
 type GetExecutionResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Execution *Execution             `protobuf:"bytes,1,opt,name=execution,proto3" json:"execution,omitempty"`
-	// By serial.
+	// Ordered by serial number.
 	Tasks []*Task `protobuf:"bytes,2,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	// first_serial of the next page; 0 at the end.
 	NextSerial uint32 `protobuf:"varint,3,opt,name=next_serial,json=nextSerial,proto3" json:"next_serial,omitempty"`
@@ -901,11 +901,11 @@ func (x *GetExecutionResponse) GetUnreadMessages() []*UnreadMessage {
 
 type ListExecutionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Each given field narrows the list.
+	// Optional filters.
 	Definition  string           `protobuf:"bytes,1,opt,name=definition,proto3" json:"definition,omitempty"`
 	Status      Execution_Status `protobuf:"varint,2,opt,name=status,proto3,enum=pawl.api.v1.Execution_Status" json:"status,omitempty"`
 	Correlation string           `protobuf:"bytes,3,opt,name=correlation,proto3" json:"correlation,omitempty"`
-	// next of the page before, of the same request.
+	// The value of next from the previous page of the same request.
 	Cursor string `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// 1 to 5,000; 100 when 0.
 	Limit int32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
@@ -915,13 +915,13 @@ type ListExecutionsRequest struct {
 	// AND binds before OR. A field may be a path in a payload: input.customer.name = bob,
 	// output.total > 100, variables.items[0].sku = A1. The field id takes a full or short id.
 	Query string `protobuf:"bytes,7,opt,name=query,proto3" json:"query,omitempty"`
-	// Words and "quoted phrases", each of which some field has.
+	// Words and "quoted phrases". Each must occur in some field.
 	Text string `protobuf:"bytes,8,opt,name=text,proto3" json:"text,omitempty"`
 	// field:ASC or field:DESC, several separated by |; newest first when empty.
 	Sort string `protobuf:"bytes,9,opt,name=sort,proto3" json:"sort,omitempty"`
-	// Count what is selected also where that takes a scan.
+	// Compute total even if that requires a scan.
 	Count bool `protobuf:"varint,10,opt,name=count,proto3" json:"count,omitempty"`
-	// Count what is selected by status too.
+	// Also count the matches by status; see statuses in the response.
 	Tally bool `protobuf:"varint,11,opt,name=tally,proto3" json:"tally,omitempty"`
 	// The text of a single search box. It narrows the other fields, and is read in one of two ways:
 	//   - As conditions, like query, if it begins with a field and an operator: status = FAILED,
@@ -1065,18 +1065,18 @@ func (x *ListExecutionsRequest) GetTimeZone() string {
 type ListExecutionsResponse struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Executions []*Execution           `protobuf:"bytes,1,rep,name=executions,proto3" json:"executions,omitempty"`
-	// Empty at the end.
+	// The cursor of the next page; empty on the last page.
 	Next string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
-	// How many there are in all; -1 when that is not known without a scan.
+	// The total number of matches; -1 if computing it would require a scan.
 	Total    int64  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
 	Position string `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
-	// The search ended at its budget and the page may be short for it; next goes on.
+	// The search reached its scan limit, so the page may be short. Continue with next.
 	Partial bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
-	// With tally: how many the request selects by the name of their status, leaving aside its
-	// fields status and cursor. They are of the same position as the executions. Definitions and
-	// statuses are answered from counters; other conditions take a scan.
+	// With tally: the number of matches for each status name, ignoring the request's status and cursor
+	// fields. The counts have the same position as the executions. Filters on definition and status
+	// use counters; other conditions require a scan.
 	Statuses map[string]int64 `protobuf:"bytes,6,rep,name=statuses,proto3" json:"statuses,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// That scan ended at its budget: there are at least so many.
+	// That scan reached its limit, so the counts are lower bounds.
 	StatusesPartial bool `protobuf:"varint,7,opt,name=statuses_partial,json=statusesPartial,proto3" json:"statuses_partial,omitempty"`
 	// How the request's search field was read: "conditions" or "lookup". It is empty if the request had
 	// none, or if the node is older than the field and has ignored it.
@@ -1174,13 +1174,13 @@ func (x *ListExecutionsResponse) GetSearchMode() string {
 type WaitExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// How long to wait at most: up to 60,000; 30,000 when 0.
+	// The maximum wait, up to 60,000; 30,000 if 0.
 	TimeoutMillis int32 `protobuf:"varint,2,opt,name=timeout_millis,json=timeoutMillis,proto3" json:"timeout_millis,omitempty"`
-	// Wait for an execution that this node may not know yet.
+	// The position of the start. Set it if this node may not have applied the start yet.
 	AtLeast string `protobuf:"bytes,3,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
-	// Answer also when a task of one of these reference names has ended and is not tried
-	// again; blanks around them are left aside. At most 100. In a loop a name stands for
-	// every iteration, with its suffix for one.
+	// Also return when a task with one of these reference names has ended and will not be retried. At
+	// most 100 names; surrounding white space is ignored. In a loop, a name matches every iteration,
+	// unless it has an iteration suffix.
 	UntilRefs     []string `protobuf:"bytes,4,rep,name=until_refs,json=untilRefs,proto3" json:"until_refs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1250,7 +1250,7 @@ type WaitExecutionResponse struct {
 	Ended     bool       `protobuf:"varint,1,opt,name=ended,proto3" json:"ended,omitempty"`
 	Execution *Execution `protobuf:"bytes,2,opt,name=execution,proto3" json:"execution,omitempty"`
 	Position  string     `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
-	// The first of until_refs that has ended, when one has.
+	// The first task of until_refs that has ended, if any.
 	Reached       *Task `protobuf:"bytes,4,opt,name=reached,proto3" json:"reached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1316,7 +1316,7 @@ func (x *WaitExecutionResponse) GetReached() *Task {
 
 type StartAndWaitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its request_id is empty: that of the call stands for it.
+	// Leave its request_id empty, and set the request_id of this message instead.
 	Start *StartExecutionRequest `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"`
 	// As in WaitExecutionRequest.
 	TimeoutMillis int32    `protobuf:"varint,2,opt,name=timeout_millis,json=timeoutMillis,proto3" json:"timeout_millis,omitempty"`
@@ -1387,9 +1387,9 @@ func (x *StartAndWaitRequest) GetRequestId() string {
 type StartAndWaitResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// The execution was there before: the key or the request_id had been used.
+	// The execution already existed, because the key or the request_id had been used before.
 	Existing bool `protobuf:"varint,2,opt,name=existing,proto3" json:"existing,omitempty"`
-	// As in WaitExecutionResponse. The execution is absent when it could not be waited for.
+	// As in WaitExecutionResponse. execution is unset if the wait failed.
 	Ended         bool       `protobuf:"varint,3,opt,name=ended,proto3" json:"ended,omitempty"`
 	Execution     *Execution `protobuf:"bytes,4,opt,name=execution,proto3" json:"execution,omitempty"`
 	Reached       *Task      `protobuf:"bytes,5,opt,name=reached,proto3" json:"reached,omitempty"`
@@ -1473,7 +1473,7 @@ func (x *StartAndWaitResponse) GetPosition() string {
 type WatchExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// Watch an execution that this node may not know yet.
+	// The position of the start. Set it if this node may not have applied the start yet.
 	AtLeast       string `protobuf:"bytes,2,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1523,23 +1523,23 @@ func (x *WatchExecutionRequest) GetAtLeast() string {
 	return ""
 }
 
-// WatchExecutionResponse tells the state, or changes of it.
+// WatchExecutionResponse contains either the execution's state or changes to it.
 type WatchExecutionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The state at position: in the first messages, after a gap, and at the end. Payloads
-	// of the execution are there at the end only.
+	// The state at position. It is sent in the first messages, after a gap, and at the end. Only the
+	// last message includes the execution's payloads.
 	Execution *Execution `protobuf:"bytes,1,opt,name=execution,proto3" json:"execution,omitempty"`
-	// With the state: the tasks, by serial, without payloads, at most 1,000 in a message.
+	// Sent with the state: the tasks, ordered by serial number and without payloads; at most 1,000 per
+	// message.
 	Tasks []*Task `protobuf:"bytes,2,rep,name=tasks,proto3" json:"tasks,omitempty"`
-	// The state goes on in the next message.
+	// The state continues in the next message.
 	More bool `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
-	// What has changed, in order.
+	// The changes, in order.
 	Changes  []*ExecutionChange `protobuf:"bytes,4,rep,name=changes,proto3" json:"changes,omitempty"`
 	Position string             `protobuf:"bytes,5,opt,name=position,proto3" json:"position,omitempty"`
-	// Changes before this are missing: the reader was slower than they came.
+	// Earlier changes were dropped because the client read too slowly.
 	Gap bool `protobuf:"varint,6,opt,name=gap,proto3" json:"gap,omitempty"`
-	// The execution has ended, or has been deleted when execution is absent; it is the last
-	// message.
+	// This is the last message. The execution has ended, or was deleted if execution is unset.
 	Ended         bool         `protobuf:"varint,7,opt,name=ended,proto3" json:"ended,omitempty"`
 	GoElsewhere   *GoElsewhere `protobuf:"bytes,8,opt,name=go_elsewhere,json=goElsewhere,proto3" json:"go_elsewhere,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1632,7 +1632,7 @@ func (x *WatchExecutionResponse) GetGoElsewhere() *GoElsewhere {
 	return nil
 }
 
-// ExecutionChange is one thing that happened in an execution.
+// ExecutionChange is one event in an execution.
 type ExecutionChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A stable word: execution_paused, execution_resumed, execution_completed,
@@ -1646,17 +1646,17 @@ type ExecutionChange struct {
 	// task_canceled, task_skipped, task_reopened.
 	Kind string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Time *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	// Of the execution, when the change is of its status.
+	// The execution's new status, if it changed.
 	Status Execution_Status `protobuf:"varint,3,opt,name=status,proto3,enum=pawl.api.v1.Execution_Status" json:"status,omitempty"`
-	// The task and its status, when the change is of one.
+	// The task and its status, if the change concerns a task.
 	TaskId     string      `protobuf:"bytes,4,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	Ref        string      `protobuf:"bytes,5,opt,name=ref,proto3" json:"ref,omitempty"`
 	TaskStatus Task_Status `protobuf:"varint,6,opt,name=task_status,json=taskStatus,proto3,enum=pawl.api.v1.Task_Status" json:"task_status,omitempty"`
-	// Attempts before this one.
+	// The number of earlier attempts.
 	Retry uint32 `protobuf:"varint,7,opt,name=retry,proto3" json:"retry,omitempty"`
-	// task_failed, task_timed_out: another attempt follows.
+	// For task_failed and task_timed_out: the task will be retried.
 	Retries bool `protobuf:"varint,8,opt,name=retries,proto3" json:"retries,omitempty"`
-	// task_scheduled: after this.
+	// For task_scheduled: the delay until the task is ready.
 	DelayMillis   int64  `protobuf:"varint,9,opt,name=delay_millis,json=delayMillis,proto3" json:"delay_millis,omitempty"`
 	Queue         string `protobuf:"bytes,10,opt,name=queue,proto3" json:"queue,omitempty"`
 	Reason        string `protobuf:"bytes,11,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -1774,11 +1774,11 @@ func (x *ExecutionChange) GetReason() string {
 type SignalExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// Only a WAIT of this reference name; empty: any.
+	// Signal only a WAIT task with this reference name; empty for any.
 	Ref string `protobuf:"bytes,2,opt,name=ref,proto3" json:"ref,omitempty"`
 	// COMPLETED when unspecified; or FAILED or FAILED_WITH_TERMINAL_ERROR.
 	Status Task_Status `protobuf:"varint,3,opt,name=status,proto3,enum=pawl.api.v1.Task_Status" json:"status,omitempty"`
-	// JSON object: the output of the WAIT.
+	// JSON object: the output of the WAIT task.
 	Output        string `protobuf:"bytes,4,opt,name=output,proto3" json:"output,omitempty"`
 	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	RequestId     string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -2028,7 +2028,7 @@ type PauseExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	RequestId   string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Kept in its Intervention.
+	// Recorded in the execution's interventions.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2133,7 +2133,7 @@ type ResumeExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	RequestId   string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Kept in its Intervention.
+	// Recorded in the execution's interventions.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2350,10 +2350,10 @@ func (x *TerminateExecutionResponse) GetPosition() string {
 type RestartExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// Take the newest version of the definition instead of the one it has.
+	// Use the latest version of the definition instead of the execution's current version.
 	Latest    bool   `protobuf:"varint,2,opt,name=latest,proto3" json:"latest,omitempty"`
 	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Kept in its Intervention.
+	// Recorded in the execution's interventions.
 	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2474,10 +2474,10 @@ func (x *RestartExecutionResponse) GetWarning() string {
 type RetryExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// Go on inside children that failed instead of starting new ones.
+	// Retry inside failed sub-workflows instead of starting new ones.
 	ResumeSubworkflows bool   `protobuf:"varint,2,opt,name=resume_subworkflows,json=resumeSubworkflows,proto3" json:"resume_subworkflows,omitempty"`
 	RequestId          string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Kept in its Intervention.
+	// Recorded in the execution's interventions.
 	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2598,17 +2598,17 @@ func (x *RetryExecutionResponse) GetWarning() string {
 type RerunExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// Empty: from the first step.
+	// Empty to rerun from the first step.
 	TaskId string `protobuf:"bytes,2,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	// JSON objects; empty keeps what there was.
+	// JSON objects; empty keeps the current value.
 	TaskInput     string `protobuf:"bytes,3,opt,name=task_input,json=taskInput,proto3" json:"task_input,omitempty"`
 	WorkflowInput string `protobuf:"bytes,4,opt,name=workflow_input,json=workflowInput,proto3" json:"workflow_input,omitempty"`
-	// Empty keeps what there was.
+	// Empty keeps the current value.
 	Correlation string `protobuf:"bytes,5,opt,name=correlation,proto3" json:"correlation,omitempty"`
 	RequestId   string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Kept in its Intervention.
+	// Recorded in the execution's interventions.
 	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
-	// Change nothing, and answer as the call would be answered.
+	// Only report the outcome; change nothing.
 	DryRun        bool `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2758,11 +2758,11 @@ type SkipExecutionRequest struct {
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	// Reference name of the step.
 	Ref string `protobuf:"bytes,2,opt,name=ref,proto3" json:"ref,omitempty"`
-	// JSON objects: what the skipped task shows.
+	// JSON objects: the input and output to record for the skipped task.
 	Input     string `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
 	Output    string `protobuf:"bytes,4,opt,name=output,proto3" json:"output,omitempty"`
 	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Kept in its Intervention.
+	// Recorded in the execution's interventions.
 	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2842,7 +2842,7 @@ func (x *SkipExecutionRequest) GetReason() string {
 
 type SkipExecutionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The task that was made for the step.
+	// The task that was created for the step.
 	TaskId        string `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	Position      string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2898,10 +2898,10 @@ type JumpExecutionRequest struct {
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	// Reference name of the step.
 	Ref string `protobuf:"bytes,2,opt,name=ref,proto3" json:"ref,omitempty"`
-	// JSON object: the step's input; empty takes the definition's.
+	// JSON object: the step's input. If empty, the input in the definition is used.
 	Input     string `protobuf:"bytes,3,opt,name=input,proto3" json:"input,omitempty"`
 	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Kept in its Intervention.
+	// Recorded in the execution's interventions.
 	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3019,16 +3019,16 @@ func (x *JumpExecutionResponse) GetPosition() string {
 type UpgradeExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// The highest registered when it is 0.
+	// 0 selects the highest registered version.
 	Version int32 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	// JSON object: by reference name what a step gives if it is skipped, an object each.
+	// JSON object that maps the reference names of skipped steps to their output objects.
 	Output string `protobuf:"bytes,3,opt,name=output,proto3" json:"output,omitempty"`
-	// JSON object: the execution's input; empty keeps what it has.
+	// JSON object: the execution's new input; empty keeps the current input.
 	Input string `protobuf:"bytes,4,opt,name=input,proto3" json:"input,omitempty"`
-	// Only say what would happen.
+	// Only report the outcome; change nothing.
 	DryRun    bool   `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	RequestId string `protobuf:"bytes,6,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Kept in its Intervention.
+	// Recorded in the execution's interventions.
 	Reason        string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3115,7 +3115,7 @@ func (x *UpgradeExecutionRequest) GetReason() string {
 
 type UpgradeExecutionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// By which the execution goes on.
+	// The version that the execution now uses.
 	Version int32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// With dry_run: reference names of the steps that would be skipped.
 	Skipped       []string `protobuf:"bytes,2,rep,name=skipped,proto3" json:"skipped,omitempty"`
@@ -3180,10 +3180,10 @@ type SetExecutionVariablesRequest struct {
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	// JSON object.
 	Variables string `protobuf:"bytes,2,opt,name=variables,proto3" json:"variables,omitempty"`
-	// Add to variables that are lists instead of replacing them.
+	// Append to list variables instead of replacing them.
 	Append    bool   `protobuf:"varint,3,opt,name=append,proto3" json:"append,omitempty"`
 	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Kept in its Intervention.
+	// Recorded in the execution's interventions.
 	Reason        string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3302,7 +3302,7 @@ type ResetExecutionCallbacksRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	RequestId   string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// Kept in its Intervention.
+	// Recorded in the execution's interventions.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3502,7 +3502,7 @@ func (x *DecideExecutionResponse) GetPosition() string {
 type DeleteExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// Also one that has not ended.
+	// Also delete an execution that has not ended.
 	Force         bool   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
 	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3743,7 +3743,7 @@ type BulkExecutionsRequest struct {
 	Verb  BulkExecutionsRequest_Verb `protobuf:"varint,1,opt,name=verb,proto3,enum=pawl.api.v1.BulkExecutionsRequest_Verb" json:"verb,omitempty"`
 	// 1 to 1,000.
 	ExecutionIds []string `protobuf:"bytes,2,rep,name=execution_ids,json=executionIds,proto3" json:"execution_ids,omitempty"`
-	// Kept in the Intervention of each; with TERMINATE also the reason of its end.
+	// Recorded in each execution's interventions. With TERMINATE, it is also the termination reason.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// TERMINATE, TERMINATE_DELETE.
 	TriggerFailureWorkflow bool `protobuf:"varint,4,opt,name=trigger_failure_workflow,json=triggerFailureWorkflow,proto3" json:"trigger_failure_workflow,omitempty"`
@@ -3767,7 +3767,7 @@ type BulkExecutionsRequest struct {
 	RequestId   string `protobuf:"bytes,13,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// UPGRADE.
 	Version int32 `protobuf:"varint,14,opt,name=version,proto3" json:"version,omitempty"`
-	// Change nothing, and answer as the call would be answered.
+	// Only report the outcome; change nothing.
 	DryRun        bool `protobuf:"varint,15,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3910,7 +3910,7 @@ func (x *BulkExecutionsRequest) GetDryRun() bool {
 
 type BulkExecutionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// One for each id, in their order.
+	// One result per id, in the order of the request.
 	Results       []*BulkResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	Position      string        `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -3961,11 +3961,11 @@ func (x *BulkExecutionsResponse) GetPosition() string {
 	return ""
 }
 
-// BulkResult says what became of one execution of a Bulk.
+// BulkResult is the outcome of Bulk for one execution.
 type BulkResult struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// Why the verb was not done; absent when it was.
+	// Why the operation failed; unset on success.
 	Error *ErrorDetail `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	// RETRY, RESTART and RERUN, also with dry_run: set if a failure workflow has already been
 	// started for the execution.
@@ -4027,11 +4027,11 @@ func (x *BulkResult) GetWarning() string {
 
 type ExplainExecutionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// An execution, or one task of it.
+	// An execution id or a task id.
 	Id   string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Read *Read  `protobuf:"bytes,2,opt,name=read,proto3" json:"read,omitempty"`
-	// With the id of an execution: only the task of this reference name, the newest open
-	// one, else the newest. The suffix of an iteration may be given.
+	// With an execution id: explain only the newest open task with this reference name, or the newest
+	// task if none is open. The name may have an iteration suffix.
 	Ref           string `protobuf:"bytes,3,opt,name=ref,proto3" json:"ref,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4091,10 +4091,11 @@ func (x *ExplainExecutionRequest) GetRef() string {
 type ExplainExecutionResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Status Execution_Status       `protobuf:"varint,1,opt,name=status,proto3,enum=pawl.api.v1.Execution_Status" json:"status,omitempty"`
-	// What the execution as a whole waits for, then its open tasks by serial; at most 1,000.
+	// First the reasons of the execution itself, then those of its open tasks by serial number; at
+	// most 1,000.
 	Reasons  []*WaitReason `protobuf:"bytes,2,rep,name=reasons,proto3" json:"reasons,omitempty"`
 	Position string        `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
-	// There are more open tasks than are explained.
+	// Some open tasks were omitted.
 	More          bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4158,12 +4159,11 @@ func (x *ExplainExecutionResponse) GetMore() bool {
 	return false
 }
 
-// WaitReason is one thing that a task or an execution waits for. Fields that do not go
-// with its kind are empty.
+// WaitReason is one reason why a task or an execution is waiting. Fields that do not apply to its
+// kind are empty.
 type WaitReason struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What it is said of: a task, or an execution as a whole; that asked about, or one below
-	// it.
+	// The waiting task or execution. It may belong to a sub-workflow.
 	TaskId string `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	// Reference name of the task.
 	Ref string `protobuf:"bytes,2,opt,name=ref,proto3" json:"ref,omitempty"`
@@ -4172,20 +4172,22 @@ type WaitReason struct {
 	// members, never, iteration, child, timer, signal, update, message, webhook,
 	// unread_messages, failure_workflow.
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
-	// The same for people.
+	// A human-readable explanation.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
-	// 0 for what was asked about, n for what waits n executions below it.
+	// The sub-workflow depth, relative to the requested execution, which has depth 0.
 	Depth int32 `protobuf:"varint,5,opt,name=depth,proto3" json:"depth,omitempty"`
-	// When it is over by itself.
+	// When the wait ends by itself.
 	Until *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=until,proto3" json:"until,omitempty"`
-	// How many are ahead, missing, open, allowed or left to do; tries of a job.
+	// Depends on kind: the number of items that are ahead, missing, open, allowed or remaining, or the
+	// number of attempts of a job.
 	Count int64  `protobuf:"varint,7,opt,name=count,proto3" json:"count,omitempty"`
 	Queue string `protobuf:"bytes,8,opt,name=queue,proto3" json:"queue,omitempty"`
-	// The task type whose limit holds.
+	// The task type whose limit applies.
 	TaskType string `protobuf:"bytes,9,opt,name=task_type,json=taskType,proto3" json:"task_type,omitempty"`
-	// Tasks or executions: the child that is waited for, those that hold what is; at most 10.
+	// The ids of the awaited sub-workflow, or of the tasks or executions that hold the awaited
+	// resource; at most 10.
 	Of []string `protobuf:"bytes,10,rep,name=of,proto3" json:"of,omitempty"`
-	// Reference names of the steps that are waited for, at most 10; of a quota its key.
+	// The reference names of the awaited steps (at most 10), or the key of a concurrency limit.
 	Names         []string `protobuf:"bytes,11,rep,name=names,proto3" json:"names,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4355,18 +4357,20 @@ type InspectExecutionResponse struct {
 	// With payloads.
 	Execution *Execution `protobuf:"bytes,1,opt,name=execution,proto3" json:"execution,omitempty"`
 	Position  string     `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
-	// Cluster time when the answer was made.
+	// The cluster time of the response.
 	Now *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=now,proto3" json:"now,omitempty"`
-	// The definition that it runs by, as JSON, whatever is registered under its name now.
+	// The definition that the execution uses, as JSON. The registered definition may have changed
+	// since.
 	Definition string `protobuf:"bytes,4,opt,name=definition,proto3" json:"definition,omitempty"`
-	// By serial, without payloads, at most 5,000. Of a dynamic fork the first 20 members and up to
-	// 20 further ones that failed; of a loop the newest 20 iterations.
+	// Ordered by serial number, without payloads; at most 5,000. A dynamic fork is limited to its
+	// first 20 members and up to 20 more failed ones. A loop is limited to its last 20 iterations.
 	Tasks []*Task `protobuf:"bytes,5,rep,name=tasks,proto3" json:"tasks,omitempty"`
-	// One for each dynamic fork among the tasks, and for each loop of which some are left out.
+	// One summary for each dynamic fork in tasks, and for each loop with omitted iterations.
 	Folds []*Fold `protobuf:"bytes,6,rep,name=folds,proto3" json:"folds,omitempty"`
-	// The tasks were cut at 5,000, or there are more than the 250,000 that are counted.
+	// The task list was truncated at 5,000, or the execution has more than the 250,000 tasks that are
+	// counted.
 	More bool `protobuf:"varint,7,opt,name=more,proto3" json:"more,omitempty"`
-	// As of Explain, for the execution and the tasks that are given.
+	// As in Explain, for the execution and the returned tasks.
 	Reasons []*WaitReason `protobuf:"bytes,8,rep,name=reasons,proto3" json:"reasons,omitempty"`
 	// The newest 100, oldest first.
 	Interventions []*Intervention `protobuf:"bytes,9,rep,name=interventions,proto3" json:"interventions,omitempty"`
@@ -4476,15 +4480,15 @@ func (x *InspectExecutionResponse) GetUnreadMessages() []*UnreadMessage {
 	return nil
 }
 
-// Fold sums up the tasks of a dynamic fork or a loop.
+// Fold summarizes the tasks of a dynamic fork or a loop.
 type Fold struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of the FORK or DO_WHILE task.
+	// The serial number of the FORK or DO_WHILE task.
 	Serial uint32 `protobuf:"varint,1,opt,name=serial,proto3" json:"serial,omitempty"`
-	// By the name of a Task.Status: the newest attempts of all members of the fork, or all tasks
-	// of the iterations of the loop.
+	// Task counts by Task.Status name. For a fork, they cover the latest attempt of each member; for a
+	// loop, all tasks of all iterations.
 	Counts map[string]int32 `protobuf:"bytes,2,rep,name=counts,proto3" json:"counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// How many tasks in it are left out.
+	// The number of omitted tasks.
 	Hidden        int32 `protobuf:"varint,3,opt,name=hidden,proto3" json:"hidden,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4541,21 +4545,21 @@ func (x *Fold) GetHidden() int32 {
 	return 0
 }
 
-// Intervention is a verb that was done to an execution from outside. It stays through restarts
-// and reruns, for as long as the execution is kept.
+// Intervention records an operation that a user or client performed on an execution. It survives
+// restarts and reruns, and is kept as long as the execution.
 type Intervention struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A stable word: pause, resume, terminate, restart, retry, rerun, skip, jump, upgrade,
-	// set_variables, reset_callbacks, assign, escalate; signal, when it has a reason; update, when it
-	// ends a task or has a reason, unless it replaces the output of a task that a worker has polled:
-	// that is how the workers of Conductor report.
+	// A stable name: pause, resume, terminate, restart, retry, rerun, skip, jump, upgrade,
+	// set_variables, reset_callbacks, assign, escalate, signal or update. A signal is recorded only if
+	// it has a reason. An update is recorded if it ends a task or has a reason, except when it
+	// replaces the output of a polled task, because Conductor's workers report that way.
 	Verb string `protobuf:"bytes,1,opt,name=verb,proto3" json:"verb,omitempty"`
-	// Cut at 1 KiB.
+	// Truncated to 1 KiB.
 	Reason string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	Time   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
-	// Reference name of the step, when it was done to one.
+	// The reference name of the affected step, if any.
 	Ref string `protobuf:"bytes,4,opt,name=ref,proto3" json:"ref,omitempty"`
-	// assign: who was given the task.
+	// For assign: the new assignee.
 	Assignee      string `protobuf:"bytes,5,opt,name=assignee,proto3" json:"assignee,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4628,8 +4632,8 @@ func (x *Intervention) GetAssignee() string {
 
 type SessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most 1,000 starts and waits in one message. The server reads no further while
-	// 10,000 are unanswered.
+	// At most 1,000 starts and waits per message. The server stops reading while 10,000 calls are
+	// unanswered.
 	Starts        []*SessionStart `protobuf:"bytes,1,rep,name=starts,proto3" json:"starts,omitempty"`
 	Waits         []*SessionWait  `protobuf:"bytes,2,rep,name=waits,proto3" json:"waits,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -4682,10 +4686,10 @@ func (x *SessionRequest) GetWaits() []*SessionWait {
 
 type SessionStart struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of the call, chosen by the client, not used twice while unanswered.
+	// A call number that the client chooses. It must be unique among unanswered calls.
 	Call  uint64                 `protobuf:"varint,1,opt,name=call,proto3" json:"call,omitempty"`
 	Start *StartExecutionRequest `protobuf:"bytes,2,opt,name=start,proto3" json:"start,omitempty"`
-	// Also answer with SessionEnded when the execution has ended.
+	// Also send SessionEnded when the execution ends.
 	Wait          bool `protobuf:"varint,3,opt,name=wait,proto3" json:"wait,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4854,14 +4858,14 @@ func (x *SessionResponse) GetGoElsewhere() *GoElsewhere {
 	return nil
 }
 
-// SessionStarted answers a start.
+// SessionStarted is the response to a start.
 type SessionStarted struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Call        uint64                 `protobuf:"varint,1,opt,name=call,proto3" json:"call,omitempty"`
 	ExecutionId string                 `protobuf:"bytes,2,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	Position    string                 `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	Existing    bool                   `protobuf:"varint,4,opt,name=existing,proto3" json:"existing,omitempty"`
-	// Set when the start was not done; no SessionEnded follows then.
+	// Set if the start failed. No SessionEnded follows in that case.
 	Error         *ErrorDetail `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4932,7 +4936,7 @@ func (x *SessionStarted) GetError() *ErrorDetail {
 	return nil
 }
 
-// SessionEnded answers a wait, or a start with wait.
+// SessionEnded is the response to a wait, or to a start with wait.
 type SessionEnded struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Call        uint64                 `protobuf:"varint,1,opt,name=call,proto3" json:"call,omitempty"`
@@ -4941,7 +4945,7 @@ type SessionEnded struct {
 	Output      string                 `protobuf:"bytes,4,opt,name=output,proto3" json:"output,omitempty"`
 	Reason      string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
 	Position    string                 `protobuf:"bytes,6,opt,name=position,proto3" json:"position,omitempty"`
-	// Set when the end could not be waited for.
+	// Set if the wait failed.
 	Error         *ErrorDetail `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5028,7 +5032,8 @@ func (x *SessionEnded) GetError() *ErrorDetail {
 
 type ExportExecutionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// ExportExecutionsResponse.next of an answer before, on any node; empty: from the first that is kept.
+	// The cursor: next from an earlier response of any node. Empty starts at the oldest archived
+	// execution.
 	Behind        string `protobuf:"bytes,1,opt,name=behind,proto3" json:"behind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5073,12 +5078,12 @@ func (x *ExportExecutionsRequest) GetBehind() string {
 
 type ExportExecutionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The next piece: a line may come in several.
+	// The next chunk. A line may span several chunks.
 	Data []byte `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
-	// Where to go on, once this piece is taken; empty within a line and between those that go together.
-	// The last message always has it.
+	// The cursor to resume from after this chunk. It is empty within a line, and within a batch of
+	// executions that were archived together. The last message always has it.
 	Next string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
-	// When the executions left memory that go together up to next.
+	// The time at which the batch that ends at next was archived.
 	Left          *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=left,proto3" json:"left,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

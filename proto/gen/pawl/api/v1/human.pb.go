@@ -29,21 +29,21 @@ type HumanTask struct {
 	Task *Task `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
 	// Name of the execution's definition.
 	Definition string `protobuf:"bytes,2,opt,name=definition,proto3" json:"definition,omitempty"`
-	// Its displayName, else the name of the step.
+	// The task's displayName, or else the name of the step.
 	Title string `protobuf:"bytes,3,opt,name=title,proto3" json:"title,omitempty"`
-	// Empty: nobody.
+	// Empty if the task is unassigned.
 	Assignee string `protobuf:"bytes,4,opt,name=assignee,proto3" json:"assignee,omitempty"`
-	// When it goes to next_assignee by itself; absent when it does not.
+	// When the task automatically escalates to next_assignee; unset if it does not.
 	Escalates    *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=escalates,proto3" json:"escalates,omitempty"`
 	NextAssignee string                 `protobuf:"bytes,6,opt,name=next_assignee,json=nextAssignee,proto3" json:"next_assignee,omitempty"`
-	// The time of the last assignment is over.
+	// The time limit of the last assignment has passed.
 	Overdue bool `protobuf:"varint,7,opt,name=overdue,proto3" json:"overdue,omitempty"`
-	// JSON Schema of the answer: the registered one that userFormTemplate names, else the
-	// outputSchema of the step or its task type; empty when there is none.
+	// The JSON Schema of the answer: the registered schema that userFormTemplate names, or else the
+	// outputSchema of the step or its task type. Empty if there is none.
 	Schema string `protobuf:"bytes,8,opt,name=schema,proto3" json:"schema,omitempty"`
-	// When the time of the current assignment is over, also of the last; absent for never.
+	// When the current assignment expires, even if it is the last one; unset if it never does.
 	Due *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=due,proto3" json:"due,omitempty"`
-	// What is wrong with its __humanTaskDefinition, and was left aside.
+	// Invalid parts of __humanTaskDefinition, which were ignored.
 	Problems      []*Problem `protobuf:"bytes,10,rep,name=problems,proto3" json:"problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -155,7 +155,7 @@ type ListHumanTasksRequest struct {
 	Assignee string `protobuf:"bytes,1,opt,name=assignee,proto3" json:"assignee,omitempty"`
 	// 1 to 1,000; 100 when 0.
 	Limit int32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	// next of the page before, or the id of a task to begin at.
+	// The value of next from the previous page, or the id of the first task to return.
 	Cursor        string `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	Read          *Read  `protobuf:"bytes,4,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -223,8 +223,8 @@ func (x *ListHumanTasksRequest) GetRead() *Read {
 type ListHumanTasksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Tasks []*HumanTask           `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
-	// Empty at the end. A page before the end may be short: it looks at 10,000 tasks, or 4 MiB of
-	// them, at most.
+	// Empty on the last page. Earlier pages may be short, because one call scans at most 10,000 tasks
+	// or 4 MiB.
 	Next          string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
 	Position      string `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -285,9 +285,9 @@ func (x *ListHumanTasksResponse) GetPosition() string {
 type AssignHumanTaskRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	TaskId string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	// Empty: nobody.
+	// Empty to unassign the task.
 	Assignee string `protobuf:"bytes,2,opt,name=assignee,proto3" json:"assignee,omitempty"`
-	// Kept in its Intervention.
+	// Recorded in the execution's interventions.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -399,7 +399,7 @@ func (x *AssignHumanTaskResponse) GetPosition() string {
 type EscalateHumanTaskRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	TaskId string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	// Kept in its Intervention.
+	// Recorded in the execution's interventions.
 	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -459,7 +459,7 @@ func (x *EscalateHumanTaskRequest) GetRequestId() string {
 
 type EscalateHumanTaskResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Who has it now; empty when it has been answered meanwhile.
+	// The new assignee; empty if the task has been answered in the meantime.
 	Assignee      string `protobuf:"bytes,1,opt,name=assignee,proto3" json:"assignee,omitempty"`
 	Position      string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields

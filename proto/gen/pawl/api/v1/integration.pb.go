@@ -29,7 +29,7 @@ type Integration struct {
 	// kafka, nats, webhook, llm or mcp.
 	Type    string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
 	Enabled bool   `protobuf:"varint,3,opt,name=enabled,proto3" json:"enabled,omitempty"`
-	// The JSON document, with *** for passwords and other values that log in somewhere.
+	// The JSON document, with passwords and other credentials replaced by ***.
 	Source        string                 `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
 	Created       *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=created,proto3" json:"created,omitempty"`
 	Updated       *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=updated,proto3" json:"updated,omitempty"`
@@ -111,8 +111,8 @@ func (x *Integration) GetUpdated() *timestamppb.Timestamp {
 
 type PutIntegrationRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// JSON or YAML with name, type, description, enabled and configuration. Texts of the
-	// configuration may name ${workflow.secrets.NAME}.
+	// JSON or YAML with name, type, description, enabled and configuration. Strings in the
+	// configuration may contain ${workflow.secrets.NAME}.
 	Source        string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -549,7 +549,7 @@ func (x *CheckIntegrationRequest) GetName() string {
 
 type CheckIntegrationResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What is in the way; empty when the connection works.
+	// Why the connection failed; empty if it works.
 	Problem       string `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

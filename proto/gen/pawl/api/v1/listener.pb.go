@@ -33,10 +33,10 @@ type Listener struct {
 	Updated *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=updated,proto3" json:"updated,omitempty"`
 	// The JSON document as registered.
 	Source string `protobuf:"bytes,6,opt,name=source,proto3" json:"source,omitempty"`
-	// Changes that the sink was not told yet, and since when the first of them waits.
+	// The number of pending notifications, and the time of the oldest.
 	Waiting int32                  `protobuf:"varint,7,opt,name=waiting,proto3" json:"waiting,omitempty"`
 	Oldest  *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=oldest,proto3" json:"oldest,omitempty"`
-	// Changes before it that were dropped for room.
+	// The number of earlier notifications that were dropped because the buffer was full.
 	Lost          int32 `protobuf:"varint,9,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -384,8 +384,8 @@ type ListListenersResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Listeners []*Listener            `protobuf:"bytes,1,rep,name=listeners,proto3" json:"listeners,omitempty"`
 	Position  string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
-	// Sinks without a listener that were not told everything yet: definitions name them as
-	// workflowStatusListenerSink. They have a sink, waiting, oldest and lost.
+	// Sinks that have pending notifications but no listener, because definitions name them in
+	// workflowStatusListenerSink. Only sink, waiting, oldest and lost are set.
 	Sinks         []*Listener `protobuf:"bytes,3,rep,name=sinks,proto3" json:"sinks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -489,7 +489,7 @@ func (x *DropNoticesRequest) GetSink() string {
 type DropNoticesResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
-	// How many changes the sink is never told of.
+	// The number of discarded notifications.
 	Dropped       int32 `protobuf:"varint,2,opt,name=dropped,proto3" json:"dropped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

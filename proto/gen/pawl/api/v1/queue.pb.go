@@ -22,7 +22,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Queue is where tasks of one type and domain wait.
+// Queue holds the waiting tasks of one type and domain.
 type Queue struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -31,14 +31,14 @@ type Queue struct {
 	Delayed int32                  `protobuf:"varint,4,opt,name=delayed,proto3" json:"delayed,omitempty"`
 	Leased  int32                  `protobuf:"varint,5,opt,name=leased,proto3" json:"leased,omitempty"`
 	Paused  bool                   `protobuf:"varint,6,opt,name=paused,proto3" json:"paused,omitempty"`
-	// When the longest waiting ready task was made; absent when none is ready.
+	// When the longest-waiting ready task was created; unset if no task is ready.
 	Oldest *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=oldest,proto3" json:"oldest,omitempty"`
-	// concurrentExecLimit of the type; 0: none.
+	// The task type's concurrentExecLimit; 0 for no limit.
 	Concurrency int32 `protobuf:"varint,8,opt,name=concurrency,proto3" json:"concurrency,omitempty"`
-	// rateLimitPerFrequency of the type and the window that it holds for; 0: none.
+	// The task type's rateLimitPerFrequency and its time window; 0 for no limit.
 	Rate        int32 `protobuf:"varint,9,opt,name=rate,proto3" json:"rate,omitempty"`
 	RateSeconds int32 `protobuf:"varint,10,opt,name=rate_seconds,json=rateSeconds,proto3" json:"rate_seconds,omitempty"`
-	// How many more tasks of the type may be handed out now; -1: any number.
+	// How many more tasks of the type may be dispatched now; -1 for no limit.
 	Permits       int32 `protobuf:"varint,11,opt,name=permits,proto3" json:"permits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

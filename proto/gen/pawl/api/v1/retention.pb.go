@@ -82,18 +82,18 @@ func (NodeErasure_State) EnumDescriptor() ([]byte, []int) {
 	return file_pawl_api_v1_retention_proto_rawDescGZIP(), []int{11, 0}
 }
 
-// RetentionRule is how long some executions are kept, once they have left memory.
+// RetentionRule limits how long matching archived executions are kept.
 type RetentionRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty: all.
+	// Empty for all definitions.
 	Definition string `protobuf:"bytes,1,opt,name=definition,proto3" json:"definition,omitempty"`
-	// One with which executions end; unspecified: all.
+	// A terminal status; unspecified for all.
 	Status Execution_Status `protobuf:"varint,2,opt,name=status,proto3,enum=pawl.api.v1.Execution_Status" json:"status,omitempty"`
-	// How long; 0 is for ever.
+	// The maximum age; 0 for no limit.
 	AgeSeconds int64 `protobuf:"varint,3,opt,name=age_seconds,json=ageSeconds,proto3" json:"age_seconds,omitempty"`
-	// Only so many, the newest; 0: however many.
+	// Keep only this many of the newest executions; 0 for no limit.
 	Number uint64 `protobuf:"varint,4,opt,name=number,proto3" json:"number,omitempty"`
-	// Only the newest that take so many bytes on the disk of a node; 0: however many.
+	// Keep only the newest executions that fit into this much disk space on a node; 0 for no limit.
 	Bytes         uint64 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -271,7 +271,7 @@ func (x *ListRetentionResponse) GetPosition() string {
 type SetRetentionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Rule  *RetentionRule         `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
-	// Only tell what it would let go of.
+	// Only report how much would be deleted.
 	DryRun        bool   `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -331,7 +331,7 @@ func (x *SetRetentionRequest) GetRequestId() string {
 
 type SetRetentionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What the change lets go of at once: executions, and about the bytes that they take.
+	// The number of executions that the change deletes immediately, and their approximate size.
 	Executions uint64 `protobuf:"varint,1,opt,name=executions,proto3" json:"executions,omitempty"`
 	Bytes      uint64 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// Empty after a dry run.
@@ -404,7 +404,7 @@ type RemoveRetentionRequest struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Definition string                 `protobuf:"bytes,1,opt,name=definition,proto3" json:"definition,omitempty"`
 	Status     Execution_Status       `protobuf:"varint,2,opt,name=status,proto3,enum=pawl.api.v1.Execution_Status" json:"status,omitempty"`
-	// Only tell what it would let go of.
+	// Only report how much would be deleted.
 	DryRun        bool   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -539,7 +539,7 @@ func (x *RemoveRetentionResponse) GetIncomplete() bool {
 
 type SetMemoryRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 1 to 86400; 0 for the usual 300.
+	// 1 to 86400; 0 for the default of 300.
 	Seconds       int64  `protobuf:"varint,1,opt,name=seconds,proto3" json:"seconds,omitempty"`
 	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields

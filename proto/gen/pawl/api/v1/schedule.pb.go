@@ -28,7 +28,7 @@ const (
 	ScheduleRun_STATE_UNSPECIFIED ScheduleRun_State = 0
 	ScheduleRun_EXECUTED          ScheduleRun_State = 1
 	ScheduleRun_FAILED            ScheduleRun_State = 2
-	// The run before had not ended.
+	// The previous run had not ended.
 	ScheduleRun_SKIPPED ScheduleRun_State = 3
 )
 
@@ -78,16 +78,16 @@ func (ScheduleRun_State) EnumDescriptor() ([]byte, []int) {
 type Schedule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// As it was registered.
+	// The document as it was registered.
 	Source       string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
 	Created      *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=created,proto3" json:"created,omitempty"`
 	Updated      *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=updated,proto3" json:"updated,omitempty"`
 	Paused       bool                   `protobuf:"varint,5,opt,name=paused,proto3" json:"paused,omitempty"`
 	PausedReason string                 `protobuf:"bytes,6,opt,name=paused_reason,json=pausedReason,proto3" json:"paused_reason,omitempty"`
-	// The next time that is planned: absent while it is paused, and when no more comes.
+	// The next run time; unset if the schedule is paused or has no more runs.
 	NextRun *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=next_run,json=nextRun,proto3" json:"next_run,omitempty"`
-	// How many of its times started nothing, as the catch-up or the overlap policy passed them over,
-	// and the newest of them. Of one outage about 10,000 are counted at most.
+	// The number of runs that the catch-up or overlap policy skipped, and the time of the latest. At
+	// most about 10,000 are counted per outage.
 	Missed        int64                  `protobuf:"varint,8,opt,name=missed,proto3" json:"missed,omitempty"`
 	LastMissed    *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=last_missed,json=lastMissed,proto3" json:"last_missed,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -401,7 +401,7 @@ type ListSchedulesRequest struct {
 	Read  *Read                  `protobuf:"bytes,1,opt,name=read,proto3" json:"read,omitempty"`
 	// 1 to 1000; 0 means 100.
 	Limit int32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	// next of the page before.
+	// The value of next from the previous page.
 	Cursor        string `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -461,7 +461,7 @@ func (x *ListSchedulesRequest) GetCursor() string {
 type ListSchedulesResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Schedules []*Schedule            `protobuf:"bytes,1,rep,name=schedules,proto3" json:"schedules,omitempty"`
-	// Empty at the end.
+	// The cursor of the next page; empty on the last page.
 	Next          string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
 	Position      string `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -921,13 +921,13 @@ func (x *RunScheduleResponse) GetPosition() string {
 
 type NextRunsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A registered schedule; excludes source.
+	// The name of a registered schedule. Cannot be combined with source.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// A schedule that need not be registered.
 	Source string `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
 	// 1 to 100; 0 means 5.
 	Count int32 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
-	// Times after this one; absent means now.
+	// Return run times after this time; the default is now.
 	After         *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=after,proto3" json:"after,omitempty"`
 	Read          *Read                  `protobuf:"bytes,5,opt,name=read,proto3" json:"read,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1001,7 +1001,7 @@ func (x *NextRunsRequest) GetRead() *Read {
 
 type NextRunsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ascending; fewer than asked for when no more come.
+	// In ascending order. There are fewer than count if the schedule ends.
 	Runs          []*NextRun `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1047,7 +1047,7 @@ func (x *NextRunsResponse) GetRuns() []*NextRun {
 type NextRun struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Time  *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
-	// The expression that it comes from.
+	// The cron expression that produced this run time.
 	CronExpression string `protobuf:"bytes,2,opt,name=cron_expression,json=cronExpression,proto3" json:"cron_expression,omitempty"`
 	ZoneId         string `protobuf:"bytes,3,opt,name=zone_id,json=zoneId,proto3" json:"zone_id,omitempty"`
 	unknownFields  protoimpl.UnknownFields
@@ -1209,10 +1209,10 @@ func (x *ListRunsResponse) GetPosition() string {
 	return ""
 }
 
-// ScheduleRun is what became of a time of a schedule.
+// ScheduleRun is the outcome of one scheduled run.
 type ScheduleRun struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What the execution has as _executionId.
+	// The value of _executionId in the execution's input.
 	Id        string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Scheduled *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=scheduled,proto3" json:"scheduled,omitempty"`
 	Executed  *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=executed,proto3" json:"executed,omitempty"`
@@ -1222,7 +1222,7 @@ type ScheduleRun struct {
 	Reason      string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The expression and its zone.
 	Cron string `protobuf:"bytes,7,opt,name=cron,proto3" json:"cron,omitempty"`
-	// It was asked for by Run.
+	// The run was started by a Run call.
 	Manual        bool `protobuf:"varint,8,opt,name=manual,proto3" json:"manual,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -109,10 +109,10 @@ func (x *Schema) GetUpdated() *timestamppb.Timestamp {
 
 type PutSchemaRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// JSON or YAML. Within data, {"$ref": "NAME"} means the highest version of another
-	// JSON Schema that is registered, and "NAME@2" that version.
+	// JSON or YAML. Within data, {"$ref": "NAME"} refers to the highest version of another registered
+	// JSON Schema, and "NAME@2" to its version 2.
 	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
-	// Registers it behind the highest version, whatever source says.
+	// Register the schema as the next version, ignoring the version in source.
 	NewVersion    bool   `protobuf:"varint,2,opt,name=new_version,json=newVersion,proto3" json:"new_version,omitempty"`
 	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -616,7 +616,7 @@ func (x *CheckSchemaRequest) GetRead() *Read {
 
 type CheckSchemaResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What does not match, by its path in the document; nothing when all does.
+	// The validation errors, with their paths in the document; empty if the document is valid.
 	Problems      []*Problem `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -98,7 +98,7 @@ type Task struct {
 	Id          string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	ExecutionId string                 `protobuf:"bytes,2,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	Serial      uint32                 `protobuf:"varint,3,opt,name=serial,proto3" json:"serial,omitempty"`
-	// Reference name in the definition, with the suffix of its iteration.
+	// The reference name in the definition, with the iteration suffix.
 	Ref string `protobuf:"bytes,4,opt,name=ref,proto3" json:"ref,omitempty"`
 	// Name of the task type.
 	Name string `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`
@@ -108,14 +108,14 @@ type Task struct {
 	Kind   string      `protobuf:"bytes,7,opt,name=kind,proto3" json:"kind,omitempty"`
 	Status Task_Status `protobuf:"varint,8,opt,name=status,proto3,enum=pawl.api.v1.Task_Status" json:"status,omitempty"`
 	Seq    uint32      `protobuf:"varint,9,opt,name=seq,proto3" json:"seq,omitempty"`
-	// Attempts before this one.
+	// The number of earlier attempts.
 	Retry     uint32 `protobuf:"varint,10,opt,name=retry,proto3" json:"retry,omitempty"`
 	Iteration uint32 `protobuf:"varint,11,opt,name=iteration,proto3" json:"iteration,omitempty"`
 	// The attempt that this one replaces.
 	RetriedOf string `protobuf:"bytes,12,opt,name=retried_of,json=retriedOf,proto3" json:"retried_of,omitempty"`
-	// A later attempt has replaced it.
+	// A later attempt has replaced this one.
 	Retried bool `protobuf:"varint,13,opt,name=retried,proto3" json:"retried,omitempty"`
-	// What follows it has been made.
+	// The task's successors have been scheduled.
 	Executed  bool                   `protobuf:"varint,14,opt,name=executed,proto3" json:"executed,omitempty"`
 	Scheduled *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=scheduled,proto3" json:"scheduled,omitempty"`
 	Started   *timestamppb.Timestamp `protobuf:"bytes,16,opt,name=started,proto3" json:"started,omitempty"`
@@ -126,25 +126,25 @@ type Task struct {
 	Output string `protobuf:"bytes,20,opt,name=output,proto3" json:"output,omitempty"`
 	Reason string `protobuf:"bytes,21,opt,name=reason,proto3" json:"reason,omitempty"`
 	Worker string `protobuf:"bytes,22,opt,name=worker,proto3" json:"worker,omitempty"`
-	// 0 unless it is leased now.
+	// The current lease; 0 if the task is not leased.
 	Lease uint64 `protobuf:"varint,23,opt,name=lease,proto3" json:"lease,omitempty"`
-	// The lease under which it was finished.
+	// The lease under which the task was finished.
 	DoneLease uint64 `protobuf:"varint,24,opt,name=done_lease,json=doneLease,proto3" json:"done_lease,omitempty"`
-	// It was finished by a report without a lease.
+	// The task was finished by an update without a lease.
 	Unfenced bool   `protobuf:"varint,25,opt,name=unfenced,proto3" json:"unfenced,omitempty"`
 	Queue    string `protobuf:"bytes,26,opt,name=queue,proto3" json:"queue,omitempty"`
 	// The execution that a SUB_WORKFLOW task started.
 	ChildId string `protobuf:"bytes,27,opt,name=child_id,json=childId,proto3" json:"child_id,omitempty"`
-	// How often it was handed to a worker.
+	// How many times the task was dispatched to a worker.
 	Polls             uint32 `protobuf:"varint,28,opt,name=polls,proto3" json:"polls,omitempty"`
 	StartDelaySeconds int64  `protobuf:"varint,29,opt,name=start_delay_seconds,json=startDelaySeconds,proto3" json:"start_delay_seconds,omitempty"`
 	CallbackSeconds   int64  `protobuf:"varint,30,opt,name=callback_seconds,json=callbackSeconds,proto3" json:"callback_seconds,omitempty"`
-	// When its timer fires, if it has one.
+	// When the task's timer fires, if it has one.
 	Due *timestamppb.Timestamp `protobuf:"bytes,31,opt,name=due,proto3" json:"due,omitempty"`
-	// Serial of the dynamic FORK task of which it is a member, else of the DO_WHILE task around it;
-	// 0 when there is neither.
+	// The serial number of the enclosing dynamic FORK task, or else of the enclosing DO_WHILE task; 0
+	// if there is neither.
 	Within uint32 `protobuf:"varint,32,opt,name=within,proto3" json:"within,omitempty"`
-	// ref without the suffix of its iteration.
+	// ref without the iteration suffix.
 	Step          string `protobuf:"bytes,33,opt,name=step,proto3" json:"step,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -411,12 +411,13 @@ func (x *Task) GetStep() string {
 	return ""
 }
 
-// LeasedTask is a task with the right to finish it.
+// LeasedTask is a task that has been dispatched to a worker, with its lease.
 type LeasedTask struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	TaskId      string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	ExecutionId string                 `protobuf:"bytes,2,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// Fences reports: it only grows for one task. Store it with side effects.
+	// A fencing token, which increases with every dispatch of the task. Store it with side effects to
+	// reject writes from an older lease.
 	Lease uint64 `protobuf:"varint,3,opt,name=lease,proto3" json:"lease,omitempty"`
 	Queue string `protobuf:"bytes,4,opt,name=queue,proto3" json:"queue,omitempty"`
 	// Task type that the worker handles.
@@ -424,7 +425,7 @@ type LeasedTask struct {
 	Ref  string `protobuf:"bytes,6,opt,name=ref,proto3" json:"ref,omitempty"`
 	// Name of the execution's definition.
 	Definition string `protobuf:"bytes,7,opt,name=definition,proto3" json:"definition,omitempty"`
-	// Attempts before this one.
+	// The number of earlier attempts.
 	Retry       uint32 `protobuf:"varint,8,opt,name=retry,proto3" json:"retry,omitempty"`
 	Iteration   uint32 `protobuf:"varint,9,opt,name=iteration,proto3" json:"iteration,omitempty"`
 	Priority    int32  `protobuf:"varint,10,opt,name=priority,proto3" json:"priority,omitempty"`
@@ -432,10 +433,10 @@ type LeasedTask struct {
 	// JSON object.
 	Input     string                 `protobuf:"bytes,12,opt,name=input,proto3" json:"input,omitempty"`
 	Scheduled *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=scheduled,proto3" json:"scheduled,omitempty"`
-	// The lease ends when nothing is heard for this long; 0: never. Count it from the
-	// arrival of the task.
+	// The lease expires unless it is renewed within this time, counted from the task's arrival. 0
+	// means that it never expires.
 	ResponseMillis int64 `protobuf:"varint,14,opt,name=response_millis,json=responseMillis,proto3" json:"response_millis,omitempty"`
-	// Secrets and variables that the task type's runtimeMetadata names, by name.
+	// The secrets and variables that the task type lists in runtimeMetadata, by name.
 	RuntimeMetadata map[string]string `protobuf:"bytes,15,rep,name=runtime_metadata,json=runtimeMetadata,proto3" json:"runtime_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -784,10 +785,10 @@ func (x *TaskLogsResponse) GetPosition() string {
 	return ""
 }
 
-// LogLine is a line that somebody wrote about a task.
+// LogLine is one line of a task's log.
 type LogLine struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As its writer says; absent when that is no date.
+	// The time that the writer reported; unset if it is not a valid date.
 	Time          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
 	Text          string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -844,16 +845,16 @@ type ListTasksRequest struct {
 	// taskType = charge_card AND status = FAILED. AND binds before OR; times are
 	// milliseconds since 1970.
 	Query string `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
-	// Words and "quoted phrases", each of which some field has.
+	// Words and "quoted phrases". Each must occur in some field.
 	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
-	// field:ASC or field:DESC, several separated by |. When empty: those of the newest
-	// execution first, in each as they were made.
+	// field:ASC or field:DESC, several separated by |. By default, the newest execution comes first,
+	// and its tasks are in the order of creation.
 	Sort string `protobuf:"bytes,3,opt,name=sort,proto3" json:"sort,omitempty"`
-	// next of the page before, of the same request.
+	// The value of next from the previous page of the same request.
 	Cursor string `protobuf:"bytes,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	// 1 to 5,000; 100 when 0.
 	Limit int32 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Count what is selected also where that takes a scan.
+	// Compute total even if that requires a scan.
 	Count bool  `protobuf:"varint,6,opt,name=count,proto3" json:"count,omitempty"`
 	Read  *Read `protobuf:"bytes,7,opt,name=read,proto3" json:"read,omitempty"`
 	// The text of a single search box; see ListExecutionsRequest.search. A key, a correlation id or an
@@ -961,12 +962,12 @@ func (x *ListTasksRequest) GetTimeZone() string {
 type ListTasksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Tasks []*FoundTask           `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
-	// Empty at the end.
+	// The cursor of the next page; empty on the last page.
 	Next string `protobuf:"bytes,2,opt,name=next,proto3" json:"next,omitempty"`
-	// How many there are in all; -1 when that is not known.
+	// The total number of matches; -1 if unknown.
 	Total    int64  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
 	Position string `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
-	// The search ended at its budget and the page may be short for it; next goes on.
+	// The search reached its scan limit, so the page may be short. Continue with next.
 	Partial bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
 	// See ListExecutionsResponse.search_mode.
 	SearchMode    string `protobuf:"bytes,6,opt,name=search_mode,json=searchMode,proto3" json:"search_mode,omitempty"`
@@ -1046,7 +1047,7 @@ func (x *ListTasksResponse) GetSearchMode() string {
 	return ""
 }
 
-// FoundTask is a task with what its execution says.
+// FoundTask is a task with some fields of its execution.
 type FoundTask struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Task          *Task                  `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
@@ -1241,7 +1242,7 @@ type FailTaskRequest struct {
 	TaskId string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	Lease  uint64                 `protobuf:"varint,2,opt,name=lease,proto3" json:"lease,omitempty"`
 	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// No further attempt.
+	// Do not retry the task.
 	Terminal bool `protobuf:"varint,4,opt,name=terminal,proto3" json:"terminal,omitempty"`
 	// JSON object.
 	Output        string `protobuf:"bytes,5,opt,name=output,proto3" json:"output,omitempty"`
@@ -1376,22 +1377,23 @@ func (x *FailTaskResponse) GetPosition() string {
 
 type UpdateTaskRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Either task_id, or execution_id and ref: the newest open task of that name.
+	// Set either task_id, or execution_id and ref. The latter selects the newest open task with that
+	// reference name.
 	TaskId      string `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	ExecutionId string `protobuf:"bytes,2,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	Ref         string `protobuf:"bytes,3,opt,name=ref,proto3" json:"ref,omitempty"`
 	// COMPLETED, FAILED, FAILED_WITH_TERMINAL_ERROR or IN_PROGRESS.
 	Status Task_Status `protobuf:"varint,4,opt,name=status,proto3,enum=pawl.api.v1.Task_Status" json:"status,omitempty"`
-	// JSON object, merged over the output that the task has.
+	// JSON object, merged into the task's existing output.
 	Output    string `protobuf:"bytes,5,opt,name=output,proto3" json:"output,omitempty"`
 	Reason    string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"`
 	Worker    string `protobuf:"bytes,7,opt,name=worker,proto3" json:"worker,omitempty"`
 	RequestId string `protobuf:"bytes,8,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	// output is the whole output instead.
+	// Replace the existing output instead of merging.
 	Replace bool `protobuf:"varint,9,opt,name=replace,proto3" json:"replace,omitempty"`
-	// Only start the response clock anew; nothing else of the request but its task counts.
+	// Only restart the response timeout. All fields except those that identify the task are ignored.
 	ExtendLease bool `protobuf:"varint,10,opt,name=extend_lease,json=extendLease,proto3" json:"extend_lease,omitempty"`
-	// When a worker's task that is in progress becomes ready again.
+	// With IN_PROGRESS: the delay until a worker task is ready again.
 	CallbackSeconds int32 `protobuf:"varint,11,opt,name=callback_seconds,json=callbackSeconds,proto3" json:"callback_seconds,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -1508,7 +1510,7 @@ type UpdateTaskResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	TaskId   string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	Position string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
-	// The task had ended: nothing was changed.
+	// The task had already ended, so nothing changed.
 	Ignored       bool `protobuf:"varint,3,opt,name=ignored,proto3" json:"ignored,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1672,14 +1674,14 @@ func (x *ExtendTaskResponse) GetPosition() string {
 type PollTasksRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Worker string                 `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
-	// Task types to serve, at least 1, at most 256.
+	// The task types to poll; 1 to 256.
 	Types []string `protobuf:"bytes,2,rep,name=types,proto3" json:"types,omitempty"`
-	// Serve the queues of this domain; empty: the plain queues.
+	// Poll the queues of this domain; empty for the queues without a domain.
 	Domain string `protobuf:"bytes,3,opt,name=domain,proto3" json:"domain,omitempty"`
 	// 1 to 100; 1 when 0.
 	Count int32 `protobuf:"varint,4,opt,name=count,proto3" json:"count,omitempty"`
-	// How long to wait for the first task: up to 60,000. 0: do not wait longer than it
-	// takes to ask.
+	// How long to wait for the first task, up to 60,000. With 0, only tasks that are already ready are
+	// returned.
 	TimeoutMillis int32 `protobuf:"varint,5,opt,name=timeout_millis,json=timeoutMillis,proto3" json:"timeout_millis,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -61,7 +61,7 @@ func (*ListWorkersRequest) Descriptor() ([]byte, []int) {
 type ListWorkersResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Workers []*Worker              `protobuf:"bytes,1,rep,name=workers,proto3" json:"workers,omitempty"`
-	// Names of the nodes that did not tell of theirs.
+	// The names of the nodes that did not report their workers.
 	Unreached     []string `protobuf:"bytes,2,rep,name=unreached,proto3" json:"unreached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -111,22 +111,22 @@ func (x *ListWorkersResponse) GetUnreached() []string {
 	return nil
 }
 
-// Worker is all streams and polls of one name.
+// Worker combines all streams and polls with the same worker name.
 type Worker struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Name of the node that saw it last.
+	// The name of the node that saw the worker last.
 	Node   string   `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	Queues []string `protobuf:"bytes,3,rep,name=queues,proto3" json:"queues,omitempty"`
-	// It asks by polls, not over a stream.
+	// The worker polls instead of using a stream.
 	Polls bool `protobuf:"varint,4,opt,name=polls,proto3" json:"polls,omitempty"`
-	// Slots that wait for a task.
+	// The number of free slots.
 	Free int32 `protobuf:"varint,5,opt,name=free,proto3" json:"free,omitempty"`
-	// Tasks that it has.
+	// The number of tasks that are leased to the worker.
 	Leased int32 `protobuf:"varint,6,opt,name=leased,proto3" json:"leased,omitempty"`
-	// Tasks a second that it was handed in the last 10 seconds.
+	// Tasks dispatched per second, over the last 10 seconds.
 	Rate float64 `protobuf:"fixed64,7,opt,name=rate,proto3" json:"rate,omitempty"`
-	// When a stream or poll of it was last open.
+	// When the worker last had an open stream or poll.
 	Seen          *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=seen,proto3" json:"seen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -222,10 +222,10 @@ type WorkRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In the first message only.
 	Hello *Hello `protobuf:"bytes,1,opt,name=hello,proto3" json:"hello,omitempty"`
-	// Room for so many more tasks; at most 4,096 open at once.
+	// The number of additional tasks that the worker can accept. At most 4,096 credits may be
+	// outstanding.
 	Credit int32 `protobuf:"varint,2,opt,name=credit,proto3" json:"credit,omitempty"`
-	// At most 1,000 in one message. The server reads no further while 10,000 are
-	// unanswered.
+	// At most 1,000 per message. The server stops reading while 10,000 reports are unanswered.
 	Reports       []*Report `protobuf:"bytes,3,rep,name=reports,proto3" json:"reports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -282,25 +282,24 @@ func (x *WorkRequest) GetReports() []*Report {
 	return nil
 }
 
-// Hello introduces a worker.
+// Hello identifies a worker.
 type Hello struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the worker. A stream takes over the leases of an earlier stream of the same
-	// name, so each process and stream needs one of its own.
+	// The worker's name. A stream takes over the leases of an earlier stream with the same name, so
+	// concurrent processes and streams need different names.
 	Worker string `protobuf:"bytes,1,opt,name=worker,proto3" json:"worker,omitempty"`
 	// Queues to serve, at least 1, at most 256.
 	Queues []string `protobuf:"bytes,2,rep,name=queues,proto3" json:"queues,omitempty"`
-	// Leases that the worker still works on. Their response clocks start anew, and each
-	// is answered with a result.
+	// The leases that the worker still holds. Each is renewed and gets a result.
 	Held []*HeldLease `protobuf:"bytes,3,rep,name=held,proto3" json:"held,omitempty"`
-	// Give back at once what earlier streams of this name, at any node, had leased and
-	// held does not list, rather than wait for response times to pass. For a process that
-	// starts anew under a name that no other process has; with reports unanswered or
-	// other streams of the name, it would take away leases that are still worked on.
+	// Immediately return all tasks that are leased to earlier streams with this name, on any node, and
+	// that held does not list. Otherwise they wait for their response timeout. Set it only if no other
+	// process or stream uses the name and held is complete; otherwise it revokes leases that are still
+	// in use.
 	ReturnOthers bool `protobuf:"varint,4,opt,name=return_others,json=returnOthers,proto3" json:"return_others,omitempty"`
-	// Greater than that of all earlier streams of this name, which the worker has left: no
-	// node leases anything to them from now on. A node notices only after some seconds that
-	// a worker is out of its reach. 0: unknown.
+	// A number that is greater than that of all earlier streams with this name; 0 if unknown. Nodes
+	// then stop dispatching tasks to the earlier streams at once, instead of after the several seconds
+	// that they need to detect a dead connection.
 	Stream        uint64 `protobuf:"varint,5,opt,name=stream,proto3" json:"stream,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -431,10 +430,10 @@ func (x *HeldLease) GetLease() uint64 {
 	return 0
 }
 
-// Report tells about one leased task.
+// Report is a worker's update for one leased task.
 type Report struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of the call, chosen by the worker, not used twice while unanswered.
+	// A call number that the worker chooses. It must be unique among unanswered calls.
 	Call   uint64 `protobuf:"varint,1,opt,name=call,proto3" json:"call,omitempty"`
 	TaskId string `protobuf:"bytes,2,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	Lease  uint64 `protobuf:"varint,3,opt,name=lease,proto3" json:"lease,omitempty"`
@@ -587,7 +586,7 @@ func (*Report_Extend) isReport_What() {}
 
 func (*Report_Return) isReport_What() {}
 
-// CompleteReport finishes the task with success.
+// CompleteReport completes the task.
 type CompleteReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// JSON object.
@@ -633,8 +632,8 @@ func (x *CompleteReport) GetOutput() string {
 	return ""
 }
 
-// FailReport finishes the task without success; another attempt follows if the task
-// type allows one and terminal is not set.
+// FailReport fails the task. The task is retried if its task type allows that and terminal is not
+// set.
 type FailReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reason        string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -695,7 +694,7 @@ func (x *FailReport) GetOutput() string {
 	return ""
 }
 
-// ProgressReport gives the lease back with some output; the same attempt becomes ready
+// ProgressReport releases the lease and stores partial output. The same attempt becomes ready
 // again after callback_seconds.
 type ProgressReport struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -749,7 +748,7 @@ func (x *ProgressReport) GetCallbackSeconds() int32 {
 	return 0
 }
 
-// ExtendReport starts the response clock anew.
+// ExtendReport renews the lease, which restarts the response timeout.
 type ExtendReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -786,7 +785,8 @@ func (*ExtendReport) Descriptor() ([]byte, []int) {
 	return file_pawl_api_v1_worker_proto_rawDescGZIP(), []int{10}
 }
 
-// ReturnReport gives back a task that was not begun; it becomes ready at its old place.
+// ReturnReport returns a task that the worker has not started. The task keeps its place in the
+// queue.
 type ReturnReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -827,7 +827,7 @@ type WorkResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Tasks   []*LeasedTask          `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	Results []*ReportResult        `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
-	// The node is about to stop: no more tasks come on this stream.
+	// No more tasks will arrive on this stream; reconnect to another node.
 	GoElsewhere   *GoElsewhere `protobuf:"bytes,3,opt,name=go_elsewhere,json=goElsewhere,proto3" json:"go_elsewhere,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -884,12 +884,12 @@ func (x *WorkResponse) GetGoElsewhere() *GoElsewhere {
 	return nil
 }
 
-// ReportResult answers a report or a held lease.
+// ReportResult is the response to a report or a held lease.
 type ReportResult struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Call     uint64                 `protobuf:"varint,1,opt,name=call,proto3" json:"call,omitempty"`
 	Position string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
-	// Unset: done.
+	// Unset on success.
 	Error         *ErrorDetail `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

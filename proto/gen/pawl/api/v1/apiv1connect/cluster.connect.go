@@ -54,25 +54,24 @@ const (
 
 // ClusterServiceClient is a client for the pawl.api.v1.ClusterService service.
 type ClusterServiceClient interface {
-	// Status gives what the node that is asked knows; it needs no leader.
+	// Status returns the cluster's status as the responding node sees it. It works without a leader.
 	Status(context.Context, *v1.ClusterStatusRequest) (*v1.ClusterStatusResponse, error)
-	// Activity gives what the whole cluster did lately, as far as the node that is asked knows; it
-	// needs no leader.
+	// Activity returns the recent throughput, latency and failures of the whole cluster, as the
+	// responding node sees them. It works without a leader.
 	Activity(context.Context, *v1.ActivityRequest) (*v1.ActivityResponse, error)
-	// Transfer hands leadership to a member. It answers when the member leads; without a
-	// target the most up-to-date voter is taken.
+	// Transfer moves leadership to a member, and returns when that member is the leader. Without a
+	// target, it selects the most up-to-date voter.
 	Transfer(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error)
-	// CreateToken makes what lets one new node join, within a time.
+	// CreateToken creates a join token, which is valid for one new node and for a limited time.
 	CreateToken(context.Context, *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error)
-	// ChangeMember gives a node a vote, takes it away, or removes the node. It answers once
-	// that is begun; Status shows how far it is. What would leave no majority of the voters in
-	// contact is refused.
+	// ChangeMember promotes a node to voter, demotes it to standby, or removes it. It returns when the
+	// change has started; Status shows the progress. A change that would lose the quorum is rejected.
 	ChangeMember(context.Context, *v1.ChangeMemberRequest) (*v1.ChangeMemberResponse, error)
 	// AcceptHistoryLoss gives up the archived executions that no reachable member has. Calls that
 	// depend on them fail until then, or until they expire.
 	AcceptHistoryLoss(context.Context, *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error)
-	// Backup gives everything that the cluster stores, as of now, as one file in pieces. Any
-	// node does it, while work goes on.
+	// Backup streams a full backup of the cluster's current data, as one file in chunks. Any node can
+	// serve it, and the cluster keeps working meanwhile.
 	Backup(context.Context, *v1.BackupRequest) (*connect.ServerStreamForClient[v1.BackupResponse], error)
 }
 
@@ -206,25 +205,24 @@ func (c *clusterServiceClient) Backup(ctx context.Context, req *v1.BackupRequest
 
 // ClusterServiceHandler is an implementation of the pawl.api.v1.ClusterService service.
 type ClusterServiceHandler interface {
-	// Status gives what the node that is asked knows; it needs no leader.
+	// Status returns the cluster's status as the responding node sees it. It works without a leader.
 	Status(context.Context, *v1.ClusterStatusRequest) (*v1.ClusterStatusResponse, error)
-	// Activity gives what the whole cluster did lately, as far as the node that is asked knows; it
-	// needs no leader.
+	// Activity returns the recent throughput, latency and failures of the whole cluster, as the
+	// responding node sees them. It works without a leader.
 	Activity(context.Context, *v1.ActivityRequest) (*v1.ActivityResponse, error)
-	// Transfer hands leadership to a member. It answers when the member leads; without a
-	// target the most up-to-date voter is taken.
+	// Transfer moves leadership to a member, and returns when that member is the leader. Without a
+	// target, it selects the most up-to-date voter.
 	Transfer(context.Context, *v1.TransferLeadershipRequest) (*v1.TransferLeadershipResponse, error)
-	// CreateToken makes what lets one new node join, within a time.
+	// CreateToken creates a join token, which is valid for one new node and for a limited time.
 	CreateToken(context.Context, *v1.CreateTokenRequest) (*v1.CreateTokenResponse, error)
-	// ChangeMember gives a node a vote, takes it away, or removes the node. It answers once
-	// that is begun; Status shows how far it is. What would leave no majority of the voters in
-	// contact is refused.
+	// ChangeMember promotes a node to voter, demotes it to standby, or removes it. It returns when the
+	// change has started; Status shows the progress. A change that would lose the quorum is rejected.
 	ChangeMember(context.Context, *v1.ChangeMemberRequest) (*v1.ChangeMemberResponse, error)
 	// AcceptHistoryLoss gives up the archived executions that no reachable member has. Calls that
 	// depend on them fail until then, or until they expire.
 	AcceptHistoryLoss(context.Context, *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error)
-	// Backup gives everything that the cluster stores, as of now, as one file in pieces. Any
-	// node does it, while work goes on.
+	// Backup streams a full backup of the cluster's current data, as one file in chunks. Any node can
+	// serve it, and the cluster keeps working meanwhile.
 	Backup(context.Context, *v1.BackupRequest, *connect.ServerStream[v1.BackupResponse]) error
 }
 

@@ -60,33 +60,33 @@ const (
 
 // DefinitionServiceClient is a client for the pawl.api.v1.DefinitionService service.
 type DefinitionServiceClient interface {
-	// Apply registers one document: a workflow definition when it has "tasks", a task
-	// type otherwise. A task type replaces the one of the same name. A definition of a
-	// version that exists is refused (already_exists) unless overwrite is set or the
-	// document is the same. Executions keep the definition they were started with.
-	// Schemas, integrations, event handlers and schedules are taken too, and so is a list of
-	// documents: one by one, and the answer is that for the last.
-	// Errors: invalid_definition with problems, already_exists, too_large.
+	// Apply registers a document. A document with "tasks" is a workflow definition. Task types,
+	// schemas, integrations, event handlers and schedules are accepted too. A list of documents is
+	// applied in order, and the response describes the last one.
+	//
+	// A task type replaces the one with the same name. An existing version of a definition is rejected
+	// (already_exists), unless overwrite is set or the document is identical. Running executions keep
+	// the definition that they started with. Errors: invalid_definition with problems, already_exists,
+	// too_large.
 	Apply(context.Context, *v1.ApplyDefinitionRequest) (*v1.ApplyDefinitionResponse, error)
-	// Validate checks a document as Apply would, and registers nothing. A document with
-	// faults is an answer, not an error.
+	// Validate checks a document like Apply, but does not register it. Problems in the document are
+	// returned in the response, not as an error.
 	Validate(context.Context, *v1.ValidateDefinitionRequest) (*v1.ValidateDefinitionResponse, error)
-	// Test runs an execution on a machine of its own, in memory: tasks come to what the
-	// mocks say, time skips, and nothing is kept. It ends where a task has no mock. Errors:
-	// no_definition, invalid_definition, overloaded while too many are under way.
+	// Test runs an execution in an isolated, in-memory state machine. Mocks supply the task results,
+	// time is simulated, and nothing is stored. The run stops at tasks that have no mock. Errors:
+	// no_definition, invalid_definition, overloaded if too many tests are in progress.
 	Test(context.Context, *v1.TestDefinitionRequest) (*v1.TestDefinitionResponse, error)
-	// Get gives one version of a definition as it was registered.
+	// Get returns one version of a definition, as it was registered.
 	Get(context.Context, *v1.GetDefinitionRequest) (*v1.GetDefinitionResponse, error)
-	// List gives all versions of all definitions, ordered by name and version, without
-	// their documents.
+	// List returns all versions of all definitions, ordered by name and version, without their source.
 	List(context.Context, *v1.ListDefinitionsRequest) (*v1.ListDefinitionsResponse, error)
-	// Delete removes one version. Executions that run on it go on.
+	// Delete deletes one version. Executions that use it continue to run.
 	Delete(context.Context, *v1.DeleteDefinitionRequest) (*v1.DeleteDefinitionResponse, error)
-	// GetTaskType gives a task type as it was registered.
+	// GetTaskType returns a task type, as it was registered.
 	GetTaskType(context.Context, *v1.GetTaskTypeRequest) (*v1.GetTaskTypeResponse, error)
-	// ListTaskTypes gives all task types, ordered by name, without their documents.
+	// ListTaskTypes returns all task types, ordered by name, without their source.
 	ListTaskTypes(context.Context, *v1.ListTaskTypesRequest) (*v1.ListTaskTypesResponse, error)
-	// DeleteTaskType removes a task type. Its tasks go on with the defaults.
+	// DeleteTaskType deletes a task type. Its tasks continue with the default settings.
 	DeleteTaskType(context.Context, *v1.DeleteTaskTypeRequest) (*v1.DeleteTaskTypeResponse, error)
 }
 
@@ -260,33 +260,33 @@ func (c *definitionServiceClient) DeleteTaskType(ctx context.Context, req *v1.De
 
 // DefinitionServiceHandler is an implementation of the pawl.api.v1.DefinitionService service.
 type DefinitionServiceHandler interface {
-	// Apply registers one document: a workflow definition when it has "tasks", a task
-	// type otherwise. A task type replaces the one of the same name. A definition of a
-	// version that exists is refused (already_exists) unless overwrite is set or the
-	// document is the same. Executions keep the definition they were started with.
-	// Schemas, integrations, event handlers and schedules are taken too, and so is a list of
-	// documents: one by one, and the answer is that for the last.
-	// Errors: invalid_definition with problems, already_exists, too_large.
+	// Apply registers a document. A document with "tasks" is a workflow definition. Task types,
+	// schemas, integrations, event handlers and schedules are accepted too. A list of documents is
+	// applied in order, and the response describes the last one.
+	//
+	// A task type replaces the one with the same name. An existing version of a definition is rejected
+	// (already_exists), unless overwrite is set or the document is identical. Running executions keep
+	// the definition that they started with. Errors: invalid_definition with problems, already_exists,
+	// too_large.
 	Apply(context.Context, *v1.ApplyDefinitionRequest) (*v1.ApplyDefinitionResponse, error)
-	// Validate checks a document as Apply would, and registers nothing. A document with
-	// faults is an answer, not an error.
+	// Validate checks a document like Apply, but does not register it. Problems in the document are
+	// returned in the response, not as an error.
 	Validate(context.Context, *v1.ValidateDefinitionRequest) (*v1.ValidateDefinitionResponse, error)
-	// Test runs an execution on a machine of its own, in memory: tasks come to what the
-	// mocks say, time skips, and nothing is kept. It ends where a task has no mock. Errors:
-	// no_definition, invalid_definition, overloaded while too many are under way.
+	// Test runs an execution in an isolated, in-memory state machine. Mocks supply the task results,
+	// time is simulated, and nothing is stored. The run stops at tasks that have no mock. Errors:
+	// no_definition, invalid_definition, overloaded if too many tests are in progress.
 	Test(context.Context, *v1.TestDefinitionRequest) (*v1.TestDefinitionResponse, error)
-	// Get gives one version of a definition as it was registered.
+	// Get returns one version of a definition, as it was registered.
 	Get(context.Context, *v1.GetDefinitionRequest) (*v1.GetDefinitionResponse, error)
-	// List gives all versions of all definitions, ordered by name and version, without
-	// their documents.
+	// List returns all versions of all definitions, ordered by name and version, without their source.
 	List(context.Context, *v1.ListDefinitionsRequest) (*v1.ListDefinitionsResponse, error)
-	// Delete removes one version. Executions that run on it go on.
+	// Delete deletes one version. Executions that use it continue to run.
 	Delete(context.Context, *v1.DeleteDefinitionRequest) (*v1.DeleteDefinitionResponse, error)
-	// GetTaskType gives a task type as it was registered.
+	// GetTaskType returns a task type, as it was registered.
 	GetTaskType(context.Context, *v1.GetTaskTypeRequest) (*v1.GetTaskTypeResponse, error)
-	// ListTaskTypes gives all task types, ordered by name, without their documents.
+	// ListTaskTypes returns all task types, ordered by name, without their source.
 	ListTaskTypes(context.Context, *v1.ListTaskTypesRequest) (*v1.ListTaskTypesResponse, error)
-	// DeleteTaskType removes a task type. Its tasks go on with the defaults.
+	// DeleteTaskType deletes a task type. Its tasks continue with the default settings.
 	DeleteTaskType(context.Context, *v1.DeleteTaskTypeRequest) (*v1.DeleteTaskTypeResponse, error)
 }
 

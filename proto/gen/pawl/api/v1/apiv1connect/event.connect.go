@@ -60,24 +60,25 @@ const (
 
 // EventServiceClient is a client for the pawl.api.v1.EventService service.
 type EventServiceClient interface {
-	// PutHandler registers an event handler, in the form that Conductor has for them.
+	// PutHandler registers an event handler in Conductor's format.
 	PutHandler(context.Context, *v1.PutHandlerRequest) (*v1.PutHandlerResponse, error)
-	// GetHandler gives one handler.
+	// GetHandler returns one handler.
 	GetHandler(context.Context, *v1.GetHandlerRequest) (*v1.GetHandlerResponse, error)
-	// ListHandlers gives all handlers, or those of one event.
+	// ListHandlers returns all handlers, or the handlers of one event.
 	ListHandlers(context.Context, *v1.ListHandlersRequest) (*v1.ListHandlersResponse, error)
-	// DeleteHandler forgets a handler.
+	// DeleteHandler deletes a handler.
 	DeleteHandler(context.Context, *v1.DeleteHandlerRequest) (*v1.DeleteHandlerResponse, error)
-	// Publish gives a message to the handlers of an event.
+	// Publish delivers a message to the handlers of an event.
 	Publish(context.Context, *v1.PublishRequest) (*v1.PublishResponse, error)
-	// ListHandled gives what handlers did: first those whose conditions are being judged,
-	// then the others, newest first. The last 100,000 are kept.
+	// ListHandled returns the recent actions of handlers: first those whose conditions are still being
+	// evaluated, then the others, newest first. The last 100,000 are kept.
 	ListHandled(context.Context, *v1.ListHandledRequest) (*v1.ListHandledResponse, error)
-	// PutWebhook lets a service outside publish to webhook:NAME, by POST /webhooks/NAME.
+	// PutWebhook registers a webhook. An external service can then publish to webhook:NAME with POST
+	// /webhooks/NAME.
 	PutWebhook(context.Context, *v1.PutWebhookRequest) (*v1.PutWebhookResponse, error)
-	// ListWebhooks gives all webhooks.
+	// ListWebhooks returns all webhooks.
 	ListWebhooks(context.Context, *v1.ListWebhooksRequest) (*v1.ListWebhooksResponse, error)
-	// DeleteWebhook forgets a webhook.
+	// DeleteWebhook deletes a webhook.
 	DeleteWebhook(context.Context, *v1.DeleteWebhookRequest) (*v1.DeleteWebhookResponse, error)
 }
 
@@ -249,24 +250,25 @@ func (c *eventServiceClient) DeleteWebhook(ctx context.Context, req *v1.DeleteWe
 
 // EventServiceHandler is an implementation of the pawl.api.v1.EventService service.
 type EventServiceHandler interface {
-	// PutHandler registers an event handler, in the form that Conductor has for them.
+	// PutHandler registers an event handler in Conductor's format.
 	PutHandler(context.Context, *v1.PutHandlerRequest) (*v1.PutHandlerResponse, error)
-	// GetHandler gives one handler.
+	// GetHandler returns one handler.
 	GetHandler(context.Context, *v1.GetHandlerRequest) (*v1.GetHandlerResponse, error)
-	// ListHandlers gives all handlers, or those of one event.
+	// ListHandlers returns all handlers, or the handlers of one event.
 	ListHandlers(context.Context, *v1.ListHandlersRequest) (*v1.ListHandlersResponse, error)
-	// DeleteHandler forgets a handler.
+	// DeleteHandler deletes a handler.
 	DeleteHandler(context.Context, *v1.DeleteHandlerRequest) (*v1.DeleteHandlerResponse, error)
-	// Publish gives a message to the handlers of an event.
+	// Publish delivers a message to the handlers of an event.
 	Publish(context.Context, *v1.PublishRequest) (*v1.PublishResponse, error)
-	// ListHandled gives what handlers did: first those whose conditions are being judged,
-	// then the others, newest first. The last 100,000 are kept.
+	// ListHandled returns the recent actions of handlers: first those whose conditions are still being
+	// evaluated, then the others, newest first. The last 100,000 are kept.
 	ListHandled(context.Context, *v1.ListHandledRequest) (*v1.ListHandledResponse, error)
-	// PutWebhook lets a service outside publish to webhook:NAME, by POST /webhooks/NAME.
+	// PutWebhook registers a webhook. An external service can then publish to webhook:NAME with POST
+	// /webhooks/NAME.
 	PutWebhook(context.Context, *v1.PutWebhookRequest) (*v1.PutWebhookResponse, error)
-	// ListWebhooks gives all webhooks.
+	// ListWebhooks returns all webhooks.
 	ListWebhooks(context.Context, *v1.ListWebhooksRequest) (*v1.ListWebhooksResponse, error)
-	// DeleteWebhook forgets a webhook.
+	// DeleteWebhook deletes a webhook.
 	DeleteWebhook(context.Context, *v1.DeleteWebhookRequest) (*v1.DeleteWebhookResponse, error)
 }
 

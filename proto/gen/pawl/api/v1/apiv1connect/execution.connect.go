@@ -102,99 +102,96 @@ const (
 
 // ExecutionServiceClient is a client for the pawl.api.v1.ExecutionService service.
 type ExecutionServiceClient interface {
-	// Start starts an execution. The answer means that it is durable on a majority of
-	// nodes. Errors: no_definition, invalid_definition, already_exists (the key is
-	// taken; execution_id names the holder), overloaded.
+	// Start starts an execution, and returns when the start is durable on a quorum of nodes. Errors:
+	// no_definition, invalid_definition, already_exists (the idempotency key is in use; execution_id
+	// names its execution), overloaded.
 	Start(context.Context, *v1.StartExecutionRequest) (*v1.StartExecutionResponse, error)
-	// Get gives an execution and, when asked, its tasks from a serial on.
+	// Get returns an execution and, optionally, a page of its tasks.
 	Get(context.Context, *v1.GetExecutionRequest) (*v1.GetExecutionResponse, error)
-	// List gives the executions that the request selects, without payloads. A wrong query
-	// is refused (malformed) with the place where it is wrong.
+	// List returns the matching executions, without payloads. An invalid query is rejected (malformed)
+	// with the location of the error.
 	List(context.Context, *v1.ListExecutionsRequest) (*v1.ListExecutionsResponse, error)
-	// StartAndWait starts an execution and answers as Wait does. Once the start is done no
-	// error follows: the answer has at least the id. Errors as Start.
+	// StartAndWait starts an execution and then responds like Wait. After a successful start it
+	// returns no error, and the response has at least the execution id. Errors: as for Start.
 	StartAndWait(context.Context, *v1.StartAndWaitRequest) (*v1.StartAndWaitResponse, error)
-	// Wait answers when the execution has ended or one of the named tasks has, or with what
-	// it is when the time is up.
+	// Wait returns when the execution or one of the named tasks has ended. At the timeout, it returns
+	// the execution's current state.
 	Wait(context.Context, *v1.WaitExecutionRequest) (*v1.WaitExecutionResponse, error)
-	// Export gives the executions that have left memory since a position, in the order in which they
-	// did, each as a line of JSON: the workflow of Conductor's REST API, with its tasks. One that came
-	// back since, to be retried for instance, is given when it leaves anew.
+	// Export streams the executions that were archived after a cursor, in the order of archiving. Each
+	// is one line of JSON: the workflow object of Conductor's REST API, with its tasks. An execution
+	// that has been restored since, for example by a retry, is exported when it is archived again.
 	Export(context.Context, *v1.ExportExecutionsRequest) (*connect.ServerStreamForClient[v1.ExportExecutionsResponse], error)
-	// Watch tells what changes in an execution until it ends: first its state, then each
-	// change as it comes. A reader that is slower than the changes come is told that some
-	// are missing, and then the state. Tasks that are open at the end are canceled, which
-	// is not told of each. Errors: not_found.
+	// Watch streams an execution's current state, and then each change until the execution ends. A
+	// client that reads too slowly receives a gap marker, followed by the current state. Tasks that
+	// are open at the end are canceled without individual changes. Errors: not_found.
 	Watch(context.Context, *v1.WatchExecutionRequest) (*connect.ServerStreamForClient[v1.WatchExecutionResponse], error)
-	// Signal ends the first open WAIT of an execution or of its running children.
-	// Errors: nothing_waits.
+	// Signal ends the first open WAIT task of an execution or of its running sub-workflows. Errors:
+	// nothing_waits.
 	Signal(context.Context, *v1.SignalExecutionRequest) (*v1.SignalExecutionResponse, error)
-	// PushMessage gives a message to an execution that has not ended. A
-	// PULL_WORKFLOW_MESSAGES task that waits takes it; otherwise it is kept until a task reads it
-	// or the execution is deleted. Errors: conflict when the execution has ended, exhausted while it
-	// keeps 1,000 messages or 4 MiB of them.
+	// PushMessage sends a message to an execution that has not ended. A waiting
+	// PULL_WORKFLOW_MESSAGES task receives it; otherwise it is kept until a task reads it or the
+	// execution is deleted. Errors: conflict if the execution has ended, exhausted if it already holds
+	// 1,000 unread messages or 4 MiB.
 	PushMessage(context.Context, *v1.PushMessageRequest) (*v1.PushMessageResponse, error)
-	// Pause stops an execution from making further tasks; tasks under way may finish.
-	// Pausing a paused execution is a success.
+	// Pause stops an execution from scheduling new tasks. Tasks in progress may finish. Pausing a
+	// paused execution succeeds.
 	Pause(context.Context, *v1.PauseExecutionRequest) (*v1.PauseExecutionResponse, error)
-	// Resume lets a paused execution go on. Errors: conflict when it is not paused.
+	// Resume resumes a paused execution. Errors: conflict if it is not paused.
 	Resume(context.Context, *v1.ResumeExecutionRequest) (*v1.ResumeExecutionResponse, error)
-	// Terminate ends an execution and the children below it. One that failed or timed out
-	// becomes terminated; one that is terminated stays so. Errors: conflict when it is
-	// completed.
+	// Terminate terminates an execution and its sub-workflows. A failed or timed-out execution becomes
+	// terminated, and a terminated one is unchanged. Errors: conflict if it has completed.
 	Terminate(context.Context, *v1.TerminateExecutionRequest) (*v1.TerminateExecutionResponse, error)
-	// Restart runs an execution that has ended from its first step, under its id and with
-	// its input. Errors: conflict while it runs, not_restartable, busy.
+	// Restart runs a finished execution again from its first step, with the same id and input. Errors:
+	// conflict if it is running, not_restartable, busy.
 	Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)
-	// Retry gives the failed and canceled steps of an execution that has ended a further
-	// attempt each. Errors: conflict while it runs, nothing_to_retry, busy.
+	// Retry schedules a new attempt for each failed or canceled step of a finished execution. Errors:
+	// conflict if it is running, nothing_to_retry, busy.
 	Retry(context.Context, *v1.RetryExecutionRequest) (*v1.RetryExecutionResponse, error)
-	// Rerun runs an execution that has ended again, from one of its tasks or one of an
-	// execution below it; without a task, from its first step. What came after the task
-	// goes. Errors: conflict while it runs, busy.
+	// Rerun runs a finished execution again from one of its tasks, or from a task of one of its
+	// sub-workflows. Later tasks are discarded. Without a task, it starts at the first step. Errors:
+	// conflict if it is running, busy.
 	Rerun(context.Context, *v1.RerunExecutionRequest) (*v1.RerunExecutionResponse, error)
-	// Skip lets a running execution pass over a step that it has not come to. Errors:
-	// conflict when it does not run, has no such step or has come to it; busy.
+	// Skip marks a step that a running execution has not reached yet as skipped. Errors: conflict if
+	// the execution is not running, has no such step or has already reached it; busy.
 	Skip(context.Context, *v1.SkipExecutionRequest) (*v1.SkipExecutionResponse, error)
-	// Jump lets a running execution go on at a step of its main line that it has not come
-	// to: what is open is canceled, the steps between are skipped. Errors as Skip.
+	// Jump continues a running execution at a top-level step that it has not reached yet. Open tasks
+	// are canceled, and the steps in between are skipped. Errors: as for Skip.
 	Jump(context.Context, *v1.JumpExecutionRequest) (*v1.JumpExecutionResponse, error)
-	// Upgrade lets an execution that has not ended go on by another version of its
-	// definition. What has run stays as it is; steps that the version has before it are
-	// skipped, the flow comes to all others. Errors: conflict when it has ended;
-	// not_migratable with a problem for each step that cannot go over, and nothing is changed
-	// then; busy.
+	// Upgrade moves an unfinished execution to another version of its definition. Existing tasks are
+	// unchanged. New steps before the current one are skipped, and new steps after it run. Errors:
+	// conflict if the execution has ended; not_migratable, with a problem for each incompatible step,
+	// in which case nothing changes; busy.
 	Upgrade(context.Context, *v1.UpgradeExecutionRequest) (*v1.UpgradeExecutionResponse, error)
-	// SetVariables writes variables of an execution that has not ended, by top-level key.
-	// Errors: conflict when it has ended, too_large, busy.
+	// SetVariables sets top-level variables of an unfinished execution. Errors: conflict if it has
+	// ended, too_large, busy.
 	SetVariables(context.Context, *v1.SetExecutionVariablesRequest) (*v1.SetExecutionVariablesResponse, error)
-	// ResetCallbacks makes the tasks of an execution that wait for their callback time
-	// ready at once. Errors: conflict when it has ended, busy.
+	// ResetCallbacks makes the execution's tasks that are waiting for a callback time ready now.
+	// Errors: conflict if it has ended, busy.
 	ResetCallbacks(context.Context, *v1.ResetExecutionCallbacksRequest) (*v1.ResetExecutionCallbacksResponse, error)
-	// Decide lets an execution go on as far as it can. It does so by itself after every
-	// change, so this never has to be asked; it is there for clients of Conductor.
+	// Decide evaluates an execution and schedules any tasks that are due. Pawl does this after every
+	// change, so the call exists only for compatibility with Conductor.
 	Decide(context.Context, *v1.DecideExecutionRequest) (*v1.DecideExecutionResponse, error)
-	// Delete removes an execution that has ended with all its tasks; with force, one that
-	// runs too, which is terminated first. Errors: conflict when it runs, busy.
+	// Delete deletes a finished execution and all its tasks. With force, it first terminates a running
+	// execution. Errors: conflict if it is running, busy.
 	Delete(context.Context, *v1.DeleteExecutionRequest) (*v1.DeleteExecutionResponse, error)
 	// DeleteTree deletes an execution and all of its descendants, in memory or archived, including
 	// the children of earlier attempts. It deletes children first, so a repeated call completes an
 	// interrupted one. Errors: conflict if an execution of the tree is running and force is not set,
 	// not_found, malformed for more than 100,000 descendants, busy.
 	DeleteTree(context.Context, *v1.DeleteExecutionTreeRequest) (*v1.DeleteExecutionTreeResponse, error)
-	// Bulk does one verb to many executions. Each is judged for itself: the answer says
-	// for each whether it was done, and is no error when some were not.
+	// Bulk applies one operation to many executions. Each succeeds or fails independently. The
+	// response has one result per execution, and individual failures do not fail the call.
 	Bulk(context.Context, *v1.BulkExecutionsRequest) (*v1.BulkExecutionsResponse, error)
-	// Explain says what an execution and each of its open tasks wait for, and what the
-	// executions below wait for. It is exact at the position of the answer.
+	// Explain reports why an execution, its open tasks and its sub-workflows are waiting. The
+	// explanation is exact at the response's position.
 	Explain(context.Context, *v1.ExplainExecutionRequest) (*v1.ExplainExecutionResponse, error)
-	// Inspect gives what it takes to show an execution, all as of one position. Wide forks and
-	// long loops are folded.
+	// Inspect returns all data needed to display an execution, read at one position. Wide forks and
+	// long loops are summarized.
 	Inspect(context.Context, *v1.InspectExecutionRequest) (*v1.InspectExecutionResponse, error)
-	// Session starts executions and waits for their ends in batches, for busy clients.
-	// Answers come as they arise, not in the order of the calls; each carries the number
-	// of its call. When the client has no more calls it closes its side, and the server
-	// closes its own once every call is answered. A message has at most 4 MiB.
+	// Session starts executions and waits for them in batches, for high-throughput clients. Responses
+	// may arrive in any order; each has the number of its call. When the client closes its side, the
+	// server answers all remaining calls and then closes the stream. A message may have at most 12 MiB.
+	// The stream needs HTTP/2 from end to end.
 	Session(context.Context) (*connect.BidiStreamForClientSimple[v1.SessionRequest, v1.SessionResponse], error)
 }
 
@@ -643,99 +640,96 @@ func (c *executionServiceClient) Session(ctx context.Context) (*connect.BidiStre
 
 // ExecutionServiceHandler is an implementation of the pawl.api.v1.ExecutionService service.
 type ExecutionServiceHandler interface {
-	// Start starts an execution. The answer means that it is durable on a majority of
-	// nodes. Errors: no_definition, invalid_definition, already_exists (the key is
-	// taken; execution_id names the holder), overloaded.
+	// Start starts an execution, and returns when the start is durable on a quorum of nodes. Errors:
+	// no_definition, invalid_definition, already_exists (the idempotency key is in use; execution_id
+	// names its execution), overloaded.
 	Start(context.Context, *v1.StartExecutionRequest) (*v1.StartExecutionResponse, error)
-	// Get gives an execution and, when asked, its tasks from a serial on.
+	// Get returns an execution and, optionally, a page of its tasks.
 	Get(context.Context, *v1.GetExecutionRequest) (*v1.GetExecutionResponse, error)
-	// List gives the executions that the request selects, without payloads. A wrong query
-	// is refused (malformed) with the place where it is wrong.
+	// List returns the matching executions, without payloads. An invalid query is rejected (malformed)
+	// with the location of the error.
 	List(context.Context, *v1.ListExecutionsRequest) (*v1.ListExecutionsResponse, error)
-	// StartAndWait starts an execution and answers as Wait does. Once the start is done no
-	// error follows: the answer has at least the id. Errors as Start.
+	// StartAndWait starts an execution and then responds like Wait. After a successful start it
+	// returns no error, and the response has at least the execution id. Errors: as for Start.
 	StartAndWait(context.Context, *v1.StartAndWaitRequest) (*v1.StartAndWaitResponse, error)
-	// Wait answers when the execution has ended or one of the named tasks has, or with what
-	// it is when the time is up.
+	// Wait returns when the execution or one of the named tasks has ended. At the timeout, it returns
+	// the execution's current state.
 	Wait(context.Context, *v1.WaitExecutionRequest) (*v1.WaitExecutionResponse, error)
-	// Export gives the executions that have left memory since a position, in the order in which they
-	// did, each as a line of JSON: the workflow of Conductor's REST API, with its tasks. One that came
-	// back since, to be retried for instance, is given when it leaves anew.
+	// Export streams the executions that were archived after a cursor, in the order of archiving. Each
+	// is one line of JSON: the workflow object of Conductor's REST API, with its tasks. An execution
+	// that has been restored since, for example by a retry, is exported when it is archived again.
 	Export(context.Context, *v1.ExportExecutionsRequest, *connect.ServerStream[v1.ExportExecutionsResponse]) error
-	// Watch tells what changes in an execution until it ends: first its state, then each
-	// change as it comes. A reader that is slower than the changes come is told that some
-	// are missing, and then the state. Tasks that are open at the end are canceled, which
-	// is not told of each. Errors: not_found.
+	// Watch streams an execution's current state, and then each change until the execution ends. A
+	// client that reads too slowly receives a gap marker, followed by the current state. Tasks that
+	// are open at the end are canceled without individual changes. Errors: not_found.
 	Watch(context.Context, *v1.WatchExecutionRequest, *connect.ServerStream[v1.WatchExecutionResponse]) error
-	// Signal ends the first open WAIT of an execution or of its running children.
-	// Errors: nothing_waits.
+	// Signal ends the first open WAIT task of an execution or of its running sub-workflows. Errors:
+	// nothing_waits.
 	Signal(context.Context, *v1.SignalExecutionRequest) (*v1.SignalExecutionResponse, error)
-	// PushMessage gives a message to an execution that has not ended. A
-	// PULL_WORKFLOW_MESSAGES task that waits takes it; otherwise it is kept until a task reads it
-	// or the execution is deleted. Errors: conflict when the execution has ended, exhausted while it
-	// keeps 1,000 messages or 4 MiB of them.
+	// PushMessage sends a message to an execution that has not ended. A waiting
+	// PULL_WORKFLOW_MESSAGES task receives it; otherwise it is kept until a task reads it or the
+	// execution is deleted. Errors: conflict if the execution has ended, exhausted if it already holds
+	// 1,000 unread messages or 4 MiB.
 	PushMessage(context.Context, *v1.PushMessageRequest) (*v1.PushMessageResponse, error)
-	// Pause stops an execution from making further tasks; tasks under way may finish.
-	// Pausing a paused execution is a success.
+	// Pause stops an execution from scheduling new tasks. Tasks in progress may finish. Pausing a
+	// paused execution succeeds.
 	Pause(context.Context, *v1.PauseExecutionRequest) (*v1.PauseExecutionResponse, error)
-	// Resume lets a paused execution go on. Errors: conflict when it is not paused.
+	// Resume resumes a paused execution. Errors: conflict if it is not paused.
 	Resume(context.Context, *v1.ResumeExecutionRequest) (*v1.ResumeExecutionResponse, error)
-	// Terminate ends an execution and the children below it. One that failed or timed out
-	// becomes terminated; one that is terminated stays so. Errors: conflict when it is
-	// completed.
+	// Terminate terminates an execution and its sub-workflows. A failed or timed-out execution becomes
+	// terminated, and a terminated one is unchanged. Errors: conflict if it has completed.
 	Terminate(context.Context, *v1.TerminateExecutionRequest) (*v1.TerminateExecutionResponse, error)
-	// Restart runs an execution that has ended from its first step, under its id and with
-	// its input. Errors: conflict while it runs, not_restartable, busy.
+	// Restart runs a finished execution again from its first step, with the same id and input. Errors:
+	// conflict if it is running, not_restartable, busy.
 	Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)
-	// Retry gives the failed and canceled steps of an execution that has ended a further
-	// attempt each. Errors: conflict while it runs, nothing_to_retry, busy.
+	// Retry schedules a new attempt for each failed or canceled step of a finished execution. Errors:
+	// conflict if it is running, nothing_to_retry, busy.
 	Retry(context.Context, *v1.RetryExecutionRequest) (*v1.RetryExecutionResponse, error)
-	// Rerun runs an execution that has ended again, from one of its tasks or one of an
-	// execution below it; without a task, from its first step. What came after the task
-	// goes. Errors: conflict while it runs, busy.
+	// Rerun runs a finished execution again from one of its tasks, or from a task of one of its
+	// sub-workflows. Later tasks are discarded. Without a task, it starts at the first step. Errors:
+	// conflict if it is running, busy.
 	Rerun(context.Context, *v1.RerunExecutionRequest) (*v1.RerunExecutionResponse, error)
-	// Skip lets a running execution pass over a step that it has not come to. Errors:
-	// conflict when it does not run, has no such step or has come to it; busy.
+	// Skip marks a step that a running execution has not reached yet as skipped. Errors: conflict if
+	// the execution is not running, has no such step or has already reached it; busy.
 	Skip(context.Context, *v1.SkipExecutionRequest) (*v1.SkipExecutionResponse, error)
-	// Jump lets a running execution go on at a step of its main line that it has not come
-	// to: what is open is canceled, the steps between are skipped. Errors as Skip.
+	// Jump continues a running execution at a top-level step that it has not reached yet. Open tasks
+	// are canceled, and the steps in between are skipped. Errors: as for Skip.
 	Jump(context.Context, *v1.JumpExecutionRequest) (*v1.JumpExecutionResponse, error)
-	// Upgrade lets an execution that has not ended go on by another version of its
-	// definition. What has run stays as it is; steps that the version has before it are
-	// skipped, the flow comes to all others. Errors: conflict when it has ended;
-	// not_migratable with a problem for each step that cannot go over, and nothing is changed
-	// then; busy.
+	// Upgrade moves an unfinished execution to another version of its definition. Existing tasks are
+	// unchanged. New steps before the current one are skipped, and new steps after it run. Errors:
+	// conflict if the execution has ended; not_migratable, with a problem for each incompatible step,
+	// in which case nothing changes; busy.
 	Upgrade(context.Context, *v1.UpgradeExecutionRequest) (*v1.UpgradeExecutionResponse, error)
-	// SetVariables writes variables of an execution that has not ended, by top-level key.
-	// Errors: conflict when it has ended, too_large, busy.
+	// SetVariables sets top-level variables of an unfinished execution. Errors: conflict if it has
+	// ended, too_large, busy.
 	SetVariables(context.Context, *v1.SetExecutionVariablesRequest) (*v1.SetExecutionVariablesResponse, error)
-	// ResetCallbacks makes the tasks of an execution that wait for their callback time
-	// ready at once. Errors: conflict when it has ended, busy.
+	// ResetCallbacks makes the execution's tasks that are waiting for a callback time ready now.
+	// Errors: conflict if it has ended, busy.
 	ResetCallbacks(context.Context, *v1.ResetExecutionCallbacksRequest) (*v1.ResetExecutionCallbacksResponse, error)
-	// Decide lets an execution go on as far as it can. It does so by itself after every
-	// change, so this never has to be asked; it is there for clients of Conductor.
+	// Decide evaluates an execution and schedules any tasks that are due. Pawl does this after every
+	// change, so the call exists only for compatibility with Conductor.
 	Decide(context.Context, *v1.DecideExecutionRequest) (*v1.DecideExecutionResponse, error)
-	// Delete removes an execution that has ended with all its tasks; with force, one that
-	// runs too, which is terminated first. Errors: conflict when it runs, busy.
+	// Delete deletes a finished execution and all its tasks. With force, it first terminates a running
+	// execution. Errors: conflict if it is running, busy.
 	Delete(context.Context, *v1.DeleteExecutionRequest) (*v1.DeleteExecutionResponse, error)
 	// DeleteTree deletes an execution and all of its descendants, in memory or archived, including
 	// the children of earlier attempts. It deletes children first, so a repeated call completes an
 	// interrupted one. Errors: conflict if an execution of the tree is running and force is not set,
 	// not_found, malformed for more than 100,000 descendants, busy.
 	DeleteTree(context.Context, *v1.DeleteExecutionTreeRequest) (*v1.DeleteExecutionTreeResponse, error)
-	// Bulk does one verb to many executions. Each is judged for itself: the answer says
-	// for each whether it was done, and is no error when some were not.
+	// Bulk applies one operation to many executions. Each succeeds or fails independently. The
+	// response has one result per execution, and individual failures do not fail the call.
 	Bulk(context.Context, *v1.BulkExecutionsRequest) (*v1.BulkExecutionsResponse, error)
-	// Explain says what an execution and each of its open tasks wait for, and what the
-	// executions below wait for. It is exact at the position of the answer.
+	// Explain reports why an execution, its open tasks and its sub-workflows are waiting. The
+	// explanation is exact at the response's position.
 	Explain(context.Context, *v1.ExplainExecutionRequest) (*v1.ExplainExecutionResponse, error)
-	// Inspect gives what it takes to show an execution, all as of one position. Wide forks and
-	// long loops are folded.
+	// Inspect returns all data needed to display an execution, read at one position. Wide forks and
+	// long loops are summarized.
 	Inspect(context.Context, *v1.InspectExecutionRequest) (*v1.InspectExecutionResponse, error)
-	// Session starts executions and waits for their ends in batches, for busy clients.
-	// Answers come as they arise, not in the order of the calls; each carries the number
-	// of its call. When the client has no more calls it closes its side, and the server
-	// closes its own once every call is answered. A message has at most 4 MiB.
+	// Session starts executions and waits for them in batches, for high-throughput clients. Responses
+	// may arrive in any order; each has the number of its call. When the client closes its side, the
+	// server answers all remaining calls and then closes the stream. A message may have at most 12 MiB.
+	// The stream needs HTTP/2 from end to end.
 	Session(context.Context, *connect.BidiStream[v1.SessionRequest, v1.SessionResponse]) error
 }
 

@@ -43,13 +43,13 @@ const (
 
 // HumanServiceClient is a client for the pawl.api.v1.HumanService service.
 type HumanServiceClient interface {
-	// List gives the tasks that wait, those of the oldest execution first.
+	// List returns the open human tasks, those of the oldest execution first.
 	List(context.Context, *v1.ListHumanTasksRequest) (*v1.ListHumanTasksResponse, error)
-	// Assign puts somebody else in the place of the assignee, with the whole time of that
-	// assignment. Errors: conflict when it is no HUMAN task that waits.
+	// Assign replaces the assignee and restarts the time limit of the current assignment. Errors:
+	// conflict if the task is not an open HUMAN task.
 	Assign(context.Context, *v1.AssignHumanTaskRequest) (*v1.AssignHumanTaskResponse, error)
-	// Escalate passes a task on to its next assignment now. Errors as Assign; conflict when there
-	// is no next one.
+	// Escalate moves a task to its next assignment now. Errors: as for Assign; conflict if there is no
+	// next assignment.
 	Escalate(context.Context, *v1.EscalateHumanTaskRequest) (*v1.EscalateHumanTaskResponse, error)
 }
 
@@ -122,13 +122,13 @@ func (c *humanServiceClient) Escalate(ctx context.Context, req *v1.EscalateHuman
 
 // HumanServiceHandler is an implementation of the pawl.api.v1.HumanService service.
 type HumanServiceHandler interface {
-	// List gives the tasks that wait, those of the oldest execution first.
+	// List returns the open human tasks, those of the oldest execution first.
 	List(context.Context, *v1.ListHumanTasksRequest) (*v1.ListHumanTasksResponse, error)
-	// Assign puts somebody else in the place of the assignee, with the whole time of that
-	// assignment. Errors: conflict when it is no HUMAN task that waits.
+	// Assign replaces the assignee and restarts the time limit of the current assignment. Errors:
+	// conflict if the task is not an open HUMAN task.
 	Assign(context.Context, *v1.AssignHumanTaskRequest) (*v1.AssignHumanTaskResponse, error)
-	// Escalate passes a task on to its next assignment now. Errors as Assign; conflict when there
-	// is no next one.
+	// Escalate moves a task to its next assignment now. Errors: as for Assign; conflict if there is no
+	// next assignment.
 	Escalate(context.Context, *v1.EscalateHumanTaskRequest) (*v1.EscalateHumanTaskResponse, error)
 }
 

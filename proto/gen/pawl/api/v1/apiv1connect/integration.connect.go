@@ -49,17 +49,16 @@ const (
 
 // IntegrationServiceClient is a client for the pawl.api.v1.IntegrationService service.
 type IntegrationServiceClient interface {
-	// Put registers an integration, or changes the one of its name. Those who use it
-	// connect anew.
+	// Put creates or replaces an integration. Its users reconnect.
 	Put(context.Context, *v1.PutIntegrationRequest) (*v1.PutIntegrationResponse, error)
-	// Get gives one integration.
+	// Get returns one integration.
 	Get(context.Context, *v1.GetIntegrationRequest) (*v1.GetIntegrationResponse, error)
-	// List gives all integrations without their documents.
+	// List returns all integrations, without their source.
 	List(context.Context, *v1.ListIntegrationsRequest) (*v1.ListIntegrationsResponse, error)
-	// Delete forgets an integration.
+	// Delete deletes an integration.
 	Delete(context.Context, *v1.DeleteIntegrationRequest) (*v1.DeleteIntegrationResponse, error)
-	// Check connects to an integration from the node that is asked, and changes nothing
-	// there.
+	// Check tests the connection from the responding node to an integration. It changes nothing in the
+	// external system.
 	Check(context.Context, *v1.CheckIntegrationRequest) (*v1.CheckIntegrationResponse, error)
 }
 
@@ -165,17 +164,16 @@ func (c *integrationServiceClient) Check(ctx context.Context, req *v1.CheckInteg
 
 // IntegrationServiceHandler is an implementation of the pawl.api.v1.IntegrationService service.
 type IntegrationServiceHandler interface {
-	// Put registers an integration, or changes the one of its name. Those who use it
-	// connect anew.
+	// Put creates or replaces an integration. Its users reconnect.
 	Put(context.Context, *v1.PutIntegrationRequest) (*v1.PutIntegrationResponse, error)
-	// Get gives one integration.
+	// Get returns one integration.
 	Get(context.Context, *v1.GetIntegrationRequest) (*v1.GetIntegrationResponse, error)
-	// List gives all integrations without their documents.
+	// List returns all integrations, without their source.
 	List(context.Context, *v1.ListIntegrationsRequest) (*v1.ListIntegrationsResponse, error)
-	// Delete forgets an integration.
+	// Delete deletes an integration.
 	Delete(context.Context, *v1.DeleteIntegrationRequest) (*v1.DeleteIntegrationResponse, error)
-	// Check connects to an integration from the node that is asked, and changes nothing
-	// there.
+	// Check tests the connection from the responding node to an integration. It changes nothing in the
+	// external system.
 	Check(context.Context, *v1.CheckIntegrationRequest) (*v1.CheckIntegrationResponse, error)
 }
 

@@ -47,16 +47,16 @@ const (
 
 // ListenerServiceClient is a client for the pawl.api.v1.ListenerService service.
 type ListenerServiceClient interface {
-	// Put registers a listener, or replaces the one of its name. Errors: invalid_definition
-	// with problems, already_exists when another listener has the sink.
+	// Put creates or replaces a listener. Errors: invalid_definition with problems, already_exists if
+	// another listener uses the sink.
 	Put(context.Context, *v1.PutListenerRequest) (*v1.PutListenerResponse, error)
-	// Get gives one listener.
+	// Get returns one listener.
 	Get(context.Context, *v1.GetListenerRequest) (*v1.GetListenerResponse, error)
-	// List gives all listeners, ordered by name.
+	// List returns all listeners, ordered by name.
 	List(context.Context, *v1.ListListenersRequest) (*v1.ListListenersResponse, error)
-	// Delete removes a listener. What it was not told yet goes with it.
+	// Delete deletes a listener and its pending notifications.
 	Delete(context.Context, *v1.DeleteListenerRequest) (*v1.DeleteListenerResponse, error)
-	// Drop forgets what a sink was not told until now, and leaves its listener.
+	// Drop discards the pending notifications of a sink, and keeps its listener.
 	Drop(context.Context, *v1.DropNoticesRequest) (*v1.DropNoticesResponse, error)
 }
 
@@ -162,16 +162,16 @@ func (c *listenerServiceClient) Drop(ctx context.Context, req *v1.DropNoticesReq
 
 // ListenerServiceHandler is an implementation of the pawl.api.v1.ListenerService service.
 type ListenerServiceHandler interface {
-	// Put registers a listener, or replaces the one of its name. Errors: invalid_definition
-	// with problems, already_exists when another listener has the sink.
+	// Put creates or replaces a listener. Errors: invalid_definition with problems, already_exists if
+	// another listener uses the sink.
 	Put(context.Context, *v1.PutListenerRequest) (*v1.PutListenerResponse, error)
-	// Get gives one listener.
+	// Get returns one listener.
 	Get(context.Context, *v1.GetListenerRequest) (*v1.GetListenerResponse, error)
-	// List gives all listeners, ordered by name.
+	// List returns all listeners, ordered by name.
 	List(context.Context, *v1.ListListenersRequest) (*v1.ListListenersResponse, error)
-	// Delete removes a listener. What it was not told yet goes with it.
+	// Delete deletes a listener and its pending notifications.
 	Delete(context.Context, *v1.DeleteListenerRequest) (*v1.DeleteListenerResponse, error)
-	// Drop forgets what a sink was not told until now, and leaves its listener.
+	// Drop discards the pending notifications of a sink, and keeps its listener.
 	Drop(context.Context, *v1.DropNoticesRequest) (*v1.DropNoticesResponse, error)
 }
 

@@ -45,11 +45,11 @@ const (
 
 // QueueServiceClient is a client for the pawl.api.v1.QueueService service.
 type QueueServiceClient interface {
-	// List gives all queues, ordered by name.
+	// List returns all queues, ordered by name.
 	List(context.Context, *v1.ListQueuesRequest) (*v1.ListQueuesResponse, error)
-	// Get gives one queue. A queue that was never used is not_found.
+	// Get returns one queue. Errors: not_found if the queue was never used.
 	Get(context.Context, *v1.GetQueueRequest) (*v1.GetQueueResponse, error)
-	// Pause stops the hand-out of a queue's tasks; leased ones may finish.
+	// Pause stops dispatching a queue's tasks. Leased tasks may finish.
 	Pause(context.Context, *v1.PauseQueueRequest) (*v1.PauseQueueResponse, error)
 	// Resume undoes Pause.
 	Resume(context.Context, *v1.ResumeQueueRequest) (*v1.ResumeQueueResponse, error)
@@ -141,11 +141,11 @@ func (c *queueServiceClient) Resume(ctx context.Context, req *v1.ResumeQueueRequ
 
 // QueueServiceHandler is an implementation of the pawl.api.v1.QueueService service.
 type QueueServiceHandler interface {
-	// List gives all queues, ordered by name.
+	// List returns all queues, ordered by name.
 	List(context.Context, *v1.ListQueuesRequest) (*v1.ListQueuesResponse, error)
-	// Get gives one queue. A queue that was never used is not_found.
+	// Get returns one queue. Errors: not_found if the queue was never used.
 	Get(context.Context, *v1.GetQueueRequest) (*v1.GetQueueResponse, error)
-	// Pause stops the hand-out of a queue's tasks; leased ones may finish.
+	// Pause stops dispatching a queue's tasks. Leased tasks may finish.
 	Pause(context.Context, *v1.PauseQueueRequest) (*v1.PauseQueueResponse, error)
 	// Resume undoes Pause.
 	Resume(context.Context, *v1.ResumeQueueRequest) (*v1.ResumeQueueResponse, error)

@@ -48,16 +48,16 @@ const (
 
 // RetentionServiceClient is a client for the pawl.api.v1.RetentionService service.
 type RetentionServiceClient interface {
-	// List gives the rules, and how long executions stay in memory. What no rule is for is kept for
-	// 30 days.
+	// List returns the rules, and how long finished executions stay in memory. Executions that match
+	// no rule are kept for 30 days.
 	List(context.Context, *v1.ListRetentionRequest) (*v1.ListRetentionResponse, error)
-	// Set makes or replaces a rule. Of several the closest counts: that of the definition and status,
-	// of the definition, of the status, of all. What a rule lets go of is gone for good, also when the
-	// rule changes.
+	// Set creates or replaces a rule. The most specific rule applies, in this order: definition and
+	// status, definition, status, all executions. Deletion is permanent, even if the rule changes
+	// later.
 	Set(context.Context, *v1.SetRetentionRequest) (*v1.SetRetentionResponse, error)
-	// Remove takes a rule away. Errors: not_found.
+	// Remove deletes a rule. Errors: not_found.
 	Remove(context.Context, *v1.RemoveRetentionRequest) (*v1.RemoveRetentionResponse, error)
-	// SetMemory says how long executions stay in memory after their end.
+	// SetMemory sets how long finished executions stay in memory.
 	SetMemory(context.Context, *v1.SetMemoryRequest) (*v1.SetMemoryResponse, error)
 	// Erase removes the bytes of deleted and expired executions from the log, snapshots, spill files
 	// and history files of every member. It waits for up to 25 seconds. While a member is RUNNING,
@@ -167,16 +167,16 @@ func (c *retentionServiceClient) Erase(ctx context.Context, req *v1.EraseRequest
 
 // RetentionServiceHandler is an implementation of the pawl.api.v1.RetentionService service.
 type RetentionServiceHandler interface {
-	// List gives the rules, and how long executions stay in memory. What no rule is for is kept for
-	// 30 days.
+	// List returns the rules, and how long finished executions stay in memory. Executions that match
+	// no rule are kept for 30 days.
 	List(context.Context, *v1.ListRetentionRequest) (*v1.ListRetentionResponse, error)
-	// Set makes or replaces a rule. Of several the closest counts: that of the definition and status,
-	// of the definition, of the status, of all. What a rule lets go of is gone for good, also when the
-	// rule changes.
+	// Set creates or replaces a rule. The most specific rule applies, in this order: definition and
+	// status, definition, status, all executions. Deletion is permanent, even if the rule changes
+	// later.
 	Set(context.Context, *v1.SetRetentionRequest) (*v1.SetRetentionResponse, error)
-	// Remove takes a rule away. Errors: not_found.
+	// Remove deletes a rule. Errors: not_found.
 	Remove(context.Context, *v1.RemoveRetentionRequest) (*v1.RemoveRetentionResponse, error)
-	// SetMemory says how long executions stay in memory after their end.
+	// SetMemory sets how long finished executions stay in memory.
 	SetMemory(context.Context, *v1.SetMemoryRequest) (*v1.SetMemoryResponse, error)
 	// Erase removes the bytes of deleted and expired executions from the log, snapshots, spill files
 	// and history files of every member. It waits for up to 25 seconds. While a member is RUNNING,

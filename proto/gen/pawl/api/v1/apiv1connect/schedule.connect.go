@@ -55,24 +55,24 @@ const (
 
 // ScheduleServiceClient is a client for the pawl.api.v1.ScheduleService service.
 type ScheduleServiceClient interface {
-	// Put registers a schedule, or replaces the one of its name. One that is paused stays so.
+	// Put creates or replaces a schedule. A document without the paused field does not resume a paused
+	// schedule.
 	Put(context.Context, *v1.PutScheduleRequest) (*v1.PutScheduleResponse, error)
 	Get(context.Context, *v1.GetScheduleRequest) (*v1.GetScheduleResponse, error)
-	// List gives schedules by name.
+	// List returns schedules, ordered by name.
 	List(context.Context, *v1.ListSchedulesRequest) (*v1.ListSchedulesResponse, error)
-	// Delete removes a schedule. What it has started goes on.
+	// Delete deletes a schedule. Executions that it has started continue.
 	Delete(context.Context, *v1.DeleteScheduleRequest) (*v1.DeleteScheduleResponse, error)
-	// Pause keeps a schedule from starting anything.
+	// Pause stops a schedule from starting executions.
 	Pause(context.Context, *v1.PauseScheduleRequest) (*v1.PauseScheduleResponse, error)
-	// Resume lets a paused schedule go on with its next time; what passed is not made up
-	// for. Errors: conflict when it is not paused.
+	// Resume resumes a paused schedule at its next run time. Missed runs are not started. Errors:
+	// conflict if it is not paused.
 	Resume(context.Context, *v1.ResumeScheduleRequest) (*v1.ResumeScheduleResponse, error)
-	// Run starts what the schedule starts, now, even when it is paused.
+	// Run starts the schedule's workflow now, even if the schedule is paused.
 	Run(context.Context, *v1.RunScheduleRequest) (*v1.RunScheduleResponse, error)
-	// Next tells when a schedule runs next: one that is registered, or one that is only
-	// given.
+	// Next returns the next run times of a registered schedule, or of a schedule in the request.
 	Next(context.Context, *v1.NextRunsRequest) (*v1.NextRunsResponse, error)
-	// Runs gives the last ten runs of a schedule, newest first.
+	// Runs returns the last ten runs of a schedule, newest first.
 	Runs(context.Context, *v1.ListRunsRequest) (*v1.ListRunsResponse, error)
 }
 
@@ -244,24 +244,24 @@ func (c *scheduleServiceClient) Runs(ctx context.Context, req *v1.ListRunsReques
 
 // ScheduleServiceHandler is an implementation of the pawl.api.v1.ScheduleService service.
 type ScheduleServiceHandler interface {
-	// Put registers a schedule, or replaces the one of its name. One that is paused stays so.
+	// Put creates or replaces a schedule. A document without the paused field does not resume a paused
+	// schedule.
 	Put(context.Context, *v1.PutScheduleRequest) (*v1.PutScheduleResponse, error)
 	Get(context.Context, *v1.GetScheduleRequest) (*v1.GetScheduleResponse, error)
-	// List gives schedules by name.
+	// List returns schedules, ordered by name.
 	List(context.Context, *v1.ListSchedulesRequest) (*v1.ListSchedulesResponse, error)
-	// Delete removes a schedule. What it has started goes on.
+	// Delete deletes a schedule. Executions that it has started continue.
 	Delete(context.Context, *v1.DeleteScheduleRequest) (*v1.DeleteScheduleResponse, error)
-	// Pause keeps a schedule from starting anything.
+	// Pause stops a schedule from starting executions.
 	Pause(context.Context, *v1.PauseScheduleRequest) (*v1.PauseScheduleResponse, error)
-	// Resume lets a paused schedule go on with its next time; what passed is not made up
-	// for. Errors: conflict when it is not paused.
+	// Resume resumes a paused schedule at its next run time. Missed runs are not started. Errors:
+	// conflict if it is not paused.
 	Resume(context.Context, *v1.ResumeScheduleRequest) (*v1.ResumeScheduleResponse, error)
-	// Run starts what the schedule starts, now, even when it is paused.
+	// Run starts the schedule's workflow now, even if the schedule is paused.
 	Run(context.Context, *v1.RunScheduleRequest) (*v1.RunScheduleResponse, error)
-	// Next tells when a schedule runs next: one that is registered, or one that is only
-	// given.
+	// Next returns the next run times of a registered schedule, or of a schedule in the request.
 	Next(context.Context, *v1.NextRunsRequest) (*v1.NextRunsResponse, error)
-	// Runs gives the last ten runs of a schedule, newest first.
+	// Runs returns the last ten runs of a schedule, newest first.
 	Runs(context.Context, *v1.ListRunsRequest) (*v1.ListRunsResponse, error)
 }
 

@@ -47,15 +47,15 @@ const (
 
 // SchemaServiceClient is a client for the pawl.api.v1.SchemaService service.
 type SchemaServiceClient interface {
-	// Put registers a schema, over one of the same name and version if there is one.
+	// Put registers a schema, replacing any schema with the same name and version.
 	Put(context.Context, *v1.PutSchemaRequest) (*v1.PutSchemaResponse, error)
-	// Get gives one version.
+	// Get returns one version.
 	Get(context.Context, *v1.GetSchemaRequest) (*v1.GetSchemaResponse, error)
-	// List gives all versions of all schemas, without their sources.
+	// List returns all versions of all schemas, without their source.
 	List(context.Context, *v1.ListSchemasRequest) (*v1.ListSchemasResponse, error)
-	// Delete forgets a schema. A definition that names it then checks nothing.
+	// Delete deletes a schema. Definitions that refer to it no longer validate those payloads.
 	Delete(context.Context, *v1.DeleteSchemaRequest) (*v1.DeleteSchemaResponse, error)
-	// Check holds a document to a registered schema and changes nothing.
+	// Check validates a document against a registered schema. It changes nothing.
 	Check(context.Context, *v1.CheckSchemaRequest) (*v1.CheckSchemaResponse, error)
 }
 
@@ -162,15 +162,15 @@ func (c *schemaServiceClient) Check(ctx context.Context, req *v1.CheckSchemaRequ
 
 // SchemaServiceHandler is an implementation of the pawl.api.v1.SchemaService service.
 type SchemaServiceHandler interface {
-	// Put registers a schema, over one of the same name and version if there is one.
+	// Put registers a schema, replacing any schema with the same name and version.
 	Put(context.Context, *v1.PutSchemaRequest) (*v1.PutSchemaResponse, error)
-	// Get gives one version.
+	// Get returns one version.
 	Get(context.Context, *v1.GetSchemaRequest) (*v1.GetSchemaResponse, error)
-	// List gives all versions of all schemas, without their sources.
+	// List returns all versions of all schemas, without their source.
 	List(context.Context, *v1.ListSchemasRequest) (*v1.ListSchemasResponse, error)
-	// Delete forgets a schema. A definition that names it then checks nothing.
+	// Delete deletes a schema. Definitions that refer to it no longer validate those payloads.
 	Delete(context.Context, *v1.DeleteSchemaRequest) (*v1.DeleteSchemaResponse, error)
-	// Check holds a document to a registered schema and changes nothing.
+	// Check validates a document against a registered schema. It changes nothing.
 	Check(context.Context, *v1.CheckSchemaRequest) (*v1.CheckSchemaResponse, error)
 }
 

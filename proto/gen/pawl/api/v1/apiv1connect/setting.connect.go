@@ -55,18 +55,18 @@ const (
 
 // SettingServiceClient is a client for the pawl.api.v1.SettingService service.
 type SettingServiceClient interface {
-	// PutSecret sets a secret. No call gives its value again: it is filled in where a
-	// task is handed to its worker.
+	// PutSecret sets a secret. No call returns its value; Pawl resolves it when it dispatches a task
+	// to a worker.
 	PutSecret(context.Context, *v1.PutSecretRequest) (*v1.PutSecretResponse, error)
-	// ListSecrets gives the names of all secrets.
+	// ListSecrets returns the names of all secrets.
 	ListSecrets(context.Context, *v1.ListSecretsRequest) (*v1.ListSecretsResponse, error)
-	// DeleteSecret forgets a secret.
+	// DeleteSecret deletes a secret.
 	DeleteSecret(context.Context, *v1.DeleteSecretRequest) (*v1.DeleteSecretResponse, error)
-	// PutVariable sets a variable. Tasks that are made from then on read it.
+	// PutVariable sets a variable. Tasks that are created afterwards use the new value.
 	PutVariable(context.Context, *v1.PutVariableRequest) (*v1.PutVariableResponse, error)
-	// ListVariables gives all variables with their values.
+	// ListVariables returns all variables with their values.
 	ListVariables(context.Context, *v1.ListVariablesRequest) (*v1.ListVariablesResponse, error)
-	// DeleteVariable forgets a variable.
+	// DeleteVariable deletes a variable.
 	DeleteVariable(context.Context, *v1.DeleteVariableRequest) (*v1.DeleteVariableResponse, error)
 }
 
@@ -188,18 +188,18 @@ func (c *settingServiceClient) DeleteVariable(ctx context.Context, req *v1.Delet
 
 // SettingServiceHandler is an implementation of the pawl.api.v1.SettingService service.
 type SettingServiceHandler interface {
-	// PutSecret sets a secret. No call gives its value again: it is filled in where a
-	// task is handed to its worker.
+	// PutSecret sets a secret. No call returns its value; Pawl resolves it when it dispatches a task
+	// to a worker.
 	PutSecret(context.Context, *v1.PutSecretRequest) (*v1.PutSecretResponse, error)
-	// ListSecrets gives the names of all secrets.
+	// ListSecrets returns the names of all secrets.
 	ListSecrets(context.Context, *v1.ListSecretsRequest) (*v1.ListSecretsResponse, error)
-	// DeleteSecret forgets a secret.
+	// DeleteSecret deletes a secret.
 	DeleteSecret(context.Context, *v1.DeleteSecretRequest) (*v1.DeleteSecretResponse, error)
-	// PutVariable sets a variable. Tasks that are made from then on read it.
+	// PutVariable sets a variable. Tasks that are created afterwards use the new value.
 	PutVariable(context.Context, *v1.PutVariableRequest) (*v1.PutVariableResponse, error)
-	// ListVariables gives all variables with their values.
+	// ListVariables returns all variables with their values.
 	ListVariables(context.Context, *v1.ListVariablesRequest) (*v1.ListVariablesResponse, error)
-	// DeleteVariable forgets a variable.
+	// DeleteVariable deletes a variable.
 	DeleteVariable(context.Context, *v1.DeleteVariableRequest) (*v1.DeleteVariableResponse, error)
 }
 

@@ -53,29 +53,29 @@ const (
 
 // TaskServiceClient is a client for the pawl.api.v1.TaskService service.
 type TaskServiceClient interface {
-	// Get gives one task.
+	// Get returns one task.
 	Get(context.Context, *v1.GetTaskRequest) (*v1.GetTaskResponse, error)
-	// List gives the tasks that a query selects, every attempt being one, without
-	// payloads. A wrong query is refused (malformed) with the place where it is wrong.
+	// List returns the tasks that match a query, without payloads. Each attempt is a separate task. An
+	// invalid query is rejected (malformed) with the location of the error.
 	List(context.Context, *v1.ListTasksRequest) (*v1.ListTasksResponse, error)
-	// Logs gives what was logged about a task: the newest 1,000 lines, oldest first.
+	// Logs returns the last 1,000 log lines of a task, oldest first.
 	Logs(context.Context, *v1.TaskLogsRequest) (*v1.TaskLogsResponse, error)
-	// Complete finishes a leased task with success. Repeated with the same lease it gets
-	// the first answer. Errors: stale_lease when another lease is newer or the task has
-	// ended otherwise; too_large for an output that will never be taken, which fails the task
-	// for good, also over the stream of WorkerService.
+	// Complete completes a leased task. A retry with the same lease returns the first response.
+	// Errors: stale_lease if there is a newer lease or the task has ended in another way; too_large if
+	// the output cannot be stored. too_large also fails the task permanently, both here and in
+	// WorkerService.
 	Complete(context.Context, *v1.CompleteTaskRequest) (*v1.CompleteTaskResponse, error)
-	// Fail finishes a leased task without success; another attempt follows if the task
-	// type allows one and terminal is not set. Errors as Complete.
+	// Fail fails a leased task. The task is retried if its task type allows that and terminal is not
+	// set. Errors: as for Complete.
 	Fail(context.Context, *v1.FailTaskRequest) (*v1.FailTaskResponse, error)
-	// Update reports from outside, without a lease, on a task named by id, or by
-	// execution and reference name. A running lease is revoked by it. A report on a task
-	// that has ended changes nothing, and is a success with ignored set.
+	// Update updates a task without a lease, and revokes any current lease. The task is identified by
+	// id, or by execution id and reference name. An update of a finished task changes nothing, and
+	// succeeds with ignored set.
 	Update(context.Context, *v1.UpdateTaskRequest) (*v1.UpdateTaskResponse, error)
-	// Extend starts the response clock of a leased task anew. Errors: stale_lease.
+	// Extend renews a lease, which restarts the task's response timeout. Errors: stale_lease.
 	Extend(context.Context, *v1.ExtendTaskRequest) (*v1.ExtendTaskResponse, error)
-	// Poll leases up to count tasks to a worker, waiting for the first until the time is
-	// up. An empty answer means that there was none.
+	// Poll leases up to count tasks to a worker. It waits for the first task until the timeout, and
+	// returns no tasks if none became ready.
 	Poll(context.Context, *v1.PollTasksRequest) (*v1.PollTasksResponse, error)
 }
 
@@ -230,29 +230,29 @@ func (c *taskServiceClient) Poll(ctx context.Context, req *v1.PollTasksRequest) 
 
 // TaskServiceHandler is an implementation of the pawl.api.v1.TaskService service.
 type TaskServiceHandler interface {
-	// Get gives one task.
+	// Get returns one task.
 	Get(context.Context, *v1.GetTaskRequest) (*v1.GetTaskResponse, error)
-	// List gives the tasks that a query selects, every attempt being one, without
-	// payloads. A wrong query is refused (malformed) with the place where it is wrong.
+	// List returns the tasks that match a query, without payloads. Each attempt is a separate task. An
+	// invalid query is rejected (malformed) with the location of the error.
 	List(context.Context, *v1.ListTasksRequest) (*v1.ListTasksResponse, error)
-	// Logs gives what was logged about a task: the newest 1,000 lines, oldest first.
+	// Logs returns the last 1,000 log lines of a task, oldest first.
 	Logs(context.Context, *v1.TaskLogsRequest) (*v1.TaskLogsResponse, error)
-	// Complete finishes a leased task with success. Repeated with the same lease it gets
-	// the first answer. Errors: stale_lease when another lease is newer or the task has
-	// ended otherwise; too_large for an output that will never be taken, which fails the task
-	// for good, also over the stream of WorkerService.
+	// Complete completes a leased task. A retry with the same lease returns the first response.
+	// Errors: stale_lease if there is a newer lease or the task has ended in another way; too_large if
+	// the output cannot be stored. too_large also fails the task permanently, both here and in
+	// WorkerService.
 	Complete(context.Context, *v1.CompleteTaskRequest) (*v1.CompleteTaskResponse, error)
-	// Fail finishes a leased task without success; another attempt follows if the task
-	// type allows one and terminal is not set. Errors as Complete.
+	// Fail fails a leased task. The task is retried if its task type allows that and terminal is not
+	// set. Errors: as for Complete.
 	Fail(context.Context, *v1.FailTaskRequest) (*v1.FailTaskResponse, error)
-	// Update reports from outside, without a lease, on a task named by id, or by
-	// execution and reference name. A running lease is revoked by it. A report on a task
-	// that has ended changes nothing, and is a success with ignored set.
+	// Update updates a task without a lease, and revokes any current lease. The task is identified by
+	// id, or by execution id and reference name. An update of a finished task changes nothing, and
+	// succeeds with ignored set.
 	Update(context.Context, *v1.UpdateTaskRequest) (*v1.UpdateTaskResponse, error)
-	// Extend starts the response clock of a leased task anew. Errors: stale_lease.
+	// Extend renews a lease, which restarts the task's response timeout. Errors: stale_lease.
 	Extend(context.Context, *v1.ExtendTaskRequest) (*v1.ExtendTaskResponse, error)
-	// Poll leases up to count tasks to a worker, waiting for the first until the time is
-	// up. An empty answer means that there was none.
+	// Poll leases up to count tasks to a worker. It waits for the first task until the timeout, and
+	// returns no tasks if none became ready.
 	Poll(context.Context, *v1.PollTasksRequest) (*v1.PollTasksResponse, error)
 }
 

@@ -41,24 +41,25 @@ const (
 
 // WorkerServiceClient is a client for the pawl.api.v1.WorkerService service.
 type WorkerServiceClient interface {
-	// Work connects a worker. Its first message has hello; every later one may carry
-	// any number of everything else. The server sends tasks while the worker has credit:
-	// each task uses one up, and the worker gives new credit when it has room again. Each
-	// report is answered with a result that has the number of its call; results and
-	// tasks of one moment share a message.
+	// Work connects a worker. The first message must contain hello; later messages may contain any
+	// credit and reports. The server sends tasks while the worker has credit. Each task uses one
+	// credit, and the worker grants more as its slots become free. Each report gets a result with the
+	// same call number. Results and tasks are sent in batches.
 	//
-	// Leases outlive the stream: after a break the worker opens another one, at any
-	// node, and goes on. Reports are fenced by their lease, so that sending one again
-	// after a break is safe. Tasks that the server could not send are given back.
+	// Leases outlive the stream. After a disconnect, the worker opens a new stream to any node and
+	// continues. Leases fence reports, so it is safe to send a report again. Tasks that the server
+	// could not send return to their queue.
 	//
-	// The worker closes its side when it is done; the server answers what is under way
-	// and closes its own.
+	// When the worker closes its side, the server answers the remaining reports and then closes the
+	// stream.
 	//
-	// A message has at most 4 MiB.
+	// A message may have at most 12 MiB. The stream needs HTTP/2 from end to end; otherwise, use
+	// TaskService.Poll.
 	Work(context.Context) (*connect.BidiStreamForClientSimple[v1.WorkRequest, v1.WorkResponse], error)
-	// List gives the workers of the whole cluster by name, but for those of the server itself; it
-	// needs no leader. One that polls is there for 30 seconds after its last poll, and for 10 minutes
-	// while it has a task. Each node tells of at most 2,000, those that it saw last.
+	// List returns the workers of the whole cluster, ordered by name, without the server's built-in
+	// workers. It works without a leader. A polling worker is listed for 30 seconds after its last
+	// poll, or for 10 minutes while it has a task. Each node reports its 2,000 most recently seen
+	// workers.
 	List(context.Context, *v1.ListWorkersRequest) (*v1.ListWorkersResponse, error)
 }
 
@@ -111,24 +112,25 @@ func (c *workerServiceClient) List(ctx context.Context, req *v1.ListWorkersReque
 
 // WorkerServiceHandler is an implementation of the pawl.api.v1.WorkerService service.
 type WorkerServiceHandler interface {
-	// Work connects a worker. Its first message has hello; every later one may carry
-	// any number of everything else. The server sends tasks while the worker has credit:
-	// each task uses one up, and the worker gives new credit when it has room again. Each
-	// report is answered with a result that has the number of its call; results and
-	// tasks of one moment share a message.
+	// Work connects a worker. The first message must contain hello; later messages may contain any
+	// credit and reports. The server sends tasks while the worker has credit. Each task uses one
+	// credit, and the worker grants more as its slots become free. Each report gets a result with the
+	// same call number. Results and tasks are sent in batches.
 	//
-	// Leases outlive the stream: after a break the worker opens another one, at any
-	// node, and goes on. Reports are fenced by their lease, so that sending one again
-	// after a break is safe. Tasks that the server could not send are given back.
+	// Leases outlive the stream. After a disconnect, the worker opens a new stream to any node and
+	// continues. Leases fence reports, so it is safe to send a report again. Tasks that the server
+	// could not send return to their queue.
 	//
-	// The worker closes its side when it is done; the server answers what is under way
-	// and closes its own.
+	// When the worker closes its side, the server answers the remaining reports and then closes the
+	// stream.
 	//
-	// A message has at most 4 MiB.
+	// A message may have at most 12 MiB. The stream needs HTTP/2 from end to end; otherwise, use
+	// TaskService.Poll.
 	Work(context.Context, *connect.BidiStream[v1.WorkRequest, v1.WorkResponse]) error
-	// List gives the workers of the whole cluster by name, but for those of the server itself; it
-	// needs no leader. One that polls is there for 30 seconds after its last poll, and for 10 minutes
-	// while it has a task. Each node tells of at most 2,000, those that it saw last.
+	// List returns the workers of the whole cluster, ordered by name, without the server's built-in
+	// workers. It works without a leader. A polling worker is listed for 30 seconds after its last
+	// poll, or for 10 minutes while it has a task. Each node reports its 2,000 most recently seen
+	// workers.
 	List(context.Context, *v1.ListWorkersRequest) (*v1.ListWorkersResponse, error)
 }
 
