@@ -141,7 +141,7 @@ func (p *prompts) single(f *fields) []any {
 		text = p.fill(kept.Value)
 	}
 	if text == "" {
-		f.fail("prompt", []byte("nothing"), "a prompt for the model")
+		f.missing("prompt", "a prompt for the model")
 	}
 	return []any{turn("user", text)}
 }
@@ -167,7 +167,7 @@ func (p *prompts) conversation(f *fields) []any {
 		all = append(all, turn("user", p.own(text)))
 	}
 	if len(all) == 0 {
-		f.fail("messages", []byte("nothing"), "a list of objects with role and message")
+		f.missing("messages", "a list of objects with role and message")
 	}
 	return all
 }

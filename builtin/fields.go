@@ -38,6 +38,12 @@ func (f *fields) fail(name string, got []byte, want string) {
 	}
 }
 
+func (f *fields) missing(name, want string) {
+	if *f.wrong == nil {
+		*f.wrong = fmt.Errorf("%s: is required: %s", name, want)
+	}
+}
+
 // text gives a string, or what else there is as it is written.
 func (f *fields) text(name string) string {
 	v, _ := f.get(name)

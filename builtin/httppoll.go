@@ -59,7 +59,7 @@ func readPolling(input []byte) (polling, error) {
 		f.fail("pollingStrategy", []byte(p.strategy), "FIXED, LINEAR_BACKOFF or EXPONENTIAL_BACKOFF")
 	}
 	if p.condition == "" {
-		f.fail("terminationCondition", []byte("nothing"), "a script that returns true when polling should stop")
+		f.missing("terminationCondition", "a script that returns true when polling should stop")
 	}
 	return p, *f.wrong
 }

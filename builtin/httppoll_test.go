@@ -21,7 +21,7 @@ func TestAPollAsksItsConditionWhetherToGoOn(t *testing.T) {
 		{`"terminationCondition": "$.output.body.state == 'DONE' && $.output.statusCode == 200"`, "done"},
 		{`"terminationCondition": "$.output.response.body.state === 'LATE'"`, "again in 60 s"},
 		{`"terminationCondition": "false", "pollingInterval": "5", "pollingStrategy": "FIXED"`, "again in 5 s"},
-		{`"terminationCondition": "", "pollingInterval": 5`, "terminationCondition: nothing is not a script that returns true when polling should stop"},
+		{`"terminationCondition": "", "pollingInterval": 5`, "terminationCondition: is required: a script that returns true when polling should stop"},
 		{`"terminationCondition": "1", "pollingInterval": 0`, "pollingInterval: 0 is not a whole number from 1 to 86400"},
 		{`"terminationCondition": "1", "pollingStrategy": "OFTEN"`, "pollingStrategy: OFTEN is not FIXED, LINEAR_BACKOFF or EXPONENTIAL_BACKOFF"},
 		{`"terminationCondition": "$.none.at.all"`, "terminationCondition: TypeError"},

@@ -67,7 +67,7 @@ func (m *models) embed(ctx context.Context, i def.Integration, f *fields) (map[s
 		body["dimensions"] = n
 	}
 	if strings.TrimSpace(f.text("text")) == "" {
-		f.fail("text", []byte("nothing"), "a text to embed")
+		f.missing("text", "a text to embed")
 	}
 	if *f.wrong != nil {
 		return nil, &setback{why: (*f.wrong).Error(), final: true}
@@ -97,7 +97,7 @@ func modelOf(i def.Integration, f *fields, due string) string {
 		name = i.Configuration.Text(due)
 	}
 	if name == "" {
-		f.fail("model", []byte("nothing"), "the name of a model, and the integration has no "+due)
+		f.missing("model", "the name of a model, and the integration has no "+due)
 	}
 	return name
 }

@@ -236,7 +236,7 @@ func TestTextsBecomeVectors(t *testing.T) {
 	if diff := cmp.Diff(want, o.Asked); diff != "" || o.Path != "/v1/embeddings" {
 		t.Errorf("%s (-want +got):\n%s", o.Path, diff)
 	}
-	wantFailed(t, does(t, k, "LLM_GENERATE_EMBEDDINGS", `{"llmProvider":"m","text":" "}`), true, "text: nothing is not a text to embed")
+	wantFailed(t, does(t, k, "LLM_GENERATE_EMBEDDINGS", `{"llmProvider":"m","text":" "}`), true, "text: is required: a text to embed")
 	o.Answer = `{"data":[]}`
 	wantFailed(t, does(t, k, "LLM_GENERATE_EMBEDDINGS", `{"llmProvider":"m","text":"cats"}`), false, "the response has no embedding")
 }
@@ -245,8 +245,8 @@ func TestWhatIsWrongWithAQuestionIsNamed(t *testing.T) {
 	o := newOracle(t)
 	k := o.models(t, integration(`{"name":"bare","type":"llm","configuration":{"url":"`+o.URL+`"}}`))
 	for input, reason := range map[string]string{
-		`"llmProvider":"bare","userInput":"hi"`:                          "model: nothing is not the name of a model, and the integration has no model",
-		`"llmProvider":"m"`:                                              "messages: nothing is not a list of objects with role and message",
+		`"llmProvider":"bare","userInput":"hi"`:                          "model: is required: the name of a model, and the integration has no model",
+		`"llmProvider":"m"`:                                              "messages: is required: a list of objects with role and message",
 		`"llmProvider":"m","messages":"hi"`:                              `messages: "hi" is not a list`,
 		`"llmProvider":"m","messages":[{"role":"robot","message":"hi"}]`: `messages[0].role: "robot" is not user, assistant, system, tool_call or tool`,
 		`"llmProvider":"m","userInput":"hi","temperature":"warm"`:        `temperature: "warm" is not a number from 0 to 2`,
@@ -256,7 +256,7 @@ func TestWhatIsWrongWithAQuestionIsNamed(t *testing.T) {
 	} {
 		wantFailed(t, does(t, k, "LLM_CHAT_COMPLETE", "{"+input+"}"), true, reason)
 	}
-	wantFailed(t, does(t, k, "LLM_TEXT_COMPLETE", `{"llmProvider":"m"}`), true, "prompt: nothing is not a prompt for the model")
+	wantFailed(t, does(t, k, "LLM_TEXT_COMPLETE", `{"llmProvider":"m"}`), true, "prompt: is required: a prompt for the model")
 	wantFailed(t, does(t, k, "LLM_TEXT_COMPLETE", `{"llmProvider":"m","promptName":"greeter"}`), true, `promptName: "greeter" is not the name of an environment variable`)
 	if o.Asked != nil {
 		t.Errorf("the model was asked %v", o.Asked)

@@ -95,7 +95,7 @@ func listTools(ctx context.Context, c *mcp.Client) (map[string]any, error) {
 // that the input has besides.
 func readToolCall(f *fields) (name string, arguments json.RawMessage) {
 	if name = f.text("method"); name == "" {
-		f.fail("method", []byte("nothing"), "the name of a tool")
+		f.missing("method", "the name of a tool")
 	}
 	if v, ok := f.get("arguments"); ok {
 		if expr.KindOf(v) != expr.Map {

@@ -42,7 +42,7 @@ func TestFailuresOfToolsAreRetriedWhereThatCanHelp(t *testing.T) {
 		final  bool
 		reason string
 	}{
-		{`"mcpServer":"box"`, true, "method: nothing is not the name of a tool"},
+		{`"mcpServer":"box"`, true, "method: is required: the name of a tool"},
 		{`"mcpServer":"box","method":"echo","arguments":"x"`, true, `arguments: "x" is not an object`},
 		{`"mcpServer":"` + s.URL + `","method":"echo"`, true, "401 Unauthorized"},
 		{`"mcpServer":"http://10.0.0.1/","method":"echo"`, true, "address 10.0.0.1 is not allowed"},

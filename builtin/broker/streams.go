@@ -94,7 +94,7 @@ func (s Subscription) changed(ctx context.Context, js jetstream.JetStream, names
 			return ctx.Err()
 		}
 		if now, err := s.named(ctx, js); err == nil && !slices.Equal(now, names) {
-			return fmt.Errorf("the subject %s is in other streams now: %s", s.Topic, strings.Join(now, ", "))
+			return fmt.Errorf("the subject %s has moved to other streams: %s", s.Topic, strings.Join(now, ", "))
 		}
 	}
 }
