@@ -65,7 +65,7 @@ func TestBadSettingsAreNamedWithTheirOrigin(t *testing.T) {
 		{"range", "expect: 1\nallow_addresses: 127.0.0.1,home", nil, []string{"allow_addresses", "node.yaml", `"home"`, "10.0.0.0/8"}},
 		{"place for backups", "expect: 1\nbackup: gs://a", nil, []string{"backup", "node.yaml", "s3://BUCKET/PREFIX"}},
 		{"no days", "expect: 1\nbackup: /b\nbackup_keep_days: 0", nil, []string{"backup_keep_days", "node.yaml", "1 or more"}},
-		{"nothing at all", "", nil, []string{"expect", "needs expect"}},
+		{"nothing at all", "", nil, []string{"expect", "needs either expect"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cfg := Defaults()
