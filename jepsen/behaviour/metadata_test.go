@@ -24,7 +24,7 @@ func wantProblems(t *testing.T, definition any, texts ...string) {
 	for _, text := range texts {
 		ok := false
 		for i, p := range found {
-			if !taken[i] && strings.Contains(p.Message, text) {
+			if !taken[i] && strings.Contains(def.Problem(p).LegacyMessage(), text) {
 				taken[i], ok = true, true
 				break
 			}
@@ -146,7 +146,7 @@ func TestB182RequiredFieldsOfTaskTypes(t *testing.T) {
 	for kind, field := range map[string]string{"HTTP": "http_request", "KAFKA_PUBLISH": "kafka_request", "JSON_JQ_TRANSFORM": "queryExpression"} {
 		source := js(flow("f", step(kind, "d")))
 		r := w.refused(&fsm.PutDefinition{Source: []byte(source)}, fsm.InvalidDefinition, "")
-		if len(r.Problems) != 1 || !strings.Contains(r.Problems[0].Message, field) {
+		if len(r.Problems) != 1 || !strings.Contains(def.Problem(r.Problems[0]).LegacyMessage(), field) {
 			t.Errorf("%s: problems %v, want one with %s", kind, r.Problems, field)
 		}
 	}
