@@ -13,7 +13,7 @@ var rewrite = flag.Bool("rewrite", false, "write docs/metrics.md from the table"
 const (
 	pagePath = "../docs/metrics.md"
 	// tables is the heading behind which the page is made from the code.
-	tables = "\n## All figures\n"
+	tables = "\n## All metrics\n"
 )
 
 func TestPageHasTheTable(t *testing.T) {

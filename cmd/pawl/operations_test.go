@@ -113,7 +113,7 @@ func TestPrometheusTakesWhatThePageSays(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	watch, _, _ := strings.Cut(string(text), "\n## All figures\n")
+	watch, _, _ := strings.Cut(string(text), "\n## All metrics\n")
 	rules := "groups:\n- name: page\n  rules:\n"
 	for _, m := range regexp.MustCompile("`([^`]*pawl_[^`]*)`").FindAllStringSubmatch(watch, -1) {
 		rules += "  - {alert: a" + strings.Repeat("a", strings.Count(rules, "\n")) + ", expr: '" + m[1] + "'}\n"
