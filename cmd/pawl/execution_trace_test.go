@@ -22,8 +22,8 @@ func TestVerbsAreTriedDryAndTracedWithTheirReasons(t *testing.T) {
 		line, out, errs string
 	}{
 		{0, "execution pause ID --dry-run", "would be paused", ""},
-		{exitRefused, "execution resume ID --dry-run", "", "is not PAUSED"},
-		{exitFailed, "execution resume ID --dry-run " + id, "is not PAUSED", "2 of 2 executions would be refused"},
+		{exitRefused, "execution resume ID --dry-run", "", "not PAUSED"},
+		{exitFailed, "execution resume ID --dry-run " + id, "not PAUSED", "2 of 2 executions would be refused"},
 		{exitRefused, "human assign --dry-run " + task + " ann", "", "only a HUMAN task"},
 		{0, "execution retry --query status=RUNNING --dry-run", id + "\n", "0 of 1 executions would be retried"},
 		{0, "execution retry --query status=RUNNING --dry-run -o json", `"code":"conflict"`, ""},
