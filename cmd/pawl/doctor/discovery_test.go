@@ -38,7 +38,9 @@ func TestAdvertisedAddressOfAnotherClusterIsNotExamined(t *testing.T) {
 		Members: []*apiv1.Member{{NodeId: "a", Self: true, Alive: true, Voter: true}, {NodeId: "b", ClientAddress: other, Alive: true, Voter: true}}})
 	for _, discovery := range []bool{true, false} {
 		r := Cluster(t.Context(), []string{own}, discovery)
-		warned := slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Node == other && strings.Contains(f.What, "unreachable from this machine") })
+		warned := slices.ContainsFunc(r.Findings, func(f Finding) bool {
+			return f.Node == other && strings.Contains(f.What, "unreachable from this machine")
+		})
 		if r.Of != "a cluster of 2 nodes" || warned != discovery {
 			t.Errorf("discovery %v: got %+v, want a report on the given cluster", discovery, r)
 		}
