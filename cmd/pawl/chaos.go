@@ -44,7 +44,7 @@ type chaosFlags struct {
 }
 
 func newChaos(g *globals) *cobra.Command {
-	return group("chaos", "Break a cluster on purpose, and see what holds", "  pawl chaos run", nil,
+	return group("chaos", "Inject faults into a test cluster and check its guarantees", "  pawl chaos run", nil,
 		newChaosRun(g), newChaosCheck(g), newChaosDoctor(g), newChaosClean(g))
 }
 
@@ -59,28 +59,28 @@ func workloads() []string { return append([]string{ordersWorkload}, workload.Kin
 func newChaosRun(g *globals) *cobra.Command {
 	f := chaosFlags{nodes: 3, duration: time.Minute, patience: servedWithin, nemesis: chaos.Kinds(canBreak), workload: workloads(), input: "{}"}
 	var about strings.Builder
-	fmt.Fprintf(&about, "  %-10s have orders worked on by a process that fails now and then\n", ordersWorkload)
+	fmt.Fprintf(&about, "  %-10s process orders with a worker process that fails occasionally\n", ordersWorkload)
 	for name, does := range workload.About {
 		fmt.Fprintf(&about, "  %-10s %s\n", name, does)
 	}
 	c := &cobra.Command{
-		Use: "run", Short: "Use a cluster whose nodes fail, and judge what it promised",
-		Long: `Start real server processes on loopback with data on disk, let clients and workers use them,
-and break one node after another, mostly the one that leads, sometimes several. Then read
-everything back from each node, and compare it with what clients and workers were told. It
-needs no privileges, and touches no cluster of yours.
+		Use: "run", Short: "Run workloads on a test cluster while injecting faults, and check the results",
+		Long: `Start real server processes on loopback with data on disk, run clients and workers against
+them, and inject one fault after another, mostly into the leader and sometimes into several
+nodes. Then read all data from each node and compare it with the responses that clients and
+workers received. The test needs no privileges and does not touch your own clusters.
 
-What --nemesis may name:
+Faults for --nemesis:
 ` + chaos.About(canBreak) + `
-What --workload may name; clients
+Workloads for --workload:
 ` + about.String() + `
---definition lets a workflow of yours run as well, with what --worker starts as its worker. That
-command finds the addresses of all nodes in PAWL_ADDR, and Conductor's API in
-CONDUCTOR_SERVER_URL; it is frozen, and started again when it ends.
+--definition also runs your own workflow, and --worker starts its worker. The worker finds
+the addresses of all nodes in PAWL_ADDR, and Conductor's API in CONDUCTOR_SERVER_URL. The
+test occasionally freezes the worker, and restarts it if it exits.
 
-Exit codes: 0 when all promises held, 8 when one did not, 9 when the run proves nothing, as
-when a fault was not seen at work, and 1 when it could not be done.`,
-		Example: "  pawl chaos run --duration 2m --report chaos\n  pawl chaos run --nodes 5 --nemesis kill,cut --seed 7 -o json\n" +
+Exit codes: 0 if all guarantees held, 8 if one was violated, 9 if the run is inconclusive
+(for example, a fault had no observed effect), and 1 if the run failed.`,
+		Example: "  pawl chaos run --duration 2m --report chaos\n  pawl chaos run --nodes 5 --nemesis kill,partition --seed 7 -o json\n" +
 			"  pawl chaos run --workload none --definition flow.json --input '{\"id\":1}' --worker 'go run ./worker'", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			own, err := f.check(cmd)
@@ -91,18 +91,18 @@ when a fault was not seen at work, and 1 when it could not be done.`,
 		},
 	}
 	c.Flags().IntVar(&f.nodes, "nodes", f.nodes, "3 or 5 nodes")
-	c.Flags().DurationVar(&f.duration, "duration", f.duration, "how long the cluster is used and broken")
-	c.Flags().DurationVar(&f.patience, "patience", f.patience, "how long a client may wait while a majority of the nodes is whole")
-	c.Flags().DurationVar(&f.memory, "memory", 0, "how long executions stay in memory after their end, 1s to 24h; 0 for 1s with the history workload, else the usual")
-	c.Flags().StringSliceVar(&f.nemesis, "nemesis", f.nemesis, "what goes wrong, comma separated")
-	c.Flags().StringSliceVar(&f.workload, "workload", f.workload, "what clients do, comma separated, or none")
-	c.Flags().Uint32Var(&f.footprint, "footprint", usualFootprint(), "how many `MiB` of memory a node may take; 0 for any number")
-	c.Flags().BoolVar(&f.swarm, "swarm", false, "draw some of --nemesis and --workload by the seed")
-	c.Flags().StringSliceVar(&f.definitions, "definition", nil, "files with a workflow of yours and its task types")
+	c.Flags().DurationVar(&f.duration, "duration", f.duration, "how long to run workloads and inject faults")
+	c.Flags().DurationVar(&f.patience, "patience", f.patience, "maximum time that a client may wait while a majority of the nodes is healthy")
+	c.Flags().DurationVar(&f.memory, "memory", 0, "how long finished executions stay in memory, 1s to 24h; 0 means 1s with the history workload, otherwise the server default")
+	c.Flags().StringSliceVar(&f.nemesis, "nemesis", f.nemesis, "faults to inject, comma separated")
+	c.Flags().StringSliceVar(&f.workload, "workload", f.workload, "workloads to run, comma separated, or none")
+	c.Flags().Uint32Var(&f.footprint, "footprint", usualFootprint(), "memory limit per node in `MiB`; 0 means no limit")
+	c.Flags().BoolVar(&f.swarm, "swarm", false, "use the seed to select a random subset of --nemesis and --workload")
+	c.Flags().StringSliceVar(&f.definitions, "definition", nil, "files with your own workflow and its task types")
 	c.Flags().StringVar(&f.input, "input", f.input, "input of that workflow: a JSON object, @FILE, or - for standard input")
-	c.Flags().StringVar(&f.worker, "worker", "", "command for the shell that works on its tasks")
-	c.Flags().Uint64Var(&f.seed, "seed", 0, "which fault comes when; 0 draws one")
-	c.Flags().StringVar(&f.report, "report", "", "folder for the report as a page, as JSON, and with all evidence")
+	c.Flags().StringVar(&f.worker, "worker", "", "shell command that runs the worker for that workflow")
+	c.Flags().Uint64Var(&f.seed, "seed", 0, "seed of the fault schedule; 0 picks a random seed")
+	c.Flags().StringVar(&f.report, "report", "", "directory for the HTML report, the JSON report and the evidence")
 	return c
 }
 
@@ -115,13 +115,16 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 		return nil, usagef("duration: %s is not between a second and a day", f.duration)
 	}
 	if f.patience <= 0 {
-		return nil, usagef("patience: %s is not above 0", f.patience)
+		return nil, usagef("patience: %s is not positive", f.patience)
 	}
 	if f.memory < 0 || f.memory > 24*time.Hour || f.memory%time.Second != 0 {
-		return nil, usagef("memory: %s is not a number of seconds up to a day", f.memory)
+		return nil, usagef("memory: %s is not a whole number of seconds between 0s and 24h", f.memory)
 	}
 	if slices.Equal(f.workload, []string{"none"}) {
 		f.workload = nil
+	}
+	for i, name := range f.nemesis {
+		f.nemesis[i] = chaos.Canonical(name)
 	}
 	for _, list := range []struct {
 		flag         string
@@ -129,7 +132,7 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 	}{{"nemesis", f.nemesis, chaos.Kinds(canBreak)}, {"workload", f.workload, workloads()}} {
 		for _, name := range list.given {
 			if !slices.Contains(list.known, name) {
-				return nil, usagef("%s: %q is none of %s", list.flag, name, strings.Join(list.known, ", "))
+				return nil, usagef("%s: %q is not one of %s", list.flag, name, strings.Join(list.known, ", "))
 			}
 		}
 	}
@@ -169,11 +172,11 @@ func (f *chaosFlags) own(cmd *cobra.Command) (*workload.Own, error) {
 	for _, d := range docs {
 		switch {
 		case d.fault != "" || d.name == "":
-			return nil, usagef("definition: %s is not valid; pawl definition validate %s says why", d.file, d.file)
+			return nil, usagef("definition: %s is not valid; run pawl definition validate %s for details", d.file, d.file)
 		case d.shape == def.ShapeWorkflow:
 			own.Name = d.name
 		case d.shape != def.ShapeTaskType:
-			return nil, usagef("definition: %s has a %s; workflows and task types can be run", d.file, d.shape)
+			return nil, usagef("definition: %s contains a %s; only workflows and task types are allowed", d.file, d.shape)
 		}
 		own.Documents = append(own.Documents, string(d.source))
 	}

@@ -23,9 +23,9 @@ const doctorWithin = 5 * time.Minute
 
 func newChaosDoctor(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "doctor", Short: "Try which faults work on this machine",
-		Long: `Start three servers, let one of them have each fault for a moment, and look whether a probe
-sees it. Exit code 1 when one does not that this program can bring about.`,
+		Use: "doctor", Short: "Check which faults work on this machine",
+		Long: `Start three servers, inject each fault briefly into one of them, and check that a probe
+detects it. The exit code is 1 if a fault that this binary supports has no effect.`,
 		Example: "  pawl chaos doctor", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dir, err := os.MkdirTemp("", chaosFolder)
@@ -58,7 +58,7 @@ func tellTried(cmd *cobra.Command, g *globals, tried []chaos.Tried) error {
 			return err
 		}
 	} else {
-		t := newTable(cmd.OutOrStdout(), "FAULT", "WORKS", "WHY NOT")
+		t := newTable(cmd.OutOrStdout(), "FAULT", "WORKS", "REASON")
 		for _, x := range tried {
 			t.row(x.Kind, yesNo(x.Works), x.Why)
 		}
@@ -76,10 +76,10 @@ func tellTried(cmd *cobra.Command, g *globals, tried []chaos.Tried) error {
 
 func newChaosClean(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "clean", Short: "Remove what runs have left that were broken off",
-		Long: `End the servers and remove the folders of runs that are over, also of those that failed: their
-data and logs go. It goes by what each run has written down of its own processes, and ends
-none that is another program by now.`,
+		Use: "clean", Short: "Remove the leftovers of interrupted runs",
+		Long: `Stop the servers and delete the directories of runs that have ended, including the data and
+logs of failed runs. Only processes that a run recorded are stopped. A process is skipped if
+another program now has its id.`,
 		Example: "  pawl chaos clean", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			dirs, err := filepath.Glob(filepath.Join(os.TempDir(), chaosFolder+"*"))
@@ -97,7 +97,7 @@ none that is another program by now.`,
 			for _, dir := range dirs {
 				ended, err := fleet.Clean(dir)
 				if err != nil {
-					fmt.Fprintf(bare(cmd.ErrOrStderr()), "%s stays: %v\n", dir, err)
+					fmt.Fprintf(bare(cmd.ErrOrStderr()), "%s was not removed: %v\n", dir, err)
 					continue
 				}
 				all = append(all, removed{dir, ended})
@@ -106,7 +106,7 @@ none that is another program by now.`,
 				return printJSON(cmd, all)
 			}
 			for _, x := range all {
-				fmt.Fprintf(cmd.OutOrStdout(), "removed %s, %d servers ended\n", x.Folder, x.Ended)
+				fmt.Fprintf(cmd.OutOrStdout(), "removed %s, %d servers stopped\n", x.Folder, x.Ended)
 			}
 			return nil
 		},
@@ -119,7 +119,7 @@ func rehearseClean(g *globals, cmd *cobra.Command, dirs []string) error {
 		if pids, err := fleet.Orphans(dir); err != nil {
 			effects = append(effects, fmt.Sprintf("leave %s: %v", dir, err))
 		} else {
-			effects = append(effects, fmt.Sprintf("remove %s and end %s", dir, count(len(pids), "server")))
+			effects = append(effects, fmt.Sprintf("remove %s and stop %s", dir, count(len(pids), "server")))
 		}
 	}
 	return printDryRun(g, cmd, effects...)

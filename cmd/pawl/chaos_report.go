@@ -18,10 +18,10 @@ const evidenceFile = "evidence.json"
 
 func newChaosCheck(g *globals) *cobra.Command {
 	return &cobra.Command{
-		Use: "check DIR", Short: "Judge again what a run has left",
-		Long: `Read the evidence that a run has left in the folder of its --report, judge it again, and write
-the report anew. It needs no cluster, and may be another machine or a newer version.
-Exit codes are those of the run.`,
+		Use: "check DIR", Short: "Check the evidence of a finished run again",
+		Long: `Read the evidence from the --report directory of a run, check it again, and rewrite the
+report. This needs no cluster, and works on another machine or with a newer version.
+The exit codes are the same as for pawl chaos run.`,
 		Example: "  pawl chaos check chaos", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			b, err := os.ReadFile(filepath.Join(args[0], evidenceFile))
@@ -98,13 +98,13 @@ func writeReport(dir string, rep *chaos.Report) error {
 func reportText(rep *chaos.Report) string {
 	var b strings.Builder
 	second := func(ms int64) string { return fmt.Sprintf("%.1fs", float64(ms)/1000) }
-	faults := newTable(&b, "NODE", "WAS", "FOR", "LONGEST SILENCE", "BACK AFTER", "SEEN")
+	faults := newTable(&b, "NODE", "FAULT", "DURATION", "LONGEST OUTAGE", "RECOVERY", "CONFIRMED")
 	for _, f := range rep.Faults {
 		faults.row(f.Who(), f.What, second(f.Lasted()), second(f.Silence), second(f.Recovery()), yesNo(f.Confirmed))
 	}
 	_ = faults.flush() // into memory
 	b.WriteByte('\n')
-	promises := newTable(&b, "PROMISE", "OF", "CHECKED", "HELD")
+	promises := newTable(&b, "GUARANTEE", "WORKLOAD", "CHECKED", "HELD")
 	for _, p := range rep.Promises {
 		held := yesNo(len(p.Broken) == 0)
 		if p.Checked == 0 && len(p.Broken) == 0 {
@@ -114,6 +114,6 @@ func reportText(rep *chaos.Report) string {
 	}
 	_ = promises.flush()
 	found, told := rep.Sharp()
-	fmt.Fprintf(&b, "\n%d of %d lies about this run were found by its judges\n%s\n%s\n", found, told, rep.Line(), rep.Command)
+	fmt.Fprintf(&b, "\nthe checkers detected %d of %d injected false results\n%s\n%s\n", found, told, rep.Line(), rep.Command)
 	return b.String()
 }

@@ -45,7 +45,7 @@ func TestChaosBreaksACutAndAKilledNodeAndReports(t *testing.T) {
 	if err := os.WriteFile(evidence, bytes.Replace(b, []byte(`"status":"COMPLETED"`), []byte(`"status":"RUNNING"`), 1), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if doctored := run(t, nil, "", "chaos", "check", dir); doctored.code != exitViolated || !strings.Contains(doctored.errs, "has no end") {
+	if doctored := run(t, nil, "", "chaos", "check", dir); doctored.code != exitViolated || !strings.Contains(doctored.errs, "has not finished") {
 		t.Errorf("an execution that runs on was not found: exit code %d, %s", doctored.code, doctored.errs)
 	}
 }
@@ -84,5 +84,18 @@ func TestChaosNamesWhatItKnows(t *testing.T) {
 		if r := run(t, nil, "", append([]string{"chaos", "run"}, args...)...); r.code != exitUsage || !strings.Contains(r.errs, strings.TrimPrefix(args[0], "--")) {
 			t.Errorf("%v: exit code %d, %s", args, r.code, r.errs)
 		}
+	}
+}
+
+func TestFaultAliasesResolveToTheReportedNames(t *testing.T) {
+	t.Parallel()
+	f := chaosFlags{nodes: 3, duration: time.Minute, patience: servedWithin, workload: workloads(), nemesis: []string{
+		"log-loss", "remove-node", "partition", "partition-in", "partition-out", "partition-clients", "pause-workers", "overload", "cut", "kill",
+	}}
+	if _, err := f.check(nil); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := strings.Join(f.nemesis, " "), "gutted dismissed cut deaf mute away zombie storm cut kill"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

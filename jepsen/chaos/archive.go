@@ -18,9 +18,9 @@ import (
 
 // archiveFaults leave a node without a part of its archived history.
 var archiveFaults = []kind{
-	{name: "snapshot", what: "down until the log is compacted, and returns by snapshot", loss: true, fastMaintenance: true,
+	{name: "snapshot", what: "down until the log is compacted, then restored from a snapshot", loss: true, fastMaintenance: true,
 		do: (*Run).missLog, count: (*fleet.Node).SnapshotsInstalled},
-	{name: "turnover", what: "replaced while it runs, and then every other node, without a pause", loss: true, brief: true,
+	{name: "turnover", what: "replaced while running, followed immediately by every other node", loss: true, brief: true,
 		do: func(r *Run, p *fleet.Node) (func() error, error) {
 			return mending(func(ctx context.Context) error { return r.Fleet.Turnover(ctx, p) }), nil
 		}, count: (*fleet.Node).PID},

@@ -64,13 +64,13 @@ func (r *Run) Progress() string {
 	var parts []string
 	if r.Orders != nil {
 		n := r.Orders.Progress()
-		parts = append(parts, fmt.Sprintf("%d of %d orders ended", n.Ended, r.Orders.Executions))
+		parts = append(parts, fmt.Sprintf("%d of %d orders finished", n.Ended, r.Orders.Executions))
 	}
 	if r.Clients != nil {
 		parts = append(parts, fmt.Sprintf("%d calls", r.Clients.Count()))
 	}
 	now, _ := r.now.Load().(string)
-	return strings.Join(append(parts, cmp.Or(now, "all is well")), "; ")
+	return strings.Join(append(parts, cmp.Or(now, "no active fault")), "; ")
 }
 
 // Struck is a fault that nodes had.
@@ -102,7 +102,7 @@ func (s Struck) Recovery() int64 { return s.Back - s.Ended }
 func (s Struck) Who() string {
 	who := strings.Join(s.Nodes, ", ")
 	if s.Leader && len(s.Nodes) == 1 {
-		who += ", leading"
+		who += " (leader)"
 	}
 	return who
 }
@@ -202,7 +202,7 @@ func (r *Run) omitWorkers() error {
 		r.Faults = slices.DeleteFunc(slices.Clone(r.Faults), func(name string) bool { return find(name).worker })
 	}
 	if len(r.Faults) == 0 {
-		return errors.New("there is nothing to break: workers that are processes have orders and --worker only")
+		return errors.New("no fault applies: worker faults need the orders workload or --worker")
 	}
 	return nil
 }

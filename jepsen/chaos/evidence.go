@@ -75,7 +75,7 @@ func (e *Evidence) promises() (found []workload.Finding, orders *judge.Verdict, 
 	if e.Memory > 0 && e.Footprint > 0 {
 		found = append(found, e.footprint())
 	}
-	same := workload.Finding{Workload: "all", Promise: "All nodes have the same state, by its digest", Checked: e.Nodes, Broken: []string{}, Sharp: true}
+	same := workload.Finding{Workload: "all", Promise: "All nodes have the same state digest", Checked: e.Nodes, Broken: []string{}, Sharp: true}
 	if !e.Equal {
 		same.Broken = append(same.Broken, "the nodes have different states")
 	}
@@ -84,10 +84,10 @@ func (e *Evidence) promises() (found []workload.Finding, orders *judge.Verdict, 
 
 // footprint compares the memory that nodes took with what they may.
 func (e *Evidence) footprint() workload.Finding {
-	f := workload.Finding{Workload: "all", Promise: fmt.Sprintf("No node takes more than %d MiB of memory", e.Footprint>>20),
+	f := workload.Finding{Workload: "all", Promise: fmt.Sprintf("No node uses more than %d MiB of memory", e.Footprint>>20),
 		Checked: e.Nodes, Broken: []string{}, Sharp: true}
 	if e.Memory > e.Footprint {
-		f.Broken = append(f.Broken, fmt.Sprintf("one took %d MiB", e.Memory>>20))
+		f.Broken = append(f.Broken, fmt.Sprintf("a node used %d MiB", e.Memory>>20))
 	}
 	return f
 }
@@ -95,7 +95,7 @@ func (e *Evidence) footprint() workload.Finding {
 // ordersFindings tells the verdict on the orders as two promises, and tries whether the judge
 // finds a lie against each.
 func (e *Evidence) ordersFindings(v *judge.Verdict) []workload.Finding {
-	lost := workload.Finding{Workload: "orders", Promise: "What was acknowledged is there", Checked: v.Started, Broken: []string{}}
+	lost := workload.Finding{Workload: "orders", Promise: "Acknowledged writes are durable", Checked: v.Started, Broken: []string{}}
 	twice := workload.Finding{Workload: "orders", Promise: "No task is completed twice", Checked: v.TasksCompleted, Broken: []string{}}
 	if v.Lost > 0 {
 		lost.Broken = v.Faults
@@ -106,7 +106,7 @@ func (e *Evidence) ordersFindings(v *judge.Verdict) []workload.Finding {
 	if n := len(e.Orders.Seen); n > 0 {
 		lied := *e.Orders
 		lied.Seen = slices.Clone(lied.Seen)
-		lied.Seen[n-1] = judge.Seen{Node: lied.Seen[n-1].Node, Execution: lied.Seen[n-1].Execution, Missing: "a planted lie"}
+		lied.Seen[n-1] = judge.Seen{Node: lied.Seen[n-1].Node, Execution: lied.Seen[n-1].Execution, Missing: "an injected false result"}
 		lost.Sharp = lied.Judge().Lost > v.Lost
 	}
 	if i := slices.IndexFunc(e.Orders.Notes, func(n judge.Note) bool { return n.Kind == judge.Done }); i >= 0 {
@@ -121,7 +121,7 @@ func (e *Evidence) ordersFindings(v *judge.Verdict) []workload.Finding {
 
 // waits looks for clients that waited too long while enough nodes were whole.
 func (e *Evidence) waits(h *workload.History) workload.Finding {
-	f := workload.Finding{Workload: "all", Promise: fmt.Sprintf("Every client is served again within %s by the nodes that can", e.Patience), Broken: []string{}}
+	f := workload.Finding{Workload: "all", Promise: fmt.Sprintf("Every client is served again within %s by the healthy nodes", e.Patience), Broken: []string{}}
 	var longest time.Duration
 	for _, o := range h.Ops {
 		if o.Patient() || !o.Call() {
@@ -134,14 +134,14 @@ func (e *Evidence) waits(h *workload.History) workload.Finding {
 		f.Checked++
 		longest = max(longest, took)
 		if took > e.Patience && len(f.Broken) < 20 {
-			f.Broken = append(f.Broken, fmt.Sprintf("%s: %s of %s took %s, from second %.1f on", o.Kind, o.Do, o.Of, took.Round(time.Millisecond), float64(o.From)/1e6))
+			f.Broken = append(f.Broken, fmt.Sprintf("%s: %s of %s took %s, starting at second %.1f", o.Kind, o.Do, o.Of, took.Round(time.Millisecond), float64(o.From)/1e6))
 		}
 	}
-	f.Note = fmt.Sprintf("longest wait %s; this machine itself stood still for up to %d ms", longest.Round(time.Millisecond), h.Stall)
+	f.Note = fmt.Sprintf("longest wait %s; the test machine stalled for up to %d ms", longest.Round(time.Millisecond), h.Stall)
 	f.Sharp = len(h.Ops) > 0 // it is a comparison of two numbers
 	if len(f.Broken) > 0 && h.Stall >= tooBusy {
 		f.Broken, f.Checked = []string{}, 0
-		f.Note += ", too long to judge a promise about time"
+		f.Note += ", too long to check a latency guarantee"
 	}
 	return f
 }
@@ -201,26 +201,26 @@ func (r *Report) conclude() {
 	unseat := false // some fault should have cost a leader its place
 	for _, f := range r.Faults {
 		if !f.Confirmed {
-			r.Why = append(r.Why, fmt.Sprintf("no probe saw that %s was %s", f.Who(), f.What))
+			r.Why = append(r.Why, fmt.Sprintf("no probe confirmed that %s was %s", f.Who(), f.What))
 		}
 		unseat = unseat || f.Leader && slices.Contains([]string{"kill", "pause", "cut"}, f.Kind)
 	}
 	for _, p := range r.Promises {
 		switch {
 		case p.Checked == 0:
-			r.Why = append(r.Why, p.Promise+": "+cmp.Or(p.Note, "nothing put this to the test"))
+			r.Why = append(r.Why, p.Promise+": "+cmp.Or(p.Note, "the run did not exercise this guarantee"))
 		case !p.Sharp:
-			r.Why = append(r.Why, p.Promise+": the judge did not find the lie that it was told")
+			r.Why = append(r.Why, p.Promise+": the checker missed an injected false result")
 		}
 	}
 	switch {
 	case len(r.Faults) == 0:
-		r.Why = append(r.Why, "the run was over before anything was broken: let it last longer")
+		r.Why = append(r.Why, "the run ended before any fault was injected: increase --duration")
 	case unseat && len(r.Leaders) < 2:
-		r.Why = append(r.Why, "the leader never changed, though it was broken")
+		r.Why = append(r.Why, "the leader never changed, although faults were injected into it")
 	}
 	if r.History != nil && r.History.Full {
-		r.Why = append(r.Why, "more happened than was written down: let it last less long")
+		r.Why = append(r.Why, "the run had more operations than can be recorded: reduce --duration")
 	}
 	if r.Outcome = Valid; len(r.Why) > 0 {
 		r.Outcome = NotProven

@@ -16,8 +16,9 @@ import (
 
 // kind is a way in which a node can fail.
 type kind struct {
-	name  string // as users write it
-	what  string // what the node is then
+	name  string // the name in flags and reports
+	alias string // a standard name that flags also accept
+	what  string // completes the sentence "a node is ..."
 	wires bool   // the fault is on its wires, not in its process
 	many  bool   // it may strike several nodes at a time
 	// loss says that the node's data is gone: nothing else may strike until it is replaced.
@@ -44,7 +45,7 @@ var processes = []kind{
 		p.Kill()
 		return p.Start, nil
 	}},
-	{name: "restart", what: "stopped in peace, and started again", many: true, do: func(_ *Run, p *fleet.Node) (func() error, error) {
+	{name: "restart", what: "stopped gracefully and restarted", many: true, do: func(_ *Run, p *fleet.Node) (func() error, error) {
 		p.Stop()
 		return p.Start, nil
 	}},
@@ -52,63 +53,63 @@ var processes = []kind{
 		p.Signal(platform.Freeze)
 		return func() error { p.Signal(platform.Thaw); return nil }, nil
 	}},
-	{name: "zombie", what: "frozen, and going on where they were", worker: true, do: func(r *Run, _ *fleet.Node) (func() error, error) {
+	{name: "zombie", alias: "pause-workers", what: "frozen and then resumed", worker: true, do: func(r *Run, _ *fleet.Node) (func() error, error) {
 		r.signalWorkers(platform.Freeze)
 		return func() error { r.signalWorkers(platform.Thaw); return nil }, nil
 	}},
-	{name: "storm", what: "asked by 64 more clients, as fast as it answers", do: (*Run).storm},
+	{name: "storm", alias: "overload", what: "overloaded by 64 additional clients", do: (*Run).storm},
 }
 
 // insides are faults that a server has to be built for.
 var insides = []kind{
-	{name: "disk-slow", what: "writing slowly to its disk", order: "slow"},
-	{name: "disk-hang", what: "waiting for its disk", order: "hang"},
+	{name: "disk-slow", what: "slowed by disk write latency", order: "slow"},
+	{name: "disk-hang", what: "blocked by a stalled disk", order: "hang"},
 	{name: "disk-fail", what: "unable to sync its disk", order: "fail"},
-	{name: "disk-full", what: "without room on its disk", order: "full"},
-	{name: "disk-torn", what: "left with half of a write", order: "torn"},
-	{name: "power", what: "without power, and what it had not synced is lost", many: true, order: "power"},
-	{name: "clock-ahead", what: "an hour ahead of the others", order: "ahead"},
-	{name: "clock-drift", what: "running a tenth too fast by its clock", order: "drift"},
-	{name: "clock-behind", what: "an hour behind the others", order: "behind"},
+	{name: "disk-full", what: "out of disk space", order: "full"},
+	{name: "disk-torn", what: "hit by a torn write", order: "torn"},
+	{name: "power", what: "powered off, losing unsynced writes", many: true, order: "power"},
+	{name: "clock-ahead", what: "running with its clock one hour ahead", order: "ahead"},
+	{name: "clock-drift", what: "running with its clock 10% fast", order: "drift"},
+	{name: "clock-behind", what: "running with its clock one hour behind", order: "behind"},
 }
 
 var wires = []kind{
-	{name: "cut", what: "cut off from the other nodes", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
+	{name: "cut", alias: "partition", what: "partitioned from the other nodes", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
 		net.Part(node, others...)
 	})},
-	{name: "deaf", what: "heard by the others, and deaf", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
+	{name: "deaf", alias: "partition-in", what: "unable to receive from the other nodes", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
 		for _, o := range others {
 			net.Set(o, node, nemesis.Fault{Cut: true})
 		}
 	})},
-	{name: "mute", what: "hearing the others, and mute", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
+	{name: "mute", alias: "partition-out", what: "unable to send to the other nodes", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
 		for _, o := range others {
 			net.Set(node, o, nemesis.Fault{Cut: true})
 		}
 	})},
-	{name: "away", what: "out of reach of all clients and workers", wires: true, do: wired(func(net *nemesis.Network, node string, _ []string) {
+	{name: "away", alias: "partition-clients", what: "partitioned from all clients and workers", wires: true, do: wired(func(net *nemesis.Network, node string, _ []string) {
 		net.Part(node, fleet.Clients)
 	})},
-	{name: "slow", what: "behind links of 60 ms", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
+	{name: "slow", what: "slowed by 60 ms of network latency", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
 		each(net, node, append(others, fleet.Clients), nemesis.Fault{Delay: 60 * time.Millisecond})
 	})},
-	{name: "jitter", what: "behind links of 0 to 80 ms", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
+	{name: "jitter", what: "slowed by 0 to 80 ms of network jitter", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
 		each(net, node, append(others, fleet.Clients), nemesis.Fault{Jitter: 80 * time.Millisecond})
 	})},
-	{name: "narrow", what: "behind links of 256 KB a second", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
+	{name: "narrow", what: "limited to 256 KB per second", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
 		each(net, node, append(others, fleet.Clients), nemesis.Fault{Rate: 256 << 10})
 	})},
-	{name: "link", what: "cut off from one other node", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
+	{name: "link", what: "partitioned from one other node", wires: true, do: wired(func(net *nemesis.Network, node string, others []string) {
 		net.Part(node, others[0])
 	})},
-	{name: "flap", what: "cut off from the others, and not, again and again", wires: true, do: repeated(300*time.Millisecond, func(net *nemesis.Network, node string, others []string, turn int) {
+	{name: "flap", what: "repeatedly partitioned and reconnected", wires: true, do: repeated(300*time.Millisecond, func(net *nemesis.Network, node string, others []string, turn int) {
 		if turn%2 == 0 {
 			net.Part(node, others...)
 		} else {
 			net.Mend(node, others...)
 		}
 	})},
-	{name: "reset", what: "losing its connections again and again", wires: true, do: repeated(400*time.Millisecond, func(net *nemesis.Network, node string, others []string, _ int) {
+	{name: "reset", what: "hit by repeated connection resets", wires: true, do: repeated(400*time.Millisecond, func(net *nemesis.Network, node string, others []string, _ int) {
 		net.Reset(node, append(others, fleet.Clients)...)
 	})},
 }
@@ -195,7 +196,18 @@ func Kinds(inside bool) []string {
 	return names
 }
 
-// About says what each fault is, for a help text.
+// Canonical returns the name under which reports list the fault with the given alias.
+// It returns any other name unchanged.
+func Canonical(name string) string {
+	for _, k := range kinds {
+		if k.alias != "" && k.alias == name {
+			return k.name
+		}
+	}
+	return name
+}
+
+// About describes each fault, for a help text.
 func About(inside bool) string {
 	var b strings.Builder
 	for _, k := range kinds {
@@ -203,8 +215,12 @@ func About(inside bool) string {
 		if k.worker {
 			who = "workers are "
 		}
+		names := k.name
+		if k.alias != "" {
+			names = k.alias + ", " + k.name
+		}
 		if inside || !k.needsBuild() {
-			fmt.Fprintf(&b, "  %-13s%s%s\n", k.name, who, k.what)
+			fmt.Fprintf(&b, "  %-25s%s%s\n", names, who, k.what)
 		}
 	}
 	return b.String()

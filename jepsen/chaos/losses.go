@@ -11,16 +11,16 @@ import (
 
 // losses are faults of disks that are gone, or come back as they were, while a node does not run.
 var losses = []kind{
-	{name: "lost", what: "gone for good with its disk, until a new one takes its place", loss: true, do: func(r *Run, p *fleet.Node) (func() error, error) {
+	{name: "lost", what: "destroyed with its disk, then replaced by a new node", loss: true, do: func(r *Run, p *fleet.Node) (func() error, error) {
 		p.Kill()
 		return mending(func(ctx context.Context) error { return r.Fleet.Replace(ctx, p) }), os.RemoveAll(p.Dir)
 	}},
-	{name: "gutted", what: "without its log, until it is made new from the others", loss: true, do: func(r *Run, p *fleet.Node) (func() error, error) {
+	{name: "gutted", alias: "log-loss", what: "stripped of its log, then rebuilt from its peers", loss: true, do: func(r *Run, p *fleet.Node) (func() error, error) {
 		p.Kill()
 		return mending(func(ctx context.Context) error { return r.Fleet.Revive(ctx, p) }), os.RemoveAll(filepath.Join(p.Dir, "raft", "wal"))
 	}},
-	{name: "old-disk", what: "given its disk as it was before, until it is made new from the others", loss: true, do: (*Run).oldDisk},
-	{name: "dismissed", what: "removed from the cluster, until it joins again as a new one", loss: true, do: func(r *Run, p *fleet.Node) (func() error, error) {
+	{name: "old-disk", what: "rolled back to an old disk image, then rebuilt from its peers", loss: true, do: (*Run).oldDisk},
+	{name: "dismissed", alias: "remove-node", what: "removed from the cluster, then joined as a new node", loss: true, do: func(r *Run, p *fleet.Node) (func() error, error) {
 		return mending(func(ctx context.Context) error { return r.Fleet.Replace(ctx, p) }), mending(func(ctx context.Context) error { return r.Fleet.Dismiss(ctx, p) })()
 	}},
 }

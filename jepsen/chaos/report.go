@@ -115,7 +115,7 @@ func equal(ctx context.Context, f *fleet.Fleet) (bool, error) {
 			return same, nil
 		}
 		if err := workload.Pause(ctx, 50*time.Millisecond); err != nil {
-			return false, errors.New("the nodes do not come to rest, so their states cannot be compared")
+			return false, errors.New("the nodes did not become idle, so their states cannot be compared")
 		}
 	}
 }

@@ -63,7 +63,7 @@ func TestPageTellsWhatWasBroken(t *testing.T) {
 	if err := r.WritePage(&b); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"violated: ", "n2, leading", "killed", "pawl chaos run --seed 7", `x="0.5" y="0" width="1.5"`, "read never written", "n2 → n1", "kill</td>"} {
+	for _, want := range []string{"violated: ", "n2 (leader)", "killed", "pawl chaos run --seed 7", `x="0.5" y="0" width="1.5"`, "read never written", "n2 → n1", "kill</td>"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the page lacks %q", want)
 		}

@@ -44,7 +44,7 @@ func (r *Run) Try(ctx context.Context, inside bool) (tried []Tried, err error) {
 			continue
 		}
 		if k.needsBuild() && !inside {
-			out = append(out, Tried{Kind: k.name, Why: "the program has to be built with -tags faults"})
+			out = append(out, Tried{Kind: k.name, Why: "requires a binary built with -tags faults"})
 			continue
 		}
 		leader, err := r.Fleet.Leader(ctx)
@@ -58,7 +58,7 @@ func (r *Run) Try(ctx context.Context, inside bool) (tried []Tried, err error) {
 		if err := r.hit(ctx, blow{kind: k, nodes: []*fleet.Node{leader}, leads: true, long: tryFor}); err != nil {
 			x.Why = err.Error()
 		} else if x.Works = r.struck[len(r.struck)-1].Confirmed; !x.Works {
-			x.Why = "no probe saw it"
+			x.Why = "no probe detected it"
 		}
 		out = append(out, x)
 	}

@@ -90,7 +90,7 @@ func (s *Faults) answer(ctx context.Context, r *http.Request) (any, error) {
 	case "/start":
 		act = s.start
 	default:
-		return nil, faultf(http.StatusNotFound, "there is no %s; GET /, POST /kill and POST /start are", r.URL.Path)
+		return nil, faultf(http.StatusNotFound, "%s does not exist; use GET /, POST /kill or POST /start", r.URL.Path)
 	}
 	if r.Method != method {
 		return nil, faultf(http.StatusMethodNotAllowed, "%s takes %s, not %s", r.URL.Path, method, r.Method)
@@ -129,7 +129,7 @@ func (s *Faults) take(ctx context.Context) (giveBack func(), err error) {
 	case s.turn <- struct{}{}:
 		return func() { <-s.turn }, nil
 	case <-ctx.Done():
-		return nil, faultf(http.StatusGatewayTimeout, "another call did not end within %s", faultLimit)
+		return nil, faultf(http.StatusGatewayTimeout, "another call did not finish within %s", faultLimit)
 	}
 }
 
@@ -192,7 +192,7 @@ func (s *Faults) start(ctx context.Context, node string) (any, error) {
 		case p.Running():
 			continue
 		case p.Crashed():
-			return nil, faultf(http.StatusConflict, "%s ended by itself and stays so: %s", p.Name, p.LastLog())
+			return nil, faultf(http.StatusConflict, "%s exited unexpectedly and is not restarted: %s", p.Name, p.LastLog())
 		}
 		if err := p.Start(); err != nil {
 			return nil, err
@@ -217,5 +217,5 @@ func (s *Faults) choose(node, allowed string) ([]*Node, error) {
 			return []*Node{p}, nil
 		}
 	}
-	return nil, faultf(http.StatusBadRequest, "node: %q is not known; %s are, with a name from n1 to n%d", node, allowed, len(s.fleet.Nodes))
+	return nil, faultf(http.StatusBadRequest, "node: %q is not known; use %s, where NAME is n1 to n%d", node, allowed, len(s.fleet.Nodes))
 }

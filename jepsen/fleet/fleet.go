@@ -145,7 +145,7 @@ func (f *Fleet) Command(args ...string) *exec.Cmd {
 }
 
 // errNoLeader says that no node of a fleet knew who leads.
-var errNoLeader = errors.New("no node knows who leads")
+var errNoLeader = errors.New("no node knows the leader")
 
 // Leader finds the node that leads, and waits until there is one.
 func (f *Fleet) Leader(ctx context.Context) (*Node, error) {

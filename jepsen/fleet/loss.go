@@ -75,7 +75,7 @@ func (f *Fleet) Dismiss(ctx context.Context, p *Node) error {
 		return err
 	}
 	if code, err := p.Ended(ctx); err != nil || code != guard.ExitIdentity {
-		return fmt.Errorf("%s was removed and ended with %d, %w", p.Name, code, err)
+		return fmt.Errorf("%s was removed and exited with %d, %w", p.Name, code, err)
 	}
 	return nil
 }
@@ -141,7 +141,7 @@ func (f *Fleet) Revive(ctx context.Context, p *Node) error {
 	}
 	code, err := p.Ended(ctx)
 	if err != nil || code != guard.ExitDamaged && code != guard.ExitIdentity || !strings.Contains(p.LastLog(), "pawl node rebuild") {
-		return fmt.Errorf("%s ended with %d, and did not say how it can be mended: %s", p.Name, code, p.LastLog())
+		return fmt.Errorf("%s exited with %d and did not explain how to repair it: %s", p.Name, code, p.LastLog())
 	}
 	if out, err := exec.CommandContext(ctx, f.Program, "node", "rebuild", "--data", p.Dir).CombinedOutput(); err != nil {
 		return fmt.Errorf("rebuild %s: %w: %s", p.Name, err, out)

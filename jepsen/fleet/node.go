@@ -106,7 +106,7 @@ func (p *Node) Ended(ctx context.Context) (int, error) {
 	case <-done:
 		return cmd.ProcessState.ExitCode(), nil
 	case <-ctx.Done():
-		return 0, fmt.Errorf("%s goes on: %w: %s", p.Name, ctx.Err(), p.LastLog())
+		return 0, fmt.Errorf("%s is still running: %w: %s", p.Name, ctx.Err(), p.LastLog())
 	}
 }
 
@@ -153,7 +153,7 @@ func (p *Node) Ready(ctx context.Context) error {
 		}
 		select {
 		case <-done:
-			return fmt.Errorf("%s ended: %s", p.Name, p.LastLog())
+			return fmt.Errorf("%s exited: %s", p.Name, p.LastLog())
 		case <-ctx.Done():
 			return fmt.Errorf("%s is not ready: %w: %s", p.Name, ctx.Err(), p.LastLog())
 		case <-tick.C:

@@ -26,7 +26,7 @@ func (f *Fleet) record() error {
 }
 
 // ErrRuns says that a fleet is in use.
-var ErrRuns = errors.New("it belongs to a run that goes on")
+var ErrRuns = errors.New("it belongs to a run that is still in progress")
 
 // Clean ends the servers of a fleet whose owner has gone, and removes its folder. It goes by
 // what the fleet has written down, and says how many servers it has ended.

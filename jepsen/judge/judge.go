@@ -138,7 +138,7 @@ func (v *Verdict) judgeLedger(notes []Note) map[string]Note {
 func (v *Verdict) judgeExecution(s *Seen, ends map[string]*Seen) {
 	if !s.Over() {
 		v.Lost++
-		v.fault("node %s: execution %s has no end", s.Node, s.Execution)
+		v.fault("node %s: execution %s has not finished", s.Node, s.Execution)
 		return
 	}
 	first, ok := ends[s.Execution]
@@ -158,7 +158,7 @@ func (v *Verdict) judgeTasks(s *Seen, notes []Note) {
 		switch {
 		case !ok:
 			v.Lost++
-			v.fault("node %s: task %s was reported and is not there", s.Node, n.Task)
+			v.fault("node %s: task %s was reported but is missing", s.Node, n.Task)
 		case t.DoneLease != n.Lease:
 			v.CompletedTwice++
 			v.fault("node %s: task %s was acknowledged under lease %d and is done under %d", s.Node, n.Task, n.Lease, t.DoneLease)

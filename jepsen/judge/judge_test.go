@@ -102,11 +102,11 @@ func TestJudgeFindsWhatADoctoredRunHides(t *testing.T) {
 		says   string
 	}{
 		{"a start is gone", func(s *story) { delete(s.nodes[2].executions, "e1") }, true, false, "e1 was acknowledged and cannot be read"},
-		{"a completed task is gone", func(s *story) { s.nodes[1].tasks["e1"] = nil }, true, false, "t1 was reported and is not there"},
+		{"a completed task is gone", func(s *story) { s.nodes[1].tasks["e1"] = nil }, true, false, "t1 was reported but is missing"},
 		{"a completion is gone", func(s *story) { s.nodes[0].tasks["e1"][0].Status = apiv1.Task_TIMED_OUT }, true, false, "t1 was acknowledged as done and is TIMED_OUT"},
 		{"a failure became a success", func(s *story) { s.nodes[0].tasks["e2"][0].Status = apiv1.Task_COMPLETED }, true, false, "t2 was acknowledged as failed and is COMPLETED"},
-		{"an execution has no end", func(s *story) { s.nodes[0].executions["e2"].Status = apiv1.Execution_RUNNING }, true, false, "e2 has no end"},
-		{"a paused execution has no end", func(s *story) { s.nodes[2].executions["e2"].Status = apiv1.Execution_PAUSED }, true, false, "e2 has no end"},
+		{"an execution has no end", func(s *story) { s.nodes[0].executions["e2"].Status = apiv1.Execution_RUNNING }, true, false, "e2 has not finished"},
+		{"a paused execution has no end", func(s *story) { s.nodes[2].executions["e2"].Status = apiv1.Execution_PAUSED }, true, false, "e2 has not finished"},
 		{"a report of an execution nobody started", func(s *story) { s.started = s.started[:1] }, true, false, "e2 is not among the started ones"},
 		{"two leases were accepted", func(s *story) {
 			s.notes = append(s.notes, Note{Kind: Done, Task: "t1", Execution: "e1", Lease: 14})

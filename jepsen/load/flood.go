@@ -70,7 +70,7 @@ func countRefusals(receive func() (*apiv1.SessionResponse, error), o *Overload) 
 			switch e := s.Error; {
 			case e == nil:
 			case e.Code != "overloaded":
-				return fmt.Errorf("a start in the flood: %s", e.Message)
+				return fmt.Errorf("start during overload: %s", e.Message)
 			default:
 				if o.Refused++; e.RetryAfterMillis == 0 {
 					o.Silent++

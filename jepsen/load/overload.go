@@ -90,7 +90,7 @@ func (b *Bench) overload(ctx context.Context, by entrance) (*Overload, error) {
 		return nil, err
 	}
 	o := &Overload{Capacity: full.StepsPerSec / 3, Before: calm.Millis.P50}
-	fmt.Fprintf(b.Talk, "%.0f starts a second for %d s\n", flood*o.Capacity, b.Seconds)
+	fmt.Fprintf(b.Talk, "%.0f starts per second for %d s\n", flood*o.Capacity, b.Seconds)
 	flooding, stop := context.WithCancel(ctx)
 	flooded := make(chan error)
 	go func() { flooded <- by.flood(flooding, flood*o.Capacity, o) }()

@@ -47,7 +47,7 @@ func (b *Bench) purge(ctx context.Context, out *Figures) (err error) {
 		}
 		p.Before = p.During
 	}
-	fmt.Fprintln(b.Talk, "too little was freed to measure it: that takes a longer soak")
+	fmt.Fprintln(b.Talk, "too little disk space was freed to measure: use a longer soak")
 	return nil
 }
 

@@ -25,7 +25,7 @@ const restDefinition = `{"name":"bench_rest","version":1,"schemaVersion":2,"task
  {"name":"rest_2","taskReferenceName":"t2","type":"SIMPLE","inputParameters":{"p":"${t1.output.p}"}},
  {"name":"rest_3","taskReferenceName":"t3","type":"SIMPLE","inputParameters":{"p":"${t2.output.p}"}}]}`
 
-var errMoved = errors.New("another node leads now: the loads through leader and follower were mixed up")
+var errMoved = errors.New("the leader changed, so the leader and follower results are mixed")
 
 // doors measures Conductor's REST API with one node as the server of all clients: the one
 // that leads, and one that follows.

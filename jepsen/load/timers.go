@@ -39,7 +39,7 @@ func (b *Bench) timers(ctx context.Context, out *Figures) error {
 		return err
 	}
 	if time.Now().After(at.Add(-warmUp)) {
-		return errors.New("the timers were over before all of them were armed: ask for fewer")
+		return errors.New("the timers fired before all of them were set: use fewer timers")
 	}
 	wait(ctx, time.Until(at.Add(-warmUp)))
 	var took time.Duration

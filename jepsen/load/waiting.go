@@ -43,7 +43,7 @@ func (b *Bench) atRest(ctx context.Context, out *Figures) error {
 	if b.Waiting == 0 {
 		return nil
 	}
-	fmt.Fprintf(b.Talk, "%d waiting executions, after %d that end\n", b.Waiting, b.Ended)
+	fmt.Fprintf(b.Talk, "%d waiting executions, after %d that finish\n", b.Waiting, b.Ended)
 	if err := b.handOver(ctx, b.Ended, "bench_noop", nil); err != nil {
 		return err
 	}

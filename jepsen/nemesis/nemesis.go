@@ -70,7 +70,7 @@ func (n *Network) Nowhere() (addr string, err error) {
 func (n *Network) listen(serve func(net.Conn)) (addr string, err error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		return "", fmt.Errorf("listen for a wire: %w", err)
+		return "", fmt.Errorf("listen for a proxied connection: %w", err)
 	}
 	n.mu.Lock()
 	n.wires = append(n.wires, l)

@@ -201,7 +201,7 @@ func (r *Run) killLeaders(ctx context.Context) error {
 			return err
 		}
 		if !p.Kill() {
-			return fmt.Errorf("%s had ended before it was killed: %s", p.Name, p.LastLog())
+			return fmt.Errorf("%s exited before it was killed: %s", p.Name, p.LastLog())
 		}
 		r.mu.Lock()
 		r.count.Killed++

@@ -67,7 +67,7 @@ func (r *Run) superviseWorker(ctx context.Context) <-chan error {
 				return
 			}
 			if died {
-				out <- fmt.Errorf("the worker ended: %w", err)
+				out <- fmt.Errorf("the worker exited: %w", err)
 				return
 			}
 			died = true

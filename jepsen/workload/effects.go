@@ -19,8 +19,8 @@ const doEffect = "effect"
 
 // effects are tasks that write to a store outside, which refuses what comes with an older lease.
 var effects = kind{
-	name: "effects", about: "work on tasks that write to a store outside, and sleep past their leases now and then",
-	promise: "What counts is the attempt at a task that wrote last",
+	name: "effects", about: "run tasks that write to an external store and sometimes outlive their leases",
+	promise: "The accepted attempt of a task is the one that wrote last",
 	documents: []string{
 		`{"name":"chaos_effect","ownerEmail":"chaos@example.com","retryCount":20,"retryDelaySeconds":0,"timeoutSeconds":0,"responseTimeoutSeconds":1}`,
 		`{"name":"chaos_effects","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,

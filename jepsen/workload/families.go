@@ -12,7 +12,7 @@ import (
 // families are executions that start others, wait for them, and are watched and searched for.
 var families = kind{
 	name: "families", about: "start executions with two children, watch them, and search for them",
-	promise: "A join comes once, behind both children; watches and searches tell what is",
+	promise: "A join completes once, after both children; watches and searches are accurate",
 	documents: []string{
 		`{"name":"chaos_child","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
 			{"name":"note","taskReferenceName":"note","type":"SET_VARIABLE","inputParameters":{"done":true}}]}`,
@@ -101,7 +101,7 @@ func (f *Finding) join(s *judge.Seen) {
 		switch t.Ref {
 		case "join":
 			if joins++; t.Ended < last {
-				f.broken("execution %s joined before its children had ended", s.Execution)
+				f.broken("execution %s joined before its children had finished", s.Execution)
 			}
 		case "a", "b":
 			children, last = children+1, max(last, t.Ended)

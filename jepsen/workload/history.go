@@ -143,7 +143,7 @@ func (h *History) Judge(kinds []string, own *Own) ([]Finding, error) {
 	}
 	var out []Finding
 	if len(chosen) != 1 || chosen[0].name != HistoryKind { // that workload deletes executions, and has its own ledger
-		out = append(out, examine(h, "all", "What was started is there on every node, has ended, and has one end", kept, lose))
+		out = append(out, examine(h, "all", "Every started execution exists on every node and finished with one outcome", kept, lose))
 	}
 	for _, k := range chosen {
 		if k.judge != nil {
@@ -182,9 +182,9 @@ func kept(h *History) Finding {
 		s := &h.Seen[i]
 		switch one := first[s.Execution]; {
 		case s.Missing != "":
-			f.broken("execution %s was acknowledged, and node %s cannot tell it: %s", s.Execution, s.Node, s.Missing)
+			f.broken("execution %s was acknowledged, but node %s cannot return it: %s", s.Execution, s.Node, s.Missing)
 		case !s.Over():
-			f.broken("execution %s has not ended on node %s: it is %s", s.Execution, s.Node, s.Status)
+			f.broken("execution %s has not finished on node %s: it is %s", s.Execution, s.Node, s.Status)
 		case s.Status != one.Status || s.Ended != one.Ended || s.Output != one.Output:
 			f.broken("execution %s ended as %s on node %s, and as %s on node %s", s.Execution, one.Status, one.Node, s.Status, s.Node)
 		}
@@ -198,7 +198,7 @@ func lose(h *History) bool {
 		return false
 	}
 	last := &h.Seen[len(h.Seen)-1]
-	*last = judge.Seen{Node: last.Node, Execution: last.Execution, Missing: "a planted lie"}
+	*last = judge.Seen{Node: last.Node, Execution: last.Execution, Missing: "an injected false result"}
 	return true
 }
 

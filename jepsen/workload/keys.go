@@ -13,8 +13,8 @@ const doKeyed = "keyed"
 
 // keys are starts that several clients ask for with the same key.
 var keys = kind{
-	name: "keys", about: "start the same thing three times at once, with one key",
-	promise: "What is started again with the same key is started once",
+	name: "keys", about: "send three concurrent starts with the same idempotency key",
+	promise: "Repeated starts with the same idempotency key create one execution",
 	documents: []string{`{"name":"chaos_key","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
 		{"name":"note","taskReferenceName":"note","type":"SET_VARIABLE","inputParameters":{"done":true}}]}`},
 	clients: 2,
@@ -56,7 +56,7 @@ var keys = kind{
 	lie: func(h *History) bool {
 		for i := range h.Ops {
 			if o := &h.Ops[i]; o.Do == doKeyed {
-				o.Of = "a planted lie"
+				o.Of = "an injected false result"
 				return true
 			}
 		}

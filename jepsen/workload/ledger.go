@@ -17,7 +17,7 @@ var archiveChecks = []check{
 		judge:   func(h *History) Finding { return audit(h).keys },
 		lie: func(h *History) bool {
 			return editListing(h, func(l *Listing) {
-				l.Executions = append(l.Executions, Listed{ID: "a planted lie", Key: l.Executions[0].Key})
+				l.Executions = append(l.Executions, Listed{ID: "an injected false result", Key: l.Executions[0].Key})
 			})
 		},
 	},

@@ -18,8 +18,8 @@ const (
 
 // limits are tasks of which only some may run at once.
 var limits = kind{
-	name: "limits", about: "start forks of tasks of which only two may run at once",
-	promise: "A limit of tasks that run at once is never exceeded",
+	name: "limits", about: "start forks of tasks with a concurrency limit of two",
+	promise: "A concurrency limit is never exceeded",
 	documents: []string{
 		`{"name":"chaos_scarce","ownerEmail":"chaos@example.com","concurrentExecLimit":2,"retryCount":3,"retryDelaySeconds":1,"timeoutSeconds":0,"responseTimeoutSeconds":3600}`,
 		`{"name":"chaos_limits","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
@@ -61,7 +61,7 @@ var limits = kind{
 		var running int64
 		for _, e := range edges {
 			if running += e.change; running > atOnce {
-				f.broken("%d tasks ran at once when %s began", running, e.task)
+				f.broken("%d tasks were running when %s started", running, e.task)
 			}
 		}
 		return f

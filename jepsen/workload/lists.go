@@ -27,8 +27,8 @@ const (
 
 // lists are variables that several clients append to, until one of them terminates the execution.
 var lists = kind{
-	name: "lists", about: "append to lists, read and search them at any node and consistency, and note the position of each answer",
-	promise: "All answers fit one replay of the writes; refused ones have no effect",
+	name: "lists", about: "append to lists, then read and search them on any node at any consistency level",
+	promise: "All responses match one replay of the writes; rejected writes have no effect",
 	documents: []string{`{"name":"chaos_list","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
 		{"name":"hold","taskReferenceName":"hold","type":"WAIT","inputParameters":{}}]}`},
 	clients: 2,

@@ -16,7 +16,7 @@ const (
 // messages are published, some of them twice, to an event handler that starts an execution.
 var messages = kind{
 	name: "messages", about: "publish messages, some of them twice, to an event handler",
-	promise: "Each message that was published starts one execution",
+	promise: "Each published message starts one execution",
 	documents: []string{`{"name":"chaos_message","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
 		{"name":"note","taskReferenceName":"note","type":"SET_VARIABLE","inputParameters":{"done":true}}]}`},
 	clients: 2,
@@ -61,7 +61,7 @@ var messages = kind{
 	lie: func(h *History) bool {
 		for i := range h.Ops {
 			if o := &h.Ops[i]; o.Do == doFound {
-				o.Value = "a planted lie"
+				o.Value = "an injected false result"
 				return true
 			}
 		}

@@ -12,8 +12,8 @@ const aSecond = 5
 
 // rates are tasks of which only some may begin in a second.
 var rates = kind{
-	name: "rates", about: "start tasks of which five may begin in a second",
-	promise: "No second has more tasks begin than a limit allows",
+	name: "rates", about: "start tasks with a rate limit of five per second",
+	promise: "A rate limit is never exceeded",
 	documents: []string{
 		`{"name":"chaos_rate","ownerEmail":"chaos@example.com","rateLimitPerFrequency":5,"rateLimitFrequencyInSeconds":1,"retryCount":3,"retryDelaySeconds":1,"timeoutSeconds":0,"responseTimeoutSeconds":3600}`,
 		`{"name":"chaos_rates","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
@@ -46,7 +46,7 @@ var rates = kind{
 		slices.Sort(begun)
 		for i := aSecond; i < len(begun); i++ {
 			if within := begun[i] - begun[i-aSecond]; within < 1000 {
-				f.broken("%d tasks began within %d ms", aSecond+1, within)
+				f.broken("%d tasks started within %d ms", aSecond+1, within)
 			}
 		}
 		return f

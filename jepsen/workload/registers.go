@@ -34,7 +34,7 @@ const (
 
 // registers are variables of executions that several clients write and read.
 var registers = kind{
-	name: "registers", about: "write and read variables of executions, three clients at once, at any node",
+	name: "registers", about: "write and read execution variables from three concurrent clients on any node",
 	promise: "Reads and writes of an execution are linearizable",
 	documents: []string{`{"name":"chaos_register","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
 		{"name":"hold","taskReferenceName":"hold","type":"WAIT","inputParameters":{}}]}`},
@@ -77,7 +77,7 @@ var registers = kind{
 		f.Checked = len(ops)
 		for _, part := range register.Partition(ops) {
 			if illegal(part) {
-				f.broken("execution %s: there is no order of its operations in which each read gives what was written last", part[0].Input.(Op).Of)
+				f.broken("execution %s: no order of its operations lets each read return the last write", part[0].Input.(Op).Of)
 				if f.Trace == nil {
 					f.Trace = least(part)
 				}
@@ -88,7 +88,7 @@ var registers = kind{
 	lie: func(h *History) bool {
 		for i := range h.Ops {
 			if o := &h.Ops[i]; o.Do == doRead && o.Outcome == Done {
-				o.Value = "a planted lie"
+				o.Value = "an injected false result"
 				return true
 			}
 		}

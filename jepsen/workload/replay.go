@@ -36,7 +36,7 @@ func replay(h *History) Finding {
 			f.trace(append(cause, o)...)
 		}
 	}
-	f.Checked, f.Note = len(answered), fmt.Sprintf("%d writes were refused", refused)
+	f.Checked, f.Note = len(answered), fmt.Sprintf("%d writes were rejected", refused)
 	return f
 }
 
@@ -52,7 +52,7 @@ func inTime(f *Finding, answered []Op) {
 			later = first
 		}
 		if !o.Stale && later != nil && later.To < o.From {
-			f.broken("%s of %s has position %s, and began after %s of %s had got %s", o.Do, o.Of, o.At, later.Do, later.Of, later.At)
+			f.broken("%s of %s has position %s, but began after %s of %s returned %s", o.Do, o.Of, o.At, later.Do, later.Of, later.At)
 			f.trace(*later, *o)
 		}
 		if first == nil || o.To < first.To {
@@ -91,7 +91,7 @@ func (l *list) judge(o Op) (wrong string, cause []Op) {
 	status, numbers, _ := strings.Cut(o.Value, " ")
 	switch {
 	case o.Do == doAppend && closed && l.closing.At < o.At:
-		return "was taken after the end", []Op{l.closing}
+		return "was accepted after the execution finished", []Op{l.closing}
 	case !o.reads():
 	case o.At < o.AtLeast:
 		return "was asked for at least " + o.AtLeast, nil
@@ -114,9 +114,9 @@ func (l *list) holds(numbers []string, position string) (wrong string, cause []O
 		w, asked := l.asked[n]
 		switch _, may := w.by(position); {
 		case !asked:
-			return "has " + n + ", which nobody wrote", nil
+			return "has " + n + ", which no client wrote", nil
 		case w.Outcome == Refused:
-			return "has " + n + ", which was refused", []Op{w}
+			return "has " + n + ", which was rejected", []Op{w}
 		case !may:
 			return "has " + n + ", which came later", []Op{w}
 		case slices.Contains(numbers[:i], n):

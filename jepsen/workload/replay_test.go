@@ -33,20 +33,20 @@ func TestReplayFindsEachAnswerThatDoesNotFit(t *testing.T) {
 		t.Errorf("a good run: got %+v", f)
 	}
 	for want, doctor := range map[string]func(o []Op){
-		"began after append":        func(o []Op) { o[4].Stale = false },
-		"of another has position 4": func(o []Op) { o[11].At = "4" },
-		"was asked for at least 3":  func(o []Op) { o[4].AtLeast = "3" },
-		"finds nothing":             func(o []Op) { o[1].At = "1" },
-		"says RUNNING":              func(o []Op) { o[10].Value = "RUNNING" },
-		"says TERMINATED":           func(o []Op) { o[7].Outcome = Refused },
-		"was taken after the end":   func(o []Op) { o[8].Outcome, o[8].At, o[8].To = Done, "6", 99 },
-		"has d, which was refused":  func(o []Op) { o[9].Value += " d" },
-		"has x, which nobody wrote": func(o []Op) { o[9].Value += " x" },
-		"has c twice":               func(o []Op) { o[9].Value += " c" },
-		"has b, which came later":   func(o []Op) { o[4].Value += " b" },
-		"has a behind b":            func(o []Op) { o[6].Value = "RUNNING b a" },
-		"lacks b":                   func(o []Op) { o[6].Value = "RUNNING a c" },
-		"does not begin with a b c": func(o []Op) { o[9].Value = "TERMINATED a b" },
+		"began after append":                        func(o []Op) { o[4].Stale = false },
+		"of another has position 4":                 func(o []Op) { o[11].At = "4" },
+		"was asked for at least 3":                  func(o []Op) { o[4].AtLeast = "3" },
+		"finds nothing":                             func(o []Op) { o[1].At = "1" },
+		"says RUNNING":                              func(o []Op) { o[10].Value = "RUNNING" },
+		"says TERMINATED":                           func(o []Op) { o[7].Outcome = Refused },
+		"was accepted after the execution finished": func(o []Op) { o[8].Outcome, o[8].At, o[8].To = Done, "6", 99 },
+		"has d, which was rejected":                 func(o []Op) { o[9].Value += " d" },
+		"has x, which no client wrote":              func(o []Op) { o[9].Value += " x" },
+		"has c twice":                               func(o []Op) { o[9].Value += " c" },
+		"has b, which came later":                   func(o []Op) { o[4].Value += " b" },
+		"has a behind b":                            func(o []Op) { o[6].Value = "RUNNING b a" },
+		"lacks b":                                   func(o []Op) { o[6].Value = "RUNNING a c" },
+		"does not begin with a b c":                 func(o []Op) { o[9].Value = "TERMINATED a b" },
 	} {
 		h := good()
 		doctor(h.Ops)

@@ -19,7 +19,7 @@ const (
 // rest are clients and workers that speak Conductor's REST API with any node.
 var rest = kind{
 	name: "rest", about: "start, poll and complete over Conductor's REST API, at any node",
-	promise: "What Conductor's API has acknowledged is done",
+	promise: "Writes that Conductor's API acknowledged are applied",
 	documents: []string{
 		`{"name":"chaos_rest_step","ownerEmail":"chaos@example.com","retryCount":10,"retryDelaySeconds":0,"timeoutSeconds":0,"responseTimeoutSeconds":3}`,
 		`{"name":"chaos_rest","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
@@ -63,7 +63,7 @@ var rest = kind{
 				continue
 			}
 			if o.Do == doStart && s.Status != "COMPLETED" {
-				f.broken("execution %s has ended as %s, though its tasks were all completed", o.Of, s.Status)
+				f.broken("execution %s finished as %s, although all its tasks were completed", o.Of, s.Status)
 			}
 			f.Checked++
 		}

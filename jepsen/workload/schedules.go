@@ -16,8 +16,8 @@ const doTick = "tick"
 
 // schedules are executions that begin each second by themselves.
 var schedules = kind{
-	name: "schedules", about: "let a schedule start something each second",
-	promise: "Each time of a schedule starts one execution, and none is left out",
+	name: "schedules", about: "run a schedule that starts an execution every second",
+	promise: "Each scheduled time starts exactly one execution",
 	documents: []string{`{"name":"chaos_tick","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
 		{"name":"note","taskReferenceName":"note","type":"SET_VARIABLE","inputParameters":{"done":true}}]}`},
 	clients: 1,

@@ -15,8 +15,8 @@ const loops = 5
 
 // signals are executions that take what a client sends them.
 var signals = kind{
-	name: "signals", about: "send five numbers to a loop that takes one after another",
-	promise: "A signal is taken once, and in the order of its sender",
+	name: "signals", about: "send five signals to a loop that receives them in order",
+	promise: "Each signal is accepted once, in its sender's order",
 	documents: []string{`{"name":"chaos_signals","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
 		{"name":"loop","taskReferenceName":"loop","type":"DO_WHILE","inputParameters":{},"loopCondition":"if ($.loop['iteration'] < 5) { true; } else { false; }",
 		 "loopOver":[{"name":"take","taskReferenceName":"take","type":"WAIT","inputParameters":{}}]}],
@@ -42,7 +42,7 @@ var signals = kind{
 				Taken map[string]json.RawMessage `json:"taken"`
 			}
 			if err := json.Unmarshal([]byte(s.Output), &out); err != nil {
-				f.broken("execution %s ended as %s with an output that is none: %v", id, s.Status, err)
+				f.broken("execution %s finished as %s with an invalid output: %v", id, s.Status, err)
 				continue
 			}
 			for n := range loops {

@@ -62,12 +62,12 @@ var timers = kind{
 			f.Checked++
 			// It cannot have begun before it was asked for, nor have ended after that was told.
 			if took := t.ended.To - t.started.From; took < (t.want - off).Microseconds() {
-				f.broken("execution %s was to wait for %s, and ended after %d µs", id, t.want, took)
+				f.broken("execution %s should have waited for %s, but finished after %d µs", id, t.want, took)
 			}
 			late = append(late, max(0, t.ended.To-t.started.To-t.want.Microseconds())/1000)
 		}
 		if slices.Sort(late); len(late) > 0 {
-			f.Note = fmt.Sprintf("late by %d ms in the middle, %d ms for one in a hundred, %d ms at most",
+			f.Note = fmt.Sprintf("timer delay: median %d ms, p99 %d ms, maximum %d ms",
 				late[len(late)/2], late[len(late)*99/100], late[len(late)-1])
 		}
 		return f

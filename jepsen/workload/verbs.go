@@ -13,7 +13,7 @@ const doExpect = "expect"
 // verbs are executions that people pause, resume, restart and terminate.
 var verbs = kind{
 	name: "verbs", about: "pause, resume, restart, retry and terminate executions",
-	promise: "An execution comes to what the last acknowledged verb says",
+	promise: "An execution's state reflects the last acknowledged operation",
 	documents: []string{`{"name":"chaos_verbs","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
 		{"name":"hold","taskReferenceName":"hold","type":"WAIT","inputParameters":{}},
 		{"name":"note","taskReferenceName":"note","type":"SET_VARIABLE","inputParameters":{"done":true}}]}`},
@@ -69,7 +69,7 @@ var verbs = kind{
 	lie: func(h *History) bool {
 		for i := range h.Ops {
 			if o := &h.Ops[i]; o.Do == doExpect {
-				o.Value = "a planted lie"
+				o.Value = "an injected false result"
 				return true
 			}
 		}

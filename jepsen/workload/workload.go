@@ -184,7 +184,7 @@ const endWithin = time.Minute
 func (r *Run) clients(whole, load context.Context, c *pawl.Client, chosen []*kind) error {
 	ctx, stop := context.WithCancelCause(whole)
 	defer stop(nil)
-	late := errors.New("it has not ended in time")
+	late := errors.New("it did not finish in time")
 	defer context.AfterFunc(load, func() { time.AfterFunc(endWithin, func() { stop(late) }) })()
 	var all sync.WaitGroup
 	for i, k := range chosen {
