@@ -136,12 +136,12 @@ func (a *Activity) read() Sample {
 func (a *Activity) tell(p pulse) {
 	b, err := pack(p)
 	if err != nil {
-		a.log.Error("activity not told", "err", err)
+		a.log.Error("failed to report worker activity", "err", err)
 		return
 	}
 	for _, id := range a.members.others() {
 		if err := a.links.Cast(id, peer.Pulse, b); err != nil {
-			a.log.Debug("activity not told", "peer", id, "err", err)
+			a.log.Debug("failed to report worker activity", "peer", id, "err", err)
 		}
 	}
 }
@@ -194,7 +194,7 @@ func (a *Activity) recall(ctx context.Context) {
 				err = unpack(b, &pulses)
 			}
 			if err != nil {
-				a.log.Debug("activity not recalled", "peer", id, "err", err)
+				a.log.Debug("failed to load worker activity", "peer", id, "err", err)
 				continue
 			}
 			a.mu.Lock()

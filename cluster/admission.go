@@ -44,7 +44,7 @@ type admission struct {
 }
 
 // errNobodyLeads is why a node cannot join now.
-var errNobodyLeads = errors.New("nobody leads the cluster now")
+var errNobodyLeads = errors.New("the cluster has no leader")
 
 // admit answers a node that wants to join.
 func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
@@ -122,20 +122,20 @@ func (p *Parts) unfit(from fsm.NodeID, a *application, replaces fsm.NodeID) stri
 	case version < fsm.Version2:
 		return notUpgraded
 	case hello.MaxVersion < uint16(version):
-		return "its program is older than what the cluster has stored: use the version that the other nodes have"
+		return "its binary is too old for the cluster's data: use the same version as the other nodes"
 	case !p.Net.Book().Believes(from, a.Member.Key):
-		return "its key is not the one that it has shown"
+		return "its key does not match the key that it presented"
 	case a.Token != "":
 		return p.wrongReplacement(from, replaces)
 	}
 	old, ok := p.Replica.View().Member(replaces)
 	switch {
 	case len(a.Was.Key) != ed25519.PublicKeySize:
-		return "it shows no token: `pawl cluster token` makes one, for --token"
+		return "it has no join token: create one with `pawl cluster token` and pass it with --token"
 	case !ok || old.Role == fsm.Removed:
-		return "node " + replaces.String() + ", which it was, is no member any more: it needs a token of `pawl cluster token`, for --token"
+		return "node " + replaces.String() + ", its previous identity, is no longer a member: create a join token with `pawl cluster token` and pass it with --token"
 	case peer.FingerprintOf(a.Was.Key) != old.Key || !ed25519.Verify(a.Was.Key, claim(replaces, from), a.Was.Signature):
-		return "it does not prove that it was node " + replaces.String()
+		return "it cannot prove that it was node " + replaces.String()
 	}
 	return ""
 }

@@ -96,9 +96,9 @@ func (l *Leadership) watch() {
 	}
 	l.proposer.calls.strand(l.drift.lost)
 	if l.drift.lost {
-		l.log.Warn("no contact with a leader, or far behind it: clients are sent elsewhere", "term", l.raft.CurrentTerm())
+		l.log.Warn("no contact with a leader, or too far behind it: redirecting clients to other nodes", "term", l.raft.CurrentTerm())
 	} else {
-		l.log.Info("clients are served again", "term", l.raft.CurrentTerm())
+		l.log.Info("serving clients again", "term", l.raft.CurrentTerm())
 	}
 }
 

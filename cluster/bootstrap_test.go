@@ -94,7 +94,7 @@ func TestSingleNodeBootstrapsOnlyOnceTheExistingClusterIsGone(t *testing.T) {
 		c := newCluster(t, 1)
 		n := c.emptyNode("a", "n0")
 		n.cfg.Expect = 1
-		if reason := allWait(n)[0]; !strings.Contains(reason, "is founded already") {
+		if reason := allWait(n)[0]; !strings.Contains(reason, "already exists") {
 			t.Errorf("got %q, want the existing cluster", reason)
 		}
 		c.stopAll()

@@ -83,7 +83,7 @@ func (t *calls) add(c *call) error {
 		return fsm.ErrAdrift
 	}
 	if len(t.bySeq) >= maxPending {
-		return &fsm.OverloadedError{Reason: "too many commands wait for their outcome", RetryAfter: 100}
+		return &fsm.OverloadedError{Reason: "too many commands are waiting for their outcome", RetryAfter: 100}
 	}
 	t.seq++
 	c.seq = t.seq
@@ -130,7 +130,7 @@ func (t *calls) expire(c *call, cause error) {
 	if c.stage != away {
 		err = c.why
 		if err == nil || !fsm.Definite(err) {
-			err = &fsm.OverloadedError{Reason: "the command was not taken before its deadline", RetryAfter: 100}
+			err = &fsm.OverloadedError{Reason: "the command was not accepted before its deadline", RetryAfter: 100}
 		}
 	}
 	t.mu.Unlock()
@@ -185,7 +185,7 @@ func (t *calls) doubt() {
 	}
 	time.AfterFunc(doubtFor, func() {
 		for _, seq := range seqs {
-			t.settle(seq, fsm.Outcome{}, fmt.Errorf("%w: the link to the leader broke", fsm.ErrUnknown))
+			t.settle(seq, fsm.Outcome{}, fmt.Errorf("%w: the connection to the leader was lost", fsm.ErrUnknown))
 		}
 	})
 }
@@ -238,7 +238,7 @@ func (t *calls) holdLocked(c *call, now time.Time, why error) error {
 	case t.closed:
 		return why
 	case c.held.IsZero() && t.held >= maxHeld:
-		return fmt.Errorf("%w: too many commands wait for one", fsm.ErrNoLeader)
+		return fmt.Errorf("%w: too many commands are waiting for a leader", fsm.ErrNoLeader)
 	case !c.held.IsZero() && now.Sub(c.held) > holdFor:
 		return fmt.Errorf("%w for %s", fsm.ErrNoLeader, holdFor)
 	case c.held.IsZero():

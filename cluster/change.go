@@ -77,7 +77,7 @@ func (m *Members) drop(c *fsm.ChangeMember) error {
 		return &fsm.Rejection{Code: fsm.Conflict, Message: notUpgraded}
 	}
 	if c.ID == m.self {
-		return &fsm.Rejection{Code: fsm.Conflict, Message: "the node leads: hand leadership over first, with `pawl cluster transfer`"}
+		return &fsm.Rejection{Code: fsm.Conflict, Message: "the node is the leader: transfer leadership first with `pawl cluster transfer`"}
 	}
 	id := raft.ServerID(c.ID.String())
 	m.raft.RemoveServer(id, 0, moveFor)
@@ -85,4 +85,4 @@ func (m *Members) drop(c *fsm.ChangeMember) error {
 }
 
 // notUpgraded is why the members cannot change in other ways.
-const notUpgraded = "not every node of the cluster has come up with this version yet: start or upgrade the others, or remove those that are gone for good, with `pawl cluster remove`"
+const notUpgraded = "not every node runs this version yet: start or upgrade the other nodes, or remove permanently lost nodes with `pawl cluster remove`"

@@ -177,7 +177,7 @@ func (c *Clock) lead(voters []fsm.NodeID, heard time.Time) (gap fsm.Millis) {
 	case step <= 0:
 	case step > bigStep && knows:
 		c.refused = true
-		c.log.Error("clocks jumped ahead of cluster time: the step was refused", "step", step)
+		c.log.Error("clocks jumped ahead of cluster time: the jump was rejected", "step", step)
 	default:
 		t = agreed
 	}
@@ -212,7 +212,7 @@ func (c *Clock) steer(voters []fsm.NodeID) {
 	d := c.wall().UnixMilli() - int64(agreed)
 	c.ahead = time.Duration(d) * time.Millisecond
 	if d > clockWarn.Milliseconds() || -d > clockWarn.Milliseconds() {
-		c.log.Warn("this node's clock differs from the others'", "millis", d)
+		c.log.Warn("clock skew detected between this node and its peers", "millis", d)
 	}
 	if !c.leading {
 		return

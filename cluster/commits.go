@@ -103,7 +103,7 @@ func (c *commits) tell(n *peer.Commit, nodes []fsm.NodeID) {
 	w.num(n.Entry)
 	for _, id := range nodes {
 		if err := c.links.Cast(id, peer.Committed, w.b); err != nil {
-			c.log.Debug("commit not told", "peer", id, "err", err)
+			c.log.Debug("failed to send the commit index", "peer", id, "err", err)
 		}
 	}
 }

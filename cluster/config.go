@@ -210,7 +210,7 @@ func or[T comparable](v, def T) T {
 // check fills in defaults and says what is wrong.
 func (c Config) check() (Config, error) {
 	if c.FS == nil && c.Dir == "" {
-		return c, &FieldError{"data", "a folder is needed"}
+		return c, &FieldError{"data", "a directory is required"}
 	}
 	t, ok := timings[or(c.Profile, LAN)]
 	if !ok {
@@ -272,7 +272,7 @@ func (c Config) ranges() error {
 
 func (d Deps) check() (Deps, error) {
 	if d.Log == nil {
-		return d, &FieldError{"log", "a logger is needed"}
+		return d, &FieldError{"log", "a logger is required"}
 	}
 	if d.Now == nil {
 		d.Now = time.Now

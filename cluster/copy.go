@@ -34,8 +34,8 @@ func (p *Parts) consult(ctx context.Context, members []Member) error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("remove %s: %w", newestFile, err)
 	}
-	p.deps.Log.Warn("the data folder is a copy, and may be older than what this node has promised: waiting for all other nodes to say how far they are. "+
-		"If one of them will never come back and no copy is newer, stop this node, create an empty file of that name in the folder, and start it again", "file", newestFile)
+	p.deps.Log.Warn("the data directory is a copy and may lack votes or entries that this node acknowledged: waiting for all other nodes to report their log positions. "+
+		"If a node is permanently lost and no copy is newer, stop this node, create an empty file with the following name in the data directory, and restart the node", "file", newestFile)
 	var floor tip
 	var term uint64
 	for _, m := range members {
@@ -44,7 +44,7 @@ func (p *Parts) consult(ctx context.Context, members []Member) error {
 		}
 		h, err := p.greeting(ctx, m.ID)
 		if err != nil {
-			return fmt.Errorf("ask the others about a copied folder: %w", err)
+			return fmt.Errorf("check the copied data directory with the other nodes: %w", err)
 		}
 		term = max(term, h.Term)
 		if end := (tip{h.LastTerm, h.LastIndex}); floor.before(end) {
@@ -54,7 +54,7 @@ func (p *Parts) consult(ctx context.Context, members []Member) error {
 	if err := p.abstain(term); err != nil {
 		return err
 	}
-	p.deps.Log.Info("the other nodes know of the copied folder", "term", term, "entry", floor.Index)
+	p.deps.Log.Info("the other nodes have confirmed the copied data directory", "term", term, "entry", floor.Index)
 	return p.witness.vouch(floor)
 }
 
@@ -159,7 +159,7 @@ type forgotten struct{ index uint64 }
 
 // Error says what happened and that nothing is lost here.
 func (f *forgotten) Error() string {
-	return fmt.Sprintf("the other nodes ask this one to drop entry %d and what follows, which were acknowledged: some of them run from older copies of their folders. Nothing was dropped here. Stop them and put their folders back as they were when they last ran", f.index)
+	return fmt.Sprintf("the other nodes ask this node to discard acknowledged entries from %d on: some of them run from older copies of their data directories. Nothing was discarded here. Stop those nodes and restore their most recent data directories", f.index)
 }
 
 // ExitCode is guard.ExitIdentity.

@@ -151,7 +151,7 @@ func (d *Digests) tell() {
 	for _, id := range d.members.others() {
 		// Who does not hear of these, or does not know the message, is compared at later ones.
 		if err := d.links.Cast(id, peer.Digest, w.b); err != nil {
-			d.log.Debug("digests not told", "peer", id, "err", err)
+			d.log.Debug("failed to send state digests", "peer", id, "err", err)
 		}
 	}
 }
@@ -227,22 +227,22 @@ func (d *Digests) heardLocked(id fsm.NodeID, index uint64) (fsm.Digest, bool) {
 
 // complain tells of differences while this node goes on.
 func (d *Digests) complain(p *poll) {
-	text := "a node has another state than most: it ends, and has to be rebuilt from the others"
+	text := "a node's state differs from the majority: it will exit and must be rebuilt from its peers"
 	if !p.Majority {
-		text = "the nodes have different states and no majority agrees: nobody can tell which is right, and all go on"
+		text = "the nodes have different states and no majority agrees: the correct state is unknown, so all nodes keep running"
 	}
 	d.log.Error(text, "index", p.Index, "digests", p.Digests)
 }
 
 // leave writes down what was seen, and ends this node.
 func (d *Digests) leave(p *poll) {
-	d.log.Error("this node has another state than most", "index", p.Index, "digests", p.Digests)
+	d.log.Error("this node's state differs from the majority", "index", p.Index, "digests", p.Digests)
 	b, err := json.MarshalIndent(p, "", "  ")
 	if err == nil {
 		err = disk.Replace(d.cfg.FS, differsFile, append(b, '\n'))
 	}
 	if err != nil {
-		d.log.Error("difference not written down", "err", err)
+		d.log.Error("failed to record the state divergence", "err", err)
 	}
 	out := &differsError{dir: d.cfg.Dir}
 	if again, err := renewedBefore(d.cfg.FS); err == nil && !again {
@@ -259,7 +259,7 @@ func afterDifference(cfg Config, deps Deps) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case err != nil:
-		return fmt.Errorf("look whether the state differed: %w", err)
+		return fmt.Errorf("check for a recorded state divergence: %w", err)
 	}
 	again, err := renewedBefore(cfg.FS)
 	if err != nil {
@@ -270,7 +270,7 @@ func afterDifference(cfg Config, deps Deps) error {
 	}
 	r, err := renew(cfg.FS, deps.Now())
 	if err == nil {
-		deps.Log.Error("the state of this node differed from that of the majority: it begins anew with theirs; keep what was there for a report", "kept", r.Kept)
+		deps.Log.Error("this node's state differed from the majority: rebuilding it from its peers; keep the old data for a bug report", "kept", r.Kept)
 	}
 	return err
 }
@@ -283,11 +283,11 @@ type differsError struct {
 
 // Error says how the node comes back.
 func (e *differsError) Error() string {
-	text := "the state of this node differs from that of the majority (" + differsFile + "), and it takes no part any more. "
+	text := "this node's state differs from the majority (" + differsFile + "), so the node has stopped. "
 	if e.once {
-		return text + "The next start makes it new from the others"
+		return text + "The next start rebuilds it from its peers"
 	}
-	return text + "It was made new before: keep a copy of its folder for a report, and then: pawl node rebuild --data " + cmp.Or(e.dir, "DIR")
+	return text + "It was already rebuilt once: keep a copy of its data directory for a bug report, then run: pawl node rebuild --data " + cmp.Or(e.dir, "DIR")
 }
 
 // ExitCode lets a supervisor start the node again if that helps.

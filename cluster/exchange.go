@@ -92,7 +92,7 @@ func (x *exchange) forward(to fsm.NodeID, c *call, seq, term uint64) {
 	}
 	x.mu.Unlock()
 	if full {
-		x.proposer.refuse(seq, &fsm.OverloadedError{Reason: "the link to the leader is busy", RetryAfter: 50})
+		x.proposer.refuse(seq, &fsm.OverloadedError{Reason: "the connection to the leader is busy", RetryAfter: 50})
 		return
 	}
 	poke(x.wake)
@@ -200,7 +200,7 @@ func (x *exchange) takeCommand(o origin, term uint64, enc []byte, now time.Time,
 		err = fsm.ErrCorrupt
 	}
 	if err != nil { // a node of another version: it may not be proposed by this one
-		return fmt.Errorf("%w: command not understood: %w", fsm.ErrNoLeader, err)
+		return fmt.Errorf("%w: cannot decode command: %w", fsm.ErrNoLeader, err)
 	}
 	c := e.Commands[0]
 	it := item{origin: o, cmd: c, enc: append([]byte(nil), enc...), since: now, until: now.Add(left)}
@@ -240,7 +240,7 @@ func (x *exchange) flush() {
 
 func (x *exchange) cast(to fsm.NodeID, b []byte) {
 	if err := x.links.Cast(to, peer.Propose, b); err != nil {
-		x.log.Debug("outcomes not sent", "peer", to, "err", err)
+		x.log.Debug("failed to send command outcomes", "peer", to, "err", err)
 	}
 }
 

@@ -132,7 +132,7 @@ func (f *founder) run(ctx context.Context) error {
 		case f.isAdmitted():
 			return nil
 		case ctx.Err() != nil:
-			return fmt.Errorf("found the cluster: %w", ctx.Err())
+			return fmt.Errorf("bootstrap the cluster: %w", ctx.Err())
 		case err != nil:
 			f.waiting(err.Error())
 			if told == "" || err.Error() != told && time.Since(at) > tellChange || time.Since(at) > tellAgain {
@@ -145,7 +145,7 @@ func (f *founder) run(ctx context.Context) error {
 		case <-f.founded:
 			return nil
 		case <-ctx.Done():
-			return fmt.Errorf("found the cluster: %w", ctx.Err())
+			return fmt.Errorf("bootstrap the cluster: %w", ctx.Err())
 		}
 	}
 }
@@ -181,7 +181,7 @@ func (f *founder) look(ctx context.Context) error {
 		return err
 	}
 	if self := f.self().ID; group[0] != self {
-		return fmt.Errorf("node %s is to found the cluster", group[0])
+		return fmt.Errorf("waiting for node %s to bootstrap the cluster", group[0])
 	}
 	return f.found(ctx, group)
 }
@@ -244,7 +244,7 @@ func (f *founder) blocked() error {
 	case bound && f.seen[promised] == "" && !f.net.Connected(promised):
 		return &lostFounderError{promised}
 	case bound && len(f.hosts) > 0:
-		return fmt.Errorf("node %s founds the cluster, and has not told yet that it is done", promised)
+		return fmt.Errorf("node %s is bootstrapping the cluster and has not confirmed completion", promised)
 	case len(f.hosts) > 0:
 		addr := slices.Min(slices.Collect(maps.Keys(f.hosts)))
 		return fmt.Errorf("%w. To bootstrap another cluster, stop that one or remove its nodes from --join", &foundedError{cluster: f.hosts[addr], addr: addr})
@@ -292,8 +292,8 @@ func (e *foundedError) Error() string {
 	if !e.before.IsZero() {
 		replaces = " --replaces " + e.before.String()
 	}
-	return fmt.Sprintf("cluster %s is founded already (%s) and has no place for this node, which has nothing stored: start it with the data "+
-		"folder that the member had, or as a new node: `pawl cluster token` on another one gives a token, for --token%s", e.cluster, from, replaces)
+	return fmt.Sprintf("cluster %s already exists (%s), and this node has no data and is not a member: start it with the member's data "+
+		"directory, or join it as a new node: run `pawl cluster token` on another node and pass the result with --token%s", e.cluster, from, replaces)
 }
 
 // missing says why this node, which found so many, itself among them, founds no cluster.
@@ -303,7 +303,7 @@ func (f *founder) missing(found int) error {
 	f.mu.Unlock()
 	rest := fmt.Sprintf("%d of %d nodes found%s", found, f.cfg.Expect, f.whereNot())
 	if f.cfg.Expect == 0 {
-		rest = "it is not told how many nodes to expect, and waits for others to found a cluster with it"
+		rest = "--expect is not set, so this node waits for other nodes to bootstrap a cluster with it"
 	}
 	switch {
 	case without == nil:
@@ -312,7 +312,7 @@ func (f *founder) missing(found int) error {
 		return fmt.Errorf("%w; for another cluster: %s", without, rest)
 	}
 	// It may be about to hear from that node.
-	return fmt.Errorf("node %s founds the cluster, and has not told yet that it is done", promised)
+	return fmt.Errorf("node %s is bootstrapping the cluster and has not confirmed completion", promised)
 }
 
 // whereNot names the addresses where nobody answers, as the rest of a sentence.
@@ -322,9 +322,9 @@ func (f *founder) whereNot() string {
 	switch {
 	case len(f.silent) > 0:
 		slices.Sort(f.silent)
-		return ", nobody answers at " + strings.Join(f.silent, ", ")
+		return ", no response from " + strings.Join(f.silent, ", ")
 	case len(f.cfg.Join) == 0 && len(f.seen) == 0:
-		return ", no address to join was given: others have to find this node"
+		return ", no join address was given: other nodes must contact this node"
 	}
 	return ""
 }
@@ -356,20 +356,20 @@ func (f *founder) found(ctx context.Context, group []fsm.NodeID) error {
 		}
 		m, err := f.ask(ctx, id, group[:i])
 		if err != nil {
-			return fmt.Errorf("promise of %s: %w", id, err)
+			return fmt.Errorf("get bootstrap agreement of %s: %w", id, err)
 		}
 		hello, _ := f.net.Remote(id)
 		g.Members, g.Version = append(g.Members, m), min(g.Version, fsm.Version(hello.MaxVersion))
 	}
 	for _, b := range [][]byte{g.Cluster[:], g.Genesis[:]} {
 		if _, err := rand.Read(b); err != nil {
-			return fmt.Errorf("make genesis: %w", err)
+			return fmt.Errorf("create initial configuration: %w", err)
 		}
 	}
 	if err := f.enter(g, f.seed.Incarnation, self.ID); err != nil {
 		return err
 	}
-	f.log.Info("cluster founded", "members", len(g.Members))
+	f.log.Info("cluster bootstrapped", "members", len(g.Members))
 	return nil
 }
 
@@ -406,7 +406,7 @@ func (f *founder) pledge(_ context.Context, from fsm.NodeID, b []byte) ([]byte, 
 		return nil, errShort
 	}
 	if q.Seed != f.seed.Digest {
-		return pack(pledge{Reason: "the two do not begin with the same backup: restore it into the folder of each node, or of none"})
+		return pack(pledge{Reason: "the two nodes do not start from the same backup: restore it into the data directory of every node, or of none"})
 	}
 	return pack(f.promiseTo(from, q.Pledged))
 }
@@ -430,7 +430,7 @@ func (f *founder) promiseTo(id fsm.NodeID, pledged []fsm.NodeID) pledge {
 		return pledge{Reason: "it sees an existing cluster at " + strings.Join(slices.Sorted(maps.Keys(f.hosts)), ", ")}
 	case before == id:
 	case !before.IsZero() && !released:
-		return pledge{Reason: "it promised itself to " + before.String() + ". If that node has lost its data directory, " + promiseRemedy}
+		return pledge{Reason: "it agreed to bootstrap a cluster with " + before.String() + ". If that node has lost its data directory, " + promiseRemedy}
 	default:
 		f.ids.id.Promised = id
 		if err := f.ids.save(); err != nil {
@@ -454,7 +454,7 @@ func (f *founder) enter(g genesis, incarnation uint8, by fsm.NodeID) error {
 		return errors.New("it belongs to another cluster")
 	}
 	if !by.IsZero() && f.ids.id.Promised != by {
-		return errors.New("it did not promise itself to this node")
+		return errors.New("it did not agree to bootstrap a cluster with this node")
 	}
 	if err := f.ids.saveMembers(g.Members); err != nil {
 		return err
@@ -517,7 +517,7 @@ func (f *founder) spread(ctx context.Context, members []Member) {
 	}
 	b, err := pack(genesis{Cluster: id.Cluster, Genesis: id.Genesis, Members: members, Version: version})
 	if err != nil {
-		f.log.Error("genesis not sent", "err", err)
+		f.log.Error("failed to send the initial configuration", "err", err)
 		return
 	}
 	var wg sync.WaitGroup
@@ -543,7 +543,7 @@ func (f *founder) tell(ctx context.Context, id fsm.NodeID, b []byte) {
 			return
 		}
 		if errors.As(err, &remote) {
-			f.log.Error("a node does not accept the cluster it promised itself to", "peer", id, "err", err)
+			f.log.Error("a node rejected the cluster that it agreed to bootstrap", "peer", id, "err", err)
 		}
 		timer := time.NewTimer(pause)
 		select {

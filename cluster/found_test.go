@@ -44,11 +44,11 @@ func TestNodeThatWaitsSaysForWhom(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := &testCluster{t: t, net: newWires(), log: testLog(t)}
 		alone := &node{c: c, name: "a", cfg: Config{FS: disk.Mem(), Expect: 3, Join: []string{"a", "b", "c"}, PeerListen: "a"}}
-		if told := alone.waits(5 * time.Second); told[0] != "1 of 3 nodes found, nobody answers at b, c" {
+		if told := alone.waits(5 * time.Second); told[0] != "1 of 3 nodes found, no response from b, c" {
 			t.Errorf("got %q", told)
 		}
 		alone.cfg.Join = nil
-		if told := alone.waits(5 * time.Second); !strings.Contains(told[0], "no address to join was given") {
+		if told := alone.waits(5 * time.Second); !strings.Contains(told[0], "no join address was given") {
 			t.Errorf("without an address: got %q", told)
 		}
 	})
@@ -70,7 +70,7 @@ func TestNodeThatLostItsDiskSaysThatTheClusterHasNoPlaceForIt(t *testing.T) {
 				}
 				told := n.waits(20 * time.Second)
 				last := told[len(told)-1]
-				for _, part := range []string{n.p.Cluster, "is founded already", "no place for this node", "data folder"} {
+				for _, part := range []string{n.p.Cluster, "already exists", "is not a member", "data directory"} {
 					if !strings.Contains(last, part) {
 						t.Errorf("it says %q, want %q in it", last, part)
 					}

@@ -98,7 +98,7 @@ func readIdentity(fsys disk.FS) (*identities, error) {
 		return s, nil
 	}
 	if name := s.beside(); name != "" {
-		return nil, &guard.Missing{File: identityFile, What: "is from before the node belonged to a cluster, but " + name + " is there"}
+		return nil, &guard.Missing{File: identityFile, What: "predates the node's cluster membership, but " + name + " exists"}
 	}
 	return s, nil
 }
@@ -127,7 +127,7 @@ func (s *identities) has(file string) bool {
 // raise begins a start: it makes a higher boot durable, first in the witness.
 func (s *identities) raise(w *witness, found wal.Found) error {
 	if _, err := rand.Read(s.nonce[:]); err != nil {
-		return fmt.Errorf("make process nonce: %w", err)
+		return fmt.Errorf("generate process nonce: %w", err)
 	}
 	if err := w.begin(s.id, start{s.id.Boot + 1, s.nonce}, found); err != nil {
 		return err
@@ -144,15 +144,15 @@ func (s *identities) create() error {
 		name = membersFile
 	}
 	if name != "" {
-		return &guard.Missing{File: identityFile, What: "is missing, but " + name + " is there"}
+		return &guard.Missing{File: identityFile, What: "is missing, but " + name + " exists"}
 	}
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
-		return fmt.Errorf("make node key: %w", err)
+		return fmt.Errorf("generate node key: %w", err)
 	}
 	s.id, s.fresh = Identity{Key: key}, true
 	if _, err := rand.Read(s.id.Node[:]); err != nil {
-		return fmt.Errorf("make node id: %w", err)
+		return fmt.Errorf("generate node id: %w", err)
 	}
 	return nil
 }
@@ -202,7 +202,7 @@ func (i *Identity) decode(b []byte) error {
 	i.Admitted = r.byte() == 1
 	i.Promised = r.node()
 	if r.err != nil || len(r.b) != 0 || len(seed) != ed25519.SeedSize {
-		return &guard.Damaged{File: identityFile, Offset: -1, What: "its fields do not add up"}
+		return &guard.Damaged{File: identityFile, Offset: -1, What: "its fields are inconsistent"}
 	}
 	i.Key = ed25519.NewKeyFromSeed(seed)
 	return nil
@@ -224,7 +224,7 @@ func (s *identities) saveMembers(ms []Member) error {
 func (s *identities) loadMembers() ([]Member, error) {
 	body, err := readSealed(s.fs, membersFile, membersMagic, membersVersion)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, &guard.Missing{File: membersFile, What: "is missing (that of another node of the cluster will do)"}
+		return nil, &guard.Missing{File: membersFile, What: "is missing (you can copy it from another node of the cluster)"}
 	}
 	if err != nil {
 		return nil, err
@@ -238,10 +238,10 @@ func (s *identities) loadMembers() ([]Member, error) {
 		ms = append(ms, m)
 	}
 	if r.err != nil || len(r.b) != 0 {
-		return nil, &guard.Damaged{File: membersFile, Offset: -1, What: "its fields do not add up"}
+		return nil, &guard.Damaged{File: membersFile, Offset: -1, What: "its fields are inconsistent"}
 	}
 	if !slices.ContainsFunc(ms, func(m Member) bool { return m.ID == s.id.Node }) {
-		return nil, &guard.Foreign{File: membersFile, What: "this node is not among them"}
+		return nil, &guard.Foreign{File: membersFile, What: "this node is not listed in it"}
 	}
 	return ms, nil
 }
@@ -284,7 +284,7 @@ func readSealedVersion(fsys disk.FS, name, magic string, known uint16) (body []b
 func unseal(name, magic string, known uint16, b []byte) ([]byte, error) {
 	head := len(magic) + 2
 	if len(b) < head+4 || string(b[:len(magic)]) != magic {
-		return nil, &guard.Damaged{File: name, Offset: 0, What: "it does not begin as such a file does"}
+		return nil, &guard.Damaged{File: name, Offset: 0, What: "it has an invalid header"}
 	}
 	if v := binary.BigEndian.Uint16(b[len(magic):]); v > known {
 		return nil, &guard.Newer{File: name, Version: v, Known: known}

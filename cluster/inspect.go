@@ -32,7 +32,7 @@ type Folder struct {
 }
 
 // errSeen ends the reading of stores before anything is changed.
-var errSeen = errors.New("all is read")
+var errSeen = errors.New("inspection is complete")
 
 // Inspect reads the data folder of a node that does not run as its start would, and changes
 // nothing. The error is the one that would keep the node from starting; what was read by then

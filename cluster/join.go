@@ -69,7 +69,7 @@ func (f *founder) join(ctx context.Context) error {
 	hosts := maps.Clone(f.hosts)
 	f.mu.Unlock()
 	if len(hosts) == 0 {
-		return fmt.Errorf("no node of the cluster to join is found%s", f.whereNot())
+		return fmt.Errorf("found no node of the cluster to join%s", f.whereNot())
 	}
 	var errs []string
 	asked := map[string]bool{}
@@ -97,7 +97,7 @@ func (f *founder) join(ctx context.Context) error {
 // unwantedError says why a cluster does not take the node in.
 type unwantedError struct{ why string }
 
-func (e *unwantedError) Error() string { return "the cluster does not take this node in: " + e.why }
+func (e *unwantedError) Error() string { return "the cluster rejected this node: " + e.why }
 
 // apply asks the node at an address. It returns where else to ask, if that node knows.
 func (f *founder) apply(ctx context.Context, addr string) (elsewhere string, err error) {

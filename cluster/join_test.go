@@ -162,8 +162,8 @@ func TestClusterSaysWhyItDoesNotTakeANodeIn(t *testing.T) {
 			says string
 		}{
 			"wrong":    {withToken("guessed"), "create a new one with `pawl cluster token`"},
-			"stranger": {func(c *Config) { c.Token, c.Replaces = token, "n9" }, `"n9" names 0 nodes; there are `},
-			"nowhere":  {func(c *Config) { c.Token, c.Join = token, []string{"void"} }, "nobody answers at void"},
+			"stranger": {func(c *Config) { c.Token, c.Replaces = token, "n9" }, `"n9" matches 0 nodes; the members are `},
+			"nowhere":  {func(c *Config) { c.Token, c.Join = token, []string{"void"} }, "no response from void"},
 		} {
 			told := c.newcomer(name, want.tune).waits(10 * time.Second)
 			if last := told[len(told)-1]; !strings.Contains(last, want.says) {
@@ -238,7 +238,7 @@ func TestChangesThatWouldLeaveNoMajorityAreRefused(t *testing.T) {
 			steps, _, err := asked.p.Members.Change(context.Background(), &fsm.ChangeMember{ID: n.p.Node, Role: fsm.Removed}, dry)
 			return steps, err
 		}
-		if _, err := remove(l, well, false); err == nil || !strings.Contains(err.Error(), "no majority") {
+		if _, err := remove(l, well, false); err == nil || !strings.Contains(err.Error(), "not a quorum") {
 			t.Errorf("removing a healthy node beside a dead one: got %v", err)
 		}
 		if steps, err := remove(l, dead, true); err != nil || len(steps) != 1 {

@@ -23,7 +23,7 @@ const (
 type largeError struct{ size int }
 
 func (e *largeError) Error() string {
-	return fmt.Sprintf("the request takes %d bytes; at most %d are allowed", e.size, fsm.MaxCommandBytes)
+	return fmt.Sprintf("the request has %d bytes; at most %d are allowed", e.size, fsm.MaxCommandBytes)
 }
 
 // admitLarge takes room for a large command, which inPieces gives back.
@@ -33,7 +33,7 @@ func (p *Proposer) admitLarge(c *fsm.Command, large *largeError) error {
 	}
 	if p.large.Add(int64(large.size)) > largeBytes {
 		p.large.Add(-int64(large.size))
-		return &fsm.OverloadedError{Reason: "too many large requests are under way", RetryAfter: 500}
+		return &fsm.OverloadedError{Reason: "too many large requests are in flight", RetryAfter: 500}
 	}
 	return nil
 }
@@ -43,7 +43,7 @@ func (p *Proposer) inPieces(ctx context.Context, c *fsm.Command, large *largeErr
 	defer p.large.Add(-int64(large.size))
 	ctx, cancel := context.WithDeadline(ctx, limit)
 	defer cancel()
-	late := &fsm.OverloadedError{Reason: "a large request did not get into the log in time", RetryAfter: 500}
+	late := &fsm.OverloadedError{Reason: "a large request was not committed in time", RetryAfter: 500}
 	if known, err := p.knows(ctx, fsm.Version5); err != nil {
 		return fsm.Outcome{}, late
 	} else if !known {

@@ -289,7 +289,7 @@ func (l *Leadership) lose() {
 	if l.led != 0 {
 		l.host.Resign(l.led)
 		l.led = 0
-		l.log.Info("leading no more", "term", term)
+		l.log.Info("lost leadership", "term", term)
 	}
 	l.clock.resign()
 	l.guard.Leading(false)
@@ -298,13 +298,13 @@ func (l *Leadership) lose() {
 func (l *Leadership) announce(n notice, to []fsm.NodeID) {
 	b, err := pack(n)
 	if err != nil {
-		l.log.Error("leadership not announced", "err", err)
+		l.log.Error("failed to announce leadership", "err", err)
 		return
 	}
 	for _, id := range to {
 		// A node that is not reached hears of it from raft.
 		if err := l.links.Cast(id, peer.Leader, b); err != nil {
-			l.log.Debug("leadership not announced", "peer", id, "err", err)
+			l.log.Debug("failed to announce leadership", "peer", id, "err", err)
 		}
 	}
 }

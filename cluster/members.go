@@ -240,13 +240,13 @@ func (m *Members) tell(others ...fsm.NodeID) {
 		Snapshot: m.snapshot(), History: m.archive.Coverage(m.replica.Applied()), NoBackups: !m.cfg.Backups,
 	})
 	if err != nil {
-		m.log.Error("health not told", "err", err)
+		m.log.Error("failed to send health report", "err", err)
 		return
 	}
 	for _, id := range others {
 		// A node that is not reached now is told the next time.
 		if err := m.links.Cast(id, peer.Health, b); err != nil {
-			m.log.Debug("health not told", "peer", id, "err", err)
+			m.log.Debug("failed to send health report", "peer", id, "err", err)
 		}
 	}
 }
@@ -334,7 +334,7 @@ func (m *Members) keep() {
 	}
 	m.mu.Unlock()
 	if err := m.store.saveMembers(list); err != nil {
-		m.log.Warn("addresses of the members not stored", "err", err)
+		m.log.Warn("failed to store member addresses", "err", err)
 	}
 }
 

@@ -100,7 +100,7 @@ func Open(ctx context.Context, cfg Config, deps Deps) (_ *Parts, err error) {
 		}
 	}()
 	if p.lock, err = cfg.FS.Lock("LOCK"); err != nil {
-		return nil, fmt.Errorf("lock the data folder: %w", err)
+		return nil, fmt.Errorf("lock the data directory: %w", err)
 	}
 	makeRoom(cfg, deps.Log)
 	p.cfg = cfg.fitDisk()
@@ -153,7 +153,7 @@ func (p *Parts) begin(ids *identities) (err error) {
 	}
 	if !ids.id.Admitted {
 		if p.witness.held.Stored {
-			return &guard.Missing{File: identityFile, What: "is from before the node belonged to a cluster"}
+			return &guard.Missing{File: identityFile, What: "predates the node's cluster membership"}
 		}
 		return ids.raise(p.witness, wal.Found{})
 	}
@@ -247,7 +247,7 @@ func (p *Parts) connect(ids *identities) error {
 	ctx, p.stop = context.WithCancel(context.Background())
 	p.wg.Go(func() {
 		if err := p.Net.Run(ctx); err != nil {
-			p.deps.Log.Error("peer network ended", "err", err)
+			p.deps.Log.Error("peer network stopped", "err", err)
 		}
 	})
 	p.wg.Go(func() { _ = p.Guard.Run(ctx) }) // it only ends with ctx
@@ -343,7 +343,7 @@ func (p *Parts) enter(ctx context.Context, ids *identities) error {
 	if err := p.Net.Hold(peers...); err != nil {
 		return err
 	}
-	p.deps.Waiting("the data folder is a copy, and all other nodes have to say how far they are")
+	p.deps.Waiting("the data directory is a copy: waiting for all other nodes to report their log positions")
 	return p.consult(ctx, p.members)
 }
 
@@ -458,7 +458,7 @@ func (p *Parts) start(id Identity, members []Member) error {
 	p.trans = p.Net.Transport(peer.TransportConfig{Logger: cfg.Logger, Gate: backlog, MayLead: p.witness.mayLead})
 	has, err := raft.HasExistingState(logs, p.stores.stable, p.stores.snaps)
 	if err != nil {
-		return fmt.Errorf("look for raft's state: %w", err)
+		return fmt.Errorf("check for raft state: %w", err)
 	}
 	last, err := logs.LastIndex()
 	if err != nil {

@@ -27,7 +27,7 @@ type transport struct {
 	absent *absent
 }
 
-var errStuck = errors.New("this node waits for its disk: another one may lead")
+var errStuck = errors.New("this node's disk is stalled: another node may become the leader")
 
 var (
 	_ raft.Transport   = transport{}

@@ -23,7 +23,7 @@ const (
 )
 
 var (
-	errSuperseded = errors.New("another entry took its place in the log")
+	errSuperseded = errors.New("another entry replaced it in the log")
 	errClosing    = errors.New("the node is stopping")
 )
 
@@ -267,7 +267,7 @@ func (p *Proposer) Tick(ctx context.Context, cs ...*fsm.Command) error {
 		return nil
 	}
 	if len(cs) > maxTickCommands {
-		return &fsm.OverloadedError{Reason: "too many commands at once", RetryAfter: 1}
+		return &fsm.OverloadedError{Reason: "too many concurrent commands", RetryAfter: 1}
 	}
 	limit, ok := ctx.Deadline()
 	if !ok {
@@ -372,7 +372,7 @@ func (p *Proposer) next() (*flight, time.Duration) {
 	p.tick = false
 	f := p.launchLocked(b.items, p.term)
 	p.mu.Unlock()
-	p.turnAway(late, &fsm.OverloadedError{Reason: "the deadline passed in the queue", RetryAfter: 100})
+	p.turnAway(late, &fsm.OverloadedError{Reason: "the deadline expired in the queue", RetryAfter: 100})
 	p.compose(f)
 	return f, 0
 }
@@ -420,7 +420,7 @@ func (p *Proposer) prepare(term uint64, cs []*fsm.Command, refused func(error)) 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.flights) >= maxFlights {
-		return nil, &fsm.OverloadedError{Reason: "too many entries whose fate is open", RetryAfter: 50}
+		return nil, &fsm.OverloadedError{Reason: "too many entries have an unknown outcome", RetryAfter: 50}
 	}
 	var items []item
 	for _, c := range cs {

@@ -58,7 +58,7 @@ func (q *quick) heartbeat(d time.Duration) bool {
 	c := q.raft.ReloadableConfig()
 	c.HeartbeatTimeout = d
 	if err := q.raft.ReloadConfig(c); err != nil {
-		q.log.Warn("timeouts not changed", "err", err)
+		q.log.Warn("failed to change raft timeouts", "err", err)
 		return false
 	}
 	return true

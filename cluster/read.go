@@ -115,7 +115,7 @@ func (r *Reads) join(ctx context.Context) point {
 	r.mu.Lock()
 	if len(r.waiting) >= maxReads {
 		r.mu.Unlock()
-		return point{err: &fsm.OverloadedError{Reason: "too many reads wait", RetryAfter: 50}}
+		return point{err: &fsm.OverloadedError{Reason: "too many reads are waiting", RetryAfter: 50}}
 	}
 	r.waiting = append(r.waiting, ch)
 	r.mu.Unlock()
@@ -134,11 +134,11 @@ func (r *Reads) join(ctx context.Context) point {
 // applied that much. A position of another incarnation is refused.
 func (r *Reads) AtLeast(ctx context.Context, p fsm.Position) (fsm.View, error) {
 	if own := r.replica.position(0); p.Group != 0 || p.Incarnation != own.Incarnation && p.Index != 0 {
-		return fsm.View{}, &fsm.Rejection{Code: fsm.Conflict, Message: "the position is of another incarnation of the cluster"}
+		return fsm.View{}, &fsm.Rejection{Code: fsm.Conflict, Message: "the position belongs to another incarnation of the cluster"}
 	}
 	const farAhead = 1_000_000
 	if p.Index > r.replica.Applied()+farAhead {
-		return fsm.View{}, &fsm.Rejection{Code: fsm.Malformed, Message: "the position is far ahead of anything known here"}
+		return fsm.View{}, &fsm.Rejection{Code: fsm.Malformed, Message: "the position is far ahead of this node's log"}
 	}
 	return r.replica.At(ctx, p.Index)
 }
@@ -321,7 +321,7 @@ func (r *Reads) poke() { poke(r.wake) }
 func (r *Reads) steer(ctx context.Context) {
 	if _, open := r.lead.Current(); open {
 		if p := r.join(ctx); p.err != nil {
-			r.log.Debug("clock round not answered", "err", fmt.Sprint(p.err))
+			r.log.Debug("no response to a clock request", "err", fmt.Sprint(p.err))
 		}
 	}
 	r.clock.steer(r.members.voters())

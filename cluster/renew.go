@@ -35,7 +35,7 @@ func Renew(dir string, now time.Time) (Renewed, error) {
 	}
 	lock, err := fsys.Lock("LOCK")
 	if err != nil {
-		return Renewed{}, fmt.Errorf("the node has to be stopped: %w", err)
+		return Renewed{}, fmt.Errorf("stop the node first: %w", err)
 	}
 	r, err := renew(fsys, now)
 	return r, errors.Join(err, lock.Close())
@@ -51,7 +51,7 @@ func WouldRenew(dir string, now time.Time) (Renewed, error) {
 		return Renewed{}, err
 	}
 	if err := unlocked(dir); err != nil {
-		return Renewed{}, fmt.Errorf("the node has to be stopped: %w", err)
+		return Renewed{}, fmt.Errorf("stop the node first: %w", err)
 	}
 	r, _, err := planRenewal(fsys, now, func(former) error { return nil })
 	return r, err
@@ -80,7 +80,7 @@ func planRenewal(fsys disk.FS, now time.Time, note func(former) error) (r Renewe
 	was, err := readFormer(fsys)
 	if err != nil || was.node.IsZero() && len(was.peers) == 0 {
 		if len(entries) == 0 {
-			return r, nil, errors.New("the folder holds no node")
+			return r, nil, errors.New("the directory contains no node data")
 		}
 		if was, err = leaving(fsys); err != nil {
 			return r, nil, err
@@ -114,7 +114,7 @@ func leaving(fsys disk.FS) (x former, err error) {
 		}
 	}
 	if len(members) == 1 {
-		return x, errors.New("this is the only node of its cluster, so that no other one has its data: restore a backup (`pawl backup restore`), or save what can be read (`pawl node recover`)")
+		return x, errors.New("this is the only node of its cluster, so no peer has its data: restore a backup (`pawl backup restore`), or recover the readable data (`pawl node recover`)")
 	}
 	return x, nil
 }

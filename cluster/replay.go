@@ -26,7 +26,7 @@ func (r *replay) left(applied uint64, each time.Duration) string {
 	text := fmt.Sprintf("%d of %d entries are applied", applied-r.from, r.to-r.from)
 	if each > 0 {
 		rest := time.Duration(r.to-applied) * each
-		text += fmt.Sprintf(", and the rest takes about %s", max(time.Second, rest.Round(time.Second)))
+		text += fmt.Sprintf(", estimated time remaining: %s", max(time.Second, rest.Round(time.Second)))
 	}
 	return text
 }

@@ -264,7 +264,7 @@ func (r *Replica) die(err error) {
 	switch {
 	case errors.As(err, &broken):
 		code = guard.ExitInvariant
-		r.log.Error("broken invariant", "index", broken.index, "panic", fmt.Sprint(broken.what), "stack", string(broken.stack))
+		r.log.Error("invariant violated", "index", broken.index, "panic", fmt.Sprint(broken.what), "stack", string(broken.stack))
 	case errors.Is(err, fsm.ErrVersion):
 		err, code = &newerError{err}, guard.ExitVersion
 	}
@@ -274,7 +274,7 @@ func (r *Replica) die(err error) {
 // Snapshot takes what is to be persisted. It is called by raft alone.
 func (r *Replica) Snapshot() (raft.FSMSnapshot, error) {
 	if r.dead.Load() {
-		return nil, errors.New("snapshot: the machine has stopped")
+		return nil, errors.New("snapshot: the state machine has stopped")
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -438,7 +438,7 @@ func (r *Replica) wait(ctx context.Context, index uint64) error {
 	r.waitMu.Lock()
 	if len(r.waiters) >= maxWaiters {
 		r.waitMu.Unlock()
-		return &fsm.OverloadedError{Reason: "too many reads wait", RetryAfter: 50}
+		return &fsm.OverloadedError{Reason: "too many reads are waiting", RetryAfter: 50}
 	}
 	heap.Push(&r.waiters, w)
 	r.waitMu.Unlock()

@@ -98,5 +98,5 @@ func (m *Members) Find(field, name string) (fsm.NodeID, error) {
 		return fsm.ParseNodeID(found[0])
 	}
 	slices.Sort(all)
-	return fsm.NodeID{}, &fsm.Rejection{Code: fsm.Malformed, Field: field, Message: fmt.Sprintf(field+": %q names %d nodes; there are %s", name, len(found), strings.Join(all, ", "))}
+	return fsm.NodeID{}, &fsm.Rejection{Code: fsm.Malformed, Field: field, Message: fmt.Sprintf(field+": %q matches %d nodes; the members are %s", name, len(found), strings.Join(all, ", "))}
 }

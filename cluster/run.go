@@ -69,7 +69,7 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	} {
 		wg.Go(func() {
 			if err := run(ctx); err != nil {
-				p.deps.Log.Error("a part ended", "err", err)
+				p.deps.Log.Error("a node component failed", "err", err)
 				cancel()
 			}
 		})
@@ -124,7 +124,7 @@ func Ready(p *Parts) error {
 		return errors.New(Applying + left)
 	}
 	if got, size, index := p.trans.Incoming(); p.Replica.Applied() < index {
-		return fmt.Errorf("installing a snapshot of another node: %d of %d MiB are here", got>>20, size>>20)
+		return fmt.Errorf("installing a snapshot from another node: received %d of %d MiB", got>>20, size>>20)
 	}
 	// A node that starts does not know what is committed until a leader has told, and
 	// applies its whole log then: until it has come to the leader's own entries it can
@@ -169,7 +169,7 @@ func (p *Parts) close(ctx context.Context) error {
 		select {
 		case <-done:
 		case <-timer.C:
-			p.deps.Log.Warn("raft does not stop")
+			p.deps.Log.Warn("raft did not stop in time")
 		}
 	}
 	if runs {
@@ -187,7 +187,7 @@ func (p *Parts) yield(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, transferFor)
 	defer cancel()
 	if _, err := p.Members.Transfer(ctx, fsm.NodeID{}); err != nil {
-		p.deps.Log.Warn("leadership not handed over", "err", err)
+		p.deps.Log.Warn("leadership transfer failed", "err", err)
 	}
 }
 

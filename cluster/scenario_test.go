@@ -372,7 +372,7 @@ func TestPoisonCommand(t *testing.T) {
 	}{
 		{"broken invariant", 4, entry(), guard.ExitInvariant, "entry 4"},
 		{"newer envelope", 6, append([]byte{envelopeVersion + 1}, entry()[1:]...), guard.ExitVersion, "entry 6"},
-		{"newer entry", 6, append(entry(), 0xfa, 0x01, 0x00), guard.ExitVersion, "Start this node with the program that the other nodes run"},
+		{"newer entry", 6, append(entry(), 0xfa, 0x01, 0x00), guard.ExitVersion, "Start this node with the same version as the other nodes"},
 		{"no entry", 6, []byte{envelopeVersion, 1, 2}, guard.ExitDamaged, "entry 6"},
 	}
 	for _, tc := range cases {

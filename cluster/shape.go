@@ -52,8 +52,8 @@ const (
 
 func (m move) String() string {
 	return fmt.Sprintf([...]string{
-		stay: "nothing to do for %s", seatNode: "%s joins, without a vote at first", promote: "%s votes from now on", demote: "%s has no vote any more",
-		unseat: "%s leaves", handOver: "%s hands leadership over", retire: "%s is replaced", takeOver: "%s takes the place of a voter that is gone",
+		stay: "nothing to do for %s", seatNode: "%s joins as a non-voter", promote: "%s is promoted to voter", demote: "%s is demoted to non-voter",
+		unseat: "%s is removed", handOver: "%s transfers leadership", retire: "%s is replaced", takeOver: "%s replaces a lost voter",
 	}[m.do], m.id)
 }
 
@@ -109,7 +109,7 @@ func (s *shape) promotion() move {
 		switch {
 		case m.Role != fsm.Voter || at.votes:
 		case !at.up:
-			s.waits[m.ID] = "is not in contact"
+			s.waits[m.ID] = "is unreachable"
 		case !at.level:
 			s.waits[m.ID] = "is catching up"
 		default:
@@ -125,9 +125,9 @@ func (s *shape) promotion() move {
 	for _, m := range ready {
 		switch {
 		case m.Replaces.IsZero() && lasting%2 == 1 && s.joining(ready) < 2:
-			s.waits[m.ID] = fmt.Sprintf(waitsForOddCount+": %d voters bear no more failures than %d", lasting+1, lasting)
+			s.waits[m.ID] = fmt.Sprintf(waitsForOddCount+": %d voters tolerate no more failures than %d", lasting+1, lasting)
 		case !s.bears(m.ID, true):
-			s.waits[m.ID] = "votes once a majority is in contact with it"
+			s.waits[m.ID] = "votes once a quorum can reach it"
 		default:
 			return move{do: promote, id: m.ID}
 		}
@@ -167,7 +167,7 @@ func (s *shape) departure() move {
 		case at.id != s.self:
 			return leaves
 		case !slices.ContainsFunc(s.seats, func(o seat) bool { return o.id != s.self && o.votes && o.up }):
-			s.waits[at.id] = "leads, and no other voter is in contact"
+			s.waits[at.id] = "is the leader, and no other voter is reachable"
 		default:
 			return move{do: handOver, id: s.self}
 		}
@@ -240,7 +240,7 @@ func (s *shape) lack(id fsm.NodeID) string {
 	if all == 0 {
 		return "is the only voter"
 	}
-	return fmt.Sprintf("has to stay: of the %d voters without it %d would be in contact, which is no majority", all, up)
+	return fmt.Sprintf("has to stay: of the other %d voters only %d would be reachable, which is not a quorum", all, up)
 }
 
 // make does what a move will have done.

@@ -64,18 +64,18 @@ func TestShapeGoesToWhatIsWanted(t *testing.T) {
 	for _, c := range []struct{ name, have, want, moves, end, waits string }{
 		{"as it is", "A B C", "A B C", "", "ABC", ""},
 		{"one becomes three, at once", "A b c", "A B C", "b votes, c votes", "ABC", ""},
-		{"a second node waits for a third", "A", "A B", "b joins", "Ab", "b votes once one more node has joined: 2 voters bear no more failures than 1"},
+		{"a second node waits for a third", "A", "A B", "b joins", "Ab", "b votes once one more node has joined: 2 voters tolerate no more failures than 1"},
 		{"a dead one is replaced", "A B C-", "A B C D>C", "d joins, d votes, c is replaced, c leaves", "ABD", ""},
 		{"the leader is replaced", "A B C", "A B C D>A", "d joins, d votes, a is replaced, a hands over, a leaves", "BCD", ""},
 		{"five become three", "A B C D E", "A B C -D -E", "d leaves, e leaves", "ABC", ""},
 		{"two of five are replaced at once", "A B C D- E-", "A B C D E F>D G>E", "f joins, g joins, f votes, d is replaced, d leaves, g votes, e is replaced, e leaves", "ABCFG", ""},
-		{"a healthy one has to stay beside a dead one", "A B C-", "A -B C", "", "ABC", "b has to stay: of the 2 voters without it 1 would be in contact, which is no majority"},
+		{"a healthy one has to stay beside a dead one", "A B C-", "A -B C", "", "ABC", "b has to stay: of the other 2 voters only 1 would be reachable, which is not a quorum"},
 		{"the dead one may go", "A B C-", "A B -C", "c leaves", "AB", ""},
 		{"the last one stays", "A b", "-A b", "", "Ab", "a is the only voter"},
 		{"the leader becomes a standby", "A B C", "a B C", "a hands over, a has no vote", "aBC", ""},
 		{"a standby takes over", "A B C- d", "A B C d!", "d takes over, d votes, c is replaced, c leaves", "ABD", ""},
 		{"a standby that is not asked does not", "A B C- d", "A B C d", "", "ABCd", ""},
-		{"one that is away waits", "A b- c", "A B C", "", "Abc", "b is not in contact"},
+		{"one that is away waits", "A b- c", "A B C", "", "Abc", "b is unreachable"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := drawn(c.have, c.want)

@@ -82,7 +82,7 @@ func (s *Slots) Deliver(node fsm.NodeID, l fsm.Leased) error {
 	}
 	if len(q.list) >= maxLeases || q.bytes+len(l.Input) > leaseBytes {
 		s.mu.Unlock()
-		return fmt.Errorf("deliver to %s: %w: too many leases wait", node, peer.ErrNotSent)
+		return fmt.Errorf("deliver to %s: %w: too many leases are waiting", node, peer.ErrNotSent)
 	}
 	q.list = append(q.list, l)
 	q.bytes += len(l.Input)
@@ -118,7 +118,7 @@ func (s *Slots) send() {
 			write(&w, &q.list[i])
 			if len(w.b) >= frameBytes || i == len(q.list)-1 {
 				if err := s.links.Cast(node, kind, w.b); err != nil {
-					s.log.Debug("leases not sent", "peer", node, "err", err)
+					s.log.Debug("failed to send leases", "peer", node, "err", err)
 				}
 				w.b = make([]byte, 0, 1024)
 			}

@@ -43,7 +43,7 @@ const (
 )
 
 // errNoRoom leaves a snapshot out that would fill the disk, which ends a node.
-var errNoRoom = errors.New("the disk has no room for one")
+var errNoRoom = errors.New("not enough disk space for a snapshot")
 
 // Snapshots decides when State is written to a file, so that the log can be cut.
 type Snapshots struct {
@@ -87,7 +87,7 @@ func (s *Snapshots) Run(ctx context.Context) error {
 		case err == nil:
 			last, pause = now, snapshotRetryMin
 		case ctx.Err() == nil:
-			s.log.Warn("no snapshot", "err", err, "again", pause)
+			s.log.Warn("snapshot failed", "err", err, "again", pause)
 			notBefore = now.Add(pause)
 			pause = min(2*pause, snapshotRetryMax)
 		}
@@ -117,13 +117,13 @@ func (r reckoning) due() string {
 	}
 	switch limit := int64(float64(r.limit) * later); {
 	case r.bytes >= limit && (r.idle || r.age >= longShare*r.cost || r.bytes >= r.most):
-		return "the log is long"
+		return "the log reached its size limit"
 	case r.replay >= time.Duration(float64(replay)*later) && (r.idle && 2*r.replay >= r.cost || r.age >= snapshotShare*r.cost):
-		return "a start would take long"
+		return "log replay would delay a restart"
 	case r.age >= snapshotAge && r.entries >= snapshotEntries:
-		return "the last is old"
+		return "the last snapshot is old"
 	case r.bytes >= limit/4 && r.scarce:
-		return "the disk gets full"
+		return "disk space is low"
 	}
 	return ""
 }
@@ -160,7 +160,7 @@ func (s *Snapshots) newest() int64 {
 func (s *Snapshots) expected() int64 { return s.newest() + s.replica.sinceSnap.Load() }
 
 // Take takes a snapshot now. A log without anything new needs none.
-func (s *Snapshots) Take(ctx context.Context) error { return s.take(ctx, "it is asked for") }
+func (s *Snapshots) Take(ctx context.Context) error { return s.take(ctx, "requested explicitly") }
 
 // take takes a snapshot, and logs when it begins and ends.
 func (s *Snapshots) take(ctx context.Context, why string) error {
@@ -168,13 +168,13 @@ func (s *Snapshots) take(ctx context.Context, why string) error {
 		return errNoRoom
 	}
 	begun := time.Now()
-	s.log.Info("snapshot begins", "why", why, "index", s.replica.Applied(), "log", size(uint64(max(0, s.replica.sinceSnap.Load()))))
+	s.log.Info("snapshot started", "why", why, "index", s.replica.Applied(), "log", size(uint64(max(0, s.replica.sinceSnap.Load()))))
 	done := make(chan error, 1)
 	go func() { done <- s.raft.Snapshot().Error() }() // ends with raft's snapshot, or with raft
 	select {
 	case err := <-done:
 		if errors.Is(err, raft.ErrNothingNewToSnapshot) {
-			s.log.Info("snapshot not needed: nothing is new")
+			s.log.Info("snapshot skipped: no new entries")
 			return nil
 		}
 		if err != nil {
@@ -211,8 +211,8 @@ func (s *Snapshots) Last(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lastFor)
 	defer cancel()
-	if err := s.take(ctx, "the node stops"); err != nil {
-		s.log.Info("no snapshot at the stop: the next start reads more of the log", "err", err)
+	if err := s.take(ctx, "the node is shutting down"); err != nil {
+		s.log.Info("no snapshot at shutdown: the next start replays more of the log", "err", err)
 	}
 }
 

@@ -69,11 +69,11 @@ func (r Room) Warnings() []string {
 		case Tight:
 			out = append(out, what)
 		case Full:
-			out = append(out, what+"; this node has no room for new executions, and finishes what runs")
+			out = append(out, what+"; this node rejects new executions and finishes running ones")
 		}
 	}
-	add(r.Disk, fmt.Sprintf("the disk has %s free of %s, and below %s nothing new is begun", size(r.Free), size(r.Total), size(r.Need)))
-	add(r.Memory, fmt.Sprintf("%s of memory are in use and %s allowed: delete executions that have ended, or give it more", size(r.Heap), size(r.Limit)))
+	add(r.Disk, fmt.Sprintf("the disk has %s free of %s, and new executions are rejected below %s", size(r.Free), size(r.Total), size(r.Need)))
+	add(r.Memory, fmt.Sprintf("%s of memory are in use and the limit is %s: delete finished executions, or raise the limit", size(r.Heap), size(r.Limit)))
 	return out
 }
 
@@ -164,11 +164,11 @@ func (s *Space) hold() {
 func (s *Space) tell(l Level, r Room) {
 	switch l {
 	case Ample:
-		s.log.Info("there is room again", "disk free", size(r.Free))
+		s.log.Info("disk space and memory are sufficient again", "disk free", size(r.Free))
 	case Tight:
-		s.log.Warn("room gets scarce", "what", strings.Join(r.Warnings(), "; "))
+		s.log.Warn("disk space or memory is low", "what", strings.Join(r.Warnings(), "; "))
 	case Full:
-		s.log.Error("no room for new executions", "what", strings.Join(r.Warnings(), "; "))
+		s.log.Error("out of disk space or memory: rejecting new executions", "what", strings.Join(r.Warnings(), "; "))
 	}
 }
 
@@ -249,7 +249,7 @@ func (s *Space) judge(own Room) *fsm.Rejection {
 	if len(full) == 0 || len(voters)-len(full) >= len(voters)/2+1 {
 		return nil
 	}
-	return &fsm.Rejection{Code: fsm.Exhausted, Message: "no room for new executions, running ones go on: " + strings.Join(full, "; ")}
+	return &fsm.Rejection{Code: fsm.Exhausted, Message: "not enough disk space or memory for new executions; running executions continue: " + strings.Join(full, "; ")}
 }
 
 // reserve makes the file that a start on a full disk takes away.
@@ -267,7 +267,7 @@ func (s *Space) reserve() {
 	defer f.Close()
 	if n, err := f.Size(); err == nil && n < reserveSize {
 		if err := f.Zero(n, reserveSize); err != nil {
-			s.log.Debug("no reserve", "err", err)
+			s.log.Debug("failed to reserve disk space", "err", err)
 		}
 	}
 }
@@ -279,7 +279,7 @@ func makeRoom(cfg Config, log *slog.Logger) {
 		return
 	}
 	if err := cfg.FS.Remove(reserveFile); err == nil {
-		log.Warn("the disk is full: the reserve is used up for this start", "free", size(sp.Free), "reserve", size(uint64(reserveSize)))
+		log.Warn("the disk is full: released the reserved space to start the node", "free", size(sp.Free), "reserve", size(uint64(reserveSize)))
 	}
 }
 
@@ -295,7 +295,7 @@ func (c Config) fitDisk() Config {
 }
 
 // roomForStart says what a person can do about a full disk.
-var roomForStart = "the disk with the data folder is full; at least " + size(leastFree) + " have to be free for a start"
+var roomForStart = "the disk with the data directory is full; at least " + size(leastFree) + " must be free to start the node"
 
 // fullError says of a start that failed for want of room how much that is.
 type fullError struct{ err error }

@@ -133,10 +133,10 @@ func TestStartOnAFullDiskSaysHowMuchHasToBeFree(t *testing.T) {
 	told, code := &lines{}, 0
 	_, err := Open(t.Context(), Config{FS: full, Expect: 1, PeerListen: "127.0.0.1:0"}, Deps{
 		Log: slog.New(slog.DiscardHandler), Stderr: told, Exit: func(c int, _ string) { code = c }})
-	if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "at least 4 MiB have to be free") {
+	if !errors.Is(err, syscall.ENOSPC) || !strings.Contains(err.Error(), "at least 4 MiB must be free") {
 		t.Errorf("got %v", err)
 	}
-	if code != 0 && (code != 73 || !strings.Contains(told.String(), "at least 4 MiB have to be free")) {
+	if code != 0 && (code != 73 || !strings.Contains(told.String(), "at least 4 MiB must be free")) {
 		t.Errorf("the process ended with code %d and said %s", code, told)
 	}
 }
@@ -171,7 +171,7 @@ func TestNodeThatStopsLeavesAShortLogToTheNextStart(t *testing.T) {
 		n.p.Snapshots.log = slog.New(slog.NewTextHandler(told, nil))
 		last := n.p.Replica.Applied()
 		n.stop()
-		for _, part := range []string{"snapshot begins", "the node stops", "snapshot written", "bytes="} {
+		for _, part := range []string{"snapshot started", "the node is shutting down", "snapshot written", "bytes="} {
 			if !strings.Contains(told.String(), part) {
 				t.Errorf("the log has no %q: %s", part, told)
 			}
@@ -190,7 +190,7 @@ func TestNodeThatStopsLeavesAShortLogToTheNextStart(t *testing.T) {
 
 func TestStartSaysHowMuchOfTheLogIsLeft(t *testing.T) {
 	r := replay{from: 100, to: 1100}
-	if got := r.left(600, 4*time.Millisecond); got != "500 of 1000 entries are applied, and the rest takes about 2s" {
+	if got := r.left(600, 4*time.Millisecond); got != "500 of 1000 entries are applied, estimated time remaining: 2s" {
 		t.Errorf("got %q", got)
 	}
 	if got := r.left(1090, time.Hour); got != "" {
@@ -213,7 +213,7 @@ func TestStartSaysHowMuchOfTheLogIsLeft(t *testing.T) {
 			time.Sleep(replayTell)
 		}
 		<-done
-		if s := told.String(); !strings.Contains(s, "1000 of 10000 entries are applied, and the rest takes about 27s") || !strings.Contains(s, "log applied") {
+		if s := told.String(); !strings.Contains(s, "1000 of 10000 entries are applied, estimated time remaining: 27s") || !strings.Contains(s, "log applied") {
 			t.Errorf("got %s", s)
 		}
 	})

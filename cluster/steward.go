@@ -119,7 +119,7 @@ func (s *steward) follow() {
 		}
 	}
 	if err := s.net.Hold(peers...); err != nil {
-		s.log.Warn("no link is kept with a member", "err", err)
+		s.log.Warn("failed to maintain a connection to a member", "err", err)
 	}
 }
 
@@ -142,7 +142,7 @@ func (s *steward) step(ctx context.Context) bool {
 	if m.do == stay {
 		return false
 	}
-	s.log.Info("the members change", "what", m.String(), "node", m.id)
+	s.log.Info("changing membership", "what", m.String(), "node", m.id)
 	return s.do(ctx, m)
 }
 
@@ -176,7 +176,7 @@ func (s *steward) propose(ctx context.Context, c *fsm.Command) bool {
 	defer cancel()
 	err := s.members.decide(ctx, c)
 	if err != nil && ctx.Err() == nil {
-		s.log.Warn("members not changed", "err", err)
+		s.log.Warn("membership change failed", "err", err)
 	}
 	return err == nil
 }
@@ -197,7 +197,7 @@ func (s *steward) do(ctx context.Context, m move) bool {
 	case handOver:
 		_, err := s.members.Transfer(ctx, fsm.NodeID{})
 		if err != nil {
-			s.log.Warn("leadership not handed over", "err", err)
+			s.log.Warn("leadership transfer failed", "err", err)
 		}
 		return false // another one goes on
 	case retire:
@@ -241,7 +241,7 @@ func (s *steward) begun(ctx context.Context, m move) bool {
 func (s *steward) tell(waits map[fsm.NodeID]string) {
 	for id, why := range waits {
 		if s.waits[id] != why {
-			s.log.Info("a member is not yet what it is to be", "node", id, "why", why)
+			s.log.Info("membership change is pending", "node", id, "why", why)
 		}
 	}
 	s.waits = maps.Clone(waits)

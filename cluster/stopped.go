@@ -74,7 +74,7 @@ func (s *Stopped) open(fsys disk.FS, log *slog.Logger) error {
 		return err
 	}
 	if !ids.id.Admitted {
-		return errors.New("the directory holds no member of a cluster")
+		return errors.New("the directory contains no data of a cluster member")
 	}
 	members, err := ids.loadMembers()
 	if err != nil {

@@ -114,7 +114,7 @@ func loadNewest(snaps *snap.Store, to fsm.Spill, incarnation uint8, log *slog.Lo
 		if again, listErr := snaps.List(); listErr != nil || len(again) > 0 && again[0].ID == list[0].ID {
 			return nil, raft.SnapshotMeta{}, fmt.Errorf("load snapshot %s: %w", list[0].ID, &guard.Damaged{File: "raft/snap/" + list[0].ID + ".snap", Offset: -1, What: err.Error()})
 		}
-		log.Warn("snapshot given up", "id", list[0].ID, "err", err)
+		log.Warn("snapshot skipped", "id", list[0].ID, "err", err)
 	}
 }
 

@@ -50,7 +50,7 @@ func (m *Members) Transfer(ctx context.Context, to fsm.NodeID) (fsm.NodeID, erro
 	}
 	targets := m.targets(to)
 	if len(targets) == 0 {
-		return fsm.NodeID{}, errors.New("transfer leadership: no other voter is reached")
+		return fsm.NodeID{}, errors.New("transfer leadership: no other voter is reachable")
 	}
 	m.proposer.pause(true)
 	defer m.proposer.pause(false)
@@ -58,14 +58,14 @@ func (m *Members) Transfer(ctx context.Context, to fsm.NodeID) (fsm.NodeID, erro
 	err := m.proposer.drained(hold)
 	cancel()
 	if err != nil {
-		return fsm.NodeID{}, fmt.Errorf("transfer leadership: entries under way do not end: %w", err)
+		return fsm.NodeID{}, fmt.Errorf("transfer leadership: in-flight entries did not commit: %w", err)
 	}
 	const tries = 2
 	for _, target := range targets[:min(tries, len(targets))] {
 		if err = m.transfer(ctx, target, term); err == nil {
 			return m.successor(ctx)
 		}
-		m.log.Warn("leadership not handed over", "to", target, "err", err)
+		m.log.Warn("leadership transfer failed", "to", target, "err", err)
 	}
 	return fsm.NodeID{}, fmt.Errorf("transfer leadership: %w", err)
 }
@@ -110,7 +110,7 @@ func (m *Members) transfer(ctx context.Context, to fsm.NodeID, term uint64) erro
 		select {
 		case <-tick.C:
 		case <-limit.C:
-			return errors.New("this node still leads")
+			return errors.New("this node is still the leader")
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -78,7 +78,7 @@ func (l *Leadership) upgrade() {
 	}
 	l.proposer.ProposeAsync(c, func(_ fsm.Outcome, err error) {
 		if err == nil {
-			l.log.Info("all nodes are upgraded: what is new holds from here on", "version", fsm.Newest)
+			l.log.Info("all nodes are upgraded: new features are enabled", "version", fsm.Newest)
 		}
 		l.raising.Store(false) // on an error the next look tries again
 	})

@@ -10,7 +10,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-var errShort = errors.New("message is cut or malformed")
+var errShort = errors.New("message is truncated or malformed")
 
 // msgpack encodes the rare messages: as arrays, so that field names take no room.
 var msgpack = func() *codec.MsgpackHandle {

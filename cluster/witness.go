@@ -122,7 +122,7 @@ func readWitness(fsys disk.FS, g *guard.Guard) (*witness, error) {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, fmt.Errorf("read %s: %w", witnessFile, err)
 	}
-	err = &guard.Damaged{File: witnessFile, Offset: -1, What: "nothing in it can be read"}
+	err = &guard.Damaged{File: witnessFile, Offset: -1, What: "it is unreadable"}
 	for len(b) >= witnessSlot {
 		turn, h, bad := readSlot(b[:witnessSlot])
 		var newer *guard.Newer
@@ -225,24 +225,24 @@ func (w *witness) check(id Identity, h holdings) error {
 	lost := func(file, what string) error { return &guard.Missing{File: file, What: what} }
 	switch {
 	case w.known && is.Node != id.Node && is.Boot > 0:
-		return &guard.Foreign{File: witnessFile, What: fmt.Sprintf("it was written by node %s, and this is %s", is.Node, id.Node)}
+		return &guard.Foreign{File: witnessFile, What: fmt.Sprintf("it was written by node %s, but this node is %s", is.Node, id.Node)}
 	case h.log.Missing && (is.Stored || !w.known && (h.votes.Missing || h.votes.Term > 0)):
 		return lost("raft/wal", "is missing")
 	case h.log.Next < is.Log.Next && h.log.Syncs <= is.Log.Syncs:
 		return lost("raft/wal", fmt.Sprintf("ends with entry %d, but entry %d was stored in it", h.log.Next-1, is.Log.Next-1))
 	case h.log.Syncs < is.Log.Syncs, is.Stored && h.log.Syncs == is.Log.Syncs && h.log.Next != is.Log.Next:
-		return lost("raft/wal", "is older than what was stored in it last")
+		return lost("raft/wal", "is older than its last recorded write")
 	case h.votes.Missing && (logTerm > 0 || is.Votes > 0):
 		return lost(h.votesFile, "is missing")
 	case h.votes.Writes < is.Votes, h.votes.Term < logTerm:
-		return lost(h.votesFile, "is older than the votes that were stored in it last")
+		return lost(h.votesFile, "is older than its last recorded vote")
 	case !w.known && (h.votes.Writes > 0 || h.log.Boot > 0):
 		return lost(witnessFile, "is missing")
 	case id.Boot < h.log.Boot, id.Boot+1 < is.Boot:
-		return lost(identityFile, "is older than the rest of the folder")
+		return lost(identityFile, "is older than the rest of the data directory")
 	case h.log.Boot == 0: // the first version ran last, and did not write here
 	case w.known && (is.Boot < h.log.Boot || is.Boot < id.Boot && !id.Alone), is.Closed && (h.log.End != is.Log || h.votes.Writes != is.Votes):
-		return lost(witnessFile, "is older than the rest of the folder")
+		return lost(witnessFile, "is older than the rest of the data directory")
 	}
 	return h.contiguous()
 }
@@ -255,7 +255,7 @@ func (h *holdings) contiguous() error {
 	if len(h.damaged) > 0 {
 		return h.damaged[0]
 	}
-	what := fmt.Sprintf("has no snapshot of entry %d or a later one, and the log begins behind it", h.log.Begin-1)
+	what := fmt.Sprintf("has no snapshot at entry %d or later, and the log starts after that entry", h.log.Begin-1)
 	return &guard.Missing{File: "raft/snap", What: what}
 }
 

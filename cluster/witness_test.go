@@ -256,7 +256,7 @@ func TestNodeKeepsWhatAMajorityHasForgotten(t *testing.T) {
 			return a.exits
 		}
 		c.until(20*time.Second, "end of the node that remembers", func() bool { return len(exits()) > 0 })
-		if got := exits()[0]; !strings.HasPrefix(got, "66 ") || !strings.Contains(got, "Nothing was dropped") {
+		if got := exits()[0]; !strings.HasPrefix(got, "66 ") || !strings.Contains(got, "Nothing was discarded") {
 			t.Errorf("it ended with %s", got)
 		}
 		a.dead.Store(true)

@@ -30,7 +30,7 @@ func TestTextIsWhatPrometheusReads(t *testing.T) {
 		t.Errorf("read %v free bytes and %v refusals", free, busy)
 	}
 	for _, want := range []string{
-		"# HELP pawl_disk_free_bytes Free bytes of the disk with the data folder.\n# TYPE pawl_disk_free_bytes gauge\npawl_disk_free_bytes 1.23456789012e+11\n",
+		"# HELP pawl_disk_free_bytes Free disk space for the data directory, in bytes.\n# TYPE pawl_disk_free_bytes gauge\npawl_disk_free_bytes 1.23456789012e+11\n",
 		"pawl_tasks_waiting{queue=\"a\\\"b\\\\c\\nd\ufffd\"} 0.25\npawl_tasks_waiting{queue=\"ü\"} 1\n",
 		"# TYPE pawl_calls_seconds histogram\n", "pawl_refusals_total{reason=\"busy\"} 1\n", "pawl_raft_leader_known 1\n",
 		"pawl_calls_seconds_bucket{call=\"start\",code=\"ok\",le=\"0.0005\"} 0\npawl_calls_seconds_bucket{call=\"start\",code=\"ok\",le=\"0.001\"} 2\n",

@@ -23,7 +23,7 @@ func Read(r io.Reader) (Reading, error) {
 	p := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := p.TextToMetricFamilies(r)
 	if err != nil {
-		return nil, fmt.Errorf("read figures: %w", err)
+		return nil, fmt.Errorf("read metrics: %w", err)
 	}
 	all := Reading{}
 	for name, f := range families {

@@ -29,77 +29,77 @@ func figure(kind Kind, name, help string, labels ...string) *Figure {
 
 // The figures of executions and tasks.
 var (
-	_ = part("Executions and tasks", "The gauges are of the state that all nodes have: take them from one, or `max` over all. "+
-		"The counters and times are told by the node that leads, so `sum` over all nodes is right at any time.")
+	_ = part("Executions and tasks", "The gauges describe the replicated state: read them from one node, or use `max` over all nodes. "+
+		"Only the leader reports the counters and durations, so use `sum` over all nodes.")
 
 	Workflows = figure(Gauge, "pawl_workflows", "Workflows by status.", "status")
-	Started   = figure(Counter, "pawl_executions_started_total", "Executions that began.")
-	Ended     = figure(Counter, "pawl_executions_ended_total", "Executions that came to an end, by status.", "status")
-	TaskEnds  = figure(Counter, "pawl_tasks_ended_total", "Attempts at tasks that came to an end, by status.", "status")
-	Waiting   = figure(Gauge, "pawl_tasks_waiting", "Tasks that wait for a worker.", "queue")
-	Leased    = figure(Gauge, "pawl_tasks_leased", "Tasks that workers have.", "queue")
-	Oldest    = figure(Gauge, "pawl_tasks_oldest_waiting_seconds", "How long ago the task was made that waits longest for a worker; 0 when none waits.", "queue")
-	Dispatch  = figure(Durations, "pawl_dispatch_seconds", "How long tasks were ready before a worker was given them.")
-	Expired   = figure(Counter, "pawl_leases_expired_total", "Tasks that were taken from a worker that was silent for too long.")
-	Late      = figure(Counter, "pawl_late_task_updates_total", "Reports to this node that came too late.")
+	Started   = figure(Counter, "pawl_executions_started_total", "Executions started.")
+	Ended     = figure(Counter, "pawl_executions_ended_total", "Executions finished, by status.", "status")
+	TaskEnds  = figure(Counter, "pawl_tasks_ended_total", "Task attempts finished, by status.", "status")
+	Waiting   = figure(Gauge, "pawl_tasks_waiting", "Tasks waiting for a worker (queue depth).", "queue")
+	Leased    = figure(Gauge, "pawl_tasks_leased", "Tasks leased to workers.", "queue")
+	Oldest    = figure(Gauge, "pawl_tasks_oldest_waiting_seconds", "Age of the oldest task that is waiting for a worker; 0 if the queue is empty.", "queue")
+	Dispatch  = figure(Durations, "pawl_dispatch_seconds", "Dispatch latency: time from when a task is ready until a worker receives it.")
+	Expired   = figure(Counter, "pawl_leases_expired_total", "Task leases that expired because the worker did not respond.")
+	Late      = figure(Counter, "pawl_late_task_updates_total", "Task reports that this node rejected because they arrived too late.")
 )
 
 // The figures of clients and workers.
 var (
-	_ = part("Calls, clients and workers", "Each node tells of its own clients.")
+	_ = part("Calls, clients and workers", "Each node reports its own clients.")
 
-	CallTimes   = figure(Durations, "pawl_calls_seconds", "Calls to this node that have ended, by endpoint and code, with the time they took.", "call", "code")
-	Refusals    = figure(Counter, "pawl_refusals_total", "Calls and changes that this node refused or could not do, by reason.", "reason")
-	Connections = figure(Gauge, "pawl_connections", "Connections of clients, streams and long polls of workers, clients that watch executions, and other nodes that are connected.", "kind")
-	Slots       = figure(Gauge, "pawl_worker_slots", "Room of workers: open at this node, leased to this node's workers, on the way back, and known and offered by the node that leads.", "kind")
-	Builtin     = figure(Durations, "pawl_builtin_seconds", "Tasks that this node did itself, such as HTTP calls and scripts, by kind and outcome, with the time they took.", "kind", "outcome")
+	CallTimes   = figure(Durations, "pawl_calls_seconds", "Latency of completed calls to this node, by endpoint and code.", "call", "code")
+	Refusals    = figure(Counter, "pawl_refusals_total", "Calls and writes that this node rejected or failed, by reason.", "reason")
+	Connections = figure(Gauge, "pawl_connections", "Open client connections, worker streams, long polls, execution watches and peer connections.", "kind")
+	Slots       = figure(Gauge, "pawl_worker_slots", "Worker slots: open on this node, leased to this node's workers, being returned, and known to and offered by the leader.", "kind")
+	Builtin     = figure(Durations, "pawl_builtin_seconds", "Duration of built-in tasks that this node ran, such as HTTP calls and scripts, by kind and outcome.", "kind", "outcome")
 )
 
 // The figures of consensus.
 var (
-	_ = part("Consensus", "Each node tells how it sees the cluster.")
+	_ = part("Consensus", "Each node reports its own view of the cluster.")
 
-	Role          = figure(Gauge, "pawl_raft_role", "1 for the role that this node has.", "role")
-	LeaderKnown   = figure(Gauge, "pawl_raft_leader_known", "1 while this node knows who leads.")
-	Term          = figure(Gauge, "pawl_raft_term", "The term.")
-	Elections     = figure(Counter, "pawl_raft_elections_total", "Terms that began since this node started.")
-	LeaderChanges = figure(Counter, "pawl_raft_leader_changes_total", "How often this node saw another node lead than before.")
-	LastIndex     = figure(Gauge, "pawl_raft_last_index", "The newest entry of the log here.")
-	CommitIndex   = figure(Gauge, "pawl_raft_commit_index", "The newest entry that is known here to be committed.")
-	AppliedIndex  = figure(Gauge, "pawl_raft_applied_index", "The newest entry that is applied here.")
-	Lag           = figure(Gauge, "pawl_raft_lag_entries", "Committed entries that are not applied here.")
-	MemberAlive   = figure(Gauge, "pawl_member_alive", "1 for a member that was heard of lately.", "node")
-	MemberLag     = figure(Gauge, "pawl_member_lag_entries", "Committed entries that a member has not applied, as this node knows it.", "node")
+	Role          = figure(Gauge, "pawl_raft_role", "1 for the current role of this node.", "role")
+	LeaderKnown   = figure(Gauge, "pawl_raft_leader_known", "1 while this node knows the leader.")
+	Term          = figure(Gauge, "pawl_raft_term", "The current Raft term.")
+	Elections     = figure(Counter, "pawl_raft_elections_total", "Raft terms (leader elections) since this node started.")
+	LeaderChanges = figure(Counter, "pawl_raft_leader_changes_total", "Leader changes that this node has seen.")
+	LastIndex     = figure(Gauge, "pawl_raft_last_index", "Index of the last entry in this node's log.")
+	CommitIndex   = figure(Gauge, "pawl_raft_commit_index", "Commit index known to this node.")
+	AppliedIndex  = figure(Gauge, "pawl_raft_applied_index", "Index of the last entry that this node applied.")
+	Lag           = figure(Gauge, "pawl_raft_lag_entries", "Committed entries that this node has not applied.")
+	MemberAlive   = figure(Gauge, "pawl_member_alive", "1 for a member that responded recently.", "node")
+	MemberLag     = figure(Gauge, "pawl_member_lag_entries", "Replication lag: committed entries that a member has not applied, as seen by this node.", "node")
 	StateVersion  = figure(Gauge, "pawl_state_version", "The version of the replicated state.")
 	MemberVersion = figure(Gauge, "pawl_member_supported_state_version", "The highest state version that a member's binary supports; 0 while it is not connected to this node.", "node")
-	ClockOffset   = figure(Gauge, "pawl_clock_offset_seconds", "How far this node's clock is ahead of what the nodes agree on.")
-	Queued        = figure(Gauge, "pawl_commands_waiting", "Commands that wait to be written to the log by this node.", "queue")
-	Commit        = figure(Durations, "pawl_commit_seconds", "Entries of the node that leads, from when they were handed to the log until they were applied.")
-	Apply         = figure(Durations, "pawl_apply_seconds", "Applying an entry to the state, its commands together.")
+	ClockOffset   = figure(Gauge, "pawl_clock_offset_seconds", "Clock skew: how far this node's clock is ahead of cluster time.")
+	Queued        = figure(Gauge, "pawl_commands_waiting", "Commands waiting to be appended to the log by this node.", "queue")
+	Commit        = figure(Durations, "pawl_commit_seconds", "Commit latency on the leader: time from appending an entry until it is applied.")
+	Apply         = figure(Durations, "pawl_apply_seconds", "Time to apply one entry, including all of its commands.")
 )
 
 // The figures of the log and its snapshots.
 var (
 	_ = part("Log and snapshots", "")
 
-	Storage            = figure(Durations, "pawl_storage_seconds", "Calls to the disk, syncs included, by kind.", "op")
-	LogBytes           = figure(Gauge, "pawl_log_bytes", "Bytes of the log on the disk.")
-	LogFiles           = figure(Gauge, "pawl_log_files", "Files of the log that are in use.")
-	HistorySize        = figure(Gauge, "pawl_history_executions", "Ended executions that are on the disk and no longer in memory.")
-	HistoryBytes       = figure(Gauge, "pawl_history_bytes", "Bytes that they take there.")
-	HistoryOldest      = figure(Gauge, "pawl_history_oldest_timestamp_seconds", "When the oldest of them finished, in seconds since 1970; 0 without any.")
+	Storage            = figure(Durations, "pawl_storage_seconds", "Latency of disk operations, including syncs, by kind.", "op")
+	LogBytes           = figure(Gauge, "pawl_log_bytes", "Size of the log on disk, in bytes.")
+	LogFiles           = figure(Gauge, "pawl_log_files", "Log segment files in use.")
+	HistorySize        = figure(Gauge, "pawl_history_executions", "Archived executions: finished executions that are on disk and no longer in memory.")
+	HistoryBytes       = figure(Gauge, "pawl_history_bytes", "Disk space used by archived executions, in bytes.")
+	HistoryOldest      = figure(Gauge, "pawl_history_oldest_timestamp_seconds", "Finish time of the oldest archived execution, in seconds since 1970; 0 if there is none.")
 	HistoryHoles       = figure(Gauge, "pawl_history_missing_entries", "Log entries whose archived executions this node lacks; it falls while the node copies them.")
 	HistoryUnavailable = figure(Gauge, "pawl_history_unavailable_entries", "Log entries whose archived executions only a node that is down or behind can have.")
 	HistoryLost        = figure(Gauge, "pawl_history_lost_entries", "Log entries whose archived executions no node has, until they expire or the loss is accepted.")
 	HistoryScrubbed    = figure(Gauge, "pawl_history_scrub_timestamp_seconds", "When this node last finished verifying all blocks, in seconds since 1970; 0 before that.")
-	HistoryDamages     = figure(Counter, "pawl_history_damages_total", "Files and blocks of ended executions that could not be read.")
-	SpillBytes         = figure(Gauge, "pawl_spill_bytes", "Large payloads and old iterations of executions in memory that this node has in files.")
-	ReplaySeconds      = figure(Gauge, "pawl_log_replay_seconds", "Time that a start would take to apply the log, as this node took to apply it.")
-	SinceSnapshot      = figure(Gauge, "pawl_log_since_snapshot_bytes", "Bytes of log that a start would have to apply.")
-	SnapshotIndex      = figure(Gauge, "pawl_snapshot_index", "The entry up to which the newest snapshot reaches; 0 without one.")
+	HistoryDamages     = figure(Counter, "pawl_history_damages_total", "History files and blocks that could not be read.")
+	SpillBytes         = figure(Gauge, "pawl_spill_bytes", "Size of the large payloads and old loop iterations that this node has moved from memory to spill files.")
+	ReplaySeconds      = figure(Gauge, "pawl_log_replay_seconds", "Estimated time to replay the log at a restart, based on the time that this node took to apply it.")
+	SinceSnapshot      = figure(Gauge, "pawl_log_since_snapshot_bytes", "Bytes of log that a restart would replay.")
+	SnapshotIndex      = figure(Gauge, "pawl_snapshot_index", "Log index of the newest snapshot; 0 if there is none.")
 	SnapshotBytes      = figure(Gauge, "pawl_snapshot_bytes", "Size of the newest snapshot.")
-	SnapshotTimes      = figure(Durations, "pawl_snapshot_seconds", "Snapshots that were written since the start.")
-	SnapshotFailures   = figure(Counter, "pawl_snapshot_failures_total", "Snapshots that were not written.")
+	SnapshotTimes      = figure(Durations, "pawl_snapshot_seconds", "Snapshots written since this node started.")
+	SnapshotFailures   = figure(Counter, "pawl_snapshot_failures_total", "Snapshots that failed.")
 	ErasureAge         = figure(Gauge, "pawl_erasure_age_seconds", "Time since the start of the last completed erasure. Executions that were deleted earlier are no longer on the disk of this node.")
 )
 
@@ -107,13 +107,13 @@ var (
 var (
 	_ = part("Room", "")
 
-	DiskFree      = figure(Gauge, "pawl_disk_free_bytes", "Free bytes of the disk with the data folder.")
-	DiskSize      = figure(Gauge, "pawl_disk_size_bytes", "Size of that disk.")
-	DiskNeeded    = figure(Gauge, "pawl_disk_needed_bytes", "With less than that, this node has no room for new executions.")
-	MemoryLive    = figure(Gauge, "pawl_memory_live_bytes", "Memory that the last collection of garbage left in use.")
-	MemoryLimit   = figure(Gauge, "pawl_memory_limit_bytes", "Memory that the heap may take; 0 without a limit.")
-	RoomLevel     = figure(Gauge, "pawl_room_level", "0: there is room, 1: it gets scarce, 2: none for new executions.", "of")
-	StartsRefused = figure(Gauge, "pawl_starts_refused", "1 while new executions are refused for want of room.")
+	DiskFree      = figure(Gauge, "pawl_disk_free_bytes", "Free disk space for the data directory, in bytes.")
+	DiskSize      = figure(Gauge, "pawl_disk_size_bytes", "Size of the disk with the data directory, in bytes.")
+	DiskNeeded    = figure(Gauge, "pawl_disk_needed_bytes", "Free disk space below which this node rejects new executions.")
+	MemoryLive    = figure(Gauge, "pawl_memory_live_bytes", "Heap memory in use after the last garbage collection.")
+	MemoryLimit   = figure(Gauge, "pawl_memory_limit_bytes", "Heap memory limit; 0 if there is no limit.")
+	RoomLevel     = figure(Gauge, "pawl_room_level", "Disk space and memory level. 0: sufficient, 1: low, 2: exhausted, so new executions are rejected.", "of")
+	StartsRefused = figure(Gauge, "pawl_starts_refused", "1 while new executions are rejected for lack of disk space or memory.")
 )
 
 // The figures of backups.
@@ -127,8 +127,8 @@ var (
 
 // Build names the program.
 var (
-	_ = part("The process", "Beside these, all that Prometheus' library for Go tells of a process: "+
+	_ = part("The process", "Nodes also export the standard metrics of the Prometheus Go client: "+
 		"`go_*` and `process_*`, such as `process_resident_memory_bytes`.")
 
-	Build = figure(Gauge, "pawl_build_info", "1, with the version of the program.", "version")
+	Build = figure(Gauge, "pawl_build_info", "Always 1; the label is the version of the binary.", "version")
 )

@@ -196,7 +196,7 @@ func (s *Scheduler) runAnnounce(ctx context.Context) {
 			continue
 		}
 		if err := s.registrar.Register(set); err != nil {
-			s.log.Debug("slots not registered", "term", set.Term, "err", err)
+			s.log.Debug("failed to register worker slots", "term", set.Term, "err", err)
 			s.host.resend()
 			retry.Reset(errandPause)
 			failed = true

@@ -104,7 +104,7 @@ func checkSpec(sp *fsm.SlotSpec) error {
 			return bad("queues", "a name is empty or too long")
 		}
 		if _, dup := seen[q]; dup {
-			return bad("queues", "a name is given twice")
+			return bad("queues", "a name appears twice")
 		}
 		seen[q] = struct{}{}
 	}

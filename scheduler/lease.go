@@ -206,7 +206,7 @@ func (h *host) extend(t fsm.TaskID, lease fsm.Lease, now fsm.Millis) error {
 	defer h.mu.Unlock()
 	o := h.held.tasks[t]
 	if o != nil && o.lease != lease {
-		return &fsm.Rejection{Code: fsm.StaleLease, Message: "another lease of the task is newer", Task: t, Got: lease, Want: o.lease}
+		return &fsm.Rejection{Code: fsm.StaleLease, Message: "the task has a newer lease", Task: t, Got: lease, Want: o.lease}
 	}
 	if o != nil && !o.dueForExtension(now) {
 		return nil
@@ -393,7 +393,7 @@ func (s *Scheduler) runReturns(ctx context.Context) bool {
 		return true
 	}
 	if n := s.host.retryReturns(batch); n > 0 {
-		s.log.Warn("leases not given back", "count", n, "err", err)
+		s.log.Warn("failed to release leases", "count", n, "err", err)
 	}
 	return pause(ctx, errandPause)
 }
@@ -407,7 +407,7 @@ func (s *Scheduler) runExtensions(ctx context.Context) bool {
 	err := s.propose(ctx, &fsm.Command{Body: &fsm.ExtendLeases{Items: items}})
 	if err != nil && !refused(err) {
 		s.host.unextended(items)
-		s.log.Debug("leases not extended", "count", len(items), "err", err)
+		s.log.Debug("failed to extend leases", "count", len(items), "err", err)
 	}
 	return true
 }

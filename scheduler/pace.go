@@ -141,7 +141,7 @@ func (s *Scheduler) runPace(ctx context.Context) {
 		tick, wait := s.books.pace(s.clock.Now(), time.Now())
 		if tick {
 			if err := s.propose(ctx); err != nil && ctx.Err() == nil {
-				s.log.Debug("tick not taken", "err", err)
+				s.log.Debug("failed to propose a tick", "err", err)
 			}
 			continue
 		}

@@ -92,7 +92,7 @@ func (s *Scheduler) follow(ctx context.Context) error {
 		case !errors.Is(err, fsm.ErrLapped):
 			return fmt.Errorf("follow the journal: %w", err)
 		}
-		s.log.Warn("journal reader was overtaken", "index", at)
+		s.log.Warn("journal reader fell behind", "index", at)
 		if !pause(ctx, reopenPause) { // for a View that is newer
 			return ctx.Err()
 		}
@@ -141,7 +141,7 @@ func (s *Scheduler) Observe(b fsm.Batch) {
 // hand sends a lease to another node, or gives it back when that fails.
 func (s *Scheduler) hand(l fsm.Leased) {
 	if err := s.deliverer.Deliver(l.Slot.Node, l); err != nil {
-		s.log.Debug("lease not handed over", "node", l.Slot.Node, "err", err)
+		s.log.Debug("failed to deliver a lease", "node", l.Slot.Node, "err", err)
 		s.host.giveBack(l)
 	}
 }
@@ -152,7 +152,7 @@ func (s *Scheduler) tell(notes []note) {
 		if n.node == s.node {
 			s.host.deliver(n.leased())
 		} else if err := s.deliverer.Deliver(n.node, n.leased()); err != nil {
-			s.log.Debug("note not handed over", "node", n.node, "err", err)
+			s.log.Debug("failed to deliver a notification", "node", n.node, "err", err)
 		}
 	}
 }
@@ -256,7 +256,7 @@ func (s *Scheduler) Extend(ctx context.Context, task fsm.TaskID, lease fsm.Lease
 		return err
 	}
 	if !s.view().Runs(task, lease) {
-		return &fsm.Rejection{Code: fsm.StaleLease, Message: "the lease is over", Task: task, Got: lease}
+		return &fsm.Rejection{Code: fsm.StaleLease, Message: "the lease has ended", Task: task, Got: lease}
 	}
 	return s.host.extend(task, lease, s.clock.Now())
 }

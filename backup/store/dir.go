@@ -79,7 +79,7 @@ func (d *directory) explain(err error) error {
 }
 
 func (d *directory) Put(ctx context.Context, name string, r io.Reader) error {
-	if err := platform.NeedUnix("keeping backups in a folder"); err != nil {
+	if err := platform.NeedUnix("using a backup directory"); err != nil {
 		return err
 	}
 	return d.call(ctx, func() error {

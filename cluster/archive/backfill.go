@@ -37,7 +37,7 @@ func (a *Archive) backfill(ctx context.Context) {
 	b := &backfiller{Archive: a}
 	for again := true; again; again = pause(ctx, backfillEvery) {
 		if err := b.round(ctx); err != nil && !errors.Is(err, history.ErrClosed) {
-			a.log.Warn("history backfill failed and is tried again", "err", err)
+			a.log.Warn("history backfill failed and will be retried", "err", err)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func (b *backfiller) discardWrong(c *check) (err error) {
 		b.differing[r] = first
 		replaceable := slices.ContainsFunc(b.peers(), func(m Member) bool { return m.Coverage != nil && m.has(r) })
 		if slices.Contains(surplus, r) || replaceable && time.Since(first) >= differsFor {
-			b.log.Warn("history that State does not list is deleted", "from", r.From+1, "to", r.To)
+			b.log.Warn("deleting history that the replicated state does not list", "from", r.From+1, "to", r.To)
 			err = errors.Join(err, b.store.Discard(r))
 		}
 	}

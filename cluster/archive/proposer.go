@@ -108,7 +108,7 @@ func (p *Proposer) inBackground(c *fsm.Command, done func(fsm.Outcome, error)) {
 	select {
 	case p.slots <- struct{}{}:
 	default:
-		done(fsm.Outcome{}, &fsm.OverloadedError{Reason: "too many calls wait for the archive", RetryAfter: 100})
+		done(fsm.Outcome{}, &fsm.OverloadedError{Reason: "too many calls are waiting for the archive", RetryAfter: 100})
 		return
 	}
 	go func() { // ends with its context

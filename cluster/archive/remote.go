@@ -55,7 +55,7 @@ type chunk struct {
 	Piece        []byte
 }
 
-var errChunks = errors.New("the chunks of the answer do not fit together")
+var errChunks = errors.New("the chunks of the response are inconsistent")
 
 // askPeers returns the answer of the first peer that has no gap where it matters.
 func (a *Archive) askPeers(ctx context.Context, q *question) (*answer, error) {

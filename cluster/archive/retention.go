@@ -25,7 +25,7 @@ func (a *Archive) retain(ctx context.Context, every time.Duration) {
 		v := a.node.View()
 		if a.node.Leads() {
 			if err := a.expire(ctx, v); err != nil && ctx.Err() == nil {
-				a.log.Info("retention rules are applied in the next round", "err", err)
+				a.log.Info("retention rules will be applied in the next round", "err", err)
 			}
 		}
 		if previous != nil {
@@ -77,7 +77,7 @@ func (a *Archive) trim(ctx context.Context, keep history.Retention) {
 	a.erasing(keep.At)
 	restored, err := a.store.RestoreDeleted(keep)
 	if restored > 0 {
-		a.log.Warn("history files were deleted while in use, and are written again", "files", restored)
+		a.log.Warn("history files were deleted while in use, and will be rewritten", "files", restored)
 	}
 	for freed := 1; err == nil && freed > 0 && pause(ctx, trimPause); {
 		freed, err = a.store.Trim(keep)

@@ -121,7 +121,7 @@ func (a *Archive) AcceptLoss(ctx context.Context, force, dryRun bool) (Status, e
 	s := a.Holdings().Missing()
 	if s.State == Unavailable && !force {
 		return s, &fsm.Rejection{Code: fsm.Conflict, Message: "a node that is down or behind may still have " + s.Extent() +
-			": start it and wait, or use --force to give them up"}
+			": start it and wait, or use --force to accept the loss"}
 	}
 	for i := 0; i < len(s.Ranges) && !dryRun; i++ {
 		out, err := a.node.Propose(ctx, &fsm.Command{Body: &fsm.AcceptLoss{From: s.Ranges[i].From, To: s.Ranges[i].To}})

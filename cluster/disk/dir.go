@@ -40,15 +40,15 @@ type dir struct {
 // Dir opens a folder of the machine's file system, creating it for its owner
 // alone if it is missing. Names that would leave the folder are refused.
 func Dir(path string) (FS, error) {
-	if err := platform.NeedUnix("a data folder"); err != nil {
+	if err := platform.NeedUnix("a data directory"); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(path, FolderPerm); err != nil {
-		return nil, fmt.Errorf("create folder: %w", err)
+		return nil, fmt.Errorf("create directory: %w", err)
 	}
 	root, err := os.OpenRoot(path)
 	if err != nil {
-		return nil, fmt.Errorf("open folder: %w", err)
+		return nil, fmt.Errorf("open directory: %w", err)
 	}
 	return &dir{path: path, root: root}, nil
 }
@@ -92,7 +92,7 @@ func (d *dir) SyncDir(name string) (err error) {
 func (d *dir) Space() (Space, error) {
 	s, err := platform.SpaceOf(d.path)
 	if err != nil {
-		return Space{}, fmt.Errorf("ask for free space of %s: %w", d.path, err)
+		return Space{}, fmt.Errorf("get free disk space of %s: %w", d.path, err)
 	}
 	return Space(s), nil
 }

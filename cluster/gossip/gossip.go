@@ -87,7 +87,7 @@ func Start(c Config) (*Gossip, error) {
 		return nil, err
 	}
 	if c.Log == nil || c.OnPeer == nil || c.Meta.Node.IsZero() {
-		return nil, errors.New("start gossip: a node id, a log and a callback are needed")
+		return nil, errors.New("start gossip: a node id, a logger and a callback are required")
 	}
 	if c.Label == "" {
 		c.Label = noLabel
@@ -153,7 +153,7 @@ func (g *Gossip) Stop() error {
 	g.stop()
 	g.wg.Wait()
 	if err := g.list.Leave(leaveTimeout); err != nil {
-		g.cfg.Log.Debug("gossip farewell", "err", err)
+		g.cfg.Log.Debug("failed to announce gossip leave", "err", err)
 	}
 	if err := g.list.Shutdown(); err != nil {
 		return fmt.Errorf("stop gossip: %w", err)
@@ -220,7 +220,7 @@ func (d delegate) heard(n *memberlist.Node) {
 	m, err := decode(n.Name, n.Meta)
 	switch {
 	case err != nil:
-		d.g.cfg.Log.Debug("gossip not understood", "err", err)
+		d.g.cfg.Log.Debug("invalid gossip message", "err", err)
 	case m.Node != d.g.cfg.Meta.Node && m.Node != types.NodeID{}:
 		d.g.cfg.OnPeer(m.withHost(n.Addr))
 	}

@@ -35,7 +35,7 @@ func (m Meta) encode() ([]byte, error) {
 		return nil, fmt.Errorf("encode gossip meta: %w", err)
 	}
 	if len(b) > memberlist.MetaMaxSize {
-		return nil, fmt.Errorf("gossip meta has %d bytes, %d fit", len(b), memberlist.MetaMaxSize)
+		return nil, fmt.Errorf("gossip meta has %d bytes; the limit is %d", len(b), memberlist.MetaMaxSize)
 	}
 	return b, nil
 }
@@ -48,7 +48,7 @@ func decode(name string, b []byte) (Meta, error) {
 		return Meta{}, fmt.Errorf("decode gossip meta of %q: %w", name, err)
 	}
 	if m.Node.String() != name {
-		return Meta{}, fmt.Errorf("gossip meta of %q speaks for %s", name, m.Node)
+		return Meta{}, fmt.Errorf("gossip meta of %q names node %s", name, m.Node)
 	}
 	return m, nil
 }

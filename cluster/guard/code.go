@@ -45,14 +45,14 @@ func (d *Damaged) Error() string {
 func (d *Damaged) ExitCode() int { return ExitDamaged }
 
 // WayBack is what a person can do about a folder that is not what its node left.
-const WayBack = "`pawl node rebuild` makes the node new from the others; " +
-	"the data folder as it was when the node last ran will do as well, and an older copy will not"
+const WayBack = "`pawl node rebuild` rebuilds the node from its peers; " +
+	"alternatively, restore the data directory exactly as the node last left it (an older copy is not safe)"
 
 // Anew is what a person can do about a folder that its cluster will not have back.
-const Anew = "`pawl node rebuild` empties its data folder, keeping what was there; with a token of `pawl cluster token` it can join as a new node"
+const Anew = "`pawl node rebuild` moves its data aside; it can then join as a new node with a token from `pawl cluster token`"
 
 // RunNewer is what a person can do about data that a newer program wrote.
-const RunNewer = "Start this node with the program that the other nodes run, or a later one; nothing was changed"
+const RunNewer = "Start this node with the same version as the other nodes, or a newer one; nothing was changed"
 
 // Missing is the error of data that a node stored and that is not there any more, or only
 // as it was before.
@@ -63,7 +63,7 @@ type Missing struct {
 
 // Error says what is missing and how to come back.
 func (m *Missing) Error() string {
-	return fmt.Sprintf("%s %s: without it this node would forget what it has promised. %s", m.File, m.What, WayBack)
+	return fmt.Sprintf("%s %s: this node could lose votes or entries that it acknowledged. %s", m.File, m.What, WayBack)
 }
 
 // ExitCode is ExitDamaged.
@@ -77,7 +77,7 @@ type Foreign struct {
 
 // Error names the file and what differs.
 func (f *Foreign) Error() string {
-	return fmt.Sprintf("%s belongs elsewhere: %s. Start the server with the data folder of its own node (--data)", f.File, f.What)
+	return fmt.Sprintf("%s belongs to another node or cluster: %s. Start the server with this node's own data directory (--data)", f.File, f.What)
 }
 
 // ExitCode is ExitIdentity.

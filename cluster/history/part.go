@@ -38,7 +38,7 @@ func ReadPart(data []byte) (Part, error) {
 func (r *row) verify(intern func([]byte) string) (head, error) {
 	h, ok := decodeHead(r.from, r.head, intern)
 	if !ok {
-		return h, fmt.Errorf("%w: the head of the block after log index %d cannot be read", ErrPart, r.from)
+		return h, fmt.Errorf("%w: the header of the block after log index %d cannot be read", ErrPart, r.from)
 	}
 	if err := checkBlock(r.from, r.block); h.number > 0 && err != nil {
 		return h, fmt.Errorf("%w: %w", ErrPart, err)
@@ -288,7 +288,7 @@ func (s *Store) took(f *file, blocks []*block, rows []row, backs []back) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f.gone {
-		return f.damaged("it was given up while it took a part")
+		return f.damaged("it was discarded while a history part was being imported")
 	}
 	for i, b := range blocks {
 		b.file = f

@@ -149,7 +149,7 @@ func (s *Store) look(b *block, rows []byte, show func(value []byte) error) error
 			if value := tx.Bucket(rows).Get(key(b.span.From)); value != nil {
 				bad = show(value)
 			} else if f == b.file {
-				bad = errors.New("it is not there")
+				bad = errors.New("it does not exist")
 			}
 			return nil
 		})
@@ -167,7 +167,7 @@ func (s *Store) look(b *block, rows []byte, show func(value []byte) error) error
 			s.suspect(f, nil, err)
 			return &HoleError{Missing: b.span}
 		case err != nil:
-			return fmt.Errorf("read ended executions: %w", err)
+			return fmt.Errorf("read archived executions: %w", err)
 		case bad != nil:
 			s.suspect(f, b, f.damaged(bad.Error()))
 			return &HoleError{Missing: b.span}

@@ -131,10 +131,10 @@ func decodeRecords(from uint64, b []byte) (*decoded, error) {
 	}
 	raw, err := s2.Decode(nil, b[:len(b)-sumBytes])
 	if err != nil {
-		return nil, fmt.Errorf("decompress the block behind %d: %w", from, err)
+		return nil, fmt.Errorf("decompress the block after log index %d: %w", from, err)
 	}
 	if len(raw) < 8 || binary.BigEndian.Uint64(raw[len(raw)-8:]) > uint64(len(raw)-8) {
-		return nil, fmt.Errorf("the block behind %d has no end", from)
+		return nil, fmt.Errorf("the block after log index %d is truncated", from)
 	}
 	end := binary.BigEndian.Uint64(raw[len(raw)-8:])
 	c := &cursor{rest: raw[end : len(raw)-8]}
@@ -151,7 +151,7 @@ func decodeRecords(from uint64, b []byte) (*decoded, error) {
 	for i := range d.records {
 		c.record(&d.records[i], names, shared)
 		if c.bad {
-			return nil, fmt.Errorf("execution %d of the block behind %d cannot be read", i, from)
+			return nil, fmt.Errorf("execution %d of the block after log index %d cannot be read", i, from)
 		}
 		d.bytes += weight(&d.records[i].Kept) - len(d.records[i].Body)
 	}

@@ -197,7 +197,7 @@ func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file
 		err := tx.Bucket(backRows).ForEach(func(k, _ []byte) error {
 			b, ok := backOf(k)
 			if !ok {
-				return f.damaged("a row of what came back cannot be read")
+				return f.damaged("a tombstone cannot be read")
 			}
 			backs = append(backs, b)
 			return nil
@@ -209,7 +209,7 @@ func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file
 			c := &cursor{rest: k}
 			h, ok := decodeHead(c.fixed(), v, s.intern)
 			if !ok || c.bad {
-				return f.damaged("the head of a block cannot be read")
+				return f.damaged("a block header cannot be read")
 			}
 			if h.span.To >= s.before {
 				return f.damaged("it is ahead of the log, so it belongs to another cluster or to a later state")
@@ -253,14 +253,14 @@ func (s *Store) removeGone(gone map[string]bool) error {
 func (s *Store) lose(path string, why error) error {
 	s.damages++
 	if s.looks {
-		s.log.Error("a file of ended executions is damaged", "err", why)
+		s.log.Error("a history file is damaged", "err", why)
 		return nil
 	}
 	aside, err := putAside(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("put %s aside: %w", path, err)
+		return fmt.Errorf("move %s aside: %w", path, err)
 	}
-	s.log.Error("a file of ended executions is damaged: what it held is missing here", "err", why, "aside", aside)
+	s.log.Error("a history file is damaged: its executions are missing on this node", "err", why, "aside", aside)
 	return nil
 }
 

@@ -90,7 +90,7 @@ func (s *Store) Trim(keep Retention) (freed int, err error) {
 		freed, err = s.renew(f, blocks, c)
 	}
 	if err != nil {
-		return freed, fmt.Errorf("free ended executions: %w", err)
+		return freed, fmt.Errorf("free archived executions: %w", err)
 	}
 	return freed, nil
 }

@@ -48,7 +48,7 @@ func (s *Store) write() {
 			err = s.flush(all)
 		}
 		if err != nil {
-			s.fail(fmt.Errorf("write ended executions: %w", err))
+			s.fail(fmt.Errorf("write archived executions: %w", err))
 			return
 		}
 		if waits && !all && !runs {
@@ -232,7 +232,7 @@ func (s *Store) makeFile(first uint64, b *batch) (f *file, err error) {
 		f, err = s.createFile(first)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("make a file: %w", err)
+		return nil, fmt.Errorf("create a file: %w", err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

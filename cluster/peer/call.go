@@ -75,7 +75,7 @@ func (n *Net) HandleInline(k Kind, f Handler) { n.handlers[k].Store(&handler{f: 
 func (n *Net) Call(ctx context.Context, to types.NodeID, k Kind, req []byte) ([]byte, error) {
 	l := n.liveLink(to)
 	if l == nil {
-		return nil, fmt.Errorf("call %s: %w: no link", to, ErrNotSent)
+		return nil, fmt.Errorf("call %s: %w: no connection", to, ErrNotSent)
 	}
 	deadline, ok := ctx.Deadline()
 	left := defaultDeadline
@@ -112,7 +112,7 @@ func (n *Net) Call(ctx context.Context, to types.NodeID, k Kind, req []byte) ([]
 func (n *Net) Cast(to types.NodeID, k Kind, payload []byte) error {
 	l := n.liveLink(to)
 	if l == nil {
-		return fmt.Errorf("cast %s: %w: no link", to, ErrNotSent)
+		return fmt.Errorf("cast %s: %w: no connection", to, ErrNotSent)
 	}
 	if err := l.cast(k, payload); err != nil {
 		return fmt.Errorf("cast %s: %w: %w", to, ErrNotSent, err)

@@ -47,7 +47,7 @@ func (n *Net) accept() error {
 			n.wg.Go(func() {
 				defer func() { <-n.greeting }()
 				if err := n.serve(raw); err != nil {
-					n.log.Debug("connection not accepted", "from", raw.RemoteAddr(), "err", err)
+					n.log.Debug("connection rejected", "from", raw.RemoteAddr(), "err", err)
 				}
 			})
 		default:
@@ -269,7 +269,7 @@ func (n *Net) judge(c *conn, want types.NodeID) Refusal {
 		return RefusedNotMember
 	}
 	if err := n.cfg.Met(h.From, h.Boot, h.Nonce); err != nil {
-		n.log.Error("start of a peer not remembered", "peer", h.From, "err", err)
+		n.log.Error("failed to record the start of a peer", "peer", h.From, "err", err)
 		return RefusedBusy
 	}
 	n.book.bind(h)
@@ -310,7 +310,7 @@ func (n *Net) refuse(c *conn, no Refusal) error {
 		a := Alarm{Peer: err.Peer, Addr: err.Addr, Reason: no, Text: err.Error()}
 		if no == RefusedIncarnation && c.hello.Incarnation > n.identity().Incarnation {
 			a.Fatal = true
-			a.Text = fmt.Sprintf("peer %s lives in incarnation %d of the cluster and this node in an earlier one. %s", err.Peer, c.hello.Incarnation, guard.Anew)
+			a.Text = fmt.Sprintf("peer %s is in incarnation %d of the cluster, and this node is in an earlier one. %s", err.Peer, c.hello.Incarnation, guard.Anew)
 		}
 		n.cfg.Alarm(a)
 	}

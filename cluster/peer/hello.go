@@ -78,19 +78,19 @@ const (
 )
 
 var refusals = map[Refusal]string{
-	RefusedProtocol:    "another protocol version",
-	RefusedAddressee:   "another node lives at this address",
-	RefusedCluster:     "another cluster id",
-	RefusedGenesis:     "another cluster: the genesis differs",
+	RefusedProtocol:    "the protocol version differs",
+	RefusedAddressee:   "a different node is at this address",
+	RefusedCluster:     "the cluster id differs",
+	RefusedGenesis:     "another cluster: the initial configuration differs",
 	RefusedIncarnation: "another incarnation of the cluster",
-	RefusedBoot:        "its disk is older than what was seen of it: it may have forgotten votes and entries",
-	RefusedClone:       "the same start of the same disk runs twice: the data folder was copied",
-	RefusedLive:        "an earlier process with the same node id still answers",
-	RefusedKey:         "the key is not the one known for the node id",
+	RefusedBoot:        "its disk was rolled back: it may have lost votes and entries",
+	RefusedClone:       "two processes run from the same data: the data directory was copied",
+	RefusedLive:        "an earlier process with the same node id is still running",
+	RefusedKey:         "the key does not match the node id",
 	RefusedExpelled:    "the node was removed from the cluster",
 	RefusedUnadmitted:  "not admitted to a cluster yet",
-	RefusedClass:       "starting: nothing listens yet",
-	RefusedDuplicate:   "the two nodes have a link already",
+	RefusedClass:       "the node is starting and is not listening yet",
+	RefusedDuplicate:   "the two nodes are already connected",
 	RefusedBusy:        "too many connections",
 	RefusedNotMember:   "the sender is not a known member of the cluster",
 }
@@ -171,7 +171,7 @@ func readHello(r io.Reader) (reply, error) {
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if n > maxHello {
-		return reply{}, fmt.Errorf("read hello: %d bytes are too many", n)
+		return reply{}, fmt.Errorf("read hello: %d bytes exceed the limit", n)
 	}
 	body := make([]byte, n)
 	if _, err := io.ReadFull(r, body); err != nil {

@@ -75,17 +75,17 @@ const (
 	certificateYears = 10
 )
 
-var errCertificate = errors.New("not the certificate of a node")
+var errCertificate = errors.New("not a node certificate")
 
 // certificate makes the certificate that names id's node and cluster, signed
 // with the node's own key.
 func certificate(id Identity) (*tls.Certificate, error) {
 	if len(id.Key) != ed25519.PrivateKeySize {
-		return nil, errors.New("make certificate: no node key")
+		return nil, errors.New("create certificate: no node key")
 	}
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
-		return nil, fmt.Errorf("make certificate: %w", err)
+		return nil, fmt.Errorf("create certificate: %w", err)
 	}
 	now := time.Now()
 	template := &x509.Certificate{
@@ -99,11 +99,11 @@ func certificate(id Identity) (*tls.Certificate, error) {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, id.Key.Public(), id.Key)
 	if err != nil {
-		return nil, fmt.Errorf("make certificate: %w", err)
+		return nil, fmt.Errorf("create certificate: %w", err)
 	}
 	leaf, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("make certificate: cluster id %q: %w", id.ClusterID, err)
+		return nil, fmt.Errorf("create certificate: cluster id %q: %w", id.ClusterID, err)
 	}
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: id.Key, Leaf: leaf}, nil
 }

@@ -21,10 +21,10 @@ const (
 )
 
 var (
-	errRoom     = errors.New("the link has no room")
+	errRoom     = errors.New("the connection's send buffer is full")
 	errSize     = errors.New("the message is too large")
-	errReplaced = errors.New("replaced by another link")
-	errFlood    = errors.New("the peer opened more calls than it may")
+	errReplaced = errors.New("replaced by another connection")
+	errFlood    = errors.New("the peer exceeded the limit of concurrent calls")
 	errStopped  = errors.New("stopped")
 )
 
@@ -373,7 +373,7 @@ func (l *link) settle(h head, payload []byte) {
 	case kindAnswer:
 		c.done <- answer{payload: payload}
 	case kindTurned:
-		c.done <- answer{err: fmt.Errorf("%w: turned away: %s", ErrNotSent, payload)}
+		c.done <- answer{err: fmt.Errorf("%w: rejected: %s", ErrNotSent, payload)}
 	default:
 		c.done <- answer{err: &RemoteError{Peer: l.peer.id, Text: string(payload)}}
 	}
@@ -382,7 +382,7 @@ func (l *link) settle(h head, payload []byte) {
 // heard takes a sign of life: the peer may have been admitted meanwhile.
 func (l *link) heard(body []byte) error {
 	if len(body) < 17 {
-		return fmt.Errorf("%w: health of %d bytes", errFrame, len(body))
+		return fmt.Errorf("%w: health report of %d bytes", errFrame, len(body))
 	}
 	h := l.hello
 	copy(h.Genesis[:], body)
@@ -406,7 +406,7 @@ func (l *link) dispatch(h head, payload []byte) error {
 	f := l.net.handlers[h.kind].Load()
 	switch {
 	case f == nil:
-		l.turnAway(h, "nobody handles this")
+		l.turnAway(h, "no handler for this message")
 	case !h.kind.admission() && (l.foreign.Load() || !l.net.listens(l.peer.id)):
 		l.turnAway(h, RefusedUnadmitted.String())
 	case !h.kind.admission() && !l.conn.authorized():

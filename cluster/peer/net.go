@@ -126,7 +126,7 @@ type Net struct {
 // New makes a Net that listens, but neither accepts nor dials until Run.
 func New(cfg Config) (*Net, error) {
 	if cfg.Book == nil || cfg.Log == nil {
-		return nil, errors.New("new peer network: a book and a log are needed")
+		return nil, errors.New("new peer network: an address book and a logger are required")
 	}
 	cert, err := certificate(cfg.Identity)
 	if err != nil {

@@ -204,7 +204,7 @@ func (p *peer) dial() error {
 	defer cancel()
 	c, err := n.reach(ctx, p.id, ClassLink)
 	if err != nil {
-		n.log.Debug("peer not reached", "peer", p.id, "err", err)
+		n.log.Debug("peer unreachable", "peer", p.id, "err", err)
 		return err
 	}
 	n.start(p, c, true)
@@ -221,6 +221,6 @@ func (n *Net) start(p *peer, c *conn, dialed bool) {
 	}
 	n.wg.Go(func() {
 		err := l.run()
-		n.log.Debug("link ended", "peer", p.id, "dialed", dialed, "err", err)
+		n.log.Debug("peer connection closed", "peer", p.id, "dialed", dialed, "err", err)
 	})
 }

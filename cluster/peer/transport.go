@@ -26,7 +26,7 @@ const (
 )
 
 // errBehind is why a node asks nobody for a vote.
-var errBehind = errors.New("this node must not lead before it has caught up")
+var errBehind = errors.New("this node cannot become the leader until it has caught up")
 
 // Raft is what a Transport asks of the raft it carries.
 type Raft interface {

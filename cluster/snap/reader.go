@@ -56,7 +56,7 @@ func (r *reader) fill(n int) ([]byte, error) {
 	case got == n:
 		return b, nil
 	case errors.Is(err, io.EOF):
-		return nil, r.damaged("it ends too early")
+		return nil, r.damaged("it is truncated")
 	}
 	return nil, err
 }
@@ -73,10 +73,10 @@ func (r *reader) readHeader() error {
 	le := binary.LittleEndian
 	n := int64(le.Uint32(b[12:]))
 	if string(b[:8]) != fileMagic {
-		return r.damaged("it does not begin like a snapshot")
+		return r.damaged("it has no snapshot header")
 	}
 	if n < headerFixed || n > maxHeader {
-		return r.damaged("the length of its header makes no sense")
+		return r.damaged("its header length is invalid")
 	}
 	if b, err = r.fill(int(n)); err != nil {
 		return err
@@ -107,14 +107,14 @@ func (r *reader) next() ([]byte, error) {
 		return nil, r.footer()
 	case chunkMagic:
 	default:
-		return nil, r.damaged("no chunk begins there")
+		return nil, r.damaged("no chunk starts at this offset")
 	}
 	if b, err = r.fill(chunkHeader); err != nil {
 		return nil, err
 	}
 	size, stored := le.Uint32(b[16:]), le.Uint32(b[20:])
 	if size > maxChunk || stored != size || b[7] != codecRaw || le.Uint32(b[12:]) != r.chunks {
-		return nil, r.damaged("the head of a chunk makes no sense")
+		return nil, r.damaged("a chunk header is invalid")
 	}
 	if b, err = r.fill(chunkHeader + int(size)); err != nil {
 		return nil, err
@@ -135,13 +135,13 @@ func (r *reader) footer() error {
 		return err
 	}
 	if !bytes.Equal(b, encodeFooter(r.chunks, r.raw, r.sum.Sum(nil))) {
-		return r.damaged("its footer does not match what is before it")
+		return r.damaged("its footer does not match its contents")
 	}
 	r.at += footerSize
 	if size, err := r.file.Size(); err != nil {
 		return err
 	} else if size != r.at {
-		return r.damaged("something follows its footer")
+		return r.damaged("it has data after its footer")
 	}
 	return io.EOF
 }

@@ -156,7 +156,7 @@ func (s *Store) Tidy() error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("tidy snapshots: %w", err)
+		return fmt.Errorf("clean up snapshots: %w", err)
 	}
 	entries, err := s.fsys.ReadDir(s.opts.Dir)
 	for _, e := range entries {
@@ -165,7 +165,7 @@ func (s *Store) Tidy() error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("tidy snapshots: %w", err)
+		return fmt.Errorf("clean up snapshots: %w", err)
 	}
 	return nil
 }
@@ -242,7 +242,7 @@ func (s *Store) checkOwner(f *file, h header) error {
 	case h.cluster != s.opts.ClusterID:
 		return &guard.Foreign{File: name, What: fmt.Sprintf("it was taken in cluster %x", h.cluster)}
 	case genesis != [16]byte{} && !bytes.Equal(h.genesis[:], genesis[:]):
-		return &guard.Foreign{File: name, What: fmt.Sprintf("it has genesis %x", h.genesis)}
+		return &guard.Foreign{File: name, What: fmt.Sprintf("it has initial configuration %x", h.genesis)}
 	case h.group != s.opts.Group:
 		return &guard.Foreign{File: name, What: fmt.Sprintf("it was taken in group %d", h.group)}
 	case h.incarnation > incarnation:

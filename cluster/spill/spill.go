@@ -217,10 +217,10 @@ func (b *blob) load() []byte {
 func (b *blob) readFile() (data []byte, err error) {
 	err = b.store.guard.Do(guard.OpBlob, func() (err error) {
 		if data, err = disk.ReadFile(b.store.fs, b.file.name()); err == nil && xxh3.Hash(data) != b.sum {
-			err = errors.New("its checksum does not hold")
+			err = errors.New("its checksum does not match")
 		}
 		if err != nil {
-			return fmt.Errorf("read %s, which the next start makes anew: %w", b.file.name(), err)
+			return fmt.Errorf("read %s, which the next start recreates: %w", b.file.name(), err)
 		}
 		return nil
 	})

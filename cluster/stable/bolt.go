@@ -121,7 +121,7 @@ func (b *boltBackend) load() (record []byte, err error) {
 	defer func() { err = errors.Join(err, b.Close()) }()
 	record, err = b.store.Get(boltKey)
 	if errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return nil, &guard.Damaged{File: b.name(), Offset: -1, What: "it holds no values"}
+		return nil, &guard.Damaged{File: b.name(), Offset: -1, What: "it contains no values"}
 	}
 	return record, err
 }

@@ -248,7 +248,7 @@ func (s *Store) write(key string, value []byte) error {
 type fallingTerm struct{ stored, asked uint64 }
 
 func (f *fallingTerm) Error() string {
-	return fmt.Sprintf("term would fall from %d to %d", f.stored, f.asked)
+	return fmt.Sprintf("term would decrease from %d to %d", f.stored, f.asked)
 }
 
 // ExitCode is guard.ExitInvariant.

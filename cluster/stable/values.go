@@ -54,7 +54,7 @@ func (v values) get(key, file string) ([]byte, error) {
 }
 
 func damagedValue(key, file string) error {
-	return &guard.Damaged{File: file, Offset: -1, What: fmt.Sprintf("the value of %s is not what was stored", key)}
+	return &guard.Damaged{File: file, Offset: -1, What: fmt.Sprintf("the value of %s differs from the stored value", key)}
 }
 
 func (v values) encode() []byte {
@@ -74,7 +74,7 @@ func decode(data []byte, file string) (values, error) {
 	bad := func(what string) error { return &guard.Damaged{File: file, Offset: -1, What: what} }
 	switch {
 	case body < valuesHead || string(data[:len(valuesMagic)]) != valuesMagic:
-		return nil, bad("it does not begin like a stable store")
+		return nil, bad("it has no stable store header")
 	case le.Uint32(data[body:]) != crc32.Checksum(data[:body], castagnoli):
 		return nil, bad("its checksum does not match")
 	}

@@ -15,7 +15,7 @@ import (
 // ErrClosed is what a closed Log answers.
 var ErrClosed = errors.New("log is closed")
 
-var errReadOnly = errors.New("log is open for reading only")
+var errReadOnly = errors.New("log is read-only")
 
 const (
 	// defaultSegment holds at least 60 entries of the largest kind, and keeps
@@ -198,13 +198,13 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 	records := make([]record, 0, len(logs)+1)
 	if first != l.w.next {
 		if last, _ := l.LastIndex(); last != 0 {
-			return fmt.Errorf("store entry %d: the log goes on at %d", first, l.w.next)
+			return fmt.Errorf("store entry %d: the next index is %d", first, l.w.next)
 		}
 		records = append(records, record{kind: typeRestart, index: first})
 	}
 	for i, e := range logs {
 		if e.Index != first+uint64(i) || e.Type > maxEntry {
-			return fmt.Errorf("store entry %d of type %d after %d: not the next one", e.Index, e.Type, first+uint64(i)-1)
+			return fmt.Errorf("store entry %d of type %d after %d: the index is not consecutive", e.Index, e.Type, first+uint64(i)-1)
 		}
 		records = append(records, entryRecord(e))
 	}

@@ -114,7 +114,7 @@ func (s *scanner) segment(i int) (sealed, end bool, err error) {
 				rest.later = s.recordsAfter(i + 1)
 			}
 			if cutShort(data, at, seg.salt) {
-				what = "the file ends there, but was longer"
+				what = "the file is truncated"
 			} else if int64(rest.synced) <= at && rest.later == no {
 				seg.used = at
 				s.cutTail(seg, data, at, rest)
@@ -163,13 +163,13 @@ func (s *scanner) look(seg *segment, data []byte, at int64) (h header, payload [
 	h, ok := parseHeader(data[at:], seg.salt)
 	switch {
 	case !ok || at+h.size() > int64(len(data)):
-		return h, nil, "no record can be read there", nil
+		return h, nil, "the record is unreadable", nil
 	case s.prevKnown && h.previous != s.previous:
-		return h, nil, "the record there does not continue the one before it", nil
+		return h, nil, "the record does not continue the previous record", nil
 	case h.version > recordVersion:
 		return h, nil, "", &guard.Newer{File: s.log.opts.path(seg.name), Version: h.version, Known: recordVersion}
 	case s.nextKnown && !h.follows(s.next):
-		return h, nil, fmt.Sprintf("the record there has index %d, not %d", h.index, s.next), nil
+		return h, nil, fmt.Sprintf("the record has index %d, not %d", h.index, s.next), nil
 	}
 	payload = data[at+recordHeader : at+recordHeader+int64(h.length)]
 	if crc32.Checksum(payload, castagnoli) != h.payloadCRC {

@@ -89,7 +89,7 @@ func (s *segment) readHeader(o *Options) error {
 	}
 	le := binary.LittleEndian
 	if string(b[:8]) != segmentMagic {
-		return s.damaged(o, 0, "it does not begin like a log segment")
+		return s.damaged(o, 0, "it has no log segment header")
 	}
 	if le.Uint32(b[segmentHeader-4:]) != crc32.Checksum(b[:segmentHeader-4], castagnoli) {
 		return s.damaged(o, 0, "the checksum of its header does not match")
@@ -143,7 +143,7 @@ func (s *segment) renew() error {
 			return fmt.Errorf("read the end of segment %s: %w", s.name, err)
 		}
 		if _, err := s.file.WriteAt(last, s.proven); err != nil {
-			return fmt.Errorf("write the end of segment %s again: %w", s.name, err)
+			return fmt.Errorf("rewrite the end of segment %s: %w", s.name, err)
 		}
 	}
 	if err := s.file.Sync(); err != nil {
@@ -200,7 +200,7 @@ func (l *Log) begin(first, number uint64, previous uint32, need int64) (*segment
 		err = l.fsys.SyncDir(l.opts.Dir)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("begin segment %s: %w", s.name, err), f.Close())
+		return nil, errors.Join(fmt.Errorf("create segment %s: %w", s.name, err), f.Close())
 	}
 	return s, nil
 }

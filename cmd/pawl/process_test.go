@@ -255,7 +255,7 @@ func TestFoldersInTheWrongPlaceAreRefused(t *testing.T) {
 	if err := os.CopyFS(copied, withoutSpares(f.Nodes[1].Dir)); err != nil {
 		t.Fatal(err)
 	}
-	if r := s.want(66, elsewhere(f.Nodes[1], copied)...); !strings.Contains(r.errs, "node id still answers") {
+	if r := s.want(66, elsewhere(f.Nodes[1], copied)...); !strings.Contains(r.errs, "node id is still running") {
 		t.Errorf("a copied folder: %s", r.errs)
 	}
 	if code := stranger.Nodes[0].Stop(); code != 0 {

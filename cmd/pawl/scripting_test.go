@@ -212,7 +212,7 @@ func TestCommandsForNodes(t *testing.T) {
 			t.Errorf("%s: got %+v, want one JSON document", verb, r)
 		}
 	}
-	d.want(exitFailed, "node rebuild --data $data --dry-run", "has to be stopped")
+	d.want(exitFailed, "node rebuild --data $data --dry-run", "stop the node first")
 	f.Stop()
 	d.document("node recover --data $data")
 	before, _ := filepath.Glob(n.Dir + "/*")

@@ -57,7 +57,7 @@ func TestServerThatWaitsForOthersAnswersProbesAndEndsWhenAsked(t *testing.T) {
 		if code != http.StatusServiceUnavailable {
 			t.Errorf("readyz: got %d %q", code, body)
 		}
-		if strings.Contains(body, "1 of 3 nodes found, nobody answers at "+addrs[2]) {
+		if strings.Contains(body, "1 of 3 nodes found, no response from "+addrs[2]) {
 			break
 		}
 	}

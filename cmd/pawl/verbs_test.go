@@ -293,7 +293,7 @@ func TestMistakesAreNamedAndNothingIsHalfDone(t *testing.T) {
 		{"update by ref alone", exitRefused, "executionId", []string{"task", "update", "--ref", "a", "--status", "FAILED"}},
 		{"update without status", exitRefused, "status: must be", []string{"task", "update", "--execution", nobody, "--ref", "a"}},
 		{"unknown queue", exitNotFound, "nobody", []string{"queue", "pause", "nobody"}},
-		{"unknown node", exitRefused, "names 0 nodes; there are", []string{"cluster", "transfer", "banana"}},
+		{"unknown node", exitRefused, "matches 0 nodes; the members are", []string{"cluster", "transfer", "banana"}},
 		{"unknown flag", exitUsage, "--bogus", []string{"execution", "list", "--bogus"}},
 		{"unknown command", exitUsage, `unknown command "exection". Did you mean "pawl execution"?`, []string{"exection"}},
 		{"unknown verb", exitUsage, `unknown command "strt"`, []string{"execution", "strt"}},

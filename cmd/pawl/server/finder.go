@@ -34,7 +34,7 @@ func (f *finder) connected(n *peer.Net, self peer.Identity) {
 	host, port, err := net.SplitHostPort(n.Addr().String())
 	number, err2 := strconv.Atoi(port)
 	if err != nil || err2 != nil {
-		f.log.Warn("gossip is off: the peer address has no port", "addr", n.Addr())
+		f.log.Warn("gossip is disabled: the peer address has no port", "addr", n.Addr())
 		return
 	}
 	// Packets need an IP address. If peer_advertise is a host name, they go to the listener's address.
@@ -49,7 +49,7 @@ func (f *finder) connected(n *peer.Net, self peer.Identity) {
 		},
 	})
 	if err != nil {
-		f.log.Warn("gossip is off", "err", err)
+		f.log.Warn("gossip is disabled", "err", err)
 		return
 	}
 	f.mu.Lock()

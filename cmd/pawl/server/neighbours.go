@@ -23,7 +23,7 @@ type ForeignError struct {
 
 // Error names both clusters.
 func (e *ForeignError) Error() string {
-	return fmt.Sprintf("the data folder belongs to cluster %s, but the nodes to join belong to another: %s at %s; start the server with the folder of its own node (--data), or with other addresses (--join)",
+	return fmt.Sprintf("the data directory belongs to cluster %s, but the nodes to join belong to another: %s at %s; start the server with this node's own directory (--data), or with other addresses (--join)",
 		e.Own, e.Other, e.Addr)
 }
 

@@ -141,7 +141,7 @@ var (
 // expects, until ctx ends. An error with a method ExitCode says how the process is to end.
 func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	var waits atomic.Value
-	waits.Store("opening the data folder")
+	waits.Store("opening the data directory")
 	what := func() string { return waits.Load().(string) }
 	ln, started := opts.Listener, func() {}
 	if ln == nil {
@@ -400,7 +400,7 @@ func (n *Node) Run(ctx context.Context) error {
 	if n.debug != "" {
 		running.Go(func() {
 			if err := serveDebug(inner, n.debug); err != nil {
-				n.log.Warn("no profiles", "err", err)
+				n.log.Warn("profiling endpoint failed", "err", err)
 			}
 		})
 	}
