@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -199,40 +200,32 @@ const (
 	defaultTrailing = 1_024
 )
 
-func or[T comparable](v, def T) T {
-	var zero T
-	if v == zero {
-		return def
-	}
-	return v
-}
-
 // check fills in defaults and says what is wrong.
 func (c Config) check() (Config, error) {
 	if c.FS == nil && c.Dir == "" {
 		return c, &FieldError{"data", "a directory is required"}
 	}
-	t, ok := timings[or(c.Profile, LAN)]
+	t, ok := timings[cmp.Or(c.Profile, LAN)]
 	if !ok {
 		return c, &FieldError{"profile", fmt.Sprintf("%q is not one of fast, lan, wan", c.Profile)}
 	}
-	c.Timing.Heartbeat = or(c.Timing.Heartbeat, t.Heartbeat)
-	c.Timing.Election = or(c.Timing.Election, t.Election)
-	c.Timing.Lease = or(c.Timing.Lease, t.Lease)
-	c.Timing.Commit = or(c.Timing.Commit, t.Commit)
-	c.BatchCommands = or(c.BatchCommands, defaultCommands)
-	c.BatchBytes = or(c.BatchBytes, defaultBytes)
-	c.Window = or(c.Window, defaultWindow)
-	c.QueueUrgent = or(c.QueueUrgent, defaultUrgent)
-	c.QueueNormal = or(c.QueueNormal, defaultNormal)
-	c.ProposeTimeout = or(c.ProposeTimeout, defaultPropose)
-	c.WALKeep = or(c.WALKeep, defaultKeep)
-	c.SnapshotMin = or(c.SnapshotMin, defaultSnapMin)
-	c.SnapshotMax = or(c.SnapshotMax, defaultSnapMax)
-	c.SnapshotRate = or(c.SnapshotRate, defaultSnapRate)
-	c.SnapshotStop = or(c.SnapshotStop, defaultSnapStop)
-	c.TrailingLogs = or(c.TrailingLogs, defaultTrailing)
-	c.RetainEvery = or(c.RetainEvery, archive.RetainEvery)
+	c.Timing.Heartbeat = cmp.Or(c.Timing.Heartbeat, t.Heartbeat)
+	c.Timing.Election = cmp.Or(c.Timing.Election, t.Election)
+	c.Timing.Lease = cmp.Or(c.Timing.Lease, t.Lease)
+	c.Timing.Commit = cmp.Or(c.Timing.Commit, t.Commit)
+	c.BatchCommands = cmp.Or(c.BatchCommands, defaultCommands)
+	c.BatchBytes = cmp.Or(c.BatchBytes, defaultBytes)
+	c.Window = cmp.Or(c.Window, defaultWindow)
+	c.QueueUrgent = cmp.Or(c.QueueUrgent, defaultUrgent)
+	c.QueueNormal = cmp.Or(c.QueueNormal, defaultNormal)
+	c.ProposeTimeout = cmp.Or(c.ProposeTimeout, defaultPropose)
+	c.WALKeep = cmp.Or(c.WALKeep, defaultKeep)
+	c.SnapshotMin = cmp.Or(c.SnapshotMin, defaultSnapMin)
+	c.SnapshotMax = cmp.Or(c.SnapshotMax, defaultSnapMax)
+	c.SnapshotRate = cmp.Or(c.SnapshotRate, defaultSnapRate)
+	c.SnapshotStop = cmp.Or(c.SnapshotStop, defaultSnapStop)
+	c.TrailingLogs = cmp.Or(c.TrailingLogs, defaultTrailing)
+	c.RetainEvery = cmp.Or(c.RetainEvery, archive.RetainEvery)
 	return c, c.ranges()
 }
 

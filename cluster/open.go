@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -354,7 +355,7 @@ func (p *Parts) build(ids *identities) error {
 	log := p.deps.Log
 	p.Clock = newClock(p.deps.Now, p.deps.Wall, state.Now(), log)
 	p.Journal = newJournal(at.Index)
-	p.Journal.max = int(or(p.cfg.JournalBytes, journalBytes))
+	p.Journal.max = int(cmp.Or(p.cfg.JournalBytes, journalBytes))
 	last, err := p.stores.log.LastIndex()
 	if err != nil {
 		return err

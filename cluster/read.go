@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -239,7 +240,7 @@ func (r *Reads) confirm(ctx context.Context, term uint64) point {
 	lost := point{err: &fsm.NotLeaderError{}}
 	voters := r.members.voters()
 	need := len(voters)/2 + 1
-	if !contains(voters, r.self) {
+	if !slices.Contains(voters, r.self) {
 		return lost
 	}
 	q := question{Term: term, Round: r.round.Add(1)}
@@ -325,13 +326,4 @@ func (r *Reads) steer(ctx context.Context) {
 		}
 	}
 	r.clock.steer(r.members.voters())
-}
-
-func contains(ids []fsm.NodeID, id fsm.NodeID) bool {
-	for _, x := range ids {
-		if x == id {
-			return true
-		}
-	}
-	return false
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -181,7 +182,7 @@ func (s *Space) look() Room {
 		r.Need = s.need(r.Total)
 		disk := level(r.Free, r.Need, max(4*r.Need, min(r.Total/10, tightDisk)), before.Disk)
 		// The log has files of its own, made ahead: as long as those last, little has to be free.
-		file := uint64(or(s.cfg.WALSegment, defaultSegment))
+		file := uint64(cmp.Or(s.cfg.WALSegment, defaultSegment))
 		ready, least := uint64(max(0, s.logs.Stats().Ready)), min(file, r.Total/4)
 		r.Disk = max(disk, level(r.Free+ready, least, min(4*file, r.Total/2), before.Disk))
 		r.Need = max(r.Need, least-min(least, ready))

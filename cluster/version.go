@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -22,7 +23,7 @@ func (e *newerError) Unwrap() error { return e.err }
 func (e *newerError) ExitCode() int { return guard.ExitVersion }
 
 // newest is the highest State version that this node supports.
-func (c Config) newest() fsm.Version { return or(c.speaks, fsm.Newest) }
+func (c Config) newest() fsm.Version { return cmp.Or(c.speaks, fsm.Newest) }
 
 // raise returns the command that raises State to this node's version, or nil if State has that
 // version or a member holds it back.

@@ -294,19 +294,6 @@ func (s *Store) Holes(to uint64) []Range {
 	return clip(s.missing, Range{0, to})
 }
 
-// Begin is the index up to which nothing is left: it has expired, or there was nothing.
-func (s *Store) Begin() (begin uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, b := range s.blocks {
-		if b.number > 0 || b.span.From != begin {
-			break
-		}
-		begin = b.span.To
-	}
-	return begin
-}
-
 // Usage is what a store takes.
 type Usage struct {
 	Executions int

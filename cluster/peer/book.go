@@ -178,31 +178,6 @@ func (b *Book) othersLocked(id types.NodeID, addr string) bool {
 	return false
 }
 
-// Facts gives all that is known of nodes whose key was seen or learnt, with
-// the address each was last met at first. The order is by id.
-func (b *Book) Facts() []Fact {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	var out []Fact
-	for id, r := range b.records {
-		if r.key.IsZero() {
-			continue
-		}
-		f := Fact{ID: id, Key: r.key, Boot: r.boot}
-		if r.good != "" {
-			f.Addrs = append(f.Addrs, r.good)
-		}
-		for _, a := range r.fact {
-			if a != r.good {
-				f.Addrs = append(f.Addrs, a)
-			}
-		}
-		out = append(out, f)
-	}
-	slices.SortFunc(out, func(x, y Fact) int { return slices.Compare(x.ID[:], y.ID[:]) })
-	return out
-}
-
 // judge says whether a process with key may speak for the id in h, and
 // remembers it if so. live is the process the node has a link with, if any.
 func (b *Book) judge(h Hello, key Fingerprint, live *Hello) Refusal {

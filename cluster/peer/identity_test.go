@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -366,9 +367,10 @@ func TestBookOrdersAndBounds(t *testing.T) {
 	b.Learn(Fact{ID: idOf(4), Boot: 1})
 	fact := Fact{ID: idOf(3), Addrs: []string{"c:1"}, Key: Fingerprint{1}, Boot: 4}
 	b.Learn(fact)
-	want := []Fact{fact, {ID: idOf(4), Key: Fingerprint{4}, Boot: 1}}
-	if diff := cmp.Diff(want, b.Facts()); diff != "" {
-		t.Errorf("a fact found no room: %s", diff)
+	for _, want := range []Fact{fact, {ID: idOf(4), Key: Fingerprint{4}, Boot: 1}} {
+		if r := b.records[want.ID]; r == nil || r.key != want.Key || r.boot != want.Boot || !slices.Equal(r.fact, want.Addrs) {
+			t.Errorf("a full book has record %+v, want %+v", r, want)
+		}
 	}
 }
 

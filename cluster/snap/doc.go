@@ -10,5 +10,5 @@
 // what was written to the sink, checked chunk by chunk before it is handed
 // out; raft sends that stream to another node, whose own sink wraps it again.
 // So what must travel with a snapshot belongs into the stream: the header, with
-// its ids and the caller's notes, stays with the file.
+// its ids, stays with the file.
 package snap

@@ -51,7 +51,7 @@ type header struct {
 	index, term   uint64
 	configIndex   uint64
 	configuration []byte
-	notes         []byte
+	notes         []byte // unused; the field is part of the file format
 }
 
 func (h *header) encode() []byte {

@@ -1,7 +1,6 @@
 package snap
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -69,19 +68,6 @@ func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, configu
 
 // ID names the snapshot once the sink is closed.
 func (k *Sink) ID() string { return snapshotID(k.header.term, k.header.index) }
-
-// SetNotes puts the caller's notes into the header. It must come before the
-// first Write. Notes stay with the file: raft does not send them along.
-func (k *Sink) SetNotes(notes []byte) error {
-	if k.begun {
-		return errors.New("set notes: the header is written")
-	}
-	if len(notes) > maxHeader/2 {
-		return fmt.Errorf("set notes: %d bytes are too many", len(notes))
-	}
-	k.header.notes = bytes.Clone(notes)
-	return nil
-}
 
 // Write takes a piece of the stream. It may sleep to keep the rate.
 func (k *Sink) Write(p []byte) (int, error) {
@@ -162,7 +148,7 @@ func (k *Sink) Close() error {
 		return fmt.Errorf("close snapshot: %w", errors.Join(err, k.Cancel()))
 	}
 	k.done = true
-	f := &file{term: k.header.term, index: k.header.index, state: good, meta: k.header.meta(int64(k.raw)), notes: k.header.notes}
+	f := &file{term: k.header.term, index: k.header.index, state: good, meta: k.header.meta(int64(k.raw))}
 	if err := k.store.publish(f); err != nil {
 		return fmt.Errorf("remove old snapshots: %w", err)
 	}

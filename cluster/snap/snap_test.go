@@ -113,7 +113,6 @@ func TestRoundTrip(t *testing.T) {
 				}
 				want := stream(7, size)
 				k := create(t, s, 7, 2)
-				must(t, k.SetNotes([]byte("notes")))
 				if n, err := k.Write(want); n != size || err != nil {
 					t.Fatalf("write: got %d and %v", n, err)
 				}
@@ -131,9 +130,6 @@ func TestRoundTrip(t *testing.T) {
 					must(t, err)
 					if !bytes.Equal(got, want) {
 						t.Fatal("the stream differs")
-					}
-					if notes, err := s.Notes("2-7"); err != nil || string(notes) != "notes" {
-						t.Fatalf("notes: got %q and %v", notes, err)
 					}
 					must(t, s.Verify("2-7"))
 					s = open(t, fsys, o)

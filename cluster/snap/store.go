@@ -79,7 +79,6 @@ type file struct {
 	state       state
 	written     time.Time          // zero when the file system does not tell
 	meta        *raft.SnapshotMeta // once it is good
-	notes       []byte             // once it is good
 }
 
 type state uint8
@@ -227,7 +226,7 @@ func (s *Store) check(f *file) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f.state, f.meta, f.notes = good, h.meta(int64(raw)), h.notes
+	f.state, f.meta = good, h.meta(int64(raw))
 	return nil
 }
 
@@ -266,14 +265,6 @@ func (s *Store) bad(term, index uint64, err error) {
 			s.damaged = append(s.damaged, damaged)
 		}
 	}
-}
-
-// SetIdentity changes what new snapshots say of the cluster's genesis and
-// incarnation, for a node that learns them while it runs.
-func (s *Store) SetIdentity(genesis [16]byte, incarnation uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.genesis, s.incarnation = genesis, incarnation
 }
 
 // Damaged is what was found damaged since Open, in the order it was found.
@@ -337,17 +328,6 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	defer s.mu.Unlock()
 	meta := *f.meta
 	return &meta, r, nil
-}
-
-// Notes are the notes that Sink.SetNotes gave a snapshot that List names.
-func (s *Store) Notes(id string) ([]byte, error) {
-	f, err := s.find(id)
-	if err != nil {
-		return nil, err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return bytes.Clone(f.notes), nil
 }
 
 // Verify reads a snapshot whole. A *guard.Damaged says what is wrong with it,
