@@ -15,8 +15,8 @@ import (
 
 const module = "github.com/pawlhq/pawl/"
 
-// floor lists what a folder may import of this module besides its own children and platform,
-// which stands in for the standard library's syscall. A folder that is missing here may not exist.
+// floor lists what a folder may import of this module besides its own children, and platform and syncx,
+// which extend the standard library. A folder that is missing here may not exist.
 var floors = map[string][]string{
 	"proto":           nil,
 	"proto/gen":       nil,
@@ -60,6 +60,7 @@ var floors = map[string][]string{
 	"cmd/quick":    nil,
 	"cmd/dist":     nil,
 	"platform":     nil,
+	"syncx":        nil,
 
 	"docs":     nil,
 	"web":      nil,
@@ -147,7 +148,7 @@ func TestFoldersImportLowerFloorsOnly(t *testing.T) {
 				continue
 			}
 			floor, known := floorOf(target)
-			allowed := known && (floor == own || floor == "platform" || slices.Contains(floors[own], floor))
+			allowed := known && (floor == own || floor == "platform" || floor == "syncx" || slices.Contains(floors[own], floor))
 			if strings.HasSuffix(path, "_test.go") {
 				allowed = allowed || known && slices.Contains(testOnly, floor)
 			}

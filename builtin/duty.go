@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // Duty is work that State asks for and that needs the world, but no lease: the machine
@@ -73,14 +74,7 @@ func (d *Duties) change(term uint64, incarnation uint8) {
 	d.mu.Lock()
 	d.term, d.incarnation = term, incarnation
 	d.mu.Unlock()
-	poke(d.turn)
-}
-
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	syncx.Notify(d.turn)
 }
 
 // Run does duties in the terms of this node until ctx ends. It is called once.
@@ -115,7 +109,7 @@ func (d *Duties) serve(ctx context.Context, incarnation uint8) {
 	for ctx.Err() == nil {
 		if err := d.follow(ctx, posts); ctx.Err() == nil {
 			d.log.Debug("lost the event subscription; leader jobs will rescan the state", "err", err)
-			pause(ctx, dutyPause)
+			syncx.Sleep(ctx, dutyPause)
 		}
 	}
 }
@@ -159,7 +153,7 @@ func (p *post) ask(index uint64) {
 	p.mu.Lock()
 	p.index = index
 	p.mu.Unlock()
-	poke(p.wake)
+	syncx.Notify(p.wake)
 }
 
 // view gives a view that has what the duty was asked for.
@@ -193,9 +187,9 @@ func (p *post) run(ctx context.Context) {
 			return
 		}
 		p.log.Warn("leader job failed", "duty", p.duty.Name, "err", err)
-		pause(ctx, wait)
+		syncx.Sleep(ctx, wait)
 		wait = min(2*wait, dutyPauseMax)
-		poke(p.wake)
+		syncx.Notify(p.wake)
 	}
 }
 

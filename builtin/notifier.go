@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // Bounds of the delivery to sinks.
@@ -110,7 +111,7 @@ func (r *round) run(ctx context.Context) {
 		switch {
 		case err != nil && ctx.Err() == nil:
 			r.log.Warn("failed to notify a sink", "sink", r.sink, "err", err)
-			pause(ctx, wait)
+			syncx.Sleep(ctx, wait)
 			wait = min(2*wait, dutyPauseMax)
 		case !left && r.leave(ctx, at):
 			return

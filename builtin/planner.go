@@ -14,6 +14,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/zone"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -60,7 +61,7 @@ func Corrector(p Proposer, views LeaderViews) Duty {
 						seen = now
 					}
 				}
-				if !pause(ctx, correctEvery) {
+				if !syncx.Sleep(ctx, correctEvery) {
 					return ctx.Err()
 				}
 				var err error

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // Archive looks up archived executions for the state machine, which cannot read them itself.
@@ -49,7 +50,7 @@ func Recalls(a Archive, views Views, log *slog.Logger) Kind {
 			}
 			if err != nil {
 				log.Debug("lookup in the archive failed; the task waits", "task", l.Task.String(), "err", err)
-				if evidence = (fsm.Outside{}); !job.Input.Evidence || !pause(ctx, recallPause) {
+				if evidence = (fsm.Outside{}); !job.Input.Evidence || !syncx.Sleep(ctx, recallPause) {
 					return nil, false
 				}
 			}

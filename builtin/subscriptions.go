@@ -15,6 +15,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -159,7 +160,7 @@ func (s *Subscriptions) run(ctx context.Context, event string, w broker.Subscrip
 			wait = subscribePause
 		}
 		s.log.Warn("subscription broke", "event", event, "err", err)
-		if !pause(ctx, wait) {
+		if !syncx.Sleep(ctx, wait) {
 			return
 		}
 		wait = min(2*wait, subscribePauseMax)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/meter"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // Parking keeps the room of the workers until tasks are leased to it.
@@ -130,7 +131,7 @@ func (w *bench) run(ctx, parked context.Context) {
 		err := w.serve(ctx, parked, open, &tasks)
 		if open.Err() == nil {
 			w.log.Warn("failed to register a built-in worker", "queues", w.kind.Queues, "err", err)
-			pause(parked, parkPause)
+			syncx.Sleep(parked, parkPause)
 		}
 		shut()
 	}
@@ -143,10 +144,10 @@ func (w *bench) opened(parked context.Context) (context.Context, context.CancelF
 	if w.kind.Open == nil {
 		return open, shut
 	}
-	for !w.kind.Open() && pause(parked, openPause) {
+	for !w.kind.Open() && syncx.Sleep(parked, openPause) {
 	}
 	go func() {
-		for pause(open, openPause) && w.kind.Open() {
+		for syncx.Sleep(open, openPause) && w.kind.Open() {
 		}
 		shut()
 	}()
@@ -227,7 +228,7 @@ func (w *bench) leased(ctx context.Context, l fsm.Leased) (context.Context, cont
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
-		for pause(ctx, life/3) {
+		for syncx.Sleep(ctx, life/3) {
 			var over *fsm.Rejection
 			if err := w.parking.Extend(ctx, l.Task, l.Lease); errors.As(err, &over) {
 				cancel()
@@ -264,21 +265,9 @@ func (w *bench) propose(ctx context.Context, body fsm.Body) *fsm.Rejection {
 			return refused
 		}
 		w.log.Debug("the result of a built-in task was rejected", "err", err)
-		if !pause(ctx, wait) {
+		if !syncx.Sleep(ctx, wait) {
 			return nil
 		}
-	}
-}
-
-// pause waits, and reports whether ctx has not ended.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/meter"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -161,7 +162,7 @@ func (a *Activity) note(p pulse) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if p.Sample.End-a.newest > sampleStep {
-		poke(a.missed)
+		syncx.Notify(a.missed)
 	}
 	a.newest, a.came = p.Sample.End, time.Now()
 	a.keepLocked(p)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // application is how a node asks a cluster to take it in.
@@ -99,7 +100,7 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 	if _, err := p.Replica.At(ctx, o.Position.Index); err != nil { // authorize finds the new member in this View
 		return nil, err
 	}
-	poke(p.Members.changed)
+	syncx.Notify(p.Members.changed)
 	id := p.Members.store.id
 	members := slices.DeleteFunc(p.Members.stored(), func(m Member) bool { return m.ID == from })
 	g := genesis{Cluster: id.Cluster, Genesis: id.Genesis, Members: append(members, a.Member)}

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // Change has the cluster make a member what is asked, and returns before that is so: with the
@@ -44,7 +45,7 @@ func (m *Members) Change(ctx context.Context, c *fsm.ChangeMember, dry bool) (st
 		return steps, waits, m.drop(c)
 	}
 	err = m.decide(ctx, command)
-	poke(m.changed)
+	syncx.Notify(m.changed)
 	return steps, waits, err
 }
 

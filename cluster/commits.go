@@ -11,6 +11,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -40,7 +41,7 @@ type commits struct {
 func (c *commits) reached(index, term uint64) {
 	if led, _ := c.lead.Current(); led != 0 && !c.lead.proposer.busy() {
 		c.newest.Store(&peer.Commit{Term: led, Index: index, Entry: term})
-		poke(c.wake)
+		syncx.Notify(c.wake)
 	}
 }
 
@@ -52,7 +53,7 @@ func (c *commits) noting(h peer.Handler) peer.Handler {
 		c.asked[from] = time.Now()
 		c.mu.Unlock()
 		if !eager {
-			poke(c.wake)
+			syncx.Notify(c.wake)
 		}
 		return h(ctx, from, b)
 	}

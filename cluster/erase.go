@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/wal"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -140,7 +141,7 @@ func (e *Eraser) run(ctx context.Context) {
 		case err == nil:
 			round, delay = nil, eraseCheck
 		case errors.Is(err, errEraseSuperseded):
-			poke(e.wake)
+			syncx.Notify(e.wake)
 		case ctx.Err() == nil:
 			e.mu.Lock()
 			e.failure, e.failedIndex = err, attempted
@@ -163,7 +164,7 @@ func (e *Eraser) request(index uint64) {
 	defer e.mu.Unlock()
 	if index > e.requested {
 		e.requested = index
-		poke(e.wake)
+		syncx.Notify(e.wake)
 	}
 }
 

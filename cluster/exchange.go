@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // links is what this package asks of the network between the nodes. *peer.Net has it.
@@ -95,7 +96,7 @@ func (x *exchange) forward(to fsm.NodeID, c *call, seq, term uint64) {
 		x.proposer.refuse(seq, &fsm.OverloadedError{Reason: "the connection to the leader is busy", RetryAfter: 50})
 		return
 	}
-	poke(x.wake)
+	syncx.Notify(x.wake)
 }
 
 // run sends what was forwarded until ctx ends.
@@ -187,7 +188,7 @@ func (x *exchange) takeCommands(from fsm.NodeID, r *in) {
 		x.answer(from, boot, seq, fsm.Outcome{}, err)
 	}
 	if taken {
-		poke(x.proposer.wake)
+		syncx.Notify(x.proposer.wake)
 	}
 	if refused {
 		x.flush()

@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -123,7 +124,7 @@ func (l *Leadership) saw(term uint64) {
 			return
 		}
 		if l.newest.CompareAndSwap(old, term) {
-			poke(l.nudge)
+			syncx.Notify(l.nudge)
 			return
 		}
 	}
@@ -144,7 +145,7 @@ func (l *Leadership) seen(done []landed) {
 		}
 		if l.term != 0 && a.term == l.term && a.nonce == l.nonce && l.opened == 0 {
 			l.opened = a.index
-			poke(l.nudge)
+			syncx.Notify(l.nudge)
 		}
 	}
 }
@@ -230,7 +231,7 @@ func (l *Leadership) begin(ctx context.Context, term uint64) {
 			l.asked = false
 		}
 		l.mu.Unlock()
-		time.AfterFunc(beginAgain, func() { poke(l.nudge) })
+		time.AfterFunc(beginAgain, func() { syncx.Notify(l.nudge) })
 	})
 	l.mu.Lock()
 	l.term, l.opened, l.asked = term, 0, err == nil
@@ -266,7 +267,7 @@ func (l *Leadership) open(ctx context.Context, term, index uint64) {
 	l.reads.poke()
 	l.proposer.open(term)
 	l.announce(n, l.members.others())
-	poke(l.members.changed)
+	syncx.Notify(l.members.changed)
 	l.log.Info("leading", "term", term, "index", index)
 }
 

@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // flow is one direction of a connection: what was written and when it arrives. Writing
@@ -37,7 +39,7 @@ func (f *flow) write(b []byte, delay time.Duration) (int, error) {
 		at = f.chunks[n-1].at
 	}
 	f.chunks = append(f.chunks, chunk{at, append([]byte(nil), b...)})
-	poke(f.wake)
+	syncx.Notify(f.wake)
 	return len(b), nil
 }
 
@@ -90,21 +92,21 @@ func (f *flow) close() {
 	f.mu.Lock()
 	f.closed = true
 	f.mu.Unlock()
-	poke(f.wake)
+	syncx.Notify(f.wake)
 }
 
 func (f *flow) drop() {
 	f.mu.Lock()
 	f.chunks, f.closed = nil, true
 	f.mu.Unlock()
-	poke(f.wake)
+	syncx.Notify(f.wake)
 }
 
 func (f *flow) setDeadline(t time.Time) {
 	f.mu.Lock()
 	f.deadline = t
 	f.mu.Unlock()
-	poke(f.wake)
+	syncx.Notify(f.wake)
 }
 
 // wire is one end of a connection.

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -210,7 +211,7 @@ func (p *Proposer) try(k *call, seq uint64) {
 	err := p.admit(it, k.urgent, 0)
 	if err == nil {
 		p.calls.taken(seq)
-		poke(p.wake)
+		syncx.Notify(p.wake)
 		return
 	}
 	var elsewhere *fsm.NotLeaderError
@@ -263,7 +264,7 @@ func (p *Proposer) Tick(ctx context.Context, cs ...*fsm.Command) error {
 			return &fsm.NotLeaderError{Leader: id, Addr: addr}
 		}
 		p.tick = true
-		poke(p.wake)
+		syncx.Notify(p.wake)
 		return nil
 	}
 	if len(cs) > maxTickCommands {
@@ -451,7 +452,7 @@ func (p *Proposer) open(term uint64) {
 	p.term = term
 	p.paused = false
 	p.mu.Unlock()
-	poke(p.wake)
+	syncx.Notify(p.wake)
 	p.calls.hasten()
 }
 
@@ -476,7 +477,7 @@ func (p *Proposer) pause(on bool) {
 	p.mu.Lock()
 	p.paused = on
 	p.mu.Unlock()
-	poke(p.wake)
+	syncx.Notify(p.wake)
 }
 
 // drained waits until nothing is under way.
@@ -532,12 +533,5 @@ func (p *Proposer) turnAway(items []item, why error) {
 	}
 	if len(items) > 0 {
 		p.post.flush()
-	}
-}
-
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

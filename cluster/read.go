@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -120,7 +121,7 @@ func (r *Reads) join(ctx context.Context) point {
 	}
 	r.waiting = append(r.waiting, ch)
 	r.mu.Unlock()
-	poke(r.wake)
+	syncx.Notify(r.wake)
 	select {
 	case p := <-ch:
 		return p
@@ -316,7 +317,7 @@ func (r *Reads) meet(ctx context.Context, voters []fsm.NodeID) {
 }
 
 // poke makes waiting reads look at once who leads now.
-func (r *Reads) poke() { poke(r.wake) }
+func (r *Reads) poke() { syncx.Notify(r.wake) }
 
 // steer keeps the cluster's clock and what is known of the peers' clocks fresh.
 func (r *Reads) steer(ctx context.Context) {

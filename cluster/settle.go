@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // The fate of an entry is read from the log itself. It was stored at an index, which
@@ -46,7 +47,7 @@ func (p *Proposer) answered(f *flight, err error) {
 	p.uncountLocked(f)
 	watched := f.index != 0
 	p.mu.Unlock()
-	poke(p.wake)
+	syncx.Notify(p.wake)
 	if !watched || errors.Is(err, raft.ErrRaftShutdown) {
 		p.forsake(f, err)
 	}
@@ -107,7 +108,7 @@ func (p *Proposer) forget(f *flight) bool {
 	}
 	p.uncountLocked(f)
 	delete(p.flights, f.seq)
-	poke(p.wake)
+	syncx.Notify(p.wake)
 	return true
 }
 

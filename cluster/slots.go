@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -87,7 +88,7 @@ func (s *Slots) Deliver(node fsm.NodeID, l fsm.Leased) error {
 	q.list = append(q.list, l)
 	q.bytes += len(l.Input)
 	s.mu.Unlock()
-	poke(s.wake)
+	syncx.Notify(s.wake)
 	return nil
 }
 

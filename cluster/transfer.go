@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // HandOver is Transfer for clients, at any node: a page cannot go to the leader, so the node asks
@@ -115,7 +116,7 @@ func (m *Members) transfer(ctx context.Context, to fsm.NodeID, term uint64) erro
 			return ctx.Err()
 		}
 	}
-	poke(m.lead.nudge)
+	syncx.Notify(m.lead.nudge)
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // held is the leases that this node has handed to its workers and that have not
@@ -370,7 +371,7 @@ func (s *Scheduler) runErrands(ctx context.Context) {
 		}
 		for s.runReturns(ctx) {
 		}
-		if !pause(ctx, extendPause) {
+		if !syncx.Sleep(ctx, extendPause) {
 			return
 		}
 		for s.runExtensions(ctx) {
@@ -395,7 +396,7 @@ func (s *Scheduler) runReturns(ctx context.Context) bool {
 	if n := s.host.retryReturns(batch); n > 0 {
 		s.log.Warn("failed to release leases", "count", n, "err", err)
 	}
-	return pause(ctx, errandPause)
+	return syncx.Sleep(ctx, errandPause)
 }
 
 // runExtensions proposes one command of extensions. It says false when there are none.
@@ -423,16 +424,4 @@ func (s *Scheduler) propose(ctx context.Context, cs ...*fsm.Command) error {
 func refused(err error) bool {
 	var r *fsm.Rejection
 	return errors.As(err, &r)
-}
-
-// pause waits for d, or says false when ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
 }

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // pump hands leases to a stream's channel, so that a slow worker never holds up the
@@ -31,7 +32,7 @@ func (p *pump) push(l fsm.Leased) {
 		p.room = p.queue[:0]
 	}
 	p.mu.Unlock()
-	poke(p.wake)
+	syncx.Notify(p.wake)
 }
 
 func (p *pump) len() int {
@@ -81,13 +82,5 @@ func (p *pump) run(sink chan<- fsm.Leased, back func(fsm.Leased)) {
 			back(l)
 			return
 		}
-	}
-}
-
-// poke wakes the reader of a channel of capacity 1.
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // Scheduler is one node's part in handing tasks to workers. Create it with New, start
@@ -41,9 +42,9 @@ func New(c Config) (*Scheduler, error) {
 	}
 	s.books = newBooks(c.Clock)
 	s.host = newHost(c.Node, c.Boot, c.Clock, s.books)
-	s.host.errand = func() { poke(s.errands) }
-	s.host.announce = func() { poke(s.announced) }
-	s.host.ticked = func() { poke(s.wake) }
+	s.host.errand = func() { syncx.Notify(s.errands) }
+	s.host.announce = func() { syncx.Notify(s.announced) }
+	s.host.ticked = func() { syncx.Notify(s.wake) }
 	return s, nil
 }
 
@@ -93,7 +94,7 @@ func (s *Scheduler) follow(ctx context.Context) error {
 			return fmt.Errorf("follow the journal: %w", err)
 		}
 		s.log.Warn("journal reader fell behind", "index", at)
-		if !pause(ctx, reopenPause) { // for a View that is newer
+		if !syncx.Sleep(ctx, reopenPause) { // for a View that is newer
 			return ctx.Err()
 		}
 	}
@@ -133,7 +134,7 @@ func (s *Scheduler) Observe(b fsm.Batch) {
 				s.hand(*l)
 			}
 		}
-		poke(s.wake)
+		syncx.Notify(s.wake)
 	}
 	s.tell(notes)
 }
@@ -162,7 +163,7 @@ func (s *Scheduler) tell(notes []note) {
 func (s *Scheduler) Lead(term uint64, v fsm.View) {
 	s.tell(s.books.lead(term, v))
 	s.host.lead(term, v.Index())
-	poke(s.wake)
+	syncx.Notify(s.wake)
 }
 
 // Resign closes the leader's books if they are for term or an earlier one. Offers
@@ -170,7 +171,7 @@ func (s *Scheduler) Lead(term uint64, v fsm.View) {
 func (s *Scheduler) Resign(term uint64) {
 	s.books.resign(term)
 	s.host.resend()
-	poke(s.announced)
+	syncx.Notify(s.announced)
 }
 
 // Stamp gives what an entry of cs is to carry: offers of free slots to the queues that
@@ -180,7 +181,7 @@ func (s *Scheduler) Resign(term uint64) {
 func (s *Scheduler) Stamp(cs []*fsm.Command, max int) fsm.Stamp {
 	st, left := s.books.stamp(cs, max, s.clock.Now(), time.Now())
 	if left {
-		poke(s.wake)
+		syncx.Notify(s.wake)
 	}
 	return st
 }
@@ -190,14 +191,14 @@ func (s *Scheduler) Stamp(cs []*fsm.Command, max int) fsm.Stamp {
 // them. Whether it is called before or after the entry is observed does not matter.
 func (s *Scheduler) Settle(offers []fsm.Offer, applied bool) {
 	s.tell(s.books.settle(offers, applied))
-	poke(s.wake)
+	syncx.Notify(s.wake)
 }
 
 // Register takes what a node tells of its slots in term. Sets of other terms than the
 // one that this node leads are ignored; those of a later one are kept for Lead.
 func (s *Scheduler) Register(term uint64, node fsm.NodeID, set fsm.SlotSet) {
 	s.tell(s.books.register(term, node, set))
-	poke(s.wake)
+	syncx.Notify(s.wake)
 }
 
 // Gone drops the slots of a node that cannot be reached. Those offered are still
@@ -207,7 +208,7 @@ func (s *Scheduler) Gone(node fsm.NodeID) {
 		return
 	}
 	s.books.gone(node)
-	poke(s.wake)
+	syncx.Notify(s.wake)
 }
 
 // Deliver takes a lease, or a note, that the leader's Scheduler has handed to its
@@ -262,7 +263,7 @@ func (s *Scheduler) Extend(ctx context.Context, task fsm.TaskID, lease fsm.Lease
 }
 
 // Nudge makes the alarm read the clock now, for a clock that has jumped.
-func (s *Scheduler) Nudge() { poke(s.wake) }
+func (s *Scheduler) Nudge() { syncx.Notify(s.wake) }
 
 // Counts says how much is kept, for metrics. It takes time in proportion to the
 // streams of the cluster.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/history"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -35,7 +36,7 @@ type backfiller struct {
 // backfill closes gaps until ctx ends.
 func (a *Archive) backfill(ctx context.Context) {
 	b := &backfiller{Archive: a}
-	for again := true; again; again = pause(ctx, backfillEvery) {
+	for again := true; again; again = syncx.Sleep(ctx, backfillEvery) {
 		if err := b.round(ctx); err != nil && !errors.Is(err, history.ErrClosed) {
 			a.log.Warn("history backfill failed and will be retried", "err", err)
 		}
@@ -105,7 +106,7 @@ func (b *backfiller) fill(ctx context.Context, hole history.Range) error {
 		}
 		b.bytes += len(p.Data)
 		hole.From = p.Range.To
-		if b.report(b.checked.Load()); !pause(ctx, partPause*time.Duration(min(len(p.Data), partBytes))/partBytes) {
+		if b.report(b.checked.Load()); !syncx.Sleep(ctx, partPause*time.Duration(min(len(p.Data), partBytes))/partBytes) {
 			return nil
 		}
 	}

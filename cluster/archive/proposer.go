@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -272,7 +273,7 @@ func (p *Proposer) load(ctx context.Context, v fsm.View, k *fsm.Kept) error {
 			return rej
 		case rej.Code == fsm.Unsearched && try >= maxTries:
 			return &fsm.OverloadedError{Reason: "the archive changes faster than an execution can be loaded", RetryAfter: 100}
-		case rej.Code == fsm.Busy && !pause(ctx, busyPause):
+		case rej.Code == fsm.Busy && !syncx.Sleep(ctx, busyPause):
 			return ctx.Err()
 		}
 		if v, err = p.node.At(ctx, out.Position.Index); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -75,7 +76,7 @@ func (a *Archive) askPeers(ctx context.Context, q *question) (*answer, error) {
 		if ctx.Err() == nil && (!unanswered || time.Now().After(deadline)) {
 			return nil, a.incomplete()
 		}
-		if !pause(ctx, peerRetry) {
+		if !syncx.Sleep(ctx, peerRetry) {
 			return nil, ctx.Err()
 		}
 	}
@@ -215,15 +216,3 @@ func marshal(v any) (b []byte, err error) {
 }
 
 func unmarshal(b []byte, v any) error { return codec.NewDecoderBytes(b, msgpack).Decode(v) }
-
-// pause waits for d, and reports false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

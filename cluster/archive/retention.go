@@ -7,6 +7,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 // may be wrong.
 func (a *Archive) retain(ctx context.Context, every time.Duration) {
 	var previous *history.Retention
-	for pause(ctx, every) {
+	for syncx.Sleep(ctx, every) {
 		v := a.node.View()
 		if a.node.Leads() {
 			if err := a.expire(ctx, v); err != nil && ctx.Err() == nil {
@@ -79,7 +80,7 @@ func (a *Archive) trim(ctx context.Context, keep history.Retention) {
 	if restored > 0 {
 		a.log.Warn("history files were deleted while in use, and will be rewritten", "files", restored)
 	}
-	for freed := 1; err == nil && freed > 0 && pause(ctx, trimPause); {
+	for freed := 1; err == nil && freed > 0 && syncx.Sleep(ctx, trimPause); {
 		freed, err = a.store.Trim(keep)
 	}
 	if err != nil && !errors.Is(err, history.ErrClosed) {

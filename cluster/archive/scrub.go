@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/history"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 // The first scrub begins scrubDelay after the start, and each further one scrubEvery after the last has ended.
@@ -16,7 +17,7 @@ const (
 
 // scrub verifies all blocks again and again, until ctx ends. A damaged block becomes a gap, which backfill repairs.
 func (a *Archive) scrub(ctx context.Context) {
-	for wait := scrubDelay; pause(ctx, wait); wait = scrubEvery {
+	for wait := scrubDelay; syncx.Sleep(ctx, wait); wait = scrubEvery {
 		switch blocks, err := a.store.Scrub(ctx); {
 		case err == nil:
 			a.scrubbed.Store(time.Now().Unix())

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm/types"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -249,7 +250,7 @@ func (n *Net) Hold(ids ...types.NodeID) error {
 	}
 	for id, p := range *n.peers.Load() {
 		if p.held.Swap(want[id]) != want[id] {
-			poke(p.wake)
+			syncx.Notify(p.wake)
 		}
 	}
 	return errors.Join(errs...)
@@ -358,7 +359,7 @@ func (n *Net) readdressed(id types.NodeID) {
 	}
 	for other, p := range *n.peers.Load() {
 		if id.IsZero() || id == other {
-			poke(p.wake)
+			syncx.Notify(p.wake)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm/types"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -92,7 +93,7 @@ func (p *peer) lost(l *link) {
 	defer p.mu.Unlock()
 	if p.link.CompareAndSwap(l, nil) {
 		p.tellLocked()
-		poke(p.wake)
+		syncx.Notify(p.wake)
 	}
 }
 
@@ -101,14 +102,7 @@ func (p *peer) tellLocked() {
 		close(p.changed)
 		p.changed = nil
 	}
-	poke(p.turn)
-}
-
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
+	syncx.Notify(p.turn)
 }
 
 // report tells the callbacks of each link that came and went, in order. Links
@@ -177,7 +171,7 @@ func (p *peer) redial() {
 		case !told && (errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET)):
 			told = true
 			p.dead.Store(true)
-			poke(p.turn)
+			syncx.Notify(p.turn)
 		}
 		due = jitter(wait)
 	}

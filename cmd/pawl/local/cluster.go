@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -116,7 +117,7 @@ func (c *Cluster) keep(ctx context.Context, p *place) error {
 		if err := c.live(ctx, p, d); err != nil || ctx.Err() != nil {
 			return err
 		}
-		if !pause(ctx, downFor-time.Since(d.slammedAt())) {
+		if !syncx.Sleep(ctx, downFor-time.Since(d.slammedAt())) {
 			return nil
 		}
 	}
@@ -158,7 +159,7 @@ func (c *Cluster) accept(ctx context.Context, p *place) {
 	for ctx.Err() == nil {
 		conn, err := p.ln.Accept()
 		if err != nil { // closed, or out of files for now
-			pause(ctx, lookEvery)
+			syncx.Sleep(ctx, lookEvery)
 			continue
 		}
 		if d := c.doorFor(p); d != nil {
@@ -186,19 +187,9 @@ func (c *Cluster) doorFor(p *place) *door {
 // await is false when ctx ends before something holds.
 func await(ctx context.Context, holds func() bool) bool {
 	for !holds() {
-		if !pause(ctx, lookEvery) {
+		if !syncx.Sleep(ctx, lookEvery) {
 			return false
 		}
 	}
 	return true
-}
-
-// pause is false when ctx ends before.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
