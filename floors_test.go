@@ -41,13 +41,17 @@ var floors = map[string][]string{
 	"cluster/spill":   {"cluster/disk", "cluster/guard", "fsm"},
 	"cluster/history": {"cluster/disk", "cluster/guard", "fsm/types"},
 	"cluster/archive": {"cluster/history", "fsm", "fsm/types", "meter"},
-	"cluster":         {"cluster/archive", "fsm", "meter", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "cluster/history", "cluster/spill"},
+	"cluster":         {"cluster/archive", "cluster/clock", "cluster/memberplan", "cluster/raftadapter", "fsm", "meter", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "cluster/history", "cluster/spill"},
 	"scheduler":       {"fsm"},
 	"builtin/cron":    {"fsm/def"},
 	"builtin/web":     {"charset"},
 	"builtin/broker":  {"fsm/def", "builtin/web"},
 	"builtin":         {"redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
 	"transport":       {"redact", "charset", "meter", "transport/document", "transport/conductor", "transport/trial", "fsm", "fsm/def", "proto/gen"},
+
+	"cluster/clock":       {"fsm"},
+	"cluster/memberplan":  {"cluster/archive", "fsm"},
+	"cluster/raftadapter": {"cluster/guard", "cluster/peer", "fsm/types"},
 
 	"transport/document":  {"charset"},
 	"transport/conductor": {"charset", "meter", "transport/document", "transport/trial", "fsm", "fsm/def", "fsm/expr"},
@@ -87,7 +91,7 @@ var floors = map[string][]string{
 	"cmd/pawl/local":  {"cmd/pawl/server"},
 	"cmd/pawl/shop":   {"sdk", "proto/gen"},
 	"cmd/pawl/ports":  nil,
-	"cmd/pawl/server": {"cluster/archive", "charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
+	"cmd/pawl/server": {"cluster/archive", "cluster/clock", "charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
 	"cmd/pawl":        {"backup", "backup/store", "charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "fsm/search", "cluster/guard", "transport/document"},
 }

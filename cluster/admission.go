@@ -148,14 +148,14 @@ func (p *Parts) wrongReplacement(from, replaces fsm.NodeID) string {
 	if _, admitted := v.Member(from); admitted {
 		return ""
 	}
-	s := p.Members.shape(slices.Collect(v.Members()), p.Members.servers(), nil)
-	if old := s.seat(replaces); old == nil || !old.up {
+	s := p.Members.plan(slices.Collect(v.Members()), p.Members.servers(), nil)
+	if old := s.Server(replaces); old == nil || !old.Reachable {
 		return ""
 	}
 	var down []string
-	for _, at := range s.seats {
-		if at.votes && !at.up && !s.replaced(at.id) && s.member(at.id).Role != fsm.Removed {
-			down = append(down, p.Members.describe(at.id))
+	for _, at := range s.Servers {
+		if at.Voter && !at.Reachable && !s.Replaced(at.ID) && s.Member(at.ID).Role != fsm.Removed {
+			down = append(down, p.Members.describe(at.ID))
 		}
 	}
 	if len(down) == 0 {

@@ -72,5 +72,5 @@ func (m *Members) keepsUp(applied uint64) bool {
 	if first, err := m.space.logs.FirstIndex(); err == nil && first > 0 {
 		compacted = min(compacted, first-1)
 	}
-	return applied > 0 && applied >= compacted && applied+levelLag >= m.replica.Applied()
+	return applied > 0 && applied >= compacted && applied+maxPromotionLag >= m.replica.Applied()
 }

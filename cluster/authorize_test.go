@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/raftadapter"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -78,7 +79,7 @@ func TestRaftConnectionOfANonMemberEndsOnceThereIsALeader(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		net, stop := c.nonMember(n)
 		defer stop()
-		trans := net.Transport(peer.TransportConfig{Logger: raftLog(c.log)})
+		trans := net.Transport(peer.TransportConfig{Logger: raftadapter.Logger(c.log)})
 		defer trans.Close()
 		ask := func() error {
 			id := n.p.Node.String()

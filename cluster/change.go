@@ -26,16 +26,16 @@ func (m *Members) Change(ctx context.Context, c *fsm.ChangeMember, dry bool) (st
 	if err := fsm.Validate(command); err != nil {
 		return nil, "", err
 	}
-	s := m.shape(slices.Collect(m.replica.View().Members()), m.servers(), nil)
-	x := s.member(c.ID)
+	s := m.plan(slices.Collect(m.replica.View().Members()), m.servers(), nil)
+	x := s.Member(c.ID)
 	if x == nil || x.Role == fsm.Removed {
 		return nil, "", &fsm.Rejection{Code: fsm.NotFound, Message: "No such node: " + c.ID.String()}
 	}
 	x.Role, x.TakeOver, x.Replaces = c.Role, c.TakeOver, c.Replaces
-	for _, step := range s.ahead() {
+	for _, step := range s.Simulate() {
 		steps = append(steps, step.String())
 	}
-	waits = s.waits[c.ID]
+	waits = s.Waits[c.ID]
 	switch {
 	case waits != "" && c.Role != fsm.Voter:
 		return nil, "", &fsm.Rejection{Code: fsm.Conflict, Message: "node " + c.ID.String() + " " + waits}
@@ -81,7 +81,7 @@ func (m *Members) drop(c *fsm.ChangeMember) error {
 		return &fsm.Rejection{Code: fsm.Conflict, Message: "the node is the leader: transfer leadership first with `pawl cluster transfer`"}
 	}
 	id := raft.ServerID(c.ID.String())
-	m.raft.RemoveServer(id, 0, moveFor)
+	m.raft.RemoveServer(id, 0, stepTimeout)
 	return nil
 }
 

@@ -28,7 +28,7 @@ func (p *Parts) raftFigures() []meter.Sample {
 		meter.Lag.Is(float64(st.Committed - min(st.Committed, st.Applied))),
 		meter.Apply.Took(&p.Replica.took),
 		meter.StateVersion.Is(float64(p.Replica.version.Load())),
-		meter.ClockOffset.Is(p.Clock.offset().Seconds()),
+		meter.ClockOffset.Is(p.Clock.Offset().Seconds()),
 	}
 	for _, r := range []raft.RaftState{raft.Leader, raft.Follower, raft.Candidate} {
 		all = append(all, meter.Role.Holds(p.Raft.State() == r, strings.ToLower(r.String())))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
@@ -42,7 +43,7 @@ type Leadership struct {
 	raft     consensus
 	links    links
 	log      *slog.Logger
-	clock    *Clock
+	clock    *clock.Clock
 	replica  *Replica
 	reads    *Reads
 	proposer *Proposer
@@ -216,7 +217,7 @@ func (l *Leadership) step(ctx context.Context) {
 func (l *Leadership) begin(ctx context.Context, term uint64) {
 	voters := l.members.voters()
 	l.reads.meet(ctx, voters)
-	gap := l.clock.lead(voters, l.raft.LastContact())
+	gap := l.clock.Lead(voters, l.raft.LastContact())
 	first := &fsm.BeginTerm{Node: l.self, Boot: l.boot, Gap: gap}
 	cs := []*fsm.Command{{Body: first}}
 	if c := l.raise(); c != nil { // so that a new cluster never works by an old version
@@ -292,7 +293,7 @@ func (l *Leadership) lose() {
 		l.led = 0
 		l.log.Info("lost leadership", "term", term)
 	}
-	l.clock.resign()
+	l.clock.Resign()
 	l.guard.Leading(false)
 }
 

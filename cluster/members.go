@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/cluster/archive"
+	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/cluster/snap"
 	"github.com/pawlhq/pawl/fsm"
@@ -39,7 +40,7 @@ type Members struct {
 	lead     *Leadership
 	replica  *Replica
 	proposer *Proposer
-	clock    *Clock
+	clock    *clock.Clock
 	version  string
 	peerAddr func() string
 	suggest  func(id fsm.NodeID, addr string) // to the address book
@@ -235,7 +236,7 @@ func (m *Members) Run(ctx context.Context) error {
 // tell tells other nodes how this one is.
 func (m *Members) tell(others ...fsm.NodeID) {
 	b, err := pack(health{
-		Wall: m.clock.wall().UnixMilli(), Applied: m.replica.Applied(),
+		Wall: m.clock.Wall().UnixMilli(), Applied: m.replica.Applied(),
 		ClientAddr: m.ownClientAddr(), PeerAddr: m.peerAddr(), Version: m.version, Room: m.space.Room(), Met: m.met(),
 		Snapshot: m.snapshot(), History: m.archive.Coverage(m.replica.Applied()), NoBackups: !m.cfg.Backups,
 	})
@@ -297,7 +298,7 @@ func (m *Members) hear(_ context.Context, from fsm.NodeID, b []byte) ([]byte, er
 	}
 	h.at = time.Now()
 	h.current = h.History != nil && m.keepsUp(h.History.Through)
-	m.clock.sample(from, time.UnixMilli(h.Wall), 0)
+	m.clock.Sample(from, time.UnixMilli(h.Wall), 0)
 	m.suggest(from, h.PeerAddr) // it may have moved, and found this node first
 	for _, x := range h.Met {
 		if x.Node != m.self && !m.links.Connected(x.Node) {
@@ -346,8 +347,8 @@ func (m *Members) Status() Status {
 		Committed: m.raft.CommitIndex(), Applied: m.replica.Applied(),
 	}
 	servers := m.servers()
-	wanted := m.shape(slices.Collect(m.replica.View().Members()), servers, nil)
-	wanted.ahead()
+	wanted := m.plan(slices.Collect(m.replica.View().Members()), servers, nil)
+	wanted.Simulate()
 	own, holdings := m.snapshot(), m.archive.Holdings()
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -361,7 +362,7 @@ func (m *Members) Status() Status {
 		e := MemberStatus{
 			ID: id, ClientAddr: k.ClientAddr, PeerAddr: k.PeerAddr, Version: h.Version, Voter: v.Suffrage == raft.Voter,
 			Leader: id == leader, Self: id == m.self, Alive: !h.at.IsZero() && now.Sub(h.at) < aliveFor, Applied: h.Applied,
-			Room: h.Room, Snapshot: h.Snapshot, Role: wanted.member(id).Role, Waits: wanted.waits[id], NewestVersion: m.supported(id),
+			Room: h.Room, Snapshot: h.Snapshot, Role: wanted.Member(id).Role, Waits: wanted.Waits[id], NewestVersion: m.supported(id),
 		}
 		e.History = holdings.Of(id)
 		if e.Self {

@@ -16,9 +16,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/cluster/archive"
+	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/raftadapter"
 	"github.com/pawlhq/pawl/cluster/wal"
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -36,7 +38,7 @@ type Parts struct {
 	Journal    *Journal
 	Leadership *Leadership
 	Members    *Members
-	Clock      *Clock
+	Clock      *clock.Clock
 	Slots      *Slots
 	Snapshots  *Snapshots
 	Eraser     *Eraser
@@ -48,30 +50,30 @@ type Parts struct {
 	Net        *peer.Net
 	Raft       *raft.Raft
 
-	cfg      Config
-	deps     Deps
-	former   former // of a node that was made new
-	seed     beginning
-	planted  *fsm.State // of the seed, until it is a snapshot
-	stores   stores
-	opened   atomic.Pointer[stores] // the same, for peers that ask how far they are
-	members  []Member               // as stored
-	witness  *witness
-	replay   replay
-	exchange *exchange
-	commits  *commits
-	steward  *steward
-	founder  *founder
-	lock     io.Closer
-	trans    *peer.Transport
-	quick    *quick
-	stop     context.CancelFunc // ends what Open started
-	wg       sync.WaitGroup     // of it
-	begun    atomic.Bool        // Run was called, or may not be any more
-	driven   atomic.Bool        // Run has told the network who answers what
-	closing  chan struct{}      // closed to end Run
-	ended    chan struct{}      // closed when Run has ended
-	once     sync.Once          // of Close
+	cfg        Config
+	deps       Deps
+	former     former // of a node that was made new
+	seed       beginning
+	planted    *fsm.State // of the seed, until it is a snapshot
+	stores     stores
+	opened     atomic.Pointer[stores] // the same, for peers that ask how far they are
+	members    []Member               // as stored
+	witness    *witness
+	replay     replay
+	exchange   *exchange
+	commits    *commits
+	reconciler *reconciler
+	founder    *founder
+	lock       io.Closer
+	trans      *peer.Transport
+	election   *raftadapter.FastElection
+	stop       context.CancelFunc // ends what Open started
+	wg         sync.WaitGroup     // of it
+	begun      atomic.Bool        // Run was called, or may not be any more
+	driven     atomic.Bool        // Run has told the network who answers what
+	closing    chan struct{}      // closed to end Run
+	ended      chan struct{}      // closed when Run has ended
+	once       sync.Once          // of Close
 
 	authorizer atomic.Pointer[authorizer] // nil until Raft runs
 }
@@ -276,7 +278,7 @@ func (p *Parts) watchLinks() {
 	})
 	p.Net.OnDead(func(id fsm.NodeID) {
 		if p.driven.Load() {
-			p.quick.dead(id)
+			p.election.PeerExited(id)
 		}
 	})
 }
@@ -353,7 +355,7 @@ func (p *Parts) build(ids *identities) error {
 	id, members, state, at := ids.id, p.members, p.stores.state, p.stores.at
 	p.stores.state = nil // it goes on in the Replica
 	log := p.deps.Log
-	p.Clock = newClock(p.deps.Now, p.deps.Wall, state.Now(), log)
+	p.Clock = clock.New(p.deps.Now, p.deps.Wall, state.Now(), log)
 	p.Journal = newJournal(at.Index)
 	p.Journal.max = int(cmp.Or(p.cfg.JournalBytes, journalBytes))
 	last, err := p.stores.log.LastIndex()
@@ -378,7 +380,7 @@ func (p *Parts) build(ids *identities) error {
 	}
 	p.Reads = &Reads{self: id.Node, links: p.Net, replica: p.Replica, lead: p.Leadership, members: p.Members, clock: p.Clock, log: log, wake: make(chan struct{}, 1)}
 	p.Slots = &Slots{self: id.Node, links: p.Net, lead: p.Leadership, log: log, wake: make(chan struct{}, 1), box: map[fsm.NodeID]*leases{}}
-	p.steward = &steward{
+	p.reconciler = &reconciler{
 		members: p.Members, replica: p.Replica, lead: p.Leadership, net: p.Net, witness: p.witness,
 		exit: p.deps.Exit, log: log, wake: p.Members.changed,
 	}
@@ -451,7 +453,7 @@ func (p *Parts) start(id Identity, members []Member) error {
 	cfg.TrailingLogs = p.cfg.TrailingLogs
 	cfg.NoSnapshotRestoreOnStart = true
 	cfg.NoLegacyTelemetry = true
-	cfg.Logger = raftLog(p.deps.Log)
+	cfg.Logger = raftadapter.Logger(p.deps.Log)
 	logs := &tap{Log: p.stores.log, self: id.Node, boot: id.Boot, guard: p.Guard, stored: p.Proposer.stored, keep: p.keep}
 	var r consensus
 	var mu sync.Mutex
@@ -484,21 +486,20 @@ func (p *Parts) start(id Identity, members []Member) error {
 	if err := p.witness.attach(p.stores, p.Replica.Applied); err != nil {
 		return err
 	}
-	away := &absent{back: map[raft.ServerID]chan struct{}{}}
-	made, err := raft.NewRaft(cfg, p.Replica, logs, p.stores.stable, p.stores.snaps, transport{p.trans, p.Guard, away})
-	away.raft.Store(made)
+	trans := raftadapter.NewTransport(p.trans, p.Guard)
+	made, err := raft.NewRaft(cfg, p.Replica, logs, p.stores.stable, p.stores.snaps, trans)
 	if err != nil {
 		return fmt.Errorf("start raft: %w", err)
 	}
 	p.Raft = made
-	p.Proposer.raft, p.Leadership.raft, p.Members.raft, p.Reads.raft, p.steward.raft = made, made, made, made, made
-	p.quick = &quick{raft: made, timing: p.cfg.Timing, log: p.deps.Log}
-	p.trans.Attach(made)
+	p.Proposer.raft, p.Leadership.raft, p.Members.raft, p.Reads.raft, p.reconciler.raft = made, made, made, made, made
+	p.election = raftadapter.NewFastElection(made, p.cfg.Timing.Heartbeat, p.cfg.Timing.Lease, p.deps.Log)
+	trans.Attach(made)
 	mu.Lock()
 	r = made
 	mu.Unlock()
 	if founding && highest(id.Node, members) {
-		p.quick.look() // nobody leads yet, and by now the others can vote
+		p.election.Start() // nobody leads yet, and by now the others can vote
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/syncx"
 )
@@ -41,7 +42,7 @@ type Proposer struct {
 	boot    uint32
 	cfg     Config
 	log     *slog.Logger
-	clock   *Clock
+	clock   *clock.Clock
 	stamper Stamper
 	raft    applier
 	calls   *calls
@@ -106,7 +107,7 @@ type flight struct {
 	stored  uint64 // in which term
 }
 
-func newProposer(self fsm.NodeID, boot uint32, cfg Config, r applier, clock *Clock, log *slog.Logger) *Proposer {
+func newProposer(self fsm.NodeID, boot uint32, cfg Config, r applier, clock *clock.Clock, log *slog.Logger) *Proposer {
 	return &Proposer{
 		self: self, boot: boot, cfg: cfg, raft: r, clock: clock, log: log, calls: newCalls(),
 		wake: make(chan struct{}, 1), ready: make(chan *flight), largeTurns: make(chan struct{}, largeTurns),
@@ -408,7 +409,7 @@ func (p *Proposer) compose(f *flight) {
 	b := make([]byte, 0, size+64*len(s.Offers)+24*len(origins)+128)
 	b = appendHead(b, Nonce{p.self, p.boot, f.seq}, f.term, origins)
 	// The commands come last in an entry, each as it was encoded when it arrived.
-	b = (&fsm.Entry{Time: p.clock.stamp(), Work: s.Work, Offers: s.Offers, Seen: s.Seen}).AppendTo(b)
+	b = (&fsm.Entry{Time: p.clock.Stamp(), Work: s.Work, Offers: s.Offers, Seen: s.Seen}).AppendTo(b)
 	for i := range f.items {
 		b = append(b, f.items[i].enc...)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -99,7 +100,7 @@ func newRig(t *testing.T) *rig {
 	}
 	r := &rig{t: t, raft: &fakeRaft{}, away: &nobody{}, host: &host{leads: map[uint64]uint64{}}, index: 10}
 	log := slog.New(slog.DiscardHandler)
-	r.p = newProposer(me, 1, cfg, r.raft, newClock(time.Now, time.Now, 0, log), log)
+	r.p = newProposer(me, 1, cfg, r.raft, clock.New(time.Now, time.Now, 0, log), log)
 	r.p.lead, r.p.post, r.p.stamper = r.away, r.away, r.host
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})

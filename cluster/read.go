@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/syncx"
@@ -46,7 +47,7 @@ type Reads struct {
 	replica *Replica
 	lead    *Leadership
 	members *Members
-	clock   *Clock
+	clock   *clock.Clock
 	log     *slog.Logger
 
 	wake  chan struct{} // capacity 1
@@ -232,7 +233,7 @@ func (r *Reads) serveConfirm(_ context.Context, _ fsm.NodeID, b []byte) ([]byte,
 	if err := unpack(b, &q); err != nil {
 		return nil, err
 	}
-	return pack(reply{Round: q.Round, Term: r.raft.CurrentTerm(), Wall: r.clock.wall().UnixMilli()})
+	return pack(reply{Round: q.Round, Term: r.raft.CurrentTerm(), Wall: r.clock.Wall().UnixMilli()})
 }
 
 // confirm does a round for term, which is open here.
@@ -281,7 +282,7 @@ func (r *Reads) gather(ctx context.Context, voters []fsm.NodeID, q question, b [
 
 // ask reports whether a voter's term allows that this node's is the newest.
 func (r *Reads) ask(ctx context.Context, v fsm.NodeID, q question, b []byte) bool {
-	sent := r.clock.now()
+	sent := r.clock.Monotonic()
 	raw, err := r.links.Call(ctx, v, peer.Confirm, b)
 	if err != nil {
 		return false
@@ -290,7 +291,7 @@ func (r *Reads) ask(ctx context.Context, v fsm.NodeID, q question, b []byte) boo
 	if unpack(raw, &a) != nil || a.Round != q.Round {
 		return false
 	}
-	r.clock.sample(v, time.UnixMilli(a.Wall), r.clock.now().Sub(sent))
+	r.clock.Sample(v, time.UnixMilli(a.Wall), r.clock.Monotonic().Sub(sent))
 	if a.Term > q.Term {
 		r.lead.saw(a.Term)
 		return false
@@ -303,7 +304,7 @@ func (r *Reads) ask(ctx context.Context, v fsm.NodeID, q question, b []byte) boo
 // without a link does not hold it up.
 func (r *Reads) meet(ctx context.Context, voters []fsm.NodeID) {
 	const moment = 250 * time.Millisecond
-	if r.clock.known(voters) >= len(voters) {
+	if r.clock.Known(voters) >= len(voters) {
 		return
 	}
 	q := question{Round: r.round.Add(1), Term: r.raft.CurrentTerm()}
@@ -326,5 +327,5 @@ func (r *Reads) steer(ctx context.Context) {
 			r.log.Debug("no response to a clock request", "err", fmt.Sprint(p.err))
 		}
 	}
-	r.clock.steer(r.members.voters())
+	r.clock.Steer(r.members.voters())
 }

@@ -91,7 +91,7 @@ func TestMemberIsPromotedOnlyAfterItHasCaughtUp(t *testing.T) {
 		time.Sleep(3 * time.Second) // the leader hears how far x is
 		x.fs.Add(disk.Rule{Ops: disk.OpWrite | disk.OpSync, Do: disk.Hang})
 		defer x.fs.Clear()
-		for i := range levelLag + 1 {
+		for i := range maxPromotionLag + 1 {
 			c.mustPropose(l, fmt.Sprint("k", i))
 		}
 		change := &fsm.ChangeMember{ID: x.p.Node, Role: fsm.Voter, Replaces: c.others(l)[0].p.Node}

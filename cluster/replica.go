@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/cluster/archive"
+	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/spill"
 	"github.com/pawlhq/pawl/fsm"
@@ -34,7 +35,7 @@ const (
 // Replica is State on this node. It is what raft applies the log to.
 type Replica struct {
 	journal *Journal
-	clock   *Clock
+	clock   *clock.Clock
 	log     *slog.Logger
 	exit    func(code int, reason string)
 	// applied is told of entries after each batch, restored of a new State. Both are
@@ -95,7 +96,7 @@ type landed struct {
 
 var _ raft.BatchingFSM = (*Replica)(nil)
 
-func newReplica(s *fsm.State, index uint64, j *Journal, c *Clock, log *slog.Logger, exit func(int, string)) *Replica {
+func newReplica(s *fsm.State, index uint64, j *Journal, c *clock.Clock, log *slog.Logger, exit func(int, string)) *Replica {
 	r := &Replica{
 		journal: j, clock: c, log: log, exit: exit, state: s, turn: make(chan struct{}, 1),
 		onApplied: func([]landed) {}, onCommit: func(uint64, uint64) {}, onRestored: func(uint64) {}, onConfig: func(uint64, raft.Configuration) {},
@@ -184,7 +185,7 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 			r.changes.Add(1) // behind the index: who sees it finds them in a View
 		}
 	}
-	r.clock.applied(now)
+	r.clock.Applied(now)
 	r.wakeUpTo(last.Index)
 	r.onApplied(done)
 	return answers
@@ -335,7 +336,7 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 	r.sinceSnap.Store(0)
 	r.entries.Store(0)
 	r.work.Store(0)
-	r.clock.applied(v.Time())
+	r.clock.Applied(v.Time())
 	r.wakeUpTo(index)
 	r.onRestored(index)
 	r.log.Info("state restored from a snapshot", "index", index)

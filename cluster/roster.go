@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pawlhq/pawl/cluster/memberplan"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -74,11 +75,11 @@ func (m *Members) awaitsVote() error {
 	if slices.Contains(m.voters(), m.self) {
 		return nil
 	}
-	s := m.shape(slices.Collect(m.replica.View().Members()), m.servers(), nil)
-	if x := s.member(m.self); x != nil && x.Role == fsm.Standby {
+	s := m.plan(slices.Collect(m.replica.View().Members()), m.servers(), nil)
+	if x := s.Member(m.self); x != nil && x.Role == fsm.Standby {
 		return nil
 	}
-	if s.ahead(); strings.HasPrefix(s.waits[m.self], waitsForOddCount) {
+	if s.Simulate(); strings.HasPrefix(s.Waits[m.self], memberplan.WaitsForOddCount) {
 		return nil
 	}
 	return errors.New("joining: this node has no vote yet; `pawl cluster members` shows the reason")

@@ -83,7 +83,7 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	wg.Go(func() { p.steer(ctx) })
 	wg.Go(func() { p.Eraser.run(ctx) })
 	wg.Go(func() { p.Replica.pack(ctx) })
-	wg.Go(func() { p.steward.run(ctx) })
+	wg.Go(func() { p.reconciler.run(ctx) })
 	wg.Go(func() { p.Archive.Run(ctx, p.cfg.RetainEvery) })
 	wg.Go(func() { p.replay.run(ctx, p.Replica.Applied, p.Replica.each, p.deps.Log) })
 	wg.Wait()
@@ -158,7 +158,7 @@ func (p *Parts) close(ctx context.Context) error {
 	}
 	close(p.closing)
 	if p.Raft != nil {
-		p.quick.stop()
+		p.election.Stop()
 		done := make(chan struct{})
 		go func() {
 			_ = p.Raft.Shutdown().Error() // it has none to give

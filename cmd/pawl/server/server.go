@@ -23,6 +23,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/cluster/archive"
+	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/scheduler"
@@ -117,7 +118,7 @@ var (
 	_ scheduler.Proposer      = (*cluster.Proposer)(nil)
 	_ scheduler.Deliverer     = (*cluster.Slots)(nil)
 	_ scheduler.Registrar     = (*cluster.Slots)(nil)
-	_ scheduler.Clock         = (*cluster.Clock)(nil)
+	_ scheduler.Clock         = (*clock.Clock)(nil)
 	_ scheduler.Events        = (*cluster.Cursor)(nil)
 	_ transport.Proposer      = (*builtin.SchemaChecker)(nil)
 	_ transport.AsyncProposer = (*builtin.SchemaChecker)(nil)

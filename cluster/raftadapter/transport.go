@@ -1,4 +1,4 @@
-package cluster
+package raftadapter
 
 import (
 	"errors"
@@ -14,44 +14,54 @@ import (
 // read them: more than raft sends before it notices.
 const maxAnswers = 64
 
-// transport is the peer transport with pipelines that cannot lock up. Raft's own sends
-// on one goroutine and reads answers on another, which ends first when a newer term is
-// seen; with every place in the pipeline taken, the first would then wait for ever, and
-// a shutdown with it.
+// Transport wraps the peer transport with pipelines that cannot deadlock. Raft sends on one goroutine and
+// reads responses on another, which exits first when it sees a newer term. With a full pipeline, the sender
+// and any shutdown would then block forever.
 //
-// It is silent while its node is stuck. Raft would go on with its heartbeats, and the others
-// could elect nobody until the process had ended.
-type transport struct {
+// Transport sends nothing while this node's disk is stalled. Otherwise Raft would keep sending heartbeats, and
+// the other nodes could not elect a leader until this process exited.
+type Transport struct {
 	*peer.Transport
-	guard  *guard.Guard
-	absent *absent
+	guard   *guard.Guard
+	backoff *appendBackoff
 }
 
-var errStuck = errors.New("this node's disk is stalled: another node may become the leader")
+var errStalled = errors.New("this node's disk is stalled: another node may become the leader")
 
 var (
-	_ raft.Transport   = transport{}
-	_ raft.WithPreVote = transport{}
-	_ raft.WithClose   = transport{}
+	_ raft.Transport   = Transport{}
+	_ raft.WithPreVote = Transport{}
+	_ raft.WithClose   = Transport{}
 )
 
+// NewTransport wraps a peer transport. Call Attach once Raft has been created with the result.
+func NewTransport(inner *peer.Transport, g *guard.Guard) Transport {
+	return Transport{Transport: inner, guard: g, backoff: &appendBackoff{responded: map[raft.ServerID]chan struct{}{}}}
+}
+
+// Attach connects the transport, and the peer transport inside it, to the Raft instance that uses it.
+func (t Transport) Attach(r *raft.Raft) {
+	t.backoff.raft.Store(r)
+	t.Transport.Attach(r)
+}
+
 // AppendEntries sends entries, or a heartbeat.
-func (t transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+func (t Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if t.guard.Stuck() {
-		return errStuck
+		return errStalled
 	}
 	err := t.Transport.AppendEntries(id, target, a, resp)
 	switch beat := peer.IsBeat(a); {
 	case beat && err == nil:
-		t.absent.answered(id)
+		t.backoff.answered(id)
 	case !beat && err != nil:
-		t.absent.await(id, a.Term)
+		t.backoff.await(id, a.Term)
 	}
 	return err
 }
 
 // AppendEntriesPipeline opens a pipeline.
-func (t transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
+func (t Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddress) (raft.AppendPipeline, error) {
 	inner, err := t.Transport.AppendEntriesPipeline(id, target)
 	if err != nil {
 		return nil, err
@@ -89,7 +99,7 @@ func (p *pipeline) pass() {
 // AppendEntries sends entries.
 func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	if p.guard.Stuck() {
-		return nil, errStuck
+		return nil, errStalled
 	}
 	return p.AppendPipeline.AppendEntries(a, resp)
 }

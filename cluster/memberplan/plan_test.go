@@ -1,4 +1,4 @@
-package cluster
+package memberplan
 
 import (
 	"fmt"
@@ -17,15 +17,15 @@ func nodeNamed(name byte) fsm.NodeID { return fsm.NodeID{name} }
 // capitals vote, and one with a dash behind it is out of contact. In the second are the members
 // that are wanted: capitals as voters, A>B to replace B, a! as a standby that takes over, and
 // -a for one that is to go. The first node leads.
-func drawn(have, want string) *shape {
-	s := &shape{}
+func drawn(have, want string) *Plan {
+	s := &Plan{}
 	for _, word := range strings.Fields(have) {
-		at := seat{id: nodeNamed(word[0] | 0x20), votes: word[0] < 'a', up: !strings.HasSuffix(word, "-")}
-		at.level = at.up
-		if !at.up {
-			at.gone = time.Minute
+		at := Server{ID: nodeNamed(word[0] | 0x20), Voter: word[0] < 'a', Reachable: !strings.HasSuffix(word, "-")}
+		at.CaughtUp = at.Reachable
+		if !at.Reachable {
+			at.DownFor = time.Minute
 		}
-		s.seats = append(s.seats, at)
+		s.Servers = append(s.Servers, at)
 	}
 	for _, word := range strings.Fields(want) {
 		name, gone := strings.CutPrefix(word, "-")
@@ -42,17 +42,17 @@ func drawn(have, want string) *shape {
 		if strings.HasSuffix(name, "!") {
 			m.TakeOver = 1000
 		}
-		s.want = append(s.want, m)
+		s.Want = append(s.Want, m)
 	}
-	s.self = s.seats[0].id
+	s.Leader = s.Servers[0].ID
 	return s
 }
 
-func (s *shape) drawn() string {
+func (s *Plan) drawn() string {
 	var b strings.Builder
-	for _, at := range s.seats {
-		name := at.id[0]
-		if at.votes {
+	for _, at := range s.Servers {
+		name := at.ID[0]
+		if at.Voter {
 			name &^= 0x20
 		}
 		b.WriteByte(name)
@@ -60,7 +60,7 @@ func (s *shape) drawn() string {
 	return b.String()
 }
 
-func TestShapeGoesToWhatIsWanted(t *testing.T) {
+func TestPlanGoesToWhatIsWanted(t *testing.T) {
 	for _, c := range []struct{ name, have, want, moves, end, waits string }{
 		{"as it is", "A B C", "A B C", "", "ABC", ""},
 		{"one becomes three, at once", "A b c", "A B C", "b votes, c votes", "ABC", ""},
@@ -80,9 +80,9 @@ func TestShapeGoesToWhatIsWanted(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s := drawn(c.have, c.want)
 			var moves []string
-			for _, m := range s.ahead() {
-				moves = append(moves, string(m.id[0])+" "+[...]string{seatNode: "joins", promote: "votes", demote: "has no vote", unseat: "leaves",
-					handOver: "hands over", retire: "is replaced", takeOver: "takes over"}[m.do])
+			for _, m := range s.Simulate() {
+				moves = append(moves, string(m.ID[0])+" "+[...]string{AddNonvoter: "joins", Promote: "votes", Demote: "has no vote", Remove: "leaves",
+					TransferLeadership: "hands over", Retire: "is replaced", TakeOver: "takes over"}[m.Action])
 			}
 			if got := strings.Join(moves, ", "); got != c.moves {
 				t.Errorf("moves: got %s, want %s", got, c.moves)
@@ -90,8 +90,8 @@ func TestShapeGoesToWhatIsWanted(t *testing.T) {
 			if s.drawn() != c.end {
 				t.Errorf("end: got %s, want %s", s.drawn(), c.end)
 			}
-			if c.waits != "" && s.waits[nodeNamed(c.waits[0])] != c.waits[2:] {
-				t.Errorf("waits: got %v, want %s", s.waits, c.waits)
+			if c.waits != "" && s.Waits[nodeNamed(c.waits[0])] != c.waits[2:] {
+				t.Errorf("waits: got %v, want %s", s.Waits, c.waits)
 			}
 		})
 	}
@@ -99,41 +99,41 @@ func TestShapeGoesToWhatIsWanted(t *testing.T) {
 
 // However members come and go, each change leaves a majority in contact, and once all are
 // there the cluster is as it is wanted.
-func TestShapeKeepsAMajorityWhateverIsWanted(t *testing.T) {
+func TestPlanKeepsAMajorityWhateverIsWanted(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed.Of(t), 0))
 	for range 20 * seed.Runs(t, 100) {
-		s := &shape{self: nodeNamed('a')}
+		s := &Plan{Leader: nodeNamed('a')}
 		for i := range byte(1 + r.IntN(7)) {
 			id := nodeNamed('a' + i)
-			at := seat{id: id, votes: i == 0 || i < 5 && r.IntN(4) > 0, up: i == 0 || r.IntN(4) > 0, gone: time.Hour}
-			at.level = at.up && r.IntN(4) > 0 || i == 0
-			s.seats = append(s.seats, at)
-			s.want = append(s.want, fsm.Member{ID: id, Role: fsm.Role(1 + r.IntN(3)), TakeOver: fsm.Millis(r.IntN(2))})
+			at := Server{ID: id, Voter: i == 0 || i < 5 && r.IntN(4) > 0, Reachable: i == 0 || r.IntN(4) > 0, DownFor: time.Hour}
+			at.CaughtUp = at.Reachable && r.IntN(4) > 0 || i == 0
+			s.Servers = append(s.Servers, at)
+			s.Want = append(s.Want, fsm.Member{ID: id, Role: fsm.Role(1 + r.IntN(3)), TakeOver: fsm.Millis(r.IntN(2))})
 		}
 		if all, up := s.after(fsm.NodeID{}, false); up <= all/2 {
 			continue // nobody leads
 		}
 		begun := fmt.Sprintf("%+v", *s)
 		for moves := 0; ; moves++ {
-			m := s.next()
-			if m.do == stay {
+			m := s.Next()
+			if m.Action == None {
 				break
 			}
-			s.make(m)
-			if all, up := s.after(fsm.NodeID{}, false); up <= all/2 || s.seat(s.self) == nil || moves == maxMoves {
+			s.apply(m)
+			if all, up := s.after(fsm.NodeID{}, false); up <= all/2 || s.Server(s.Leader) == nil || moves == maxSteps {
 				t.Fatalf("%v after %d moves: %d of %d voters are up\n%s", m, moves, up, all, begun)
 			}
 		}
-		for _, m := range s.want {
-			at := s.seat(m.ID)
+		for _, m := range s.Want {
+			at := s.Server(m.ID)
 			is := fsm.Removed
 			if at != nil {
 				is = fsm.Standby
-				if at.votes {
+				if at.Voter {
 					is = fsm.Voter
 				}
 			}
-			if is != m.Role && s.waits[m.ID] == "" {
+			if is != m.Role && s.Waits[m.ID] == "" {
 				t.Fatalf("%c is %d and not %d, and does not say why\n%s", m.ID[0], is, m.Role, begun)
 			}
 		}

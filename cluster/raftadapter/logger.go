@@ -1,4 +1,4 @@
-package cluster
+package raftadapter
 
 import (
 	"context"
@@ -19,8 +19,9 @@ const (
 	maxKinds = 128
 )
 
-// raftLog gives raft a logger that writes to ours.
-func raftLog(log *slog.Logger) hclog.Logger {
+// Logger returns a logger for Raft that writes to log. Unless debug logging is enabled, it logs a repeated
+// warning once per minute.
+func Logger(log *slog.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Output: io.Discard, Level: hclog.Off})
 	l.RegisterSink(&sink{log: log, told: map[string]*repeated{}})
 	return l

@@ -1,4 +1,6 @@
-package cluster
+// Package clock computes cluster time, which the leader writes into each log entry and which never
+// decreases. Package cluster feeds it with applied entries and with the wall clocks of the voters.
+package clock
 
 import (
 	"log/slog"
@@ -53,19 +55,26 @@ type Clock struct {
 	samples map[fsm.NodeID][]sample // newest last, at most maxSamples of each peer
 }
 
-// sample is what a peer's wall clock showed at a moment of this node's clock.
+// Sample is what a peer's wall clock showed at a moment of this node's clock.
 type sample struct {
 	wall time.Time
 	at   time.Time
 }
 
-func newClock(now, wall func() time.Time, state fsm.Millis, log *slog.Logger) *Clock {
+// New returns a Clock that starts at the time of State. now reads the monotonic clock, and wall the wall clock.
+func New(now, wall func() time.Time, state fsm.Millis, log *slog.Logger) *Clock {
 	t := now()
 	return &Clock{
 		now: now, wall: wall, log: log, started: t, base: state, at: t, rate: 1,
 		state: state, samples: map[fsm.NodeID][]sample{},
 	}
 }
+
+// Monotonic returns the time of this node's monotonic clock.
+func (c *Clock) Monotonic() time.Time { return c.now() }
+
+// Wall returns the time of this node's wall clock.
+func (c *Clock) Wall() time.Time { return c.wall() }
 
 // Now is cluster time.
 func (c *Clock) Now() fsm.Millis {
@@ -91,16 +100,16 @@ func (c *Clock) readLocked(now time.Time) fsm.Millis {
 	return c.base + fsm.Millis(float64(elapsed)*c.rate/float64(time.Millisecond))
 }
 
-// stamp gives the time of an entry: never below that of an earlier one.
-func (c *Clock) stamp() fsm.Millis {
+// Stamp gives the time of an entry: never below that of an earlier one.
+func (c *Clock) Stamp() fsm.Millis {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.last = max(c.readLocked(c.now()), c.last, c.state)
 	return c.last
 }
 
-// applied notes State's time.
-func (c *Clock) applied(t fsm.Millis) {
+// Applied notes State's time.
+func (c *Clock) Applied(t fsm.Millis) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
@@ -113,8 +122,8 @@ func (c *Clock) applied(t fsm.Millis) {
 	}
 }
 
-// sample notes what a peer said its wall clock shows, rtt after it was asked.
-func (c *Clock) sample(from fsm.NodeID, wall time.Time, rtt time.Duration) {
+// Sample notes what a peer said its wall clock shows, rtt after it was asked.
+func (c *Clock) Sample(from fsm.NodeID, wall time.Time, rtt time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := append(c.samples[from], sample{wall.Add(rtt / 2), c.now()})
@@ -154,17 +163,17 @@ func (c *Clock) agreedLocked(now time.Time, voters []fsm.NodeID) fsm.Millis {
 	return fsm.Millis(all[(len(all)-1)/2])
 }
 
-// known counts the voters whose clocks are known, this node's among them.
-func (c *Clock) known(voters []fsm.NodeID) int {
+// Known counts the voters whose clocks are known, this node's among them.
+func (c *Clock) Known(voters []fsm.NodeID) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.clocksLocked(c.now(), voters))
 }
 
-// lead begins a term. It may step the time forward, once, and gives how long nobody led
+// Lead begins a term. It may step the time forward, once, and gives how long nobody led
 // as far as this node can tell, at most fsm.MaxGap: since the last entry, but not longer
 // than since a leader was heard, as an idle cluster has no entries.
-func (c *Clock) lead(voters []fsm.NodeID, heard time.Time) (gap fsm.Millis) {
+func (c *Clock) Lead(voters []fsm.NodeID, heard time.Time) (gap fsm.Millis) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
@@ -195,16 +204,16 @@ func (c *Clock) lead(voters []fsm.NodeID, heard time.Time) (gap fsm.Millis) {
 	return max(0, gap)
 }
 
-// resign ends a term.
-func (c *Clock) resign() {
+// Resign ends a term.
+func (c *Clock) Resign() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
 	c.base, c.at, c.rate, c.leading = max(c.readLocked(now), c.state), now, 1, false
 }
 
-// steer draws cluster time towards the voters' clocks. It is called about every second.
-func (c *Clock) steer(voters []fsm.NodeID) {
+// Steer draws cluster time towards the voters' clocks. It is called about every second.
+func (c *Clock) Steer(voters []fsm.NodeID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
@@ -225,8 +234,8 @@ func (c *Clock) steer(voters []fsm.NodeID) {
 	c.rate = min(slewAhead, max(slewBehind, 1+away/float64(slewOver.Milliseconds())))
 }
 
-// offset is how far this node's clock was ahead of the voters' when they were compared last.
-func (c *Clock) offset() time.Duration {
+// Offset is how far this node's clock was ahead of the voters' when they were compared last.
+func (c *Clock) Offset() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ahead

@@ -1,4 +1,4 @@
-package cluster
+package clock
 
 import (
 	"log/slog"
@@ -14,19 +14,19 @@ func TestTimeIsTheSameForEachLeaderHoweverLongMessagesTake(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	clock := func() time.Time { return now }
 	voters := []fsm.NodeID{{1}, {2}}
-	c := newClock(clock, clock, 1_000_000, slog.New(slog.DiscardHandler))
+	c := New(clock, clock, 1_000_000, slog.New(slog.DiscardHandler))
 	for delay := 1; delay < 9; delay++ { // in tenths of a second
 		for _, v := range voters {
-			c.sample(v, now.Add(-time.Duration(delay)*100*time.Millisecond), 0)
+			c.Sample(v, now.Add(-time.Duration(delay)*100*time.Millisecond), 0)
 		}
-		c.applied(fsm.Millis(now.UnixMilli()))
-		c.lead(voters, time.Time{})
+		c.Applied(fsm.Millis(now.UnixMilli()))
+		c.Lead(voters, time.Time{})
 		now = now.Add(time.Second)
-		c.steer(voters)
+		c.Steer(voters)
 		if off := int64(c.Now()) - now.UnixMilli(); off != 0 {
 			t.Errorf("with messages that take %d00 ms time is %d ms off", delay, off)
 		}
-		c.resign()
+		c.Resign()
 	}
 }
 
@@ -34,12 +34,12 @@ func TestTimeIsTheSameForEachLeaderHoweverLongMessagesTake(t *testing.T) {
 // set back: who leads learns only then, from the log, how far time had come.
 func TestTimeMovesOnWhenTheLogIsAheadOfTheClocks(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
-	c := newClock(func() time.Time { return now }, func() time.Time { return now }, 0, slog.New(slog.DiscardHandler))
-	c.lead(nil, time.Time{})
+	c := New(func() time.Time { return now }, func() time.Time { return now }, 0, slog.New(slog.DiscardHandler))
+	c.Lead(nil, time.Time{})
 	const reached = 2_000_000
-	c.applied(reached)
+	c.Applied(reached)
 	now = now.Add(10 * time.Second)
-	c.steer(nil)
+	c.Steer(nil)
 	now = now.Add(10 * time.Second)
 	if got := c.Now() - reached; got < 10_000 {
 		t.Errorf("time moved on by %d ms in 20 s, want half of that at least", got)
@@ -52,13 +52,13 @@ func TestTimeRunsOnWhenOldMessagesTellOfTheClocks(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	clock := func() time.Time { return now }
 	voters := []fsm.NodeID{{1}, {2}}
-	c := newClock(clock, clock, 0, slog.New(slog.DiscardHandler))
-	c.applied(fsm.Millis(now.UnixMilli()))
+	c := New(clock, clock, 0, slog.New(slog.DiscardHandler))
+	c.Applied(fsm.Millis(now.UnixMilli()))
 	now = now.Add(time.Second) // nobody leads
 	for _, v := range voters {
-		c.sample(v, now.Add(-4*time.Second), 0)
+		c.Sample(v, now.Add(-4*time.Second), 0)
 	}
-	c.lead(voters, time.Time{})
+	c.Lead(voters, time.Time{})
 	if off := int64(c.Now()) - now.UnixMilli(); off != 0 {
 		t.Errorf("time is %d ms off", off)
 	}
@@ -68,11 +68,11 @@ func TestTimeRunsOnWhenOldMessagesTellOfTheClocks(t *testing.T) {
 // clocks have jumped: the time since the last entry is known, and the jump is not part of it.
 func TestAJumpOfTheClocksIsRefusedAfterAnIdleMinute(t *testing.T) {
 	now, jump := time.UnixMilli(1_000_000), time.Duration(0)
-	c := newClock(func() time.Time { return now }, func() time.Time { return now.Add(jump) }, 0, slog.New(slog.DiscardHandler))
+	c := New(func() time.Time { return now }, func() time.Time { return now.Add(jump) }, 0, slog.New(slog.DiscardHandler))
 	now = now.Add(time.Hour)
-	c.applied(fsm.Millis(now.UnixMilli()))
+	c.Applied(fsm.Millis(now.UnixMilli()))
 	now, jump = now.Add(70*time.Second), 2*time.Minute
-	c.lead(nil, time.Time{})
+	c.Lead(nil, time.Time{})
 	if off := int64(c.Now()) - now.UnixMilli(); off != 0 {
 		t.Errorf("time went %d ms ahead with the clocks", off)
 	}
@@ -80,9 +80,9 @@ func TestAJumpOfTheClocksIsRefusedAfterAnIdleMinute(t *testing.T) {
 
 func TestFollowerThatAppliedAnOldEntryKnowsThePresent(t *testing.T) {
 	now := func() time.Time { return time.UnixMilli(9_000_000) }
-	c := newClock(now, now, 0, nil)
+	c := New(now, now, 0, nil)
 	for applied, want := range map[fsm.Millis]fsm.Millis{1000: 9_000_000, 9_500_000: 9_500_000} {
-		if c.applied(applied); c.Present() != want {
+		if c.Applied(applied); c.Present() != want {
 			t.Errorf("after an entry of %d: got %d, want %d", applied, c.Present(), want)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/raftadapter"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -30,15 +31,15 @@ func TestLooksAtOnceWhenTheLeaderIsGone(t *testing.T) {
 			return id == raft.ServerID(lead.p.Node.String()) && other.p.Raft.State() == raft.Follower
 		})
 		heartbeat := func() time.Duration { return other.p.Raft.ReloadableConfig().HeartbeatTimeout }
-		other.p.quick.dead(other.p.Node) // not the leader: nothing to look for
+		other.p.election.PeerExited(other.p.Node) // not the leader: nothing to look for
 		if got := heartbeat(); got != 5*time.Second {
 			t.Fatalf("looks sooner without a reason: %s", got)
 		}
-		other.p.quick.dead(lead.p.Node)
+		other.p.election.PeerExited(lead.p.Node)
 		if got := heartbeat(); got != 2*time.Second {
 			t.Fatalf("timeout after the leader died is %s, want that of the lease", got)
 		}
-		time.Sleep(quickFor + time.Second)
+		time.Sleep(raftadapter.FastElectionPeriod + time.Second)
 		if got := heartbeat(); got != 5*time.Second {
 			t.Fatalf("timeout afterwards is %s, want the usual one", got)
 		}
