@@ -13,6 +13,9 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
+// historyManifest is the State version that introduced the manifest of archived executions.
+const historyManifest = fsm.Version8
+
 const (
 	// historyPartBytes is the approximate size of a history part: large enough for few objects, and
 	// small enough for the memory of a node.
@@ -105,7 +108,7 @@ func (b *Backup) checkHistory() error {
 func (b *Backup) coverExpiredPrefix() error {
 	v := b.state.View()
 	holes := b.history.Holes(v.LastLeft())
-	if v.Version() >= fsm.Version8 || len(holes) == 0 || holes[0].From > 0 {
+	if v.Version() >= historyManifest || len(holes) == 0 || holes[0].From > 0 {
 		return nil
 	}
 	oldest := b.history.Usage().Oldest

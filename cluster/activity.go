@@ -26,20 +26,20 @@ const (
 	pulseGrace = time.Second
 )
 
-// Activity knows what the cluster did lately. A node reads the tally of the entries that it proposed
+// Activity knows what the cluster did lately. A node reads the event counters of the entries that it proposed
 // every sampleEvery, and tells the others: so all show the same, a log that is applied again counts
 // for nothing, and what was counted outlives its leader. Samples may be called from any goroutine.
 type Activity struct {
-	self    fsm.NodeID
-	links   links
-	members *Members
-	lead    *Leadership
-	tally   *tally
-	log     *slog.Logger
-	missed  chan struct{} // capacity 1: there is a gap before the newest pulse
+	self          fsm.NodeID
+	links         links
+	members       *Members
+	lead          *Leadership
+	eventCounters *eventCounters
+	log           *slog.Logger
+	missed        chan struct{} // capacity 1: there is a gap before the newest pulse
 
-	// How far run has read the tally.
-	events           [len(tally{}.events)]int64
+	// How far run has read the event counters.
+	events           [len(eventCounters{}.events)]int64
 	commit, dispatch meter.Counts
 
 	mu     sync.Mutex
@@ -116,16 +116,16 @@ func (a *Activity) run(ctx context.Context) {
 	}
 }
 
-// read gives what the tally has counted since the last time.
+// read returns the counts since the previous call.
 func (a *Activity) read() Sample {
 	rate := func(kinds ...fsm.EventKind) (sum float64) {
 		for _, k := range kinds {
-			now := a.tally.events[k].Load()
+			now := a.eventCounters.events[k].Load()
 			sum, a.events[k] = sum+float64(now-a.events[k]), now
 		}
 		return sum / sampleEvery.Seconds()
 	}
-	commit, dispatch := a.tally.commit.Since(&a.commit), a.tally.dispatch.Since(&a.dispatch)
+	commit, dispatch := a.eventCounters.commit.Since(&a.commit), a.eventCounters.dispatch.Since(&a.dispatch)
 	return Sample{
 		Started: rate(fsm.ExecutionStarted), Completed: rate(fsm.ExecutionCompleted), Failed: rate(fsm.ExecutionFailed, fsm.ExecutionTimedOut),
 		Tasks:     rate(fsm.TaskCompleted, fsm.TaskCompletedWithErrors, fsm.TaskFailed, fsm.TaskTimedOut, fsm.TaskCanceled, fsm.TaskSkipped),

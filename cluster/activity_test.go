@@ -44,11 +44,11 @@ func TestSamplesHaveEachPulseOnceAndNoGap(t *testing.T) {
 }
 
 func TestSampleIsOfWhatWasCountedSinceTheLast(t *testing.T) {
-	a := &Activity{tally: &tally{}}
-	a.tally.count(&fsm.Applied{Events: []fsm.Event{
+	a := &Activity{eventCounters: &eventCounters{}}
+	a.eventCounters.count(&fsm.Applied{Events: []fsm.Event{
 		{Kind: fsm.ExecutionStarted}, {Kind: fsm.ExecutionFailed}, {Kind: fsm.ExecutionTimedOut}, {Kind: fsm.TaskFailed}, {Kind: fsm.TaskLeased, Waited: 700},
 	}})
-	a.tally.commit.Observe(time.Hour)
+	a.eventCounters.commit.Observe(time.Hour)
 	want := Sample{Started: 0.5, Failed: 1, Tasks: 0.5, CommitP50: time.Minute, CommitP99: time.Minute, QueueP50: 750 * time.Millisecond, QueueP99: 995 * time.Millisecond}
 	for _, want := range []Sample{want, {}} {
 		if got := a.read(); got != want {

@@ -120,7 +120,7 @@ func (p *Parts) unfit(from fsm.NodeID, a *application, replaces fsm.NodeID) stri
 	hello, _ := p.Net.Remote(from)
 	version := p.Replica.View().Version()
 	switch {
-	case version < fsm.Version2:
+	case version < membersInState:
 		return notUpgraded
 	case hello.MaxVersion < uint16(version):
 		return "its binary is too old for the cluster's data: use the same version as the other nodes"

@@ -69,7 +69,7 @@ func TestCommandsAcceptTheDataDirectoriesThatAServerAccepts(t *testing.T) {
 		if s, err := OpenStopped(dir, slog.New(slog.DiscardHandler)); err != nil || s.Close() != nil {
 			t.Errorf("recover: %v", err)
 		}
-		if _, err := Renew(dir, time.Now()); errors.Join(err, os.Chmod(lostFound, 0o700)) != nil {
+		if _, err := RebuildNode(dir, time.Now()); errors.Join(err, os.Chmod(lostFound, 0o700)) != nil {
 			t.Fatal(err)
 		}
 		for _, name := range operatorFiles {
@@ -109,7 +109,7 @@ func TestNodeWithItsLogOnAnotherVolumeCanBeRebuilt(t *testing.T) {
 		if err := n.fs.MkdirAll("raft/lost+found", disk.FolderPerm); err != nil {
 			t.Fatal(err)
 		}
-		r, err := renew(mountedFS{n.fs}, time.Now())
+		r, err := rebuildNode(mountedFS{n.fs}, time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -245,7 +245,7 @@ func (d *Digests) leave(p *poll) {
 		d.log.Error("failed to record the state divergence", "err", err)
 	}
 	out := &differsError{dir: d.cfg.Dir}
-	if again, err := renewedBefore(d.cfg.FS); err == nil && !again {
+	if again, err := wasRebuilt(d.cfg.FS); err == nil && !again {
 		out.once = true
 	}
 	d.exit(out.ExitCode(), out.Error())
@@ -261,14 +261,14 @@ func afterDifference(cfg Config, deps Deps) error {
 	case err != nil:
 		return fmt.Errorf("check for a recorded state divergence: %w", err)
 	}
-	again, err := renewedBefore(cfg.FS)
+	again, err := wasRebuilt(cfg.FS)
 	if err != nil {
 		return err
 	}
 	if again {
 		return &differsError{dir: cfg.Dir}
 	}
-	r, err := renew(cfg.FS, deps.Now())
+	r, err := rebuildNode(cfg.FS, deps.Now())
 	if err == nil {
 		deps.Log.Error("this node's state differed from the majority: rebuilding it from its peers; keep the old data for a bug report", "kept", r.Kept)
 	}

@@ -48,7 +48,7 @@ func (p *Proposer) figures() []meter.Sample {
 	p.mu.Lock()
 	urgent, normal := p.urgent.len(), p.normal.len()
 	p.mu.Unlock()
-	return append(p.tally.figures(), meter.Queued.Is(float64(urgent), "urgent"), meter.Queued.Is(float64(normal), "normal"))
+	return append(p.eventCounters.figures(), meter.Queued.Is(float64(urgent), "urgent"), meter.Queued.Is(float64(normal), "normal"))
 }
 
 func (p *Parts) storeFigures() []meter.Sample {

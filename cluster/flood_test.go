@@ -45,7 +45,7 @@ func TestRefusalsOfAFloodTakeTurnsWithinBounds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		defer r.stop()
-		r.p.crowded.note(&fsm.OverloadedError{Reason: queueFull, RetryAfter: 1000})
+		r.p.loadShedder.note(&fsm.OverloadedError{Reason: queueFull, RetryAfter: 1000})
 		var refused atomic.Int64
 		ask := func(ctx context.Context) {
 			if _, err := r.p.Propose(ctx, put("a")); fsm.Definite(err) && ctx.Err() == nil {
@@ -62,11 +62,11 @@ func TestRefusalsOfAFloodTakeTurnsWithinBounds(t *testing.T) {
 			go ask(t.Context())
 		}
 		want(1)
-		hasty, cancel := context.WithTimeout(t.Context(), 20*refuseEvery)
+		hasty, cancel := context.WithTimeout(t.Context(), 20*rejectEvery)
 		defer cancel()
 		ask(hasty)
 		want(12)
-		time.Sleep(refuseWithin - 10*refuseEvery)
+		time.Sleep(rejectWithin - 10*rejectEvery)
 		want(2001)
 	})
 }

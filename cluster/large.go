@@ -10,6 +10,9 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
+// chunkedCommands is the State version that introduced commands split over several entries.
+const chunkedCommands = fsm.Version5
+
 const (
 	// largeBytes bounds the commands that a node has under way in pieces.
 	largeBytes = 128 << 20
@@ -44,7 +47,7 @@ func (p *Proposer) inPieces(ctx context.Context, c *fsm.Command, large *largeErr
 	ctx, cancel := context.WithDeadline(ctx, limit)
 	defer cancel()
 	late := &fsm.OverloadedError{Reason: "a large request was not committed in time", RetryAfter: 500}
-	if known, err := p.knows(ctx, fsm.Version5); err != nil {
+	if known, err := p.knows(ctx, chunkedCommands); err != nil {
 		return fsm.Outcome{}, late
 	} else if !known {
 		return fsm.Outcome{}, &fsm.Rejection{Code: fsm.TooLarge, Message: large.Error() + " until all nodes are upgraded"}

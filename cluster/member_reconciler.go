@@ -127,7 +127,7 @@ func (s *reconciler) updatePeers() {
 // follow.
 func (s *reconciler) step(ctx context.Context) bool {
 	term, open := s.lead.Current()
-	if !open || !s.replica.since(fsm.Version2) {
+	if !open || !s.replica.since(membersInState) {
 		return false
 	}
 	if term != s.term {

@@ -389,7 +389,7 @@ func (p *Parts) build(ids *identities) error {
 	p.Space = &Space{cfg: p.cfg, members: p.Members, logs: p.stores.log, snaps: p.stores.snaps, log: log}
 	p.Members.space, p.Proposer.refuses = p.Space, p.Space.Refuses
 	p.Digests = &Digests{self: id.Node, cfg: p.cfg, links: p.Net, members: p.Members, log: log, exit: p.deps.Exit, heard: map[fsm.NodeID]*marks{}}
-	p.Activity = &Activity{self: id.Node, links: p.Net, members: p.Members, lead: p.Leadership, tally: &p.Proposer.tally, log: log, missed: make(chan struct{}, 1)}
+	p.Activity = &Activity{self: id.Node, links: p.Net, members: p.Members, lead: p.Leadership, eventCounters: &p.Proposer.eventCounters, log: log, missed: make(chan struct{}, 1)}
 	p.join()
 	if err := p.start(id, members); err != nil {
 		return err

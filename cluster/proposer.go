@@ -38,43 +38,43 @@ type applier interface {
 // that leads proposes, the others hand on. Its methods may be called from any
 // goroutine.
 type Proposer struct {
-	self    fsm.NodeID
-	boot    uint32
-	cfg     Config
-	log     *slog.Logger
-	clock   *clock.Clock
-	stamper Stamper
-	raft    applier
-	calls   *calls
-	lead    leads
-	post    poster
-	where   func(index uint64) fsm.Position
-	refuses func(c *fsm.Command) error // for want of room
-	crowded crowded
+	self        fsm.NodeID
+	boot        uint32
+	cfg         Config
+	log         *slog.Logger
+	clock       *clock.Clock
+	stamper     Stamper
+	raft        applier
+	calls       *calls
+	lead        leads
+	post        poster
+	where       func(index uint64) fsm.Position
+	refuses     func(c *fsm.Command) error // for want of room
+	loadShedder loadShedder
 
 	// knows reports whether the cluster has reached a version, even if this node has not yet.
 	knows      func(context.Context, fsm.Version) (bool, error)
 	large      atomic.Int64 // bytes of the commands that go in pieces
 	largeTurns chan struct{}
 
-	wake  chan struct{}  // capacity 1: the loop has something to look at
-	ready chan *flight   // to the one goroutine that calls raft
-	wg    sync.WaitGroup // those who wait for a future
-	tally tally
+	wake          chan struct{}  // capacity 1: the loop has something to look at
+	ready         chan *flight   // to the one goroutine that calls raft
+	wg            sync.WaitGroup // those who wait for a future
+	eventCounters eventCounters
 
-	mu      sync.Mutex
-	term    uint64 // that is open here; 0 while none is
-	paused  bool   // a hand-over is under way
-	urgent  queue
-	normal  queue
-	tick    bool // an entry without commands is wanted
-	seq     uint64
-	flights map[uint64]*flight
-	fenced  uint64 // newest term of an entry applied here
-	flying  int    // flights that take room in the window
-	idle    chan struct{}
-	spacing spacing
-	affords int // see affordable
+	mu         sync.Mutex
+	term       uint64 // that is open here; 0 while none is
+	paused     bool   // a hand-over is under way
+	urgent     queue
+	normal     queue
+	tick       bool // an entry without commands is wanted
+	seq        uint64
+	flights    map[uint64]*flight
+	fenced     uint64 // newest term of an entry applied here
+	flying     int    // flights that take room in the window
+	idle       chan struct{}
+	batchDelay batchDelay
+	affords    int // see affordable
 }
 
 // leads says who leads, as far as this node knows.
@@ -122,7 +122,7 @@ func newProposer(self fsm.NodeID, boot uint32, cfg Config, r applier, clock *clo
 // an error whether the command can still be applied. The caller has validated c and
 // does not change it any more.
 func (p *Proposer) Propose(ctx context.Context, c *fsm.Command) (_ fsm.Outcome, err error) {
-	defer func() { p.crowded.hold(ctx, err) }()
+	defer func() { p.loadShedder.hold(ctx, err) }()
 	type answer struct {
 		o   fsm.Outcome
 		err error
@@ -175,11 +175,11 @@ func (p *Proposer) propose(c *fsm.Command, limit time.Time, done func(fsm.Outcom
 	}
 	urgent := c.Urgent()
 	if !urgent {
-		if err := p.crowded.refusal(); err != nil {
+		if err := p.loadShedder.refusal(); err != nil {
 			return nil, err
 		}
 		tell := done
-		done = func(o fsm.Outcome, err error) { p.crowded.note(err); tell(o, err) }
+		done = func(o fsm.Outcome, err error) { p.loadShedder.note(err); tell(o, err) }
 	}
 	size := c.Size()
 	if size > fsm.MaxCommandBytes {
@@ -353,11 +353,11 @@ func (p *Proposer) next() (*flight, time.Duration) {
 		return nil, 0
 	}
 	now := time.Now()
-	if wait := p.spacing.wait(p.flying, now); wait > 0 && !p.plentyLocked() {
+	if wait := p.batchDelay.wait(p.flying, now); wait > 0 && !p.fullBatchLocked() {
 		p.mu.Unlock()
 		return nil, wait
 	}
-	p.spacing.made(queued, now)
+	p.batchDelay.made(queued, now)
 	b := batch{maxItems: p.cfg.BatchCommands, maxSize: p.cfg.BatchBytes, maxNormal: p.affords}
 	b.items = make([]item, 0, min(queued, b.maxItems))
 	var late []item
@@ -380,8 +380,8 @@ func (p *Proposer) next() (*flight, time.Duration) {
 }
 
 // plentyLocked reports whether what waits is plenty, or fills a quarter of an entry.
-func (p *Proposer) plentyLocked() bool {
-	return p.urgent.len()+p.normal.len() >= min(plenty, p.cfg.BatchCommands/4) || p.urgent.bytes+p.normal.bytes >= p.cfg.BatchBytes/4
+func (p *Proposer) fullBatchLocked() bool {
+	return p.urgent.len()+p.normal.len() >= min(fullBatch, p.cfg.BatchCommands/4) || p.urgent.bytes+p.normal.bytes >= p.cfg.BatchBytes/4
 }
 
 func (p *Proposer) launchLocked(items []item, term uint64) *flight {

@@ -87,7 +87,7 @@ func TestQueueTakesBurstsAndIsPatientWithAFew(t *testing.T) {
 
 func TestNodeRefusesByItselfWhileTheLeaderIsCrowded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var c crowded
+		var c loadShedder
 		c.note(&fsm.OverloadedError{Reason: "the deadline expired in the queue", RetryAfter: 1000})
 		c.note(nil)
 		if err := c.refusal(); err != nil {

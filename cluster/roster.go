@@ -11,7 +11,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// fact is what the address book is told of a member.
+// fact returns the address book entry of a member.
 func (m Member) fact() peer.Fact {
 	f := peer.Fact{ID: m.ID, Key: m.Key}
 	if m.PeerAddr != "" {
@@ -20,7 +20,7 @@ func (m Member) fact() peer.Fact {
 	return f
 }
 
-// stored is the members as they were stored last, with what was learnt since.
+// stored returns the known members, including changes that are not on disk yet.
 func (m *Members) stored() []Member {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -31,7 +31,7 @@ func (m *Members) stored() []Member {
 	return list
 }
 
-// member is what is known of one; its id is zero when that is nothing.
+// member returns a known member, or a Member with a zero id.
 func (m *Members) member(id fsm.NodeID) Member {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -46,8 +46,8 @@ func (m *Members) describe(id fsm.NodeID) string {
 	return id.String()
 }
 
-// learn takes a member that State has, and reports whether it was not known. Where it is, it
-// tells itself from then on.
+// learn adds a member from State, and reports whether it is new. From then on, the member reports its own
+// addresses.
 func (m *Members) learn(x fsm.Member) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -59,7 +59,7 @@ func (m *Members) learn(x fsm.Member) bool {
 	return true
 }
 
-// forget leaves out a member that was removed.
+// forget deletes a member that was removed.
 func (m *Members) forget(id fsm.NodeID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -85,8 +85,7 @@ func (m *Members) awaitsVote() error {
 	return errors.New("joining: this node has no vote yet; `pawl cluster members` shows the reason")
 }
 
-// Find gives the node that a person means: by its id, the beginning of one, or one of its
-// addresses. The error names the field that it was given in.
+// Find resolves a node id, an id prefix or an address to a node. Errors name the given field.
 func (m *Members) Find(field, name string) (fsm.NodeID, error) {
 	var found, all []string
 	for _, x := range m.Status().Members {

@@ -137,7 +137,7 @@ func (p *Proposer) applied(done []landed) {
 			}
 		}
 		if mine {
-			p.tally.count(a.applied)
+			p.eventCounters.count(a.applied)
 			p.landed(a.nonce.Seq, a.applied)
 		}
 	}
@@ -156,16 +156,16 @@ func (p *Proposer) landed(seq uint64, a *fsm.Applied) {
 	if a != nil && len(a.Results) > 0 {
 		p.affords = affordable(a)
 	}
-	p.spacing.behind = a != nil && a.Behind()
+	p.batchDelay.behind = a != nil && a.Behind()
 	f := p.flights[seq]
 	if f != nil {
-		p.spacing.applied(time.Since(f.begun))
+		p.batchDelay.applied(time.Since(f.begun))
 	}
 	p.mu.Unlock()
 	if f == nil || !p.forget(f) {
 		return
 	}
-	p.tally.commit.Observe(time.Since(f.begun))
+	p.eventCounters.commit.Observe(time.Since(f.begun))
 	if len(f.offers) > 0 {
 		p.stamper.Settle(f.offers, true)
 	}

@@ -13,7 +13,7 @@ import (
 
 func nodeNamed(name byte) fsm.NodeID { return fsm.NodeID{name} }
 
-// drawn makes a shape of two lines. In the first, a letter is a node of the configuration:
+// drawn builds a plan from two strings. In the first, a letter is a node of the configuration:
 // capitals vote, and one with a dash behind it is out of contact. In the second are the members
 // that are wanted: capitals as voters, A>B to replace B, a! as a standby that takes over, and
 // -a for one that is to go. The first node leads.

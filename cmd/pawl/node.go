@@ -32,11 +32,11 @@ No join token is needed if the directory still contains the node's key.`,
 			if data == "" {
 				return usagef("data: pass the node's data directory with --data")
 			}
-			renew := server.Renew
+			rebuild := server.RebuildNode
 			if isDryRun(cmd) {
-				renew = server.WouldRenew
+				rebuild = server.DryRunRebuild
 			}
-			r, err := renew(data, time.Now())
+			r, err := rebuild(data, time.Now())
 			if err != nil {
 				return err
 			}

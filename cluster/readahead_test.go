@@ -15,7 +15,7 @@ func TestWhatIsReadAheadIsTheStream(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed.Of(t), 0))
 	failed := errors.New("failed")
 	for range 20 {
-		want := make([]byte, r.IntN(3*aheadPieces*pieceSize))
+		want := make([]byte, r.IntN(3*readaheadChunks*pieceSize))
 		for i := range want {
 			want[i] = byte(r.Uint32())
 		}

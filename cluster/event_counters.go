@@ -8,16 +8,16 @@ import (
 	"github.com/pawlhq/pawl/meter"
 )
 
-// tally counts what became of the entries that this node proposed. So each counts on one node,
-// and none again when a start applies the log.
-type tally struct {
+// eventCounters counts the events of the entries that this node proposed. Each entry is therefore counted on
+// one node only, and not again when a restart replays the log.
+type eventCounters struct {
 	commit, dispatch meter.Histogram
 	events           [fsm.TaskSkipped + 1]atomic.Int64
 	expired          atomic.Int64
 }
 
-// count takes in one applied entry; nil is none.
-func (t *tally) count(a *fsm.Applied) {
+// count adds the events of one applied entry, which may be nil.
+func (t *eventCounters) count(a *fsm.Applied) {
 	if a == nil {
 		return
 	}
@@ -35,8 +35,8 @@ func (t *tally) count(a *fsm.Applied) {
 	}
 }
 
-// figures gives what was counted.
-func (t *tally) figures() []meter.Sample {
+// figures returns the counters as metric samples.
+func (t *eventCounters) figures() []meter.Sample {
 	of := func(k fsm.EventKind) float64 { return float64(t.events[k].Load()) }
 	all := []meter.Sample{
 		meter.Started.Is(of(fsm.ExecutionStarted)), meter.Expired.Is(float64(t.expired.Load())),

@@ -34,11 +34,11 @@ func TestDamagedNodeIsMadeNewFromTheOthers(t *testing.T) {
 		if err := n.open(time.Minute); err == nil || !strings.Contains(err.Error(), "pawl node rebuild") {
 			t.Fatalf("a start without the log: got %v, want the way back", err)
 		}
-		first, err := renew(n.fs, time.Now())
+		first, err := rebuildNode(n.fs, time.Now())
 		if err != nil || !first.Proof || first.Was != was || len(first.Peers) != 2 {
 			t.Fatalf("got %+v, %v", first, err)
 		}
-		if again, err := renew(n.fs, time.Now().Add(time.Second)); err != nil || again.Was != was {
+		if again, err := rebuildNode(n.fs, time.Now().Add(time.Second)); err != nil || again.Was != was {
 			t.Fatalf("again: got %+v, %v", again, err)
 		}
 		n.cfg.Join = nil
@@ -65,7 +65,7 @@ func TestNodeThatJoinedByATokenIsMadeNewWithTheSameSettings(t *testing.T) {
 		placed := func() bool { return len(c.leader().p.Members.servers()) == 3 && strings.HasPrefix(c.voting(), "a ") }
 		c.until(20*time.Second, "node in the place of the lost one", placed)
 		n.stop()
-		if _, err := renew(n.fs, time.Now()); err != nil {
+		if _, err := rebuildNode(n.fs, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 		n.restart()
@@ -81,7 +81,7 @@ func TestStandbyIsMadeNewAsAStandby(t *testing.T) {
 		n := c.join("a", withToken(c.token()), func(c *Config) { c.Standby = true })
 		c.until(20*time.Second, "standby", func() bool { return Ready(n.p) == nil })
 		n.stop()
-		if _, err := renew(n.fs, time.Now()); err != nil {
+		if _, err := rebuildNode(n.fs, time.Now()); err != nil {
 			t.Fatal(err)
 		}
 		n.restart()
@@ -96,10 +96,10 @@ func TestOnlyNodeOfAClusterIsNotEmptied(t *testing.T) {
 		c := newCluster(t, 1)
 		c.mustPropose(c.leader(), "alone")
 		c.stopAll()
-		if _, err := renew(c.nodes[0].fs, time.Now()); err == nil || !strings.Contains(err.Error(), "only node") {
+		if _, err := rebuildNode(c.nodes[0].fs, time.Now()); err == nil || !strings.Contains(err.Error(), "only node") {
 			t.Errorf("got %v", err)
 		}
-		if _, err := renew(disk.Mem(), time.Now()); err == nil {
+		if _, err := rebuildNode(disk.Mem(), time.Now()); err == nil {
 			t.Error("an empty folder was made new")
 		}
 		c.nodes[0].restart()

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// spacingAfter gives the spacing of many entries of a size, each of which took so long, the last just now.
-func spacingAfter(commands int, took time.Duration) (s spacing) {
+// spacingAfter returns the batchDelay after many entries of one size and latency, the last of them just now.
+func spacingAfter(commands int, took time.Duration) (s batchDelay) {
 	for range 100 {
 		s.made(commands, time.Now())
 		s.applied(took)
@@ -20,7 +20,7 @@ func TestEntriesAreSpacedInACrowdOnlyAndByTheirCommits(t *testing.T) {
 	for _, c := range []struct {
 		commands, flying int
 		took, want       time.Duration
-	}{{1, 0, 2 * ms, 0}, {3, 1, 2 * ms, 0}, {30, 0, 2 * ms, 3 * ms}, {30, 0, 200 * ms, maxSpacing}, {30, 1, 200 * ms, 2 * maxSpacing}} {
+	}{{1, 0, 2 * ms, 0}, {3, 1, 2 * ms, 0}, {30, 0, 2 * ms, 3 * ms}, {30, 0, 200 * ms, maxBatchDelay}, {30, 1, 200 * ms, 2 * maxBatchDelay}} {
 		s := spacingAfter(c.commands, c.took)
 		if got := s.wait(c.flying, s.last).Round(time.Microsecond); got != c.want || s.wait(c.flying, s.last.Add(c.want)) != 0 {
 			t.Errorf("%+v: got %s", c, got)
@@ -37,12 +37,12 @@ func TestEntriesAreSpacedInACrowdOnlyAndByTheirCommits(t *testing.T) {
 }
 
 func TestProposerInACrowdWaitsForMoreUntilItIsTimeOrEnough(t *testing.T) {
-	for commands, wait := range map[int]time.Duration{3: maxSpacing, 4: 0} {
+	for commands, wait := range map[int]time.Duration{3: maxBatchDelay, 4: 0} {
 		synctest.Test(t, func(t *testing.T) {
 			r := newRig(t)
 			defer r.stop()
 			synctest.Wait()
-			r.p.spacing = spacingAfter(30, time.Second)
+			r.p.batchDelay = spacingAfter(30, time.Second)
 			r.p.open(1)
 			for range commands {
 				r.raft.take(t, 0)

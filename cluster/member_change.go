@@ -13,10 +13,12 @@ import (
 	"github.com/pawlhq/pawl/syncx"
 )
 
-// Change has the cluster make a member what is asked, and returns before that is so: with the
-// steps to it, and with why not all of them can be taken yet, as the rest of a sentence. It is for
-// the node that leads. What would leave no majority in contact is refused, with the reason. A dry
-// one only tells.
+// membersInState is the State version that introduced members and join tokens.
+const membersInState = fsm.Version2
+
+// Change requests a new role for a member, and returns before the change is complete. It must be called on the
+// leader. It returns the planned steps and, if some must wait, a reason that completes "node X ...". It
+// rejects a change that would lose the quorum. With dry set, it changes nothing.
 func (m *Members) Change(ctx context.Context, c *fsm.ChangeMember, dry bool) (steps []string, waits string, err error) {
 	if _, open := m.lead.Current(); !open {
 		id, addr := m.lead.Leader()
@@ -41,7 +43,7 @@ func (m *Members) Change(ctx context.Context, c *fsm.ChangeMember, dry bool) (st
 		return nil, "", &fsm.Rejection{Code: fsm.Conflict, Message: "node " + c.ID.String() + " " + waits}
 	case dry:
 		return steps, waits, nil
-	case !m.replica.since(fsm.Version2):
+	case !m.replica.since(membersInState):
 		return steps, waits, m.drop(c)
 	}
 	err = m.decide(ctx, command)
@@ -49,7 +51,7 @@ func (m *Members) Change(ctx context.Context, c *fsm.ChangeMember, dry bool) (st
 	return steps, waits, err
 }
 
-// decide proposes a command of the cluster. A rejection is an error.
+// decide proposes a membership command, and returns a rejection as an error.
 func (m *Members) decide(ctx context.Context, c *fsm.Command) error {
 	o, err := m.proposer.Propose(ctx, c)
 	if err == nil && o.Result.Rejection != nil {
@@ -58,9 +60,9 @@ func (m *Members) decide(ctx context.Context, c *fsm.Command) error {
 	return err
 }
 
-// Token makes what lets one node join within a time. State remembers its hash only.
+// Token creates a join token that one node can use within life. State stores only its hash.
 func (m *Members) Token(ctx context.Context, life time.Duration) (string, error) {
-	if !m.replica.since(fsm.Version2) {
+	if !m.replica.since(membersInState) {
 		return "", &fsm.Rejection{Code: fsm.Conflict, Message: notUpgraded}
 	}
 	token := rand.Text()
@@ -71,8 +73,8 @@ func (m *Members) Token(ctx context.Context, life time.Duration) (string, error)
 	return token, m.decide(ctx, c)
 }
 
-// drop removes a node while State is of a version that has no members. That version holds until
-// every node is there and upgraded, so one that is gone for good has to be removed first.
+// drop removes a node while State is too old to list members. The State version rises only when every node is
+// running and upgraded, so a permanently lost node must be removable before that.
 func (m *Members) drop(c *fsm.ChangeMember) error {
 	if c.Role != fsm.Removed {
 		return &fsm.Rejection{Code: fsm.Conflict, Message: notUpgraded}
@@ -85,5 +87,5 @@ func (m *Members) drop(c *fsm.ChangeMember) error {
 	return nil
 }
 
-// notUpgraded is why the members cannot change in other ways.
+// notUpgraded is the error for all other membership changes before that upgrade.
 const notUpgraded = "not every node runs this version yet: start or upgrade the other nodes, or remove permanently lost nodes with `pawl cluster remove`"

@@ -15,62 +15,63 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// Renewed tells of a data folder that was emptied for a new node.
-type Renewed struct {
-	Was   fsm.NodeID // the node that it was; zero when that cannot be read
-	Kept  string     // the folder, in the data folder, with what was there
-	Proof bool       // the new node can prove whose place it takes, and needs no token
-	Peers []string   // where it will look for the others
+// Rebuild describes a data directory that was emptied for a node rebuild.
+type Rebuild struct {
+	Was   fsm.NodeID // the previous node id; zero if it is unreadable
+	Kept  string     // the subdirectory that holds the old data
+	Proof bool       // the node can prove its previous identity, so it needs no join token
+	Peers []string   // the addresses that the node will join
 }
 
-// asidePrefix begins the names of folders with what was there before.
+// asidePrefix starts the names of the subdirectories that hold the data from before a rebuild.
 const asidePrefix = "before-"
 
-// Renew empties the data folder of a node that is stopped, so that it begins as a new one and gets
-// all from the other nodes. What was there is kept beside. It may be repeated after a crash.
-func Renew(dir string, now time.Time) (Renewed, error) {
+// RebuildNode empties the data directory of a stopped node, so that it starts as a new node and copies all
+// data from its peers. The old data moves to a subdirectory. It is safe to call RebuildNode again after a
+// crash.
+func RebuildNode(dir string, now time.Time) (Rebuild, error) {
 	fsys, err := disk.Dir(dir)
 	if err != nil {
-		return Renewed{}, err
+		return Rebuild{}, err
 	}
 	lock, err := fsys.Lock("LOCK")
 	if err != nil {
-		return Renewed{}, fmt.Errorf("stop the node first: %w", err)
+		return Rebuild{}, fmt.Errorf("stop the node first: %w", err)
 	}
-	r, err := renew(fsys, now)
+	r, err := rebuildNode(fsys, now)
 	return r, errors.Join(err, lock.Close())
 }
 
-// WouldRenew answers as Renew would, and changes nothing.
-func WouldRenew(dir string, now time.Time) (Renewed, error) {
+// DryRunRebuild returns the result of RebuildNode without changing anything.
+func DryRunRebuild(dir string, now time.Time) (Rebuild, error) {
 	if _, err := os.Stat(dir); err != nil {
-		return Renewed{}, err
+		return Rebuild{}, err
 	}
 	fsys, err := disk.Dir(dir)
 	if err != nil {
-		return Renewed{}, err
+		return Rebuild{}, err
 	}
 	if err := unlocked(dir); err != nil {
-		return Renewed{}, fmt.Errorf("stop the node first: %w", err)
+		return Rebuild{}, fmt.Errorf("stop the node first: %w", err)
 	}
-	r, _, err := planRenewal(fsys, now, func(former) error { return nil })
+	r, _, err := planRebuild(fsys, now, func(former) error { return nil })
 	return r, err
 }
 
-// renew is Renew for who has the lock.
-func renew(fsys disk.FS, now time.Time) (Renewed, error) {
-	r, entries, err := planRenewal(fsys, now, func(was former) error {
+// rebuildNode implements RebuildNode. The caller holds the lock of the directory.
+func rebuildNode(fsys disk.FS, now time.Time) (Rebuild, error) {
+	r, entries, err := planRebuild(fsys, now, func(was former) error {
 		return writeSealed(fsys, formerFile, formerMagic, formerVersion, was.encode())
 	})
 	if err != nil {
 		return r, err
 	}
-	return r, aside(disk.FollowLinks(fsys), entries, r.Kept)
+	return r, moveAside(disk.FollowLinks(fsys), entries, r.Kept)
 }
 
-// planRenewal finds what is to be put aside. It has note keep who the node was, unless an earlier
-// try has done so.
-func planRenewal(fsys disk.FS, now time.Time, note func(former) error) (r Renewed, entries []fs.DirEntry, err error) {
+// planRebuild lists the entries to move aside. It passes the node's old identity to save, unless an earlier
+// attempt saved it.
+func planRebuild(fsys disk.FS, now time.Time, save func(former) error) (r Rebuild, entries []fs.DirEntry, err error) {
 	if entries, err = fsys.ReadDir("."); err != nil {
 		return r, nil, err
 	}
@@ -82,31 +83,31 @@ func planRenewal(fsys disk.FS, now time.Time, note func(former) error) (r Renewe
 		if len(entries) == 0 {
 			return r, nil, errors.New("the directory contains no node data")
 		}
-		if was, err = leaving(fsys); err != nil {
+		if was, err = formerIdentity(fsys); err != nil {
 			return r, nil, err
 		}
-		if err := note(was); err != nil {
+		if err := save(was); err != nil {
 			return r, nil, err
 		}
 	}
-	return Renewed{Was: was.node, Proof: was.key != nil, Peers: was.peers, Kept: asidePrefix + now.UTC().Format("20060102T150405")}, entries, nil
+	return Rebuild{Was: was.node, Proof: was.key != nil, Peers: was.peers, Kept: asidePrefix + now.UTC().Format("20060102T150405")}, entries, nil
 }
 
-// renewedBefore reports whether the folder has what was there before it was emptied.
-func renewedBefore(fsys disk.FS) (bool, error) {
+// wasRebuilt reports whether the directory holds data from before a rebuild.
+func wasRebuilt(fsys disk.FS) (bool, error) {
 	entries, err := fsys.ReadDir(".")
 	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), asidePrefix) }), err
 }
 
-// leaving reads who the node is, as far as that can be read.
-func leaving(fsys disk.FS) (x former, err error) {
+// formerIdentity returns the node's id, key and peers, omitting any that are unreadable.
+func formerIdentity(fsys disk.FS) (x former, err error) {
 	ids := &identities{fs: fsys}
 	if body, err := readSealed(fsys, identityFile, identityMagic, identityVersion); err == nil && ids.id.decode(body) == nil && ids.id.Admitted {
 		x.node, x.key = ids.id.Node, ids.id.Key
 	}
 	members, err := ids.loadMembers()
 	if err != nil {
-		return x, nil // they may be damaged, too: --join has to say where others are
+		return x, nil // the member list may be damaged too; the operator must then pass --join
 	}
 	for _, m := range members {
 		if m.ID != x.node && m.PeerAddr != "" {
@@ -119,9 +120,9 @@ func leaving(fsys disk.FS) (x former, err error) {
 	return x, nil
 }
 
-// aside moves what is in a folder to one below it. The identity goes first: without it no start
-// takes the rest for whole.
-func aside(fsys disk.FS, entries []fs.DirEntry, to string) error {
+// moveAside moves entries to a subdirectory. It moves the identity file first, so that a node cannot start
+// from partially moved data.
+func moveAside(fsys disk.FS, entries []fs.DirEntry, to string) error {
 	if err := fsys.MkdirAll(to, disk.FolderPerm); err != nil {
 		return err
 	}
