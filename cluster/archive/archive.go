@@ -95,9 +95,9 @@ func add(s *history.Store, index uint64, applied *fsm.Applied) error {
 	if applied.NewSegment {
 		s.StartBlock(index)
 	}
-	left := make([]history.Leaving, len(applied.Left))
+	left := make([]history.Archived, len(applied.Left))
 	for i, l := range applied.Left {
-		left[i] = history.Leaving{Exec: l.Exec, Size: l.Size, Keep: func() *fsm.Kept { return encode(l) }}
+		left[i] = history.Archived{Exec: l.Exec, Size: l.Size, Keep: func() *fsm.Kept { return encode(l) }}
 	}
 	return s.Add(index, left, applied.Back)
 }

@@ -195,7 +195,7 @@ func (a *Archive) Leavings(ctx context.Context, v fsm.View, after uint64) iter.S
 			yield(nil, a.incomplete())
 			return
 		}
-		for k, err := range a.store.Leavings(history.Range{From: after, To: r.index}) {
+		for k, err := range a.store.InLogOrder(history.Range{From: after, To: r.index}) {
 			holes, err := holesOf(err)
 			if r.affected(n, holes) {
 				err = a.incomplete()

@@ -33,11 +33,11 @@ func (p Part) Executions() (n int) {
 // CountLive returns, for each range, the number of executions that ExportLive would export as of an
 // index. The ranges must not go beyond that index. Blocks that cannot be read count as empty.
 func (s *Store) CountLive(ranges []Range, at uint64, expired Expired) []int {
-	falls, _ := s.falls()
+	copies, _ := s.deadCopies()
 	var dead []uint64 // the indexes at which the copies with a tombstone were archived
-	for _, f := range falls {
-		if f.at <= at && !expired(f.what.Definition, f.what.Status, f.what.LeftAt) {
-			dead = append(dead, f.what.Left)
+	for _, f := range copies {
+		if f.at <= at && !expired(f.target.Definition, f.target.Status, f.target.LeftAt) {
+			dead = append(dead, f.target.Left)
 		}
 	}
 	slices.Sort(dead)

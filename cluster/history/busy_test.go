@@ -42,7 +42,7 @@ func TestSlowDiskMakesTheLogWait(t *testing.T) {
 	writes, goOn := make(chan struct{}, 100), make(chan struct{})
 	s.committed = func() { writes <- struct{}{}; <-goOn }
 	for index := uint64(1); index <= waitingMost; index++ {
-		if err := s.Add(index, []Leaving{leaving(kept(int(index), index))}, nil); err != nil {
+		if err := s.Add(index, []Archived{leaving(kept(int(index), index))}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -170,8 +170,8 @@ func TestLogWaitsForTwoLargeExecutionsAndNotForOne(t *testing.T) {
 	defer release()
 	add := func(index uint64) {
 		k := kept(int(index), index)
-		slow := Leaving{Exec: k.Exec, Size: 2 * waitingBytes, Keep: func() *types.Kept { <-goOn; return k }}
-		if err := s.Add(index, []Leaving{slow}, nil); err != nil {
+		slow := Archived{Exec: k.Exec, Size: 2 * waitingBytes, Keep: func() *types.Kept { <-goOn; return k }}
+		if err := s.Add(index, []Archived{slow}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -23,8 +23,8 @@ type Gap struct {
 // Each group of a segment must match in count and checksum. A group that has begun to expire, and an
 // unverified segment, must only be covered: nodes erase expired executions at different times.
 func (s *Store) Check(m types.Manifest) (gaps []Gap) {
-	falls, _ := s.falls() // a copy that was not found shows as a difference
-	slices.SortFunc(falls, func(a, b ended) int { return cmp.Compare(a.what.Left, b.what.Left) })
+	copies, _ := s.deadCopies() // a copy that was not found shows as a difference
+	slices.SortFunc(copies, func(a, b deadCopy) int { return cmp.Compare(a.target.Left, b.target.Left) })
 	now := s.still()
 	missing := append(slices.Clone(now.missing), Range{now.through, m.Index})
 	for i := range m.Segments {
@@ -42,13 +42,13 @@ func (s *Store) Check(m types.Manifest) (gaps []Gap) {
 			gaps = append(gaps, damaged...)
 			continue
 		}
-		first, _ := slices.BinarySearchFunc(falls, a.From+1, func(e ended, left uint64) int { return cmp.Compare(e.what.Left, left) })
-		for _, e := range falls[first:] {
-			if e.what.Left > a.To {
+		first, _ := slices.BinarySearchFunc(copies, a.From+1, func(e deadCopy, left uint64) int { return cmp.Compare(e.target.Left, left) })
+		for _, e := range copies[first:] {
+			if e.target.Left > a.To {
 				break
 			}
 			if e.at <= m.Index {
-				a.add(e.what.Definition, e.what.Status, -1, -types.CopyChecksum(e.what.Exec, e.what.Left))
+				a.add(e.target.Definition, e.target.Status, -1, -types.CopyChecksum(e.target.Exec, e.target.Left))
 			}
 		}
 		if !a.matches() {

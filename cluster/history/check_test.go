@@ -77,8 +77,8 @@ func TestTombstonesOutliveTheirCopiesAndReachANodeThatWasAway(t *testing.T) {
 	erase(t, s, Retention{Expired: Never, At: 200})
 	s = reopen(t, s, o)
 	erase(t, s, Retention{Expired: Never, At: 200})
-	if got, want := s.Usage().Executions, len(m.at(200)); got != want || len(s.backs) != 0 {
-		t.Fatalf("got %d executions and %d active tombstones after erasing, want %d and 0", got, len(s.backs), want)
+	if got, want := s.Usage().Executions, len(m.at(200)); got != want || len(s.tombstones) != 0 {
+		t.Fatalf("got %d executions and %d active tombstones after erasing, want %d and 0", got, len(s.tombstones), want)
 	}
 	if err := away.Skip(200); err != nil {
 		t.Fatal(err)
@@ -112,8 +112,8 @@ func TestTombstonesExpireWithTheManifest(t *testing.T) {
 	later.Segments = later.Segments[2:]
 	keep := Retention{At: 200, Manifest: &later, Expired: func(_ string, _ types.Status, left types.Micros) bool { return left < 3000 }}
 	erase(t, s, keep)
-	if s = reopen(t, s, o); len(s.backsWithin(Range{100, 200})) == 0 || slices.ContainsFunc(s.backsWithin(Range{0, 200}), func(b back) bool { return b.at <= 100 }) {
-		t.Errorf("got tombstones %v, want only those after index 100", s.backsWithin(Range{0, 200}))
+	if s = reopen(t, s, o); len(s.tombstonesWithin(Range{100, 200})) == 0 || slices.ContainsFunc(s.tombstonesWithin(Range{0, 200}), func(b tombstone) bool { return b.at <= 100 }) {
+		t.Errorf("got tombstones %v, want only those after index 100", s.tombstonesWithin(Range{0, 200}))
 	}
 }
 

@@ -45,10 +45,10 @@ func (s *Store) count(c count) Sum {
 			s.countBlocks(&c, g.blocks)
 		}
 	}
-	falls, complete := s.falls()
+	copies, complete := s.deadCopies()
 	c.sum.Inexact = c.sum.Inexact || !complete
-	for _, fall := range falls {
-		if fall.at <= at && c.wants(fall.what) {
+	for _, d := range copies {
+		if d.at <= at && c.wants(d.target) {
 			c.sum.Number--
 		}
 	}

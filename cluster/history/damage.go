@@ -66,13 +66,13 @@ func (s *Store) spoil(f *file, b *block, why error) error {
 	s.blocks = slices.DeleteFunc(slices.Clone(s.blocks), func(o *block) bool { return o == b })
 	s.damages++
 	s.recount()
-	s.seekAgain([]*block{b})
+	s.invalidateTargets([]*block{b})
 	s.log.Error("a block of archived executions is damaged and must be copied from another node", "err", why, "from", b.span.From, "to", b.span.To)
 	return nil
 }
 
 func (s *Store) change(f *file, do func(*bbolt.Tx) error) error {
-	if s.looks {
+	if s.readOnly {
 		return nil
 	}
 	return f.update(do)
@@ -101,7 +101,7 @@ func (s *Store) setAside(f *file, why error) error {
 		}
 	}
 	s.recount()
-	s.seekAgain(lost)
+	s.invalidateTargets(lost)
 	err := s.lose(f.path, why)
 	s.mu.Unlock()
 	return errors.Join(err, f.close())

@@ -13,7 +13,7 @@ func (s *Store) Cover(r Range) error {
 	defer s.upkeep.Unlock()
 	for _, hole := range s.holes(r) {
 		b := &block{head: head{span: hole}}
-		if err := s.fill([]*block{b}, []row{{from: hole.From, head: b.encode()}}, nil); err != nil {
+		if err := s.backfill([]*block{b}, []row{{from: hole.From, head: b.encode()}}, nil); err != nil {
 			return err
 		}
 	}
@@ -76,6 +76,6 @@ func (s *Store) discardFrom(b *block, r Range) error {
 		s.insert(part)
 	}
 	s.recount()
-	s.seekAgain([]*block{b})
+	s.invalidateTargets([]*block{b})
 	return nil
 }

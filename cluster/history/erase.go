@@ -52,7 +52,7 @@ func (s *Store) rewrite(f *file, keep Retention) error {
 		return nil // it was found damaged meanwhile
 	}
 	c, _ := s.cullOf(keep)
-	_, err := s.renew(f, blocks, c)
+	_, err := s.compactFile(f, blocks, c)
 	return err
 }
 

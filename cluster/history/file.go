@@ -37,12 +37,12 @@ const (
 )
 
 var (
-	headRows    = []byte("heads")
-	termRows    = []byte("terms")
-	blockRows   = []byte("blocks")
-	backRows    = []byte("back")
-	goneRows    = []byte("gone")
-	damagedRows = []byte("damaged")
+	headRows      = []byte("heads")
+	termRows      = []byte("terms")
+	blockRows     = []byte("blocks")
+	tombstoneRows = []byte("back")
+	replacedRows  = []byte("gone")
+	damagedRows   = []byte("damaged")
 )
 
 // file is one of the store's files.
@@ -115,7 +115,7 @@ func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, 
 		return f, nil
 	}
 	err = f.change(func(tx *bbolt.Tx) error {
-		for _, name := range [][]byte{headRows, termRows, blockRows, backRows, goneRows, damagedRows} {
+		for _, name := range [][]byte{headRows, termRows, blockRows, tombstoneRows, replacedRows, damagedRows} {
 			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 				return err
 			}
@@ -225,25 +225,26 @@ func (r *row) put(tx *bbolt.Tx) error {
 	return tx.Bucket(headRows).Put(k, r.head)
 }
 
-// back is an execution that came back into State, or was deleted, with an entry.
-type back struct {
+// tombstone records that the entry at an index deleted an execution or restored it to State. It hides the
+// copies that were archived before that index.
+type tombstone struct {
 	exec types.ExecID
 	at   uint64
 }
 
-// backBytes is the length of its key, which is all that is kept of it.
-const backBytes = 24
+// tombstoneBytes is the length of the key of a tombstone. The row has no value.
+const tombstoneBytes = 24
 
-func (b back) key() []byte { return binary.BigEndian.AppendUint64(appendID(nil, b.exec), b.at) }
+func (b tombstone) key() []byte { return binary.BigEndian.AppendUint64(appendID(nil, b.exec), b.at) }
 
-func (b back) put(tx *bbolt.Tx) error { return tx.Bucket(backRows).Put(b.key(), nil) }
+func (b tombstone) put(tx *bbolt.Tx) error { return tx.Bucket(tombstoneRows).Put(b.key(), nil) }
 
-func backOf(k []byte) (back, bool) {
+func parseTombstone(k []byte) (tombstone, bool) {
 	c := &cursor{rest: k}
-	b := back{exec: c.id()}
+	b := tombstone{exec: c.id()}
 	at := c.take(8)
 	if c.bad || len(c.rest) > 0 {
-		return back{}, false
+		return tombstone{}, false
 	}
 	b.at = binary.BigEndian.Uint64(at)
 	return b, true

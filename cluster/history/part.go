@@ -53,9 +53,9 @@ type source struct {
 	items []*item
 }
 
-// Export gives what the store has of a range, from the first index on that it covers: about as many
-// bytes as wanted, but one block at least. A part without a range says that it has nothing. The part
-// ends before a damaged block; if that is the first, the error is a *HoleError.
+// Export returns about most bytes, and at least one block, from the first index of the range that the store
+// covers. A part with an empty range means that the store has nothing. The part ends before a damaged block;
+// if the first block is damaged, the error is a *HoleError.
 func (s *Store) Export(r Range, most int) (Part, error) { return s.export(r, most, nil) }
 
 // ExportLive is Export without the executions that have expired or have a tombstone as of an index. The
@@ -97,9 +97,9 @@ func (s *Store) export(r Range, most int, keep func(*record) bool) (Part, error)
 		data = binary.BigEndian.AppendUint64(data, r.from)
 		data = appendBytes(appendBytes(appendBytes(data, r.head), r.terms), r.block)
 	}
-	backs := s.backsWithin(all)
-	data = binary.AppendUvarint(data, uint64(len(backs)))
-	for _, b := range backs {
+	tombstones := s.tombstonesWithin(all)
+	data = binary.AppendUvarint(data, uint64(len(tombstones)))
+	for _, b := range tombstones {
 		data = append(data, b.key()...)
 	}
 	return Part{all, sealed(data, 0)}, nil
@@ -184,7 +184,7 @@ func (r row) narrowed(all []record, span Range, keys []uint32, keep func(*record
 	return some, h
 }
 
-func readPart(data []byte) (span Range, rows []row, backs []back, err error) {
+func readPart(data []byte) (span Range, rows []row, tombstones []tombstone, err error) {
 	data, ok := unsealed(data, 0)
 	if !ok || len(data) < len(partFormat) || string(data[:len(partFormat)]) != partFormat {
 		return Range{}, nil, nil, ErrPart
@@ -195,26 +195,26 @@ func readPart(data []byte) (span Range, rows []row, backs []back, err error) {
 	for i := range rows {
 		rows[i] = row{from: c.fixed(), head: c.bytes(), terms: c.bytes(), block: c.bytes()}
 	}
-	backs = make([]back, c.count())
-	for i := range backs {
-		backs[i], ok = backOf(c.take(backBytes))
+	tombstones = make([]tombstone, c.count())
+	for i := range tombstones {
+		tombstones[i], ok = parseTombstone(c.take(tombstoneBytes))
 		c.bad = c.bad || !ok
 	}
 	if c.bad || len(c.rest) > 0 || span.Empty() {
 		return Range{}, nil, nil, ErrPart
 	}
-	return span, rows, backs, nil
+	return span, rows, tombstones, nil
 }
 
 // Import fills the holes that a part covers; all else stays as it is. It skips damaged blocks, and returns
 // an ErrPart for them after it has taken the others.
 func (s *Store) Import(p Part) error {
-	_, rows, backs, err := readPart(p.Data)
+	_, rows, tombstones, err := readPart(p.Data)
 	if err != nil {
 		return err
 	}
-	through := s.Through() // what comes behind is told by the log, or belongs to one that was left
-	backs = slices.DeleteFunc(backs, func(b back) bool { return b.at > through })
+	through := s.Through() // later tombstones come from the log, or belong to an abandoned log
+	tombstones = slices.DeleteFunc(tombstones, func(b tombstone) bool { return b.at > through })
 	s.upkeep.Lock()
 	defer s.upkeep.Unlock()
 	var blocks []*block
@@ -243,12 +243,12 @@ func (s *Store) Import(p Part) error {
 	if len(blocks) == 0 {
 		return damage
 	}
-	return cmp.Or(s.fill(blocks, wanted, backs), damage)
+	return cmp.Or(s.backfill(blocks, wanted, tombstones), damage)
 }
 
-// fill stores blocks that cover holes, with their rows and tombstones. The caller holds upkeep.
-func (s *Store) fill(blocks []*block, wanted []row, backs []back) error {
-	f, err := s.room(blocks[0].span.From)
+// backfill stores blocks that cover holes, with their rows and tombstones. The caller holds upkeep.
+func (s *Store) backfill(blocks []*block, wanted []row, tombstones []tombstone) error {
+	f, err := s.backfillFile(blocks[0].span.From)
 	if err != nil {
 		return err
 	}
@@ -258,16 +258,17 @@ func (s *Store) fill(blocks []*block, wanted []row, backs []back) error {
 				return err
 			}
 		}
-		return putCovered(tx, nil, backs)
+		return putCovered(tx, nil, tombstones)
 	})
 	if err != nil {
 		return err
 	}
-	return s.took(f, blocks, wanted, backs)
+	return s.publish(f, blocks, wanted, tombstones)
 }
 
-// room gives the file in which a hole is filled: that of the blocks before, while it has room.
-func (s *Store) room(from uint64) (*file, error) {
+// backfillFile returns the file for a backfilled block: the file of the preceding blocks, or a new one if that
+// is full.
+func (s *Store) backfillFile(from uint64) (*file, error) {
 	s.mu.Lock()
 	for _, f := range slices.Backward(s.files) {
 		if f.first > from {
@@ -283,8 +284,8 @@ func (s *Store) room(from uint64) (*file, error) {
 	return s.makeFile(from, nil)
 }
 
-// took shows readers what came with a part.
-func (s *Store) took(f *file, blocks []*block, rows []row, backs []back) error {
+// publish makes backfilled blocks and their tombstones visible to readers.
+func (s *Store) publish(f *file, blocks []*block, rows []row, tombstones []tombstone) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f.gone {
@@ -295,11 +296,11 @@ func (s *Store) took(f *file, blocks []*block, rows []row, backs []back) error {
 		f.wrote(b.number, int64(len(rows[i].block)), b.newestLeft())
 		s.insert(b)
 	}
-	for _, b := range backs {
-		s.fell(b)
+	for _, b := range tombstones {
+		s.addTombstone(b)
 	}
 	s.recount()
-	s.seekAgain(blocks)
+	s.invalidateTargets(blocks)
 	return nil
 }
 

@@ -43,7 +43,7 @@ func (s *Store) Get(id types.ExecID, at uint64) (*types.Kept, error) {
 	var kept *types.Kept
 	if found != nil {
 		since = found.Left
-		if s.shown(found, at) {
+		if s.visible(found, at) {
 			kept = found.own()
 		}
 	}
@@ -93,16 +93,16 @@ func (s *Store) newest(now still, id types.ExecID, at uint64) (last *record, err
 	return last, nil
 }
 
-// shown reports whether a copy is what readers at an index are to see.
-func (s *Store) shown(r *record, at uint64) bool {
+// visible reports whether readers at an index see a copy.
+func (s *Store) visible(r *record, at uint64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.lasts(r, at)
+	return s.visibleLocked(r, at)
 }
 
 // isLive reports whether a copy has neither a tombstone as of an index nor expired.
 func (s *Store) isLive(r *record, at uint64, expired Expired) bool {
-	return s.shown(r, at) && !expired(r.Definition, r.Status, r.LeftAt)
+	return s.visible(r, at) && !expired(r.Definition, r.Status, r.LeftAt)
 }
 
 // open reads the executions of a block. A block that is damaged becomes a hole, and the error is

@@ -135,10 +135,10 @@ func (w *walk) recent(t tally) bool { return t.last.Millis() >= w.LeftFrom }
 // before reports whether a comes before b in the order that is wanted.
 func (w *walk) before(a, b Key) bool { return (a.Compare(b) < 0) == w.Oldest && a != b }
 
-// wants reports whether a scan is to give an execution. It is as in Store.shown, but for the index.
+// wants reports whether a scan is to give an execution. It is as in Store.visible, but for the index.
 func (w *walk) wants(r *record) bool {
 	return r.Created >= w.From && r.Created <= w.To && (w.Behind.IsZero() || w.before(w.Behind, Key{r.Created, r.Exec})) &&
-		r.LeftAt.Millis() >= w.LeftFrom && meets(w.Any, r.has) && w.store.shown(r, w.At)
+		r.LeftAt.Millis() >= w.LeftFrom && meets(w.Any, r.has) && w.store.visible(r, w.At)
 }
 
 // open puts what a block has in its places, unless its filter says that nothing is wanted.

@@ -46,7 +46,7 @@ func (s *Store) Scrub(ctx context.Context) (read int, err error) {
 // RestoreDeleted writes the files again that were deleted from the directory while the store had them
 // open, and returns their number. Without that their history would be missing after the next start.
 func (s *Store) RestoreDeleted(keep Retention) (restored int, err error) {
-	if s.dir == "" || s.looks {
+	if s.dir == "" || s.readOnly {
 		return 0, nil
 	}
 	s.upkeep.Lock()

@@ -20,13 +20,13 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// ErrClosed is what a closed store answers.
+// ErrClosed is returned by the methods of a closed store.
 var ErrClosed = errors.New("the history is closed")
 
-// Options say where a store is.
+// Options configure a store.
 type Options struct {
-	// Dir is its folder, made when it is missing. Without one the store is in files that are
-	// gone with the process, made once something is kept.
+	// Dir is the directory, which is created if it is missing. If Dir is empty, the store uses temporary files,
+	// which are created on the first write and vanish when the process exits.
 	Dir string
 	// FS is the parent directory of Dir, and may be nil. If it injects faults, they also apply to Dir.
 	FS  disk.FS
@@ -36,25 +36,25 @@ type Options struct {
 	// Before, unless 0, is an index that the log has not reached. A file with history from there on belongs to
 	// another cluster, and is put aside like a damaged one.
 	Before uint64
-	// ReadOnly changes nothing in the folder. Nothing can be added then.
+	// ReadOnly opens the directory without changing it. Such a store accepts no writes.
 	ReadOnly bool
 
 	blockMost, fileMost int // for tests: executions; 0 is what nodes have
 	groupMost           int // likewise blocks
 }
 
-// Store keeps what left State. All methods may be called at the same time, but that Add, Room and
-// Skip belong to the one who applies the log.
+// Store holds archived executions. Its methods are safe for concurrent use, except that only the goroutine
+// that applies the log may call Add, Room and Skip.
 type Store struct {
-	dir    string
-	parent disk.FS
-	before uint64       // Options.Before
-	direct *disk.Direct // of dir; nil if the store is temporary or read-only
-	log    *slog.Logger
-	guard  *guard.Guard
-	looks  bool // it was opened to read only
-	cache  cache
-	groups grouping
+	dir      string
+	parent   disk.FS
+	before   uint64       // Options.Before
+	direct   *disk.Direct // of dir; nil if the store is temporary or read-only
+	log      *slog.Logger
+	guard    *guard.Guard
+	readOnly bool
+	cache    cache
+	groups   grouping
 
 	holds  atomic.Int32 // see Hold
 	upkeep sync.Mutex   // held by who changes files behind the writer: Trim and Import
@@ -65,8 +65,8 @@ type Store struct {
 	blocks     []*block // by range; the slice and what it holds stay as they are
 	batches    []*batch // what is still in memory, never none
 	missing    []Range  // what neither covers
-	backs      map[types.ExecID][]*fall
-	spent      []back // sorted tombstones whose copies this store does not have
+	tombstones map[types.ExecID][]*activeTombstone
+	spent      []tombstone // sorted tombstones whose copies this store does not have
 	generation uint64
 	sealing    uint64            // seal waits until no batch in memory begins before it
 	names      map[string]string // each definition once
@@ -92,11 +92,11 @@ type block struct {
 	maybe bool      // it has no filter that holds
 }
 
-// Open opens a store, or makes one. Files that cannot be read are put aside and told in the log.
+// Open opens or creates a store. It moves unreadable files aside and logs them.
 func Open(o Options) (*Store, error) {
 	s := &Store{
-		dir: o.Dir, parent: o.FS, before: cmp.Or(o.Before, math.MaxUint64), log: o.Log, guard: o.Guard, looks: o.ReadOnly, blockMost: cmp.Or(o.blockMost, blockExecutions), fileMost: cmp.Or(o.fileMost, fileExecutions),
-		backs: map[types.ExecID][]*fall{}, names: map[string]string{}, committed: func() {},
+		dir: o.Dir, parent: o.FS, before: cmp.Or(o.Before, math.MaxUint64), log: o.Log, guard: o.Guard, readOnly: o.ReadOnly, blockMost: cmp.Or(o.blockMost, blockExecutions), fileMost: cmp.Or(o.fileMost, fileExecutions),
+		tombstones: map[types.ExecID][]*activeTombstone{}, names: map[string]string{}, committed: func() {},
 		wrote: make(chan struct{}), wake: make(chan struct{}, 1), closing: make(chan struct{}), ended: make(chan struct{}),
 	}
 	s.groups.size = cmp.Or(o.groupMost, groupBlocks)
@@ -123,7 +123,7 @@ func Open(o Options) (*Store, error) {
 
 // load reads what the folder holds.
 func (s *Store) load() (err error) {
-	if !s.looks {
+	if !s.readOnly {
 		if s.direct, err = disk.OpenDirect(s.parent, s.dir); err != nil {
 			return err
 		}
@@ -135,7 +135,7 @@ func (s *Store) load() (err error) {
 	gone := map[string]bool{}
 	for _, entry := range list {
 		path := filepath.Join(s.dir, entry.Name())
-		if filepath.Ext(path) == unfinished && !s.looks {
+		if filepath.Ext(path) == unfinished && !s.readOnly {
 			if err := os.Remove(path); err != nil {
 				return err
 			}
@@ -156,7 +156,7 @@ func (s *Store) load() (err error) {
 		}
 		s.files, s.blocks = append(s.files, f), append(s.blocks, blocks...)
 	}
-	if err := s.removeGone(gone); err != nil {
+	if err := s.removeReplaced(gone); err != nil {
 		return err
 	}
 	slices.SortStableFunc(s.blocks, func(a, b *block) int { return compareRanges(a.span, b.span) })
@@ -183,7 +183,7 @@ func (s *Store) makeDir() error {
 // loadFile reads the heads of a file, and which files it says are given up.
 func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file, []*block, error) {
 	open := s.openFile
-	if s.looks {
+	if s.readOnly {
 		open = s.lookAtFile
 	}
 	f, err := open(path, first)
@@ -191,15 +191,15 @@ func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file
 		return nil, nil, err
 	}
 	var blocks []*block
-	var backs []back
+	var tombstones []tombstone
 	err = f.view(func(tx *bbolt.Tx) error {
-		_ = tx.Bucket(goneRows).ForEach(func(k, _ []byte) error { gone[string(k)] = true; return nil })
-		err := tx.Bucket(backRows).ForEach(func(k, _ []byte) error {
-			b, ok := backOf(k)
+		_ = tx.Bucket(replacedRows).ForEach(func(k, _ []byte) error { gone[string(k)] = true; return nil })
+		err := tx.Bucket(tombstoneRows).ForEach(func(k, _ []byte) error {
+			b, ok := parseTombstone(k)
 			if !ok {
 				return f.damaged("a tombstone cannot be read")
 			}
-			backs = append(backs, b)
+			tombstones = append(tombstones, b)
 			return nil
 		})
 		if err != nil {
@@ -224,14 +224,14 @@ func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file
 	}
 	f.bytes = f.used()
 	f.rest()
-	for _, b := range backs {
-		s.fell(b)
+	for _, b := range tombstones {
+		s.addTombstone(b)
 	}
 	return f, blocks, nil
 }
 
 // removeGone ends what a stop interrupted: another file has all that is still wanted of these.
-func (s *Store) removeGone(gone map[string]bool) error {
+func (s *Store) removeReplaced(gone map[string]bool) error {
 	for _, f := range slices.Clone(s.files) {
 		if !gone[filepath.Base(f.path)] {
 			continue
@@ -239,7 +239,7 @@ func (s *Store) removeGone(gone map[string]bool) error {
 		s.files = slices.DeleteFunc(s.files, func(o *file) bool { return o == f })
 		s.blocks = slices.DeleteFunc(s.blocks, func(b *block) bool { return b.file == f })
 		err := f.db.Close()
-		if !s.looks {
+		if !s.readOnly {
 			err = errors.Join(err, os.Remove(f.path))
 		}
 		if err != nil {
@@ -252,7 +252,7 @@ func (s *Store) removeGone(gone map[string]bool) error {
 // lose puts a damaged file aside and tells of it.
 func (s *Store) lose(path string, why error) error {
 	s.damages++
-	if s.looks {
+	if s.readOnly {
 		s.log.Error("a history file is damaged", "err", why)
 		return nil
 	}
@@ -287,7 +287,8 @@ func (s *Store) recount() {
 	s.missing = between(covered)
 }
 
-// Holes gives what of the log up to an index is missing, in order. What has expired is not.
+// Holes returns the missing ranges of the log up to an index, in order. Expired ranges do not count as
+// missing.
 func (s *Store) Holes(to uint64) []Range {
 	s.mu.Lock()
 	defer s.mu.Unlock()

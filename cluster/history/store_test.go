@@ -29,8 +29,8 @@ func kept(n int, created uint64) *types.Kept {
 	}
 }
 
-func leaving(k *types.Kept) Leaving {
-	return Leaving{Exec: k.Exec, Size: len(k.Body) / 2, Keep: func() *types.Kept { return k }}
+func leaving(k *types.Kept) Archived {
+	return Archived{Exec: k.Exec, Size: len(k.Body) / 2, Keep: func() *types.Kept { return k }}
 }
 
 // entry is what a log says of the history.
@@ -41,7 +41,7 @@ type entry struct {
 
 func (e entry) add(t testing.TB, s *Store, index uint64) {
 	t.Helper()
-	left := make([]Leaving, len(e.left))
+	left := make([]Archived, len(e.left))
 	for i, k := range e.left {
 		left[i] = leaving(k)
 	}

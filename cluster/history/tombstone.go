@@ -9,110 +9,114 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// A tombstone is stored with the block that covers its log index, and is kept after its copy is erased,
-// until that copy would have expired. So whoever covers a range of the log has its tombstones, and can
+// A tombstone is stored with the block that covers its log index. It is kept after its copy is erased, until
+// that copy would have expired. A store that covers a range of the log therefore has its tombstones, and can
 // pass them to a node or a backup that still has the copy.
 
-// fall is a tombstone whose copy may be in this store. The copy is sought when it is first needed.
-type fall struct {
+// activeTombstone is a tombstone whose target, the copy that it hides, may be in this store. The target is
+// looked up on first use.
+type activeTombstone struct {
+	at       uint64
+	resolved bool
+	target   *record // without a body; nil when this store has no copy
+	pinned   bool    // the file of the copy has the tombstone too
+}
+
+// deadCopy is a copy in this store that has a tombstone.
+type deadCopy struct {
 	at     uint64
-	sought bool
-	what   *record // without a body; nil when this store has no copy
-	pinned bool    // the file of the copy has the tombstone too
+	target *record
+	by     *activeTombstone
 }
 
-// ended is a copy in this store that has a tombstone.
-type ended struct {
-	at   uint64
-	what *record
-	by   *fall
+func compareTombstones(a, b tombstone) int {
+	return cmp.Or(a.exec.Compare(b.exec), cmp.Compare(a.at, b.at))
 }
 
-func compareBacks(a, b back) int { return cmp.Or(a.exec.Compare(b.exec), cmp.Compare(a.at, b.at)) }
-
-// fell notes a tombstone. The caller holds mu.
-func (s *Store) fell(b back) {
-	for _, f := range s.backs[b.exec] {
+// addTombstone records a tombstone unless it is already known. The caller holds mu.
+func (s *Store) addTombstone(b tombstone) {
+	for _, f := range s.tombstones[b.exec] {
 		if f.at == b.at {
 			return
 		}
 	}
-	s.backs[b.exec] = append(s.backs[b.exec], &fall{at: b.at})
+	s.tombstones[b.exec] = append(s.tombstones[b.exec], &activeTombstone{at: b.at})
 }
 
-// lasts reports whether readers at an index see a copy. The caller holds mu.
-func (s *Store) lasts(r *record, at uint64) bool {
+// visibleLocked reports whether readers at an index see a copy. The caller holds mu.
+func (s *Store) visibleLocked(r *record, at uint64) bool {
 	if r.Left > at {
 		return false
 	}
-	for _, f := range s.backs[r.Exec] {
+	for _, f := range s.tombstones[r.Exec] {
 		if r.Left < f.at && f.at <= at {
 			return false
 		}
 	}
-	i, _ := slices.BinarySearchFunc(s.spent, back{r.Exec, r.Left + 1}, compareBacks)
+	i, _ := slices.BinarySearchFunc(s.spent, tombstone{r.Exec, r.Left + 1}, compareTombstones)
 	return i == len(s.spent) || s.spent[i].exec != r.Exec || s.spent[i].at > at
 }
 
-// falls returns every copy in this store that has a tombstone. It is not complete if a block could not be read.
-func (s *Store) falls() (all []ended, complete bool) {
-	type unsought struct {
+// deadCopies returns every copy in this store that has a tombstone. The list is incomplete if a block could
+// not be read.
+func (s *Store) deadCopies() (all []deadCopy, complete bool) {
+	type unresolved struct {
 		exec types.ExecID
-		of   *fall
+		of   *activeTombstone
 	}
-	var open []unsought
+	var open []unresolved
 	s.mu.Lock()
 	generation := s.generation
-	for id, falls := range s.backs {
-		for _, f := range falls {
-			if !f.sought {
-				open = append(open, unsought{id, f})
-			} else if f.what != nil {
-				all = append(all, ended{f.at, f.what, f})
+	for id, active := range s.tombstones {
+		for _, f := range active {
+			if !f.resolved {
+				open = append(open, unresolved{id, f})
+			} else if f.target != nil {
+				all = append(all, deadCopy{f.at, f.target, f})
 			}
 		}
 	}
 	s.mu.Unlock()
-	slices.SortFunc(open, func(a, b unsought) int { return a.exec.Compare(b.exec) }) // neighbours share a block
+	slices.SortFunc(open, func(a, b unresolved) int { return a.exec.Compare(b.exec) }) // neighbours share a block
 	complete = true
 	for _, o := range open {
-		what, err := s.newest(s.still(), o.exec, o.of.at-1)
+		target, err := s.newest(s.still(), o.exec, o.of.at-1)
 		if err != nil {
 			complete = false
 			continue
 		}
-		if what != nil && !s.shown(what, o.of.at-1) {
-			what = nil // an earlier tombstone ended it
+		if target != nil && !s.visible(target, o.of.at-1) {
+			target = nil // an earlier tombstone ended it
 		}
-		if what != nil {
-			what = &record{Kept: types.Kept{Exec: what.Exec, Left: what.Left, Definition: what.Definition, Status: what.Status, LeftAt: what.LeftAt}}
-			all = append(all, ended{o.of.at, what, o.of})
+		if target != nil {
+			target = &record{Kept: types.Kept{Exec: target.Exec, Left: target.Left, Definition: target.Definition, Status: target.Status, LeftAt: target.LeftAt}}
+			all = append(all, deadCopy{o.of.at, target, o.of})
 		}
 		s.mu.Lock()
 		if s.generation == generation { // otherwise a copy may have come or gone during the search
-			o.of.what, o.of.sought = what, true
+			o.of.target, o.of.resolved = target, true
 		}
 		s.mu.Unlock()
 	}
 	return all, complete
 }
 
-// seekAgain has the copies of all tombstones sought again that may be in blocks that came or went. The
-// caller holds mu.
-func (s *Store) seekAgain(blocks []*block) {
+// invalidateTargets forces a new lookup for every tombstone whose target may be in one of the added or removed
+// blocks. The caller holds mu.
+func (s *Store) invalidateTargets(blocks []*block) {
 	s.generation++
 	for _, b := range blocks {
-		i, _ := slices.BinarySearchFunc(s.spent, back{exec: b.least}, compareBacks)
+		i, _ := slices.BinarySearchFunc(s.spent, tombstone{exec: b.least}, compareTombstones)
 		for ; i < len(s.spent) && s.spent[i].exec.Compare(b.most) <= 0; i++ {
 			if b.mayHave(s.spent[i].exec) {
-				s.fell(s.spent[i])
+				s.addTombstone(s.spent[i])
 			}
 		}
 	}
-	for id, falls := range s.backs {
+	for id, active := range s.tombstones {
 		if slices.ContainsFunc(blocks, func(b *block) bool { return b.mayHave(id) }) {
-			for _, f := range falls {
-				f.sought, f.what, f.pinned = false, nil, false
+			for _, f := range active {
+				f.resolved, f.target, f.pinned = false, nil, false
 			}
 		}
 	}
@@ -124,23 +128,23 @@ func (s *Store) retire(keep Retention) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := len(s.spent)
-	for id, falls := range s.backs {
-		falls = slices.DeleteFunc(falls, func(f *fall) bool {
-			spent := f.sought && f.what == nil
+	for id, active := range s.tombstones {
+		active = slices.DeleteFunc(active, func(f *activeTombstone) bool {
+			spent := f.resolved && f.target == nil
 			if spent {
-				s.spent = append(s.spent, back{id, f.at})
+				s.spent = append(s.spent, tombstone{id, f.at})
 			}
 			return spent
 		})
-		if s.backs[id] = falls; len(falls) == 0 {
-			delete(s.backs, id)
+		if s.tombstones[id] = active; len(active) == 0 {
+			delete(s.tombstones, id)
 		}
 	}
 	if len(s.spent) > before {
-		slices.SortFunc(s.spent, compareBacks)
+		slices.SortFunc(s.spent, compareTombstones)
 		s.spent = slices.Compact(s.spent)
 	}
-	s.spent = slices.DeleteFunc(s.spent, func(b back) bool { return !keep.needs(b) })
+	s.spent = slices.DeleteFunc(s.spent, func(b tombstone) bool { return !keep.needs(b) })
 }
 
 // pin writes each tombstone into the file of its copy as well. If the file with the tombstone is then lost
@@ -157,7 +161,7 @@ func (s *Store) pin(c *cull) error {
 	for f, keys := range unpinned {
 		err := f.update(func(tx *bbolt.Tx) error {
 			for _, key := range keys {
-				if err := (back{key.exec, c.dead[key].by.at}).put(tx); err != nil {
+				if err := (tombstone{key.exec, c.dead[key].by.at}).put(tx); err != nil {
 					return err
 				}
 			}
@@ -175,11 +179,11 @@ func (s *Store) pin(c *cull) error {
 	return nil
 }
 
-// backsOf returns the tombstones in a file that its successor must hold.
-func (s *Store) backsOf(f *file, keep Retention) (needed []back, err error) {
+// tombstonesOf returns the tombstones in a file that its replacement must hold.
+func (s *Store) tombstonesOf(f *file, keep Retention) (needed []tombstone, err error) {
 	err = f.view(func(tx *bbolt.Tx) error {
-		return tx.Bucket(backRows).ForEach(func(k, _ []byte) error {
-			if b, ok := backOf(k); ok && keep.needs(b) {
+		return tx.Bucket(tombstoneRows).ForEach(func(k, _ []byte) error {
+			if b, ok := parseTombstone(k); ok && keep.needs(b) {
 				needed = append(needed, b)
 			}
 			return nil
@@ -188,15 +192,16 @@ func (s *Store) backsOf(f *file, keep Retention) (needed []back, err error) {
 	return needed, err
 }
 
-// backsWithin returns the tombstones that were written within a range, and those of its copies.
-func (s *Store) backsWithin(r Range) (all []back) {
-	s.falls()
+// tombstonesWithin returns the tombstones that were written in a range, and those that hide copies in that
+// range.
+func (s *Store) tombstonesWithin(r Range) (all []tombstone) {
+	s.deadCopies()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id, falls := range s.backs {
-		for _, f := range falls {
-			if r.has(f.at) || f.what != nil && r.has(f.what.Left) {
-				all = append(all, back{id, f.at})
+	for id, active := range s.tombstones {
+		for _, f := range active {
+			if r.has(f.at) || f.target != nil && r.has(f.target.Left) {
+				all = append(all, tombstone{id, f.at})
 			}
 		}
 	}
@@ -205,6 +210,6 @@ func (s *Store) backsWithin(r Range) (all []back) {
 			all = append(all, b)
 		}
 	}
-	slices.SortFunc(all, compareBacks)
+	slices.SortFunc(all, compareTombstones)
 	return slices.Compact(all) // in order, so that the same part has the same bytes
 }

@@ -43,7 +43,7 @@ type Retention struct {
 	Manifest *types.Manifest
 }
 
-func (k Retention) needs(b back) bool {
+func (k Retention) needs(b tombstone) bool {
 	if k.Manifest == nil || b.at > k.At {
 		return true
 	}
@@ -60,7 +60,7 @@ type cull struct {
 }
 
 type dead struct {
-	by    *fall
+	by    *activeTombstone
 	file  *file
 	block *block
 	kind  kind
@@ -87,7 +87,7 @@ func (s *Store) Trim(keep Retention) (freed int, err error) {
 	case whole:
 		freed, err = s.drop(f, blocks, c)
 	default:
-		freed, err = s.renew(f, blocks, c)
+		freed, err = s.compactFile(f, blocks, c)
 	}
 	if err != nil {
 		return freed, fmt.Errorf("free archived executions: %w", err)
@@ -97,18 +97,18 @@ func (s *Store) Trim(keep Retention) (freed int, err error) {
 
 func (s *Store) cullOf(keep Retention) (c *cull, complete bool) {
 	c = &cull{Retention: keep, dead: map[copyKey]dead{}, number: map[*block]int{}}
-	falls, complete := s.falls()
+	copies, complete := s.deadCopies()
 	s.mu.Lock()
 	blocks := s.blocks
 	s.mu.Unlock()
-	for _, e := range falls {
-		at, _ := place(blocks, e.what.Left)
-		if e.at > keep.At || at == 0 || !blocks[at-1].span.has(e.what.Left) {
+	for _, e := range copies {
+		at, _ := place(blocks, e.target.Left)
+		if e.at > keep.At || at == 0 || !blocks[at-1].span.has(e.target.Left) {
 			continue // somebody may still read it, or it is still in memory
 		}
 		b := blocks[at-1]
-		c.dead[copyKey{e.what.Exec, e.what.Left}] = dead{e.by, b.file, b, kind{e.what.Definition, e.what.Status}}
-		if !c.Expired(e.what.Definition, e.what.Status, e.what.LeftAt) {
+		c.dead[copyKey{e.target.Exec, e.target.Left}] = dead{e.by, b.file, b, kind{e.target.Definition, e.target.Status}}
+		if !c.Expired(e.target.Definition, e.target.Status, e.target.LeftAt) {
 			c.number[b]++
 		}
 	}
@@ -200,7 +200,7 @@ func (s *Store) drop(f *file, blocks []*block, c *cull) (freed int, err error) {
 		freed += b.number
 		left = cover(left, b.span, heir)
 	}
-	needed, err := s.backsOf(f, c.Retention)
+	needed, err := s.tombstonesOf(f, c.Retention)
 	if err != nil {
 		return 0, err
 	}
@@ -208,7 +208,7 @@ func (s *Store) drop(f *file, blocks []*block, c *cull) (freed int, err error) {
 		if err := putCovered(tx, left, needed); err != nil {
 			return err
 		}
-		return tx.Bucket(goneRows).Put([]byte(filepath.Base(f.path)), nil)
+		return tx.Bucket(replacedRows).Put([]byte(filepath.Base(f.path)), nil)
 	})
 	if err != nil {
 		return 0, err
@@ -221,14 +221,14 @@ func (s *Store) drop(f *file, blocks []*block, c *cull) (freed int, err error) {
 	return freed, err
 }
 
-func putCovered(tx *bbolt.Tx, blocks []*block, backs []back) error {
+func putCovered(tx *bbolt.Tx, blocks []*block, tombstones []tombstone) error {
 	for _, b := range blocks {
 		r := row{from: b.span.From, head: b.encode()}
 		if err := r.put(tx); err != nil {
 			return err
 		}
 	}
-	for _, b := range backs {
+	for _, b := range tombstones {
 		if err := b.put(tx); err != nil {
 			return err
 		}
@@ -245,8 +245,8 @@ func cover(blocks []*block, span Range, in *file) []*block {
 	return append(blocks, &block{head: head{span: span}, file: in})
 }
 
-// renew writes what is left of a file to another, which takes its name.
-func (s *Store) renew(f *file, blocks []*block, c *cull) (freed int, err error) {
+// compactFile copies the live executions of a file to a new file, which replaces it.
+func (s *Store) compactFile(f *file, blocks []*block, c *cull) (freed int, err error) {
 	next, err := s.draft(f)
 	if err != nil {
 		return 0, err
@@ -270,7 +270,7 @@ func (s *Store) renew(f *file, blocks []*block, c *cull) (freed int, err error) 
 			}
 		}
 	}
-	needed, err := s.backsOf(f, c.Retention)
+	needed, err := s.tombstonesOf(f, c.Retention)
 	if err != nil {
 		return 0, err
 	}
@@ -301,7 +301,7 @@ func (s *Store) renewSome(next *file, blocks, left []*block, c *cull) (freed int
 	var rows []row
 	for size := 0; size < trimStep && len(blocks) > 0; blocks = blocks[1:] {
 		b := blocks[0]
-		r, kept, err := s.renewed(b, c)
+		r, kept, err := s.compactBlock(b, c)
 		if err != nil {
 			return 0, nil, nil, err
 		}
@@ -352,8 +352,9 @@ func (s *Store) draft(f *file) (*file, error) {
 	return s.openFile(path, f.first)
 }
 
-// renewed gives a block without what is gone. Its filter stays: it may have more than there is.
-func (s *Store) renewed(b *block, c *cull) (r row, kept head, err error) {
+// compactBlock returns a block without its deleted and expired executions. It keeps the filter, which may
+// therefore match too much.
+func (s *Store) compactBlock(b *block, c *cull) (r row, kept head, err error) {
 	if !slices.ContainsFunc(b.tallies, func(t tally) bool { return !c.Expired(t.definition, t.status, t.last) }) {
 		return row{}, head{}, nil
 	}
@@ -379,7 +380,7 @@ func (s *Store) replace(f, next *file, blocks []*block, c *cull) {
 	s.files, f.next = files, next
 	for _, d := range c.dead {
 		if d.file == f {
-			d.by.what = nil
+			d.by.target = nil
 		}
 	}
 	s.generation++

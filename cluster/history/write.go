@@ -98,14 +98,14 @@ func (s *Store) form() {
 
 // piece is what a transaction writes of a batch, as it was when the writer looked.
 type piece struct {
-	of    *batch
-	span  Range
-	items []*item
-	backs []back
-	row   row
-	head  *head
-	bytes int // in memory
-	disk  int // of the compressed block
+	of         *batch
+	span       Range
+	items      []*item
+	tombstones []tombstone
+	row        row
+	head       *head
+	bytes      int // in memory
+	disk       int // of the compressed block
 }
 
 // flush writes what memory has more than the disk: blocks that are done, or all.
@@ -144,14 +144,14 @@ func (s *Store) pieces(all bool) ([]piece, error) {
 	var some []piece
 	for _, b := range s.batches {
 		if b.saved < b.span.To && (all || b != s.last()) {
-			some = append(some, piece{of: b, span: b.span, items: b.items, backs: b.backs})
+			some = append(some, piece{of: b, span: b.span, items: b.items, tombstones: b.tombstones})
 		}
 	}
 	s.mu.Unlock()
 	for i := range some {
 		p := &some[i]
 		p.encode()
-		if s.dir == "" && s.current == nil && len(p.items)+len(p.backs) == 0 {
+		if s.dir == "" && s.current == nil && len(p.items)+len(p.tombstones) == 0 {
 			s.saved(p) // there is nothing to keep yet, so no file for it
 			continue
 		}
@@ -252,7 +252,7 @@ func (s *Store) save(f *file, pieces []piece) error {
 			if err := p.row.put(tx); err != nil {
 				return err
 			}
-			for _, b := range p.backs[p.of.stored.backs:] {
+			for _, b := range p.tombstones[p.of.stored.tombstones:] {
 				if err := b.put(tx); err != nil {
 					return err
 				}
@@ -281,7 +281,7 @@ func (s *Store) saved(p *piece) {
 		b.file.wrote(len(p.items)-b.stored.items, int64(p.disk-b.stored.disk), p.head.newestLeft())
 	}
 	b.saved = p.span.To
-	b.stored = stored{head: p.head, items: len(p.items), backs: len(p.backs), bytes: p.bytes, disk: p.disk}
+	b.stored = stored{head: p.head, items: len(p.items), tombstones: len(p.tombstones), bytes: p.bytes, disk: p.disk}
 }
 
 // settle lets memory go of blocks that are done, and tells those who wait.

@@ -6,10 +6,10 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// Leavings gives what left State over a range of the log, in that order, as readers at its end see
-// it: without what came back since. Before what follows a hole comes a *HoleError for it. What it
-// gives belongs to the caller as that of Get does.
-func (s *Store) Leavings(r Range) iter.Seq2[*types.Kept, error] {
+// InLogOrder returns the executions that were archived in a range of the log, in log order. It omits those
+// that were restored or deleted by the end of the range, and yields a *HoleError at each hole. The caller owns
+// the results, as with Get.
+func (s *Store) InLogOrder(r Range) iter.Seq2[*types.Kept, error] {
 	r.To = min(r.To, s.Through())
 	return func(yield func(*types.Kept, error) bool) {
 		at := r.From
@@ -24,7 +24,7 @@ func (s *Store) Leavings(r Range) iter.Seq2[*types.Kept, error] {
 				return
 			}
 			for _, one := range records {
-				if span.has(one.Left) && s.shown(one, r.To) && !yield(one.own(), nil) {
+				if span.has(one.Left) && s.visible(one, r.To) && !yield(one.own(), nil) {
 					return
 				}
 			}

@@ -19,8 +19,8 @@ const (
 	waitingBytes = 16 << 20
 )
 
-// Leaving is an execution that left State. Keep is called once, on any goroutine.
-type Leaving struct {
+// Archived is an execution that an entry archived. Keep encodes it, and is called once, on any goroutine.
+type Archived struct {
 	Exec types.ExecID
 	Size int // bytes that it takes at least
 	Keep func() *types.Kept
@@ -37,7 +37,7 @@ type item struct {
 	kept record
 }
 
-// get makes the form in which the execution is kept, unless a reader or the writer has.
+// get returns the stored form of the execution, and encodes it on first use.
 func (i *item) get() *record {
 	i.once.Do(func() {
 		i.kept = recordOf(i.keep())
@@ -47,29 +47,29 @@ func (i *item) get() *record {
 	return &i.kept
 }
 
-// batch is a block that is still in memory, whatever of it is on the disk. Only the last takes
-// more. The writer alone changes what is below the line.
+// batch is a block that is still in memory and may be partly on disk. Only the last batch accepts more items.
+// Only the writer changes file, saved and stored.
 type batch struct {
-	span  Range
-	items []*item
-	backs []back
-	bytes int // of the items
+	span       Range
+	items      []*item
+	tombstones []tombstone
+	bytes      int // of the items
 
 	file   *file
 	saved  uint64 // up to this index it is on the disk
 	stored stored
 }
 
-// stored is what of a batch is on the disk.
+// stored describes the part of a batch that is on disk.
 type stored struct {
-	head         *head
-	items, backs int
-	bytes, disk  int
+	head              *head
+	items, tombstones int
+	bytes, disk       int
 }
 
 func (s *Store) full(b *batch) bool { return b.bytes >= blockBytes || len(b.items) >= s.blockMost }
 
-// Through is the index up to which the store was told everything, but for its holes.
+// Through returns the index up to which the store is complete, except for its holes.
 func (s *Store) Through() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,11 +78,11 @@ func (s *Store) Through() uint64 {
 
 func (s *Store) last() *batch { return s.batches[len(s.batches)-1] }
 
-// Add takes what left State with an entry, and whatever came back into it or was deleted. It is
-// called in the order of the log; what the store has already is ignored, for the log is applied
-// again after a start. Readers find everything at once. Add never waits: see Room. The error is
-// that of the disk, and ends the node.
-func (s *Store) Add(index uint64, left []Leaving, backs []types.ExecID) error {
+// Add records the executions that an entry archived, and tombstones for those that it restored or deleted.
+// Calls must be in log order. Entries that the store already has are ignored, because a restart replays the
+// log. Readers see the changes at once. Add never blocks: see Room. An error is a disk error, and must stop
+// the node.
+func (s *Store) Add(index uint64, left []Archived, tombstones []types.ExecID) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.last()
@@ -93,9 +93,9 @@ func (s *Store) Add(index uint64, left []Leaving, backs []types.ExecID) error {
 		b = s.begin(b.span.To)
 	}
 	b.span.To = index
-	for _, id := range backs {
-		s.fell(back{id, index})
-		b.backs = append(b.backs, back{id, index})
+	for _, id := range tombstones {
+		s.addTombstone(tombstone{id, index})
+		b.tombstones = append(b.tombstones, tombstone{id, index})
 	}
 	for _, l := range left {
 		i := &item{exec: l.Exec, left: index, size: l.Size, in: b, keep: l.Keep}
@@ -105,7 +105,7 @@ func (s *Store) Add(index uint64, left []Leaving, backs []types.ExecID) error {
 		s.unsaved += l.Size
 	}
 	s.waiting += len(left)
-	if len(left)+len(backs) > 0 {
+	if len(left)+len(tombstones) > 0 {
 		s.stir()
 	}
 	return nil
