@@ -2,16 +2,19 @@ package fsm
 
 import "github.com/pawlhq/pawl/fsm/store"
 
-// Bounds of what is kept of interventions.
+// interventionsRecorded is the State version from which executions record their interventions.
+const interventionsRecorded = Version4
+
+// Limits on stored interventions.
 const (
-	// MaxInterventions bounds those of one execution; the oldest go first.
+	// MaxInterventions is the limit per execution. The oldest are deleted first.
 	MaxInterventions = 100
-	// MaxInterventionReason is where the reason of one is cut, in bytes.
+	// MaxInterventionReason is the length in bytes at which a reason is truncated.
 	MaxInterventionReason = 1 << 10
 )
 
-// Intervention is a verb that was done to an execution from outside. Stored, with the words of
-// its verbs, which are also part of the API.
+// Intervention is an operation, such as a pause or a retry, that a client performed on an execution. The
+// values of Verb are stored and are part of the API.
 type Intervention struct {
 	Verb     string
 	Reason   string
@@ -60,7 +63,7 @@ func (t *trace) with(i Intervention) *trace {
 func (s *State) doTraced(b Body, reason string) (Result, *Rejection) {
 	i := Intervention{Reason: reason, At: s.now}
 	asked, t := s.describe(b, &i)
-	if i.Verb == "" || !s.since(Version4) {
+	if i.Verb == "" || !s.since(interventionsRecorded) {
 		return b.do(s)
 	}
 	reached := asked
@@ -145,7 +148,7 @@ func (s *State) intervened(id ExecID, i Intervention) {
 // verifyTrace checks that a trace is within its bounds and in the order of time.
 func (s *State) verifyTrace(e *execution) error {
 	list := e.trace.list()
-	if e.trace != nil && (len(list) == 0 || len(list) > MaxInterventions || !s.since(Version4)) {
+	if e.trace != nil && (len(list) == 0 || len(list) > MaxInterventions || !s.since(interventionsRecorded)) {
 		return broken("has a trace that is empty, too long, or of a later version")
 	}
 	for n, i := range list {

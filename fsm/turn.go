@@ -44,10 +44,17 @@ func (s *State) turn(t *task) Millis {
 	return min(t.ready, e.turn+back)
 }
 
-// jobTurn is when a job has its turn. Jobs take turns by definition: many of one, however long
-// they take, hold up no other.
+const (
+	// fairJobOrder is the State version from which built-in jobs alternate between definitions.
+	fairJobOrder = Version2
+	// startedExecutionsFirst is the State version from which tasks of started executions are dispatched first.
+	startedExecutionsFirst = Version3
+)
+
+// jobTurn returns the position of a built-in job in its queue. Jobs alternate between definitions, so many
+// slow jobs of one definition do not delay the others.
 func (s *State) jobTurn(e *execution, t *task) Millis {
-	if !s.since(Version2) { // version 1 did jobs as they came
+	if !s.since(fairJobOrder) {
 		return t.ready
 	}
 	p, _ := s.plans.Get(e.plan)
@@ -57,10 +64,9 @@ func (s *State) jobTurn(e *execution, t *task) Millis {
 	return at
 }
 
-// noteBegun notes that a worker is given the first task of an execution, and of those that wait
-// for its end. Versions before the third finished nothing first.
+// noteBegun marks an execution and its ancestors as started when its first task is dispatched.
 func (s *State) noteBegun(e *execution, t *task) {
-	if !s.since(Version3) {
+	if !s.since(startedExecutionsFirst) {
 		return
 	}
 	for ok := true; ok && e.begun == 0; e, ok = s.executions.Get(e.parent.Exec) {

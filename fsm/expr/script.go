@@ -78,24 +78,6 @@ func (p *scriptParser) unnote(e *node) {
 	}
 }
 
-// Roots returns the members that the script takes from `$` by name, in the order
-// of their first use.
-func (s *Script) Roots() []string {
-	var roots []string
-	for _, u := range s.uses {
-		if u.first != nil && !slices.Contains(roots, u.first.name) {
-			roots = append(roots, u.first.name)
-		}
-	}
-	return roots
-}
-
-// AllRoots reports whether the script uses `$` other than by Roots, so that
-// every member of it may matter.
-func (s *Script) AllRoots() bool {
-	return slices.ContainsFunc(s.uses, func(u use) bool { return u.first == nil })
-}
-
 // Members returns the members that the script takes from `$.root` by name, in
 // the order of their first use, and whether it also uses that value otherwise,
 // so that all of it may matter.

@@ -226,26 +226,25 @@ func TestParseFunctionReturns(t *testing.T) {
 
 func TestScriptRoots(t *testing.T) {
 	tests := []struct {
-		src, roots string
-		all        bool
-		root       string
-		members    string
-		whole      bool
+		src     string
+		root    string
+		members string
+		whole   bool
 	}{
-		{"$.loop['iteration'] < $.value", "loop value", false, "loop", "iteration", false},
-		{"$.value < 3 || $.loop.x + $.value + $.loop.y", "value loop", false, "loop", "x y", false},
-		{"$.loop[$.i]", "loop i", false, "loop", "", true},
-		{"$[$.i]", "i", true, "i", "", true},
-		{"$", "", true, "loop", "", true},
-		{"const d = $; d.loop.x", "", true, "loop", "", true},
-		{"const l = $.loop; l.x", "loop", false, "loop", "", true},
-		{"$.list.indexOf($.x.y)", "list x", false, "list", "", true},
-		{"$.list.indexOf($.x.y)", "list x", false, "x", "y", false},
-		{"$.indexOf('x')", "", true, "x", "", true},
-		{"$.list.length > 0", "list", false, "list", "length", false},
-		{"$.a.b.c.d", "a", false, "a", "b", false},
-		{"1", "", false, "a", "", false},
-		{"(function () { return $.a.b })()", "a", false, "a", "b", false},
+		{"$.loop['iteration'] < $.value", "loop", "iteration", false},
+		{"$.value < 3 || $.loop.x + $.value + $.loop.y", "loop", "x y", false},
+		{"$.loop[$.i]", "loop", "", true},
+		{"$[$.i]", "i", "", true},
+		{"$", "loop", "", true},
+		{"const d = $; d.loop.x", "loop", "", true},
+		{"const l = $.loop; l.x", "loop", "", true},
+		{"$.list.indexOf($.x.y)", "list", "", true},
+		{"$.list.indexOf($.x.y)", "x", "y", false},
+		{"$.indexOf('x')", "x", "", true},
+		{"$.list.length > 0", "list", "length", false},
+		{"$.a.b.c.d", "a", "b", false},
+		{"1", "a", "", false},
+		{"(function () { return $.a.b })()", "a", "b", false},
 	}
 	for _, tt := range tests {
 		s, err := ParseScript(tt.src)
@@ -253,9 +252,6 @@ func TestScriptRoots(t *testing.T) {
 			t.Fatalf("ParseScript(%q): %v", tt.src, err)
 		}
 		members, whole := s.Members(tt.root)
-		if roots := strings.Join(s.Roots(), " "); roots != tt.roots || s.AllRoots() != tt.all {
-			t.Errorf("%s: got roots %q, all %v", tt.src, roots, s.AllRoots())
-		}
 		if got := strings.Join(members, " "); got != tt.members || whole != tt.whole {
 			t.Errorf("%s: got members of %s %q, whole %v", tt.src, tt.root, got, whole)
 		}

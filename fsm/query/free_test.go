@@ -63,8 +63,8 @@ func TestWordsAreFoundInAllScripts(t *testing.T) {
 		{"ödegård", "Ödegård"}, {"ÖDEGÅRD", "o\u0308dega\u030Ard"}, {"łukasz", "ŁUKASZ"}, {"strasse", "Straße"}, {"ΣΊΣΥΦΟΣ", "σίσυφος"}, {"привет", "„Привет“, мир"},
 		{"東京", "株式会社東京都"}, {"서울", "\u1109\u1165\u110B\u116E\u11AF"}, {"Việt", "VIE\u0323\u0302T"}, {"café*", "Cafe\u0301haus"}, {"10", "10\u00A0€"},
 	} {
-		phrases, err := ParseText(c.free)
-		if err != nil || len(phrases) != 1 || !phrases[0].In(c.text) {
+		f, err := ParseFree(c.free)
+		if err != nil || !f.holds(c.text) || f.holds("other") {
 			t.Errorf("%s is not found in %s: %v", c.free, c.text, err)
 		}
 	}

@@ -117,7 +117,7 @@ func TestBoundsHold(t *testing.T) {
 			t.Errorf("%s: no error", name)
 		}
 	}
-	if _, err := ParseText(strings.Repeat("x ", MaxWords+1)); err == nil {
+	if _, err := ParseFree(strings.Repeat("x ", MaxWords+1)); err == nil {
 		t.Error("words: no error")
 	}
 }
@@ -145,21 +145,17 @@ func TestFreeText(t *testing.T) {
 		{"*", "", true}, {"", "anything", true}, {"card", "Card service down", true}, {"card down", "Card service down", true},
 		{`"card down"`, "Card service down", false}, {`"service down"`, "Card service, down!", true}, {"car", "card", false},
 		{"car*", "card", true}, {"card-service", "card service", true}, {"card-service", "card, then a service", false},
-		{"größe", "die größe", true}, {"a_b", "a b", false}, {"...", "x", true}, {`{"k":"v"}`, `{"k": "v"}`, true},
+		{"größe", "die größe", true}, {"a_b", "a b", false}, {`{"k":"v"}`, `{"k": "v"}`, true},
 	} {
-		phrases, err := ParseText(c.free)
+		f, err := ParseFree(c.free)
 		if err != nil {
 			t.Fatalf("%s: %v", c.free, err)
 		}
-		got := true
-		for _, p := range phrases {
-			got = got && p.In(c.text)
-		}
-		if got != c.want {
+		if got := f.holds(c.text); got != c.want {
 			t.Errorf("%s in %s: got %v, want %v", c.free, c.text, got, c.want)
 		}
 	}
-	if _, err := ParseText(`x "y`); err == nil {
+	if _, err := ParseFree(`x "y`); err == nil {
 		t.Error("a phrase without an end: no error")
 	}
 }
@@ -183,10 +179,8 @@ func FuzzQuery(f *testing.F) {
 		if err != nil || show(again) != show(n) {
 			t.Fatalf("%s was written as %s: %v", show(n), write(n), err)
 		}
-		if phrases, err := ParseText(text); err == nil {
-			for _, p := range phrases {
-				p.In(text)
-			}
+		if free, err := ParseFree(text); err == nil {
+			free.holds(text)
 		}
 	})
 }

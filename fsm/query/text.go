@@ -33,45 +33,6 @@ const MaxWords = 64
 // Phrase is words that have to follow each other. They are compared as Fold writes them; a word with wildcards matches as Match does.
 type Phrase struct{ words [][]string }
 
-// ParseText reads a free text: words, of which every one has to be found, and phrases
-// in double quotes. The single character * and blanks alone give no phrases. The error
-// is an *Error.
-func ParseText(text string) ([]Phrase, error) {
-	if len(text) > MaxLength {
-		return nil, &Error{At: MaxLength, Found: text[MaxLength:], Want: "a shorter text"}
-	}
-	var out []Phrase
-	words := 0
-	for at := 0; at < len(text); {
-		if blank(text[at]) {
-			at++
-			continue
-		}
-		start, end := at, at
-		if text[at] == '"' {
-			length := strings.IndexByte(text[at+1:], '"')
-			if length < 0 {
-				return nil, &Error{At: at, Found: text[at:], Want: "a quote at the end of the phrase"}
-			}
-			start, end = at+1, at+1+length
-			at = end + 1
-		} else {
-			for end < len(text) && !blank(text[end]) && text[end] != '"' {
-				end++
-			}
-			at = end
-		}
-		p := phraseOf(text[start:end])
-		if words += len(p.words); words > MaxWords {
-			return nil, &Error{At: start, Found: text[start:end], Want: "at most 64 words"}
-		}
-		if len(p.words) > 0 {
-			out = append(out, p)
-		}
-	}
-	return out, nil
-}
-
 // PhraseOf reads a text as one phrase, its stars being wildcards within words.
 func PhraseOf(text string) Phrase { return phraseOf(text) }
 
