@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"flag"
 	"log/slog"
 	"os"
@@ -132,7 +133,8 @@ func (j *journey) changeHistory(t *testing.T, ctx context.Context) {
 		var err error
 		until(t, ctx, n.Name+" stays unavailable", func() bool { // as during an election
 			err = j.ledger.Check(ctx, n.Client)
-			return connect.CodeOf(err) != connect.CodeUnavailable
+			failed, ok := errors.AsType[*connect.Error](err)
+			return !ok || failed.Code() != connect.CodeUnavailable && failed.Code() != connect.CodeUnknown
 		})
 		if err != nil {
 			t.Fatalf("%s: %v", n.Name, err)
