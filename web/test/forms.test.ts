@@ -40,6 +40,25 @@ test('a form keeps every digit and understands optional fields', async ({ page, 
   expect(JSON.parse(output!)).toMatchObject({ urgent: true, note: null, zip: '10115', kind: 'refund' })
 })
 
+test('a rejected answer leaves the form open, below a preview of a large input', async ({ page, pawl, expected }) => {
+  expected.push(/status of 400/)
+  const schema = '{"properties":{"iban":{"type":"string","pattern":"^[A-Z]{2}[0-9]+$"}}}'
+  const id = await startForm(pawl, 'bank', schema, { doc: 'word '.repeat(380_000) })
+  await page.goto('/inbox')
+  await row(page, 'bank').getByRole('link').click()
+  const form = card(page, 'bank')
+  await form.getByLabel('iban').fill('de123')
+  expect((await form.boundingBox())!.height).toBeLessThan(1000)
+  await button(form, 'Submit').click()
+  await expect(form.getByRole('alert')).toContainText(/iban.*\[A-Z\]/s)
+  await expect(form.getByLabel('iban')).toHaveValue('de123')
+  expect((await pawl.execution(id)).status).toBe('RUNNING')
+  await form.getByLabel('iban').fill('DE123')
+  await button(form, 'Submit').click()
+  await expect(form).toBeHidden()
+  expect((await pawl.execution(id)).status).toBe('COMPLETED')
+})
+
 test('the editor loads on demand, converts between YAML and JSON, and keeps every digit', async ({ page, pawl }) => {
   const task = '{"name":"pay","taskReferenceName":"pay","inputParameters":{"to":1234567890123456789}}'
   await pawl.call('Definition.Apply', { source: `{"name":"exact","version":1,"tasks":[${task}]}` })

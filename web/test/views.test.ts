@@ -1,4 +1,4 @@
-import { badge, button, expect, flow, link, row, step, test } from './rig'
+import { act, badge, button, card, expect, flow, link, row, step, test } from './rig'
 
 test('a graph has arrows and icons, and fits the view on request', async ({ page, pawl }) => {
   const steps = Array.from({ length: 30 }, (_, i) => step(`tax${i}`))
@@ -79,6 +79,48 @@ test('a phone shows the current page in the menu, and every column of a list', a
   await link(page, 'Executions').click()
   await expect(button(page, 'Menu: Executions')).toHaveAttribute('aria-expanded', 'false')
   await expect(row(page, 'mobile').getByText('the card was declined')).toBeInViewport({ ratio: 1 })
+})
+
+test('a message is sent, and stays visible until a step reads it', async ({ page, pawl }) => {
+  await pawl.apply(flow('callback', [step('prepare'), step('receive', { type: 'PULL_WORKFLOW_MESSAGES' })]))
+  await page.goto(`/executions/${await pawl.start('callback')}`)
+  await act(page, 'Send message', { Message: '{"paid": 9007199254740993}' })
+  await expect(card(page, 'Unread messages')).toContainText('9007199254740993')
+  await pawl.work('prepare')
+  await expect(badge(page)).toHaveText('Completed')
+  await expect(card(page, 'Unread messages')).toBeHidden()
+})
+
+test('a failure workflow is linked both ways, and a retry after it needs confirmation', async ({ page, pawl }) => {
+  await pawl.apply(
+    { name: 'deliver', retryCount: 0 },
+    flow('refund', [step('back', { type: 'NOOP' })]),
+    flow('saga', [step('deliver')], { failureWorkflow: 'refund' }),
+  )
+  const id = await pawl.start('saga')
+  await pawl.work('deliver', 'no courier')
+  await page.goto(`/executions/${id}`)
+  await page.getByRole('link', { name: /^refund / }).click()
+  await expect(page.locator('h1')).toHaveText('refund')
+  await page.getByRole('link', { name: /^saga / }).click()
+  const dialog = page.getByRole('dialog')
+  await button(page, 'Retry').click()
+  await button(dialog, 'Retry').click()
+  await expect(dialog.locator('input:user-invalid')).toBeFocused()
+  expect((await pawl.execution(id)).status).toBe('FAILED')
+  await dialog.getByLabel('Run it again').check()
+  await button(dialog, 'Retry').click()
+  await expect(badge(page)).toHaveText('Running')
+
+  await pawl.work('deliver', 'still no courier')
+  await page.goto('/executions?query=workflowType=saga')
+  await page.getByLabel('Select all matches').check()
+  await button(page, 'Retry').click()
+  await expect(dialog).toContainText('The failure workflow has already run for 1 execution')
+  await expect(button(dialog, 'Retry 0')).toBeDisabled()
+  await dialog.getByLabel('Include executions').check()
+  await button(dialog, 'Retry 1').click()
+  await expect(dialog).toContainText('Applied to 1 execution')
 })
 
 test('the cluster page warns about missing history', async ({ page }) => {
