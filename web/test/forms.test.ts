@@ -89,3 +89,13 @@ test('the editor loads on demand, converts between YAML and JSON, and keeps ever
   await page.getByLabel('Compare with').selectOption('1')
   await expect(page.locator('[data-row]')).toHaveText([/Changed/, /Added/])
 })
+
+test('a dialog shows the warnings of an operation that succeeded', async ({ page }) => {
+  await page.goto('/events')
+  await button(page, 'Publish').click()
+  const dialog = page.getByRole('dialog')
+  await dialog.getByLabel('Event').fill('shop:paid')
+  await dialog.getByLabel('Payload').fill('customer: Ada')
+  await button(dialog, 'Publish').click()
+  await expect(dialog).toContainText(/succeeded with warnings.*JSON/)
+})

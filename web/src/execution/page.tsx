@@ -156,7 +156,9 @@ function Summary({ run }: { run: Inspected }) {
         </Notice>
       )}
       <FailureWorkflowLinks execution={execution} />
-      {!ended && <Why reasons={run.reasons?.filter(({ kind }) => kind !== 'failure_workflow')} />}
+      {!ended && (
+        <Why reasons={run.reasons?.filter(({ kind }) => kind !== 'failure_workflow' || execution.failedExecutionId)} />
+      )}
     </>
   )
 }

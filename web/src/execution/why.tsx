@@ -27,7 +27,7 @@ export function Why({ reasons = [] }: { reasons?: WaitReason[] }) {
                   <a href={taskHref(taskId)}>{ref}</a>:{' '}
                 </>
               )}
-              {text}
+              {text?.split('`').map((part, i) => (i % 2 ? <code>{part}</code> : part))}
               {until && (
                 <>
                   {' '}
@@ -37,7 +37,7 @@ export function Why({ reasons = [] }: { reasons?: WaitReason[] }) {
               {queue && kind !== 'leased' && (
                 <>
                   {' '}
-                  · <a href={href(['queues', queue])}>View queue</a>
+                  <a href={href(['queues', queue])}>View queue</a>
                 </>
               )}
             </li>

@@ -39,7 +39,10 @@ function publish(initial?: string): Action {
       payload: { label: 'Payload', kind: 'code', initial: '{}' },
     },
     command: ({ event, payload }) => command('handler publish', [event, payload]),
-    run: ({ event, payload }, messageId) => call('Event.Publish', { event, payload, messageId }),
+    async run({ event, payload }, messageId) {
+      const { warning } = await call('Event.Publish', { event, payload, messageId })
+      return { warnings: warning ? [{ message: warning }] : undefined }
+    },
   }
 }
 

@@ -3,11 +3,12 @@ import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
 import { type Operation, readOnly, refusal } from '../api/access'
 import { once, refresh, useLive, useSettled } from '../api/live'
+import type { Problem } from '../api/types'
 import { useStore } from '../store'
 import { closeDialog, openDialog } from './dialog'
 import { type Field, Form, useFields, type Values } from './form'
 import { Loaded } from './page'
-import { Failure } from './status'
+import { Failure, Problems } from './status'
 import { Copy } from './text'
 
 export interface Action {
@@ -22,6 +23,7 @@ export interface Action {
   /** Asks the server what would happen. The action cannot be confirmed while this fails. */
   preview?: (values: Values) => Promise<ComponentChildren>
   command?: (values: Values) => string
+  /** If the result has a warnings field, the dialog stays open and shows them. */
   run: (values: Values, requestId: string) => Promise<unknown>
 }
 
@@ -85,9 +87,21 @@ function Confirmation({ action }: { action: Action }) {
     action.preview ? { ...settled, reason: '' } : null,
     once,
   )
-  const { busy, error, attempt } = useAttempt()
+  const { data: warnings, busy, error, attempt } = useAttempt<Problem[] | undefined>()
+  async function run() {
+    const result = (await action.run(values, requestId)) as { warnings?: Problem[] } | undefined
+    if (!result?.warnings) closeDialog()
+    return result?.warnings
+  }
+  if (warnings)
+    return (
+      <div class="stack">
+        <p>The operation succeeded with warnings:</p>
+        <Problems of={warnings} tone="warn" />
+      </div>
+    )
   return (
-    <Form onSubmit={() => attempt(() => action.run(values, requestId).then(closeDialog))}>
+    <Form onSubmit={() => attempt(run)}>
       <p>{action.says}</p>
       {inputs}
       {action.preview && <Loaded live={preview}>{(outcome) => outcome}</Loaded>}

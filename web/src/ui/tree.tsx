@@ -60,7 +60,10 @@ function Node({ name, value, term }: { name: string; value: unknown; term: strin
   return (
     <details onToggle={(event) => setOpen(event.currentTarget.open)}>
       <summary>
-        {name} <span class="muted">{plural(children.length, Array.isArray(value) ? 'item' : 'field')}</span>
+        {name}:{' '}
+        <span class="muted">
+          {Array.isArray(value) ? `[${plural(children.length, 'item')}]` : `{${plural(children.length, 'field')}}`}
+        </span>
       </summary>
       {open && <Nodes entries={children} />}
     </details>
