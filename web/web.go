@@ -44,7 +44,7 @@ func Mount(handle func(pattern string, h http.Handler)) {
 	for name, mediaType := range map[string]string{
 		"assets/console.js": "text/javascript", "assets/console.css": "text/css",
 		"assets/codemirror.js": "text/javascript",
-		"assets/licenses.txt": "text/plain", "icon.svg": "image/svg+xml",
+		"assets/licenses.txt":  "text/plain", "icon.svg": "image/svg+xml",
 	} {
 		handle("GET /"+name, file(name, mediaType))
 	}
