@@ -59,7 +59,12 @@ test('a rejected answer leaves the form open, below a preview of a large input',
   expect((await pawl.execution(id)).status).toBe('COMPLETED')
 })
 
-test('the editor loads on demand, converts between YAML and JSON, and keeps every digit', async ({ page, pawl }) => {
+test('the editor loads on demand, converts between YAML and JSON, and keeps every digit', async ({
+  page,
+  pawl,
+  expected,
+}) => {
+  expected.push(/status of 400/)
   const task = '{"name":"pay","taskReferenceName":"pay","inputParameters":{"to":1234567890123456789}}'
   await pawl.call('Definition.Apply', { source: `{"name":"exact","version":1,"tasks":[${task}]}` })
   const bundles: string[] = []

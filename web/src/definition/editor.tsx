@@ -64,7 +64,7 @@ function Editor({ original, library }: { original: string; library: Library }) {
   const changed = source !== unchanged[format]
   useEffect(() => void (changed ? drafts.set(original, source) : drafts.delete(original)), [source])
   const [conversionError, setConversionError] = useState<Error>()
-  useEffect(() => setConversionError(undefined), [source])
+  useLayoutEffect(() => setConversionError(undefined), [source])
   function convert(to: Format) {
     if (to === format) return
     try {

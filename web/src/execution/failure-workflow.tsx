@@ -49,7 +49,7 @@ export function confirmRepeat(warning?: string): ComponentChildren {
     <Notice tone="warn">
       <p>{warning[0].toUpperCase() + warning.slice(1)}</p>
       <label class="confirm">
-        <input type="checkbox" required /> Run it again, although the failure workflow has already run
+        <input type="checkbox" required /> Run it again anyway
       </label>
     </Notice>
   )
