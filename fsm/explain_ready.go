@@ -71,10 +71,11 @@ func (x *explainer) noWorker(q *queue) string {
 	return join(text, x.elsewhere(q))
 }
 
-// startHint suggests the command that serves a queue, unless a shell would need the name quoted.
+// startHint suggests the command that serves a queue. It returns "" for a queue with a domain or a
+// namespace, which that command cannot serve, and for a name that a shell would need quoted.
 func startHint(queue string) string {
 	if strings.ContainsFunc(queue, func(r rune) bool {
-		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("_-.:@/", r)
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("_-./", r)
 	}) {
 		return ""
 	}
