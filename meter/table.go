@@ -105,7 +105,7 @@ var (
 
 // The figures of room.
 var (
-	_ = part("Disk space and memory",  "")
+	_ = part("Disk space and memory", "")
 
 	DiskFree      = figure(Gauge, "pawl_disk_free_bytes", "Free disk space for the data directory, in bytes.")
 	DiskSize      = figure(Gauge, "pawl_disk_size_bytes", "Size of the disk with the data directory, in bytes.")
