@@ -78,8 +78,8 @@ func TestSchemaIsReadWithThoseThatItRefersTo(t *testing.T) {
 	const others = `{"address":{"required":["zip"],"properties":{"zip":{"$ref":"zip code@2#/$defs/code"}}},"zip code@2":{"$defs":{"code":{"type":"string"}}}}`
 	for _, x := range []struct{ schema, doc, want string }{
 		{`{"properties":{"to":{"$ref":"address"}}}`, `{"to":{"zip":"1"}}`, `[]`},
-		{`{"properties":{"to":{"$ref":"address"}}}`, `{"to":{"zip":1}}`, `[{"Path":"to.zip","Message":"is number, allowed is string"}]`},
-		{`{"$id":"https://example.com/order","properties":{"to":{"$ref":"address"}}}`, `{"to":{}}`, `[{"Path":"to","Message":"lacks zip"}]`},
+		{`{"properties":{"to":{"$ref":"address"}}}`, `{"to":{"zip":1}}`, `[{"Path":"to.zip","Message":"is number, allowed is string","Legacy":""}]`},
+		{`{"$id":"https://example.com/order","properties":{"to":{"$ref":"address"}}}`, `{"to":{}}`, `[{"Path":"to","Message":"lacks zip","Legacy":""}]`},
 		{`{"$ref":"nothing"}`, `1`, "$ref to nothing: no schema of that name is registered"},
 	} {
 		o, err := p.Evaluate(t.Context(), Job{Language: JSONSchema, Source: "[" + x.schema + "," + others + "]", Input: json.RawMessage(x.doc)})

@@ -12,6 +12,33 @@ import (
 
 // Each field of an answer reaches the node that asked: a client may ask any node, and
 // must not be answered with less by one that does not lead.
+func TestRejectionIsExchangedWithRelease020(t *testing.T) {
+	type problem struct{ Path, Message string }
+	type rejection struct {
+		Code           fsm.Code
+		Message, Field string
+		Problems       []problem
+		Exec           fsm.ExecID
+		Task           fsm.TaskID
+		Got, Want      fsm.Lease
+	}
+	old := rejection{Code: fsm.Malformed, Message: "m", Problems: []problem{{"a", "b"}, {"c", "d"}}, Got: 3, Want: 4}
+	current := fsm.Rejection{Code: fsm.Malformed, Message: "m", Got: 3, Want: 4,
+		Problems: []fsm.Problem{{Path: "a", Message: "b"}, {Path: "c", Message: "d"}}}
+
+	var gotCurrent fsm.Rejection
+	b, _ := pack(old)
+	if err := unpack(b, &gotCurrent); err != nil || !reflect.DeepEqual(gotCurrent, current) {
+		t.Errorf("from 0.2.0: got %+v, %v", gotCurrent, err)
+	}
+	var gotOld rejection
+	current.Conductor, current.Problems[0].Legacy = "new field", "new field"
+	b, _ = pack(current)
+	if err := unpack(b, &gotOld); err != nil || !reflect.DeepEqual(gotOld, old) {
+		t.Errorf("to 0.2.0: got %+v, %v", gotOld, err)
+	}
+}
+
 func TestOutcomeCrossesNodesWhole(t *testing.T) {
 	stale := &fsm.Rejection{Code: fsm.StaleLease, Message: "late", Got: 3, Want: 4}
 	want := fsm.Outcome{
@@ -39,7 +66,7 @@ func TestOutcomeCrossesNodesWhole(t *testing.T) {
 	if err != nil || r.err != nil {
 		t.Fatal(err, r.err)
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
+	if diff := cmp.Diff(want, got, cmp.AllowUnexported(fsm.Rejection{})); diff != "" {
 		t.Errorf("(-sent +received)\n%s", diff)
 	}
 	for n := range w.b { // cut short anywhere, it is refused

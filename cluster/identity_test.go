@@ -150,7 +150,7 @@ func TestOutcomeAndLeaseRoundTrip(t *testing.T) {
 		writeOutcome(w, tc.o, tc.err)
 		r := &in{b: w.b}
 		o, err := readOutcome(r)
-		if r.err != nil || len(r.b) != 0 || !cmp.Equal(o, tc.o) || (err == nil) != (tc.err == nil) || err != nil && err.Error() != tc.err.Error() {
+		if r.err != nil || len(r.b) != 0 || !cmp.Equal(o, tc.o, cmp.AllowUnexported(fsm.Rejection{})) || (err == nil) != (tc.err == nil) || err != nil && err.Error() != tc.err.Error() {
 			t.Errorf("got %+v, %v; want %+v, %v (%v)", o, err, tc.o, tc.err, r.err)
 		}
 	}
