@@ -1,6 +1,6 @@
-// Package breaker breaks the disk and the clock of a server process from inside, as it is
-// ordered by a file. Programs have it only when they are built with the tag "faults". A Breaker
-// is made once in a process, before its data is opened.
+// Package breaker injects disk and clock faults inside a server process. It reads the fault to inject, called an
+// order, from a file. Only binaries built with the tag "faults" include the package. A process creates one Breaker,
+// before it opens its data.
 package breaker
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 )
 
-// orders are what a file may hold, and what that does to the disk.
+// orders maps the content of the order file to disk fault rules.
 var orders = map[string][]disk.Rule{
 	"":     nil,
 	"slow": {{Ops: disk.OpWrite | disk.OpSync, Do: disk.Delay, Delay: 40 * time.Millisecond, Vary: true}},
@@ -23,17 +23,17 @@ var orders = map[string][]disk.Rule{
 	"torn": {{Ops: disk.OpWrite, Do: disk.Torn, Count: 1}},
 }
 
-// The orders that are not about calls to the disk.
+// These orders do not affect individual disk calls.
 const (
-	power    = "power"   // everything that was not synced may be lost, and the process ends
+	power    = "power"   // unsynced data may be lost, and the process exits
 	ahead    = "ahead"   // the clock jumps an hour ahead
-	behind   = "behind"  // or back
-	drift    = "drift"   // or runs a tenth too fast from now on
-	clockBy  = time.Hour // so far
-	exitCode = 137       // as of a process that was killed
+	behind   = "behind"  // the clock jumps an hour back
+	drift    = "drift"   // the clock runs 10% fast from now on
+	clockBy  = time.Hour // the size of a clock jump
+	exitCode = 137       // the exit code of a killed process
 )
 
-// lookEvery is the time between two looks at the orders.
+// lookEvery is the poll interval for the order file.
 const lookEvery = 20 * time.Millisecond
 
 // Breaker is the disk and the clock of one process.
@@ -43,14 +43,14 @@ type Breaker struct {
 	FastMaintenance bool
 
 	fs     *disk.FaultFS
-	shadow *disk.FaultFS // of the backup directory
+	shadow *disk.FaultFS // injects faults into the backup directory
 	backup atomic.Pointer[sharedDir]
 	path   string
 	offset atomic.Int64
-	fast   atomic.Int64 // since when the clock runs too fast, in Unix nanoseconds; 0 when it does not
+	fast   atomic.Int64 // start of the clock drift, in Unix nanoseconds; 0 without drift
 }
 
-// Open takes the data folder of a server, and orders from then on. They lie beside the folder.
+// Open opens the data directory of a server and starts to poll the order file, which is next to that directory.
 func Open(data string) (*Breaker, error) {
 	fs, err := disk.Dir(data)
 	if err != nil {
@@ -58,14 +58,14 @@ func Open(data string) (*Breaker, error) {
 	}
 	f := disk.Faulty(withoutBolt{fs}, disk.Plan{Seed: uint64(time.Now().UnixNano())})
 	b := &Breaker{FS: withBolt{f, fs}, fs: f, shadow: disk.Faulty(disk.Mem(), disk.Plan{Seed: uint64(time.Now().UnixNano())}), path: orderPath(data)}
-	for _, old := range []string{b.path, b.path + feltSuffix} { // of an earlier process
+	for _, old := range []string{b.path, b.path + feltSuffix} { // left by an earlier process
 		if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
 	}
 	_, err = os.Stat(filepath.Join(filepath.Dir(filepath.Clean(data)), fastMaintenanceFile))
 	b.FastMaintenance = err == nil
-	go b.obey()
+	go b.pollOrders()
 	return b, nil
 }
 
@@ -76,7 +76,7 @@ func (b *Breaker) BackupFS(dir string) disk.FS {
 	return d
 }
 
-// Wall is the clock on the wall, as far as it was not broken.
+// Wall returns the wall clock time, including any injected jump or drift.
 func (b *Breaker) Wall() time.Time {
 	now := time.Now().Round(0).Add(time.Duration(b.offset.Load()))
 	if since := b.fast.Load(); since != 0 {
@@ -85,16 +85,16 @@ func (b *Breaker) Wall() time.Time {
 	return now
 }
 
-// obey does what is ordered, for as long as the process lives, and writes down what took effect.
-func (b *Breaker) obey() {
+// pollOrders executes orders until the process exits, and records each order that took effect.
+func (b *Breaker) pollOrders() {
 	order, before := "", 0
 	for ; ; time.Sleep(lookEvery) {
 		next, err := os.ReadFile(b.path)
 		if err != nil {
-			continue // nothing was ordered
+			continue // there is no order yet
 		}
 		if string(next) == power {
-			b.felt(power) // nobody will be there to say so afterwards
+			b.felt(power) // record it first, because the process is about to exit
 		}
 		if string(next) != order {
 			order, before = string(next), len(b.fs.Log())
@@ -107,7 +107,7 @@ func (b *Breaker) obey() {
 }
 
 func (b *Breaker) felt(order string) {
-	_ = os.WriteFile(b.path+feltSuffix, []byte(order), 0o600) // whoever orders sees that it is missing
+	_ = os.WriteFile(b.path+feltSuffix, []byte(order), 0o600) // the sender of the order notices a missing file
 }
 
 func (b *Breaker) do(order string) {
@@ -136,10 +136,10 @@ func (b *Breaker) do(order string) {
 
 func orderPath(data string) string { return filepath.Clean(data) + ".order" }
 
-// feltSuffix is that of the file with the last order that took effect.
+// feltSuffix is the suffix of the file that holds the last order that took effect.
 const feltSuffix = ".felt"
 
-// Order lets the server of a data folder do what is ordered.
+// Order sends an order to the server that uses the given data directory.
 func Order(data, order string) error {
 	next := orderPath(data) + ".next"
 	if err := os.WriteFile(next, []byte(order), 0o600); err != nil {
@@ -157,7 +157,7 @@ func EnableFastMaintenance(dir string) error {
 	return os.WriteFile(filepath.Join(dir, fastMaintenanceFile), nil, 0o600)
 }
 
-// Felt says whether what is ordered has hit the server, and not only been heard.
+// Felt reports whether an order has affected the server. An order that was only read does not count.
 func Felt(data, order string) bool {
 	b, err := os.ReadFile(orderPath(data) + feltSuffix)
 	return err == nil && string(b) == order

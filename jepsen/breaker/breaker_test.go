@@ -11,7 +11,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 )
 
-// eventually asks until something holds: orders are looked for now and then.
+// eventually polls until a condition holds, because the Breaker reads orders asynchronously.
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	for end := time.Now().Add(10 * time.Second); !holds(); time.Sleep(time.Millisecond) {

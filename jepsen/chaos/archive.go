@@ -22,7 +22,7 @@ var archiveFaults = []kind{
 		do: (*Run).missLog, count: (*fleet.Node).SnapshotsInstalled},
 	{name: "turnover", what: "replaced while running, followed immediately by every other node", loss: true, brief: true,
 		do: func(r *Run, p *fleet.Node) (func() error, error) {
-			return mending(func(ctx context.Context) error { return r.Fleet.Turnover(ctx, p) }), nil
+			return withRepairTimeout(func(ctx context.Context) error { return r.Fleet.Turnover(ctx, p) }), nil
 		}, count: (*fleet.Node).PID},
 	{name: "corrupt", what: "restarted with flipped bits in its history files", loss: true, brief: true,
 		do: func(r *Run, p *fleet.Node) (func() error, error) { return r.spoilHistory(p, flipBits) }},
@@ -76,7 +76,7 @@ func (r *Run) spoilHistory(p *fleet.Node, spoil func(path string) error) (heal f
 	for _, path := range files {
 		err = errors.Join(err, spoil(path))
 	}
-	return mending(func(ctx context.Context) error {
+	return withRepairTimeout(func(ctx context.Context) error {
 		if err := r.Fleet.Start(ctx, p); err != nil {
 			return err
 		}

@@ -1,5 +1,5 @@
-// Package chaos breaks a fleet of real servers on purpose while clients use it, and says what
-// held. A Run is used once, from one goroutine.
+// Package chaos injects faults into a fleet of real servers while clients use it, and reports which guarantees held.
+// A Run is used once, from one goroutine.
 package chaos
 
 import (
@@ -24,42 +24,42 @@ import (
 )
 
 const (
-	// shortest and longest bound how long a fault lasts: longer than an election takes, so that
-	// the others go on without the node.
+	// shortest and longest bound the duration of a fault. A fault outlasts an election, so that the other nodes
+	// continue without the affected node.
 	shortest, longest = 2 * time.Second, 5 * time.Second
-	// calm lies between two faults, so that what one did is not blamed on the next.
+	// calm is the pause between two faults, so that the effects of one are not attributed to the next.
 	calm = 2 * time.Second
-	// backWithin bounds how long a node may take to serve again after its fault.
+	// backWithin is the timeout for a node to serve again after its fault.
 	backWithin = time.Minute
 )
 
-// Run is a fleet that is used and broken at the same time.
+// Run applies load and faults to a fleet at the same time.
 type Run struct {
-	Fleet    *fleet.Fleet // runs nothing yet, and is left up
+	Fleet    *fleet.Fleet // not started yet; the run leaves it running
 	Net      *nemesis.Network
 	Duration time.Duration
-	// Patience is how long a client may wait while a majority of the nodes is whole.
+	// Patience is the maximum time that a client may wait while a quorum of nodes is healthy.
 	Patience time.Duration
-	// Footprint is how many bytes of memory a node may take; any number when 0.
+	// Footprint is the memory limit of a node in bytes; 0 means no limit.
 	Footprint int64
-	// Stay is how long executions stay in memory after their end; 0 for as long as is usual.
+	// Stay is how long finished executions stay in memory; 0 selects the default.
 	Stay    time.Duration
-	Faults  []string // kinds of them, see Kinds
-	Seed    uint64   // which fault comes when, and to whom
+	Faults  []string // fault names; see Kinds
+	Seed    uint64   // determines the order, timing and targets of faults
 	Orders  *orders.Run
-	Clients *workload.Run // either may be nil
-	Worker  *Worker       // of the user's, if any
+	Clients *workload.Run // Orders or Clients may be nil
+	Worker  *Worker       // the user's worker, if any
 
-	answers atomic.Int64 // to all storms
-	memory  int64        // see weigh
+	answers atomic.Int64 // responses to all storms
+	memory  int64        // see recordMemory
 
 	mu      sync.Mutex
 	struck  []Struck
 	leaders []Led
-	now     atomic.Value // a string: what is broken
+	now     atomic.Value // a string that describes the active fault
 }
 
-// Progress says in one line how far the run is, from any goroutine.
+// Progress returns a one-line summary of the run so far. It is safe for concurrent use.
 func (r *Run) Progress() string {
 	var parts []string
 	if r.Orders != nil {
@@ -73,32 +73,32 @@ func (r *Run) Progress() string {
 	return strings.Join(append(parts, cmp.Or(now, "no active fault")), "; ")
 }
 
-// Struck is a fault that nodes had.
+// Struck is the record of an injected fault.
 type Struck struct {
 	Kind string `json:"kind"`
-	// What says of the nodes what was wrong with them.
+	// What describes the effect of the fault on the nodes.
 	What   string   `json:"what"`
 	Nodes  []string `json:"nodes"`
-	Leader bool     `json:"leader"` // the one that led when the fault began is among them
+	Leader bool     `json:"leader"` // Nodes includes the leader at the start of the fault
 	// Began, Ended and Back are when the fault began and ended, and when the nodes served
 	// again, in Unix milliseconds.
 	Began int64 `json:"began"`
 	Ended int64 `json:"ended"`
 	Back  int64 `json:"back"`
-	// Confirmed says that a probe has seen the fault at work.
+	// Confirmed is set if a probe observed the effect of the fault.
 	Confirmed bool `json:"confirmed"`
-	// Silence is the longest time without an acknowledgement to any client or worker, from the
-	// beginning of the fault until the nodes were back.
+	// Silence is the longest time without an acknowledgement to any client or worker, from the start of the fault
+	// until the nodes recovered.
 	Silence int64 `json:"longest_silence_ms"`
 }
 
-// Lasted is how long the fault was there, in milliseconds.
+// Lasted returns the duration of the fault in milliseconds.
 func (s Struck) Lasted() int64 { return s.Ended - s.Began }
 
 // Recovery is how long the nodes took to serve again, in milliseconds.
 func (s Struck) Recovery() int64 { return s.Back - s.Ended }
 
-// Who names the nodes that were struck.
+// Who returns the names of the affected nodes.
 func (s Struck) Who() string {
 	who := strings.Join(s.Nodes, ", ")
 	if s.Leader && len(s.Nodes) == 1 {
@@ -107,7 +107,7 @@ func (s Struck) Who() string {
 	return who
 }
 
-// Evidence starts the fleet, has it used and broken for a while, and reads everything back.
+// Evidence starts the fleet, applies load and faults for the duration of the run, and reads all results back.
 func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	if err := r.omitWorkers(); err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 		parts.Go(func() {
 			err := do()
 			if err != nil {
-				stop() // what the others prove is of no use any more
+				stop() // the results of the other parts are now useless
 			}
 			failed <- err
 		})
@@ -168,7 +168,7 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	if r.checksHistory() {
 		e.History.Listings = append(e.History.Listings, r.listRestored(ctx))
 	}
-	r.weigh()
+	r.recordMemory()
 	e.Memory, e.Footprint = r.memory, r.Footprint
 	e.Equal, err = equal(ctx, r.Fleet)
 	unseen()
@@ -177,7 +177,7 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	return e, err
 }
 
-// start brings the fleet up behind its wires.
+// start connects the fleet through the fault-injecting network and starts it.
 func (r *Run) start(ctx context.Context) error {
 	if err := errors.Join(r.prepare(r.Faults), r.Fleet.Wire(r.Net)); err != nil {
 		return err
@@ -196,7 +196,7 @@ func (r *Run) start(ctx context.Context) error {
 	return nil
 }
 
-// omitWorkers leaves out faults of workers when none is a process of its own.
+// omitWorkers removes the worker faults if no worker runs as a separate process.
 func (r *Run) omitWorkers() error {
 	if r.Orders == nil && r.Worker == nil {
 		r.Faults = slices.DeleteFunc(slices.Clone(r.Faults), func(name string) bool { return find(name).worker })
@@ -207,7 +207,7 @@ func (r *Run) omitWorkers() error {
 	return nil
 }
 
-// strike breaks something again and again until the load is over.
+// strike injects faults repeatedly until the load ends.
 func (r *Run) strike(ctx, load context.Context) error {
 	random := rand.New(rand.NewPCG(r.Seed, 0))
 	for {
@@ -218,7 +218,7 @@ func (r *Run) strike(ctx, load context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.weigh() // a process that is killed forgets it
+		r.recordMemory() // killing a process resets its peak memory
 		b := r.draw(random, leader)
 		if b[0].loss && !r.awaitHistory(load) {
 			return ctx.Err()
@@ -238,36 +238,36 @@ func (r *Run) strike(ctx, load context.Context) error {
 	}
 }
 
-// weigh notes the most memory that a node has taken.
-func (r *Run) weigh() {
+// recordMemory records the highest peak memory of any node.
+func (r *Run) recordMemory() {
 	for _, p := range r.Fleet.Nodes {
 		r.memory = max(r.memory, p.Memory())
 	}
 }
 
-// workersName stands for the workers among the nodes that were struck.
+// workersName represents the workers in a list of affected nodes.
 const workersName = "workers"
 
-// blow is a fault that is about to come.
-type blow struct {
+// plannedFault is a fault that is about to be injected.
+type plannedFault struct {
 	*kind
 	nodes []*fleet.Node
-	leads bool // the leader is among them
+	leads bool // nodes includes the leader
 	after time.Duration
 	long  time.Duration
 }
 
-// draw chooses what is broken next: mostly one node, and mostly the one that leads; now and then
-// two things at a time, or more nodes than the others can do without.
-func (r *Run) draw(random *rand.Rand, leader *fleet.Node) []blow {
+// draw chooses the next faults. It usually targets one node, most often the leader. Sometimes it chooses two
+// simultaneous faults, or enough nodes to break the quorum.
+func (r *Run) draw(random *rand.Rand, leader *fleet.Node) []plannedFault {
 	nodes := slices.Clone(r.Fleet.Nodes)
 	random.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	at := slices.Index(nodes, leader)
 	if random.IntN(3) > 0 {
 		nodes[0], nodes[at] = nodes[at], nodes[0]
 	}
-	one := func(nodes []*fleet.Node) blow {
-		return blow{kind: find(r.Faults[random.IntN(len(r.Faults))]), nodes: nodes, leads: slices.Contains(nodes, leader),
+	one := func(nodes []*fleet.Node) plannedFault {
+		return plannedFault{kind: find(r.Faults[random.IntN(len(r.Faults))]), nodes: nodes, leads: slices.Contains(nodes, leader),
 			long: shortest + time.Duration(random.Int64N(int64(longest-shortest)))}
 	}
 	first := one(nodes[:1])
@@ -275,7 +275,7 @@ func (r *Run) draw(random *rand.Rand, leader *fleet.Node) []blow {
 		first.nodes, first.leads = nil, false
 	}
 	if first.worker || first.loss {
-		return []blow{first}
+		return []plannedFault{first}
 	}
 	switch chance := random.IntN(10); {
 	case chance == 0 && first.many:
@@ -286,21 +286,21 @@ func (r *Run) draw(random *rand.Rand, leader *fleet.Node) []blow {
 	case chance < 4:
 		second := one(nodes[1:2])
 		if second.loss {
-			return []blow{second}
+			return []plannedFault{second}
 		}
 		if second.worker {
 			second.nodes, second.leads = nil, false
 		}
 		second.after = time.Duration(random.Int64N(int64(shortest)))
-		return []blow{first, second}
+		return []plannedFault{first, second}
 	}
-	return []blow{first}
+	return []plannedFault{first}
 }
 
-// lookEvery is the time between two looks for the leader.
+// lookEvery is the poll interval for the leader.
 const lookEvery = 250 * time.Millisecond
 
-// watchLeaders notes who leads until ctx ends.
+// watchLeaders records leader changes until ctx ends.
 func (r *Run) watchLeaders(ctx context.Context) {
 	last := ""
 	for workload.Pause(ctx, lookEvery) == nil {
@@ -311,11 +311,11 @@ func (r *Run) watchLeaders(ctx context.Context) {
 	}
 }
 
-// mayEnd is how often a server may end by a fault of its disk that is over.
+// mayEnd is how many times a server may still exit because of a disk fault that has ended.
 const mayEnd = 3
 
-// hit lets nodes have a fault for a while, and waits until they serve again.
-func (r *Run) hit(ctx context.Context, b blow) error {
+// hit injects a fault for its duration, and waits until the nodes serve again.
+func (r *Run) hit(ctx context.Context, b plannedFault) error {
 	if err := workload.Pause(ctx, b.after); err != nil {
 		return err
 	}
@@ -367,7 +367,7 @@ func (r *Run) hit(ctx context.Context, b blow) error {
 }
 
 // awaitRecovery waits until the nodes serve again after their fault.
-func (b blow) awaitRecovery(ctx context.Context) error {
+func (b plannedFault) awaitRecovery(ctx context.Context) error {
 	back, cancel := context.WithTimeout(ctx, backWithin)
 	defer cancel()
 	for _, p := range b.nodes {
@@ -376,7 +376,7 @@ func (b blow) awaitRecovery(ctx context.Context) error {
 			if b.order == "" || err == nil || p.Running() {
 				break
 			}
-			if err = p.Start(); err == nil { // it was about to end when the fault did
+			if err = p.Start(); err == nil { // the server was exiting when the fault ended
 				err = p.Ready(back)
 			}
 		}

@@ -11,10 +11,10 @@ import (
 	"github.com/pawlhq/pawl/jepsen/workload"
 )
 
-// Evidence is everything that a run has left. It can be kept as JSON, and judged anywhere.
+// Evidence is the complete record of a run. It can be stored as JSON and checked on any machine.
 type Evidence struct {
 	Version   string            `json:"version"`
-	Command   string            `json:"command"` // that repeats the run
+	Command   string            `json:"command"` // repeats the run
 	Seed      uint64            `json:"seed"`
 	Patience  time.Duration     `json:"patience_ns"` // see Run.Patience
 	Nodes     int               `json:"nodes"`
@@ -23,8 +23,8 @@ type Evidence struct {
 	Seconds   float64           `json:"seconds"`
 	Faults    []Struck          `json:"faults"`
 	Leaders   []Led             `json:"leaders"`
-	Equal     bool              `json:"replicas_equal"`    // all nodes had the same state in the end
-	Memory    int64             `json:"most_memory_bytes"` // that a node took, 0 when unknown
+	Equal     bool              `json:"replicas_equal"`    // all nodes had the same final state
+	Memory    int64             `json:"most_memory_bytes"` // peak of any node; 0 if unknown
 	Footprint int64             `json:"footprint_bytes"`   // see Run.Footprint
 	Orders    *judge.Evidence   `json:"orders,omitempty"`  // absent when none were started
 	Workloads []string          `json:"workloads"`
@@ -32,13 +32,13 @@ type Evidence struct {
 	History   *workload.History `json:"history,omitempty"`
 }
 
-// Led is when a node was first seen to lead, after another one or none.
+// Led records when a node was first observed as the new leader.
 type Led struct {
 	At   int64  `json:"at"` // Unix milliseconds
 	Node string `json:"node"`
 }
 
-// acks gives the times at which clients and workers were answered, in order.
+// acks returns the sorted times of the acknowledgements to clients and workers.
 func (e *Evidence) acks() []int64 {
 	var out []int64
 	if e.Orders != nil {
@@ -55,11 +55,11 @@ func (e *Evidence) acks() []int64 {
 	return out
 }
 
-// tooBusy is the time, in milliseconds, for which clients stand still on a machine that is too busy
-// to say anything about time: servers beside them that stood still so long lose their lead.
+// tooBusy is the client stall, in milliseconds, from which the machine is too busy for latency checks. A leader on
+// the same machine that stalls for this long loses leadership.
 const tooBusy = 100
 
-// promises judges each promise that the run has put to the test.
+// promises checks each guarantee that the run tested.
 func (e *Evidence) promises() (found []workload.Finding, orders *judge.Verdict, err error) {
 	if e.Orders != nil {
 		orders = e.Orders.Judge()
@@ -82,7 +82,7 @@ func (e *Evidence) promises() (found []workload.Finding, orders *judge.Verdict, 
 	return append(found, same), orders, nil
 }
 
-// footprint compares the memory that nodes took with what they may.
+// footprint compares the peak memory of the nodes with the limit.
 func (e *Evidence) footprint() workload.Finding {
 	f := workload.Finding{Workload: "all", Promise: fmt.Sprintf("No node uses more than %d MiB of memory", e.Footprint>>20),
 		Checked: e.Nodes, Broken: []string{}, Sharp: true}
@@ -92,8 +92,8 @@ func (e *Evidence) footprint() workload.Finding {
 	return f
 }
 
-// ordersFindings tells the verdict on the orders as two promises, and tries whether the judge
-// finds a lie against each.
+// ordersFindings converts the verdict on the orders into findings for two guarantees. It also tests that the checker
+// detects an injected false result for each.
 func (e *Evidence) ordersFindings(v *judge.Verdict) []workload.Finding {
 	lost := workload.Finding{Workload: "orders", Promise: "Acknowledged writes are durable", Checked: v.Started, Broken: []string{}}
 	twice := workload.Finding{Workload: "orders", Promise: "No task is completed twice", Checked: v.TasksCompleted, Broken: []string{}}
@@ -119,7 +119,7 @@ func (e *Evidence) ordersFindings(v *judge.Verdict) []workload.Finding {
 	return []workload.Finding{lost, twice}
 }
 
-// waits looks for clients that waited too long while enough nodes were whole.
+// waits finds clients that waited too long while a quorum of nodes was healthy.
 func (e *Evidence) waits(h *workload.History) workload.Finding {
 	f := workload.Finding{Workload: "all", Promise: fmt.Sprintf("Every client is served again within %s by the healthy nodes", e.Patience), Broken: []string{}}
 	var longest time.Duration
@@ -128,7 +128,7 @@ func (e *Evidence) waits(h *workload.History) workload.Finding {
 			continue
 		}
 		took := time.Duration(o.To-o.From) * time.Microsecond
-		if took > time.Second && e.crippled(h.Began+o.From/1000, h.Began+o.To/1000) {
+		if took > time.Second && e.lackedQuorum(h.Began+o.From/1000, h.Began+o.To/1000) {
 			continue
 		}
 		f.Checked++
@@ -138,7 +138,7 @@ func (e *Evidence) waits(h *workload.History) workload.Finding {
 		}
 	}
 	f.Note = fmt.Sprintf("longest wait %s; the test machine stalled for up to %d ms", longest.Round(time.Millisecond), h.Stall)
-	f.Sharp = len(h.Ops) > 0 // it is a comparison of two numbers
+	f.Sharp = len(h.Ops) > 0 // the check only compares two numbers
 	if len(f.Broken) > 0 && h.Stall >= tooBusy {
 		f.Broken, f.Checked = []string{}, 0
 		f.Note += ", too long to check a latency guarantee"
@@ -146,9 +146,9 @@ func (e *Evidence) waits(h *workload.History) workload.Finding {
 	return f
 }
 
-// crippled says whether too few nodes were whole at some time, in Unix milliseconds. Workers
-// count as none.
-func (e *Evidence) crippled(from, to int64) bool {
+// lackedQuorum reports whether too few nodes were healthy at any time between from and to, in Unix milliseconds.
+// Worker faults do not count.
+func (e *Evidence) lackedQuorum(from, to int64) bool {
 	for _, f := range e.Faults {
 		at := max(f.Began, from)
 		if f.Began > to || f.Back < from {
@@ -170,7 +170,7 @@ func (e *Evidence) crippled(from, to int64) bool {
 	return false
 }
 
-// Judge draws the conclusion.
+// Judge checks the evidence and returns the report.
 func (e *Evidence) Judge() (*Report, error) {
 	r := &Report{Evidence: e, Why: []string{}}
 	var err error
@@ -198,7 +198,7 @@ func (r *Report) conclude() {
 	if r.Outcome == Violated {
 		return
 	}
-	unseat := false // some fault should have cost a leader its place
+	unseat := false // a fault should have caused a failover
 	for _, f := range r.Faults {
 		if !f.Confirmed {
 			r.Why = append(r.Why, fmt.Sprintf("no probe confirmed that %s was %s", f.Who(), f.What))
@@ -227,7 +227,7 @@ func (r *Report) conclude() {
 	}
 }
 
-// Outage is how long nobody was answered during the faults of a kind, in milliseconds.
+// Outage summarizes the unavailability during the faults of one kind, in milliseconds.
 type Outage struct {
 	Kind   string `json:"kind"`
 	Times  int    `json:"times"`
@@ -236,7 +236,7 @@ type Outage struct {
 	Most   int64  `json:"most_ms"`
 }
 
-// outages sums up the silences by kind, those of several nodes at a time apart.
+// outages summarizes the unavailability by fault kind. It lists faults of several nodes separately.
 func outages(faults []Struck) []Outage {
 	by := map[string][]int64{}
 	for _, f := range faults {

@@ -19,13 +19,13 @@ type kind struct {
 	name  string // the name in flags and reports
 	alias string // a standard name that flags also accept
 	what  string // completes the sentence "a node is ..."
-	wires bool   // the fault is on its wires, not in its process
-	many  bool   // it may strike several nodes at a time
-	// loss says that the node's data is gone: nothing else may strike until it is replaced.
+	wires bool   // the fault affects the network, not the process
+	many  bool   // the fault may affect several nodes at a time
+	// loss is set if the node loses its data. No other fault may start until the node is replaced.
 	loss bool
-	// worker says that it is no node that has the fault, but the workers.
+	// worker is set if the fault affects the workers instead of a node.
 	worker bool
-	// order is what the server is told to have, for which it was built to be broken.
+	// order is the order for package breaker. It needs a server that was built with the tag "faults".
 	order string
 	// fastMaintenance is set if the servers must compact their logs early, which also needs such a build.
 	fastMaintenance bool
@@ -33,12 +33,12 @@ type kind struct {
 	brief bool
 	// count returns a number that changes when the node has had the fault. It replaces the probe.
 	count func(node *fleet.Node) int
-	// do begins the fault, and gives what ends it.
+	// do starts the fault and returns a function that ends it.
 	do func(r *Run, node *fleet.Node) (heal func() error, err error)
 }
 
-// kinds are all faults, in the order in which they are told.
-var kinds = slices.Concat(processes, losses, archiveFaults, insides, wires)
+// kinds lists all faults in display order.
+var kinds = slices.Concat(processes, losses, archiveFaults, inProcessFaults, wires)
 
 var processes = []kind{
 	{name: "kill", what: "killed", many: true, do: func(_ *Run, p *fleet.Node) (func() error, error) {
@@ -60,8 +60,8 @@ var processes = []kind{
 	{name: "storm", alias: "overload", what: "overloaded by 64 additional clients", do: (*Run).storm},
 }
 
-// insides are faults that a server has to be built for.
-var insides = []kind{
+// inProcessFaults are the faults that need a server built with the tag "faults".
+var inProcessFaults = []kind{
 	{name: "disk-slow", what: "slowed by disk write latency", order: "slow"},
 	{name: "disk-hang", what: "blocked by a stalled disk", order: "hang"},
 	{name: "disk-fail", what: "unable to sync its disk", order: "fail"},
@@ -117,7 +117,7 @@ var wires = []kind{
 // needsBuild reports whether the fault needs a program that was built with the tag "faults".
 func (k *kind) needsBuild() bool { return k.order != "" || k.fastMaintenance }
 
-// begin begins the fault of one node, and gives what ends it.
+// begin starts the fault on one node and returns a function that ends it.
 func (k *kind) begin(r *Run, p *fleet.Node) (heal func() error, err error) {
 	if k.order == "" {
 		return k.do(r, p)
@@ -126,11 +126,11 @@ func (k *kind) begin(r *Run, p *fleet.Node) (heal func() error, err error) {
 		if err := breaker.Order(p.Dir, ""); err != nil || p.Running() {
 			return err
 		}
-		return p.Start() // it has ended by the fault
+		return p.Start() // the fault made the server exit
 	}, breaker.Order(p.Dir, k.order)
 }
 
-// each gives both directions between a node and others a fault.
+// each sets a fault on both directions of the links between a node and the others.
 func each(net *nemesis.Network, node string, others []string, f nemesis.Fault) {
 	for _, o := range others {
 		net.Set(node, o, f)
@@ -138,7 +138,7 @@ func each(net *nemesis.Network, node string, others []string, f nemesis.Fault) {
 	}
 }
 
-// wired is a fault on the wires between a node and the others, or its clients.
+// wired returns a network fault between a node and the other nodes or the clients.
 func wired(begin func(net *nemesis.Network, node string, others []string)) func(*Run, *fleet.Node) (func() error, error) {
 	return func(r *Run, p *fleet.Node) (func() error, error) {
 		others := r.others(p)
@@ -147,7 +147,7 @@ func wired(begin func(net *nemesis.Network, node string, others []string)) func(
 	}
 }
 
-// repeated is a fault that comes again after each pause.
+// repeated returns a network fault that recurs after each pause.
 func repeated(pause time.Duration, strike func(net *nemesis.Network, node string, others []string, turn int)) func(*Run, *fleet.Node) (func() error, error) {
 	return func(r *Run, p *fleet.Node) (func() error, error) {
 		others := r.others(p)
@@ -169,7 +169,7 @@ func repeated(pause time.Duration, strike func(net *nemesis.Network, node string
 	}
 }
 
-// others names all nodes but one.
+// others returns the names of all nodes except p.
 func (r *Run) others(p *fleet.Node) []string {
 	var out []string
 	for _, o := range r.Fleet.Nodes {
@@ -180,12 +180,12 @@ func (r *Run) others(p *fleet.Node) []string {
 	return out
 }
 
-// find gives the fault of a name, which is one of Kinds.
+// find returns the fault with the given name, which must be one of Kinds.
 func find(name string) *kind {
 	return &kinds[slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })]
 }
 
-// Kinds names all faults. Those inside of servers need a program that was built for it.
+// Kinds returns the names of all faults. If inside is false, it omits those that need a build with the tag "faults".
 func Kinds(inside bool) []string {
 	var names []string
 	for _, k := range kinds {

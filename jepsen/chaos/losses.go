@@ -9,43 +9,43 @@ import (
 	"github.com/pawlhq/pawl/jepsen/fleet"
 )
 
-// losses are faults of disks that are gone, or come back as they were, while a node does not run.
+// losses are the faults in which a stopped node loses its data or reverts to older data.
 var losses = []kind{
 	{name: "lost", what: "destroyed with its disk, then replaced by a new node", loss: true, do: func(r *Run, p *fleet.Node) (func() error, error) {
 		p.Kill()
-		return mending(func(ctx context.Context) error { return r.Fleet.Replace(ctx, p) }), os.RemoveAll(p.Dir)
+		return withRepairTimeout(func(ctx context.Context) error { return r.Fleet.Replace(ctx, p) }), os.RemoveAll(p.Dir)
 	}},
 	{name: "gutted", alias: "log-loss", what: "stripped of its log, then rebuilt from its peers", loss: true, do: func(r *Run, p *fleet.Node) (func() error, error) {
 		p.Kill()
-		return mending(func(ctx context.Context) error { return r.Fleet.Revive(ctx, p) }), os.RemoveAll(filepath.Join(p.Dir, "raft", "wal"))
+		return withRepairTimeout(func(ctx context.Context) error { return r.Fleet.Revive(ctx, p) }), os.RemoveAll(filepath.Join(p.Dir, "raft", "wal"))
 	}},
 	{name: "old-disk", what: "rolled back to an old disk image, then rebuilt from its peers", loss: true, do: (*Run).oldDisk},
 	{name: "dismissed", alias: "remove-node", what: "removed from the cluster, then joined as a new node", loss: true, do: func(r *Run, p *fleet.Node) (func() error, error) {
-		return mending(func(ctx context.Context) error { return r.Fleet.Replace(ctx, p) }), mending(func(ctx context.Context) error { return r.Fleet.Dismiss(ctx, p) })()
+		return withRepairTimeout(func(ctx context.Context) error { return r.Fleet.Replace(ctx, p) }), withRepairTimeout(func(ctx context.Context) error { return r.Fleet.Dismiss(ctx, p) })()
 	}},
 }
 
-// mendWithin bounds how long it may take to bring a node back.
-const mendWithin = time.Minute
+// repairTimeout limits the time to replace or rebuild a node.
+const repairTimeout = time.Minute
 
-func mending(f func(ctx context.Context) error) func() error {
+func withRepairTimeout(f func(ctx context.Context) error) func() error {
 	return func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), mendWithin)
+		ctx, cancel := context.WithTimeout(context.Background(), repairTimeout)
 		defer cancel()
 		return f(ctx)
 	}
 }
 
-// oldDisk gives a node back what its disk held before its last start.
+// oldDisk rolls the data directory of a node back to its content before the last start.
 func (r *Run) oldDisk(p *fleet.Node) (heal func() error, err error) {
-	heal = mending(func(ctx context.Context) error { return r.Fleet.Revive(ctx, p) })
+	heal = withRepairTimeout(func(ctx context.Context) error { return r.Fleet.Revive(ctx, p) })
 	p.Kill()
 	image := p.Dir + ".image"
 	defer os.RemoveAll(image)
 	if err := os.CopyFS(image, os.DirFS(p.Dir)); err != nil {
 		return heal, err
 	}
-	err = mending(func(ctx context.Context) error { return r.Fleet.Start(ctx, p) })()
+	err = withRepairTimeout(func(ctx context.Context) error { return r.Fleet.Start(ctx, p) })()
 	p.Kill()
 	if err != nil {
 		return heal, err

@@ -32,30 +32,30 @@ type lane struct {
 	Left, Width float64 // in percent
 }
 
-// view is what the page shows of a report.
+// view is the template data for a report.
 type view struct {
 	*Report
 	Rates, Waits []mark // by second
 	Bands        []mark // faults
-	Led          []mark // who led
+	Led          []mark // leaders
 	Width        int
-	Most         int     // acknowledgements in a second
-	Longest      float64 // wait, in seconds
-	Found, Told  int     // lies
-	Confirmed    int     // faults
+	Most         int     // maximum acknowledgements per second
+	Longest      float64 // maximum wait, in seconds
+	Found, Told  int     // false results: detected and injected
+	Confirmed    int     // number of confirmed faults
 	Uses         []use
 }
 
-// use is what clients of a workload did.
+// use counts the operations of a workload by outcome.
 type use struct {
 	Name                   string
 	Done, Refused, Unknown int
 }
 
-// chartHeight is that of each chart, in its own units.
+// chartHeight is the height of each chart, in chart units.
 const chartHeight = 100
 
-// WritePage writes the report as a page that needs nothing else.
+// WritePage writes the report as a self-contained HTML page.
 func (r *Report) WritePage(w io.Writer) error {
 	v := view{Report: r, Width: max(len(r.Rate), 1), Most: max(1, slices.Max(append(r.Rate, 0))), Uses: r.uses()}
 	v.Found, v.Told = r.Sharp()
@@ -82,7 +82,7 @@ func (r *Report) WritePage(w io.Writer) error {
 	return page.Execute(w, v)
 }
 
-// waitMarks gives the longest wait of a client that began in each second, and the longest of all.
+// waitMarks returns the longest client wait that began in each second, and the overall maximum.
 func (r *Report) waitMarks() (marks []mark, longest float64) {
 	if r.History == nil {
 		return nil, 0
@@ -131,7 +131,7 @@ func (r *Report) uses() []use {
 	return out
 }
 
-// Lanes draws a trace: each operation where it was in time.
+// Lanes positions each operation of a trace on a timeline.
 func (view) Lanes(trace []workload.Op) []lane {
 	from, to := trace[0].From, trace[0].To
 	for _, o := range trace {

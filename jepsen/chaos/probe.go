@@ -11,21 +11,21 @@ import (
 	"github.com/pawlhq/pawl/jepsen/workload"
 )
 
-// probe looks at a fault that has just begun. What it gives is called before the fault ends, and
-// says whether that was at work.
-func (r *Run) probe(ctx context.Context, b blow) (seen func() bool) {
+// probe observes a fault that has just started. Call the returned function before the fault ends. It reports whether
+// the fault took effect.
+func (r *Run) probe(ctx context.Context, b plannedFault) (seen func() bool) {
 	switch {
 	case b.wires:
 		p := b.nodes[0]
 		before := r.Net.Struck(p.Name)
 		return func() bool {
 			if r.Net.Struck(p.Name) == before {
-				answers(ctx, p.Front) // all clients may be at other nodes
+				answers(ctx, p.Front) // all clients may be connected to other nodes
 			}
 			return r.Net.Struck(p.Name) > before
 		}
 	case b.worker:
-		stand := r.workersStand(ctx)
+		stand := r.workersFrozen(ctx)
 		return func() bool { return stand }
 	case b.name == "storm":
 		before := r.answers.Load()
@@ -38,10 +38,10 @@ func (r *Run) probe(ctx context.Context, b blow) (seen func() bool) {
 	return func() bool { return !slices.ContainsFunc(b.nodes, spared) }
 }
 
-// feltWithin is how much longer than a fault lasts a busy server may take to have it.
+// feltWithin is the extra time, after the planned end of a fault, for the fault to affect a busy server.
 const feltWithin = 3 * time.Second
 
-// felt waits until a server has what was ordered, or has ended by it.
+// felt waits until an order has affected a server or made it exit. It returns false on timeout.
 func felt(ctx context.Context, p *fleet.Node, order string) bool {
 	ctx, cancel := context.WithTimeout(ctx, feltWithin)
 	defer cancel()
@@ -53,7 +53,7 @@ func felt(ctx context.Context, p *fleet.Node, order string) bool {
 	return true
 }
 
-// answerTime is more than a node takes to say that it serves.
+// answerTime is the timeout of a readiness check.
 const answerTime = time.Second
 
 // answers reports whether a node serves at an address.

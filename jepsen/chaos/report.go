@@ -15,20 +15,20 @@ import (
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
-// Outcome is what a run has shown.
+// Outcome is the result of a run.
 type Outcome string
 
 // The outcomes.
 const (
-	Valid     Outcome = "valid"      // every promise held, and was put to the test
-	Violated  Outcome = "violated"   // one did not
-	NotProven Outcome = "not proven" // nothing was broken as it should have been, or nobody could tell
+	Valid     Outcome = "valid"      // every guarantee was tested and held
+	Violated  Outcome = "violated"   // a guarantee was violated
+	NotProven Outcome = "not proven" // the faults had no effect, or a check was inconclusive
 )
 
-// Report is what became of a run.
+// Report holds the checked results of a run.
 type Report struct {
 	Outcome Outcome `json:"outcome"`
-	// Why is what was violated or not proven, for people.
+	// Why describes each violation or unproven point for a human reader.
 	Why          []string           `json:"why"`
 	Acknowledged int                `json:"acknowledged"` // to clients and workers
 	Promises     []workload.Finding `json:"promises"`
@@ -38,7 +38,7 @@ type Report struct {
 	*Evidence
 }
 
-// MarshalJSON leaves the evidence out that is no result: it is kept in a file of its own.
+// MarshalJSON omits the raw evidence, which is stored in a separate file.
 func (r *Report) MarshalJSON() ([]byte, error) {
 	type plain Report // without this method
 	e := *r.Evidence
@@ -48,7 +48,7 @@ func (r *Report) MarshalJSON() ([]byte, error) {
 	return json.Marshal(short)
 }
 
-// Line says it all in one line.
+// Line returns a one-line summary.
 func (r *Report) Line() string {
 	if r.Outcome == Violated {
 		return fmt.Sprintf("%s: %s", r.Outcome, r.Why[0])
@@ -56,7 +56,7 @@ func (r *Report) Line() string {
 	return fmt.Sprintf("%s: acknowledged %d, lost 0, done twice 0", r.Outcome, r.Acknowledged)
 }
 
-// Sharp counts the lies about this very run that its judges were told, and those that they found.
+// Sharp returns how many injected false results the checkers detected in this run, and how many were injected.
 func (r *Report) Sharp() (found, told int) {
 	for _, p := range r.Promises {
 		if told++; p.Sharp {
@@ -66,7 +66,7 @@ func (r *Report) Sharp() (found, told int) {
 	return found, told
 }
 
-// silence gives the longest time without an acknowledgement that touches from and to.
+// silence returns the longest gap between acknowledgements that overlaps the interval between from and to.
 func silence(acks []int64, from, to int64) int64 {
 	var most int64
 	for i := 1; i < len(acks); i++ {
@@ -90,10 +90,10 @@ func rate(acks []int64, began int64) []int {
 	return out
 }
 
-// equalWithin bounds the wait until all nodes have applied what there is.
+// equalWithin limits the wait until all nodes have applied the whole log.
 const equalWithin = 30 * time.Second
 
-// equal says whether all nodes have the same state.
+// equal reports whether all nodes have the same state.
 func equal(ctx context.Context, f *fleet.Fleet) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, equalWithin)
 	defer cancel()

@@ -11,7 +11,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/workload"
 )
 
-// good is what a run has left in which all held.
+// good returns the evidence of a run in which all guarantees held.
 func good() *Evidence {
 	return &Evidence{Equal: true, Patience: 3 * time.Second, Nodes: 3, Began: time.UnixMilli(1_000_000), Command: "pawl chaos run --seed 7", Leaders: []Led{{1_000_000, "n2"}, {1_001_000, "n1"}},
 		Orders: &judge.Evidence{Wanted: 1, Started: []string{"e"}, Acks: []int64{1_000_100},

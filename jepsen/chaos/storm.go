@@ -15,15 +15,15 @@ import (
 
 const (
 	stormClients = 64
-	// stormCall bounds one call of a storm.
+	// stormCall is the timeout of one call in a storm.
 	stormCall = 2 * time.Second
-	// stormFelt is how many answers make a storm: a call and its repetition for each client. A
-	// rate would judge the machine.
+	// stormFelt is the number of responses that confirms a storm: one call and one repetition per client. A threshold
+	// on the rate would depend on the speed of the machine.
 	stormFelt = 2 * stormClients
 )
 
-// storm has many clients start the same few things at one node, again and again, over
-// Conductor's API: what they send has the keys of what is there already.
+// storm overloads one node with many clients that repeat the same few starts over Conductor's API. The requests reuse
+// the idempotency keys of existing executions.
 func (r *Run) storm(p *fleet.Node) (func() error, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	var all sync.WaitGroup
@@ -38,7 +38,7 @@ func (r *Run) storm(p *fleet.Node) (func() error, error) {
 					_ = workload.Pause(ctx, 10*time.Millisecond) // the loop sees that ctx has ended
 					continue
 				}
-				_, _ = io.Copy(io.Discard, res.Body) // whatever it is, it was an answer
+				_, _ = io.Copy(io.Discard, res.Body) // any response counts
 				res.Body.Close()
 				r.answers.Add(1)
 			}

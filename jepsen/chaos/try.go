@@ -9,19 +9,18 @@ import (
 	"github.com/pawlhq/pawl/jepsen/workload"
 )
 
-// Tried is a fault that was tried for a moment.
+// Tried is the result of a short trial of one fault.
 type Tried struct {
 	Kind  string `json:"fault"`
 	Works bool   `json:"works"`
 	Why   string `json:"why_not,omitempty"`
 }
 
-// tryFor is how long each fault lasts: long enough for nodes to have something to say, and for a
-// disk to lose what was not synced.
+// tryFor is the duration of each fault: long enough for nodes to send messages, and for a disk to lose unsynced data.
 const tryFor = 2 * time.Second
 
-// Try starts the fleet, and lets one node have each fault. Workers are not there to be broken.
-// What needs servers that can be broken from inside is tried if they can.
+// Try starts the fleet and injects each fault into one node. It skips worker faults, because it runs no worker
+// process. It tries the faults that need a build with the tag "faults" only if inside is true.
 func (r *Run) Try(ctx context.Context, inside bool) (tried []Tried, err error) {
 	if err := errors.Join(r.prepare(Kinds(inside)), r.Fleet.Wire(r.Net)); err != nil {
 		return nil, err
@@ -29,7 +28,7 @@ func (r *Run) Try(ctx context.Context, inside bool) (tried []Tried, err error) {
 	if err := r.Fleet.Start(ctx); err != nil {
 		return nil, err
 	}
-	// Somebody has to use the nodes, or there is nothing to be held up.
+	// Without load, a fault would have no traffic to affect.
 	load, stop := context.WithCancel(ctx)
 	used := make(chan error, 1)
 	go func() {
@@ -55,7 +54,7 @@ func (r *Run) Try(ctx context.Context, inside bool) (tried []Tried, err error) {
 			return nil, ctx.Err()
 		}
 		x := Tried{Kind: k.name}
-		if err := r.hit(ctx, blow{kind: k, nodes: []*fleet.Node{leader}, leads: true, long: tryFor}); err != nil {
+		if err := r.hit(ctx, plannedFault{kind: k, nodes: []*fleet.Node{leader}, leads: true, long: tryFor}); err != nil {
 			x.Why = err.Error()
 		} else if x.Works = r.struck[len(r.struck)-1].Confirmed; !x.Works {
 			x.Why = "no probe detected it"

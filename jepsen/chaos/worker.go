@@ -15,19 +15,19 @@ import (
 	"github.com/pawlhq/pawl/platform"
 )
 
-// Worker is a process of the user's that works on tasks. It is started again when it ends.
+// Worker is a user-supplied process that works on tasks. It is restarted when it exits.
 type Worker struct {
-	Command string // for the shell
+	Command string // a shell command
 	Talk    io.Writer
 
 	mu  sync.Mutex
-	pid int // of its group, 0 while none runs
+	pid int // process group id; 0 while the worker is not running
 }
 
-// restartAfter is the time between two runs of a worker that ends by itself.
+// restartAfter is the delay before a worker that has exited is restarted.
 const restartAfter = time.Second
 
-// keep runs the worker until stop is called, which waits for its end.
+// keep runs the worker until stop is called. The stop function waits for the worker to exit.
 func (w *Worker) keep(ctx context.Context, f *fleet.Fleet) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	over := make(chan struct{})
@@ -48,10 +48,10 @@ func (w *Worker) run(ctx context.Context, f *fleet.Fleet) {
 	platform.OwnGroup(c)
 	c.Cancel = func() error { return platform.SignalGroup(c.Process.Pid, syscall.SIGKILL) }
 	if err := c.Start(); err != nil {
-		return // there is no shell; nothing will end, and the run says so
+		return // there is no shell; the run reports the unfinished executions
 	}
 	w.set(c.Process.Pid)
-	_ = c.Wait() // it is started again, however it ended
+	_ = c.Wait() // the worker is restarted after any exit
 	w.set(0)
 }
 
@@ -61,14 +61,14 @@ func (w *Worker) set(pid int) {
 	w.pid = pid
 }
 
-// group is its process group, 0 while none runs.
+// group returns the worker's process group id, or 0 if it is not running.
 func (w *Worker) group() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.pid
 }
 
-// workers gives the process groups of all workers that run.
+// workers returns the process groups of all running workers.
 func (r *Run) workers() []int {
 	var out []int
 	if r.Orders != nil {
@@ -82,16 +82,16 @@ func (r *Run) workers() []int {
 
 func (r *Run) signalWorkers(s syscall.Signal) {
 	for _, group := range r.workers() {
-		_ = platform.SignalGroup(group, s) // an error says that it has ended
+		_ = platform.SignalGroup(group, s) // an error means that the worker has exited
 	}
 }
 
-// standWithin is how long a signal takes to stop a process.
+// standWithin is the timeout for a signal to stop a process.
 const standWithin = time.Second
 
-// workersStand says whether all workers are frozen, as the system tells. One that is started
-// later in their place is not.
-func (r *Run) workersStand(ctx context.Context) bool {
+// workersFrozen reports whether the operating system shows all workers as stopped. A replacement worker that starts
+// after the signal is not stopped.
+func (r *Run) workersFrozen(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, standWithin)
 	defer cancel()
 	for workload.Pause(ctx, 5*time.Millisecond) == nil {

@@ -14,9 +14,8 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// Replace starts a new node with an empty disk in the place of one that is gone for good, at the
-// same addresses, and waits until it has that place. If that node is no member any more, or never
-// was one, the new one is one more.
+// Replace starts a new node with an empty disk at the addresses of a permanently lost node, and waits until it has
+// replaced that member. If the lost node is not a member, the new node joins as an additional one.
 func (f *Fleet) Replace(ctx context.Context, p *Node) error {
 	p.Kill()
 	if err := os.RemoveAll(p.Dir); err != nil {
@@ -25,7 +24,7 @@ func (f *Fleet) Replace(ctx context.Context, p *Node) error {
 	return f.Grow(ctx, p)
 }
 
-// Grow lets nodes join that have nothing stored, and waits until they vote.
+// Grow adds nodes without data to the cluster, and waits until they are voters.
 func (f *Fleet) Grow(ctx context.Context, nodes ...*Node) error {
 	for _, p := range nodes {
 		if err := f.join(ctx, p, p); err != nil {
@@ -33,16 +32,16 @@ func (f *Fleet) Grow(ctx context.Context, nodes ...*Node) error {
 		}
 	}
 	for _, p := range nodes {
-		if err := f.placed(ctx, p); err != nil {
+		if err := f.awaitVoter(ctx, p); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// join starts a node that takes the place of the member at the address of old, if there is one.
+// join starts a node that replaces the member at the address of old, if there is one.
 func (f *Fleet) join(ctx context.Context, p, old *Node) error {
-	c, err := f.beside(ctx, p)
+	c, err := f.dialOthers(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -60,9 +59,9 @@ func (f *Fleet) join(ctx context.Context, p, old *Node) error {
 	return p.Start()
 }
 
-// Dismiss removes a node from its cluster, and waits until its process has ended by that.
+// Dismiss removes a node from its cluster, and waits until its process exits as a result.
 func (f *Fleet) Dismiss(ctx context.Context, p *Node) error {
-	c, err := f.beside(ctx, p)
+	c, err := f.dialOthers(ctx, p)
 	if err != nil {
 		return err
 	}
@@ -80,8 +79,8 @@ func (f *Fleet) Dismiss(ctx context.Context, p *Node) error {
 	return nil
 }
 
-// beside is a client of the other nodes that run.
-func (f *Fleet) beside(ctx context.Context, p *Node) (*pawl.Client, error) {
+// dialOthers returns a client of the running nodes other than p.
+func (f *Fleet) dialOthers(ctx context.Context, p *Node) (*pawl.Client, error) {
 	var others []string
 	for _, o := range f.Nodes {
 		if o != p && o.Running() {
@@ -91,7 +90,7 @@ func (f *Fleet) beside(ctx context.Context, p *Node) (*pawl.Client, error) {
 	return pawl.Dial(ctx, pawl.WithAddresses(others...), quiet)
 }
 
-// memberAt gives the id of the member at a node's address, empty if there is none.
+// memberAt returns the id of the member at a node's address, or an empty string if there is none.
 func memberAt(ctx context.Context, c *pawl.Client, p *Node) (string, error) {
 	st, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
 	if err != nil {
@@ -105,8 +104,8 @@ func memberAt(ctx context.Context, c *pawl.Client, p *Node) (string, error) {
 	return "", nil
 }
 
-// placed waits until a node votes, and no more nodes vote than the fleet has.
-func (f *Fleet) placed(ctx context.Context, p *Node) error {
+// awaitVoter waits until a node is a voter and the cluster has as many members as the fleet has nodes.
+func (f *Fleet) awaitVoter(ctx context.Context, p *Node) error {
 	for {
 		st, err := p.status(ctx)
 		voting := func(m *apiv1.Member) bool { return m.Self && m.Voter }
@@ -121,7 +120,7 @@ func (f *Fleet) placed(ctx context.Context, p *Node) error {
 	}
 }
 
-// set gives the node's process another flag, or a flag another value.
+// set adds a flag to the node's command line, or changes its value.
 func (p *Node) set(flag, value string) {
 	if i := slices.Index(p.Args, flag); i >= 0 {
 		p.Args[i+1] = value
@@ -130,8 +129,8 @@ func (p *Node) set(flag, value string) {
 	p.Args = append(p.Args, flag, value)
 }
 
-// Revive starts a node whose data may not be what it left. If the start is refused, the node is made
-// new from the others, as its refusal says.
+// Revive starts a node whose data may be damaged or outdated. If the node refuses to start, Revive rebuilds it from
+// its peers, as the error message instructs.
 func (f *Fleet) Revive(ctx context.Context, p *Node) error {
 	if err := p.Start(); err != nil {
 		return err
@@ -149,5 +148,5 @@ func (f *Fleet) Revive(ctx context.Context, p *Node) error {
 	if err := p.Start(); err != nil {
 		return err
 	}
-	return f.placed(ctx, p)
+	return f.awaitVoter(ctx, p)
 }

@@ -12,24 +12,24 @@ import (
 	"github.com/pawlhq/pawl/platform"
 )
 
-// ownerFile, in the folder of a fleet, names the process that the fleet belongs to; beside the
-// folder of each node is a file with the id of its process.
+// ownerFile, in the directory of a fleet, identifies the process that owns the fleet. A file with pidSuffix next to
+// each node's directory holds the id of the node's process.
 const (
 	ownerFile = "owner"
 	pidSuffix = ".pid"
 )
 
-// record writes down whose fleet this is.
+// record writes the owner file for the current process.
 func (f *Fleet) record() error {
 	own := os.Getpid()
 	return os.WriteFile(filepath.Join(f.Dir, ownerFile), fmt.Appendf(nil, "%d %s", own, commandLine(own)), 0o600)
 }
 
-// ErrRuns says that a fleet is in use.
+// ErrRuns reports that a fleet is in use.
 var ErrRuns = errors.New("it belongs to a run that is still in progress")
 
-// Clean ends the servers of a fleet whose owner has gone, and removes its folder. It goes by
-// what the fleet has written down, and says how many servers it has ended.
+// Clean kills the servers of a fleet whose owner has exited, and deletes its directory. It relies on the fleet's
+// owner and pid files, and returns the number of servers that it killed.
 func Clean(dir string) (ended int, err error) {
 	pids, err := Orphans(dir)
 	if err != nil {
@@ -43,7 +43,7 @@ func Clean(dir string) (ended int, err error) {
 	return len(pids), os.RemoveAll(dir)
 }
 
-// Orphans gives the ids of the processes that Clean would end, or why it would refuse.
+// Orphans returns the ids of the processes that Clean would kill, or the error with which Clean would refuse.
 func Orphans(dir string) (pids []int, err error) {
 	b, err := os.ReadFile(filepath.Join(dir, ownerFile))
 	if err != nil {
@@ -62,7 +62,7 @@ func Orphans(dir string) (pids []int, err error) {
 		if err != nil {
 			return nil, err
 		}
-		// A process of that id is the server only when it was started with the node's folder.
+		// The id may have been reused. The process is the server only if its command line has the node's directory.
 		if pid, err := strconv.Atoi(string(b)); err == nil && strings.Contains(commandLine(pid), strings.TrimSuffix(name, pidSuffix)) {
 			pids = append(pids, pid)
 		}
@@ -70,8 +70,7 @@ func Orphans(dir string) (pids []int, err error) {
 	return pids, nil
 }
 
-// Memory is the most memory that the process of a node has taken, in bytes; 0 where the system
-// does not tell.
+// Memory returns the peak memory of the node's process in bytes, or 0 if the system does not report it.
 func (p *Node) Memory() int64 {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 	if err != nil {
@@ -79,25 +78,25 @@ func (p *Node) Memory() int64 {
 	}
 	_, rest, _ := strings.Cut(string(b), "VmHWM:")
 	var kib int64
-	_, _ = fmt.Sscan(rest, &kib) // then it is 0
+	_, _ = fmt.Sscan(rest, &kib) // kib stays 0 on error
 	return kib << 10
 }
 
-// commandLine is how a process was started, empty when there is none of that id.
+// commandLine returns the command line of a process, or an empty string if the process does not exist.
 func commandLine(pid int) string {
 	if b, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)); err == nil {
 		return strings.TrimSpace(strings.ReplaceAll(string(b), "\x00", " "))
 	}
-	b, _ := exec.Command("ps", "-o", "args=", "-p", strconv.Itoa(pid)).Output() // it fails for an id that nobody has
+	b, _ := exec.Command("ps", "-o", "args=", "-p", strconv.Itoa(pid)).Output() // ps fails for an unknown id
 	return strings.TrimSpace(string(b))
 }
 
-// Frozen says whether a process was stopped by a signal and has not gone on.
+// Frozen reports whether a process was stopped by a signal and has not resumed.
 func Frozen(pid int) bool {
 	if b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)); err == nil {
-		_, state, _ := strings.Cut(string(b), ") ") // a name may hold anything but this, last
+		_, state, _ := strings.Cut(string(b), ") ") // the state follows the process name in parentheses
 		return strings.HasPrefix(state, "T")
 	}
-	b, _ := exec.Command("ps", "-o", "stat=", "-p", strconv.Itoa(pid)).Output() // as above
+	b, _ := exec.Command("ps", "-o", "stat=", "-p", strconv.Itoa(pid)).Output() // ps fails for an unknown id
 	return strings.HasPrefix(strings.TrimSpace(string(b)), "T")
 }

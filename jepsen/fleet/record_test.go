@@ -33,7 +33,7 @@ func TestCleanEndsTheServersOfAnOwnerThatHasGone(t *testing.T) {
 			t.Fatal("a stopped process does not count as frozen")
 		}
 	}
-	// As if this process had died, and its id had gone to another.
+	// Simulate that this process has died and another process has reused its id.
 	if err := os.WriteFile(filepath.Join(dir, "owner"), []byte("1 another program"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -13,11 +13,11 @@ import (
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
-// Seen is an execution as one node tells it.
+// Seen is an execution as one node reports it.
 type Seen struct {
-	Node      string `json:"node"` // its address
+	Node      string `json:"node"` // the node's address
 	Execution string `json:"execution"`
-	// Missing is why the node cannot tell it; the rest is empty then.
+	// Missing is the reason why the node cannot return the execution. If it is set, the fields below are empty.
 	Missing string     `json:"missing,omitempty"`
 	Status  string     `json:"status,omitempty"`
 	Ended   int64      `json:"ended,omitempty"` // Unix milliseconds
@@ -25,7 +25,7 @@ type Seen struct {
 	Tasks   []SeenTask `json:"tasks,omitempty"`
 }
 
-// SeenTask is one of its tasks. Times are of the cluster, in Unix milliseconds.
+// SeenTask is a task of a Seen execution. Times are cluster time, in Unix milliseconds.
 type SeenTask struct {
 	ID        string `json:"id"`
 	Ref       string `json:"ref"`
@@ -36,10 +36,10 @@ type SeenTask struct {
 	Ended     int64  `json:"ended,omitempty"`
 }
 
-// completed is the status of executions and tasks that came to a good end.
+// completed is the status of successful executions and tasks.
 const completed = "COMPLETED"
 
-// Over says whether the execution has ended.
+// Over reports whether the execution has finished.
 func (s *Seen) Over() bool {
 	return s.Status != "" && s.Status != apiv1.Execution_RUNNING.String() && s.Status != apiv1.Execution_PAUSED.String()
 }
@@ -52,12 +52,11 @@ func (s *Seen) task(id string) (SeenTask, bool) {
 	return s.Tasks[i], true
 }
 
-// backWithin is how long a node may take to have what the others have, before what it cannot
-// tell counts as missing.
+// backWithin is how long a node may take to catch up. After that, an execution that it cannot return is missing.
 const backWithin = 30 * time.Second
 
-// Read reads executions back from each of the nodes, and follows no leader for it. Position is one
-// of the cluster's after the last acknowledgement.
+// Read reads executions from each node directly, without following the leader. The position must be a cluster
+// position after the last acknowledgement.
 func Read(ctx context.Context, nodes []string, position string, executions []string) []Seen {
 	seen := make([][]Seen, len(nodes))
 	var reading sync.WaitGroup
@@ -76,7 +75,7 @@ func readNode(ctx context.Context, node, position string, executions []string) [
 		s := Seen{Node: node, Execution: id}
 		err := s.read(ctx, c, position)
 		for err != nil && connect.CodeOf(err) != connect.CodeNotFound && time.Now().Before(late) && ctx.Err() == nil {
-			time.Sleep(100 * time.Millisecond) // it is about to come back
+			time.Sleep(100 * time.Millisecond) // the node is recovering
 			s = Seen{Node: node, Execution: id}
 			err = s.read(ctx, c, position)
 		}

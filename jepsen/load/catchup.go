@@ -10,16 +10,16 @@ import (
 	"github.com/pawlhq/pawl/jepsen/fleet"
 )
 
-// CatchUp is a follower that was down while the others did all they could.
+// CatchUp reports how long a follower takes to catch up after it was down during maximum load.
 type CatchUp struct {
 	Away    float64 `json:"load_seconds"`
-	Seconds float64 `json:"seconds"` // from its start until it answers a read, for which it has applied all
+	Seconds float64 `json:"seconds"` // from its start until it serves a read, which needs the whole log
 }
 
-// catchUpWithin is how long a follower may take.
+// catchUpWithin is the timeout for a follower to catch up.
 const catchUpWithin = 5 * time.Minute
 
-// catchUp measures how much quicker the log is applied than it was written.
+// catchUp measures how much faster a follower applies the log than the cluster wrote it.
 func (b *Bench) catchUp(ctx context.Context, out *Figures) error {
 	if len(b.Fleet.Nodes) < 3 || b.Kills == 0 {
 		return nil

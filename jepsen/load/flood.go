@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// floodCallers bounds the calls of a flood that are under way: more than may wait.
+	// floodCallers limits the in-flight calls of a flood. It exceeds the number of calls that a server queues.
 	floodCallers = 4096
-	// floodBatch is what one message of a session may have.
+	// floodBatch is the maximum number of starts in one session message.
 	floodBatch = 1000
 	// floodEvery is the time between two waves.
 	floodEvery = 10 * time.Millisecond
 )
 
-// waves has ask catch up with a rate until ctx ends. It is told how many are due, and says how many
-// it has asked for.
+// waves calls ask periodically to sustain a request rate until ctx ends. The ask function receives the number of
+// requests that are due, and returns the number that it sent.
 func waves(ctx context.Context, rate float64, ask func(due int) int) (asked int) {
 	for began := time.Now(); ctx.Err() == nil; wait(ctx, floodEvery) {
 		asked += ask(int(rate*time.Since(began).Seconds()) - asked)
@@ -31,9 +31,9 @@ func waves(ctx context.Context, rate float64, ask func(due int) int) (asked int)
 	return asked
 }
 
-// floodSession uses the bare stream: the SDK's would repeat what is refused.
+// floodSession uses the raw stream, because the SDK's session would retry rejected starts.
 func (b *Bench) floodSession(ctx context.Context, rate float64, o *Overload) error {
-	open, end := context.WithCancel(context.WithoutCancel(ctx)) // what was asked for is answered
+	open, end := context.WithCancel(context.WithoutCancel(ctx)) // outlives ctx, to receive the pending responses
 	defer end()
 	conn, err := b.client.Executions().Session(open)
 	if err != nil {
@@ -47,7 +47,7 @@ func (b *Bench) floodSession(ctx context.Context, rate float64, o *Overload) err
 		for range min(due, floodBatch) {
 			msg.Starts = append(msg.Starts, &apiv1.SessionStart{Start: start})
 		}
-		if conn.Send(&msg) != nil { // Receive has the reason
+		if conn.Send(&msg) != nil { // Receive returns the cause
 			return 0
 		}
 		return len(msg.Starts)
@@ -56,7 +56,7 @@ func (b *Bench) floodSession(ctx context.Context, rate float64, o *Overload) err
 	return errors.Join(conn.CloseRequest(), <-answered)
 }
 
-// countRefusals reads a session to its end.
+// countRefusals reads a session to its end and counts the rejected starts.
 func countRefusals(receive func() (*apiv1.SessionResponse, error), o *Overload) error {
 	for {
 		msg, err := receive()
@@ -80,7 +80,7 @@ func countRefusals(receive func() (*apiv1.SessionResponse, error), o *Overload) 
 	}
 }
 
-// floodREST asks for less than the rate while all its callers wait for an answer.
+// floodREST sends starts at the given rate. It falls below that rate while all its callers wait for a response.
 func (b *Bench) floodREST(ctx context.Context, rate float64, o *Overload) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)

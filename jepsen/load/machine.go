@@ -12,19 +12,19 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 )
 
-// Machine is what this machine takes without Pawl, at p50: figures of two machines, or of two days,
-// compare as multiples of these.
+// Machine holds the median times of basic operations on this machine, without Pawl. Results from different machines
+// or days are comparable as multiples of these times.
 type Machine struct {
-	Sync float64 `json:"sync_ms"`       // a page that is written over another, as the log does
-	Trip float64 `json:"round_trip_ms"` // a payload over loopback and back
+	Sync float64 `json:"sync_ms"`       // overwrite and sync one page, as the log does
+	Trip float64 `json:"round_trip_ms"` // round trip of a payload over loopback
 	JSON float64 `json:"json_ms"`       // 1,000 payloads decoded by encoding/json
 }
 
-// Floor is the time that disks and wires take of three steps on several nodes, in milliseconds. Each
-// of four commits is a trip to the leader, its sync, a trip to a follower, and that one's sync.
+// Floor returns the disk and network time of three steps on a multi-node cluster, in milliseconds. Each of the four
+// commits needs a round trip to the leader, a sync there, a round trip to a follower, and a sync there.
 func (m Machine) Floor() float64 { return 4 * 2 * (m.Sync + m.Trip) }
 
-// samples is how often something is done for its median.
+// samples is the number of measurements for a median.
 const samples = 101
 
 func median(times int, do func() error) (millis float64, err error) {
@@ -80,10 +80,10 @@ func tripTime() (float64, error) {
 		return 0, err
 	}
 	defer l.Close()
-	go func() { // ends with the listener, or with its client
+	go func() { // exits when the listener or the client closes
 		if c, err := l.Accept(); err == nil {
 			defer c.Close()
-			_, _ = io.Copy(c, c) // the client sees what fails
+			_, _ = io.Copy(c, c) // the client reports any failure
 		}
 	}()
 	c, err := net.Dial("tcp", l.Addr().String())

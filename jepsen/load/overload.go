@@ -9,40 +9,40 @@ import (
 )
 
 const (
-	// flood is how many times more is asked for than the servers can do.
+	// flood is the offered load as a multiple of the servers' capacity.
 	flood = 3
-	// fullLoad is how many calls under way show what the servers can do.
+	// fullLoad is the number of in-flight calls with which capacity is measured.
 	fullLoad = 256
-	// restAfter is how long the servers have to come back to normal.
+	// restAfter is the time that the servers get to recover.
 	restAfter = 10 * time.Second
 )
 
-// heavy takes so much more than its call that the driver can ask for too much, on the same processors.
+// heavy costs the server much more than the call costs the driver, so the driver can overload it on the same CPUs.
 const heavy = `{"name":"bench_heavy","version":1,"schemaVersion":2,"outputParameters":{"done":true},"tasks":[
  {"name":"l","taskReferenceName":"l","type":"DO_WHILE","loopCondition":"$.l.iteration < 15","loopOver":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}]}`
 
-// Overload is what becomes of servers that are asked for more than they can do. An execution is one
-// command here: of longer ones a cluster takes more than workers can finish, and keeps them.
+// Overload reports how servers behave when the load exceeds their capacity. Each execution is a single command here.
+// With longer executions, a cluster would accept and store more than the workers can finish.
 type Overload struct {
-	Capacity float64 `json:"executions_per_second"`         // of callers who wait for each other
-	Goodput  float64 `json:"executions_per_second_flooded"` // that ended meanwhile
-	Asked    int64   `json:"asked"`                         // starts
+	Capacity float64 `json:"executions_per_second"`         // with closed-loop callers
+	Goodput  float64 `json:"executions_per_second_flooded"` // completed during the flood
+	Asked    int64   `json:"asked"`                         // starts sent
 	Refused  int64   `json:"refused"`
 	Silent   int64   `json:"refused_without_retry_after"`
 	Before   float64 `json:"p50_ms_before"`
 	After    float64 `json:"p50_ms_after"` // ten seconds after the flood
 }
 
-// entrance is an API by which starts are asked for.
-type entrance struct {
+// startAPI is an API through which the benchmark starts executions.
+type startAPI struct {
 	name string
-	// one carries one start through; fullLoad callers use it at the same time.
+	// one performs a single start. It is called by fullLoad callers concurrently.
 	one func(context.Context) error
-	// flood asks for a number of starts a second until ctx ends, whatever becomes of them.
+	// flood sends rate starts per second until ctx ends, regardless of their outcome.
 	flood func(ctx context.Context, rate float64, o *Overload) error
 }
 
-// overloadSDK floods a session, on which a refusal costs both sides little.
+// overloadSDK floods a session, on which a rejection is cheap for both sides.
 func (b *Bench) overloadSDK(ctx context.Context, out *Figures) error {
 	if !b.Flood {
 		return nil
@@ -51,7 +51,7 @@ func (b *Bench) overloadSDK(ctx context.Context, out *Figures) error {
 	if err != nil {
 		return err
 	}
-	out.SDKOverload, err = b.overload(ctx, entrance{name: "sdk", flood: b.floodSession, one: func(ctx context.Context) error {
+	out.SDKOverload, err = b.overload(ctx, startAPI{name: "sdk", flood: b.floodSession, one: func(ctx context.Context) error {
 		_, err := carry(ctx, s, "bench_heavy", nil)
 		return err
 	}})
@@ -69,7 +69,7 @@ func (b *Bench) overloadREST(ctx context.Context, out *Figures) (err error) {
 		defer c.close()
 		idle <- c
 	}
-	out.Overload, err = b.overload(ctx, entrance{name: "rest", flood: b.floodREST, one: func(ctx context.Context) error {
+	out.Overload, err = b.overload(ctx, startAPI{name: "rest", flood: b.floodREST, one: func(ctx context.Context) error {
 		c := <-idle
 		defer func() { idle <- c }()
 		_, err := c.call(ctx, http.MethodPost, "/api/workflow/bench_heavy", nil)
@@ -78,9 +78,8 @@ func (b *Bench) overloadREST(ctx context.Context, out *Figures) (err error) {
 	return err
 }
 
-// overload measures what the servers can do, asks for three times that, and looks whether they are
-// as before soon after.
-func (b *Bench) overload(ctx context.Context, by entrance) (*Overload, error) {
+// overload measures the servers' capacity, offers three times that load, and then measures whether latency recovers.
+func (b *Bench) overload(ctx context.Context, by startAPI) (*Overload, error) {
 	calm, err := b.load(ctx, usualLoad)
 	if err != nil {
 		return nil, err
@@ -95,7 +94,7 @@ func (b *Bench) overload(ctx context.Context, by entrance) (*Overload, error) {
 	flooded := make(chan error)
 	go func() { flooded <- by.flood(flooding, flood*o.Capacity, o) }()
 	wait(ctx, warmUp)
-	o.Goodput, err = b.ending(ctx)
+	o.Goodput, err = b.completionRate(ctx)
 	stop()
 	if err := errors.Join(err, <-flooded); err != nil {
 		return nil, err
@@ -106,8 +105,8 @@ func (b *Bench) overload(ctx context.Context, by entrance) (*Overload, error) {
 	return o, err
 }
 
-// ending is how many executions end in a second, over the time of a load.
-func (b *Bench) ending(ctx context.Context) (float64, error) {
+// completionRate returns the executions completed per second, measured over the duration of one load.
+func (b *Bench) completionRate(ctx context.Context) (float64, error) {
 	before, err := b.completed(ctx)
 	if err != nil {
 		return 0, err

@@ -9,17 +9,17 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// Purge is the fullest load while nodes free their disks of ended executions, and just before.
+// Purge reports the maximum load just before and while the nodes delete finished executions from disk.
 type Purge struct {
 	Freed  int  `json:"executions_freed"`
 	Before Load `json:"before"`
 	During Load `json:"during"`
 }
 
-// purgeWithin is more than nodes take to look at a new rule twice. A shorter soak leaves too little to purge.
+// purgeWithin exceeds two retention checks of a node. A shorter soak leaves too little data to purge.
 const purgeWithin = 3 * time.Minute
 
-// purge lets go of nine tenths of what a soak has left, and repeats the load until that is being freed.
+// purge expires 90% of the executions from a soak, and repeats the load until the nodes are deleting them.
 func (b *Bench) purge(ctx context.Context, out *Figures) (err error) {
 	if b.Soak < purgeWithin {
 		return nil
@@ -51,7 +51,7 @@ func (b *Bench) purge(ctx context.Context, out *Figures) (err error) {
 	return nil
 }
 
-// onDisk is how many ended executions the nodes have in their files, in the mean.
+// onDisk returns the mean number of archived executions per node.
 func (b *Bench) onDisk(ctx context.Context) (n int, err error) {
 	err = b.scrape(ctx, func(r figure.Reading) { n += int(r.Value(figure.HistorySize)) })
 	return n / len(b.Fleet.Nodes), err

@@ -17,7 +17,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/fleet"
 )
 
-// restSteps are the types of three steps in sequence that workers ask for over REST.
+// restSteps are the task types of three sequential steps that workers poll over REST.
 var restSteps = []string{"rest_1", "rest_2", "rest_3"}
 
 const restDefinition = `{"name":"bench_rest","version":1,"schemaVersion":2,"tasks":[
@@ -27,8 +27,7 @@ const restDefinition = `{"name":"bench_rest","version":1,"schemaVersion":2,"task
 
 var errMoved = errors.New("the leader changed, so the leader and follower results are mixed")
 
-// doors measures Conductor's REST API with one node as the server of all clients: the one
-// that leads, and one that follows.
+// doors measures Conductor's REST API with all clients connected to one node: first the leader, then a follower.
 func (b *Bench) doors(ctx context.Context, out *Figures) error {
 	leader, err := b.Fleet.Leader(ctx)
 	if err != nil {
@@ -60,8 +59,8 @@ func (b *Bench) doors(ctx context.Context, out *Figures) error {
 	return err
 }
 
-// door is one load over REST through one node. The workers behave as those of the SDKs: a
-// type has one loop of polls, which asks for as many tasks as there are free hands.
+// door runs one REST load through one node. The workers behave like those of the SDKs: each task type has one poll
+// loop, which requests as many tasks as there are free worker slots.
 func (b *Bench) door(ctx context.Context, n *fleet.Node, inFlight int) (Load, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -89,17 +88,17 @@ func (b *Bench) door(ctx context.Context, n *fleet.Node, inFlight int) (Load, er
 	}
 }
 
-// rest is what starters and workers of one load share.
+// rest is the state that the starters and workers of one load share.
 type rest struct {
 	address string
-	errs    chan error // the first
+	errs    chan error // holds the first error
 	fail    func()     // ends the load
 
 	mu    sync.Mutex
-	ended map[string]chan struct{} // by execution; made by whoever hears of it first
+	ended map[string]chan struct{} // by execution; created on first use
 }
 
-// end is closed when the last step of an execution was reported.
+// end returns a channel that is closed when the last step of an execution has been reported.
 func (r *rest) end(id string) chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -109,7 +108,7 @@ func (r *rest) end(id string) chan struct{} {
 	return r.ended[id]
 }
 
-// one starts an execution and waits until the server has taken its last report.
+// one starts an execution and waits until the server has accepted the result of its last task.
 func (r *rest) one(ctx context.Context, c *caller) error {
 	id, err := c.call(ctx, http.MethodPost, "/api/workflow/bench_rest", input())
 	if err != nil {
@@ -126,7 +125,7 @@ func (r *rest) one(ctx context.Context, c *caller) error {
 	return nil
 }
 
-// work polls for one type and reports on what it gets, until ctx ends.
+// work polls for one task type and completes the tasks, until ctx ends.
 func (r *rest) work(ctx context.Context, kind string, hands int) {
 	free, tasks := make(chan struct{}, hands), make(chan polled, hands)
 	var wg sync.WaitGroup
@@ -146,7 +145,7 @@ func (r *rest) work(ctx context.Context, kind string, hands int) {
 	c := &caller{address: r.address}
 	defer c.close()
 	for ctx.Err() == nil {
-		<-free // one hand at least
+		<-free // wait for at least one free slot
 		count := 1 + len(free)
 		answer, err := c.call(ctx, http.MethodGet, "/api/tasks/poll/batch/"+kind+"?workerid=bench&timeout=100&count="+strconv.Itoa(count), nil)
 		r.note(ctx, err)
@@ -170,7 +169,7 @@ func (r *rest) note(ctx context.Context, err error) {
 	r.fail()
 }
 
-// report completes a task, and those of its type that the server answers with.
+// report completes a task, and then each task of the same type that the server returns in its response.
 func (r *rest) report(ctx context.Context, c *caller, kind string, t polled) error {
 	for {
 		body := fmt.Appendf(nil, `{"workflowInstanceId":%q,"taskId":%q,"workerId":"bench","status":"COMPLETED","outputData":%s,"logs":[]}`,
@@ -190,11 +189,10 @@ func (r *rest) report(ctx context.Context, c *caller, kind string, t polled) err
 	}
 }
 
-// polled is what a worker has to send back of a task.
+// polled holds the ids that a worker must send back with a task result.
 type polled struct{ execution, id string }
 
-// tasksOf finds the tasks of an answer without reading the rest of it: the processors are the
-// servers'.
+// tasksOf extracts the tasks from a response without parsing all of it, to leave the CPUs to the servers.
 func tasksOf(answer []byte) (out []polled) {
 	for {
 		var t polled
@@ -215,15 +213,15 @@ func textAfter(b []byte, key string) (text string, rest []byte, found bool) {
 	return string(value), rest, true
 }
 
-// caller is one connection that is kept open. It speaks as much HTTP as is measured: net/http
-// would take as much of the processors as the servers.
+// caller is a persistent connection with a minimal HTTP client. Package net/http would use as much CPU as the
+// servers.
 type caller struct {
 	address string
 	conn    net.Conn
 	in      *bufio.Reader
 	out     []byte
-	status  int  // of the last answer
-	again   bool // it said when to come again
+	status  int  // status of the last response
+	again   bool // the last response had a Retry-After header
 }
 
 func (c *caller) close() {
@@ -232,7 +230,7 @@ func (c *caller) close() {
 	}
 }
 
-// call does one call. The answer is the caller's.
+// call sends one request and returns the response body, which the caller may keep.
 func (c *caller) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	if c.conn == nil {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", c.address)

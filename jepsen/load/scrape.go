@@ -8,20 +8,20 @@ import (
 	figure "github.com/pawlhq/pawl/meter"
 )
 
-// running is how many executions run, as the nodes tell.
+// running returns the highest number of running executions that any node reports.
 func (b *Bench) running(ctx context.Context) (most float64, err error) {
 	err = b.scrape(ctx, func(r figure.Reading) { most = max(most, r.Value(figure.Workflows, "RUNNING")) })
 	return most, err
 }
 
-// completed is how many executions have come to a good end since the nodes started: each is
-// counted by the node that led.
+// completed returns the number of executions completed since the nodes started. Each execution is counted by the node
+// that was the leader at the time.
 func (b *Bench) completed(ctx context.Context) (sum float64, err error) {
 	err = b.scrape(ctx, func(r figure.Reading) { sum += r.Value(figure.Ended, "COMPLETED") })
 	return sum, err
 }
 
-// scrape reads what each node tells of itself.
+// scrape reads the metrics of each node and passes them to tell.
 func (b *Bench) scrape(ctx context.Context, tell func(figure.Reading)) error {
 	for _, n := range b.Fleet.Nodes {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Front+"/metrics", nil)

@@ -15,16 +15,17 @@ const fanned = `{"name":"bench_fan","version":1,"schemaVersion":2,"outputParamet
  {"name":"f","taskReferenceName":"f","type":"FORK_JOIN_DYNAMIC","inputParameters":{"forkTaskName":"bench_1","forkTaskInputs":"${workflow.input.all}"}},
  {"name":"j","taskReferenceName":"j","type":"JOIN"}]}`
 
-// Shapes is what work costs that is no steady stream of small executions.
+// Shapes reports the performance of workloads other than a steady stream of small executions.
 type Shapes struct {
-	Size int `json:"size"` // of the wide fork, and of the backlog
-	// Steps a second of one fork of a tenth of that size, and of one of all of it.
+	Size int `json:"size"` // width of the wide fork, and length of the backlog
+	// Steps per second of a fork with Size/10 branches, and of a fork with Size branches.
 	NarrowFork float64 `json:"narrow_fork_steps_per_second"`
 	WideFork   float64 `json:"wide_fork_steps_per_second"`
-	// Seconds until a tenth of the backlog had ended, and all. Depth first, one is a tenth of the other.
+	// Seconds until a tenth of the backlog had finished, and until all of it had. With depth-first dispatch, the
+	// first is a tenth of the second.
 	BacklogTenth float64 `json:"backlog_tenth_seconds"`
 	Backlog      float64 `json:"backlog_seconds"`
-	Large        Load    `json:"large_payloads"` // of LargePayload bytes
+	Large        Load    `json:"large_payloads"` // payloads of LargePayload bytes
 	Reading      Load    `json:"with_reads"`     // each execution is followed by a get and a list of ten
 }
 
@@ -75,14 +76,14 @@ func (b *Bench) readBack(ctx context.Context, s *pawl.Session) error {
 	return err
 }
 
-// fork runs one fork, and gives its steps a second.
+// fork runs one fork and returns its steps per second.
 func fork(ctx context.Context, s *pawl.Session, width int) (float64, error) {
 	began := time.Now()
 	_, err := carry(ctx, s, "bench_fan", []byte(`{"all":[0`+strings.Repeat(",0", width-1)+`]}`))
 	return float64(width) / time.Since(began).Seconds(), err
 }
 
-// backlog has executions pile up before their first step, and lets all go at once.
+// backlog queues executions before their first step, and then releases all of them at once.
 func (b *Bench) backlog(ctx context.Context, x *Shapes) error {
 	const queue = "bench_1"
 	if _, err := b.client.Queues().Pause(ctx, &apiv1.PauseQueueRequest{Name: queue}); err != nil {
@@ -108,13 +109,13 @@ func (b *Bench) backlog(ctx context.Context, x *Shapes) error {
 	return nil
 }
 
-// Search is what a list takes at p50, of all executions that the run has made.
+// Search reports the median latency of queries over all executions of the run.
 type Search struct {
 	Executions int64   `json:"executions"` // as the list counts them
 	List       float64 `json:"list_ms"`    // the newest hundred, with counts by status
-	Text       float64 `json:"text_ms"`    // a word that is nowhere
+	Text       float64 `json:"text_ms"`    // a search for a word without matches
 	Partial    bool    `json:"text_partial"`
-	Keyed      float64 `json:"keyed_start_ms"` // a start whose idempotency key none of them has
+	Keyed      float64 `json:"keyed_start_ms"` // a start with an unused idempotency key
 }
 
 func (b *Bench) search(ctx context.Context) (x Search, err error) {

@@ -9,16 +9,16 @@ import (
 // Round is one of the loads of a soak.
 type Round struct {
 	Load
-	MemoryMB     float64 `json:"memory_mb"`       // of one node, at its end
-	ReadySeconds float64 `json:"ready_seconds"`   // of a node that was killed then
-	AgainMB      float64 `json:"memory_again_mb"` // of that node, givesBack later
+	MemoryMB     float64 `json:"memory_mb"`       // of one node, at the end of the round
+	ReadySeconds float64 `json:"ready_seconds"`   // restart time of a node killed after the round
+	AgainMB      float64 `json:"memory_again_mb"` // of the restarted node, after givesBack
 }
 
-// givesBack is how long a node that is ready takes to give back the memory of its start.
+// givesBack is the time that a ready node needs to release the memory that it used during startup.
 const givesBack = 3 * time.Second
 
-// soak runs the fullest load again and again. Each time the same node is killed, so that the others
-// show what piles up in a process.
+// soak repeats the maximum load. It kills the same node after each round, so that the other nodes show any memory
+// growth of a long-running process.
 func (b *Bench) soak(ctx context.Context, out *Figures) error {
 	for began := time.Now(); time.Since(began) < b.Soak; {
 		fmt.Fprintf(b.Talk, "soak: %s of %s\n", time.Since(began).Round(time.Second), b.Soak)

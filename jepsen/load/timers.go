@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// timed waits until a date, which has whole minutes.
+// timed is a workflow that waits until a given time, with a resolution of one minute.
 const timed = `{"name":"bench_timer","version":1,"schemaVersion":2,"tasks":[
  {"name":"w","taskReferenceName":"w","type":"WAIT","inputParameters":{"until":"${workflow.input.until}"}}]}`
 
-// Timers is what timers that are due at one moment take, and what they leave to others.
+// Timers reports how long simultaneous timers take to fire, and the throughput meanwhile.
 type Timers struct {
 	Count       int     `json:"count"`
 	Seconds     float64 `json:"seconds"` // until the last has fired
@@ -19,7 +19,8 @@ type Timers struct {
 	Alone       float64 `json:"steps_per_second_alone"`
 }
 
-// timers arms timers for one moment and measures from then on, with a load beside them until the last has fired.
+// timers sets many timers for the same moment. From that moment until the last has fired, it measures a parallel
+// load.
 func (b *Bench) timers(ctx context.Context, out *Figures) error {
 	if b.Timers == 0 {
 		return nil
@@ -28,7 +29,7 @@ func (b *Bench) timers(ctx context.Context, out *Figures) error {
 	if err != nil {
 		return err
 	}
-	arming := time.Duration(float64(b.Timers)/max(alone.StepsPerSec, 1)) * time.Second // a start takes less than a step
+	arming := time.Duration(float64(b.Timers)/max(alone.StepsPerSec, 1)) * time.Second // a start is faster than a step
 	at := time.Now().Add(4*warmUp + arming).UTC().Truncate(time.Minute).Add(time.Minute)
 	fmt.Fprintf(b.Talk, "%d timers for %s\n", b.Timers, at.Format(time.TimeOnly))
 	before, err := b.running(ctx)
@@ -48,7 +49,8 @@ func (b *Bench) timers(ctx context.Context, out *Figures) error {
 		for {
 			var n float64
 			n, counting = b.running(ctx)
-			if took = time.Since(at); counting != nil || n <= before+2*usualLoad { // those beside them, as a view of a moment ago may show them
+			// The margin covers the executions of the parallel load, which a slightly stale view may still show.
+			if took = time.Since(at); counting != nil || n <= before+2*usualLoad {
 				return
 			}
 			wait(ctx, 250*time.Millisecond)

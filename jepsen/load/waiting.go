@@ -11,34 +11,34 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// AtRest is what executions cost that wait for days.
+// AtRest reports the cost of idle executions that wait for days.
 type AtRest struct {
 	Executions int `json:"executions"`
-	// Starts a second, of the first fifth and of the last.
+	// Starts per second during the first fifth and the last fifth of the starts.
 	FirstStarts float64 `json:"first_starts_per_second"`
 	LastStarts  float64 `json:"last_starts_per_second"`
-	// MemoryMB is that of one node once they rest, without any it was BareMB.
+	// MemoryMB is a node's memory with all executions idle; BareMB is its memory with none.
 	MemoryMB float64 `json:"memory_mb"`
 	BareMB   float64 `json:"bare_memory_mb"`
-	// HeldP99 and HeldMax are of single starts while they come to rest: nodes then pack,
-	// take a snapshot and collect their garbage.
+	// HeldP99 and HeldMax are the latencies of single starts while the executions become idle. During that time the
+	// nodes compact executions, take a snapshot and collect garbage.
 	HeldP99 float64 `json:"start_p99_ms"`
 	HeldMax float64 `json:"start_max_ms"`
-	// ReadySeconds is from the restart of all nodes, which were killed, until all serve again.
+	// ReadySeconds is the time from the restart of all killed nodes until all of them serve again.
 	ReadySeconds float64 `json:"ready_seconds"`
-	AgainMB      float64 `json:"memory_again_mb"` // then
+	AgainMB      float64 `json:"memory_again_mb"` // memory after the restart
 }
 
 const (
-	// handedOver is how many starts are on their way at once.
+	// handedOver is the maximum number of starts in flight.
 	handedOver = 5_000
-	// Memory has come to rest when it did not change for calm; nobody waits longer than longestRest.
+	// Memory is stable when it has not changed for calm. longestRest limits the wait for that.
 	calm        = 45 * time.Second
 	longestRest = 2 * time.Minute
 	probeEvery  = 20 * time.Millisecond
 )
 
-// atRest starts executions that wait, and kills all nodes once they rest.
+// atRest starts executions that wait, and kills and restarts all nodes once the executions are idle.
 func (b *Bench) atRest(ctx context.Context, out *Figures) error {
 	if b.Waiting == 0 {
 		return nil
@@ -48,8 +48,9 @@ func (b *Bench) atRest(ctx context.Context, out *Figures) error {
 		return err
 	}
 	r := AtRest{Executions: b.Waiting, BareMB: megabytes(b.resident())}
-	if b.Ended > 0 || len(out.Loads)+len(out.REST)+len(out.Soak) > 0 { // their garbage is not of those that wait
-		r.BareMB = megabytes(b.rested(ctx))
+	// Garbage from earlier loads must not count as memory of the waiting executions.
+	if b.Ended > 0 || len(out.Loads)+len(out.REST)+len(out.Soak) > 0 {
+		r.BareMB = megabytes(b.stableMemory(ctx))
 	}
 	fifth := b.Waiting / 5
 	var err error
@@ -65,7 +66,7 @@ func (b *Bench) atRest(ctx context.Context, out *Figures) error {
 	probing, stop := context.WithCancel(ctx)
 	probed := make(chan error)
 	go func() { probed <- b.probe(probing, &r) }()
-	r.MemoryMB = megabytes(b.rested(ctx))
+	r.MemoryMB = megabytes(b.stableMemory(ctx))
 	stop()
 	if err := <-probed; err != nil {
 		return err
@@ -86,7 +87,7 @@ func (b *Bench) atRest(ctx context.Context, out *Figures) error {
 		}
 	}
 	r.ReadySeconds = time.Since(began).Seconds()
-	r.AgainMB = megabytes(b.rested(ctx))
+	r.AgainMB = megabytes(b.stableMemory(ctx))
 	out.AtRest = &r
 	return nil
 }
@@ -111,7 +112,7 @@ func (b *Bench) probe(ctx context.Context, r *AtRest) error {
 
 func megabytes(n int64) float64 { return float64(n) / 1e6 }
 
-// starts starts executions that wait and says how many a second.
+// starts starts n waiting executions and returns the starts per second.
 func (b *Bench) starts(ctx context.Context, n int) (float64, error) {
 	began := time.Now()
 	err := b.handOver(ctx, n, "bench_wait", input())
@@ -152,8 +153,8 @@ func started(ctx context.Context, pending []*pawl.Pending) error {
 	return nil
 }
 
-// rested is the memory of a node once it does not change any more.
-func (b *Bench) rested(ctx context.Context) int64 {
+// stableMemory waits until the memory of a node is stable, and returns it.
+func (b *Bench) stableMemory(ctx context.Context) int64 {
 	last := b.resident()
 	for began, moved := time.Now(), time.Now(); time.Since(moved) < calm && time.Since(began) < longestRest && ctx.Err() == nil; wait(ctx, time.Second) {
 		if now := b.resident(); max(now-last, last-now) > last/20 {

@@ -11,21 +11,21 @@ import (
 //go:embed bugs/*.txt
 var files embed.FS
 
-// bug is a mistake that somebody could have made, and where it is looked for.
+// bug is a plausible programming mistake, with the tests that should detect it.
 type bug struct {
 	name   string
-	wrong  string // what is wrong with a program that has it
+	wrong  string // describes the incorrect behaviour
 	places []place
 	layers []layer // cheapest first
 }
 
-// place is whole lines of a source file, and what they become.
+// place is a replacement of whole lines in a source file.
 type place struct{ file, old, now string }
 
 // layer is the tests of a package, or those that match a pattern.
 type layer struct{ pkg, tests string }
 
-// readBugs gives all bugs, by name.
+// readBugs returns all bugs, sorted by name.
 func readBugs() ([]*bug, error) {
 	entries, err := files.ReadDir("bugs")
 	if err != nil {
@@ -46,10 +46,9 @@ func readBugs() ([]*bug, error) {
 	return bugs, nil
 }
 
-// parse reads a bug. Its first lines say what is wrong. Each place follows as in a patch, but
-// without numbers: a line "--- FILE", then the lines that are there, with "-" before those that
-// go and a blank before those that stay, and those that come with "+". The last lines name the
-// layers, each a package and perhaps a pattern of tests.
+// parse reads a bug file. The first lines describe the bug. Each change follows as in a patch without line numbers: a
+// line "--- FILE", then lines prefixed with "-" (removed), a space (context) or "+" (added). The last lines name the
+// layers, each a package with an optional test pattern.
 func parse(name, text string) (*bug, error) {
 	b := &bug{name: name}
 	var at *place
@@ -83,8 +82,8 @@ func parse(name, text string) (*bug, error) {
 	return b, nil
 }
 
-// change gives the source files of the checkout at root as they are with the bug. Each place has
-// to be there exactly once.
+// change returns the affected source files of the checkout at root with the bug applied. The old lines of each place
+// must occur exactly once.
 func (b *bug) change(root string) (map[string]string, error) {
 	changed := map[string]string{}
 	for _, p := range b.places {

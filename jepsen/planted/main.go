@@ -1,12 +1,11 @@
-// Command planted proves that the tests see: it plants bugs, each in turn, and says which test
-// finds it and how fast. It fails when nobody finds one. `make planted` runs it; with names it
-// plants these only.
+// Command planted verifies that the tests detect bugs. It plants one bug at a time, and reports which test detects it
+// and how fast. It fails if no test detects a bug. `make planted` runs it. With names as arguments, it plants only
+// those bugs.
 //
 //	go run ./jepsen/planted skip-the-fence
 //
-// A bug is a file in bugs: what is wrong with such a program, the lines that it changes, and
-// where to look for it. The compiler is given the changed source in the place of the checkout's,
-// which stays as it is.
+// Each bug is a file in the directory bugs, with a description, the lines to change, and the tests to run. The
+// compiler receives the changed source as an overlay, so the checkout is not modified.
 package main
 
 import (
@@ -45,7 +44,7 @@ func run(ctx context.Context, out io.Writer, names []string) error {
 		}
 		bugs = slices.DeleteFunc(bugs, func(b *bug) bool { return !slices.Contains(names, b.name) })
 	}
-	f, err := newField(ctx)
+	f, err := newWorkspace(ctx)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 func TestEveryBugFitsTheSource(t *testing.T) {
-	f, err := newField(t.Context())
+	f, err := newWorkspace(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +71,7 @@ func testNames(t *testing.T, dir string) (names []string) {
 	return names
 }
 
-// quick are bugs that are found within seconds, in packages that are built as fast.
+// quick lists bugs that tests detect within seconds, in packages that also build quickly.
 var quick = []string{"change-a-view", "digest-without-a-row", "forget-a-wake-up", "no-sync", "undo-all-but-one"}
 
 func TestPlantedBugsAreFound(t *testing.T) {
@@ -88,7 +88,7 @@ func TestOnlyATestThatFailsFindsABug(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a package anew")
 	}
-	f, err := newField(t.Context())
+	f, err := newWorkspace(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

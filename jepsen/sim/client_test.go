@@ -9,23 +9,23 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// request is what a client asks for, at one node after the other, until it is answered.
+// request is a client request. It is retried at random nodes until it gets a response.
 type request struct {
 	w     *world
 	cmd   *fsm.Command
-	then  func(fsm.Result) bool // false: ask again later, with the same id
-	bare  bool                  // has nothing by which a second time is known: it is not repeated
+	then  func(fsm.Result) bool // returns false to retry later with the same id
+	bare  bool                  // cannot be deduplicated, so it is not retried
 	tries int
 	over  bool
 }
 
-// request sends a command that is fenced by itself, or by its id.
+// request sends a command that is safe to retry, either inherently or because of its request id.
 func (w *world) request(c *fsm.Command, then func(fsm.Result) bool) {
 	w.asks++
 	(&request{w: w, cmd: c, then: then}).send()
 }
 
-// command gives a command an id of its own.
+// command returns a command with a new request id.
 func (w *world) command(b fsm.Body) *fsm.Command {
 	c := &fsm.Command{Body: b}
 	binary.BigEndian.PutUint64(c.RequestID[:], w.r.Uint64()|1)
@@ -70,7 +70,7 @@ func (q *request) send() {
 	})
 }
 
-// carry takes a message between a client and a node.
+// carry delivers a message between a client and a node.
 func (w *world) carry(do func()) {
 	if w.noisy == 0 || !w.oneIn(20) {
 		w.after(w.between(50*time.Microsecond, time.Millisecond), do)
@@ -105,7 +105,7 @@ func (q *request) answered(try int, o fsm.Outcome, err error) {
 	}
 }
 
-// operate lets a client do one operation of the scenario.
+// operate makes a client perform one operation of the scenario.
 func (w *world) operate(i int, o operation) {
 	if o.name == archivedDefinition {
 		w.useArchive(o)
@@ -116,13 +116,13 @@ func (w *world) operate(i int, o operation) {
 	cmd := w.command(start)
 	q := &request{w: w, cmd: cmd}
 	switch o.what {
-	case "bare": // without a request id, and so asked once only
+	case "bare": // no request id, so it is sent only once
 		cmd.RequestID, q.bare = fsm.RequestID{}, true
-	case "domain": // to its workers as long as there are some
+	case "domain": // routed to the domain's workers while there are any
 		start.Domains = []fsm.Domain{{Type: "*", Domain: "d,NO_DOMAIN"}}
 	case "key":
 		start.Key, start.Strategy = fmt.Sprintf("key%d", o.n), fsm.ReturnExisting
-		start.Correlation = o.name + start.Key // a key is of one definition
+		start.Correlation = o.name + start.Key // a key is scoped to one definition
 	}
 	w.ledger.asked(start.Correlation)
 	q.then = func(r fsm.Result) bool {
@@ -137,7 +137,7 @@ func (w *world) operate(i int, o operation) {
 	q.send()
 }
 
-// follow is what a client does with the execution that it started.
+// follow performs a client's follow-up operations on the execution that it started.
 func (w *world) follow(id fsm.ExecID, o operation) {
 	if o.what == "pause" {
 		w.after(time.Duration(o.n)*time.Millisecond, func() { w.pause(id) })
@@ -159,7 +159,7 @@ func (w *world) follow(id fsm.ExecID, o operation) {
 	}
 }
 
-// pause lets an execution stand still for a while, if it has not ended before.
+// pause pauses an execution for a while, unless it has already finished.
 func (w *world) pause(id fsm.ExecID) {
 	w.request(w.command(&fsm.PauseExecution{Exec: id}), func(r fsm.Result) bool {
 		if r.Rejection == nil {
@@ -171,7 +171,7 @@ func (w *world) pause(id fsm.ExecID) {
 	})
 }
 
-// tell sends three messages, each once the one before it was taken.
+// tell sends three messages, each after the previous one was accepted.
 func (w *world) tell(n int, body func(n int) fsm.Body) {
 	w.request(w.command(body(n)), func(r fsm.Result) bool {
 		switch {

@@ -7,27 +7,27 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// clock is cluster time as a node tells it, by the rules of the cluster's: a leader goes by its
-// own pace, and is drawn towards the median of the wall clocks.
+// clock models a node's cluster time by the rules of package cluster. A leader advances at its own rate, and slews
+// towards the median of the wall clocks.
 type clock struct {
 	n       *node
 	base    fsm.Millis
 	at      time.Duration
 	rate    float64
 	leading bool
-	last    fsm.Millis // stamped into an entry
+	last    fsm.Millis // last time stamped into an entry
 	state   fsm.Millis
 	stateAt time.Duration
 }
 
-// noise is a difference between clocks that is left alone.
+// noise is the clock difference below which no correction is made.
 const noise fsm.Millis = 50
 
 func newClock(n *node) clock {
 	return clock{n: n, base: n.state.Now(), at: n.w.now, rate: 1, state: n.state.Now(), stateAt: n.w.now}
 }
 
-// Now is cluster time.
+// Now returns the cluster time.
 func (c *clock) Now() fsm.Millis { return max(c.read(), c.last, c.state) }
 
 func (c *clock) read() fsm.Millis {
@@ -49,7 +49,7 @@ func (c *clock) applied(t fsm.Millis) {
 	}
 }
 
-// agreed is the median of the wall clocks of those that the node reaches.
+// agreed returns the median of the wall clocks of this node and the nodes that it can reach.
 func (c *clock) agreed() fsm.Millis {
 	w := c.n.w
 	all := []fsm.Millis{w.wall(c.n.at)}
@@ -62,7 +62,7 @@ func (c *clock) agreed() fsm.Millis {
 	return all[(len(all)-1)/2]
 }
 
-// lead begins a term and gives how long nobody led.
+// lead starts a term and returns how long there was no leader.
 func (c *clock) lead() (gap fsm.Millis) {
 	const bigStep = 60_000
 	agreed, t, since := c.agreed(), max(c.state, c.last), millis(c.n.w.now-c.stateAt)
@@ -80,7 +80,7 @@ func (c *clock) lead() (gap fsm.Millis) {
 		return 0
 	}
 	gap = min(fsm.MaxGap, t-c.state)
-	if c.n.contact > 0 { // in this start
+	if c.n.contact > 0 { // a leader was heard since this boot
 		gap = min(gap, millis(c.n.w.now-c.n.contact))
 	}
 	return max(0, gap)
@@ -90,7 +90,7 @@ func (c *clock) resign() {
 	c.base, c.at, c.rate, c.leading = max(c.read(), c.state), c.n.w.now, 1, false
 }
 
-// steer draws cluster time towards the wall clocks.
+// steer slews cluster time towards the wall clocks.
 func (c *clock) steer() {
 	if c.leading {
 		c.base, c.at = c.read(), c.n.w.now
@@ -102,7 +102,7 @@ func (c *clock) steer() {
 	}
 }
 
-// wall is what a node's own clock shows: it may have jumped, and drifts.
+// wall returns a node's wall clock time, including jumps and drift.
 func (w *world) wall(at int) fsm.Millis {
 	off := fsm.Millis(0)
 	drift := 0.0

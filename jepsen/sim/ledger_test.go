@@ -9,27 +9,27 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// ledger is what clients and workers were told, what the first node to apply an entry saw of
-// it, and the checks of both.
+// ledger records and checks the responses to clients and workers, and the effects of each entry on the first node
+// that applies it.
 type ledger struct {
 	w   *world
 	top int // newest entry that any node has applied
 
-	// By entry, from 1.
+	// digests is indexed by entry, starting at 1.
 	digests []fsm.Digest
 
-	// What the log says.
+	// State derived from the log.
 	running  int
 	made     []fsm.ExecID
 	ended    map[fsm.ExecID]fsm.Status
-	tasks    map[fsm.TaskID]*taskBook
+	tasks    map[fsm.TaskID]*taskRecord
 	leasedOf map[fsm.ExecID][]fsm.TaskID
 	inUse    map[string]int // leased tasks by type
 	slots    map[fsm.Slot]fsm.Lease
-	spared   fsm.Millis // no lease runs out before, as nobody could extend it
+	spared   fsm.Millis // no lease may expire earlier, because workers could not extend it
 
-	// What people were told.
-	starts  []string // correlations that were asked for
+	// Responses to clients and workers.
+	starts  []string // correlation ids of the requested starts
 	told    map[string]fsm.ExecID
 	done    map[fsm.TaskID]fsm.Lease
 	reports []fsm.Leased
@@ -37,17 +37,17 @@ type ledger struct {
 	handed  map[fsm.Lease]bool
 }
 
-// taskBook is what is known of one attempt.
-type taskBook struct {
-	lease     fsm.Lease // the newest
+// taskRecord is the ledger's state for one task attempt.
+type taskRecord struct {
+	lease     fsm.Lease // the newest lease
 	kind      string    // type whose limit it uses while it is leased
 	notBefore fsm.Millis
 	pause     bool
 	response  fsm.Millis
-	alive     fsm.Millis // last sign of life
+	alive     fsm.Millis // time of the last heartbeat
 }
 
-// Task types with a limit of tasks at once.
+// limits holds the concurrency limits by task type.
 var limits = map[string]int{"t1": 2, "t2": 3, "t3": 1}
 
 // pauseFor is how long the WAIT of the definition "pause" lasts.
@@ -55,13 +55,13 @@ const pauseFor fsm.Millis = 2000
 
 func newLedger(w *world) ledger {
 	return ledger{
-		w: w, digests: []fsm.Digest{{}}, ended: map[fsm.ExecID]fsm.Status{}, tasks: map[fsm.TaskID]*taskBook{},
+		w: w, digests: []fsm.Digest{{}}, ended: map[fsm.ExecID]fsm.Status{}, tasks: map[fsm.TaskID]*taskRecord{},
 		leasedOf: map[fsm.ExecID][]fsm.TaskID{}, inUse: map[string]int{}, slots: map[fsm.Slot]fsm.Lease{},
 		told: map[string]fsm.ExecID{}, done: map[fsm.TaskID]fsm.Lease{}, handed: map[fsm.Lease]bool{},
 	}
 }
 
-// applied is told of each entry that a node applies.
+// applied is called for each entry that a node applies.
 func (l *ledger) applied(n *node, e *fsm.Entry, b fsm.Batch) {
 	i := int(b.Index)
 	for len(l.digests) <= i {
@@ -91,7 +91,7 @@ func (l *ledger) applied(n *node, e *fsm.Entry, b fsm.Batch) {
 	for j := range b.Applied.Events {
 		l.event(&b.Applied.Events[j], b.Time)
 	}
-	l.extended(e, b.Time) // behind the timers, as the machine does it
+	l.extended(e, b.Time) // after the timers, as in the state machine
 	for j := range b.Applied.Grants {
 		l.grant(&b.Applied.Grants[j], b)
 	}
@@ -102,7 +102,7 @@ func (l *ledger) applied(n *node, e *fsm.Entry, b fsm.Batch) {
 	}
 }
 
-// extended notes signs of life of workers.
+// extended records worker heartbeats.
 func (l *ledger) extended(e *fsm.Entry, now fsm.Millis) {
 	for _, c := range e.Commands {
 		x, ok := c.Body.(*fsm.ExtendLeases)
@@ -136,7 +136,7 @@ func (l *ledger) event(e *fsm.Event, now fsm.Millis) {
 			l.free(t)
 		}
 	case fsm.TaskScheduled:
-		l.tasks[id] = &taskBook{notBefore: now + e.Delay, pause: e.Ref == "pause"}
+		l.tasks[id] = &taskRecord{notBefore: now + e.Delay, pause: e.Ref == "pause"}
 		if e.Ref == "pause" {
 			l.tasks[id].notBefore = now + pauseFor
 		}
@@ -161,7 +161,7 @@ func (l *ledger) event(e *fsm.Event, now fsm.Millis) {
 	}
 }
 
-// free notes that a task is leased no more.
+// free records that a task is no longer leased.
 func (l *ledger) free(id fsm.TaskID) {
 	if t := l.tasks[id]; t != nil && t.kind != "" {
 		l.inUse[t.kind]--
@@ -192,7 +192,7 @@ func (l *ledger) grant(g *fsm.Leased, b fsm.Batch) {
 	l.leasedOf[g.Task.Exec] = append(l.leasedOf[g.Task.Exec], g.Task)
 }
 
-// delivered is told of each lease that a worker's node has for it.
+// delivered is called for each lease that a node delivers to a worker.
 func (l *ledger) delivered(n *node, g fsm.Leased, k *worker) {
 	if g.Slot.Node != n.id || g.Slot.Boot != n.boot || g.Worker != k.name {
 		l.w.fail("worker %s of start %d of node %d is given lease %v of slot %v and worker %s", k.name, n.boot, n.at, g.Lease, g.Slot, g.Worker)
@@ -206,7 +206,7 @@ func (l *ledger) delivered(n *node, g fsm.Leased, k *worker) {
 	}
 }
 
-// completed is told of each report of a worker that was accepted.
+// completed is called for each accepted task result.
 func (l *ledger) completed(g fsm.Leased) {
 	if by, ok := l.done[g.Task]; ok && by != g.Lease {
 		l.w.fail("task %v is done by lease %v, and was by %v", g.Task, g.Lease, by)
@@ -217,7 +217,7 @@ func (l *ledger) completed(g fsm.Leased) {
 
 func (l *ledger) asked(mark string) { l.starts = append(l.starts, mark) }
 
-// started is told of each start that a client was answered.
+// started is called for each acknowledged start.
 func (l *ledger) started(mark string, id fsm.ExecID) {
 	if was, ok := l.told[mark]; ok && was != id {
 		l.w.fail("%s is execution %v, and was %v", mark, id, was)
@@ -227,7 +227,7 @@ func (l *ledger) started(mark string, id fsm.ExecID) {
 
 func (l *ledger) terminated(id fsm.ExecID) { l.stopped = append(l.stopped, id) }
 
-// settled checks what clients and workers were told against what there is in the end.
+// settled checks the responses to clients and workers against the final state.
 func (l *ledger) settled(v fsm.View) {
 	by := map[string]fsm.ExecID{}
 	for _, id := range l.made {
@@ -262,10 +262,10 @@ func (l *ledger) settled(v fsm.View) {
 	}
 }
 
-// told is how many messages an execution is sent.
+// told is the number of messages that a client sends to an execution.
 const told = 3
 
-// output checks that messages were taken once and in the order in which they were sent.
+// output checks that messages were received once and in the order in which they were sent.
 func (l *ledger) output(x *fsm.ExecutionInfo) {
 	if x.Status != fsm.Completed || x.Definition != "signals" && x.Definition != "inbox" {
 		return
@@ -275,7 +275,7 @@ func (l *ledger) output(x *fsm.ExecutionInfo) {
 	}
 }
 
-// left says what the executions wait for that have not ended.
+// left describes why each unfinished execution is waiting.
 func (l *ledger) left(v fsm.View) string {
 	var b strings.Builder
 	for _, id := range l.made {

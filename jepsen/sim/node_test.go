@@ -11,15 +11,15 @@ import (
 	"github.com/pawlhq/pawl/scheduler"
 )
 
-// node is a server: its part in consensus, its machine, its scheduler and its proposer. A
-// crash leaves raft.term, raft.log, snap and the synced part of archive.
+// node is a simulated server with consensus state, a state machine, a scheduler and a proposer. Only raft.term,
+// raft.log, snap and the synced part of archive survive a crash.
 type node struct {
 	w    *world
 	at   int // index in nodes
 	id   fsm.NodeID
 	up   bool
-	slow int // faults under way that make it apply late
-	// stalled are those that keep its entries from consensus for a while.
+	slow int // active faults that delay applying entries
+	// stalled counts the active faults that delay the node's proposals on their way to consensus.
 	stalled int
 	boot    uint32
 	raft    raft
@@ -38,13 +38,13 @@ type node struct {
 	clock    clock
 	proposer proposer
 	parked   []*parked
-	streams  int // of parked: they have goroutines
+	streams  int // streams in parked; each has a goroutine
 
-	leader     int // as far as this node knows, in leaderTerm
+	leader     int // the leader of leaderTerm, as known to this node
 	leaderTerm uint64
-	contact    time.Duration // when a leader was last heard in this start, 0 before
-	opening    nonce         // of the entry that opens the term that this node leads
-	opened     uint64        // term that the scheduler was told to lead
+	contact    time.Duration // last contact with a leader since boot; 0 if none
+	opening    nonce         // identifies the first entry of this node's term
+	opened     uint64        // the term passed to the scheduler's Lead
 }
 
 // snapshot is a State as of an index.
@@ -64,7 +64,7 @@ func newNode(w *world, at int) *node {
 	return n
 }
 
-// start begins a start of a node with what is on its disk.
+// start boots a node from the data on its disk.
 func (n *node) start() {
 	n.up = true
 	n.boot++
@@ -92,7 +92,7 @@ func (n *node) start() {
 	}
 }
 
-// load makes State of a snapshot.
+// load restores State from a snapshot.
 func (n *node) load(s *snapshot) {
 	n.applied = s.index
 	if s.index == 0 {
@@ -124,7 +124,7 @@ func (n *node) restore(s *snapshot) {
 	n.wake()
 }
 
-// crash ends a start of a node. Who waits for it hears nothing.
+// crash stops a node abruptly. Waiting callers get no response.
 func (n *node) crash() {
 	n.up = false
 	n.archive.crash()
@@ -136,7 +136,7 @@ func (n *node) crash() {
 	n.parked = nil
 }
 
-// applySoon lets the machine take what is committed.
+// applySoon schedules the committed entries to be applied.
 func (n *node) applySoon() {
 	if n.applying || n.applied >= n.raft.commit {
 		return
@@ -159,7 +159,7 @@ func (n *node) apply() {
 	for n.applied < n.raft.commit {
 		n.applied++
 		e := n.raft.log[n.applied]
-		if e.meant != e.term && n.w.wrong != lateYes { // its callers were told no, and tried again
+		if e.meant != e.term && n.w.wrong != lateYes { // its callers were rejected and have retried
 			n.w.figures.voids++
 			n.w.ledger.top = max(n.w.ledger.top, n.applied)
 			n.proposer.passed(n.applied, e.term)
@@ -188,7 +188,7 @@ func (n *node) apply() {
 	n.observeSoon()
 }
 
-// snapshot keeps State as it is, and all but a few entries before it go.
+// snapshot saves the current State and discards all but a few of the earlier entries.
 func (n *node) snapshot() {
 	view := n.state.View()
 	if n.w.wrong == oldSnapshot && n.snap.index > 0 {
@@ -201,8 +201,8 @@ func (n *node) snapshot() {
 	n.raft.floor = max(n.raft.floor, n.applied-n.w.sc.snapshots/2)
 }
 
-// observeSoon lets the scheduler read what was applied. It has a goroutine of its own, so
-// some time passes.
+// observeSoon passes the applied batches to the scheduler after a delay, because the real scheduler has its own
+// goroutine.
 func (n *node) observeSoon() {
 	if n.reading || len(n.journal) == 0 {
 		return
@@ -226,10 +226,10 @@ func (n *node) observeSoon() {
 // begin proposes the first entry of a term.
 func (n *node) begin() {
 	gap := n.clock.lead()
-	n.opening = n.proposer.propose1(&fsm.Command{Body: &fsm.BeginTerm{Node: n.id, Boot: n.boot, Gap: gap}})
+	n.opening = n.proposer.proposeFirst(&fsm.Command{Body: &fsm.BeginTerm{Node: n.id, Boot: n.boot, Gap: gap}})
 }
 
-// open lets clients and workers in: the machine is as far as the first entry of the term.
+// open starts to accept clients and workers, once the state machine has applied the first entry of the term.
 func (n *node) open() {
 	term := n.raft.term
 	n.sched.Lead(term, n.state.View())
@@ -247,7 +247,7 @@ func (n *node) open() {
 	n.wake()
 }
 
-// resign gives up the term that this node led.
+// resign gives up leadership.
 func (n *node) resign() {
 	if !n.raft.leads {
 		return
@@ -265,7 +265,7 @@ func (n *node) resign() {
 	n.wake()
 }
 
-// wake lets the loops of the scheduler have a turn.
+// wake schedules one iteration of the scheduler's loops.
 func (n *node) wake() {
 	if n.turning {
 		return
@@ -306,7 +306,7 @@ func (n *node) turn(refresh bool) {
 	}
 }
 
-// errand proposes what the scheduler owes until the machine has answered.
+// errand proposes a command of the scheduler, and retries until the state machine returns a result.
 func (n *node) errand(c *fsm.Command, tries int) {
 	boot := n.boot
 	n.proposer.propose(c, 5*time.Second, func(_ fsm.Outcome, err error) {
@@ -320,7 +320,7 @@ func (n *node) errand(c *fsm.Command, tries int) {
 	})
 }
 
-// refresh is what happens by time alone.
+// refresh runs the node's periodic work.
 func (n *node) refresh(boot uint32) {
 	if !n.up || n.boot != boot {
 		return
@@ -328,7 +328,7 @@ func (n *node) refresh(boot uint32) {
 	n.clock.steer()
 	n.turn(true)
 	if n.opened != 0 {
-		for _, m := range n.w.nodes { // links to them have ended
+		for _, m := range n.w.nodes { // report the unreachable nodes to the scheduler
 			if m != n && !n.w.reaches(n.at, m.at) {
 				n.sched.Gone(m.id)
 			}
@@ -351,7 +351,7 @@ func (n *node) Register(set fsm.SlotSet) error {
 	return nil
 }
 
-// Deliver hands a lease or a note to another node.
+// Deliver sends a lease or a notification to another node.
 func (n *node) Deliver(id fsm.NodeID, l fsm.Leased) error {
 	to := int(id[0]) - 1
 	if !n.w.reaches(n.at, to) {
@@ -365,5 +365,5 @@ func (n *node) Deliver(id fsm.NodeID, l fsm.Leased) error {
 	return nil
 }
 
-// Tick is never called: steps ask for entries.
+// Tick is never called, because the simulation requests entries through scheduler.Steps.
 func (n *node) Tick(context.Context, ...*fsm.Command) error { panic("the scheduler does not run") }

@@ -7,24 +7,24 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// Bounds of a proposer, as in the cluster.
+// Limits of a proposer, as in package cluster.
 const (
 	window  = 2
 	holdFor = 2 * time.Second
 )
 
-// proposer keeps the rules of the cluster's: commands are admitted where a term is open, else
-// handed to who leads; they wait, are put into an entry with time and offers, and are answered
-// from what this node applied itself. A definite no is tried again here, an unknown outcome is
-// for the client.
+// proposer follows the rules of the proposer in package cluster. A node with an open term admits commands, and other
+// nodes forward them to the leader. Commands are queued, batched into an entry with a time and offers, and answered
+// from the result that this node applied. The proposer retries a definite failure, and returns an unknown outcome to
+// the client.
 type proposer struct {
 	n    *node
-	term uint64 // that is open here; 0 while none is
+	term uint64 // the term that is open on this node; 0 if none
 	tick bool   // an entry without commands is wanted
-	busy bool   // fill has its turn
+	busy bool   // fill is already scheduled
 
 	calls   map[uint64]*call
-	order   []uint64 // of calls, oldest first; those that are over are skipped
+	order   []uint64 // keys of calls, oldest first; finished calls are skipped
 	lastSeq uint64
 	queue   []item
 	flights []*flight
@@ -32,39 +32,39 @@ type proposer struct {
 	fenced  uint64
 }
 
-// call is a command of this node's clients, and who waits for it.
+// call is a command from a client of this node, with its completion callback.
 type call struct {
 	cmd   *fsm.Command
 	done  func(fsm.Outcome, error)
-	seq   uint64 // of the attempt
+	seq   uint64 // number of the current attempt
 	away  bool   // in the log or on another node
-	term  uint64 // that it was sent to another node for
+	term  uint64 // the term for which the command was forwarded
 	held  time.Duration
 	over  bool
 	tries int
 }
 
-// caller says who waits for a command in an entry.
+// caller identifies the call that waits for a command in an entry.
 type caller struct {
 	node int
 	boot uint32
 	seq  uint64
 }
 
-// item is a command in the queue of who leads.
+// item is a command in the leader's queue.
 type item struct {
 	from caller
 	cmd  *fsm.Command
-	call *call // nil when it is of another node
+	call *call // nil for a command from another node
 }
 
-// flight is an entry whose fate is not known.
+// flight is a proposed entry whose outcome is not known yet.
 type flight struct {
 	entry   *entry
 	items   []item
 	offers  []fsm.Offer
 	counted bool
-	index   int // where it was stored; 0 while it was not
+	index   int // log index; 0 until the entry is stored
 	begins  bool
 }
 
@@ -72,7 +72,7 @@ func newProposer(n *node) proposer { return proposer{n: n, calls: map[uint64]*ca
 
 var errSuperseded = &fsm.NotLeaderError{}
 
-// propose takes a command to the log. done is called once, unless the node crashes.
+// propose submits a command to the log. It calls done once, unless the node crashes.
 func (p *proposer) propose(c *fsm.Command, limit time.Duration, done func(fsm.Outcome, error)) {
 	k := &call{cmd: c, done: done, held: -1}
 	p.number(k)
@@ -89,7 +89,7 @@ func (p *proposer) propose(c *fsm.Command, limit time.Duration, done func(fsm.Ou
 	p.try(k, k.seq)
 }
 
-// number gives the next attempt a number: a late answer to the last must not settle it.
+// number assigns a sequence number to the next attempt, so that a late response to the previous one is ignored.
 func (p *proposer) number(k *call) {
 	delete(p.calls, k.seq)
 	p.lastSeq++
@@ -113,7 +113,7 @@ func (p *proposer) end(k *call, o fsm.Outcome, err error) {
 	k.done(o, err)
 }
 
-// try makes an attempt: here if a term is open, else where it is.
+// try makes one attempt: locally if a term is open on this node, and otherwise at the leader.
 func (p *proposer) try(k *call, seq uint64) {
 	n := p.n
 	if k.over || k.seq != seq {
@@ -138,7 +138,7 @@ func (p *proposer) try(k *call, seq uint64) {
 	}
 }
 
-// admit takes a command into the queue. One that was sent for a term is taken only in it.
+// admit queues a command. A command that was forwarded for a term is accepted only in that term.
 func (p *proposer) admit(it item, term uint64) bool {
 	if p.term == 0 || term != 0 && term != p.term {
 		return false
@@ -148,7 +148,7 @@ func (p *proposer) admit(it item, term uint64) bool {
 	return true
 }
 
-// refuse tells that an attempt certainly came to nothing. It is tried again for a while.
+// refuse handles an attempt that definitely had no effect. It retries the command for up to holdFor.
 func (p *proposer) refuse(seq uint64, why error) {
 	k, n := p.calls[seq], p.n
 	if k == nil {
@@ -171,7 +171,7 @@ func (p *proposer) refuse(seq uint64, why error) {
 	})
 }
 
-// answer tells the node where a command came from what became of it.
+// answer sends the outcome of a command to the node that forwarded it.
 func (p *proposer) answer(to caller, o fsm.Outcome, err error) {
 	n := p.n
 	n.w.send(n.at, to.node, false, func() {
@@ -217,7 +217,7 @@ func (p *proposer) flying() (n int) {
 	return n
 }
 
-// fill makes an entry of what waits, if there is anything and room for it.
+// fill builds an entry from the queued commands, if an entry is needed and the window is not full.
 func (p *proposer) fill() bool {
 	if p.term == 0 || p.flying() >= window || len(p.queue) == 0 && !p.tick {
 		return false
@@ -242,8 +242,8 @@ func (p *proposer) fill() bool {
 	return true
 }
 
-// propose1 proposes the entry that opens a term and says how it is known in the log.
-func (p *proposer) propose1(c *fsm.Command) nonce {
+// proposeFirst proposes the entry that opens a term, and returns its nonce.
+func (p *proposer) proposeFirst(c *fsm.Command) nonce {
 	f := p.compose([]item{{cmd: c}}, &fsm.Entry{Commands: []*fsm.Command{c}}, p.n.raft.term)
 	f.begins = true
 	p.propagate(f)
@@ -263,8 +263,8 @@ func (p *proposer) compose(items []item, e *fsm.Entry, term uint64) *flight {
 	return f
 }
 
-// propagate hands an entry to consensus, which takes a moment: the term may be over by then,
-// or this node may lead another.
+// propagate passes an entry to consensus after a delay. By then the term may have ended, or this node may be the
+// leader of a later term.
 func (p *proposer) propagate(f *flight) {
 	n, boot := p.n, p.n.boot
 	delay := n.w.between(0, 200*time.Microsecond)
@@ -285,7 +285,7 @@ func (p *proposer) propagate(f *flight) {
 	})
 }
 
-// promise is a mistake: who reports or signals is told "done" when the entry is stored.
+// promise is a planted mistake. It acknowledges task results, signals and messages as soon as the entry is stored.
 func (p *proposer) promise(f *flight) {
 	for _, it := range f.items {
 		switch it.cmd.Body.(type) {
@@ -299,13 +299,13 @@ func (p *proposer) promise(f *flight) {
 	}
 }
 
-// open lets commands in.
+// open starts to admit commands.
 func (p *proposer) open(term uint64) {
 	p.term = term
 	p.wake()
 }
 
-// close turns commands away. What waits was not taken; what is under way is watched.
+// close stops admitting commands. It rejects the queued commands and continues to track the entries in flight.
 func (p *proposer) close() {
 	left := p.queue
 	p.term, p.tick, p.queue = 0, false, nil
@@ -331,7 +331,7 @@ func (p *proposer) turnAway(items []item) {
 	}
 }
 
-// lost ends an entry that certainly is not and will not be in the log.
+// lost handles an entry that definitely is not in the log and never will be.
 func (p *proposer) lost(f *flight) {
 	if !p.forget(f) {
 		return
@@ -360,7 +360,7 @@ func (p *proposer) forget(f *flight) bool {
 	return false
 }
 
-// applied answers those who wait for an entry that this node has applied.
+// applied responds to the callers that wait for an entry that this node has applied.
 func (p *proposer) applied(e *entry, b fsm.Batch) {
 	mine := e.nonce.node == p.n.at && e.nonce.boot == p.n.boot
 	for i, c := range e.from {
@@ -389,9 +389,8 @@ func (p *proposer) applied(e *entry, b fsm.Batch) {
 	p.passed(int(b.Index), b.Term)
 }
 
-// passed ends what can never be, now that an entry of a term was applied at an index: own
-// entries that were stored up to there and are not what is there, and commands that were sent
-// for earlier terms.
+// passed fails the proposals that can no longer commit after an entry of term was applied at index. These are this
+// node's entries up to index that were overwritten, and the commands that were forwarded for earlier terms.
 func (p *proposer) passed(index int, term uint64) {
 	for _, f := range p.stored(index) {
 		p.lost(f)
@@ -423,7 +422,8 @@ func (p *proposer) sent(before uint64) (ks []*call) {
 	return ks
 }
 
-// restored ends the entries up to that of a snapshot: whether they are in it cannot be told.
+// restored ends the entries up to the index of a snapshot with an unknown outcome, because the snapshot may or may
+// not include them.
 func (p *proposer) restored(index int) {
 	for _, k := range p.calls {
 		k.term = 0

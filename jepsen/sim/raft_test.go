@@ -4,49 +4,49 @@ import (
 	"time"
 )
 
-// What the simulation keeps of consensus: each node has a log of its own with terms, a leader
-// hands its log on and counts who has it, and a vote needs a log that is not behind. Elections
-// themselves are a moment, not an exchange of messages.
+// The simulation uses a simplified consensus. Each node has its own log with terms. A leader replicates its log and
+// counts the acknowledgements, and a node votes only for a log that is at least as recent as its own. An election is
+// instantaneous and exchanges no messages.
 
-// entry is one place in a log. Nodes that have it share it.
+// entry is a log entry. All nodes that have the entry share one value.
 type entry struct {
-	term  uint64 // in which it was stored
-	meant uint64 // of the leadership that proposed it: in another term it means nothing
+	term  uint64 // the term in which the entry was stored
+	meant uint64 // the term for which it was proposed; it is void in any other term
 	nonce nonce
 	data  []byte
 	from  []caller // one for each command
 }
 
-// nonce tells an entry from all others: who proposed it, in which start, as which.
+// nonce identifies an entry by the proposing node, its boot number and a sequence number.
 type nonce struct {
 	node int
 	boot uint32
 	seq  uint64
 }
 
-// Times of consensus.
+// Consensus timing.
 const (
 	heartbeat = 50 * time.Millisecond
-	leaseTime = 250 * time.Millisecond // a leader that hears no majority for so long gives up
+	leaseTime = 250 * time.Millisecond // a leader resigns after this time without a quorum
 	lookAbout = 100 * time.Millisecond
 )
 
-// raft is a node's part in consensus. term and log are on its disk.
+// raft is a node's consensus state. The fields term and log are durable.
 type raft struct {
 	term   uint64
-	log    []*entry // the first is no entry, so that places are indexes
+	log    []*entry // element 0 is a placeholder, so that positions equal log indexes
 	floor  int      // entries up to here are in the snapshot only
 	commit int
 
 	leads bool
-	next  []int // for each node: the first that it has not been sent
-	match []int // for each node: the last that it said it has
+	next  []int // per node: the next index to send
+	match []int // per node: the highest acknowledged index
 	heard []time.Duration
 }
 
 func (f *raft) last() int { return len(f.log) - 1 }
 
-// behind reports whether a log may not win the vote of a node with another.
+// behind reports whether the log of f is too old to win the vote of o.
 func (f *raft) behind(o *raft) bool {
 	mine, theirs := f.log[f.last()].term, o.log[o.last()].term
 	return mine < theirs || mine == theirs && f.last() < o.last()
@@ -61,7 +61,7 @@ func (n *node) store(e *entry) (index int) {
 	return n.raft.last()
 }
 
-// synced notes that a leader's own disk has an entry.
+// synced records that an entry is on the leader's own disk.
 func (n *node) synced(term uint64, index int) {
 	if n.up && n.raft.leads && n.raft.term == term {
 		n.raft.match[n.at] = max(n.raft.match[n.at], min(index, n.raft.last()))
@@ -69,7 +69,7 @@ func (n *node) synced(term uint64, index int) {
 	}
 }
 
-// replicate tells the others what they have not been sent.
+// replicate sends each follower the entries that it has not been sent yet.
 func (n *node) replicate() {
 	for to := range n.w.nodes {
 		if to != n.at {
@@ -109,7 +109,7 @@ func (n *node) install(to int) {
 	})
 }
 
-// hear notes a message of a leader; false if its term is over.
+// hear records a message from a leader. It returns false if the leader's term has ended.
 func (n *node) hear(from int, term uint64) bool {
 	if term < n.raft.term {
 		n.say(from, term, 0, false)
@@ -121,7 +121,7 @@ func (n *node) hear(from int, term uint64) bool {
 	return true
 }
 
-// enter begins a term that another node leads.
+// enter advances to a later term, and resigns if this node was the leader.
 func (n *node) enter(term uint64) {
 	if term > n.raft.term {
 		n.raft.term = term
@@ -129,7 +129,7 @@ func (n *node) enter(term uint64) {
 	}
 }
 
-// take is a follower's part: it keeps what fits its log, and what contradicts it goes.
+// take appends entries on a follower if they match its log, and discards conflicting entries.
 func (n *node) take(from int, term uint64, first int, before *entry, more []*entry, commit int) {
 	f := &n.raft
 	if !n.hear(from, term) {
@@ -155,7 +155,7 @@ func (n *node) take(from int, term uint64, first int, before *entry, more []*ent
 	n.applySoon()
 }
 
-// say answers a leader: which entries this node has or, when it could not take some, may have.
+// say responds to a leader with the last index that this node has or, if it rejected the entries, may have.
 func (n *node) say(to int, term uint64, has int, took bool) {
 	if !n.up {
 		return
@@ -179,7 +179,8 @@ func (n *node) say(to int, term uint64, has int, took bool) {
 	})
 }
 
-// count finds what a majority has. Only an entry of the leader's own term commits those before.
+// count advances the commit index to the last entry on a quorum. Only an entry of the leader's own term commits the
+// entries before it.
 func (n *node) count() {
 	f := &n.raft
 	for i := f.last(); i > f.commit && f.log[i].term == f.term; i-- {
@@ -198,14 +199,14 @@ func (n *node) count() {
 	}
 }
 
-// tellCommit lets the others know what is committed, if no entry has told them since.
+// tellCommit sends the commit index to the followers, in case no later entry has carried it.
 func (n *node) tellCommit() {
 	if n.up && n.raft.leads {
 		n.replicate()
 	}
 }
 
-// beat is a leader's sign of life, which also sends again what was lost.
+// beat sends the leader's heartbeat, which also retransmits lost entries.
 func (n *node) beat(term uint64) {
 	f := &n.raft
 	if !n.up || !f.leads || f.term != term {
@@ -222,13 +223,13 @@ func (n *node) beat(term uint64) {
 		return
 	}
 	for i := range f.match {
-		f.next[i] = min(f.next[i], f.match[i]+1) // what was not answered may be lost
+		f.next[i] = min(f.next[i], f.match[i]+1) // unacknowledged entries may be lost
 	}
 	n.replicate()
 	n.w.after(heartbeat, func() { n.beat(term) })
 }
 
-// elect lets a node ask all that it reaches for their votes.
+// elect makes a node request votes from all nodes that it can reach.
 func (w *world) elect(c *node) {
 	term := uint64(0)
 	for _, m := range w.nodes {
@@ -251,7 +252,7 @@ func (w *world) elect(c *node) {
 	}
 }
 
-// watch calls an election when nobody leads who reaches a majority.
+// watch starts an election if no leader can reach a quorum.
 func (w *world) watch() {
 	w.after(lookAbout, w.watch)
 	for _, n := range w.nodes {

@@ -13,28 +13,28 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// scenario is all that a run follows from. Its text, which parse reads back, is kept in
-// testdata when it has shown a fault.
+// scenario is the complete input of a run. If it has exposed a bug, its text form is kept in testdata, and parse
+// reads it back.
 type scenario struct {
-	seed      uint64 // of delays and of what is chosen on the way
+	seed      uint64 // seeds the delays and other random choices
 	nodes     int
 	workers   int
-	snapshots int  // entries between two
-	batch     int  // commands of an entry at most
+	snapshots int  // entries between two snapshots
+	batch     int  // maximum commands per entry
 	streams   bool // some workers have streams
 	ops       []operation
 	faults    []fault
 }
 
-// operation is something that a client asks for, at a time in milliseconds.
+// operation is a client operation at a time in milliseconds.
 type operation struct {
 	at   int
 	what string // start, bare, key, terminate, pause or domain; or one of archiveOperations
-	name string // of the definition
-	n    int    // key: which; terminate and pause: after how many milliseconds
+	name string // the definition's name
+	n    int    // key: the key's number; terminate and pause: the delay in milliseconds
 }
 
-// fault begins at a time and lasts for some, both in milliseconds.
+// fault has a start time and a duration, both in milliseconds.
 type fault struct {
 	at, lasts int
 	what      string
@@ -53,7 +53,7 @@ func (sc scenario) String() string {
 	return b.String()
 }
 
-// parse reads what String writes, with comments behind #.
+// parse reads the format that String writes. A # starts a comment.
 func parse(text string) (sc scenario, err error) {
 	lines := bufio.NewScanner(strings.NewReader(text))
 	for lines.Scan() && err == nil {
@@ -78,10 +78,10 @@ func parse(text string) (sc scenario, err error) {
 	return sc, err
 }
 
-// Kinds of faults, and how they begin and end.
+// faultKinds lists the faults that random chooses from. A repeated kind is chosen more often.
 var faultKinds = []string{"crash", "crash", "elect", "elect", "cut", "cut", "isolate", "noise", "noise", "slow", "stall", "stall", "jump", "drift", "freeze", "kill", "power"}
 
-// random makes the scenario of a seed.
+// random generates the scenario for a seed.
 func random(seed uint64) scenario {
 	r := rand.New(rand.NewPCG(seed, 1))
 	sc := scenario{seed: seed, nodes: 3, workers: 5 + r.IntN(4), snapshots: 10 + r.IntN(60), batch: 1 + r.IntN(20), streams: r.IntN(3) == 0}
@@ -94,7 +94,8 @@ func random(seed uint64) scenario {
 		o := operation{at: r.IntN(length), what: "start", name: names[r.IntN(len(names))]}
 		switch r.IntN(8) {
 		case 0:
-			o.what, o.name = "bare", names[r.IntN(6)] // nobody signals what nobody knows of
+			// No workflow that needs signals, because the id may stay unknown.
+			o.what, o.name = "bare", names[r.IntN(6)]
 		case 1:
 			o.what, o.name, o.n = "key", names[r.IntN(5)], r.IntN(3)
 		case 2:
@@ -110,7 +111,7 @@ func random(seed uint64) scenario {
 		f := fault{at: r.IntN(length), lasts: 10 + r.IntN(1500), what: faultKinds[r.IntN(len(faultKinds))], node: r.IntN(sc.nodes), to: r.IntN(sc.nodes)}
 		switch f.what {
 		case "crash":
-			if r.IntN(3) == 0 { // back before what it had is known to be gone
+			if r.IntN(3) == 0 { // restart before the other nodes notice the crash
 				f.lasts = 1 + r.IntN(20)
 			}
 		case "jump":
@@ -125,8 +126,7 @@ func random(seed uint64) scenario {
 	return sc
 }
 
-// busy is a cluster without faults in which so many executions of three steps are started
-// within half a second.
+// busy returns a scenario without faults that starts the given number of three-step executions within half a second.
 func busy(executions int) scenario {
 	sc := scenario{seed: 1, nodes: 3, workers: 50, snapshots: 1000, batch: 512}
 	for i := range executions {
@@ -137,7 +137,7 @@ func busy(executions int) scenario {
 
 const retries = `"retryCount":1000,"retryLogic":"FIXED","timeoutSeconds":0`
 
-// documents are what every run begins with.
+// documents are the task types and definitions that a run registers first.
 var documents = func() (cs []*fsm.Command) {
 	for _, source := range []string{
 		`{"name":"t0","retryDelaySeconds":0,"responseTimeoutSeconds":1,` + retries + `}`,
@@ -177,16 +177,16 @@ var documents = func() (cs []*fsm.Command) {
 	return cs
 }()
 
-// bound is how long after the last fault every execution has to have ended.
+// bound is the time after the last fault by which every execution must have finished.
 const bound = 90 * time.Second
 
-// run plays a scenario in a bubble and gives what does not hold, nil if all does.
+// run executes a scenario in a synctest bubble. It returns the first violation, or nil.
 func run(t *testing.T, sc scenario, wrong mistake) (f figures, err error) {
 	f, _, err = trace(t, sc, wrong)
 	return f, err
 }
 
-// trace is run, and says by which States it came to its end and when that was.
+// trace is like run, but also returns a string with the end time and the digests of all States.
 func trace(t *testing.T, sc scenario, wrong mistake) (f figures, way string, err error) {
 	synctest.Test(t, func(*testing.T) {
 		w := &world{sc: sc, wrong: wrong, r: rand.New(rand.NewPCG(sc.seed, 2))}
@@ -252,7 +252,7 @@ func (w *world) refused(r fsm.Result) bool {
 	return false
 }
 
-// rest waits, with nobody's help, until all has ended and the nodes agree.
+// rest waits, without intervention, until all executions have finished and the nodes agree.
 func (w *world) rest() {
 	limit := w.now + bound
 	for w.asks > 0 || w.ledger.running > 0 || !w.level() {
@@ -290,7 +290,7 @@ func (w *world) ahead() *node {
 	return slices.MaxFunc(w.nodes, func(a, b *node) int { return a.applied - b.applied })
 }
 
-// level reports whether all nodes have applied the same.
+// level reports whether all nodes have applied the same entries.
 func (w *world) level() bool {
 	for _, n := range w.nodes {
 		if n.applied != w.ledger.top {
@@ -300,7 +300,7 @@ func (w *world) level() bool {
 	return true
 }
 
-// close ends what has goroutines.
+// close cancels the polls and streams, so that their goroutines exit.
 func (w *world) close() {
 	for _, n := range w.nodes {
 		for _, p := range n.parked {
@@ -309,7 +309,7 @@ func (w *world) close() {
 	}
 }
 
-// strike lets a fault begin and gives what ends it.
+// strike starts a fault and returns a function that ends it.
 func (w *world) strike(f fault) (end func()) {
 	switch f.what {
 	case "crash":
@@ -323,7 +323,7 @@ func (w *world) strike(f fault) (end func()) {
 	case "elect":
 		n := w.nodes[f.node]
 		if l := n.leader; f.to%2 == 0 && l >= 0 {
-			n = w.nodes[l] // the same again
+			n = w.nodes[l] // re-elect the current leader
 		}
 		if n.up && w.majority(n) {
 			w.elect(n)
@@ -344,7 +344,7 @@ func (w *world) strike(f fault) (end func()) {
 	case "slow":
 		w.nodes[f.node].slow++
 		return func() { w.nodes[f.node].slow-- }
-	case "stall": // and another term begins meanwhile
+	case "stall": // a new term starts during the stall
 		n := w.nodes[f.node]
 		if l := n.leader; l >= 0 {
 			n = w.nodes[l]
@@ -373,7 +373,7 @@ func all(ends []func()) func() {
 	}
 }
 
-// crash ends a node until the fault is over.
+// crash stops a node and returns a function that restarts it.
 func (w *world) crash(n *node) (end func()) {
 	if !n.up {
 		return func() {}
@@ -382,7 +382,7 @@ func (w *world) crash(n *node) (end func()) {
 	return func() { w.figures.restarts++; n.start() }
 }
 
-// cut lets no message from one node to another.
+// cut blocks all messages from one node to another.
 func (w *world) cut(from, to int) (end func()) {
 	if from == to {
 		return func() {}

@@ -2,8 +2,8 @@ package sim
 
 import "testing"
 
-// shrink makes a scenario that fails smaller, as long as it goes on failing in whatever way:
-// fewer faults and operations. It tries at most so many, and says how the smallest failed.
+// shrink removes faults and operations from a failing scenario as long as it still fails in any way. It runs at most
+// tries scenarios, and returns the smallest failing one with its error.
 func shrink(t *testing.T, sc scenario, wrong mistake, err error, tries int) (scenario, error) {
 	fails := func(smaller scenario) bool {
 		if tries--; tries < 0 {
@@ -40,7 +40,7 @@ func shrink(t *testing.T, sc scenario, wrong mistake, err error, tries int) (sce
 	return sc, err
 }
 
-// less takes parts out of a list, large ones first, as long as what is left does.
+// less removes chunks from a list, largest first, as long as does returns true for the remainder.
 func less[T any](list []T, does func([]T) bool) {
 	for size := (len(list) + 1) / 2; size > 0; size /= 2 {
 		for from := 0; from < len(list); {

@@ -17,7 +17,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // runs are short and leave nothing behind
+	debug.SetGCPercent(400) // runs are short and retain no memory
 	os.Exit(m.Run())
 }
 
@@ -37,7 +37,7 @@ func TestBusyClusterHolds(t *testing.T) {
 	}
 }
 
-// TestNewSeeds goes on for SIM_SECONDS, which make sim sets, and says how fast that was.
+// TestNewSeeds runs new seeds for SIM_SECONDS, which make sim sets, and prints the throughput.
 func TestNewSeeds(t *testing.T) {
 	text := os.Getenv("SIM_SECONDS")
 	if text == "" {
@@ -47,14 +47,14 @@ func TestNewSeeds(t *testing.T) {
 	if err != nil {
 		t.Fatalf("SIM_SECONDS is %q, want a number", text)
 	}
-	used := processor()
+	used := cpuTime()
 	load, err := run(t, busy(3000), none)
 	if err != nil {
 		t.Fatal(err)
 	}
 	fmt.Printf("a busy cluster: %d commands in %d entries, %.0f commands a second of processor time\n",
-		load.commands, load.entries, float64(load.commands)/(processor()-used).Seconds())
-	first, begin, used := seed.Of(t), time.Now(), processor()
+		load.commands, load.entries, float64(load.commands)/(cpuTime()-used).Seconds())
+	first, begin, used := seed.Of(t), time.Now(), cpuTime()
 	var seeds atomic.Uint64
 	total := many(t, mixed, first, func(uint64) bool {
 		more := time.Since(begin) < time.Duration(seconds)*time.Second
@@ -63,7 +63,7 @@ func TestNewSeeds(t *testing.T) {
 		}
 		return more
 	})
-	wall, cpu := time.Since(begin).Seconds(), (processor() - used).Seconds()
+	wall, cpu := time.Since(begin).Seconds(), (cpuTime() - used).Seconds()
 	n := float64(seeds.Load())
 	fmt.Printf("%.0f seeds from %d, %d commands in %.0f s: %.0f seeds and %.0f commands a second, %.0f commands a second of processor time\n",
 		n, first, total.commands, wall, n/wall, float64(total.commands)/wall, float64(total.commands)/cpu)
@@ -77,8 +77,8 @@ func mixed(seed uint64) scenario {
 	return random(seed)
 }
 
-// processor is the time that this process has had of all cores.
-func processor() time.Duration {
+// cpuTime returns the user CPU time plus the system CPU time of this process.
+func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
 		return 0
@@ -86,8 +86,8 @@ func processor() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// many plays the scenarios of seeds from first on, on each core one, as long as more says so.
-// It stops at the first that fails, with the smallest that was found to fail as well.
+// many runs the scenarios of consecutive seeds from first, one per core, while more returns true. It stops at the
+// first failure and reports the minimized scenario.
 func many(t *testing.T, scenarioOf func(seed uint64) scenario, first uint64, more func(i uint64) bool) (total figures) {
 	var next atomic.Uint64
 	var stop atomic.Bool
@@ -122,7 +122,7 @@ func failed(t *testing.T, sc scenario, err error) {
 	t.Fatalf("PAWL_SEED=%d PAWL_RUNS=1\n%v\n\nA file in jepsen/sim/testdata with this keeps it as a test:\n\n# %v\n%v", sc.seed, err, now, small)
 }
 
-// TestWhatOnceFailedHolds plays the scenarios that have shown a fault.
+// TestWhatOnceFailedHolds runs the scenarios that have exposed a bug.
 func TestWhatOnceFailedHolds(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil {
@@ -143,7 +143,7 @@ func TestWhatOnceFailedHolds(t *testing.T) {
 	}
 }
 
-// TestScenarioIsReadBack shows that a kept scenario is the one that failed.
+// TestScenarioIsReadBack checks that a saved scenario parses to the original scenario.
 func TestScenarioIsReadBack(t *testing.T) {
 	want := random(seed.Of(t)).String()
 	sc, err := parse("# why it was kept\n" + want)
@@ -152,7 +152,7 @@ func TestScenarioIsReadBack(t *testing.T) {
 	}
 }
 
-// TestASeedRepeats shows that a run follows from its scenario alone.
+// TestASeedRepeats checks that the scenario alone determines a run.
 func TestASeedRepeats(t *testing.T) {
 	first, runs := seed.Of(t), seed.Runs(t, 50)
 	for i := range runs {
@@ -165,8 +165,8 @@ func TestASeedRepeats(t *testing.T) {
 	}
 }
 
-// TestPlantedMistakesAreSeen breaks a rule of the model in each run: checks that let it pass
-// would let the same fault of Pawl pass.
+// TestPlantedMistakesAreSeen breaks one rule of the model in each run. Checks that miss the mistake would also miss
+// the same bug in Pawl.
 func TestPlantedMistakesAreSeen(t *testing.T) {
 	for wrong := none + 1; wrong < mistakes; wrong++ {
 		t.Run(wrong.String(), func(t *testing.T) {
@@ -177,7 +177,7 @@ func TestPlantedMistakesAreSeen(t *testing.T) {
 	}
 }
 
-// seen gives the first scenario in which a mistake is noticed, and how.
+// seen returns the first scenario in which the checks detect a mistake, and the error.
 func seen(t *testing.T, wrong mistake) (scenario, error) {
 	t.Helper()
 	const most = 500

@@ -10,28 +10,28 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// worker asks a node for tasks, by polls or over a stream, does each for a while and reports.
-// It may stop for longer than its leases last and then go on as if nothing had been, or die.
+// worker gets tasks from a node by polls or over a stream, works on each for a while and reports the result. It may
+// die, or freeze until its leases have expired and then continue as if nothing had happened.
 type worker struct {
 	w      *world
 	name   string
 	queues []fsm.Queue
 	stream bool
-	number uint64 // of its streams
+	number uint64 // number of its latest stream
 	credit int
-	frozen time.Duration // until then
+	frozen time.Duration // frozen until this time
 	dead   bool
 	at     *parked
-	leases []fsm.Leased // that it works on
+	leases []fsm.Leased // tasks in progress
 }
 
-// parked is a poll or stream at a start of a node.
+// parked is an open poll or stream. It does not survive a restart of its node.
 type parked struct {
 	worker *worker
 	id     fsm.StreamID
 	leased <-chan fsm.Leased
 	cancel context.CancelFunc
-	left   bool // cancelled: only what is under way still comes
+	left   bool // cancelled; only leases in flight still arrive
 }
 
 func (w *world) hire(i int) {
@@ -44,7 +44,7 @@ func (w *world) hire(i int) {
 			k.queues = append(k.queues, q)
 		}
 	}
-	if i == 0 { // and so has the domain
+	if i == 0 { // the domain's queues also have a worker
 		for _, q := range all {
 			k.queues = append(k.queues, "d:"+q)
 		}
@@ -53,7 +53,7 @@ func (w *world) hire(i int) {
 	w.after(w.between(0, 100*time.Millisecond), k.ask)
 }
 
-// again asks anew after a connection has ended.
+// again reconnects after a connection has ended.
 func (k *worker) again() {
 	if k.at != nil {
 		k.at = nil
@@ -94,8 +94,8 @@ func (k *worker) ask() {
 	w.after(w.between(time.Second, 3*time.Second), func() { n.leave(p) })
 }
 
-// claim tells which leases a worker has from earlier streams, once its node has applied what
-// was committed when the stream began.
+// claim reports the leases that a worker holds from earlier streams. It first waits until the node has applied all
+// entries that were committed when the stream began.
 func (k *worker) claim(n *node, p *parked, index int) {
 	switch {
 	case k.at != p || p.left || !n.up:
@@ -111,7 +111,7 @@ func (k *worker) claim(n *node, p *parked, index int) {
 	}
 }
 
-// leave ends a poll that nothing came for, or a stream whose worker is gone.
+// leave ends a poll that has timed out, or a stream whose worker is gone.
 func (n *node) leave(p *parked) {
 	if !p.left && slices.Contains(n.parked, p) {
 		p.left = true
@@ -122,7 +122,7 @@ func (n *node) leave(p *parked) {
 	}
 }
 
-// collect takes what the scheduler has handed to the workers of this node.
+// collect receives the leases that the scheduler has dispatched to the workers of this node.
 func (n *node) collect() {
 	if n.streams > 0 {
 		synctest.Wait()
@@ -155,7 +155,7 @@ func (n *node) collect() {
 	}
 }
 
-// pass carries a lease to its worker. It may be lost on the way: a stream then ends.
+// pass delivers a lease to its worker. If the lease is lost in transit on a stream, the stream ends.
 func (n *node) pass(p *parked, l fsm.Leased) {
 	w, k := n.w, p.worker
 	w.ledger.delivered(n, l, k)
@@ -173,7 +173,7 @@ func (n *node) pass(p *parked, l fsm.Leased) {
 	})
 }
 
-// longest is how long a task may take: some take longer than the worker may be silent.
+// longest returns the maximum duration of a task. Some tasks outlast their response timeout.
 func (k *worker) longest(l fsm.Leased) time.Duration {
 	if k.w.oneIn(10) {
 		return 2 * time.Duration(l.ResponseMillis) * time.Millisecond
@@ -181,7 +181,7 @@ func (k *worker) longest(l fsm.Leased) time.Duration {
 	return 20 * time.Millisecond
 }
 
-// work does a task, with signs of life.
+// work runs a task and sends heartbeats.
 func (k *worker) work(l fsm.Leased, rest time.Duration, n *node, p *parked) {
 	const sign = 300 * time.Millisecond
 	if rest > sign {
@@ -190,7 +190,8 @@ func (k *worker) work(l fsm.Leased, rest time.Duration, n *node, p *parked) {
 				return
 			}
 			if k.w.now >= k.frozen && n.up && slices.Contains(n.parked, p) || k.w.now >= k.frozen && !k.stream && n.up {
-				_ = n.sched.Extend(context.Background(), l.Task, l.Lease) // refused when it is over: the report will be too
+				// If the lease has expired, the heartbeat is rejected, and so is the result later.
+				_ = n.sched.Extend(context.Background(), l.Task, l.Lease)
 				n.wake()
 			}
 			k.work(l, rest-sign, n, p)
@@ -200,7 +201,7 @@ func (k *worker) work(l fsm.Leased, rest time.Duration, n *node, p *parked) {
 	k.w.after(rest, func() { k.finish(l, n, p) })
 }
 
-// finish reports a task until it is answered.
+// finish reports the result of a task, and retries until it gets a response.
 func (k *worker) finish(l fsm.Leased, n *node, p *parked) {
 	if k.dead {
 		return
@@ -218,9 +219,9 @@ func (k *worker) finish(l fsm.Leased, n *node, p *parked) {
 	switch x := w.r.IntN(30); {
 	case x == 0 && w.faults > 0:
 		w.request(&fsm.Command{Body: &fsm.FailTask{Task: l.Task, Lease: l.Lease, Reason: "no"}}, func(fsm.Result) bool { return true })
-	case x == 1: // has it back later
+	case x == 1: // returns the task for a later callback
 		w.request(&fsm.Command{Body: &fsm.ProgressTask{Task: l.Task, Lease: l.Lease, CallbackSeconds: int32(w.r.IntN(2))}}, func(fsm.Result) bool { return true })
-	case x == 2 && w.faults > 0: // forgets it
+	case x == 2 && w.faults > 0: // drops the task without a report
 	default:
 		out := fmt.Appendf(nil, `{"by":%d}`, l.Lease)
 		w.request(&fsm.Command{Body: &fsm.CompleteTask{Task: l.Task, Lease: l.Lease, Output: out}}, func(r fsm.Result) bool {

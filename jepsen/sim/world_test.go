@@ -9,9 +9,9 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// world is one run of a scenario: virtual time, what is to happen in it, and who takes part.
-// It is one goroutine in a bubble, whose clock the schedulers read. All else follows from the
-// scenario, so that a run that is repeated goes the same way.
+// world is one run of a scenario, with its virtual time, pending events and participants. It runs as one goroutine in
+// a synctest bubble, whose clock the schedulers read. The scenario determines everything else, so a run is
+// reproducible.
 type world struct {
 	sc    scenario
 	wrong mistake
@@ -22,16 +22,16 @@ type world struct {
 
 	nodes   []*node
 	links   [][]link // from, to
-	noisy   int      // faults under way that lose, delay and double messages
-	faults  int      // under way or to come
+	noisy   int      // active faults that drop, delay and duplicate messages
+	faults  int      // active or pending
 	workers []*worker
-	asks    int // requests of clients that are not over
+	asks    int // unfinished client requests
 	ledger  ledger
 	history history
 	figures figures
 }
 
-// figures says how much a run was.
+// figures holds the counters of a run.
 type figures struct {
 	commands, entries, terms, voids, lost, restored, restarts, expired, repeated, unknown int
 	archived, unarchived, outdated, peerReads, backfilled                                 int
@@ -55,17 +55,17 @@ func (f *figures) add(o figures) {
 	f.backfilled += o.backfilled
 }
 
-// grid is the step of virtual time: what happens within one shares a moment.
+// grid is the resolution of virtual time. Events within one step share a timestamp.
 const grid = 250 * time.Microsecond
 
-// event is something that happens at a moment; those of one happen in the order they were made.
+// event is an action at a point in virtual time. Simultaneous events run in the order of their creation.
 type event struct {
 	at time.Duration
 	n  uint64
 	do func()
 }
 
-// events is a heap: a run puts thousands into it, so it has no detours.
+// events is a heap. It is implemented directly for speed, because a run pushes thousands of events.
 type events []event
 
 func (e event) before(o event) bool { return e.at < o.at || e.at == o.at && e.n < o.n }
@@ -108,7 +108,7 @@ func (h *events) pop() event {
 	return first
 }
 
-// after lets something happen when d has passed.
+// after schedules do to run when d has passed.
 func (w *world) after(d time.Duration, do func()) { w.at(w.now+d, do) }
 
 func (w *world) at(t time.Duration, do func()) {
@@ -116,32 +116,32 @@ func (w *world) at(t time.Duration, do func()) {
 	w.todo.push(event{at: (t + grid - 1) / grid * grid, n: w.ties, do: do})
 }
 
-// between is a random duration.
+// between returns a random duration in the inclusive range.
 func (w *world) between(least, most time.Duration) time.Duration {
 	return least + time.Duration(w.r.Int64N(int64(most-least)+1))
 }
 
 func (w *world) oneIn(n int) bool { return w.r.IntN(n) == 0 }
 
-// step lets the next thing happen.
+// step runs the next event.
 func (w *world) step() {
 	e := w.todo.pop()
 	if e.at > w.now {
 		time.Sleep(e.at - w.now)
-		synctest.Wait() // timers of the schedulers have done their part
+		synctest.Wait() // let the schedulers' timers finish their work
 		w.now = e.at
 	}
 	e.do()
 }
 
-// broken ends a run: something does not hold.
+// broken is the panic value that ends a run when a check fails.
 type broken string
 
 func (w *world) fail(format string, args ...any) {
 	panic(broken(fmt.Sprintf("%v: ", w.now) + fmt.Sprintf(format, args...)))
 }
 
-// link is the way of messages from one node to another. They keep their order.
+// link carries messages from one node to another, in order.
 type link struct {
 	cut  int
 	last time.Duration
@@ -152,8 +152,8 @@ func (w *world) reaches(a, b int) bool {
 	return w.nodes[a].up && w.nodes[b].up && w.links[a][b].cut == 0 && w.links[b][a].cut == 0
 }
 
-// send carries a message to a start of another node. One that may not come twice is never
-// doubled: nodes speak over connections.
+// send delivers a message to another node, unless that node restarts first. If once is set, the message is never
+// duplicated, because real nodes communicate over connections.
 func (w *world) send(from, to int, once bool, do func()) {
 	l, boot := &w.links[from][to], w.nodes[to].boot
 	if l.cut > 0 || w.noisy > 0 && w.oneIn(30) {
@@ -175,20 +175,20 @@ func (w *world) send(from, to int, once bool, do func()) {
 	}
 }
 
-// epoch is what all clocks show when a run begins.
+// epoch is the time on all clocks when a run begins.
 const epoch fsm.Millis = 1_800_000_000_000
 
 func millis(d time.Duration) fsm.Millis { return fsm.Millis(d / time.Millisecond) }
 
-// mistake is a rule of the model broken on purpose, to see that the checks notice.
+// mistake is a rule of the model that is broken on purpose, to test that the checks detect it.
 type mistake uint8
 
 const (
 	none         mistake = iota
-	earlyAnswer          // who reports is told "done" before the entry is committed
-	earlyNo              // what a leader has in its log counts as lost when its term is over
-	lateYes              // an entry counts also in a later term than it was proposed for
-	oldSnapshot          // a snapshot is older than it says
+	earlyAnswer          // a result is acknowledged before its entry is committed
+	earlyNo              // a leader treats its pending entries as lost when its term ends
+	lateYes              // an entry takes effect in a later term than it was proposed for
+	oldSnapshot          // a snapshot is older than its index claims
 	lonelyCommit         // an entry counts as committed when the leader alone has it
 	looseVote            // a node votes for a log that is behind its own
 	newRequestID         // a client repeats its request under another id
@@ -196,7 +196,7 @@ const (
 	uncheckedArchive  // a node reads its archive without comparing it with the manifest
 	postdatedEvidence // evidence from the archive claims to be as new as the log
 	unsyncedArchive   // a snapshot does not wait for the sync of the archive
-	mistakes          // how many there are
+	mistakes          // the number of mistakes
 )
 
 func (m mistake) String() string {

@@ -15,17 +15,17 @@ import (
 	"testing"
 )
 
-// program is what one checkout builds.
+// program holds the paths of the binaries built from one checkout.
 type program struct {
 	pawl     string
-	customer string // of its SDK
+	customer string // built with the checkout's SDK
 }
 
-// customer is the package of the customer.
+// customer is the package of the client program that starts orders.
 const customer = "jepsen/upgrade/customer"
 
-// small are limits of both programs that are made so small that the log reaches back for a
-// moment only: a node that was away is sent a snapshot.
+// small lists the limits that are reduced in both versions so that nodes retain very little log. A node that was down
+// must then catch up from a snapshot.
 var small = []struct{ file, name, value string }{
 	{"cluster/config.go", "defaultKeep", "1"},
 	{"cluster/config.go", "defaultSnapMin", "64 << 10"},
@@ -100,7 +100,7 @@ func cacheDir(t *testing.T, root, commit string) string {
 	return filepath.Join(cache, "pawl", "released", fmt.Sprintf("%s-%x", commit, inputs[:6]))
 }
 
-// command runs a command in a folder and wants it to succeed.
+// command runs a command in a directory, and fails the test if the command fails.
 func command(t *testing.T, ctx context.Context, dir, name string, args ...string) {
 	t.Helper()
 	c := exec.CommandContext(ctx, name, args...)
@@ -124,7 +124,7 @@ func build(t *testing.T, ctx context.Context, root, dir string) program {
 	return p
 }
 
-// limited writes files with small limits, and for the compiler which ones they stand for.
+// limited writes source files with the small limits, and returns the path of a compiler overlay file for them.
 func limited(t *testing.T, root, dir string) string {
 	t.Helper()
 	replace := map[string]string{}

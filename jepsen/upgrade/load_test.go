@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// tick is how often conditions are looked at, and patience how long each may take.
+	// tick is the poll interval for conditions, and patience is the timeout for each condition.
 	tick     = 50 * time.Millisecond
 	patience = time.Minute
 )
@@ -55,41 +55,41 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// beside is a process that goes on while nodes are replaced.
-type beside struct {
+// process is a client or worker process that keeps running while nodes are replaced.
+type process struct {
 	name string
 	cmd  *exec.Cmd
 	says bytes.Buffer
 }
 
-// start runs a program until it is asked to end.
-func start(t *testing.T, name, program string, args ...string) *beside {
+// start starts a program that runs until end is called.
+func start(t *testing.T, name, program string, args ...string) *process {
 	t.Helper()
-	b := &beside{name: name, cmd: exec.Command(program, args...)}
+	b := &process{name: name, cmd: exec.Command(program, args...)}
 	b.cmd.Stdout, b.cmd.Stderr = &b.says, &b.says
 	if err := b.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = b.cmd.Process.Kill() }) // an error says that it has ended
+	t.Cleanup(func() { _ = b.cmd.Process.Kill() }) // an error means that the process has exited
 	return b
 }
 
-// end asks it to end, and wants that it was refused nothing.
-func (b *beside) end(t *testing.T) {
+// end stops the process, and fails the test if it exits with an error, such as a rejected request.
+func (b *process) end(t *testing.T) {
 	t.Helper()
-	_ = b.cmd.Process.Signal(syscall.SIGTERM) // Wait says how it has ended
+	_ = b.cmd.Process.Signal(syscall.SIGTERM) // Wait returns the exit status
 	if err := b.cmd.Wait(); err != nil {
 		t.Errorf("the %s: %v\n%s", b.name, err, &b.says)
 	}
 }
 
-// load is customers and workers of two programs, at one cluster.
+// load runs the customers and workers of two versions against one cluster.
 type load struct {
 	fleet     *fleet.Fleet
-	books     []string // of the customers: which starts were acknowledged
-	ledger    string   // of the workers
-	customers []*beside
-	workers   []*beside
+	books     []string // the customers' files of acknowledged starts
+	ledger    string   // the workers' ledger file
+	customers []*process
+	workers   []*process
 }
 
 func begin(t *testing.T, f *fleet.Fleet, programs map[string]program) *load {
@@ -105,7 +105,7 @@ func begin(t *testing.T, f *fleet.Fleet, programs map[string]program) *load {
 	return l
 }
 
-// orders gives the starts that each customer was told of.
+// orders returns the acknowledged starts of each customer.
 func (l *load) orders(t *testing.T) (all [][]judge.Note) {
 	t.Helper()
 	for _, book := range l.books {
@@ -118,7 +118,7 @@ func (l *load) orders(t *testing.T) (all [][]judge.Note) {
 	return all
 }
 
-// more waits until each customer has started more orders: the cluster works for both.
+// more waits until each customer has started n more orders, which shows that the cluster serves both versions.
 func (l *load) more(t *testing.T, ctx context.Context, n int) {
 	t.Helper()
 	before := l.orders(t)
@@ -132,11 +132,12 @@ func (l *load) more(t *testing.T, ctx context.Context, n int) {
 	})
 }
 
-// judge ends the load and compares what was acknowledged with what each node has. Nobody may
-// have waited for longer than limit.
+// judge stops the load and compares the acknowledgements with the data on each node. No customer may have waited
+// longer than limit.
 func (l *load) judge(t *testing.T, ctx context.Context, limit time.Duration) {
 	t.Helper()
-	for _, b := range slices.Concat(l.customers, l.workers) { // the workers finish what the customers wait for
+	// Stop the customers first, because they wait for the workers to finish their orders.
+	for _, b := range slices.Concat(l.customers, l.workers) {
 		b.end(t)
 	}
 	notes, err := judge.ReadLedger(l.ledger)
@@ -169,7 +170,7 @@ func (l *load) judge(t *testing.T, ctx context.Context, limit time.Duration) {
 	t.Logf("%d orders completed, %d failed; %d tasks", v.Completed, v.Failed, v.TasksCompleted)
 }
 
-// status is what a node says of the cluster.
+// status returns the cluster status as one node reports it.
 func status(t *testing.T, ctx context.Context, p *fleet.Node) *apiv1.ClusterStatusResponse {
 	t.Helper()
 	st, err := apiv1connect.NewClusterServiceClient(http.DefaultClient, "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})

@@ -30,15 +30,15 @@ const firstRelease = "897863e"
 const (
 	// testLimit bounds the run without the builds, which takes a minute or so.
 	testLimit = 5 * time.Minute
-	// longestWait is how long customers may wait for an answer: a change of the leader takes half
-	// a second, on a machine that is left alone.
+	// longestWait is the maximum time that a customer may wait for a response. A failover takes half a second on an
+	// idle machine.
 	longestWait = 5 * time.Second
-	// between is how many orders each customer starts between two nodes.
+	// between is the number of orders that each customer starts between two node restarts.
 	between = 15
 )
 
-// journey is a cluster whose nodes change their programs.
-type journey struct {
+// upgradeRun is a cluster whose nodes are upgraded and downgraded.
+type upgradeRun struct {
 	*fleet.Fleet
 	load *load
 	// These are nil if the released version does not archive executions.
@@ -46,9 +46,9 @@ type journey struct {
 	ledger *Ledger
 }
 
-// to gives nodes another program, one by one. Each is away for as long as its log would do to
-// catch up, so that it is sent a snapshot by a node that may have another program.
-func (j *journey) to(t *testing.T, ctx context.Context, p program, nodes ...*fleet.Node) {
+// to restarts nodes with another binary, one by one. Each node stays down until it cannot catch up from the log, so
+// that it receives a snapshot from a node that may run another version.
+func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*fleet.Node) {
 	t.Helper()
 	for _, n := range nodes {
 		if code := n.Stop(); code != guard.ExitOK {
@@ -68,16 +68,16 @@ func (j *journey) to(t *testing.T, ctx context.Context, p program, nodes ...*fle
 	}
 }
 
-// version waits until all nodes have a version of the state.
-func (j *journey) version(t *testing.T, ctx context.Context, want fsm.Version) {
+// version waits until all nodes have the given State version.
+func (j *upgradeRun) version(t *testing.T, ctx context.Context, want fsm.Version) {
 	t.Helper()
 	for _, n := range j.Nodes {
 		until(t, ctx, n.Name+" does not get the newest version", func() bool { return status(t, ctx, n).StateVersion == uint32(want) })
 	}
 }
 
-// written reports whether a node has a snapshot of a State of the newest version. The released
-// program has to tell that from damage.
+// written reports whether a node has a snapshot with the newest State version. The released binary must distinguish
+// such a snapshot from a damaged one.
 func written(t *testing.T, n *fleet.Node) bool {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(n.Dir, "raft", "snap", "*.snap"))
@@ -85,7 +85,7 @@ func written(t *testing.T, n *fleet.Node) bool {
 		t.Fatal(err)
 	}
 	return slices.ContainsFunc(files, func(name string) bool {
-		b, err := os.ReadFile(name) // one that was just removed is none
+		b, err := os.ReadFile(name) // the file may have just been deleted
 		return err == nil && binary.LittleEndian.Uint16(b[8:]) == uint16(fsm.Newest)
 	})
 }
@@ -120,7 +120,7 @@ func archiveEarly(t *testing.T, ctx context.Context, c *pawl.Client) {
 }
 
 // changeHistory deletes and restarts archived executions and adds new ones, and then checks every node.
-func (j *journey) changeHistory(t *testing.T, ctx context.Context) {
+func (j *upgradeRun) changeHistory(t *testing.T, ctx context.Context) {
 	t.Helper()
 	if j.ledger == nil {
 		return
@@ -143,7 +143,7 @@ func (j *journey) changeHistory(t *testing.T, ctx context.Context) {
 }
 
 // restore checks a cluster that is restored from the backup, which both versions have written.
-func (j *journey) restore(t *testing.T, ctx context.Context, now program) {
+func (j *upgradeRun) restore(t *testing.T, ctx context.Context, now program) {
 	t.Helper()
 	if j.ledger == nil {
 		return
@@ -183,7 +183,7 @@ func upgradeFrom(t *testing.T, old, now program, archives bool) {
 		must(t, f.EnableBackup())
 	}
 	must(t, f.Start(ctx))
-	j := &journey{Fleet: f, load: begin(t, f, map[string]program{"old": old, "new": now})}
+	j := &upgradeRun{Fleet: f, load: begin(t, f, map[string]program{"old": old, "new": now})}
 	if archives {
 		j.client, j.ledger = dial(t, ctx, f), &Ledger{}
 		archiveEarly(t, ctx, j.client)
@@ -194,7 +194,7 @@ func upgradeFrom(t *testing.T, old, now program, archives bool) {
 
 	j.to(t, ctx, now, f.Nodes[:2]...)
 	j.changeHistory(t, ctx)
-	j.to(t, ctx, old, f.Nodes[2]) // which one of the new nodes leads meanwhile
+	j.to(t, ctx, old, f.Nodes[2]) // one of the upgraded nodes is the leader meanwhile
 	leader, err := f.Leader(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -211,7 +211,7 @@ func upgradeFrom(t *testing.T, old, now program, archives bool) {
 	j.to(t, ctx, now, f.Nodes...)
 	j.version(t, ctx, fsm.Newest)
 	until(t, ctx, "no snapshot of the newest version", func() bool { return written(t, f.Nodes[0]) })
-	for range 2 { // and people try again
+	for range 2 { // an operator may try again
 		j.refused(t, ctx, old)
 	}
 	j.changeHistory(t, ctx)
@@ -219,8 +219,8 @@ func upgradeFrom(t *testing.T, old, now program, archives bool) {
 	j.restore(t, ctx, now)
 }
 
-// refused starts a node with the program that it cannot go back to, which has to do no harm.
-func (j *journey) refused(t *testing.T, ctx context.Context, old program) {
+// refused starts a node with an old binary to which it cannot be downgraded. The attempt must do no harm.
+func (j *upgradeRun) refused(t *testing.T, ctx context.Context, old program) {
 	t.Helper()
 	n := j.Nodes[0]
 	if code := n.Stop(); code != guard.ExitOK {

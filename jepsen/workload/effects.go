@@ -13,11 +13,10 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// doEffect is the Do of writes to a store outside, under the lease of a task: Of is the
-// execution, Value the lease.
+// doEffect marks a write to an external store under the lease of a task. Of is the execution, and Value is the lease.
 const doEffect = "effect"
 
-// effects are tasks that write to a store outside, which refuses what comes with an older lease.
+// effects runs tasks that write to an external store, which rejects writes with an older lease.
 var effects = kind{
 	name: "effects", about: "run tasks that write to an external store and sometimes outlive their leases",
 	promise: "The accepted attempt of a task is the one that wrote last",
@@ -54,7 +53,7 @@ var effects = kind{
 	judge: func(h *History) Finding {
 		var f Finding
 		last := map[string]string{}
-		for _, o := range h.Ops { // the store took them in this order
+		for _, o := range h.Ops { // the store accepted the writes in this order
 			if o.Do == doEffect {
 				last[o.Of] = o.Value
 			}
@@ -63,7 +62,7 @@ var effects = kind{
 			var out struct {
 				Lease string `json:"lease"`
 			}
-			_ = json.Unmarshal([]byte(s.Output), &out) // then there is no lease
+			_ = json.Unmarshal([]byte(s.Output), &out) // Lease stays empty on error
 			f.Checked++
 			if out.Lease != last[id] {
 				f.broken("execution %s was completed under lease %q, and %q wrote last", id, out.Lease, last[id])
@@ -79,13 +78,14 @@ var effects = kind{
 	},
 }
 
-// outside is a store that refuses whoever comes with an older lease than it has seen.
+// outside is an external store that uses leases as fencing tokens: it rejects a lease older than one it has seen.
 type outside struct {
 	mu     sync.Mutex
 	leases map[string]uint64
 }
 
-// write takes a write of an execution, and has it noted before the next.
+// write accepts a write for an execution unless its lease is outdated. It calls note before it accepts the next
+// write.
 func (s *outside) write(execution string, lease uint64, note func()) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,11 +100,11 @@ func (s *outside) write(execution string, lease uint64, note func()) bool {
 	return true
 }
 
-// pastLease is longer than a lease of these tasks lasts without a word.
+// pastLease is longer than the lease of these tasks lasts without a heartbeat.
 const pastLease = 1500 * time.Millisecond
 
-// effect works on one task. One in thirty sleeps for too long, before or after it has written, and
-// reports all the same.
+// effect works on one task. For one task in thirty, it sleeps past the lease before or after the write, and still
+// reports the result.
 func (c *client) effect(ctx context.Context, t *apiv1.LeasedTask) error {
 	asleep := c.random.IntN(60)
 	if asleep == 0 {
@@ -116,7 +116,7 @@ func (c *client) effect(ctx context.Context, t *apiv1.LeasedTask) error {
 	if !c.run.outside.write(t.ExecutionId, t.Lease, func() {
 		_ = c.op(Op{Do: doEffect, Of: t.ExecutionId, Value: lease}, func(*Op) error { return nil })
 	}) {
-		return nil // somebody else has it by now
+		return nil // another worker now holds the task
 	}
 	if asleep == 1 {
 		if err := Pause(ctx, pastLease); err != nil {

@@ -9,7 +9,7 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// families are executions that start others, wait for them, and are watched and searched for.
+// families runs executions that start and join child executions. Clients watch them and search for them.
 var families = kind{
 	name: "families", about: "start executions with two children, watch them, and search for them",
 	promise: "A join completes once, after both children; watches and searches are accurate",
@@ -94,7 +94,7 @@ const (
 	doSearch = "search"
 )
 
-// join looks whether an execution joined once, behind its two children.
+// join checks that an execution joined once, after its two children.
 func (f *Finding) join(s *judge.Seen) {
 	joins, children, last := 0, 0, int64(0)
 	for _, t := range s.Tasks {

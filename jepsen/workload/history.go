@@ -7,20 +7,20 @@ import (
 	"github.com/pawlhq/pawl/jepsen/judge"
 )
 
-// Op is one operation, as the client saw it that asked for it.
+// Op is one operation as its client observed it.
 type Op struct {
-	Kind string `json:"kind"` // of workload
+	Kind string `json:"kind"` // the workload's name
 	Do   string `json:"do"`
-	// Of is the execution or the key that it was about, Value what was written or read.
+	// Of is the execution or key that the operation concerns. Value is the value that was written or read.
 	Of    string `json:"of,omitempty"`
 	Value string `json:"value,omitempty"`
-	// From and To are when it was asked for and answered, in microseconds since the run began.
+	// From and To are the times of the request and the response, in microseconds since the run began.
 	From    int64   `json:"from"`
 	To      int64   `json:"to"`
 	Outcome Outcome `json:"outcome"`
-	// At is the position of the answer. Positions sort as texts.
+	// At is the position of the response. Positions sort as strings.
 	At string `json:"at,omitempty"`
-	// Stale says that a read did not ask for the newest, but for AtLeast, or for anything.
+	// Stale is set if a read accepted stale data: at position AtLeast or later, or at any position.
 	Stale   bool   `json:"stale,omitempty"`
 	AtLeast string `json:"at_least,omitempty"`
 	// Node is the address that was called and Code the code of the error, in the history workload.
@@ -28,50 +28,49 @@ type Op struct {
 	Code string `json:"code,omitempty"`
 }
 
-// doStart is the Do of all operations that start an execution.
+// doStart marks all operations that start an execution.
 const doStart = "start"
 
-// Outcome is what a client knows of an operation.
+// Outcome is the result of an operation as far as its client knows.
 type Outcome string
 
 // The outcomes.
 const (
 	Done    Outcome = "done"
-	Refused Outcome = "refused" // it has not happened and will not
-	Unknown Outcome = "unknown" // it may have happened
+	Refused Outcome = "refused" // the operation had no effect and never will
+	Unknown Outcome = "unknown" // the operation may have taken effect
 )
 
-// History is what clients saw of a run, and what nodes told afterwards.
+// History holds the clients' observations of a run, and the executions that the nodes returned afterwards.
 type History struct {
 	Began int64        `json:"began"` // Unix milliseconds
 	Ops   []Op         `json:"ops"`
-	Seen  []judge.Seen `json:"seen"` // each execution that was started, by each node
+	Seen  []judge.Seen `json:"seen"` // each started execution, as read from each node
 	// Listings are the final listings of the history workload.
 	Listings []Listing `json:"listings,omitempty"`
-	// Stall is the longest time for which the machine of the clients stood still, in
-	// milliseconds.
+	// Stall is the longest stall of the clients' machine, in milliseconds.
 	Stall int64 `json:"stall_ms"`
-	// Full says that more happened than was written down.
+	// Full is set if the run had more operations than could be recorded.
 	Full bool `json:"full,omitempty"`
 }
 
-// Finding is what came of a promise.
+// Finding is the result of checking one guarantee.
 type Finding struct {
 	Workload string `json:"workload"`
 	Promise  string `json:"promise"`
-	// Checked counts what could have broken the promise; nothing is proven when it is 0.
+	// Checked counts the cases that could have violated the guarantee. If it is 0, nothing is proven.
 	Checked int `json:"checked"`
-	// Broken tells where it was broken.
+	// Broken describes the violations.
 	Broken []string `json:"broken"`
-	// Sharp says that the judge found a lie that was told to it about this very run.
+	// Sharp is set if the checker detected a false result that was injected into this run's history.
 	Sharp bool `json:"judge_found_a_planted_lie"`
-	// Note is a figure that belongs to the promise, for people.
+	// Note is a related measurement for a human reader.
 	Note string `json:"note,omitempty"`
-	// Trace is the least that shows how the promise was broken, if the judge can tell.
+	// Trace is a minimal list of operations that shows a violation, if the checker can produce one.
 	Trace []Op `json:"trace,omitempty"`
 }
 
-// maxBroken bounds what is told of one promise.
+// maxBroken limits the violations that are reported for one guarantee.
 const maxBroken = 20
 
 func (f *Finding) broken(format string, args ...any) {
@@ -80,14 +79,14 @@ func (f *Finding) broken(format string, args ...any) {
 	}
 }
 
-// trace keeps what shows the first thing that was broken.
+// trace records the operations that show the first violation.
 func (f *Finding) trace(ops ...Op) {
 	if f.Trace == nil {
 		f.Trace = ops
 	}
 }
 
-// of gives the part of a history that belongs to a kind.
+// of returns the part of a history that belongs to one workload.
 func (h *History) of(name string) *History {
 	part := &History{Began: h.Began, Stall: h.Stall, Full: h.Full, Listings: h.Listings}
 	mine := map[string]bool{}
@@ -105,14 +104,14 @@ func (h *History) of(name string) *History {
 	return part
 }
 
-// copy gives a history that can be changed without the first.
+// copy returns a history whose Ops and Seen can be changed without affecting the original.
 func (h *History) copy() *History {
 	c := *h
 	c.Ops, c.Seen = slices.Clone(h.Ops), slices.Clone(h.Seen)
 	return &c
 }
 
-// started gives the executions whose start was acknowledged.
+// started returns the executions whose start was acknowledged.
 func (h *History) started() map[string]bool {
 	out := map[string]bool{}
 	for _, o := range h.Ops {
@@ -123,7 +122,7 @@ func (h *History) started() map[string]bool {
 	return out
 }
 
-// first gives each execution as the first node that has it tells it.
+// first returns each execution as reported by the first node that has it.
 func (h *History) first() map[string]*judge.Seen {
 	out := map[string]*judge.Seen{}
 	for i := range h.Seen {
@@ -134,8 +133,8 @@ func (h *History) first() map[string]*judge.Seen {
 	return out
 }
 
-// Judge looks at everything that was promised to these kinds of use. Each judge is told a lie
-// about the run as well, which it has to find.
+// Judge checks all guarantees of the given workloads. It also runs each checker on a history with an injected false
+// result, which the checker must detect.
 func (h *History) Judge(kinds []string, own *Own) ([]Finding, error) {
 	chosen, err := choose(kinds, own)
 	if err != nil {
@@ -168,7 +167,7 @@ func examine(h *History, name, promise string, judge func(*History) Finding, lie
 	return f
 }
 
-// kept compares what the nodes tell of each execution.
+// kept checks that every started execution has finished, with the same result on all nodes.
 func kept(h *History) Finding {
 	var f Finding
 	first := h.first()
@@ -192,7 +191,7 @@ func kept(h *History) Finding {
 	return f
 }
 
-// lose forgets the newest execution on one node.
+// lose marks the newest execution as missing on one node.
 func lose(h *History) bool {
 	if len(h.Seen) == 0 {
 		return false
@@ -202,7 +201,8 @@ func lose(h *History) bool {
 	return true
 }
 
-// Patient says that the operation takes as long as it has to, or is for one node only.
+// Patient reports whether the operation is exempt from the latency check, because it may wait indefinitely or calls a
+// single node.
 func (o *Op) Patient() bool {
 	if o.Kind == HistoryKind {
 		return o.Do != doTerminate // the others need archived history, or call a single node
@@ -210,8 +210,8 @@ func (o *Op) Patient() bool {
 	return slices.Contains([]string{doEnd, doRead, doAppend, doClose, doGet, doFind}, o.Do)
 }
 
-// Call says that the operation was asked of the cluster as a whole. The others are notes for a judge,
-// and reads that a node answers by itself.
+// Call reports whether the operation was a request to the cluster as a whole. The other operations are records for a
+// checker, and reads that a node serves locally.
 func (o *Op) Call() bool {
 	return !o.Stale && !slices.Contains([]string{doEffect, doFound, doWait, doExpect, doKeyed, doAbandon}, o.Do)
 }

@@ -8,10 +8,10 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// doKeyed is the Do of which execution the start with a key has given.
+// doKeyed marks the record of the execution that a start with an idempotency key returned.
 const doKeyed = "keyed"
 
-// keys are starts that several clients ask for with the same key.
+// keys sends concurrent starts with the same idempotency key.
 var keys = kind{
 	name: "keys", about: "send three concurrent starts with the same idempotency key",
 	promise: "Repeated starts with the same idempotency key create one execution",

@@ -9,14 +9,14 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// scarce is the type of tasks of which two may run at once.
+// scarce is a task type with a concurrency limit of two.
 const (
 	scarce   = "chaos_scarce"
 	atOnce   = 2
 	workTime = 20 * time.Millisecond
 )
 
-// limits are tasks of which only some may run at once.
+// limits runs tasks with a concurrency limit.
 var limits = kind{
 	name: "limits", about: "start forks of tasks with a concurrency limit of two",
 	promise: "A concurrency limit is never exceeded",
@@ -56,7 +56,7 @@ var limits = kind{
 				}
 			}
 		}
-		// In the same millisecond one ends before the next begins.
+		// Within one millisecond, task ends sort before task starts.
 		slices.SortFunc(edges, func(a, b edge) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.change, b.change)) })
 		var running int64
 		for _, e := range edges {

@@ -16,8 +16,8 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// What is done to a list. Each is asked of one node, once: the answer to a call that was repeated
-// has the position of the repetition.
+// Operations on a list. Each is sent once to one node, because the response to a retried call has the position of the
+// retry.
 const (
 	doAppend = "append" // Value is the number
 	doClose  = "close"  // the execution is terminated
@@ -25,7 +25,7 @@ const (
 	doFind   = "find"   // Value is the status, empty when nothing was found
 )
 
-// lists are variables that several clients append to, until one of them terminates the execution.
+// lists has several clients append to a variable until one of them terminates the execution.
 var lists = kind{
 	name: "lists", about: "append to lists, then read and search them on any node at any consistency level",
 	promise: "All responses match one replay of the writes; rejected writes have no effect",
@@ -64,18 +64,18 @@ var lists = kind{
 type hand struct {
 	*client
 	dice     *rand.Rand
-	id, name string // of the execution, and its correlation
-	wrote    string // the position of the hand's last write
+	id, name string // the execution's id and correlation id
+	wrote    string // the position of this client's last write
 }
 
-// use touches the list some times. One hand closes it while the others go on.
+// use performs several operations on the list. One client closes the list while the others continue.
 func (h *hand) use(ctx context.Context, closes bool) {
 	for n := range touches {
 		do := []string{doAppend, doAppend, doGet, doFind}[h.dice.IntN(4)]
 		if closes && n == touches*2/3 {
 			do = doClose
 		}
-		_ = h.op(Op{Do: do, Of: h.id}, func(o *Op) error { return h.ask(ctx, o) }) // each outcome is judged
+		_ = h.op(Op{Do: do, Of: h.id}, func(o *Op) error { return h.ask(ctx, o) }) // replay checks every outcome
 		if Pause(ctx, time.Duration(h.dice.IntN(200))*time.Millisecond) != nil {
 			return
 		}
@@ -119,7 +119,7 @@ func (h *hand) ask(ctx context.Context, o *Op) error {
 	return err
 }
 
-// consistency draws one for a read.
+// consistency chooses a random consistency level for a read, and records it in o.
 func (h *hand) consistency(o *Op) *apiv1.Read {
 	switch h.dice.IntN(3) {
 	case 0:

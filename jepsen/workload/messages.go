@@ -13,7 +13,7 @@ const (
 	doFound   = "found"
 )
 
-// messages are published, some of them twice, to an event handler that starts an execution.
+// messages publishes messages, some of them twice, to an event handler that starts an execution.
 var messages = kind{
 	name: "messages", about: "publish messages, some of them twice, to an event handler",
 	promise: "Each published message starts one execution",
@@ -69,7 +69,7 @@ var messages = kind{
 	},
 }
 
-// found writes down all executions of a definition, with their correlation ids.
+// found records all executions of a definition, with their correlation ids.
 func (c *client) found(ctx context.Context, definition string) error {
 	for e, err := range c.Search(ctx, pawl.Search{Query: "workflowType = " + definition}) {
 		if err != nil {

@@ -5,15 +5,15 @@ import (
 	"encoding/json"
 )
 
-// Own is a workflow of the user's, whose tasks are worked on by processes of the user's.
+// Own is a user-supplied workflow whose tasks are run by the user's worker processes.
 type Own struct {
-	Name      string          // of the definition
-	Documents []string        // that are registered first, as JSON
-	Input     json.RawMessage // of each execution
-	Clients   int             // that run it one after another
+	Name      string          // the definition's name
+	Documents []string        // JSON documents to register first
+	Input     json.RawMessage // the input of each execution
+	Clients   int             // number of clients; each runs one execution at a time
 }
 
-// kind is the workload that runs it.
+// kind returns the workload that runs the workflow.
 func (o *Own) kind() *kind {
 	return &kind{
 		name: o.Name, documents: o.Documents, clients: o.Clients,

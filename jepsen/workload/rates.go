@@ -7,10 +7,10 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// aSecond is how many tasks of the type may begin in each second.
+// aSecond is the rate limit of the task type, in tasks per second.
 const aSecond = 5
 
-// rates are tasks of which only some may begin in a second.
+// rates runs tasks with a rate limit.
 var rates = kind{
 	name: "rates", about: "start tasks with a rate limit of five per second",
 	promise: "A rate limit is never exceeded",

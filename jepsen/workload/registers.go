@@ -26,13 +26,13 @@ const (
 
 const (
 	hands   = 3  // clients that use one register at once
-	touches = 12 // by each of them
-	// readWithin bounds a read at a node that may be out of reach. Nothing follows from one
-	// without an answer.
+	touches = 12 // operations per client
+	// readWithin is the timeout for a read from a node that may be unreachable. The checker ignores a read without a
+	// response.
 	readWithin = 2 * time.Second
 )
 
-// registers are variables of executions that several clients write and read.
+// registers has several clients write and read a variable of one execution.
 var registers = kind{
 	name: "registers", about: "write and read execution variables from three concurrent clients on any node",
 	promise: "Reads and writes of an execution are linearizable",
@@ -70,7 +70,7 @@ var registers = kind{
 			}
 			back := o.To
 			if o.Outcome == Unknown {
-				back = math.MaxInt64 // it may happen whenever
+				back = math.MaxInt64 // the write may take effect at any later time
 			}
 			ops = append(ops, porcupine.Operation{Input: o, Call: o.From, Output: o.Value, Return: back})
 		}
@@ -79,7 +79,7 @@ var registers = kind{
 			if illegal(part) {
 				f.broken("execution %s: no order of its operations lets each read return the last write", part[0].Input.(Op).Of)
 				if f.Trace == nil {
-					f.Trace = least(part)
+					f.Trace = minimalTrace(part)
 				}
 			}
 		}
@@ -96,16 +96,16 @@ var registers = kind{
 	},
 }
 
-// lookFor bounds the search for an order of the operations of one execution.
+// lookFor is the timeout for the linearizability check of one execution.
 const lookFor = 20 * time.Second
 
 func illegal(ops []porcupine.Operation) bool {
 	return porcupine.CheckOperationsTimeout(register, ops, lookFor) == porcupine.Illegal
 }
 
-// least leaves operations out as long as the others still have no order. A write goes with
-// all reads of what it wrote.
-func least(ops []porcupine.Operation) []Op {
+// minimalTrace removes operations as long as the remainder is still not linearizable. It removes a write together
+// with all reads of its value.
+func minimalTrace(ops []porcupine.Operation) []Op {
 	for i := 0; i < len(ops); {
 		without := slices.Clone(ops)
 		if o := ops[i].Input.(Op); o.Do == doSet {
@@ -127,7 +127,7 @@ func least(ops []porcupine.Operation) []Op {
 	return out
 }
 
-// register is the variable of each execution, empty at first.
+// register models the variable of each execution, which is initially empty.
 var register = porcupine.Model{
 	Partition: func(all []porcupine.Operation) [][]porcupine.Operation {
 		by := map[string][]porcupine.Operation{}
@@ -150,7 +150,7 @@ var register = porcupine.Model{
 	},
 }
 
-// touch writes and reads the register of an execution some times.
+// touch writes and reads the register of an execution several times.
 func (c *client) touch(ctx context.Context, e *pawl.Execution[any], random *rand.Rand) error {
 	for range touches {
 		if random.IntN(2) == 0 {
@@ -162,7 +162,7 @@ func (c *client) touch(ctx context.Context, e *pawl.Execution[any], random *rand
 			}
 		} else {
 			node := c.run.Addresses[random.IntN(len(c.run.Addresses))]
-			_ = c.op(Op{Do: doRead, Of: e.ID}, func(o *Op) (err error) { // a node out of reach tells nothing
+			_ = c.op(Op{Do: doRead, Of: e.ID}, func(o *Op) (err error) { // a failed read proves nothing
 				o.Value, err = readRegister(ctx, node, e.ID)
 				return err
 			})
@@ -174,7 +174,7 @@ func (c *client) touch(ctx context.Context, e *pawl.Execution[any], random *rand
 	return nil
 }
 
-// readRegister asks one node, with the consistency that it gives without being asked for one.
+// readRegister reads the register from one node with the default consistency.
 func readRegister(ctx context.Context, node, id string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, readWithin)
 	defer cancel()

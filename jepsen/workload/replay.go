@@ -10,8 +10,8 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// replay judges all lists together. Positions give one order of all answers, so no order has to
-// be searched for: it has to agree with the clients' time, and each read with the writes before it.
+// replay checks all lists together. Positions define a total order of the responses, so no search is needed. That
+// order must agree with the clients' real time, and each read must agree with the writes before it.
 func replay(h *History) Finding {
 	var f Finding
 	var answered []Op
@@ -29,7 +29,7 @@ func replay(h *History) Finding {
 		}
 	}
 	slices.SortStableFunc(answered, func(a, b Op) int { return cmp.Compare(a.At, b.At) })
-	inTime(&f, answered)
+	checkRealTimeOrder(&f, answered)
 	for _, o := range answered {
 		if wrong, cause := all[o.Of].judge(o); wrong != "" {
 			f.broken("%s of %s at position %s %s", o.Do, o.Of, o.At, wrong)
@@ -42,10 +42,10 @@ func replay(h *History) Finding {
 
 func (o *Op) reads() bool { return o.Do == doGet || o.Do == doFind }
 
-// inTime looks for an answer with a position before that of one that had come when it was asked
-// for. Only reads that ask for less may have one. The answers are sorted by position.
-func inTime(f *Finding, answered []Op) {
-	var first, later *Op // the answer that came first: of all so far, and of those with a later position
+// checkRealTimeOrder finds responses whose position precedes that of a response received before the request was sent.
+// Only stale reads may have such a position. The responses must be sorted by position.
+func checkRealTimeOrder(f *Finding, answered []Op) {
+	var first, later *Op // the earliest response: of all so far, and of those with a later position
 	for i := len(answered) - 1; i >= 0; i-- {
 		o := &answered[i]
 		if i+1 < len(answered) && o.At < answered[i+1].At {
@@ -61,11 +61,11 @@ func inTime(f *Finding, answered []Op) {
 	}
 }
 
-// list is the model of one execution: what was asked of it.
+// list models one execution by the operations that were requested on it.
 type list struct {
 	start, closing Op
 	asked          map[string]Op // appends, by their number
-	shown          []string      // by the last read that was judged
+	shown          []string      // the numbers from the last checked read
 }
 
 func (l *list) note(o Op) {
@@ -79,13 +79,14 @@ func (l *list) note(o Op) {
 	}
 }
 
-// by says whether a write must have, and may have, taken effect at a position.
+// by reports whether a write must have, and may have, taken effect at a position.
 func (o *Op) by(position string) (must, may bool) {
 	must = o.Outcome == Done && o.At <= position
 	return must, must || o.Outcome == Unknown
 }
 
-// judge says what is wrong with an answer, and which write shows it. Answers come by position.
+// judge describes the violation in a response, if any, and returns the writes that show it. Responses must be passed
+// in the order of their positions.
 func (l *list) judge(o Op) (wrong string, cause []Op) {
 	closed, mayBeClosed := l.closing.by(o.At)
 	status, numbers, _ := strings.Cut(o.Value, " ")
@@ -107,7 +108,7 @@ func (l *list) judge(o Op) (wrong string, cause []Op) {
 	return "", nil
 }
 
-// holds says why the list cannot have had these numbers at a position.
+// holds returns the reason why the list cannot have had these numbers at a position, or an empty string.
 func (l *list) holds(numbers []string, position string) (wrong string, cause []Op) {
 	var last Op
 	for i, n := range numbers {

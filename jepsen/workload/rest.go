@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// restWithin bounds one call; the next is made at another node.
+	// restWithin is the timeout of one call. The next attempt uses another node.
 	restWithin = time.Second
 	doReport   = "report"
 )
 
-// rest are clients and workers that speak Conductor's REST API with any node.
+// rest runs clients and workers that call Conductor's REST API on any node.
 var rest = kind{
 	name: "rest", about: "start, poll and complete over Conductor's REST API, at any node",
 	promise: "Writes that Conductor's API acknowledged are applied",
@@ -77,7 +77,7 @@ var rest = kind{
 	},
 }
 
-// work polls once, and completes what it gets.
+// work polls once and completes the tasks that it receives.
 func (c *client) work(ctx context.Context) error {
 	b, err := c.call(ctx, http.MethodGet, "/api/tasks/poll/batch/chaos_rest_step?count=3&timeout=100&workerid=chaos", nil)
 	if err != nil {
@@ -101,7 +101,7 @@ func (c *client) work(ctx context.Context) error {
 	return nil
 }
 
-// call asks one node after another until one answers, as a balancer before them would.
+// call tries one node after another until one responds, as a load balancer would.
 func (c *client) call(ctx context.Context, method, path string, body any) ([]byte, error) {
 	var sent []byte
 	if body != nil {
@@ -121,7 +121,7 @@ func (c *client) call(ctx context.Context, method, path string, body any) ([]byt
 	}
 }
 
-// send makes one call. A node that is out of reach, or has no leader, says nothing of it.
+// send makes one call. It sets again if the node is unreachable, is overloaded or has no leader.
 func send(ctx context.Context, method, url string, body []byte) (answer []byte, again bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, restWithin)
 	defer cancel()

@@ -11,10 +11,10 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// doTick is the Do of executions that a schedule has started; Value is the time that it was for.
+// doTick marks an execution that a schedule started. Value is its scheduled time.
 const doTick = "tick"
 
-// schedules are executions that begin each second by themselves.
+// schedules runs a schedule that starts an execution every second.
 var schedules = kind{
 	name: "schedules", about: "run a schedule that starts an execution every second",
 	promise: "Each scheduled time starts exactly one execution",

@@ -10,10 +10,10 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// loops is how many signals an execution takes, one after another.
+// loops is the number of signals that an execution receives in sequence.
 const loops = 5
 
-// signals are executions that take what a client sends them.
+// signals runs executions that receive signals from a client.
 var signals = kind{
 	name: "signals", about: "send five signals to a loop that receives them in order",
 	promise: "Each signal is accepted once, in its sender's order",
@@ -51,7 +51,7 @@ var signals = kind{
 						N *int `json:"n"`
 					} `json:"take"`
 				}
-				_ = json.Unmarshal(out.Taken[fmt.Sprint(n+1)], &round) // then N is nil
+				_ = json.Unmarshal(out.Taken[fmt.Sprint(n+1)], &round) // N stays nil on error
 				if round.Take.N == nil || *round.Take.N != n {
 					f.broken("execution %s took %s as signal %d", id, out.Taken[fmt.Sprint(n+1)], n)
 				}
@@ -70,7 +70,7 @@ var signals = kind{
 	},
 }
 
-// signal ends a WAIT, for which the execution may have to come to it first.
+// signal completes a WAIT task. It retries until the execution has reached that task.
 func (c *client) signal(ctx context.Context, e *pawl.Execution[any], ref string, payload any) error {
 	return c.op(Op{Do: "signal", Of: e.ID}, func(o *Op) error {
 		for {

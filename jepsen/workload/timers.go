@@ -11,10 +11,10 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// doEnd is the Do of waits for the end of an execution.
+// doEnd marks a wait for an execution to finish.
 const doEnd = "end"
 
-// end waits for the end of an execution, whatever that is, and writes it down.
+// end waits until an execution finishes with any status, and records the wait.
 func (c *client) end(ctx context.Context, e *pawl.Execution[any]) error {
 	return c.op(Op{Do: doEnd, Of: e.ID}, func(*Op) error {
 		_, err := e.Wait(ctx)
@@ -26,14 +26,14 @@ func (c *client) end(ctx context.Context, e *pawl.Execution[any]) error {
 	})
 }
 
-// clocksDiffer is how far a timer may be off when its execution goes over to a leader whose clock
-// shows another time: a node hears of the others' clocks by messages, which take a while.
+// clocksDiffer is the tolerated timer error after a failover to a leader with a different clock. Nodes learn each
+// other's clocks from messages, which have latency.
 const clocksDiffer = 50 * time.Millisecond
 
-// doWait is the Do of how many seconds an execution is to wait.
+// doWait marks the record of how many seconds an execution must wait.
 const doWait = "wait"
 
-// timers are executions that wait for a time.
+// timers runs executions that wait for a duration.
 var timers = kind{
 	name: "timers", about: "wait for one to three seconds",
 	promise: "No timer fires early",
@@ -54,13 +54,13 @@ var timers = kind{
 	judge: func(h *History) Finding {
 		var f Finding
 		var late []int64
-		off := clocksDiffer + time.Duration(h.Stall)*time.Millisecond // as late as messages were here
+		off := clocksDiffer + time.Duration(h.Stall)*time.Millisecond // a stall also delays messages
 		for id, t := range timed(h) {
 			if t.started == nil || t.ended == nil {
 				continue
 			}
 			f.Checked++
-			// It cannot have begun before it was asked for, nor have ended after that was told.
+			// The timer cannot have started before the start request, or fired after the client saw the end.
 			if took := t.ended.To - t.started.From; took < (t.want - off).Microseconds() {
 				f.broken("execution %s should have waited for %s, but finished after %d µs", id, t.want, took)
 			}
@@ -83,7 +83,7 @@ var timers = kind{
 	},
 }
 
-// timer is what a client saw of one.
+// timer holds a client's observations of one timer.
 type timer struct {
 	want           time.Duration
 	started, ended *Op

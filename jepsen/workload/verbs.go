@@ -7,10 +7,10 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// doExpect is the Do of what an execution has to come to, which is the Value.
+// doExpect marks the record of an execution's expected final status, which is in Value.
 const doExpect = "expect"
 
-// verbs are executions that people pause, resume, restart and terminate.
+// verbs pauses, resumes, restarts, retries and terminates executions.
 var verbs = kind{
 	name: "verbs", about: "pause, resume, restart, retry and terminate executions",
 	promise: "An execution's state reflects the last acknowledged operation",

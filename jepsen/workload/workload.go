@@ -1,6 +1,6 @@
-// Package workload uses a cluster in several ways while something breaks it, writes down what
-// its clients see, and judges the promise that each use puts to the test. A Run is driven once,
-// from one goroutine. A History can be kept as JSON and judged again, anywhere.
+// Package workload runs several workloads on a cluster during fault injection, records the clients' observations, and
+// checks the guarantee that each workload tests. A Run is driven once, from one goroutine. A History can be stored as
+// JSON and checked again on any machine.
 package workload
 
 import (
@@ -21,42 +21,42 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// kind is one way to use a cluster.
+// kind defines one workload.
 type kind struct {
-	name    string // as users write it
-	about   string // what its clients do
-	promise string // that it puts to the test
+	name    string // the name in flags and reports
+	about   string // describes the clients' behaviour
+	promise string // the guarantee under test
 	// documents are registered first.
 	documents []string
 	clients   int
-	// begin comes before all turns, if there is anything to do.
+	// begin, if set, runs before all turns.
 	begin func(ctx context.Context, c *client) error
-	// turn is something that a client does from its beginning to its end.
+	// turn is one complete iteration of a client.
 	turn func(ctx context.Context, c *client) error
-	// handle gives the worker of the run what it needs for the kind's tasks, if anything.
+	// handle, if set, registers the workload's task handlers with the worker of the run.
 	handle func(w *pawl.Worker)
-	// finish looks at the cluster when all turns are over, if there is anything to see.
+	// finish, if set, inspects the cluster after all turns.
 	finish func(ctx context.Context, c *client) error
-	// judge looks at the operations of this kind and at its executions on each node.
+	// judge checks the operations of this workload and its executions on each node.
 	judge func(h *History) Finding
-	// lie changes a history in which the promise held into one in which it did not, and
-	// reports whether it could.
+	// lie injects a false result into a valid history so that it violates the guarantee. It reports whether that was
+	// possible.
 	lie func(h *History) bool
-	// checks replace promise, judge and lie in a kind that tests several promises.
+	// checks replace promise, judge and lie in a workload that tests several guarantees.
 	checks []check
 }
 
-// check is a promise with its judge and lie, as in kind.
+// check is one guarantee with its judge and lie functions, as in kind.
 type check struct {
 	promise string
 	judge   func(h *History) Finding
 	lie     func(h *History) bool
 }
 
-// kinds are all of them, in the order in which they are told.
+// kinds lists all workloads in display order.
 var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists, archived}
 
-// Kinds names all ways of use.
+// Kinds returns the names of all workloads.
 func Kinds() []string {
 	names := make([]string, len(kinds))
 	for i, k := range kinds {
@@ -65,7 +65,7 @@ func Kinds() []string {
 	return names
 }
 
-// About says what the clients of each kind do, one after another.
+// About yields the name and description of each workload.
 func About(yield func(name, about string) bool) {
 	for _, k := range kinds {
 		if !yield(k.name, k.about) {
@@ -74,11 +74,11 @@ func About(yield func(name, about string) bool) {
 	}
 }
 
-// Run is what clients do with a cluster. Its fields are set before Drive.
+// Run applies workloads to a cluster. Set its fields before calling Drive.
 type Run struct {
-	Addresses []string // of all nodes, for clients
-	Kinds     []string // what is run, see Kinds
-	Own       *Own     // a workflow of the user's, if any
+	Addresses []string // client addresses of all nodes
+	Kinds     []string // workloads to run; see Kinds
+	Own       *Own     // the user's workflow, if any
 	Seed      uint64
 	// Healed is closed when the last fault is over. If it is not nil, the final listings wait for it.
 	Healed <-chan struct{}
@@ -104,11 +104,11 @@ type client struct {
 	owner  *keyOwner // in the history workload
 }
 
-// quiet keeps what clients tell of nodes that are down out of the log.
+// quiet discards the clients' log messages about unavailable nodes.
 var quiet = pawl.WithLogger(slog.New(slog.DiscardHandler))
 
-// Drive lets clients work until load has ended, waits until what they began has ended too, and
-// reads everything back. It fails when the cluster cannot be used as it should be.
+// Drive runs the clients until load ends, waits for their operations to finish, and reads all executions back. It
+// returns an error if a workload cannot use the cluster as intended.
 func (r *Run) Drive(ctx, load context.Context) (*History, error) {
 	r.began = time.Now()
 	c, err := pawl.Dial(ctx, pawl.WithAddresses(r.Addresses...), quiet)
@@ -160,7 +160,7 @@ func (r *Run) Drive(ctx, load context.Context) (*History, error) {
 	return h, r.readBack(ctx, c, h)
 }
 
-// choose gives the kinds of these names, and that of a workflow of the user's.
+// choose returns the named workloads, and the workload for the user's workflow if there is one.
 func choose(names []string, own *Own) ([]*kind, error) {
 	var out []*kind
 	for _, name := range names {
@@ -176,8 +176,8 @@ func choose(names []string, own *Own) ([]*kind, error) {
 	return out, nil
 }
 
-// endWithin is how long what was begun may take to end once nothing is broken any more. What
-// has not ended then is there to be judged.
+// endWithin is the time for running operations to finish after the load and the faults have ended. The checkers see
+// any execution that is still unfinished then.
 const endWithin = time.Minute
 
 // clients runs all clients to the end of their last turns.
@@ -214,7 +214,7 @@ func (r *Run) clients(whole, load context.Context, c *pawl.Client, chosen []*kin
 	return nil
 }
 
-// live is one turn. That the cluster refuses it for want of room is no fault.
+// live runs one turn. A rejection because of overload is not a failure.
 func (c *client) live(ctx context.Context) error {
 	err := c.kind.turn(ctx, c)
 	if errors.Is(err, pawl.ErrOverloaded) {
@@ -223,10 +223,10 @@ func (c *client) live(ctx context.Context) error {
 	return err
 }
 
-// number gives a number that nobody else in the run has.
+// number returns a number that is unique within the run.
 func (c *client) number() int64 { return c.run.numbers.Add(1) }
 
-// start starts an execution of a definition, and writes that down.
+// start starts an execution of a definition, and records the operation.
 func (c *client) start(ctx context.Context, definition string, input any, opts ...pawl.StartOption) (*pawl.Execution[any], error) {
 	var e *pawl.Execution[any]
 	err := c.op(Op{Do: doStart, Value: definition}, func(o *Op) (err error) {
@@ -238,7 +238,7 @@ func (c *client) start(ctx context.Context, definition string, input any, opts .
 	return e, err
 }
 
-// op writes an operation down, with what became of it.
+// op runs an operation and records it with its outcome.
 func (c *client) op(o Op, do func(o *Op) error) error {
 	o.Kind, o.From = c.kind.name, time.Since(c.run.began).Microseconds()
 	err := do(&o)
@@ -255,14 +255,14 @@ func (c *client) op(o Op, do func(o *Op) error) error {
 	return err
 }
 
-// definite reports whether the SDK or a node has said that a call has no effect.
+// definite reports whether the SDK or a node has confirmed that a call had no effect.
 func definite(err error) bool {
 	if told, ok := errors.AsType[*pawl.Error](err); ok {
 		return told.Definite
 	}
 	told, ok := errors.AsType[*connect.Error](err)
 	return ok && slices.ContainsFunc(told.Details(), func(d *connect.ErrorDetail) bool {
-		m, _ := d.Value() // then it is of another kind
+		m, _ := d.Value() // fails for a detail of an unknown type
 		detail, _ := m.(*apiv1.ErrorDetail)
 		return detail.GetDefinite()
 	})
@@ -284,7 +284,7 @@ func errorCode(err error) string {
 	return ""
 }
 
-// maxOps bounds what a run writes down: some hours of all kinds.
+// maxOps limits the recorded operations. It is enough for several hours of all workloads.
 const maxOps = 2_000_000
 
 func (r *Run) note(o Op) {
@@ -295,7 +295,7 @@ func (r *Run) note(o Op) {
 	}
 }
 
-// Count is how many operations are over, from any goroutine.
+// Count returns the number of finished operations. It is safe for concurrent use.
 func (r *Run) Count() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -317,8 +317,8 @@ func (r *Run) readBack(ctx context.Context, c *pawl.Client, h *History) error {
 	return ctx.Err()
 }
 
-// watchStalls measures the longest time for which this machine let a goroutine wait, in
-// milliseconds: what clients waited for then was not the cluster.
+// watchStalls measures the longest scheduling delay of a goroutine on this machine, in milliseconds. Client waits
+// during such a stall are not caused by the cluster.
 func watchStalls(ctx context.Context) <-chan int64 {
 	out := make(chan int64, 1)
 	go func() {

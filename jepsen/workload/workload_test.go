@@ -16,8 +16,8 @@ import (
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
-// TestEveryPromiseHoldsWhileTheLeaderDies runs all workloads on real nodes. Each judge has to
-// have seen something, to find nothing wrong, and to find the lie that it is told.
+// TestEveryPromiseHoldsWhileTheLeaderDies runs all workloads on real nodes. Each checker must check at least one
+// case, find no violation, and detect its injected false result.
 func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 	seed.SkipIfShort(t)
 	c := sdktest.Start(t, 3)
@@ -46,7 +46,7 @@ func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var again History // judged from what is kept of it
+	var again History // check the history after a JSON round trip
 	if err := json.Unmarshal(b, &again); err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestALostExecutionAndASecondEndAreFound(t *testing.T) {
 func TestOutcomeOfAnOperationIsWhatItsClientCanKnow(t *testing.T) {
 	c := &client{run: &Run{began: time.Now()}, kind: &timers}
 	for _, err := range []error{nil, errors.New("connection reset")} {
-		_ = c.op(Op{Do: "x"}, func(*Op) error { return err }) // it gives err back
+		_ = c.op(Op{Do: "x"}, func(*Op) error { return err }) // op returns err unchanged
 	}
 	got := []Outcome{c.run.ops[0].Outcome, c.run.ops[1].Outcome}
 	if !slices.Equal(got, []Outcome{Done, Unknown}) {

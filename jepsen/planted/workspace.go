@@ -14,42 +14,42 @@ import (
 	"time"
 )
 
-// layerTime bounds the tests of one layer. The longest take a minute or two.
+// layerTime is the timeout for the tests of one layer. The slowest take a minute or two.
 const layerTime = 5 * time.Minute
 
-// subtestsTold is how long a test that failed has to name its subtests that did.
+// subtestsTold is the time that a failed test gets to print its failed subtests.
 const subtestsTold = 100 * time.Millisecond
 
-// errNotFound says that all layers passed.
+// errNotFound reports that all layers passed.
 var errNotFound = errors.New("no test fails")
 
-// field is where bugs are planted: a checkout, and a folder for all that is made of it.
-type field struct {
+// workspace is a checkout in which bugs are planted, with a temporary directory for the build outputs.
+type workspace struct {
 	root, temp string
-	sound      map[string]string // test programs without a bug, by package
+	sound      map[string]string // test binaries without a bug, by package
 }
 
 // finding is the first test that failed.
 type finding struct {
 	layer layer
 	test  string
-	after time.Duration // that tests ran, those of earlier layers included
+	after time.Duration // test time until the failure, including earlier layers
 }
 
-func newField(ctx context.Context) (*field, error) {
+func newWorkspace(ctx context.Context) (*workspace, error) {
 	root, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}").Output()
 	if err != nil {
 		return nil, fmt.Errorf("find the module: %w", err)
 	}
 	temp, err := os.MkdirTemp("", "planted")
-	return &field{root: strings.TrimSpace(string(root)), temp: temp, sound: map[string]string{}}, err
+	return &workspace{root: strings.TrimSpace(string(root)), temp: temp, sound: map[string]string{}}, err
 }
 
-func (f *field) clear() { _ = os.RemoveAll(f.temp) } // what is left is the system's to remove
+func (f *workspace) clear() { _ = os.RemoveAll(f.temp) } // the system deletes any leftovers
 
-// plant looks for a bug, layer by layer. The error is errNotFound when all pass; any other says
-// why it cannot be told whether the tests see it.
-func (f *field) plant(ctx context.Context, b *bug) (finding, error) {
+// plant runs the layers of a bug in order until a test fails. It returns errNotFound if all pass. Any other error
+// means that it is unknown whether the tests detect the bug.
+func (f *workspace) plant(ctx context.Context, b *bug) (finding, error) {
 	overlay, err := f.overlay(b)
 	if err != nil {
 		return finding{}, err
@@ -76,8 +76,8 @@ func (f *field) plant(ctx context.Context, b *bug) (finding, error) {
 	return finding{after: ran}, errNotFound
 }
 
-// overlay writes the changed files, and for the compiler which ones they stand for.
-func (f *field) overlay(b *bug) (string, error) {
+// overlay writes the changed files and a compiler overlay file for them, and returns the path of the overlay file.
+func (f *workspace) overlay(b *bug) (string, error) {
 	changed, err := b.change(f.root)
 	if err != nil {
 		return "", err
@@ -98,8 +98,8 @@ func (f *field) overlay(b *bug) (string, error) {
 	return name, os.WriteFile(name, list, 0o600)
 }
 
-// build makes the test program of a package.
-func (f *field) build(ctx context.Context, pkg, program string, flags ...string) error {
+// build builds the test binary of a package.
+func (f *workspace) build(ctx context.Context, pkg, program string, flags ...string) error {
 	c := exec.CommandContext(ctx, "go", append(append([]string{"test", "-c", "-vet=off", "-o", program}, flags...), pkg)...)
 	c.Dir = f.root
 	if out, err := c.CombinedOutput(); err != nil {
@@ -108,8 +108,8 @@ func (f *field) build(ctx context.Context, pkg, program string, flags ...string)
 	return nil
 }
 
-// passes makes sure that a test fails for the bug, and not without it.
-func (f *field) passes(ctx context.Context, pkg, test string) error {
+// passes checks that a test passes without the bug, which shows that the bug caused its failure.
+func (f *workspace) passes(ctx context.Context, pkg, test string) error {
 	program, ok := f.sound[pkg]
 	if !ok {
 		program = filepath.Join(f.temp, strings.ReplaceAll(pkg[2:], "/", "-")+".test")
@@ -126,14 +126,14 @@ func (f *field) passes(ctx context.Context, pkg, test string) error {
 	return err
 }
 
-// try runs tests up to the first that fails, whose name it gives; none when all pass.
-func (f *field) try(ctx context.Context, program, pkg, tests string) (test string, took time.Duration, err error) {
+// try runs tests until the first failure and returns the name of that test, or an empty name if all pass.
+func (f *workspace) try(ctx context.Context, program, pkg, tests string) (test string, took time.Duration, err error) {
 	ctx, stop := context.WithTimeout(ctx, layerTime)
 	defer stop()
 	c := exec.CommandContext(ctx, program, "-test.v", "-test.failfast", "-test.paniconexit0", "-test.run="+tests)
 	c.Dir = filepath.Join(f.root, filepath.FromSlash(pkg))
-	c.WaitDelay = time.Second // for children of the tests, which notice that these are gone
-	said := &talk{begun: time.Now(), stop: stop}
+	c.WaitDelay = time.Second // lets child processes notice that the test binary has exited
+	said := &testOutput{begun: time.Now(), stop: stop}
 	c.Stdout, c.Stderr = said, said
 	err = c.Run()
 	code := -1
@@ -149,22 +149,22 @@ func (f *field) try(ctx context.Context, program, pkg, tests string) (test strin
 		return "", 0, fmt.Errorf("the tests of %s did not end within %s; the last that began is %s", pkg, layerTime, said.last)
 	case code < 0:
 		return "", 0, fmt.Errorf("the tests of %s did not come to their end; the last that began is %s: %w", pkg, said.last, err)
-	case code > 0: // a panic elsewhere, or an exit: no test is named
+	case code > 0: // a panic outside a test, or an exit: the output names no failed test
 		return said.last, time.Since(said.begun), nil
 	}
 	return "", time.Since(said.begun), nil
 }
 
-// talk is what tests say while they run. It stops them once one has failed.
-type talk struct {
+// testOutput parses the output of running tests. It stops them after the first failure.
+type testOutput struct {
 	begun time.Time
 	stop  func()
 
-	line    []byte // the last, as far as it has come
-	last    string // test that began
-	failed  string // the first that did, or the subtest of it
+	line    []byte // the incomplete last line
+	last    string // the last test that started
+	failed  string // the first failed test, or its failed subtest
 	after   time.Duration
-	nothing bool // there is no such test
+	nothing bool // no test matches the pattern
 }
 
 var (
@@ -172,8 +172,8 @@ var (
 	fails = regexp.MustCompile(`^ *--- FAIL: (\S+)`)
 )
 
-// Write takes in what was said.
-func (t *talk) Write(b []byte) (int, error) {
+// Write parses each complete line of the output.
+func (t *testOutput) Write(b []byte) (int, error) {
 	t.line = append(t.line, b...)
 	for {
 		line, rest, whole := bytes.Cut(t.line, []byte("\n"))
@@ -185,7 +185,7 @@ func (t *talk) Write(b []byte) (int, error) {
 	}
 }
 
-func (t *talk) hear(line []byte) {
+func (t *testOutput) hear(line []byte) {
 	if m := began.FindSubmatch(line); m != nil {
 		t.last = string(m[1])
 	}
