@@ -41,7 +41,7 @@ func (s *Store) CountLive(ranges []Range, at uint64, expired Expired) []int {
 		}
 	}
 	slices.Sort(dead)
-	now := s.still()
+	now := s.readView()
 	counts := make([]int, len(ranges))
 	for i, r := range ranges {
 		first, _ := slices.BinarySearch(dead, r.From+1)
@@ -51,7 +51,7 @@ func (s *Store) CountLive(ranges []Range, at uint64, expired Expired) []int {
 	return counts
 }
 
-func (s *Store) countUnexpired(now still, r Range, expired Expired) int {
+func (s *Store) countUnexpired(now readView, r Range, expired Expired) int {
 	c := count{at: r.To, expired: expired, is: func(string, types.Status) bool { return true }}
 	for _, items := range now.fresh {
 		for _, i := range items {
@@ -60,7 +60,7 @@ func (s *Store) countUnexpired(now still, r Range, expired Expired) int {
 			}
 		}
 	}
-	first, _ := place(now.blocks, r.From)
+	first, _ := searchBlocks(now.blocks, r.From)
 	for _, b := range now.blocks[max(first-1, 0):] {
 		if b.span.From >= r.To {
 			break

@@ -9,12 +9,12 @@ import (
 )
 
 const (
-	// A block is large enough to compress well and to cost little for each execution, and small
-	// enough to be read for one. Many small executions make a smaller block.
+	// A block is large enough to compress well with little overhead per execution, and small enough to read for a
+	// single execution. A block of many small executions reaches the count limit first.
 	blockBytes      = 256 << 10
 	blockExecutions = 256
-	// waitingMost and waitingBytes bound what was not written yet: some seconds of a busy node. One
-	// execution may be larger: the log need not wait for it.
+	// waitingMost and waitingBytes bound the unwritten executions to a few seconds of a busy node's output. A
+	// single execution may exceed waitingBytes without blocking the log.
 	waitingMost  = 4_096
 	waitingBytes = 16 << 20
 )
@@ -22,7 +22,7 @@ const (
 // Archived is an execution that an entry archived. Keep encodes it, and is called once, on any goroutine.
 type Archived struct {
 	Exec types.ExecID
-	Size int // bytes that it takes at least
+	Size int // lower bound of the encoded size, in bytes
 	Keep func() *types.Kept
 }
 
@@ -30,7 +30,7 @@ type Archived struct {
 type item struct {
 	exec types.ExecID
 	left uint64
-	size int // counted for it: a guess until it is made
+	size int // accounted bytes; an estimate until the item is encoded
 	in   *batch
 	once sync.Once
 	keep func() *types.Kept
@@ -56,7 +56,7 @@ type batch struct {
 	bytes      int // of the items
 
 	file   *file
-	saved  uint64 // up to this index it is on the disk
+	saved  uint64 // the batch is on disk up to this index
 	stored stored
 }
 
@@ -106,7 +106,7 @@ func (s *Store) Add(index uint64, left []Archived, tombstones []types.ExecID) er
 	}
 	s.waiting += len(left)
 	if len(left)+len(tombstones) > 0 {
-		s.stir()
+		s.wakeWriter()
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (s *Store) StartBlock(index uint64) {
 	}
 }
 
-// seal returns once all that was added before the call is in blocks that the writer no longer changes.
+// seal waits until all executions added before the call are in blocks that the writer no longer changes.
 func (s *Store) seal() error {
 	s.mu.Lock()
 	through := s.last().span.To
@@ -129,7 +129,7 @@ func (s *Store) seal() error {
 		s.begin(through)
 	}
 	s.sealing = max(s.sealing, through)
-	s.stir()
+	s.wakeWriter()
 	s.mu.Unlock()
 	return s.until(context.Background(), func() bool { return s.batches[0].span.From >= through })
 }
@@ -141,8 +141,8 @@ func (s *Store) begin(from uint64) *batch {
 	return b
 }
 
-// Skip says that State was replaced by that of another node: what left it up to an index is
-// missing here, behind what the store was told.
+// Skip records that a snapshot from another node replaced State. The range from the last added entry up to the
+// given index becomes a hole.
 func (s *Store) Skip(to uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,24 +151,24 @@ func (s *Store) Skip(to uint64) error {
 	}
 	s.begin(to)
 	s.generation++
-	s.recount()
-	s.stir()
+	s.updateHoles()
+	s.wakeWriter()
 	return nil
 }
 
-// Room waits until the store can take more. Whoever applies the log calls it before each batch of
-// entries, while it holds nothing that readers need: a slow disk slows the log, not them. The
-// error is that of the disk, and ends the node.
+// Room waits until the store has capacity for more executions. The goroutine that applies the log calls it before
+// each batch of entries, without holding locks that readers need. A slow disk therefore delays the log but not the
+// readers. An error is a disk error, and must stop the node.
 func (s *Store) Room() error {
 	return s.until(context.Background(), s.hasRoom)
 }
 
-// hasRoom is what Room waits for. The caller holds mu.
+// hasRoom reports whether the unwritten executions are within their limits. The caller holds mu.
 func (s *Store) hasRoom() bool {
 	return s.waiting < waitingMost && (s.unsaved < waitingBytes || s.unsaved-s.largest() < waitingBytes)
 }
 
-// largest is the size of the largest execution that is not on the disk. The caller holds mu.
+// largest returns the size of the largest unwritten execution. The caller holds mu.
 func (s *Store) largest() (size int) {
 	for _, b := range s.batches {
 		for _, i := range b.items[b.stored.items:] {
@@ -178,20 +178,20 @@ func (s *Store) largest() (size int) {
 	return size
 }
 
-// Sync returns once everything up to an index that was added is on the disk. Nothing up to there
-// may be added later: entries that were not were empty.
+// Sync waits until all entries up to an index are on disk. Entries up to that index that were not added count as
+// empty, and must not be added later.
 func (s *Store) Sync(ctx context.Context, index uint64) error {
 	s.mu.Lock()
 	if b := s.last(); index > b.span.To {
 		b.span.To = index
 	}
 	s.asked = max(s.asked, index)
-	s.stir()
+	s.wakeWriter()
 	s.mu.Unlock()
 	return s.until(ctx, func() bool { return s.synced() >= index })
 }
 
-// synced is the index up to which no block in memory lacks anything on the disk.
+// synced returns the index up to which all batches are on disk.
 func (s *Store) synced() uint64 {
 	for _, b := range s.batches {
 		if b.saved < b.span.To {
@@ -201,7 +201,7 @@ func (s *Store) synced() uint64 {
 	return s.last().span.To
 }
 
-// until waits for the writer to make something true, which is looked at under mu.
+// until waits for the writer to make a condition true. It evaluates the condition under mu.
 func (s *Store) until(ctx context.Context, so func() bool) error {
 	for {
 		s.mu.Lock()
@@ -225,8 +225,8 @@ func (s *Store) until(ctx context.Context, so func() bool) error {
 	}
 }
 
-// stir wakes the writer.
-func (s *Store) stir() {
+// wakeWriter wakes the writer.
+func (s *Store) wakeWriter() {
 	select {
 	case s.wake <- struct{}{}:
 	default:

@@ -12,8 +12,8 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// order makes executions as a shop has them: 1.5 KB, half of which says the same of each, and 24
-// terms, half of which it shares with others.
+// order returns a typical execution of an online shop. It has 1.5 KB and 24 terms, and shares half of each with
+// other executions.
 func order(r *rand.Rand, n int) *types.Kept {
 	id := types.ExecID{Hi: uint64(n/10+1) << 16, Lo: uint64(n % 10)}
 	body := fmt.Appendf(nil, `{"workflowType":"orders","version":3,"correlationId":"order-%d","input":{"customer":%d,"amount":%d},"tasks":[`, n, r.IntN(50_000), r.IntN(10_000))
@@ -31,8 +31,8 @@ func order(r *rand.Rand, n int) *types.Kept {
 	return k
 }
 
-// processor is the time that all threads of this process have used.
-func processor(b *testing.B) time.Duration {
+// cpuTime returns the CPU time that all threads of this process have used.
+func cpuTime(b *testing.B) time.Duration {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
 		b.Fatal(err)
@@ -40,7 +40,7 @@ func processor(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// filled gives a store of n executions, and what each took of the processor, making them aside.
+// filled returns a store with n executions, and the CPU time per execution, excluding the time to generate it.
 func filled(b *testing.B, n int) (s *Store, each time.Duration) {
 	s = open(b, Options{Dir: b.TempDir()})
 	r := rand.New(rand.NewPCG(1, 1))
@@ -50,14 +50,14 @@ func filled(b *testing.B, n int) (s *Store, each time.Duration) {
 		for i := range made {
 			made[i] = order(r, done+i)
 		}
-		begun := processor(b)
+		begun := cpuTime(b)
 		for i := 0; i < lot; i += 10 {
 			entry{left: made[i : i+10]}.add(b, s, uint64(done+i)/10+100)
 		}
 		if err := s.Sync(context.Background(), s.Through()); err != nil {
 			b.Fatal(err)
 		}
-		each += processor(b) - begun
+		each += cpuTime(b) - begun
 	}
 	return s, each / time.Duration(n)
 }

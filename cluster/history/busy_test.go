@@ -66,7 +66,7 @@ func TestFailingDiskIsToldToWhoeverAdds(t *testing.T) {
 	if err := s.Sync(context.Background(), 1); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.files[0].db.Close(); err != nil { // as good as a disk that answers no more
+	if err := s.files[0].db.Close(); err != nil { // simulates a failed disk
 		t.Fatal(err)
 	}
 	entry{left: []*types.Kept{kept(2, 1)}}.add(t, s, 2)
@@ -78,7 +78,7 @@ func TestFailingDiskIsToldToWhoeverAdds(t *testing.T) {
 	}
 }
 
-// TestEverybodyAtOnce is for the race detector: all methods, while the log goes on.
+// TestEverybodyAtOnce calls all methods while entries are added, for the race detector.
 func TestEverybodyAtOnce(t *testing.T) {
 	s, other := open(t, small(t.TempDir())), open(t, small(""))
 	const entries = 2_000
@@ -138,7 +138,7 @@ func TestEverybodyAtOnce(t *testing.T) {
 	}
 }
 
-// TestFilledHoleIsNewerThanWhatIsInMemory has an execution that left before a hole and anew within it.
+// TestFilledHoleIsNewerThanWhatIsInMemory archives an execution before a hole, and again inside the hole.
 func TestFilledHoleIsNewerThanWhatIsInMemory(t *testing.T) {
 	s, other := open(t, small(t.TempDir())), open(t, small(""))
 	first, again := kept(1, 1), kept(1, 1)

@@ -10,18 +10,18 @@ import (
 
 const sumBytes = 8
 
-// sealed adds a checksum that also tells a value from the same one in another place.
-func sealed(b []byte, place uint64) []byte {
-	return binary.LittleEndian.AppendUint64(b, xxh3.HashSeed(b, place))
+// appendChecksum appends a checksum. The position is its seed, so a value at the wrong position fails the check.
+func appendChecksum(b []byte, position uint64) []byte {
+	return binary.LittleEndian.AppendUint64(b, xxh3.HashSeed(b, position))
 }
 
-// unsealed takes the checksum off, and reports whether it holds.
-func unsealed(b []byte, place uint64) ([]byte, bool) {
+// stripChecksum removes the checksum, and reports whether it matches.
+func stripChecksum(b []byte, position uint64) ([]byte, bool) {
 	if len(b) < sumBytes {
 		return nil, false
 	}
 	b, sum := b[:len(b)-sumBytes], b[len(b)-sumBytes:]
-	return b, xxh3.HashSeed(b, place) == binary.LittleEndian.Uint64(sum)
+	return b, xxh3.HashSeed(b, position) == binary.LittleEndian.Uint64(sum)
 }
 
 func appendBytes(b, value []byte) []byte {
@@ -32,7 +32,7 @@ func appendID(b []byte, id types.ExecID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, id.Hi), id.Lo)
 }
 
-// cursor reads what was appended. Once it met something impossible it is bad, and gives zeros.
+// cursor decodes a byte slice. After invalid input it sets bad and returns zero values.
 type cursor struct {
 	rest []byte
 	bad  bool
@@ -70,7 +70,7 @@ func (c *cursor) int() int64 {
 	return v
 }
 
-// count reads how many things follow, each of which takes a byte at least.
+// count reads the length of a list whose elements take at least one byte each.
 func (c *cursor) count() int {
 	n := c.uint()
 	if n > uint64(len(c.rest)) {
@@ -90,7 +90,7 @@ func (c *cursor) id() types.ExecID {
 	return types.ExecID{Hi: binary.BigEndian.Uint64(b), Lo: binary.BigEndian.Uint64(b[8:])}
 }
 
-// fixed reads an index as keys have it.
+// fixed reads an index in the fixed-width encoding of keys.
 func (c *cursor) fixed() uint64 {
 	b := c.take(8)
 	if c.bad {

@@ -5,10 +5,10 @@ import (
 	"sync"
 )
 
-// cacheBytes bounds the blocks that stay decoded: those of a page of results and its next.
+// cacheBytes bounds the cache of decoded blocks. It is enough for two pages of results.
 const cacheBytes = 8 << 20
 
-// cache has the blocks that were read last, the newest at its end.
+// cache holds the most recently read blocks, newest last.
 type cache struct {
 	mu    sync.Mutex
 	have  []cached

@@ -25,7 +25,7 @@ type Gap struct {
 func (s *Store) Check(m types.Manifest) (gaps []Gap) {
 	copies, _ := s.deadCopies() // a copy that was not found shows as a difference
 	slices.SortFunc(copies, func(a, b deadCopy) int { return cmp.Compare(a.target.Left, b.target.Left) })
-	now := s.still()
+	now := s.readView()
 	missing := append(slices.Clone(now.missing), Range{now.through, m.Index})
 	for i := range m.Segments {
 		a := newAudit(&m.Segments[i])
@@ -61,7 +61,7 @@ func (s *Store) Check(m types.Manifest) (gaps []Gap) {
 }
 
 // surplusOf returns the ranges between the segments of a manifest in which the store has live executions.
-func (s *Store) surplusOf(now still, m types.Manifest) (gaps []Gap) {
+func (s *Store) surplusOf(now readView, m types.Manifest) (gaps []Gap) {
 	expired := m.Expired
 	if expired == nil {
 		expired = Never
@@ -77,7 +77,7 @@ func (s *Store) surplusOf(now still, m types.Manifest) (gaps []Gap) {
 		found := slices.ContainsFunc(now.fresh, func(items []*item) bool {
 			return slices.ContainsFunc(items, func(i *item) bool { return r.has(i.left) && stray(i.get()) })
 		})
-		first, _ := place(now.blocks, r.From)
+		first, _ := searchBlocks(now.blocks, r.From)
 		for i := max(first-1, 0); !found && i < len(now.blocks) && now.blocks[i].span.From < r.To; i++ {
 			b := now.blocks[i]
 			live := slices.ContainsFunc(b.tallies, func(t tally) bool { return !expired(t.definition, t.status, t.last) })
@@ -123,7 +123,7 @@ func (a *audit) addRecord(r *record) {
 }
 
 // count adds all copies in the segment, and returns the ranges of blocks that cannot be read.
-func (a *audit) count(s *Store, now still) (damaged []Gap) {
+func (a *audit) count(s *Store, now readView) (damaged []Gap) {
 	for _, items := range now.fresh {
 		for _, i := range items {
 			if a.span.has(i.left) {
@@ -131,7 +131,7 @@ func (a *audit) count(s *Store, now still) (damaged []Gap) {
 			}
 		}
 	}
-	first, _ := place(now.blocks, a.From)
+	first, _ := searchBlocks(now.blocks, a.From)
 	for _, b := range now.blocks[max(first-1, 0):] {
 		switch {
 		case b.span.From >= a.To:

@@ -187,7 +187,7 @@ func TestDamagedBlockIsFoundByEveryReaderOfItsBytes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, s := storeOf(t, &model{entries: slices.DeleteFunc(grown(200).entries, func(e entry) bool { return len(e.back) > 0 })}, 100)
-			b := s.still().blocks[3]
+			b := s.readView().blocks[3]
 			flip(t, b)
 			read(t, s, b.span)
 			await(t, s, func() bool { return slices.Equal(s.missing, []Range{b.span}) })
@@ -204,7 +204,7 @@ func TestDamagedBlockInAPartIsNotImported(t *testing.T) {
 	}
 	_, rows, _, _ := readPart(p.Data)
 	rows[3].block[5] ^= 4 // it shares the bytes of the part
-	p, err = ReadPart(sealed(p.Data[:len(p.Data)-sumBytes], 0))
+	p, err = ReadPart(appendChecksum(p.Data[:len(p.Data)-sumBytes], 0))
 	s := open(t, small(""))
 	if imported := errors.Join(s.Skip(200), s.Import(p)); !errors.Is(err, ErrPart) || !errors.Is(imported, ErrPart) {
 		t.Fatalf("got %v from reading and %v from importing, want both to report damage", err, imported)

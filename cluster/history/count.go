@@ -4,7 +4,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// Sum is how many executions there are, and about how many bytes they take on the disk.
+// Sum is a number of executions and their approximate size on disk.
 type Sum struct {
 	Number int
 	Bytes  int64
@@ -12,12 +12,11 @@ type Sum struct {
 	Inexact bool
 }
 
-// packed is how many times smaller an execution is on the disk than in memory, about: what is not
-// written yet is counted by that.
+// packed is the approximate compression ratio. It is used to estimate the disk space of unwritten executions.
 const packed = 4
 
-// Count says how many executions were outside State at an index, of one status and definition, or
-// of any where these are zero, but for those that have expired. It knows nothing of holes.
+// Count counts the unexpired executions that were archived as of an index and have the given status and
+// definition. A zero status or an empty definition matches all. Count ignores holes.
 func (s *Store) Count(at uint64, status types.Status, definition string, expired Expired) Sum {
 	c := count{at: at, expired: expired, is: func(name string, st types.Status) bool {
 		return (status == 0 || st == status) && (definition == "" || name == definition)
@@ -31,7 +30,7 @@ func (s *Store) Count(at uint64, status types.Status, definition string, expired
 }
 
 func (s *Store) count(c count) Sum {
-	at, now := c.at, s.still()
+	at, now := c.at, s.readView()
 	for _, items := range now.fresh {
 		for _, i := range items {
 			if i.left <= at {
@@ -71,7 +70,7 @@ func (s *Store) countBlocks(c *count, blocks []*block) {
 	}
 }
 
-// count is a Count under way.
+// count is the state of a running Count.
 type count struct {
 	at      uint64
 	is      func(definition string, status types.Status) bool
@@ -90,7 +89,7 @@ func (c *count) add(r *record, bytes int) {
 	}
 }
 
-// whole counts a block or a group by what its head says, unless that does not do.
+// whole counts a block or a group from its head. It reports false if the head is not sufficient.
 func (c *count) whole(b *head) bool {
 	if b.span.To > c.at {
 		return false
@@ -110,7 +109,7 @@ func (c *count) whole(b *head) bool {
 	return true
 }
 
-// share is about what an execution takes of the block in the file.
+// share returns the approximate disk space of one execution in the block.
 func (h *head) share(r *record) int {
 	for _, t := range h.tallies {
 		if t.definition == r.Definition && t.status == r.Status {

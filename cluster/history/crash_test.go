@@ -12,8 +12,8 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-// TestCrashBehindAnyTransactionLosesAndDoublesNothing copies the folder behind each transaction, as
-// a crash would leave it, and gives the copy the log from the last snapshot on.
+// TestCrashBehindAnyTransactionLosesAndDoublesNothing copies the directory after each transaction to simulate a
+// crash, and replays the log into the copy from the last snapshot.
 func TestCrashBehindAnyTransactionLosesAndDoublesNothing(t *testing.T) {
 	m := &model{rand: rand.New(rand.NewPCG(seed.Of(t), 1))}
 	o := small(t.TempDir())
@@ -39,7 +39,7 @@ func TestCrashBehindAnyTransactionLosesAndDoublesNothing(t *testing.T) {
 		if err := s.Sync(context.Background(), m.index()); err != nil {
 			t.Fatal(err)
 		}
-		snapshot = m.index() // the writer waits for more: it does not look at this now
+		snapshot = m.index() // the writer is idle, so it does not read this variable now
 	}
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -63,7 +63,7 @@ func TestCrashBehindAnyTransactionLosesAndDoublesNothing(t *testing.T) {
 	}
 }
 
-// TestInterruptedTrimIsEnded has the folder as it is between the steps of dropping a file.
+// TestInterruptedTrimIsEnded recreates the directory as it is between the steps of deleting a file.
 func TestInterruptedTrimIsEnded(t *testing.T) {
 	m, o, s := full(t, 300)
 	before := t.TempDir()
@@ -94,7 +94,7 @@ func TestInterruptedTrimIsEnded(t *testing.T) {
 	m.check(t, open(t, o), m.index(), expired)
 }
 
-// full gives a store with a log of n entries on its disk.
+// full returns a store that has written n log entries to disk.
 func full(t *testing.T, n int) (*model, Options, *Store) {
 	t.Helper()
 	m := &model{rand: rand.New(rand.NewPCG(seed.Of(t), 2))}

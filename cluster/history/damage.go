@@ -7,22 +7,22 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// suspect is a file that a reader could not read, or a block in it, with what was wrong.
+// suspect is a file or block that a reader failed to read, with the error.
 type suspect struct {
 	file  *file
 	block *block
 	why   error
 }
 
-// suspect has the writer give up what could not be read: it alone knows what memory still has.
+// suspect reports an unreadable file or block to the writer. Only the writer knows which data is still in memory.
 func (s *Store) suspect(f *file, b *block, why error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.suspects = append(s.suspects, suspect{f, b, why})
-	s.stir()
+	s.wakeWriter()
 }
 
-func (s *Store) giveUp() (err error) {
+func (s *Store) handleSuspects() (err error) {
 	s.mu.Lock()
 	suspects := s.suspects
 	s.suspects = nil
@@ -32,24 +32,24 @@ func (s *Store) giveUp() (err error) {
 	}
 	for _, it := range suspects {
 		if it.block != nil {
-			err = errors.Join(err, s.spoil(it.file, it.block, it.why))
+			err = errors.Join(err, s.markDamaged(it.file, it.block, it.why))
 		} else {
 			err = errors.Join(err, s.setAside(it.file, it.why))
 		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.tell()
+	s.notifyWaiters()
 	return err
 }
 
-// spoil makes a hole of a damaged block. Its row stays, under another name.
-func (s *Store) spoil(f *file, b *block, why error) error {
+// markDamaged turns a damaged block into a hole. Its row moves to the bucket of damaged rows.
+func (s *Store) markDamaged(f *file, b *block, why error) error {
 	s.mu.Lock()
 	known := slices.Contains(s.blocks, b)
 	s.mu.Unlock()
 	if !known {
-		return nil // it was told twice, or the file has been written anew
+		return nil // the block was reported twice, or its file has been compacted
 	}
 	err := s.change(f, func(tx *bbolt.Tx) error {
 		k, rows := key(b.span.From), tx.Bucket(blockRows)
@@ -65,7 +65,7 @@ func (s *Store) spoil(f *file, b *block, why error) error {
 	defer s.mu.Unlock()
 	s.blocks = slices.DeleteFunc(slices.Clone(s.blocks), func(o *block) bool { return o == b })
 	s.damages++
-	s.recount()
+	s.updateHoles()
 	s.invalidateTargets([]*block{b})
 	s.log.Error("a block of archived executions is damaged and must be copied from another node", "err", why, "from", b.span.From, "to", b.span.To)
 	return nil
@@ -78,8 +78,8 @@ func (s *Store) change(f *file, do func(*bbolt.Tx) error) error {
 	return f.update(do)
 }
 
-// setAside gives up a file that turned out to be damaged: what only it has is missing from now on,
-// and what memory still has goes to another.
+// setAside stops using a damaged file. Batches that are still in memory are written to another file, and the other
+// blocks become holes.
 func (s *Store) setAside(f *file, why error) error {
 	s.mu.Lock()
 	if f.gone {
@@ -100,15 +100,15 @@ func (s *Store) setAside(f *file, why error) error {
 			b.file, b.saved, b.stored = nil, b.span.From, stored{}
 		}
 	}
-	s.recount()
+	s.updateHoles()
 	s.invalidateTargets(lost)
-	err := s.lose(f.path, why)
+	err := s.quarantine(f.path, why)
 	s.mu.Unlock()
 	return errors.Join(err, f.close())
 }
 
-// close ends the use of a file; one that is damaged may not even close.
+// close closes the file. Closing a damaged file may fail.
 func (f *file) close() (err error) {
-	defer f.rescue(&err, true)
+	defer f.recoverDamage(&err, true)
 	return f.db.Close()
 }

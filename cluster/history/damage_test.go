@@ -17,7 +17,7 @@ func TestDamagedBlockBecomesAHoleThatAnotherStoreFills(t *testing.T) {
 	for i, e := range m.entries {
 		e.add(t, whole, uint64(i+1))
 	}
-	b := s.still().blocks[3]
+	b := s.readView().blocks[3]
 	flip(t, b)
 	var hole *HoleError
 	for _, err := range s.Scan(Scan{At: m.index()}) {
@@ -49,7 +49,7 @@ func TestFileThatCannotBeReadIsPutAside(t *testing.T) {
 			}
 			ruin(t, path, how)
 			s = open(t, o)
-			for range s.Scan(Scan{At: m.index()}) { // finds what the heads do not tell
+			for range s.Scan(Scan{At: m.index()}) { // finds damage that the heads do not show
 			}
 			await(t, s, func() bool { return len(s.missing) > 0 })
 			if _, err := s.Get(m.kept[0].Exec, m.index()); err != nil {
@@ -94,7 +94,7 @@ func ruin(t *testing.T, path, how string) {
 	}
 }
 
-// heal fills the holes of a store, and looks whether it then shows everything.
+// heal fills the holes of a store, and checks that the store then returns all executions.
 func heal(t *testing.T, m *model, s, whole *Store) {
 	t.Helper()
 	for _, hole := range s.Holes(m.index()) {
@@ -113,7 +113,7 @@ func heal(t *testing.T, m *model, s, whole *Store) {
 	m.check(t, s, m.index()/2, Never)
 }
 
-// await waits until the writer has made something true.
+// await waits until the writer has made a condition true.
 func await(t *testing.T, s *Store, so func() bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)

@@ -75,7 +75,7 @@ func (s *Store) discardFrom(b *block, r Range) error {
 	for _, part := range rest {
 		s.insert(part)
 	}
-	s.recount()
+	s.updateHoles()
 	s.invalidateTargets([]*block{b})
 	return nil
 }

@@ -22,17 +22,18 @@ import (
 
 const (
 	suffix = ".history"
-	// unfinished is added to the name of a file that is to take the place of another.
+	// unfinished is the suffix of a replacement file while it is being written.
 	unfinished = ".new"
-	// A file is one period: what is in it expires at about one time, and it takes a second or
-	// two to write it anew. By a day, 400 files hold a year.
+	// A file covers one period, so its executions expire at about the same time. Compacting it takes one or two
+	// seconds. At one file per day, 400 files hold a year.
 	fileExecutions = 250_000
 	fileBytes      = 512 << 20
 	fileSpan       = types.Micros(24 * time.Hour / time.Microsecond)
-	// fileMapped is mapped for a new file, its own size for any other, and twice as much whenever a file has outgrown that, which
-	// has to wait until nobody reads: a few times in the life of a file. Only addresses are taken.
+	// fileMapped is the initial mapping size of a new file; an existing file is mapped at its own size. The
+	// mapping doubles when the file outgrows it. Remapping waits for all readers, but happens only a few times per
+	// file. A mapping uses only address space.
 	fileMapped = 64 << 20
-	// lockWait bounds the wait for a file's lock: only a person with a tool can be in the way.
+	// lockWait bounds the wait for a file's lock. Only an external tool can hold that lock.
 	lockWait = time.Second
 )
 
@@ -49,22 +50,22 @@ var (
 type file struct {
 	db    *bbolt.DB
 	path  string
-	first uint64 // it has no block that begins before
+	first uint64 // no block of the file begins before this index
 	guard *guard.Guard
 	dir   *disk.Direct // nil for a temporary or read-only file
 
-	// By Store.mu:
+	// Guarded by Store.mu:
 	number int          // of executions written to it
 	bytes  int64        // of their blocks
-	began  types.Micros // when the last in its first block left State
-	next   *file        // has its blocks since it was written anew
+	began  types.Micros // the latest archive time in its first block
+	next   *file        // the file that replaced this one in a compaction
 	gone   bool         // closed
 }
 
-// row is a block as a file holds it.
+// row is the stored form of a block.
 type row struct {
 	from               uint64
-	head, terms, block []byte // without block the head alone is written
+	head, terms, block []byte // if block is empty, only the head is written
 }
 
 func key(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index) }
@@ -102,7 +103,7 @@ func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, 
 		mapped = fileMapped
 	}
 	f = &file{path: path, first: first, guard: g, dir: dir}
-	defer f.rescue(&err, debug.SetPanicOnFault(true))
+	defer f.recoverDamage(&err, debug.SetPanicOnFault(true))
 	f.db, err = bbolt.Open(path, disk.FilePerm, &bbolt.Options{
 		Timeout: lockWait, FreelistType: bbolt.FreelistMapType, OpenFile: open, InitialMmapSize: mapped, NoSync: dir == nil, NoGrowSync: dir == nil,
 	})
@@ -111,7 +112,7 @@ func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, 
 	}
 	whole := false
 	_ = f.db.View(func(tx *bbolt.Tx) error { whole = tx.Bucket(damagedRows) != nil; return nil })
-	if whole { // so a start on a full disk writes nothing
+	if whole { // skip the write, so that a node can start on a full disk
 		return f, nil
 	}
 	err = f.change(func(tx *bbolt.Tx) error {
@@ -128,15 +129,15 @@ func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, 
 	return f, nil
 }
 
-// lookAtFile opens a file that stays as it is.
-func (s *Store) lookAtFile(path string, first uint64) (f *file, err error) {
+// openReadOnly opens a file without changing it.
+func (s *Store) openReadOnly(path string, first uint64) (f *file, err error) {
 	f = &file{path: path, first: first, guard: s.guard}
-	defer f.rescue(&err, debug.SetPanicOnFault(true))
+	defer f.recoverDamage(&err, debug.SetPanicOnFault(true))
 	f.db, err = bbolt.Open(path, disk.FilePerm, &bbolt.Options{Timeout: lockWait, ReadOnly: true})
 	return f, f.damage(err)
 }
 
-// openTemporary makes a file that is gone with the process.
+// openTemporary creates a file that is deleted when the process exits.
 func openTemporary(first uint64, g *guard.Guard) (*file, error) {
 	temp, err := os.CreateTemp("", "pawl-*"+suffix)
 	if err != nil {
@@ -148,9 +149,9 @@ func openTemporary(first uint64, g *guard.Guard) (*file, error) {
 	return openBy(platform.OpenTemporary, temp.Name(), first, nil, g)
 }
 
-// rescue turns a panic into damage: bbolt maps the file and follows what its pages say, so a bad
-// page ends in a panic or at a bad address.
-func (f *file) rescue(err *error, panicOnFault bool) {
+// recoverDamage converts a panic into a damage error. bbolt maps the file and trusts its pages, so a corrupt page
+// causes a panic or a memory fault.
+func (f *file) recoverDamage(err *error, panicOnFault bool) {
 	debug.SetPanicOnFault(panicOnFault)
 	if p := recover(); p != nil {
 		*err = f.damaged(fmt.Sprint(p))
@@ -161,7 +162,7 @@ func (f *file) damaged(what string) error {
 	return &guard.Damaged{File: filepath.Join("history", filepath.Base(f.path)), Offset: -1, What: what}
 }
 
-// damage names the errors of bbolt that mean it.
+// damage converts the bbolt errors that indicate corruption into a *guard.Damaged.
 func (f *file) damage(err error) error {
 	for _, bad := range []error{berrors.ErrInvalid, berrors.ErrVersionMismatch, berrors.ErrChecksum, berrors.ErrInvalidMapping, berrors.ErrIncompatibleValue} {
 		if errors.Is(err, bad) {
@@ -175,21 +176,21 @@ func (f *file) damage(err error) error {
 }
 
 func (f *file) view(do func(*bbolt.Tx) error) (err error) {
-	defer f.rescue(&err, debug.SetPanicOnFault(true))
+	defer f.recoverDamage(&err, debug.SetPanicOnFault(true))
 	return f.damage(f.db.View(do))
 }
 
-// rest takes what was read of the file out of the memory of the process, which would else seem to grow
-// with its history.
-func (f *file) rest() {
-	_ = f.view(func(tx *bbolt.Tx) error { // who reads it next hears what is wrong with it
+// releasePages drops the file's mapped pages from resident memory. Otherwise the process would appear to grow with
+// its history.
+func (f *file) releasePages() {
+	_ = f.view(func(tx *bbolt.Tx) error { // the next reader gets any error
 		disk.DropMapped(f.db.Info().Data, tx.Size())
 		return nil
 	})
 }
 
-// update changes the file. The guard watches the disk, and ends the node if that fails; damage and a
-// file that is closed are for the caller.
+// update runs a write transaction. The guard stops the node if the disk fails. The caller must handle the errors
+// for a damaged or closed file.
 func (f *file) update(do func(*bbolt.Tx) error) error {
 	var ours error
 	err := f.guard.Do(guard.OpArchive, func() error {
@@ -204,7 +205,7 @@ func (f *file) update(do func(*bbolt.Tx) error) error {
 }
 
 func (f *file) change(do func(*bbolt.Tx) error) (err error) {
-	defer f.rescue(&err, debug.SetPanicOnFault(true))
+	defer f.recoverDamage(&err, debug.SetPanicOnFault(true))
 	return f.damage(f.dir.Write(f.path, !f.db.NoSync, func() error { return f.db.Update(do) }))
 }
 
@@ -250,7 +251,7 @@ func parseTombstone(k []byte) (tombstone, bool) {
 	return b, true
 }
 
-// used is what the file takes on the disk: it is longer than what was written.
+// used returns the disk space that the file occupies, which is less than its length.
 func (f *file) used() int64 {
 	info, err := os.Stat(f.path)
 	if err != nil {
@@ -259,7 +260,7 @@ func (f *file) used() int64 {
 	return platform.Occupied(info)
 }
 
-// putAside gives a damaged file a name under which nothing opens or overwrites it.
+// putAside renames a damaged file so that the store never opens or overwrites it.
 func putAside(path string) (string, error) {
 	for n := 1; ; n++ {
 		aside := fmt.Sprintf("%s.damaged-%d", path, n)
@@ -271,7 +272,7 @@ func putAside(path string) (string, error) {
 	}
 }
 
-// fileName is free: a file that begins at the same index may have been given up or put aside.
+// fileName returns an unused file name. Another file may already begin at the same index.
 func fileName(dir string, first uint64) (string, error) {
 	for n := 0; ; n++ {
 		path := filepath.Join(dir, fmt.Sprintf("%016x-%03d%s", first, n, suffix))

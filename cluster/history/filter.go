@@ -3,20 +3,19 @@ package history
 import "math/bits"
 
 const (
-	// filterBits is what a term takes in a filter: about one in a hundred that are not there
-	// seems to be.
+	// filterBits is the number of bits per term. It results in about 1% false positives.
 	filterBits = 11
-	// filterLine is the part of a filter that one term is in, so that a look at a filter on
-	// the disk touches one page.
+	// filterLine is the size of the filter section that holds all bits of one term. A lookup on disk therefore
+	// touches one page.
 	filterLine   = 64
 	filterProbes = 6
-	// filterMost bounds a filter. A block with more terms has none, and may have any.
+	// filterMost bounds the size of a filter. A block with more terms has no filter, and matches every term.
 	filterMost = 4 << 20
 	// golden spreads terms over the high bits.
 	golden = 0x9e3779b97f4a7c15
 )
 
-// filter is a Bloom filter. An empty one has everything.
+// filter is a Bloom filter. An empty filter matches every term.
 type filter []byte
 
 func newFilter(terms int) filter {
@@ -27,7 +26,7 @@ func newFilter(terms int) filter {
 	return make(filter, lines*filterLine)
 }
 
-// spots gives the line of a term and its bits there, nine binary digits each.
+// spots returns the line of a term and its bit positions in that line, packed into nine bits each.
 func (f filter) spots(term uint64) (line filter, bit uint64) {
 	at, _ := bits.Mul64(term*golden, uint64(len(f)/filterLine))
 	mixed := (term ^ term>>31) * 0xd6e8feb86659fd93
@@ -59,7 +58,7 @@ func (f filter) has(term uint64) bool {
 	return true
 }
 
-// meets reports whether each group has a term that is there.
+// meets reports whether has accepts at least one term of each group.
 func meets(any [][]uint64, has func(uint64) bool) bool {
 	for _, group := range any {
 		found := false

@@ -5,16 +5,16 @@ import (
 	"sync"
 )
 
-// groupBlocks is how many blocks a reader passes over at one look: ten million executions are some
+// groupBlocks is the number of blocks that a reader can skip with one check. Ten million executions form a few
 // hundred groups.
 const groupBlocks = 256
 
-// group is blocks of one file that follow each other. Its head is that of all together, with no filter
-// of ids. It is derived, and does not change.
+// group is a run of consecutive blocks in one file. Its head combines their heads, but has no id filter. A group
+// is derived data and is immutable.
 type group struct {
 	head
 	blocks  []*block
-	anyKeys filter // of the keys of all; empty if those of some are not known
+	anyKeys filter // the keys of all blocks; empty if the keys of any block are unknown
 }
 
 func groupOf(blocks []*block) *group {
@@ -26,7 +26,7 @@ func groupOf(blocks []*block) *group {
 			keys, known = keys+len(b.keys), known && b.keys != nil
 		}
 	}
-	if known { // twice the usual bits, since every start with a key asks every group
+	if known { // twice the usual bits, because every start with a key checks every group
 		g.anyKeys = make(filter, (1+2*keys*filterBits/(8*filterLine))*filterLine)
 		for _, b := range blocks {
 			for _, key := range b.keys {
@@ -37,16 +37,16 @@ func groupOf(blocks []*block) *group {
 	return g
 }
 
-// grouping keeps the groups of the blocks that a reader saw last.
+// grouping caches the groups for the most recently read list of blocks.
 type grouping struct {
-	size int // groupBlocks, but in tests
+	size int // groupBlocks, except in tests
 
 	mu     sync.Mutex
 	blocks []*block
 	groups []*group
 }
 
-// of gives blocks in groups. Those that it has are used again: blocks are mostly appended.
+// of divides blocks into groups. It reuses cached groups, because blocks are usually only appended.
 func (x *grouping) of(blocks []*block) []*group {
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -8,43 +8,43 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// head is what memory has of a block: enough to leave it closed unless something is in it. At ten
-// million executions all heads take some 30 MB.
+// head is the in-memory summary of a block. It lets readers skip blocks that cannot match. The heads of ten
+// million executions take about 30 MB.
 type head struct {
 	span           Range
 	number         int
-	oldest, newest types.Millis // times at which they were created
+	oldest, newest types.Millis // range of the executions' creation times
 	least, most    types.ExecID
-	ids            filter // of their ids
+	ids            filter // the ids of the executions
 	tallies        []tally
-	// keys are half of each Kept.Key, sorted, and may be more than the block still has. They are nil in
-	// the heads of older programs, which leave them aside.
+	// keys holds the low 32 bits of each Kept.Key, sorted. It may include executions that were removed from the
+	// block. It is nil in heads written by older versions, which ignore it.
 	keys []uint32
 	// archived is the smallest range that contains Kept.Left of its executions. It is empty, and the tallies
 	// have no checksums, in heads from before State version 8.
 	archived Range
 }
 
-// tally is how many executions of a block have one definition and status.
+// tally counts the executions of a block that have one definition and status.
 type tally struct {
 	definition  string
 	status      types.Status
 	number      int
-	bytes       int          // about what they take of the file
-	first, last types.Micros // when they left State
+	bytes       int          // approximate disk space
+	first, last types.Micros // range of the archive times
 	checksum    uint64       // the sum of their types.CopyChecksum
 }
 
-// idTerm is an id as filters take it.
+// idTerm converts an id to a filter term.
 func idTerm(id types.ExecID) uint64 { return id.Hi*0x9e3779b97f4a7c15 ^ id.Lo }
 
-// kind is what a tally counts.
+// kind is the definition and status that a tally counts.
 type kind struct {
 	definition string
 	status     types.Status
 }
 
-// headOf says what is in a block, which takes so many bytes.
+// headOf returns the head of a block with the given records and size on disk.
 func headOf(span Range, records []record, keys []uint32, bytes int) head {
 	h := head{span: span, ids: newFilter(len(records)), keys: keys}
 	all, places := 0, map[kind]int{}
@@ -66,7 +66,7 @@ func headOf(span Range, records []record, keys []uint32, bytes int) head {
 	return h
 }
 
-// include adds the bounds and tallies of a head that has executions. Places says where h has each kind.
+// include adds the bounds and tallies of a non-empty head. places maps each kind to its index in h.tallies.
 func (h *head) include(o *head, places map[kind]int) {
 	if h.number == 0 {
 		h.oldest, h.newest, h.least, h.most = o.oldest, o.newest, o.least, o.most
@@ -92,7 +92,7 @@ func (h *head) include(o *head, places map[kind]int) {
 	}
 }
 
-// keysOf gives head.keys of executions that have not been on the disk.
+// keysOf returns head.keys for records that were not read from disk. Stored records have no Key.
 func keysOf(records []record) []uint32 {
 	keys := []uint32{}
 	for i := range records {
@@ -115,7 +115,7 @@ func (h *head) mayHave(id types.ExecID) bool {
 	return h.number > 0 && id.Compare(h.least) >= 0 && id.Compare(h.most) <= 0 && h.ids.has(idTerm(id))
 }
 
-// newestLeft is when the last one in the block left State.
+// newestLeft returns the latest archive time in the block.
 func (h *head) newestLeft() (last types.Micros) {
 	for i := range h.tallies {
 		last = max(last, h.tallies[i].last)
@@ -142,19 +142,19 @@ func (h *head) encode() []byte {
 			b = binary.AppendUvarint(b, uint64(key))
 		}
 	}
-	if h.keys != nil && !h.archived.Empty() { // older programs ignore the rest of a head
+	if h.keys != nil && !h.archived.Empty() { // older versions ignore the rest of a head
 		b = binary.AppendUvarint(binary.AppendUvarint(b, h.archived.From), h.archived.To)
 		for _, t := range h.tallies {
 			b = binary.BigEndian.AppendUint64(b, t.checksum)
 		}
 	}
-	return sealed(b, h.span.From)
+	return appendChecksum(b, h.span.From)
 }
 
-// decodeHead reads the head of the block behind an index. Names are given by intern, so that
-// many heads have one copy of each.
+// decodeHead decodes the head of the block that begins after an index. It passes names through intern, so that
+// heads share one copy of each name.
 func decodeHead(from uint64, b []byte, intern func([]byte) string) (h head, ok bool) {
-	b, ok = unsealed(b, from)
+	b, ok = stripChecksum(b, from)
 	if !ok {
 		return head{}, false
 	}
@@ -186,13 +186,13 @@ func decodeHead(from uint64, b []byte, intern func([]byte) string) (h head, ok b
 	return h, !c.bad && !h.span.Empty()
 }
 
-// termsOf makes the filter of all that searches may select the records by.
+// termsOf builds the filter of the records' search terms.
 func termsOf(records []record) filter {
 	total := 0
 	for i := range records {
 		total += len(records[i].Terms)
 	}
-	// Most terms come many times. A bit for each counts them to within a few in a hundred.
+	// Most terms repeat. A bitmap estimates the number of distinct terms to within a few percent.
 	seen, distinct := make([]uint64, 1+total/4), 0
 	for i := range records {
 		for _, term := range records[i].Terms {

@@ -10,15 +10,15 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// partFormat begins every part, and is another once their form is.
+// partFormat is the prefix of every part. It must change when the format changes.
 const partFormat = "pawl ended executions 1\n"
 
-// ErrPart is the error of bytes that are no part, or not as they were made.
+// ErrPart means that data is not a part, or is a corrupt part.
 var ErrPart = errors.New("a part of the history is damaged")
 
-// Part is what left State over a range of the log, for another node or a backup.
+// Part holds the executions that a range of the log archived, for another node or a backup.
 type Part struct {
-	Range Range // as Data says; empty when there is nothing to give
+	Range Range // as encoded in Data; empty if there is nothing to export
 	Data  []byte
 }
 
@@ -64,7 +64,7 @@ func (s *Store) ExportLive(r Range, most int, at uint64, expired Expired) (Part,
 	return s.export(r, most, func(one *record) bool { return s.isLive(one, max(at, one.Left), expired) })
 }
 
-// export leaves out the executions that keep, unless it is nil, refuses.
+// export omits the executions that keep rejects. keep may be nil.
 func (s *Store) export(r Range, most int, keep func(*record) bool) (Part, error) {
 	var rows []row
 	var all Range
@@ -102,13 +102,13 @@ func (s *Store) export(r Range, most int, keep func(*record) bool) (Part, error)
 	for _, b := range tombstones {
 		data = append(data, b.key()...)
 	}
-	return Part{all, sealed(data, 0)}, nil
+	return Part{all, appendChecksum(data, 0)}, nil
 }
 
 func (s *Store) sources(r Range) (all []source) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at, _ := place(s.blocks, r.From)
+	at, _ := searchBlocks(s.blocks, r.From)
 	for _, b := range s.blocks[max(at-1, 0):] {
 		if b.span.From >= r.To {
 			break
@@ -129,7 +129,7 @@ func (s *Store) exported(from source, span Range, keep func(*record) bool) (row,
 		r, _, err := s.rowsOf(from.block, span, keep)
 		return r, err
 	}
-	p := piece{of: &batch{}, span: span}
+	p := batchWrite{of: &batch{}, span: span}
 	for _, i := range from.items {
 		if span.has(i.left) && (keep == nil || keep(i.get())) {
 			p.items = append(p.items, i)
@@ -145,14 +145,14 @@ func (s *Store) rowsOf(b *block, span Range, keep func(*record) bool) (r row, h 
 	r.from = b.span.From
 	d := &decoded{}
 	if b.number > 0 {
-		err = s.look(b, blockRows, func(value []byte) (err error) {
+		err = s.readRow(b, blockRows, func(value []byte) (err error) {
 			r.block = slices.Clone(value)
 			d, err = decodeRecords(r.from, value)
 			return err
 		})
 	}
 	if err == nil && len(r.block) > 0 {
-		err = s.look(b, termRows, func(value []byte) error { r.terms = slices.Clone(value); return nil })
+		err = s.readRow(b, termRows, func(value []byte) error { r.terms = slices.Clone(value); return nil })
 	}
 	if err != nil {
 		return row{}, head{}, err
@@ -168,11 +168,11 @@ func (r row) narrowed(all []record, span Range, keys []uint32, keep func(*record
 	records := slices.DeleteFunc(all, func(one record) bool { return !span.has(one.Left) || keep != nil && !keep(&one) })
 	some := row{from: span.From}
 	if len(records) > 0 {
-		terms, ok := unsealed(r.terms, r.from)
+		terms, ok := stripChecksum(r.terms, r.from)
 		if !ok {
 			terms = nil // an empty filter matches everything
 		}
-		some.terms, some.block = sealed(slices.Clone(terms), span.From), r.block
+		some.terms, some.block = appendChecksum(slices.Clone(terms), span.From), r.block
 		if len(records) < before || span.From != r.from {
 			some.block = encodeRecords(span.From, records)
 		}
@@ -185,7 +185,7 @@ func (r row) narrowed(all []record, span Range, keys []uint32, keep func(*record
 }
 
 func readPart(data []byte) (span Range, rows []row, tombstones []tombstone, err error) {
-	data, ok := unsealed(data, 0)
+	data, ok := stripChecksum(data, 0)
 	if !ok || len(data) < len(partFormat) || string(data[:len(partFormat)]) != partFormat {
 		return Range{}, nil, nil, ErrPart
 	}
@@ -299,7 +299,7 @@ func (s *Store) publish(f *file, blocks []*block, rows []row, tombstones []tombs
 	for _, b := range tombstones {
 		s.addTombstone(b)
 	}
-	s.recount()
+	s.updateHoles()
 	s.invalidateTargets(blocks)
 	return nil
 }

@@ -8,20 +8,20 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// Range is a range of log indexes, behind From up to and with To.
+// Range is a range of log indexes. From is exclusive and To is inclusive.
 type Range struct{ From, To uint64 }
 
-// Empty reports whether no index is in it.
+// Empty reports whether the range contains no index.
 func (r Range) Empty() bool { return r.From >= r.To }
 
-// and is what two ranges have in common.
+// and returns the intersection of two ranges.
 func (r Range) and(o Range) Range { return Range{max(r.From, o.From), min(r.To, o.To)} }
 
 func (r Range) has(index uint64) bool { return r.From < index && index <= r.To }
 
-// HoleError says that a read may be wrong, because the store lacks some ranges of the log.
+// HoleError means that a read may be wrong, because the store lacks some ranges of the log.
 type HoleError struct {
-	Missing Range   // the first of them
+	Missing Range   // the first missing range
 	More    []Range // the others
 }
 
@@ -42,7 +42,7 @@ func (r Range) Without(others []Range) (rest []Range) {
 	return clip(between(append(others, Range{r.To, r.To})), r)
 }
 
-// clip gives what of ranges is within another.
+// clip returns the parts of ranges that lie within another range.
 func clip(ranges []Range, within Range) (in []Range) {
 	for _, r := range ranges {
 		if r = r.and(within); !r.Empty() {
@@ -56,7 +56,7 @@ func compareRanges(a, b Range) int {
 	return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
 }
 
-// between gives what ordered ranges leave out, from the first index on.
+// between returns the gaps between sorted ranges, starting at index 0.
 func between(covered []Range) (missing []Range) {
 	at := uint64(0)
 	for _, r := range covered {
@@ -68,7 +68,7 @@ func between(covered []Range) (missing []Range) {
 	return missing
 }
 
-// Key is a place in the order of time, in which executions made at once are ordered by id.
+// Key is a position in the order of creation time. The id breaks ties.
 type Key struct {
 	Created types.Millis
 	Exec    types.ExecID
@@ -79,11 +79,11 @@ func (k Key) Compare(o Key) int {
 	return cmp.Or(cmp.Compare(k.Created, o.Created), k.Exec.Compare(o.Exec))
 }
 
-// IsZero reports whether k is no place.
+// IsZero reports whether k is unset.
 func (k Key) IsZero() bool { return k == Key{} }
 
-// place finds the block that begins behind an index, or where it would be.
-func place(blocks []*block, from uint64) (int, bool) {
+// searchBlocks returns the position of the block that begins after an index, or its insertion position.
+func searchBlocks(blocks []*block, from uint64) (int, bool) {
 	return slices.BinarySearchFunc(blocks, from, func(b *block, from uint64) int { return cmp.Compare(b.span.From, from) })
 }
 

@@ -12,29 +12,29 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// still is what a store has at a moment. Blocks are read from their files when they are wanted.
-type still struct {
+// readView is the content of a store at one moment. Its blocks are read from their files on demand.
+type readView struct {
 	blocks  []*block
 	fresh   [][]*item
 	missing []Range
 	through uint64
 }
 
-func (s *Store) still() still {
+func (s *Store) readView() readView {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := still{blocks: s.blocks, fresh: make([][]*item, 0, len(s.batches)), missing: s.missing, through: s.last().span.To}
+	now := readView{blocks: s.blocks, fresh: make([][]*item, 0, len(s.batches)), missing: s.missing, through: s.last().span.To}
 	for _, b := range s.batches {
 		now.fresh = append(now.fresh, b.items)
 	}
 	return now
 }
 
-// Get gives an execution as it was kept, if it was outside State at an index; nil when it was not.
-// The error is a *HoleError when that cannot be said, beside what is known. What it gives belongs
-// to the caller, but for the Shared parts, and may lack Terms and Key.
+// Get returns an execution that was archived as of an index, or nil. If a hole makes the result uncertain, Get
+// returns the known result together with a *HoleError. The caller owns the result, except for its Shared parts.
+// The result may lack Terms and Key.
 func (s *Store) Get(id types.ExecID, at uint64) (*types.Kept, error) {
-	now := s.still()
+	now := s.readView()
 	found, err := s.newest(now, id, at)
 	if err != nil {
 		return nil, err
@@ -59,8 +59,8 @@ func (s *Store) holes(within Range) []Range {
 	return clip(s.missing, within)
 }
 
-// newest gives the last copy that was made of an execution up to an index.
-func (s *Store) newest(now still, id types.ExecID, at uint64) (last *record, err error) {
+// newest returns the latest copy of an execution that was archived up to an index.
+func (s *Store) newest(now readView, id types.ExecID, at uint64) (last *record, err error) {
 	for _, items := range now.fresh {
 		for _, i := range items {
 			if i.exec == id && i.left <= at {
@@ -78,7 +78,7 @@ func (s *Store) newest(now still, id types.ExecID, at uint64) (last *record, err
 	}
 	for _, b := range slices.Backward(blocks) {
 		if last != nil && b.span.To <= last.Left {
-			break // a hole that was filled may lie behind what is in memory
+			break // only a backfilled block can be newer than the copy in memory
 		}
 		d, err := s.open(b)
 		if err != nil {
@@ -114,8 +114,8 @@ func (s *Store) open(b *block) (*decoded, error) {
 	if b.number == 0 {
 		return &decoded{}, nil
 	}
-	d := &decoded{} // of a block that has expired meanwhile
-	err := s.look(b, blockRows, func(value []byte) (err error) {
+	d := &decoded{} // stays empty if the block has expired meanwhile
+	err := s.readRow(b, blockRows, func(value []byte) (err error) {
 		d, err = decodeRecords(b.span.From, value)
 		return err
 	})
@@ -126,22 +126,23 @@ func (s *Store) open(b *block) (*decoded, error) {
 	return d, nil
 }
 
-// mayMeet reports whether a block may have what a search selects.
-func (s *Store) mayMeet(b *block, any [][]uint64) (may bool, err error) {
+// mayMatch reports whether the term filter of a block matches a search.
+func (s *Store) mayMatch(b *block, any [][]uint64) (may bool, err error) {
 	if len(any) == 0 || b.number == 0 {
 		return b.number > 0, nil
 	}
-	err = s.look(b, termRows, func(value []byte) error {
+	err = s.readRow(b, termRows, func(value []byte) error {
 		f := filter(value[:max(len(value), sumBytes)-sumBytes])
-		b.sound.Do(func() { _, ok := unsealed(value, b.span.From); b.maybe = !ok })
+		b.sound.Do(func() { _, ok := stripChecksum(value, b.span.From); b.maybe = !ok })
 		may = b.maybe || meets(any, f.has)
 		return nil
 	})
 	return may, err
 }
 
-// look shows a row of a block, wherever it is by now. One that expired meanwhile is not shown.
-func (s *Store) look(b *block, rows []byte, show func(value []byte) error) error {
+// readRow passes a row of a block to show, and follows the block if its file was compacted. It does not call show
+// if the block has expired meanwhile.
+func (s *Store) readRow(b *block, rows []byte, show func(value []byte) error) error {
 	f := b.file
 	for f != nil {
 		var bad error

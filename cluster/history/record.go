@@ -19,8 +19,8 @@ type record struct {
 	marks
 }
 
-// marks are two bytes of each term, sorted: enough to pass over most that a search does not mean,
-// at a quarter of the room.
+// marks holds two bytes of each term, sorted. That rules out most executions that do not match a search, in a
+// quarter of the space.
 type marks []byte
 
 func recordOf(k *types.Kept) record {
@@ -42,13 +42,13 @@ func (m marks) has(term uint64) bool {
 	return 2*at < len(m) && binary.BigEndian.Uint16(m[2*at:]) == uint16(term)
 }
 
-// weight is about what the execution takes in memory.
+// weight returns the approximate memory use of an execution, in bytes.
 func weight(k *types.Kept) int {
 	const fixed = 192 // the fields and their slices
 	return fixed + len(k.Body) + 10*len(k.Terms)
 }
 
-// encodeRecords writes the executions of a block. What they share is written once.
+// encodeRecords encodes the executions of a block. It writes shared data only once.
 func encodeRecords(from uint64, records []record) []byte {
 	var shared [][]byte
 	var names []string
@@ -57,11 +57,11 @@ func encodeRecords(from uint64, records []record) []byte {
 	for i := range records {
 		size += weight(&records[i].Kept)
 	}
-	room := rooms.Get().(*blockRoom)
-	if size <= maxRoom {
-		defer rooms.Put(room)
+	buffers := bufferPool.Get().(*blockBuffers)
+	if size <= maxPooledBytes {
+		defer bufferPool.Put(buffers)
 	}
-	body := binary.AppendUvarint(slices.Grow(room.plain[:0], size), uint64(len(records)))
+	body := binary.AppendUvarint(slices.Grow(buffers.plain[:0], size), uint64(len(records)))
 	for i := range records {
 		r := &records[i]
 		name, ok := definitions[r.Definition]
@@ -88,7 +88,7 @@ func encodeRecords(from uint64, records []record) []byte {
 		}
 		body = appendBytes(appendBytes(body, r.marks), r.Body)
 	}
-	// What the records refer to comes behind them, so that nothing is copied once more.
+	// The names and shared parts follow the records, which avoids another copy.
 	end := len(body)
 	body = binary.AppendUvarint(body, uint64(len(names)))
 	for _, name := range names {
@@ -99,18 +99,18 @@ func encodeRecords(from uint64, records []record) []byte {
 		body = appendBytes(body, part)
 	}
 	body = binary.BigEndian.AppendUint64(body, uint64(end))
-	room.plain, room.small = body, s2.Encode(room.small[:cap(room.small)], body)
-	return sealed(append(make([]byte, 0, len(room.small)+sumBytes), room.small...), from)
+	buffers.plain, buffers.small = body, s2.Encode(buffers.small[:cap(buffers.small)], body)
+	return appendChecksum(append(make([]byte, 0, len(buffers.small)+sumBytes), buffers.small...), from)
 }
 
-// blockRoom is where a block is put together and compressed. One of up to maxRoom is used again.
-type blockRoom struct{ plain, small []byte }
+// blockBuffers holds the buffers for encoding and compressing a block. Buffers of up to maxPooledBytes are reused.
+type blockBuffers struct{ plain, small []byte }
 
-const maxRoom = 8 * blockBytes
+const maxPooledBytes = 8 * blockBytes
 
-var rooms = sync.Pool{New: func() any { return new(blockRoom) }}
+var bufferPool = sync.Pool{New: func() any { return new(blockBuffers) }}
 
-// decoded is a block as it was read. Bodies lie in one buffer: who keeps one longer copies it.
+// decoded is a block that was read from disk. Its bodies share one buffer, so copy a body to retain it.
 type decoded struct {
 	records []record
 	bytes   int
@@ -118,13 +118,13 @@ type decoded struct {
 
 // checkBlock verifies the checksum of a block.
 func checkBlock(from uint64, b []byte) error {
-	if _, ok := unsealed(b, from); !ok {
+	if _, ok := stripChecksum(b, from); !ok {
 		return fmt.Errorf("the block after log index %d has a wrong checksum", from)
 	}
 	return nil
 }
 
-// decodeRecords reads a block, and says what is wrong with one that is damaged.
+// decodeRecords decodes a block. An error describes the damage.
 func decodeRecords(from uint64, b []byte) (*decoded, error) {
 	if err := checkBlock(from, b); err != nil {
 		return nil, err
@@ -182,7 +182,7 @@ func (c *cursor) record(r *record, names []string, shared [][]byte) {
 	r.Status, r.Definition = types.Status(status[0]), names[name]
 }
 
-// own gives an execution that shares no buffer with its block.
+// own returns a copy of the execution that shares no buffer with its block.
 func (r *record) own() *types.Kept {
 	k := r.Kept
 	k.Body = slices.Clone(k.Body)

@@ -9,34 +9,33 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// scanBytes bounds the blocks that a scan holds while it orders what is in them. Of further ones it
-// remembers places alone, and reads them again.
+// scanBytes bounds the decoded blocks that a scan holds while it sorts their executions. For further blocks, the
+// scan keeps only the positions and reads the blocks again.
 const scanBytes = 16 << 20
 
-// Scan says which executions are wanted.
+// Scan is a query for archived executions.
 type Scan struct {
 	At uint64 // as of this index
-	// Any has groups of terms: an execution has one of each. What is given may fail that, or what
-	// the terms stand for; none that meets it is left out.
+	// Any holds groups of terms. A matching execution has one term of each group. The results include every match,
+	// but may also include executions that lack the terms or the values that the terms stand for.
 	Any      [][]uint64
-	From, To types.Millis // created within, both included; a To of 0 is no end
-	Behind   Key          // begin behind it, unless zero
-	Oldest   bool         // oldest first; otherwise newest first, and of one time the higher id first
-	// LeftFrom is when they left State at the earliest. Nodes of older programs leave it aside.
+	From, To types.Millis // inclusive range of creation times; a To of 0 means no limit
+	Behind   Key          // start after this key, unless it is zero
+	Oldest   bool         // oldest first; otherwise newest first, with ties by descending id
+	// LeftFrom is the earliest archive time. Nodes with an older version ignore it.
 	LeftFrom types.Millis
-	// Key, unless 0, is the Kept.Key of those that are wanted. It is among Any too, and only saves time.
+	// Key, unless 0, is the Kept.Key to match. It must also be in Any, and only speeds up the scan.
 	Key uint64
 }
 
-// Scan gives executions in the order of time. When some may be missing it gives a *HoleError for
-// that, and goes on with what is there if the caller does. What it gives belongs to the caller as
-// that of Get does.
+// Scan yields executions in the order of their creation time. If some may be missing, it yields a *HoleError, and
+// the caller may continue with the available executions. The caller owns the results, as with Get.
 func (s *Store) Scan(q Scan) iter.Seq2[*types.Kept, error] {
 	if q.To == 0 {
 		q.To = math.MaxInt64
 	}
 	return func(yield func(*types.Kept, error) bool) {
-		now := s.still()
+		now := s.readView()
 		if holes := clip(now.missing, Range{0, q.At}); len(holes) > 0 && !yield(nil, holeError(holes)) {
 			return
 		}
@@ -62,8 +61,8 @@ func (s *Store) Scan(q Scan) iter.Seq2[*types.Kept, error] {
 	}
 }
 
-// walk is a scan on its way: a heap of executions, and of blocks and groups at the first place at which they
-// may have one.
+// walk is a running scan. It is a heap of executions, blocks and groups. A block or group is sorted by the first
+// key that it may contain.
 type walk struct {
 	Scan
 	store *Store
@@ -71,22 +70,23 @@ type walk struct {
 	bytes int // of blocks that steps hold
 }
 
-// step is an execution, or with neither record nor copyKey a block or group that is closed yet.
+// step is an item of the scan: an execution, or a block or group that has not been opened. An unopened item has
+// neither a record nor a copyKey.
 type step struct {
 	key    Key
 	group  *group
 	block  *block
 	of     copyKey
-	record *record // nil when it is to be read again
+	record *record // nil if the record must be read again
 }
 
-// copyKey names one leaving of an execution.
+// copyKey identifies one archived copy of an execution.
 type copyKey struct {
 	exec types.ExecID
 	left uint64
 }
 
-func (w *walk) begin(now still) {
+func (w *walk) begin(now readView) {
 	for _, items := range now.fresh {
 		for _, i := range items {
 			if i.left > w.At {
@@ -108,7 +108,7 @@ func (w *walk) begin(now still) {
 	heap.Init(w)
 }
 
-// unfold puts the blocks of a group in their places.
+// unfold pushes the blocks of a group that may match onto the heap.
 func (w *walk) unfold(g *group) {
 	for _, b := range g.blocks {
 		if first, ok := w.first(&b.head); ok && (w.Key == 0 || b.mayHaveKey(w.Key)) {
@@ -117,7 +117,7 @@ func (w *walk) unfold(g *group) {
 	}
 }
 
-// first is the first place at which a block or group may have an execution, if any may be wanted.
+// first returns the first key that a block or group may contain, or false if none of its executions can match.
 func (w *walk) first(h *head) (first Key, ok bool) {
 	if h.number == 0 || h.span.From >= w.At || h.newest < w.From || h.oldest > w.To || !slices.ContainsFunc(h.tallies, w.recent) {
 		return Key{}, false
@@ -129,21 +129,21 @@ func (w *walk) first(h *head) (first Key, ok bool) {
 	return first, w.Behind.IsZero() || w.before(w.Behind, last)
 }
 
-// recent reports whether some of a tally left late enough.
+// recent reports whether a tally includes an execution that was archived at or after LeftFrom.
 func (w *walk) recent(t tally) bool { return t.last.Millis() >= w.LeftFrom }
 
-// before reports whether a comes before b in the order that is wanted.
+// before reports whether a precedes b in the order of the scan.
 func (w *walk) before(a, b Key) bool { return (a.Compare(b) < 0) == w.Oldest && a != b }
 
-// wants reports whether a scan is to give an execution. It is as in Store.visible, but for the index.
+// wants reports whether an execution matches the scan and is visible at its index.
 func (w *walk) wants(r *record) bool {
 	return r.Created >= w.From && r.Created <= w.To && (w.Behind.IsZero() || w.before(w.Behind, Key{r.Created, r.Exec})) &&
 		r.LeftAt.Millis() >= w.LeftFrom && meets(w.Any, r.has) && w.store.visible(r, w.At)
 }
 
-// open puts what a block has in its places, unless its filter says that nothing is wanted.
+// open pushes the matching executions of a block onto the heap, unless the block's filter rules out a match.
 func (w *walk) open(b *block) error {
-	may, err := w.store.mayMeet(b, w.Any)
+	may, err := w.store.mayMatch(b, w.Any)
 	if err != nil || !may {
 		return err
 	}
@@ -171,7 +171,7 @@ func (w *walk) open(b *block) error {
 	return nil
 }
 
-// read gives the execution of a step, nil when it has expired meanwhile.
+// read returns the execution of a step, or nil if it has expired meanwhile.
 func (w *walk) read(next step) (*types.Kept, error) {
 	if next.record != nil {
 		return next.record.own(), nil
@@ -188,19 +188,19 @@ func (w *walk) read(next step) (*types.Kept, error) {
 	return nil, nil
 }
 
-// Len is for package heap.
+// Len implements heap.Interface.
 func (w *walk) Len() int { return len(w.steps) }
 
-// Less is for package heap.
+// Less implements heap.Interface.
 func (w *walk) Less(i, j int) bool { return w.before(w.steps[i].key, w.steps[j].key) }
 
-// Swap is for package heap.
+// Swap implements heap.Interface.
 func (w *walk) Swap(i, j int) { w.steps[i], w.steps[j] = w.steps[j], w.steps[i] }
 
-// Push is for package heap.
+// Push implements heap.Interface.
 func (w *walk) Push(x any) { w.steps = append(w.steps, x.(step)) }
 
-// Pop is for package heap.
+// Pop implements heap.Interface.
 func (w *walk) Pop() any {
 	last := len(w.steps) - 1
 	next := w.steps[last]

@@ -18,11 +18,11 @@ const (
 // number of blocks that it read.
 func (s *Store) Scrub(ctx context.Context) (read int, err error) {
 	size := 0
-	for _, b := range s.still().blocks {
+	for _, b := range s.readView().blocks {
 		if b.number == 0 {
 			continue
 		}
-		err := s.look(b, blockRows, func(value []byte) error {
+		err := s.readRow(b, blockRows, func(value []byte) error {
 			size += len(value)
 			return checkBlock(b.span.From, value)
 		})
@@ -33,7 +33,7 @@ func (s *Store) Scrub(ctx context.Context) (read int, err error) {
 			continue
 		}
 		size = 0
-		b.file.rest()
+		b.file.releasePages()
 		select {
 		case <-time.After(scrubPause):
 		case <-ctx.Done():

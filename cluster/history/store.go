@@ -31,7 +31,7 @@ type Options struct {
 	// FS is the parent directory of Dir, and may be nil. If it injects faults, they also apply to Dir.
 	FS  disk.FS
 	Log *slog.Logger // nil: silent
-	// Guard watches the disk, and ends the node if it fails; nil leaves that to the caller.
+	// Guard stops the node if the disk fails. If it is nil, the caller must handle disk errors.
 	Guard *guard.Guard
 	// Before, unless 0, is an index that the log has not reached. A file with history from there on belongs to
 	// another cluster, and is put aside like a damaged one.
@@ -39,8 +39,8 @@ type Options struct {
 	// ReadOnly opens the directory without changing it. Such a store accepts no writes.
 	ReadOnly bool
 
-	blockMost, fileMost int // for tests: executions; 0 is what nodes have
-	groupMost           int // likewise blocks
+	blockMost, fileMost int // executions per block and file, for tests; 0 selects the default
+	groupMost           int // blocks per group, for tests
 }
 
 // Store holds archived executions. Its methods are safe for concurrent use, except that only the goroutine
@@ -57,39 +57,39 @@ type Store struct {
 	groups   grouping
 
 	holds  atomic.Int32 // see Hold
-	upkeep sync.Mutex   // held by who changes files behind the writer: Trim and Import
+	upkeep sync.Mutex   // held by Trim and Import, which change files outside the writer
 
 	mu         sync.Mutex
 	files      []*file  // by first index
-	current    *file    // which the writer fills
-	blocks     []*block // by range; the slice and what it holds stay as they are
-	batches    []*batch // what is still in memory, never none
-	missing    []Range  // what neither covers
+	current    *file    // the file that the writer fills
+	blocks     []*block // sorted by range; existing elements are immutable
+	batches    []*batch // the blocks that are still in memory; never empty
+	missing    []Range  // ranges that neither blocks nor batches cover
 	tombstones map[types.ExecID][]*activeTombstone
 	spent      []tombstone // sorted tombstones whose copies this store does not have
 	generation uint64
 	sealing    uint64            // seal waits until no batch in memory begins before it
-	names      map[string]string // each definition once
-	raw        []*item           // whose form is to be made
+	names      map[string]string // interned definition names
+	raw        []*item           // items that the writer has yet to encode
 	waiting    int               // executions that are not on the disk
 	unsaved    int               // their bytes
-	asked      uint64            // Sync waits for it
+	asked      uint64            // the highest index that Sync waits for
 	damages    int
 	suspects   []suspect
 	failed     error
-	wrote      chan struct{} // closed and replaced when the writer did something
+	wrote      chan struct{} // closed and replaced when the writer makes progress
 
 	wake, closing, ended chan struct{}
-	blockMost, fileMost  int    // blockExecutions and fileExecutions, but in tests
+	blockMost, fileMost  int    // blockExecutions and fileExecutions, except in tests
 	committed            func() // for tests: after each transaction of the writer
 }
 
-// block is one in a file.
+// block is a block that is stored in a file.
 type block struct {
 	head
 	file  *file
-	sound sync.Once // its filter was checked
-	maybe bool      // it has no filter that holds
+	sound sync.Once // verifies the checksum of the term filter
+	maybe bool      // the term filter is damaged, so the block matches every term
 }
 
 // Open opens or creates a store. It moves unreadable files aside and logs them.
@@ -116,12 +116,12 @@ func Open(o Options) (*Store, error) {
 		}
 	}
 	s.begin(through)
-	s.recount()
+	s.updateHoles()
 	go s.write()
 	return s, nil
 }
 
-// load reads what the folder holds.
+// load reads the files in the directory.
 func (s *Store) load() (err error) {
 	if !s.readOnly {
 		if s.direct, err = disk.OpenDirect(s.parent, s.dir); err != nil {
@@ -146,7 +146,7 @@ func (s *Store) load() (err error) {
 		}
 		f, blocks, err := s.loadFile(path, first, gone)
 		if damaged := (*guard.Damaged)(nil); errors.As(err, &damaged) {
-			if err := s.lose(path, err); err != nil {
+			if err := s.quarantine(path, err); err != nil {
 				return err
 			}
 			continue
@@ -161,7 +161,7 @@ func (s *Store) load() (err error) {
 	}
 	slices.SortStableFunc(s.blocks, func(a, b *block) int { return compareRanges(a.span, b.span) })
 	end := uint64(0)
-	s.blocks = slices.DeleteFunc(s.blocks, func(b *block) bool { // of a file that somebody copied in
+	s.blocks = slices.DeleteFunc(s.blocks, func(b *block) bool { // a manually copied file may overlap others
 		overlaps := b.span.From < end
 		if !overlaps {
 			end = b.span.To
@@ -180,11 +180,11 @@ func (s *Store) makeDir() error {
 	return err
 }
 
-// loadFile reads the heads of a file, and which files it says are given up.
+// loadFile reads the heads and tombstones of a file. It adds the names of the files that it replaced to gone.
 func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file, []*block, error) {
 	open := s.openFile
 	if s.readOnly {
-		open = s.lookAtFile
+		open = s.openReadOnly
 	}
 	f, err := open(path, first)
 	if err != nil {
@@ -223,14 +223,15 @@ func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file
 		return nil, nil, errors.Join(err, f.db.Close())
 	}
 	f.bytes = f.used()
-	f.rest()
+	f.releasePages()
 	for _, b := range tombstones {
 		s.addTombstone(b)
 	}
 	return f, blocks, nil
 }
 
-// removeGone ends what a stop interrupted: another file has all that is still wanted of these.
+// removeReplaced finishes an interrupted Trim. It deletes the files whose remaining data is already in another
+// file.
 func (s *Store) removeReplaced(gone map[string]bool) error {
 	for _, f := range slices.Clone(s.files) {
 		if !gone[filepath.Base(f.path)] {
@@ -249,8 +250,8 @@ func (s *Store) removeReplaced(gone map[string]bool) error {
 	return nil
 }
 
-// lose puts a damaged file aside and tells of it.
-func (s *Store) lose(path string, why error) error {
+// quarantine moves a damaged file aside and logs the damage.
+func (s *Store) quarantine(path string, why error) error {
 	s.damages++
 	if s.readOnly {
 		s.log.Error("a history file is damaged", "err", why)
@@ -264,7 +265,7 @@ func (s *Store) lose(path string, why error) error {
 	return nil
 }
 
-// intern gives a name that all blocks share.
+// intern returns the copy of a name that all blocks share.
 func (s *Store) intern(name []byte) string {
 	if have, ok := s.names[string(name)]; ok {
 		return have
@@ -274,8 +275,8 @@ func (s *Store) intern(name []byte) string {
 	return own
 }
 
-// recount finds the holes anew. The caller holds mu.
-func (s *Store) recount() {
+// updateHoles recomputes the missing ranges. The caller holds mu.
+func (s *Store) updateHoles() {
 	covered := make([]Range, 0, len(s.blocks)+len(s.batches))
 	for _, b := range s.blocks {
 		covered = append(covered, b.span)
@@ -295,15 +296,15 @@ func (s *Store) Holes(to uint64) []Range {
 	return clip(s.missing, Range{0, to})
 }
 
-// Usage is what a store takes.
+// Usage describes the size of a store.
 type Usage struct {
 	Executions int
 	Bytes      int64        // on the disk
-	Oldest     types.Millis // when the first of them left State; 0 when there is none
+	Oldest     types.Millis // the earliest archive time; 0 if the store is empty
 	Damages    int          // files and blocks that could not be read, since the start
 }
 
-// Usage says what the store takes.
+// Usage returns the current size of the store.
 func (s *Store) Usage() Usage {
 	s.mu.Lock()
 	blocks, batches, files := s.blocks, slices.Clone(s.batches), slices.Clone(s.files)
@@ -326,7 +327,7 @@ func (s *Store) Usage() Usage {
 	return u
 }
 
-// Close writes what waits and closes the files. It returns the error of a store that has failed.
+// Close writes the pending executions and closes the files. If the store has failed, Close returns that error.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	if errors.Is(s.failed, ErrClosed) {

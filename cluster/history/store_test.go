@@ -18,7 +18,7 @@ import (
 
 func termOf(word string) uint64 { return xxh3.HashString(word) }
 
-// kept makes the n-th execution, which the entry at an index made.
+// kept returns the n-th execution, created by the entry at an index.
 func kept(n int, created uint64) *types.Kept {
 	name := fmt.Sprintf("orders-%d", n%3)
 	return &types.Kept{
@@ -33,7 +33,7 @@ func leaving(k *types.Kept) Archived {
 	return Archived{Exec: k.Exec, Size: len(k.Body) / 2, Keep: func() *types.Kept { return k }}
 }
 
-// entry is what a log says of the history.
+// entry holds the changes that one log entry makes to the history.
 type entry struct {
 	left []*types.Kept
 	back []types.ExecID
@@ -50,18 +50,18 @@ func (e entry) add(t testing.TB, s *Store, index uint64) {
 	}
 }
 
-// model is a log, from which it is computed naively what a reader is to see.
+// model is a log from which the expected result of a read is computed naively.
 type model struct {
 	rand    *rand.Rand
-	entries []entry // at index 1 and on
+	entries []entry // starting at index 1
 	made    int
-	kept    []*types.Kept // outside State now
-	state   []*types.Kept // came back, and may leave again
+	kept    []*types.Kept // currently archived
+	state   []*types.Kept // restored, and may be archived again
 }
 
 func (m *model) index() uint64 { return uint64(len(m.entries)) }
 
-// grow appends an entry of some executions that leave and some that come back.
+// grow appends an entry that archives some executions and restores others.
 func (m *model) grow() {
 	var e entry
 	index := m.index() + 1
@@ -90,7 +90,7 @@ func (m *model) grow() {
 	m.entries = append(m.entries, e)
 }
 
-// at is what a reader at an index sees.
+// at returns the executions that a reader at an index should see.
 func (m *model) at(index uint64) map[types.ExecID]*types.Kept {
 	seen := map[types.ExecID]*types.Kept{}
 	for _, e := range m.entries[:index] {
@@ -127,7 +127,7 @@ func all(t testing.TB, s *Store, q Scan) (found []*types.Kept) {
 	return found
 }
 
-// check compares what a store shows at an index with the model, in all ways to ask.
+// check compares the results of all read methods at an index with the model.
 func (m *model) check(t testing.TB, s *Store, at uint64, expired Expired) {
 	t.Helper()
 	want := m.at(at)
@@ -168,7 +168,7 @@ func (m *model) check(t testing.TB, s *Store, at uint64, expired Expired) {
 
 func (m *model) checkScans(t testing.TB, s *Store, at uint64, order []*types.Kept, keep func([]*types.Kept) []*types.Kept) {
 	t.Helper()
-	if len(order)%8 == 1 { // now and then: it takes two more scans
+	if len(order)%8 == 1 { // only occasionally, because it takes two more scans
 		from, whole := order[len(order)/2].LeftAt.Millis(), all(t, s, Scan{At: at})
 		want := keep(slices.DeleteFunc(whole, func(k *types.Kept) bool { return k.LeftAt.Millis() < from }))
 		if got := keep(all(t, s, Scan{At: at, LeftFrom: from})); !same(got, want) {
@@ -197,7 +197,7 @@ func (m *model) checkScans(t testing.TB, s *Store, at uint64, order []*types.Kep
 		slices.Reverse(want)
 	}
 	got := slices.DeleteFunc(keep(all(t, s, q)), func(k *types.Kept) bool { return fmt.Sprint("c", k.Exec.Lo%7) != customer })
-	if !same(want, got) { // what only seems to have a term may be among what the store gives
+	if !same(want, got) { // the store may return false positives for a term
 		t.Fatalf("scan %+v (want, got):\n%s", q, cmp.Diff(want, got))
 	}
 }
@@ -221,7 +221,7 @@ func TestStoreShowsWhatAModelOfTheLogShows(t *testing.T) {
 	}
 }
 
-// story has a store that is told all, and one that is away at times, closed and opened.
+// story compares a store that receives every entry with one that sometimes misses entries or is reopened.
 func story(t *testing.T, of uint64) {
 	m := &model{rand: rand.New(rand.NewPCG(of, 0))}
 	o, whole := small(t.TempDir()), open(t, small(""))
@@ -241,7 +241,7 @@ func story(t *testing.T, of uint64) {
 			if err := s.Sync(context.Background(), m.index()); err != nil {
 				t.Fatal(err)
 			}
-		case 1: // the log is applied again from some index that was synced
+		case 1: // replay the log from a synced index
 			if err := s.Close(); err != nil {
 				t.Fatal(err)
 			}
@@ -273,7 +273,7 @@ func story(t *testing.T, of uint64) {
 	}
 }
 
-// fill asks another store for what is missing, at times for less or more.
+// fill copies the missing ranges from another store. It sometimes requests smaller or larger ranges.
 func fill(t *testing.T, r *rand.Rand, s, from *Store) {
 	t.Helper()
 	for {

@@ -9,9 +9,9 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// Quota is room for the newest of some executions.
+// Quota limits a set of executions to its newest members.
 type Quota struct {
-	Number, Bytes uint64 // 0: however many
+	Number, Bytes uint64 // 0 means no limit
 	// Cut is the result of Surplus: the executions whose LeftAt is at or before it exceed the quota. It is
 	// 0 when all fit.
 	Cut types.Micros
@@ -27,8 +27,8 @@ type share struct {
 }
 
 // Surplus sets Cut of the quotas that of returns for a definition and status; nil means no quota. Expired
-// executions take no room. Executions are not archived in the order of their age, so it narrows the cut
-// down by the heads, and reads only the blocks around it.
+// executions do not count. Executions are not archived in the order of their age, so Surplus narrows down the cut
+// by the heads, and reads only the blocks around it.
 func (s *Store) Surplus(of func(definition string, status types.Status) *Quota, expired Expired) error {
 	c, complete := s.cullOf(Retention{Expired: expired, At: math.MaxUint64})
 	if !complete {
@@ -41,7 +41,7 @@ func (s *Store) Surplus(of func(definition string, status types.Status) *Quota, 
 		}
 		dead[d.block][d.kind]++
 	}
-	now, shares := s.still(), map[*Quota][]share{}
+	now, shares := s.readView(), map[*Quota][]share{}
 	for _, items := range now.fresh {
 		for _, i := range items {
 			r := i.get()

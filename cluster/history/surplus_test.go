@@ -10,7 +10,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-// TestQuotasKeepTheNewest compares what a store finds too many with what a walk over all finds.
+// TestQuotasKeepTheNewest compares the result of Surplus with a walk over all executions.
 func TestQuotasKeepTheNewest(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed.Of(t), 3))
 	s := open(t, small(t.TempDir()))

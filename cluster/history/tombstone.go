@@ -80,7 +80,7 @@ func (s *Store) deadCopies() (all []deadCopy, complete bool) {
 	slices.SortFunc(open, func(a, b unresolved) int { return a.exec.Compare(b.exec) }) // neighbours share a block
 	complete = true
 	for _, o := range open {
-		target, err := s.newest(s.still(), o.exec, o.of.at-1)
+		target, err := s.newest(s.readView(), o.exec, o.of.at-1)
 		if err != nil {
 			complete = false
 			continue

@@ -17,27 +17,27 @@ import (
 )
 
 const (
-	// trimShare is the part of a file that has to be gone from between what is kept before that is
-	// written anew. What goes from the beginning on will soon be all: there it is the part that is
-	// left, so that a file is hardly ever written for nothing.
+	// trimShare sets when a file is compacted: once 1/trimShare of its executions are gone, not counting the
+	// leading blocks that are gone entirely. A file that expires from its beginning will soon be empty. It is
+	// compacted only when at most 1/trimShare remains, which avoids most needless rewrites.
 	trimShare = 4
-	// trimStep is about how many bytes a file takes in one transaction while it is written anew, and
-	// trimPause the wait behind it: 10 MB a second leave the disk to the log.
+	// trimStep is the approximate number of bytes that a compaction writes per transaction, and trimPause is the
+	// pause after each. At 10 MB per second, compaction leaves enough disk throughput for the log.
 	trimStep  = 1 << 20
 	trimPause = 100 * time.Millisecond
 )
 
-// Expired says whether executions of a definition with a status that left State at a time are no
-// longer kept. Of two it must not be the earlier one alone that still is.
+// Expired reports whether the retention has ended for executions with a definition, status and archive time. It
+// must be monotonic: if a time has expired, so have all earlier times.
 type Expired func(definition string, status types.Status, left types.Micros) bool
 
-// Never has expired.
+// Never is an Expired function under which no execution expires.
 func Never(string, types.Status, types.Micros) bool { return false }
 
 // Retention says which executions and tombstones a store may erase.
 type Retention struct {
 	Expired Expired
-	// At is an index before which nobody reads any more. Only copies with a tombstone up to it are erased.
+	// At is the lowest index that readers still use. Only copies with a tombstone up to At are erased.
 	At uint64
 	// Manifest, unless nil, is the one as of At. A tombstone outside its segments is erased too.
 	Manifest *types.Manifest
@@ -52,11 +52,11 @@ func (k Retention) needs(b tombstone) bool {
 	return i < len(all) && all[i].From < b.at
 }
 
-// cull is the executions that one call may erase.
+// cull is the set of executions that one call may erase.
 type cull struct {
 	Retention
-	dead   map[copyKey]dead // have a tombstone, and are in a file
-	number map[*block]int   // how many of these a block has that did not expire besides
+	dead   map[copyKey]dead // copies in files that have a tombstone
+	number map[*block]int   // per block, the dead copies that have not also expired
 }
 
 type dead struct {
@@ -66,9 +66,9 @@ type dead struct {
 	kind  kind
 }
 
-// Trim frees the disk of what has expired, came back or was deleted, and says how many executions
-// that were. Each call drops the oldest file of which nothing is left, or writes one anew without what
-// is gone, in small steps with pauses. Call it again while it frees something.
+// Trim frees the disk space of expired, restored and deleted executions, and returns their number. Each call
+// handles the oldest eligible file. It deletes the file if no execution remains, and otherwise compacts it in
+// small steps with pauses. Call Trim again until it returns 0.
 func (s *Store) Trim(keep Retention) (freed int, err error) {
 	s.upkeep.Lock()
 	defer s.upkeep.Unlock()
@@ -80,7 +80,7 @@ func (s *Store) Trim(keep Retention) (freed int, err error) {
 		return 0, fmt.Errorf("write tombstones: %w", err)
 	}
 	s.retire(keep)
-	f, blocks, whole := s.worst(c)
+	f, blocks, whole := s.trimCandidate(c)
 	switch {
 	case f == nil:
 		return 0, nil
@@ -102,9 +102,9 @@ func (s *Store) cullOf(keep Retention) (c *cull, complete bool) {
 	blocks := s.blocks
 	s.mu.Unlock()
 	for _, e := range copies {
-		at, _ := place(blocks, e.target.Left)
+		at, _ := searchBlocks(blocks, e.target.Left)
 		if e.at > keep.At || at == 0 || !blocks[at-1].span.has(e.target.Left) {
-			continue // somebody may still read it, or it is still in memory
+			continue // a reader may still need the copy, or it is still in memory
 		}
 		b := blocks[at-1]
 		c.dead[copyKey{e.target.Exec, e.target.Left}] = dead{e.by, b.file, b, kind{e.target.Definition, e.target.Status}}
@@ -115,13 +115,13 @@ func (s *Store) cullOf(keep Retention) (c *cull, complete bool) {
 	return c, complete
 }
 
-// touches reports whether a block may hold an execution that is gone.
+// touches reports whether a block may hold an erasable execution.
 func (c *cull) touches(b *block) bool {
 	_, any := c.gone(b)
 	return any
 }
 
-// gone is how many executions of a block are known to be gone, and whether any may be.
+// gone returns the number of executions in a block that are known to be erasable, and whether any may be.
 func (c *cull) gone(b *block) (n int, any bool) {
 	n = c.number[b]
 	any = n > 0
@@ -139,9 +139,9 @@ func (c *cull) keeps(r *record) bool {
 	return !dead && !c.Expired(r.Definition, r.Status, r.LeftAt)
 }
 
-// worst finds the oldest file that is worth the work, with its blocks. The writer's are not: if
-// one of them is, the writer goes on in another.
-func (s *Store) worst(c *cull) (f *file, blocks []*block, whole bool) {
+// trimCandidate returns the oldest file that is worth trimming, with its blocks. It skips a file that the writer
+// uses, and makes the writer continue in a new file.
+func (s *Store) trimCandidate(c *cull) (f *file, blocks []*block, whole bool) {
 	s.mu.Lock()
 	all, files, current := s.blocks, s.files, s.current
 	written := map[*file]bool{current: true}
@@ -152,7 +152,7 @@ func (s *Store) worst(c *cull) (f *file, blocks []*block, whole bool) {
 			fresh = append(fresh, &block{head: *b.stored.head, file: b.file})
 		}
 	}
-	s.mu.Unlock() // many blocks take a while to look at
+	s.mu.Unlock() // checking many blocks is slow
 	of := map[*file][]*block{}
 	for _, some := range [][]*block{all, fresh} {
 		for _, b := range some {
@@ -178,7 +178,7 @@ func (s *Store) worst(c *cull) (f *file, blocks []*block, whole bool) {
 				s.begin(s.last().span.To)
 			}
 			s.mu.Unlock()
-			s.stir()
+			s.wakeWriter()
 		default:
 			return f, blocks, gone == total && len(files) > 1
 		}
@@ -186,7 +186,7 @@ func (s *Store) worst(c *cull) (f *file, blocks []*block, whole bool) {
 	return nil, nil, false
 }
 
-// drop removes a file of which nothing is left. Another takes over that its range was covered.
+// drop deletes a file without live executions. A neighbouring file records its range, so that no hole appears.
 func (s *Store) drop(f *file, blocks []*block, c *cull) (freed int, err error) {
 	s.mu.Lock()
 	at := slices.Index(s.files, f)
@@ -236,7 +236,7 @@ func putCovered(tx *bbolt.Tx, blocks []*block, tombstones []tombstone) error {
 	return nil
 }
 
-// cover adds a range in which nothing is left, to the one before if they join.
+// cover appends an empty block for a range, or extends the last block if that is empty and adjacent.
 func cover(blocks []*block, span Range, in *file) []*block {
 	if n := len(blocks); n > 0 && blocks[n-1].number == 0 && blocks[n-1].span.To == span.From {
 		blocks[n-1].span.To = span.To
@@ -260,7 +260,7 @@ func (s *Store) compactFile(f *file, blocks []*block, c *cull) (freed int, err e
 	var left []*block
 	for len(blocks) > 0 {
 		var n int
-		if n, blocks, left, err = s.renewSome(next, blocks, left, c); err != nil {
+		if n, blocks, left, err = s.compactSome(next, blocks, left, c); err != nil {
 			return 0, err
 		}
 		freed += n
@@ -296,8 +296,8 @@ func (s *Store) compactFile(f *file, blocks []*block, c *cull) (freed int, err e
 	})
 }
 
-// renewSome writes what is left of the next blocks to a file.
-func (s *Store) renewSome(next *file, blocks, left []*block, c *cull) (freed int, rest, all []*block, err error) {
+// compactSome copies the live executions of the next blocks to a file.
+func (s *Store) compactSome(next *file, blocks, left []*block, c *cull) (freed int, rest, all []*block, err error) {
 	var rows []row
 	for size := 0; size < trimStep && len(blocks) > 0; blocks = blocks[1:] {
 		b := blocks[0]
@@ -328,7 +328,7 @@ func (s *Store) renewSome(next *file, blocks, left []*block, c *cull) (freed int
 	return freed, blocks, left, err
 }
 
-// pause lets others have the disk, unless the store is about to close.
+// pause leaves the disk to other writers for trimPause. It returns ErrClosed if the store closes meanwhile.
 func (s *Store) pause() error {
 	timer := time.NewTimer(trimPause)
 	defer timer.Stop()
@@ -340,7 +340,7 @@ func (s *Store) pause() error {
 	}
 }
 
-// draft makes a file that is to take the place of another.
+// draft creates the replacement for a file.
 func (s *Store) draft(f *file) (*file, error) {
 	if s.dir == "" {
 		return openTemporary(f.first, s.guard)
@@ -361,8 +361,7 @@ func (s *Store) compactBlock(b *block, c *cull) (r row, kept head, err error) {
 	return s.rowsOf(b, b.span, c.keeps)
 }
 
-// replace puts other blocks in the place of those of a file. What readers still hold of it is read
-// from the next one.
+// replace swaps the blocks of a file for new ones. Readers that still hold the old blocks read from next.
 func (s *Store) replace(f, next *file, blocks []*block, c *cull) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// flushAfter bounds how long an execution is in memory alone, so that a start has little to apply
-	// again. A block is written then, and written anew while it grows.
+	// flushAfter bounds how long an execution is only in memory, so that a restart has little to replay. A partial
+	// block is written after this time, and is rewritten as it grows.
 	flushAfter = time.Second
-	// flushBlocks is how many full ones are written sooner. They share the two syncs of a transaction,
-	// for which those of the log may have to wait.
+	// flushBlocks is the number of full blocks that triggers an earlier write. They share the two syncs of one
+	// transaction, which may delay the syncs of the log.
 	flushBlocks = 4
 )
 
-// write is the goroutine that alone fills blocks and writes them, until closing.
+// write is the only goroutine that fills and writes blocks. It runs until the store closes.
 func (s *Store) write() {
 	defer close(s.ended)
 	timer := time.NewTimer(flushAfter)
@@ -37,8 +37,8 @@ func (s *Store) write() {
 		case <-s.closing:
 			open, all = false, s.dir != ""
 		}
-		s.form()
-		err := s.giveUp()
+		s.encodePending()
+		err := s.handleSuspects()
 		s.mu.Lock()
 		done := len(s.batches) > flushBlocks || s.waiting >= waitingMost/2 || s.unsaved >= waitingBytes/2
 		all = all || done && s.full(s.last()) || s.asked > s.synced() || s.batches[0].span.From < s.sealing
@@ -58,22 +58,22 @@ func (s *Store) write() {
 	}
 }
 
-// fail ends the writer: whoever adds next hears why.
+// fail records the error that stopped the writer. The next Add returns it.
 func (s *Store) fail(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failed = err
-	s.tell()
+	s.notifyWaiters()
 }
 
-// tell has those who wait for the writer look again. The caller holds mu.
-func (s *Store) tell() {
+// notifyWaiters wakes the goroutines that wait for the writer. The caller holds mu.
+func (s *Store) notifyWaiters() {
 	close(s.wrote)
 	s.wrote = make(chan struct{})
 }
 
-// form makes the kept form of what was added: it takes time, and nobody waits for it.
-func (s *Store) form() {
+// encodePending encodes the newly added items. Encoding is slow, so it runs here and not in Add.
+func (s *Store) encodePending() {
 	for {
 		s.mu.Lock()
 		raw := s.raw
@@ -96,8 +96,8 @@ func (s *Store) form() {
 	}
 }
 
-// piece is what a transaction writes of a batch, as it was when the writer looked.
-type piece struct {
+// batchWrite is the state of a batch that one transaction writes.
+type batchWrite struct {
 	of         *batch
 	span       Range
 	items      []*item
@@ -108,43 +108,43 @@ type piece struct {
 	disk       int // of the compressed block
 }
 
-// flush writes what memory has more than the disk: blocks that are done, or all.
+// flush writes the unsaved data of the completed batches or, if all is set, of every batch.
 func (s *Store) flush(all bool) error {
 	for {
-		pieces, err := s.pieces(all)
+		writes, err := s.prepareWrites(all)
 		if err != nil {
 			return err
 		}
 		again := false
-		for len(pieces) > 0 && !again {
-			f := pieces[0].of.file
+		for len(writes) > 0 && !again {
+			f := writes[0].of.file
 			n := 1
-			for n < len(pieces) && pieces[n].of.file == f {
+			for n < len(writes) && writes[n].of.file == f {
 				n++
 			}
-			err := s.save(f, pieces[:n])
+			err := s.save(f, writes[:n])
 			if damaged := (*guard.Damaged)(nil); errors.As(err, &damaged) {
 				err, again = s.setAside(f, err), true
 			}
 			if err != nil {
 				return err
 			}
-			pieces = pieces[n:]
+			writes = writes[n:]
 		}
 		if !again {
-			s.settle()
+			s.releaseSaved()
 			return nil
 		}
 	}
 }
 
-// pieces says what is to be written, each to a file.
-func (s *Store) pieces(all bool) ([]piece, error) {
+// prepareWrites encodes the batches that need writing, and assigns each to a file.
+func (s *Store) prepareWrites(all bool) ([]batchWrite, error) {
 	s.mu.Lock()
-	var some []piece
+	var some []batchWrite
 	for _, b := range s.batches {
 		if b.saved < b.span.To && (all || b != s.last()) {
-			some = append(some, piece{of: b, span: b.span, items: b.items, tombstones: b.tombstones})
+			some = append(some, batchWrite{of: b, span: b.span, items: b.items, tombstones: b.tombstones})
 		}
 	}
 	s.mu.Unlock()
@@ -152,18 +152,18 @@ func (s *Store) pieces(all bool) ([]piece, error) {
 		p := &some[i]
 		p.encode()
 		if s.dir == "" && s.current == nil && len(p.items)+len(p.tombstones) == 0 {
-			s.saved(p) // there is nothing to keep yet, so no file for it
+			s.saved(p) // no data yet, so no file is needed
 			continue
 		}
 		if err := s.assign(p); err != nil {
 			return nil, err
 		}
 	}
-	return slices.DeleteFunc(some, func(p piece) bool { return p.of.file == nil }), nil
+	return slices.DeleteFunc(some, func(p batchWrite) bool { return p.of.file == nil }), nil
 }
 
-// encode makes the rows of a piece; of a block that has only come to cover more, the head alone.
-func (p *piece) encode() {
+// encode builds the rows to write. If only the range of the block has grown, it builds only the head.
+func (p *batchWrite) encode() {
 	had := p.of.stored
 	if had.head != nil && had.items == len(p.items) {
 		h := *had.head
@@ -176,7 +176,7 @@ func (p *piece) encode() {
 			p.bytes += weight(&records[i].Kept)
 		}
 		if len(records) > 0 {
-			p.row.terms = sealed(termsOf(records), p.span.From)
+			p.row.terms = appendChecksum(termsOf(records), p.span.From)
 			p.row.block = encodeRecords(p.span.From, records)
 			p.disk = len(p.row.block)
 		}
@@ -186,8 +186,8 @@ func (p *piece) encode() {
 	p.row.from, p.row.head = p.span.From, p.head.encode()
 }
 
-// assign gives a batch its file: the current one, or the next when that is full or old.
-func (s *Store) assign(p *piece) error {
+// assign selects the file for a batch: the current file, or a new one if that is full or too old.
+func (s *Store) assign(p *batchWrite) error {
 	if p.of.file != nil || s.useCurrent(p) {
 		return nil
 	}
@@ -195,13 +195,13 @@ func (s *Store) assign(p *piece) error {
 	full := s.current
 	s.mu.Unlock()
 	if full != nil {
-		full.rest()
+		full.releasePages()
 	}
 	_, err := s.makeFile(p.span.From, p.of)
 	return err
 }
 
-func (s *Store) useCurrent(p *piece) bool {
+func (s *Store) useCurrent(p *batchWrite) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.current == nil || s.current.full(p.head.newestLeft(), s.fileMost) {
@@ -215,7 +215,7 @@ func (f *file) full(left types.Micros, most int) bool {
 	return f.number >= most || f.bytes >= fileBytes || f.began > 0 && left >= f.began+fileSpan
 }
 
-// wrote counts what a file was given.
+// wrote adds written executions to the counters of the file.
 func (f *file) wrote(number int, bytes int64, left types.Micros) {
 	f.number += number
 	f.bytes += bytes
@@ -224,7 +224,8 @@ func (f *file) wrote(number int, bytes int64, left types.Micros) {
 	}
 }
 
-// makeFile makes a file for what begins behind an index. For a batch it is the writer's from now on.
+// makeFile creates a file for the blocks after an index. If b is not nil, the file becomes the writer's current
+// file.
 func (s *Store) makeFile(first uint64, b *batch) (f *file, err error) {
 	if s.dir == "" {
 		f, err = openTemporary(first, s.guard)
@@ -244,11 +245,11 @@ func (s *Store) makeFile(first uint64, b *batch) (f *file, err error) {
 	return f, nil
 }
 
-// save writes pieces to their file in one transaction.
-func (s *Store) save(f *file, pieces []piece) error {
+// save writes batches to their file in one transaction.
+func (s *Store) save(f *file, writes []batchWrite) error {
 	err := f.update(func(tx *bbolt.Tx) error {
-		for i := range pieces {
-			p := &pieces[i]
+		for i := range writes {
+			p := &writes[i]
 			if err := p.row.put(tx); err != nil {
 				return err
 			}
@@ -264,14 +265,14 @@ func (s *Store) save(f *file, pieces []piece) error {
 		return err
 	}
 	s.committed()
-	for i := range pieces {
-		s.saved(&pieces[i])
+	for i := range writes {
+		s.saved(&writes[i])
 	}
 	return nil
 }
 
-// saved notes that a piece is on the disk.
-func (s *Store) saved(p *piece) {
+// saved records that a write is on disk.
+func (s *Store) saved(p *batchWrite) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := p.of
@@ -284,8 +285,8 @@ func (s *Store) saved(p *piece) {
 	b.stored = stored{head: p.head, items: len(p.items), tombstones: len(p.tombstones), bytes: p.bytes, disk: p.disk}
 }
 
-// settle lets memory go of blocks that are done, and tells those who wait.
-func (s *Store) settle() {
+// releaseSaved drops the completed and saved batches from memory, and wakes the waiting goroutines.
+func (s *Store) releaseSaved() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	last := s.last()
@@ -298,12 +299,12 @@ func (s *Store) settle() {
 		}
 		return true
 	})
-	s.tell()
+	s.notifyWaiters()
 }
 
-// insert adds a block in its place. Who reads the old slice is not disturbed. The caller holds mu.
+// insert adds a block in sorted order, without affecting readers of the old slice. The caller holds mu.
 func (s *Store) insert(b *block) {
-	at, _ := place(s.blocks, b.span.From)
+	at, _ := searchBlocks(s.blocks, b.span.From)
 	if at == len(s.blocks) {
 		s.blocks = append(s.blocks, b)
 		return
