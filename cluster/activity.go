@@ -16,19 +16,19 @@ import (
 )
 
 const (
-	// sampleEvery is the time that a Sample is of, and samplesShown how many are shown: five minutes.
+	// sampleEvery is the interval that a Sample covers. samplesShown samples cover five minutes.
 	sampleEvery  = 2 * time.Second
 	samplesShown = 150
 	sampleStep   = fsm.Millis(sampleEvery / time.Millisecond)
-	// maxPulses leaves room for times in which two nodes led.
+	// maxPulses allows for intervals with two leaders.
 	maxPulses = 2 * samplesShown
-	// pulseGrace is how late a pulse may be before its time is shown as one in which nothing was done.
+	// pulseGrace is how late a pulse may arrive before its interval is shown as idle.
 	pulseGrace = time.Second
 )
 
-// Activity knows what the cluster did lately. A node reads the event counters of the entries that it proposed
-// every sampleEvery, and tells the others: so all show the same, a log that is applied again counts
-// for nothing, and what was counted outlives its leader. Samples may be called from any goroutine.
+// Activity records the cluster's recent throughput and latency. Every sampleEvery, a node reads the event counters
+// of the entries that it proposed and sends the result to its peers. All nodes therefore show the same samples, a
+// log replay is not counted, and the samples survive a failover. Samples may be called from any goroutine.
 type Activity struct {
 	self          fsm.NodeID
 	links         links
@@ -38,31 +38,31 @@ type Activity struct {
 	log           *slog.Logger
 	missed        chan struct{} // capacity 1: there is a gap before the newest pulse
 
-	// How far run has read the event counters.
+	// The counter values at the previous read. Only run uses them.
 	events           [len(eventCounters{}.events)]int64
 	commit, dispatch meter.Counts
 
 	mu     sync.Mutex
 	pulses []pulse
-	newest fsm.Millis // end of the one that was taken last
-	came   time.Time  // when that was heard of
+	newest fsm.Millis // end of the most recently recorded pulse
+	came   time.Time  // when that pulse arrived
 }
 
-// Sample is what the cluster did in sampleEvery. Rates are by the second.
+// Sample holds the cluster's throughput and latency for one interval of sampleEvery. Rates are per second.
 type Sample struct {
 	End                                      fsm.Millis
 	Started, Completed, Failed, Tasks        float64
 	CommitP50, CommitP99, QueueP50, QueueP99 time.Duration
 }
 
-// pulse is the part that one node has in a Sample.
+// pulse is one node's contribution to a Sample.
 type pulse struct {
 	Node   fsm.NodeID
 	Sample Sample
 }
 
-// Samples gives the newest ones, oldest first and without a gap. They end by the clock of the node
-// that told last, which need not agree with the one here.
+// Samples returns the newest samples, oldest first and without gaps. Their end times follow the clock of the node
+// that reported last, which may differ from the local clock.
 func (a *Activity) Samples() []Sample {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -86,19 +86,19 @@ func (a *Activity) Samples() []Sample {
 	return all
 }
 
-// add takes in the part of one node. Of the times of two leaders the longer ones count.
+// add merges the contribution of one node. If there were two leaders, the higher latencies count.
 func (s *Sample) add(o Sample) {
 	s.Started, s.Completed, s.Failed, s.Tasks = s.Started+o.Started, s.Completed+o.Completed, s.Failed+o.Failed, s.Tasks+o.Tasks
 	s.CommitP50, s.CommitP99 = max(s.CommitP50, o.CommitP50), max(s.CommitP99, o.CommitP99)
 	s.QueueP50, s.QueueP99 = max(s.QueueP50, o.QueueP50), max(s.QueueP99, o.QueueP99)
 }
 
-// run takes pulses until ctx ends.
+// run records and broadcasts pulses until ctx ends.
 func (a *Activity) run(ctx context.Context) {
 	var end time.Time
 	for {
 		next := time.Now().Truncate(sampleEvery).Add(sampleEvery)
-		if next.Equal(end) { // the timer was a little ahead of the clock
+		if next.Equal(end) { // the timer fired slightly before the wall clock reached end
 			next = next.Add(sampleEvery)
 		}
 		end = next
@@ -111,7 +111,7 @@ func (a *Activity) run(ctx context.Context) {
 		if _, leads := a.lead.Current(); leads || s != (Sample{}) {
 			s.End = fsm.Millis(end.UnixMilli())
 			a.note(pulse{a.self, s})
-			a.tell(pulse{a.self, s})
+			a.broadcast(pulse{a.self, s})
 		}
 	}
 }
@@ -133,8 +133,8 @@ func (a *Activity) read() Sample {
 	}
 }
 
-// tell sends a new pulse to the others. One that misses it gets it by recall.
-func (a *Activity) tell(p pulse) {
+// broadcast sends a new pulse to the peers. A peer that misses it fetches it in backfill.
+func (a *Activity) broadcast(p pulse) {
 	b, err := pack(p)
 	if err != nil {
 		a.log.Error("failed to report worker activity", "err", err)
@@ -147,8 +147,8 @@ func (a *Activity) tell(p pulse) {
 	}
 }
 
-// hear takes a new pulse of another node, on the goroutine of the link.
-func (a *Activity) hear(_ context.Context, _ fsm.NodeID, b []byte) ([]byte, error) {
+// receive records a new pulse from a peer. It runs on the goroutine of the link.
+func (a *Activity) receive(_ context.Context, _ fsm.NodeID, b []byte) ([]byte, error) {
 	var p pulse
 	if err := unpack(b, &p); err != nil {
 		return nil, err
@@ -157,7 +157,7 @@ func (a *Activity) hear(_ context.Context, _ fsm.NodeID, b []byte) ([]byte, erro
 	return nil, nil
 }
 
-// note keeps a pulse that was taken just now.
+// note records a new pulse, and triggers a backfill if earlier pulses are missing.
 func (a *Activity) note(p pulse) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -168,8 +168,8 @@ func (a *Activity) note(p pulse) {
 	a.keepLocked(p)
 }
 
-// keepLocked takes in pulses, each once. Those make room that are furthest from the newest: a clock
-// may have been ahead.
+// keepLocked stores pulses without duplicates. It evicts those that are furthest from the newest in either
+// direction, because a clock may have been ahead.
 func (a *Activity) keepLocked(pulses ...pulse) {
 	far := func(p pulse) fsm.Millis { return max(p.Sample.End-a.newest, a.newest-p.Sample.End) }
 	a.pulses = append(a.pulses, pulses...)
@@ -180,8 +180,8 @@ func (a *Activity) keepLocked(pulses ...pulse) {
 	a.pulses = a.pulses[:min(len(a.pulses), maxPulses)]
 }
 
-// recall asks the others for their pulses whenever some were missed here, until ctx ends.
-func (a *Activity) recall(ctx context.Context) {
+// backfill fetches the peers' pulses whenever this node has missed some, until ctx ends.
+func (a *Activity) backfill(ctx context.Context) {
 	for {
 		select {
 		case <-a.missed:
@@ -205,7 +205,7 @@ func (a *Activity) recall(ctx context.Context) {
 	}
 }
 
-// serve gives another node all pulses.
+// serve returns all pulses to a peer.
 func (a *Activity) serve(context.Context, fsm.NodeID, []byte) ([]byte, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

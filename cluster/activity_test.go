@@ -88,7 +88,7 @@ func TestNodesKnowHowFarTheOthersAreAndTheirSnapshots(t *testing.T) {
 		index, _ := l.p.stores.snaps.Newest()
 		want := SnapshotMark{index, fsm.Millis(time.Now().UnixMilli())}
 		time.Sleep(aliveFor)
-		for _, name := range []string{"second", "third"} { // a health comes after one of them at most
+		for _, name := range []string{"second", "third"} { // at most one of them is followed by a health report
 			c.mustPropose(l, name)
 			time.Sleep(3 * appliedEvery)
 			for _, n := range c.nodes {

@@ -14,40 +14,40 @@ import (
 	"github.com/pawlhq/pawl/syncx"
 )
 
-// application is how a node asks a cluster to take it in.
+// application is a node's request to join a cluster.
 type application struct {
 	Member   Member
-	Token    string // as `pawl cluster token` gave it, or
-	Was      proof  // the proof that this node was another one
-	Replaces string // as Members.Find takes it; may be empty
+	Token    string // from `pawl cluster token`; an alternative to Was
+	Was      proof  // proof of this node's previous identity
+	Replaces string // in a form that Members.Find accepts; may be empty
 	Standby  bool
 	TakeOver int64 // milliseconds; see fsm.Member
 }
 
-// proof shows that a node has the key of another one, whose disk it was. Its zero value is none.
+// proof shows that a rebuilt node holds the key of its previous identity. The zero value means no proof.
 type proof struct {
 	Key       []byte
-	Signature []byte // of what claim gives
+	Signature []byte // of the message that claim returns
 }
 
-// claim is what a node signs with the key that it had before.
+// claim returns the message that a rebuilt node signs with its previous key.
 func claim(before, now fsm.NodeID) []byte {
 	return fmt.Appendf(nil, "pawl: node %s goes on as %s", before, now)
 }
 
-// admission answers an application.
+// admission is the response to an application.
 type admission struct {
 	Admitted    bool
 	Cluster     genesis
 	Incarnation uint8
-	Reason      string // why not
-	Ask         string // where the leader is, which decides
+	Reason      string // why the node was rejected
+	Ask         string // the address of the leader, which decides
 }
 
-// errNobodyLeads is why a node cannot join now.
-var errNobodyLeads = errors.New("the cluster has no leader")
+// errNoLeader means that a node cannot join until a leader is elected.
+var errNoLeader = errors.New("the cluster has no leader")
 
-// admit answers a node that wants to join.
+// admit handles a node's request to join.
 func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
 	var a application
 	if err := unpack(b, &a); err != nil || a.Member.ID != from {
@@ -56,7 +56,7 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 	if _, open := p.Leadership.Current(); !open {
 		leader, _ := p.Leadership.Leader()
 		if leader.IsZero() || leader == p.Node {
-			return nil, errNobodyLeads
+			return nil, errNoLeader
 		}
 		return pack(admission{Ask: p.Members.member(leader).PeerAddr})
 	}
@@ -75,7 +75,7 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 	}
 	if a.Token != "" {
 		c.Token = sha256.Sum256([]byte(a.Token))
-	} else { // a node that was made new is what it was, whatever it once joined as
+	} else { // a rebuilt node keeps its current role, regardless of its join options
 		old, _ := p.Replica.View().Member(replaces)
 		if c.Member.Role, c.Member.TakeOver = old.Role, old.TakeOver; old.Role == fsm.Standby {
 			c.Member.Replaces = fsm.NodeID{}
@@ -92,7 +92,7 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 	if o.Result.Rejection != nil {
 		return pack(admission{Reason: o.Result.Rejection.Message})
 	}
-	if c.Member.Replaces != replaces { // a standby has no vote to hand on, so it goes at once
+	if c.Member.Replaces != replaces { // a standby has no vote to transfer, so it is removed at once
 		if err := p.Members.decide(ctx, &fsm.Command{Body: &fsm.ChangeMember{ID: replaces, Role: fsm.Removed}}); err != nil {
 			return nil, err
 		}
@@ -107,7 +107,7 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 	return pack(admission{Admitted: true, Cluster: g, Incarnation: id.Incarnation})
 }
 
-// replaced is the member whose place a node wants, zero for none.
+// replaced returns the member that an applicant wants to replace, or zero.
 func (p *Parts) replaced(a *application) (fsm.NodeID, error) {
 	if a.Replaces == "" {
 		return fsm.NodeID{}, nil
@@ -115,7 +115,7 @@ func (p *Parts) replaced(a *application) (fsm.NodeID, error) {
 	return p.Members.Find("replaces", a.Replaces)
 }
 
-// unfit says why a node cannot be let in, whatever State says.
+// unfit returns the reason to reject a node before a command is proposed, or "".
 func (p *Parts) unfit(from fsm.NodeID, a *application, replaces fsm.NodeID) string {
 	hello, _ := p.Net.Remote(from)
 	version := p.Replica.View().Version()

@@ -21,7 +21,7 @@ func TestFollowerThatIsBackGetsItsEntriesAtOnce(t *testing.T) {
 			n.restart()
 			c.until(2*time.Second, fmt.Sprint("entries after ", away), func() bool { return n.parts().Replica.Applied() >= at })
 		}
-		n.kill(disk.KeepAll) // the others still stop
+		n.kill(disk.KeepAll) // the other nodes must still be able to stop
 		c.mustPropose(l, "last")
 		time.Sleep(time.Minute)
 	})

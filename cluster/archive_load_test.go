@@ -11,10 +11,10 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// recalling gives a cluster with history, and a way to ask a node as its clients do.
+// recalling returns a cluster with history, and a function that sends a command to a node as a client would.
 func recalling(t *testing.T) (*testCluster, func(*node, fsm.Body) fsm.Result) {
 	c := newCluster(t, 3, func(_ int, n *node) { n.cfg.history = t.TempDir() })
-	c.token() // so all are upgraded
+	c.token() // waits until all nodes are upgraded
 	host := c.leader().host
 	host.mu.Lock()
 	host.work = 1000
@@ -67,7 +67,7 @@ func TestRecallThatWasBrokenOffIsFinishedByTheNextVerb(t *testing.T) {
 	}
 }
 
-// A follower hears the leader's refusal before it has applied that the execution has left.
+// A follower receives the leader's rejection before it has applied the entry that archived the execution.
 func TestNodeThatIsBehindFindsWhatHasJustLeft(t *testing.T) {
 	start := &fsm.StartExecution{Key: "k", Definition: []byte(`{"name":"d","schemaVersion":2,"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`)}
 	for name, x := range map[string]struct {
@@ -119,7 +119,8 @@ func TestRepeatedBulkAsksAgainForWhatItHadMissed(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		do(n, &fsm.SetStay{For: fsm.MinStay})
 		bulk := &fsm.Command{RequestID: fsm.RequestID{1}, Body: &fsm.Bulk{Verb: fsm.BulkRestart, IDs: []fsm.ExecID{id}}}
-		if _, err := n.p.Proposer.Propose(t.Context(), bulk); err != nil { // as if it had left just before
+		// As if the execution had just been archived.
+		if _, err := n.p.Proposer.Propose(t.Context(), bulk); err != nil {
 			t.Fatal(err)
 		}
 		out, err := archive.NewProposer(n.p.Archive).Propose(t.Context(), bulk)

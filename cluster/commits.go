@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// eagerFor is how long after a node has handed on a command or a read it is told of every commit.
+	// eagerFor is how long a node is notified of every commit after it has forwarded a command or a read.
 	eagerFor = time.Second
-	// tellAfter is how long the others wait to hear of a commit that follows another as closely. Mostly
-	// the next append tells them before: a message for each entry would take a lone caller a twentieth longer.
-	tellAfter = 5 * time.Millisecond
+	// notifyAfter delays the notification of the other nodes when commits follow each other within this time. The
+	// next append usually informs them first. A message per entry would add 5% to the latency of a single client.
+	notifyAfter = 5 * time.Millisecond
 )
 
-// commits tells the other nodes how far is committed as soon as the leader knows: raft does so
-// with its next append, and until then who asked a follower would wait.
+// commits sends the commit index to the other nodes as soon as the leader knows it. Raft sends it only with the
+// next append, and the clients of a follower would have to wait until then.
 type commits struct {
 	links links
 	lead  *Leadership
@@ -33,11 +33,11 @@ type commits struct {
 	newest atomic.Pointer[peer.Commit]
 
 	mu    sync.Mutex
-	asked map[fsm.NodeID]time.Time // last, by each node that is eager
+	asked map[fsm.NodeID]time.Time // the time of each eager node's last request
 }
 
-// reached notes that an entry of a term is committed. It is called on raft's goroutine. With more
-// entries under way the next append tells it soon enough, and for less.
+// reached records that an entry of a term is committed. It runs on Raft's goroutine. If more entries are in
+// flight, it does nothing, because the next append carries the commit index soon and at less cost.
 func (c *commits) reached(index, term uint64) {
 	if led, _ := c.lead.Current(); led != 0 && !c.lead.proposer.busy() {
 		c.newest.Store(&peer.Commit{Term: led, Index: index, Entry: term})
@@ -45,7 +45,7 @@ func (c *commits) reached(index, term uint64) {
 	}
 }
 
-// noting makes a node eager whose message goes to a handler.
+// noting wraps a handler so that the sender of each message becomes eager.
 func (c *commits) noting(h peer.Handler) peer.Handler {
 	return func(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
 		c.mu.Lock()
@@ -59,7 +59,7 @@ func (c *commits) noting(h peer.Handler) peer.Handler {
 	}
 }
 
-// eager gives the nodes that have asked for something of late.
+// eager returns the nodes that have sent a request within eagerFor.
 func (c *commits) eager() []fsm.NodeID {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,18 +67,18 @@ func (c *commits) eager() []fsm.NodeID {
 	return slices.Collect(maps.Keys(c.asked))
 }
 
-// run tells the others until ctx ends. What was not told yet when more is committed never is.
+// run notifies the other nodes until ctx ends. A newer commit replaces one that has not been sent yet.
 func (c *commits) run(ctx context.Context) {
-	var last *peer.Commit // that run has seen
-	var seen time.Time    // when
-	pause := time.NewTimer(tellAfter)
+	var last *peer.Commit // the last commit that run has seen
+	var seen time.Time    // when run saw it
+	pause := time.NewTimer(notifyAfter)
 	pause.Stop()
 	defer pause.Stop()
 	for {
 		select {
 		case <-c.wake:
 		case <-pause.C:
-			c.tell(last, c.lead.members.others())
+			c.notify(last, c.lead.members.others())
 			continue
 		case <-ctx.Done():
 			return
@@ -87,17 +87,17 @@ func (c *commits) run(ctx context.Context) {
 		switch {
 		case n == nil:
 			continue
-		case time.Since(seen) < tellAfter:
-			c.tell(n, c.eager())
-			pause.Reset(tellAfter)
+		case time.Since(seen) < notifyAfter:
+			c.notify(n, c.eager())
+			pause.Reset(notifyAfter)
 		default:
-			c.tell(n, c.lead.members.others())
+			c.notify(n, c.lead.members.others())
 		}
 		last, seen = n, time.Now()
 	}
 }
 
-func (c *commits) tell(n *peer.Commit, nodes []fsm.NodeID) {
+func (c *commits) notify(n *peer.Commit, nodes []fsm.NodeID) {
 	w := out{make([]byte, 0, 32)}
 	w.num(n.Term)
 	w.num(n.Index)
@@ -109,8 +109,8 @@ func (c *commits) tell(n *peer.Commit, nodes []fsm.NodeID) {
 	}
 }
 
-// hearCommit takes what another node that leads says, on the goroutine of the link.
-func hearCommit(t *peer.Transport) peer.Handler {
+// receiveCommit returns the handler for the leader's commit notifications. It runs on the goroutine of the link.
+func receiveCommit(t *peer.Transport) peer.Handler {
 	return func(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
 		r := in{b: b}
 		n := peer.Commit{Term: r.num(), Index: r.num(), Entry: r.num()}

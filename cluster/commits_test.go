@@ -8,7 +8,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// An idle cluster has no next append that could tell followers what is committed.
+// An idle cluster has no next append that could carry the commit index to the followers.
 func TestFollowersHaveACommandAsSoonAsTheLeader(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -49,6 +49,6 @@ func TestFollowerThatIsAskedHearsOfEveryCommitAndOthersOfTheLastOne(t *testing.T
 			at = c.mustPropose(asked, fmt.Sprint("type", i)).Position
 			hears(asked, viewEvery)
 		}
-		hears(other, tellAfter)
+		hears(other, notifyAfter)
 	})
 }

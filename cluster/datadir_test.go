@@ -43,7 +43,7 @@ func TestCommandsAcceptTheDataDirectoriesThatAServerAccepts(t *testing.T) {
 			}
 		})
 		defer func() { c.stopAll() }()
-		c.token() // so all are upgraded
+		c.token() // waits until all nodes are upgraded
 		c.agree()
 		n := c.nodes[0]
 		n.stop()
@@ -103,7 +103,7 @@ func TestNodeWithItsLogOnAnotherVolumeCanBeRebuilt(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		defer func() { c.stopAll() }()
-		c.token() // so all are upgraded
+		c.token() // waits until all nodes are upgraded
 		n := c.others(c.leader())[0]
 		n.stop()
 		if err := n.fs.MkdirAll("raft/lost+found", disk.FolderPerm); err != nil {

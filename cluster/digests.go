@@ -19,32 +19,32 @@ import (
 )
 
 const (
-	// markEvery is how many entries are between two marks: telling them costs nothing beside the
-	// work of so many.
+	// markEvery is the number of entries between two marks. Sending a mark costs little compared with applying
+	// that many entries.
 	markEvery = 1_024
-	// keepMarks is how many marks of each node are remembered. Nodes that are farther apart meet
-	// at later ones.
+	// keepMarks is the number of marks that are kept per node. Nodes that are further apart are compared at later
+	// marks.
 	keepMarks = 64
-	// tellMarks is how often nodes tell the marks that they have passed.
-	tellMarks = time.Second
+	// sendMarksEvery is how often a node sends its new marks.
+	sendMarksEvery = time.Second
 
-	// differsFile is what a node leaves that has taken itself out. It stands with what a rebuild
-	// removes.
+	// differsFile records that a node stopped because its State diverged. It is in the raft directory, so that a
+	// rebuild removes it.
 	differsFile = "raft/differs.json"
 )
 
-// mark is the digest of State as it was before the first entry at an index or behind it.
+// mark is the digest of State just before the first entry at or after an index.
 type mark struct {
 	index  uint64
 	digest fsm.Digest
 }
 
-// marks are the newest of a node, in ascending order.
+// marks holds the newest marks of a node, in ascending order.
 type marks []mark
 
 func (m *marks) add(x mark) {
 	if n := len(*m); n > 0 && (*m)[n-1].index >= x.index {
-		*m = slices.DeleteFunc(*m, func(old mark) bool { return old.index >= x.index }) // it started again
+		*m = slices.DeleteFunc(*m, func(old mark) bool { return old.index >= x.index }) // the node restarted
 	}
 	*m = append(*m, x)
 	if extra := len(*m) - keepMarks; extra > 0 {
@@ -60,9 +60,9 @@ func (m marks) at(index uint64) (fsm.Digest, bool) {
 	return m[i].digest, true
 }
 
-// Digests has the nodes compare their States. One that differs from a majority of the voters
-// ends itself, and the others go on; where no majority agrees all go on and say so, since
-// nobody can tell who is right. An idle cluster tells nothing.
+// Digests compares the State of the nodes. A node that differs from a majority of the voters exits, and the others
+// continue. If no majority agrees, the correct State is unknown, so all nodes log an error and continue. An idle
+// cluster sends no digests.
 type Digests struct {
 	self    fsm.NodeID
 	cfg     Config
@@ -74,20 +74,19 @@ type Digests struct {
 	mu     sync.Mutex
 	own    marks
 	heard  map[fsm.NodeID]*marks
-	news   bool   // something came since the last comparison
-	agreed uint64 // the newest mark at which this node is one of a majority
-	told   uint64 // marks up to this one were told
+	news   bool   // a mark was added since the last comparison
+	agreed uint64 // the newest mark at which this node agrees with a majority
+	told   uint64 // marks up to this index were sent
 	warned time.Time
 }
 
-// electorate is whom a node compares itself with.
+// electorate lists the nodes that a node compares its State with.
 type electorate interface {
 	voters() []fsm.NodeID
 	others() []fsm.NodeID
 }
 
-// note takes a mark that this node has come to. It is called on raft's goroutine and does not
-// block.
+// note records a mark of this node. It runs on Raft's goroutine and does not block.
 func (d *Digests) note(index uint64, digest fsm.Digest) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -95,8 +94,8 @@ func (d *Digests) note(index uint64, digest fsm.Digest) {
 	d.news = true
 }
 
-// hear takes marks of another node, on the goroutine of the link.
-func (d *Digests) hear(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
+// receive records the marks of a peer. It runs on the goroutine of the link.
+func (d *Digests) receive(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
 	r := in{b: b}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -114,9 +113,9 @@ func (d *Digests) hear(_ context.Context, from fsm.NodeID, b []byte) ([]byte, er
 	return nil, nil
 }
 
-// Run tells marks and compares them until ctx ends, or until this node has taken itself out.
+// Run sends and compares marks until ctx ends, or until this node exits because its State diverged.
 func (d *Digests) Run(ctx context.Context) error {
-	tick := time.NewTicker(tellMarks)
+	tick := time.NewTicker(sendMarksEvery)
 	defer tick.Stop()
 	for {
 		select {
@@ -124,16 +123,16 @@ func (d *Digests) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		d.tell()
+		d.broadcast()
 		if found := d.compare(); found != nil {
-			d.leave(found)
+			d.exitDiverged(found)
 			return nil
 		}
 	}
 }
 
-// tell tells the others the marks that this node has passed since it last did.
-func (d *Digests) tell() {
+// broadcast sends this node's new marks to its peers.
+func (d *Digests) broadcast() {
 	w := out{}
 	d.mu.Lock()
 	for _, m := range d.own {
@@ -149,15 +148,15 @@ func (d *Digests) tell() {
 		return
 	}
 	for _, id := range d.members.others() {
-		// Who does not hear of these, or does not know the message, is compared at later ones.
+		// A peer that misses or does not support this message is compared at later marks.
 		if err := d.links.Cast(id, peer.Digest, w.b); err != nil {
 			d.log.Debug("failed to send state digests", "peer", id, "err", err)
 		}
 	}
 }
 
-// compare looks at every mark that this node remembers, and gives the first at which a
-// majority of the voters agrees on another digest than this node's.
+// compare checks every stored mark of this node. It returns the first at which a majority of the voters agrees on
+// a different digest, or nil.
 func (d *Digests) compare() *poll {
 	d.mu.Lock()
 	news := d.news
@@ -179,21 +178,21 @@ func (d *Digests) compare() *poll {
 		}
 		if p.split && time.Since(d.warned) > tellAgain {
 			d.warned = time.Now()
-			d.complain(p)
+			d.logDivergence(p)
 		}
 	}
 	return nil
 }
 
-// poll is what the voters have at a mark.
+// poll holds the voters' digests at one mark.
 type poll struct {
 	Index    uint64            `json:"index"`
-	Node     string            `json:"node"` // that asks
+	Node     string            `json:"node"` // the node that compares
 	Majority bool              `json:"majority"`
 	Digests  map[string]string `json:"digests"` // by node
 
-	most  fsm.Digest // that of most voters
-	split bool       // they differ, and all that can be reached have told theirs
+	most  fsm.Digest // the most common digest among the voters
+	split bool       // digests differ, and there is a majority or all reachable voters have reported
 }
 
 func (d *Digests) pollLocked(m mark, voters []fsm.NodeID) *poll {
@@ -225,8 +224,8 @@ func (d *Digests) heardLocked(id fsm.NodeID, index uint64) (fsm.Digest, bool) {
 	return fsm.Digest{}, false
 }
 
-// complain tells of differences while this node goes on.
-func (d *Digests) complain(p *poll) {
+// logDivergence logs a divergence that does not stop this node.
+func (d *Digests) logDivergence(p *poll) {
 	text := "a node's state differs from the majority: it will exit and must be rebuilt from its peers"
 	if !p.Majority {
 		text = "the nodes have different states and no majority agrees: the correct state is unknown, so all nodes keep running"
@@ -234,8 +233,8 @@ func (d *Digests) complain(p *poll) {
 	d.log.Error(text, "index", p.Index, "digests", p.Digests)
 }
 
-// leave writes down what was seen, and ends this node.
-func (d *Digests) leave(p *poll) {
+// exitDiverged records the digests in differsFile, and stops this node.
+func (d *Digests) exitDiverged(p *poll) {
 	d.log.Error("this node's state differs from the majority", "index", p.Index, "digests", p.Digests)
 	b, err := json.MarshalIndent(p, "", "  ")
 	if err == nil {
@@ -251,9 +250,9 @@ func (d *Digests) leave(p *poll) {
 	d.exit(out.ExitCode(), out.Error())
 }
 
-// afterDifference makes the folder of a node that has taken itself out that of a new one, which gets
-// all from the others: a snapshot in it may hold what was wrong. It does so once. Where that is not
-// enough, somebody has to look.
+// afterDifference rebuilds a node that stopped because its State diverged. The node gets all data from its peers,
+// because its own snapshots may contain the wrong State. The rebuild happens only once. After a second divergence,
+// an operator must investigate.
 func afterDifference(cfg Config, deps Deps) error {
 	switch _, err := disk.ReadFile(cfg.FS, differsFile); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -275,13 +274,13 @@ func afterDifference(cfg Config, deps Deps) error {
 	return err
 }
 
-// differsError is the error of a node that has another State than most.
+// differsError means that the State of this node differs from the majority.
 type differsError struct {
 	dir  string
-	once bool // the next start mends it
+	once bool // the next start rebuilds the node
 }
 
-// Error says how the node comes back.
+// Error explains how to recover the node.
 func (e *differsError) Error() string {
 	text := "this node's state differs from the majority (" + differsFile + "), so the node has stopped. "
 	if e.once {
@@ -290,7 +289,7 @@ func (e *differsError) Error() string {
 	return text + "It was already rebuilt once: keep a copy of its data directory for a bug report, then run: pawl node rebuild --data " + cmp.Or(e.dir, "DIR")
 }
 
-// ExitCode lets a supervisor start the node again if that helps.
+// ExitCode lets a supervisor restart the node if a restart will rebuild it.
 func (e *differsError) ExitCode() int {
 	if e.once {
 		return guard.ExitInvariant

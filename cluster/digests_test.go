@@ -11,8 +11,8 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// damage gives nodes a State that no entry led to, each another one. Nothing else happens
-// meanwhile, and the index that it takes is that of an entry without commands.
+// damage corrupts the State of each given node in a different way. The cluster is idle meanwhile, and the change
+// uses the index of an entry without commands.
 func (c *testCluster) damage(nodes ...*node) {
 	c.t.Helper()
 	c.agree()
@@ -27,7 +27,7 @@ func (c *testCluster) damage(nodes ...*node) {
 	}
 }
 
-// pass has the cluster come to the next mark, at which nodes compare themselves.
+// pass advances the cluster to the next mark, at which the nodes compare their digests.
 func (c *testCluster) pass(n *node) uint64 {
 	c.t.Helper()
 	next := (n.p.Replica.Applied()/markEvery + 1) * markEvery
@@ -43,7 +43,7 @@ func (d *Digests) upTo() uint64 {
 	return d.agreed
 }
 
-// ended gives why a node wanted to end, empty if it did not.
+// ended returns the reason why a node tried to exit, or "".
 func (n *node) ended() string {
 	n.c.mu.Lock()
 	defer n.c.mu.Unlock()
@@ -115,7 +115,7 @@ func TestAllGoOnWhenNobodyCanTellWhoDiffers(t *testing.T) {
 	})
 }
 
-// Nodes that were away, with a log or a snapshot to catch up by, come to the same marks.
+// Nodes that catch up from the log or from a snapshot reach the same marks.
 func TestNodesThatAgreeStay(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(_ int, n *node) { n.cfg.TrailingLogs, n.cfg.WALKeep, n.cfg.WALSegment = 1, 1, 32<<10 })

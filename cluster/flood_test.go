@@ -11,7 +11,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// The entries of the fixture have no background work, so what is left to the agenda never ends.
+// The fixture's entries do no background work, so the work on the agenda never finishes.
 func TestCostlyStartsWaitInTheQueueAndNotInTheAgenda(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1)

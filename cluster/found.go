@@ -50,7 +50,7 @@ type founder struct {
 	cfg     Config
 	net     network
 	log     *slog.Logger
-	seed    beginning
+	seed    seedID
 	suggest func() []string
 	waiting func(what string)
 	self    func() Member
@@ -93,7 +93,7 @@ type genesis struct {
 	Version fsm.Version
 }
 
-func newFounder(cfg Config, net network, ids *identities, was former, seed beginning, self func() Member, deps Deps) *founder {
+func newFounder(cfg Config, net network, ids *identities, was former, seed seedID, self func() Member, deps Deps) *founder {
 	f := &founder{
 		cfg: cfg, net: net, log: deps.Log, ids: ids, former: was, seed: seed, self: self, suggest: deps.Suggest, waiting: deps.Waiting,
 		founded: make(chan struct{}), seen: map[fsm.NodeID]string{}, hosts: map[string]string{}, older: map[fsm.NodeID]bool{}, admitted: ids.id.Admitted,
@@ -154,7 +154,7 @@ func (f *founder) run(ctx context.Context) error {
 // whoever is told of it by waiting.
 func (f *founder) tellWait(err error) {
 	var without *foundedError
-	var unwanted *unwantedError
+	var unwanted *joinRejectedError
 	var lost *lostFounderError
 	if errors.As(err, &without) || errors.As(err, &unwanted) || errors.As(err, &lost) {
 		f.log.Error("waiting for a cluster", "expect", f.cfg.Expect, "err", err)

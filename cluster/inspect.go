@@ -14,29 +14,29 @@ import (
 	"github.com/pawlhq/pawl/platform"
 )
 
-// Folder is what the data folder of a node holds.
+// Folder describes the contents of a node's data directory.
 type Folder struct {
 	Node      fsm.NodeID
 	Cluster   string // id of the cluster, empty while the node belongs to none
 	Members   []Member
-	First     uint64 // entry of the log
+	First     uint64 // index of the first log entry
 	Last      uint64
-	Snapshot  uint64 // entry up to which the newest snapshot reaches, 0 without one
+	Snapshot  uint64 // index of the newest snapshot; 0 if there is none
 	Damaged   []error
-	Spoilt    int   // files of ended executions that cannot be read
-	Copy      bool  // other nodes have to say how far they are before the node takes part
+	Spoilt    int   // number of unreadable history files
+	Copy      bool  // the node must learn its peers' progress before it participates
 	Size      int64 // of all files
 	Free      uint64
 	Total     uint64 // of the disk
-	LeastFree uint64 // what a start needs
+	LeastFree uint64 // the free disk space that a start requires
 }
 
-// errSeen ends the reading of stores before anything is changed.
+// errSeen aborts the opening of the stores before anything is changed.
 var errSeen = errors.New("inspection is complete")
 
-// Inspect reads the data folder of a node that does not run as its start would, and changes
-// nothing. The error is the one that would keep the node from starting; what was read by then
-// is given with it. It wraps disk.ErrLocked while the node runs.
+// Inspect reads the data directory of a stopped node as a start would, but changes nothing. It returns the error
+// that would prevent the start, together with the data that it has read until then. The error wraps disk.ErrLocked
+// while the node runs.
 func Inspect(dir string) (f Folder, err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return f, err
@@ -56,7 +56,7 @@ func Inspect(dir string) (f Folder, err error) {
 		return f, err
 	}
 	if err := f.read(dir, fsys); err != nil {
-		return f, errors.Join(unlocked(dir), err) // a start may have come between
+		return f, errors.Join(unlocked(dir), err) // the node may have started meanwhile
 	}
 	return f, nil
 }
@@ -102,7 +102,7 @@ func (f *Folder) read(dir string, fsys disk.FS) error {
 
 func (f *Folder) readHistory(dir string) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		return nil // a start makes it
+		return nil // a start creates it
 	}
 	s, err := history.Open(history.Options{Dir: dir, ReadOnly: true})
 	if err != nil {
@@ -112,7 +112,7 @@ func (f *Folder) readHistory(dir string) error {
 	return s.Close()
 }
 
-// unlocked says whether a node has the folder, without taking it.
+// unlocked returns an error if a node has locked the directory. It does not keep the lock.
 func unlocked(dir string) error {
 	lock, err := lockShared(dir)
 	if err != nil {
@@ -121,7 +121,7 @@ func unlocked(dir string) error {
 	return lock.Close()
 }
 
-// sizeOf is what the files of a folder take on the disk.
+// sizeOf returns the disk space that the files in a directory occupy.
 func sizeOf(dir string) (n int64, err error) {
 	// Unlike filepath.WalkDir, this follows dir if it is a symbolic link.
 	err = fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {

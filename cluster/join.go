@@ -21,12 +21,11 @@ const (
 	formerVersion = 1
 )
 
-// former is what a node that was made new from the others keeps of the one that it was, until
-// it has its place.
+// former is the previous identity of a rebuilt node. The node keeps it until it has rejoined the cluster.
 type former struct {
 	node  fsm.NodeID         // zero for none
 	key   ed25519.PrivateKey // nil when it was lost
-	peers []string           // where the others were
+	peers []string           // the addresses of the other nodes
 }
 
 func (x *former) encode() []byte {
@@ -41,7 +40,7 @@ func (x *former) encode() []byte {
 	return w.b
 }
 
-// readFormer reads what a node was before, if it was one.
+// readFormer reads the previous identity of a node. It returns the zero value if there is none.
 func readFormer(fsys disk.FS) (x former, err error) {
 	body, err := readSealed(fsys, formerFile, formerMagic, formerVersion)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -59,11 +58,10 @@ func readFormer(fsys disk.FS) (x former, err error) {
 	return x, r.err
 }
 
-// joins reports whether the node is to become a member of a cluster that there is.
+// joins reports whether the node should join an existing cluster.
 func (f *founder) joins() bool { return f.cfg.Token != "" || f.former.key != nil }
 
-// join asks each node that was found and has a cluster, and where it says that the leader is,
-// to take this one in.
+// join sends a join request to each discovered cluster member, and follows redirects to the leader.
 func (f *founder) join(ctx context.Context) error {
 	f.mu.Lock()
 	hosts := maps.Clone(f.hosts)
@@ -91,15 +89,15 @@ func (f *founder) join(ctx context.Context) error {
 		}
 	}
 	slices.Sort(errs)
-	return &unwantedError{strings.Join(slices.Compact(errs), "; ")}
+	return &joinRejectedError{strings.Join(slices.Compact(errs), "; ")}
 }
 
-// unwantedError says why a cluster does not take the node in.
-type unwantedError struct{ why string }
+// joinRejectedError holds the reasons why a cluster rejected this node.
+type joinRejectedError struct{ why string }
 
-func (e *unwantedError) Error() string { return "the cluster rejected this node: " + e.why }
+func (e *joinRejectedError) Error() string { return "the cluster rejected this node: " + e.why }
 
-// apply asks the node at an address. It returns where else to ask, if that node knows.
+// apply sends a join request to an address. It returns the leader's address if the node there redirects it.
 func (f *founder) apply(ctx context.Context, addr string) (elsewhere string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, promiseTime)
 	defer cancel()
@@ -148,9 +146,9 @@ func (f *founder) submit(ctx context.Context, to fsm.NodeID, x application) (a a
 	return a, err
 }
 
-// applications are the ways in that the node has, in the order in which it tries them. The proof
-// of who it was comes first: a node that once joined by a token mostly still has that in its
-// settings, used up.
+// applications returns the node's join requests, in the order in which to try them. The proof of its previous
+// identity comes first, because a node that once joined with a token usually still has the used token in its
+// settings.
 func (f *founder) applications() []application {
 	var all []application
 	a := application{Member: f.self(), Standby: f.cfg.Standby, TakeOver: f.cfg.TakeOver.Milliseconds()}

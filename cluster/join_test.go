@@ -12,7 +12,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// token gives one that lets a node join.
+// token returns a join token.
 func (c *testCluster) token() string {
 	c.t.Helper()
 	var token string
@@ -24,7 +24,7 @@ func (c *testCluster) token() string {
 	return token
 }
 
-// newcomer is a node with an empty disk that knows where the others are.
+// newcomer returns a node with an empty disk that knows the addresses of the others.
 func (c *testCluster) newcomer(name string, tunes ...func(*Config)) *node {
 	x := &node{c: c, name: name, fs: disk.Faulty(disk.Mem(), disk.Plan{}), now: time.Now}
 	x.cfg = c.nodes[0].cfg
@@ -39,7 +39,7 @@ func (c *testCluster) newcomer(name string, tunes ...func(*Config)) *node {
 	return x
 }
 
-// join starts a newcomer and makes it one of the nodes.
+// join starts a newcomer and adds it to the test cluster.
 func (c *testCluster) join(name string, tunes ...func(*Config)) *node {
 	c.t.Helper()
 	x := c.newcomer(name, tunes...)
@@ -51,12 +51,12 @@ func (c *testCluster) join(name string, tunes ...func(*Config)) *node {
 	return x
 }
 
-// leave takes a node that is gone for good out of the test.
+// leave removes a permanently lost node from the test cluster.
 func (c *testCluster) leave(n *node) {
 	c.nodes = slices.DeleteFunc(c.nodes, func(o *node) bool { return o == n })
 }
 
-// voting gives the names of the nodes that vote, as the leader's configuration has them.
+// voting returns the names of the voters in the leader's configuration.
 func (c *testCluster) voting() string {
 	var names []string
 	for _, id := range c.leader().p.Members.voters() {
@@ -132,7 +132,7 @@ func TestClusterGrowsToFiveAndShrinksToOne(t *testing.T) {
 		c.join("n4", withToken(c.token()))
 		c.untilVoting("n0 n1 n2 n3 n4")
 		c.agree()
-		for len(c.nodes) > 1 { // the leader goes as well
+		for len(c.nodes) > 1 { // the leader is removed too
 			n := c.nodes[0]
 			if _, _, err := c.leader().p.Members.Change(context.Background(), &fsm.ChangeMember{ID: n.p.Node, Role: fsm.Removed}, false); err != nil {
 				t.Fatal(err)
@@ -196,12 +196,12 @@ func TestStandbyTakesThePlaceOfAVoterThatIsGone(t *testing.T) {
 	})
 }
 
-// Two nodes are replaced at once while every leader dies a moment after it began to lead.
+// Two nodes are replaced at once, while every leader crashes shortly after its election.
 func TestReplacementsGoOnWhoeverLeads(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 5)
 		defer func() { c.stopAll() }()
-		c.token() // so all are upgraded
+		c.token() // waits until all nodes are upgraded
 		gone := c.others(c.leader())[:2]
 		for i, n := range gone {
 			n.kill(disk.KeepNone)
@@ -254,7 +254,7 @@ func TestChangesThatWouldLeaveNoMajorityAreRefused(t *testing.T) {
 	})
 }
 
-// A node that is lost before all know the newest version would keep the others from it for ever.
+// A node that is lost during an upgrade would otherwise block the new version permanently.
 func TestNodeLostBeforeAnUpgradeIsOverCanBeRemoved(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(i int, n *node) {
@@ -279,7 +279,7 @@ func TestNodeLostBeforeAnUpgradeIsOverCanBeRemoved(t *testing.T) {
 	})
 }
 
-// Containers that are made anew get other addresses, and find each other by one of them.
+// Recreated containers get new addresses, and find each other through one known address.
 func TestNodesThatAllMovedFindEachOther(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -14,22 +14,22 @@ import (
 const chunkedCommands = fsm.Version5
 
 const (
-	// largeBytes bounds the commands that a node has under way in pieces.
+	// largeBytes bounds the total size of the chunked commands that a node has in flight.
 	largeBytes = 128 << 20
-	// largeTurns is how many of them send pieces at a time, so that others find room in the entries.
+	// largeTurns is the number of commands that send chunks at a time. It leaves space in the entries for others.
 	largeTurns = 2
-	// largePause is before another try, when State had no room for the pieces.
+	// largePause is the delay before a retry when State had no capacity for the chunks.
 	largePause = 100 * time.Millisecond
 )
 
-// largeError is what propose says of a command that has to go in pieces.
+// largeError is returned by propose for a command that must be split into chunks.
 type largeError struct{ size int }
 
 func (e *largeError) Error() string {
 	return fmt.Sprintf("the request has %d bytes; at most %d are allowed", e.size, fsm.MaxCommandBytes)
 }
 
-// admitLarge takes room for a large command, which inPieces gives back.
+// admitLarge reserves capacity for a large command. proposeChunked releases it.
 func (p *Proposer) admitLarge(c *fsm.Command, large *largeError) error {
 	if err := fsm.Validate(c); err != nil {
 		return err
@@ -41,8 +41,8 @@ func (p *Proposer) admitLarge(c *fsm.Command, large *largeError) error {
 	return nil
 }
 
-// inPieces takes a large command to the log.
-func (p *Proposer) inPieces(ctx context.Context, c *fsm.Command, large *largeError, limit time.Time) (fsm.Outcome, error) {
+// proposeChunked proposes a large command in chunks.
+func (p *Proposer) proposeChunked(ctx context.Context, c *fsm.Command, large *largeError, limit time.Time) (fsm.Outcome, error) {
 	defer p.large.Add(-int64(large.size))
 	ctx, cancel := context.WithDeadline(ctx, limit)
 	defer cancel()
@@ -78,7 +78,7 @@ func (p *Proposer) inPieces(ctx context.Context, c *fsm.Command, large *largeErr
 	}
 }
 
-// stage proposes the pieces before the last. They do nothing by themselves, and no harm when they come twice.
+// stage proposes all chunks but the last. They have no effect on their own, and duplicates are harmless.
 func (p *Proposer) stage(ctx context.Context, pieces []*fsm.Command) (staged bool, err error) {
 	for _, piece := range pieces {
 		out, err := p.Propose(ctx, piece)

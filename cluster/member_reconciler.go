@@ -98,7 +98,7 @@ func (s *reconciler) updatePeers() {
 			changed = s.members.learn(m) || changed
 		case configured[m.ID.String()] || len(configured) == 0 || s.expelled[m.ID]:
 		case m.ID == s.members.self:
-			s.exit(guard.ExitIdentity, peer.RefusedExpelled.String()+". "+guard.Anew)
+			s.exit(guard.ExitIdentity, peer.RefusedExpelled.String()+". "+guard.RebuildAdvice)
 		default:
 			s.expelled[m.ID] = true
 			s.members.forget(m.ID)

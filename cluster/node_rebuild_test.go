@@ -8,14 +8,14 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 )
 
-// A node whose log was deleted refuses to start. Made new, it proves who it was and needs no token,
-// even when the first attempt to empty its folder was broken off.
+// A node whose log was deleted refuses to start. After a rebuild it proves its previous identity and needs no
+// token, even if the first attempt to empty its directory was interrupted.
 func TestDamagedNodeIsMadeNewFromTheOthers(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		defer func() { c.stopAll() }()
 		c.mustPropose(c.leader(), "before")
-		c.token() // so all are upgraded
+		c.token() // waits until all nodes are upgraded
 		n := c.others(c.leader())[0]
 		was := n.p.Node
 		n.stop()

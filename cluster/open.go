@@ -53,7 +53,7 @@ type Parts struct {
 	cfg        Config
 	deps       Deps
 	former     former // of a node that was made new
-	seed       beginning
+	seed       seedID
 	planted    *fsm.State // of the seed, until it is a snapshot
 	stores     stores
 	opened     atomic.Pointer[stores] // the same, for peers that ask how far they are
@@ -193,7 +193,7 @@ func (p *Parts) grow(ids *identities) error {
 	// A start that was broken off may have begun the log.
 	logs, err := p.cfg.FS.ReadDir("raft/wal")
 	p.cfg.planted = err != nil || len(logs) == 0
-	return grow(p.cfg.FS, p.planted, ids.id, members, p.Guard, p.deps)
+	return snapshotSeed(p.cfg.FS, p.planted, ids.id, members, p.Guard, p.deps)
 }
 
 // tell lets the others hear what the stores hold.
@@ -468,7 +468,7 @@ func (p *Parts) start(id Identity, members []Member) error {
 		return err
 	}
 	if p.planted != nil {
-		if err := p.stores.stable.SetUint64([]byte("CurrentTerm"), max(p.stores.at.Term, plantTerm)); err != nil {
+		if err := p.stores.stable.SetUint64([]byte("CurrentTerm"), max(p.stores.at.Term, seedTerm)); err != nil {
 			return fmt.Errorf("write first term: %w", err)
 		}
 		p.planted = nil

@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	// packStep bounds the looks at a table while entries wait, to about a millisecond.
+	// packStep bounds the table lookups of one step, which blocks entries, to about a millisecond.
 	packStep = 4096
-	// packPause is between two steps, packEvery between two looks whether there is something to do.
+	// packPause is the pause between two steps, and packEvery is the interval between checks for new work.
 	packPause = 2 * time.Millisecond
 	packEvery = time.Second
-	// indexShare is how much of the time entries may take while executions are indexed for searches.
+	// indexShare is the fraction of time spent on applying entries above which search indexing pauses.
 	indexShare = 0.2
 )
 
-// pack has State keep in little room what nobody changes, until ctx ends.
+// pack compacts the idle data of State in memory, until ctx ends.
 func (r *Replica) pack(ctx context.Context) {
 	next := time.NewTimer(packEvery)
 	defer next.Stop()
@@ -47,21 +47,21 @@ func (r *Replica) pack(ctx context.Context) {
 		under = false
 		select {
 		case r.turn <- struct{}{}:
-			r.look() // the last View has all records as they were
+			r.look() // the last View still holds the uncompacted records
 			<-r.turn
 		case <-ctx.Done():
 		}
 	}
 }
 
-// applyLoad tells whether entries leave time for what can wait.
+// applyLoad measures whether applying entries leaves time for background work.
 type applyLoad struct {
 	at    time.Time
 	busy  int64
 	light bool
 }
 
-// idle reports whether they took less than a share of the time.
+// idle reports whether applying entries took less than the given fraction of the time.
 func (l *applyLoad) idle(r *Replica, share float64) bool {
 	if passed := time.Since(l.at); passed >= packEvery/2 {
 		busy := r.busy.Load()

@@ -135,7 +135,7 @@ func (p *Proposer) Propose(ctx context.Context, c *fsm.Command) (_ fsm.Outcome, 
 	k, err := p.propose(c, limit, func(o fsm.Outcome, err error) { ch <- answer{o, err} })
 	if large, ok := errors.AsType[*largeError](err); ok {
 		if err = p.admitLarge(c, large); err == nil {
-			return p.inPieces(ctx, c, large, limit)
+			return p.proposeChunked(ctx, c, large, limit)
 		}
 	}
 	if err != nil {
@@ -158,7 +158,7 @@ func (p *Proposer) ProposeAsync(c *fsm.Command, done func(fsm.Outcome, error)) {
 	_, err := p.propose(c, limit, done)
 	if large, ok := errors.AsType[*largeError](err); ok {
 		if err = p.admitLarge(c, large); err == nil {
-			go func() { done(p.inPieces(context.Background(), c, large, limit)) }() // ends by the limit
+			go func() { done(p.proposeChunked(context.Background(), c, large, limit)) }() // ends by the limit
 		}
 	}
 	if err != nil {

@@ -9,13 +9,12 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// Callers who are patient for two seconds ask for three times what can be done. As much as can be
-// done is answered in time, the others hear at once when to come again, and ten seconds later
-// nobody waits.
+// Clients with a two-second timeout send three times the capacity. The queue completes requests in time at full
+// capacity, and rejects the others at once with a retry delay. Ten seconds later the queue is empty.
 func TestOverloadedQueueAnswersInTimeWhatItTakes(t *testing.T) {
 	const (
 		step     = 10 * time.Millisecond
-		capacity = 10 // a step: 1,000 a second, so a full queue would take four
+		capacity = 10 // per step: 1,000 per second, so a full queue would take four seconds
 		patient  = 2 * time.Second
 		flood    = 30 * time.Second
 	)
@@ -35,7 +34,7 @@ func TestOverloadedQueueAnswersInTimeWhatItTakes(t *testing.T) {
 		b := batch{maxItems: capacity, maxSize: 1 << 20}
 		b.fill(&q, capacity, 1<<20, func(it *item) bool { return now.Before(it.until) })
 		for _, it := range b.items {
-			if now.Sub(time.Unix(0, 0)) > 5*time.Second { // the burst at the beginning is taken
+			if now.Sub(time.Unix(0, 0)) > 5*time.Second { // the initial burst is accepted
 				longest = max(longest, now.Sub(it.since))
 			}
 		}
@@ -65,8 +64,8 @@ func TestOverloadedQueueAnswersInTimeWhatItTakes(t *testing.T) {
 	}
 }
 
-// A burst finds the whole queue. What hangs for seconds, as a disk does now and then, refuses nobody
-// while few wait.
+// A burst may use the whole queue. A stall of several seconds, such as a slow disk, causes no rejections while the
+// queue is short.
 func TestQueueTakesBurstsAndIsPatientWithAFew(t *testing.T) {
 	q, now := queue{max: defaultNormal, patience: maxQueued}, time.Unix(0, 0)
 	for i := range defaultNormal {

@@ -327,5 +327,5 @@ func (r *Reads) steer(ctx context.Context) {
 			r.log.Debug("no response to a clock request", "err", fmt.Sprint(p.err))
 		}
 	}
-	r.clock.Steer(r.members.voters())
+	r.clock.Slew(r.members.voters())
 }

@@ -34,48 +34,48 @@ func WriteSeed(fsys disk.FS, v fsm.View) error {
 	return errors.Join(fsys.Rename(seedFile+".new", seedFile), fsys.SyncDir("."))
 }
 
-// beginning tells one seed from another.
-type beginning struct {
-	Digest      fsm.Digest // zero without one
+// seedID identifies a seed.
+type seedID struct {
+	Digest      fsm.Digest // zero if there is no seed
 	Incarnation uint8
 }
 
-// readSeed reads the seed of a folder, if it has one.
-func readSeed(fsys disk.FS) (beginning, *fsm.State, error) {
+// readSeed reads the seed of a data directory, if it has one.
+func readSeed(fsys disk.FS) (seedID, *fsm.State, error) {
 	f, err := fsys.Open(seedFile, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		return beginning{}, nil, nil
+		return seedID{}, nil, nil
 	}
 	if err != nil {
-		return beginning{}, nil, fmt.Errorf("read %s: %w", seedFile, err)
+		return seedID{}, nil, fmt.Errorf("read %s: %w", seedFile, err)
 	}
 	defer f.Close()
 	size, err := f.Size()
 	if err != nil {
-		return beginning{}, nil, fmt.Errorf("read %s: %w", seedFile, err)
+		return seedID{}, nil, fmt.Errorf("read %s: %w", seedFile, err)
 	}
 	s, _, err := readState(io.NewSectionReader(f, 0, size), nil)
 	if err != nil {
-		return beginning{}, nil, &guard.Damaged{File: seedFile, Offset: -1, What: err.Error()}
+		return seedID{}, nil, &guard.Damaged{File: seedFile, Offset: -1, What: err.Error()}
 	}
 	v := s.View()
-	return beginning{Digest: v.Digest(), Incarnation: v.Incarnation()}, s, nil
+	return seedID{Digest: v.Digest(), Incarnation: v.Incarnation()}, s, nil
 }
 
-// plantTerm is that of the snapshot that a seed becomes, before the first election.
-const plantTerm = 1
+// seedTerm is the term of the snapshot that is created from a seed, before the first election.
+const seedTerm = 1
 
-// grow makes the first snapshot of a new cluster of its seed. A crash may let it happen twice, with
-// the same result.
-func grow(fsys disk.FS, s *fsm.State, id Identity, members []Member, g *guard.Guard, deps Deps) error {
+// snapshotSeed writes the seed as the first snapshot of a new cluster. Repeating it after a crash has the same
+// result.
+func snapshotSeed(fsys disk.FS, s *fsm.State, id Identity, members []Member, g *guard.Guard, deps Deps) error {
 	snaps, err := openSnaps(Config{FS: fsys}, id, g, deps.Log)
 	if err == nil {
-		err = snaps.Tidy() // which makes its folder
+		err = snaps.Tidy() // creates the snapshot directory
 	}
 	if err != nil {
 		return err
 	}
-	sink, err := snaps.Create(raft.SnapshotVersionMax, s.Index(), plantTerm, voters(members), s.Index(), nil)
+	sink, err := snaps.Create(raft.SnapshotVersionMax, s.Index(), seedTerm, voters(members), s.Index(), nil)
 	if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func TestSnapshotIsDueByTheTimeThatAStartWouldTake(t *testing.T) {
 	}
 }
 
-// What a start would apply falls with each snapshot, which must not look like a pause.
+// Each snapshot reduces the log that a restart would replay. That drop must not be mistaken for an idle period.
 func TestEntriesThatWereAppliedBesideASnapshotCountAsLoad(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 1)

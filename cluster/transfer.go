@@ -13,9 +13,9 @@ import (
 	"github.com/pawlhq/pawl/syncx"
 )
 
-// HandOver is Transfer for clients, at any node: a page cannot go to the leader, so the node asks
-// for it. It does that for a named target only, which is safe to ask for twice. When nothing comes
-// of it, the error still says who leads.
+// HandOver is Transfer for clients, and works on any node. A web page cannot connect to the leader, so the node
+// forwards the request. It does so only for a named target, because that request is safe to repeat. If forwarding
+// fails, the error still names the leader.
 func (m *Members) HandOver(ctx context.Context, to fsm.NodeID) (fsm.NodeID, error) {
 	id, err := m.Transfer(ctx, to)
 	var elsewhere *fsm.NotLeaderError
@@ -28,7 +28,7 @@ func (m *Members) HandOver(ctx context.Context, to fsm.NodeID) (fsm.NodeID, erro
 	return id, err
 }
 
-// serveHandOver answers HandOver of another node.
+// serveHandOver handles a HandOver that another node forwarded.
 func (m *Members) serveHandOver(ctx context.Context, _ fsm.NodeID, b []byte) ([]byte, error) {
 	if len(b) != len(fsm.NodeID{}) {
 		return nil, errShort
@@ -37,9 +37,8 @@ func (m *Members) serveHandOver(ctx context.Context, _ fsm.NodeID, b []byte) ([]
 	return id[:], err
 }
 
-// Transfer hands the leadership of this node to another voter: to one that is named, or
-// to the one that is furthest. It returns when this node does not lead any more, with
-// the one that does; the error says that nothing changed.
+// Transfer moves the leadership from this node to the named voter or, if to is zero, to the most up-to-date one.
+// It returns the new leader once this node has stepped down. An error means that nothing changed.
 func (m *Members) Transfer(ctx context.Context, to fsm.NodeID) (fsm.NodeID, error) {
 	term, open := m.lead.Current()
 	if !open {
@@ -71,7 +70,7 @@ func (m *Members) Transfer(ctx context.Context, to fsm.NodeID) (fsm.NodeID, erro
 	return fsm.NodeID{}, fmt.Errorf("transfer leadership: %w", err)
 }
 
-// targets are the voters that could lead, best first.
+// targets returns the voters that could become the leader, best first.
 func (m *Members) targets(to fsm.NodeID) []fsm.NodeID {
 	var ids []fsm.NodeID
 	m.mu.Lock()
@@ -98,8 +97,8 @@ func (m *Members) targets(to fsm.NodeID) []fsm.NodeID {
 	return ids
 }
 
-// transfer makes one attempt. Whether it worked shows in the role: raft may never answer
-// its future, and a hand-over that it gave up may still succeed.
+// transfer makes one attempt. It watches the role for the result, because Raft may never resolve its future, and a
+// transfer that Raft has abandoned may still succeed.
 func (m *Members) transfer(ctx context.Context, to fsm.NodeID, term uint64) error {
 	id := to.String()
 	m.raft.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id))
@@ -120,7 +119,7 @@ func (m *Members) transfer(ctx context.Context, to fsm.NodeID, term uint64) erro
 	return nil
 }
 
-// successor waits for another node to lead.
+// successor waits until another node is the leader.
 func (m *Members) successor(ctx context.Context) (fsm.NodeID, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*m.cfg.Timing.Election)
 	defer cancel()
@@ -133,7 +132,7 @@ func (m *Members) successor(ctx context.Context) (fsm.NodeID, error) {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return fsm.NodeID{}, nil // handed over, but nobody told yet to whom
+			return fsm.NodeID{}, nil // the transfer succeeded, but the new leader is not known yet
 		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// folderWith is a folder with one snapshot. what becomes of its stream is told by change.
+// folderWith returns a directory with one snapshot. change may modify the snapshot's stream.
 func folderWith(t *testing.T, s *fsm.State, o snap.Options, change func([]byte)) disk.FS {
 	t.Helper()
 	fs := disk.Mem()
@@ -46,8 +46,7 @@ func folderWith(t *testing.T, s *fsm.State, o snap.Options, change func([]byte))
 	return fs
 }
 
-// The first released program reads files of version 1, and takes a State that it does not know for a
-// damaged one.
+// The first release reads files of version 1, and treats a State of an unknown version as damaged.
 func TestFirstProgramReadsSnapshotsUntilTheVersionIsRaised(t *testing.T) {
 	now := snap.Options{Newest: uint16(fsm.Newest), Version: versionOf}
 	for _, c := range []struct {
@@ -77,7 +76,7 @@ func TestSnapshotOfANewerProgramIsNotCalledDamaged(t *testing.T) {
 	}
 }
 
-// A client may come before the leader has a link to each of the others.
+// A client may connect before the leader has a link to each of its peers.
 func TestNewClusterBeginsWithTheVersionOfItsFounders(t *testing.T) {
 	for _, third := range []fsm.Version{fsm.Newest, fsm.Version4} {
 		inBubble(t, func(t *testing.T) {
@@ -131,7 +130,7 @@ func TestLeaderDoesNotRaiseTheVersionAboveItsOwn(t *testing.T) {
 	}
 }
 
-// All founders run the new binary, but one is rolled back before the first term begins.
+// All bootstrap nodes run the new binary, but one is rolled back before the first term begins.
 func TestAbsentFounderThatWasSeenWithAnOldBinaryHoldsTheVersionBack(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := &testCluster{t: t, net: newWires(), log: testLog(t)}

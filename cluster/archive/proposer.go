@@ -50,7 +50,7 @@ func (p *Proposer) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, er
 		if err != nil || !needsArchive(out.Result.Rejection) {
 			break
 		}
-		// The leader may have answered before this node has applied what made it refuse.
+		// The leader may have responded before this node applied the entry that caused the rejection.
 		if _, err := p.node.At(ctx, out.Position.Index); err != nil {
 			return fsm.Outcome{}, err
 		}
@@ -64,10 +64,10 @@ func (p *Proposer) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, er
 	return out, err
 }
 
-// retryArchived returns the items of a Bulk, with those marked as busy that were archived after they had been
-// loaded. The caller repeats them. A repeated request gets the same answer.
+// retryArchived returns the items of a Bulk. It marks an item as busy if its execution was archived again after it
+// was loaded, so that the caller retries it. A repeated request gets the same response.
 func (p *Proposer) retryArchived(ctx context.Context, out fsm.Outcome) []fsm.BulkItem {
-	items := slices.Clone(out.Result.Items) // the machine's own are shared
+	items := slices.Clone(out.Result.Items) // the state machine shares its slice
 	for i, item := range items {
 		if !needsArchive(item.Rejection) {
 			continue
@@ -76,7 +76,8 @@ func (p *Proposer) retryArchived(ctx context.Context, out fsm.Outcome) []fsm.Bul
 		if err == nil {
 			v, err = v.With(item.Exec, p.archive.Past(ctx, v))
 		}
-		if _, is := v.Execution(item.Exec); is || err != nil { // an error of the call would hide what was done to the others
+		// Failing the call would hide the results of the other items.
+		if _, is := v.Execution(item.Exec); is || err != nil {
 			items[i].Rejection = &fsm.Rejection{Code: fsm.Busy, Message: "execution " + item.Exec.String() + " is being looked up in the archive; try again shortly"}
 		}
 	}
@@ -125,7 +126,7 @@ func needsArchive(rej *fsm.Rejection) bool {
 	return rej != nil && (rej.Code == fsm.Unsearched || rej.Code == fsm.NotFound && !rej.Exec.IsZero())
 }
 
-// provide looks up or loads what a refused command needs, and reports whether it is worth another try.
+// provide looks up or loads the data that a rejected command needs, and reports whether a retry may succeed.
 func (p *Proposer) provide(ctx context.Context, c *fsm.Command, rej *fsm.Rejection) (next *fsm.Command, found bool, err error) {
 	if rej.Exec.IsZero() {
 		next, err = p.withKeyEvidence(ctx, c)
@@ -260,7 +261,8 @@ func (p *Proposer) loadFamilies(ctx context.Context, ids []fsm.ExecID) error {
 	return nil
 }
 
-// load loads an execution that is archived as of a View. It is no error if that was deleted meanwhile.
+// load restores an execution that is archived as of a View. It is not an error if the execution was deleted
+// meanwhile.
 func (p *Proposer) load(ctx context.Context, v fsm.View, k *fsm.Kept) error {
 	for try := 1; ; try++ {
 		out, err := p.sendParts(ctx, v, k)

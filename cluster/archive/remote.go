@@ -58,7 +58,7 @@ type chunk struct {
 
 var errChunks = errors.New("the chunks of the response are inconsistent")
 
-// askPeers returns the answer of the first peer that has no gap where it matters.
+// askPeers returns the response of the first peer that has no gap in the relevant range.
 func (a *Archive) askPeers(ctx context.Context, q *question) (*answer, error) {
 	for deadline := time.Now().Add(peerWait); ; {
 		unanswered := false
@@ -91,7 +91,7 @@ func (a *Archive) peers() (others []Member) {
 	return others
 }
 
-// ask puts one question to one peer.
+// ask sends one request to one peer.
 func (a *Archive) ask(ctx context.Context, id fsm.NodeID, q *question) (*answer, error) {
 	one := *q
 	var whole []byte
@@ -174,7 +174,7 @@ func (r *reader) answer(q *question) (*answer, error) {
 	return &answer{Found: []*fsm.Kept{k}}, nil
 }
 
-// part exports the first stretch of a range that this node has and has checked.
+// part exports the first subrange that this node has and has verified.
 func (r *reader) part(wanted history.Range) (*answer, error) {
 	wanted.To = min(wanted.To, r.index)
 	for _, sound := range wanted.Without(r.current().ranges(true)) {

@@ -14,48 +14,47 @@ import (
 )
 
 const (
-	// slewAhead and slewBehind bound how much faster and slower than real time
-	// cluster time runs to meet the clocks of the voters: timers are hardly early,
-	// and time never stands still.
+	// slewAhead and slewBehind bound the rate of cluster time, relative to real time, while it converges on the
+	// voters' clocks. Timers therefore fire at most slightly early, and time never stops.
 	slewAhead  = 1.01
 	slewBehind = 0.5
-	// slewOver is the time in which a difference is to be gone, bounds permitting.
+	// slewOver is the period over which an offset is corrected, within those bounds.
 	slewOver = 10 * time.Second
-	// bigStep is the step that a node which knows better refuses to take.
+	// bigStep is the largest forward step that a new leader accepts if its monotonic clock contradicts the step.
 	bigStep = time.Minute
-	// maxSamples bounds what is kept of a peer's clock: what it tells in sampleLife.
+	// maxSamples bounds the samples of one peer's clock. A peer sends that many in sampleLife.
 	maxSamples = 10
-	// sampleLife is how long a peer's clock is taken to be known.
+	// sampleLife is how long a sample of a peer's clock stays valid.
 	sampleLife = 10 * time.Second
-	// noise is a difference from the voters' clocks that is left alone: time that ran faster for it
-	// would let timers fire early.
+	// noise is the offset from the voters' clocks below which no correction is made. Speeding up for such an
+	// offset would make timers fire early.
 	noise = 50 * time.Millisecond
-	// clockWarn is the difference of a node's own clock from the others' that is told.
+	// clockWarn is the clock skew between this node and its peers above which a warning is logged.
 	clockWarn = 250 * time.Millisecond
 )
 
-// Clock tells cluster time. While this node leads it runs by the monotonic clock and is
-// drawn towards the median of the voters' wall clocks; otherwise it runs on from the
-// last applied entry. All methods may be called from any goroutine and never wait.
+// Clock provides cluster time. On the leader, it follows the monotonic clock and slews towards the median of the
+// voters' wall clocks. On other nodes, it advances from the last applied entry. All methods may be called from any
+// goroutine and never block.
 type Clock struct {
 	now, wall func() time.Time
 	log       *slog.Logger
 	started   time.Time
 
 	mu      sync.Mutex
-	base    fsm.Millis // cluster time at
+	base    fsm.Millis // cluster time at the instant at
 	at      time.Time
 	rate    float64
 	leading bool
 	last    fsm.Millis // the last time stamped into an entry
 	state   fsm.Millis // State's time
 	stateAt time.Time
-	ahead   time.Duration           // of this node's clock, before what the voters' show
-	refused bool                    // a big step was refused; a person may accept it
+	ahead   time.Duration           // how far this node's wall clock is ahead of the voters' median
+	refused bool                    // a big step was rejected; an operator may accept it
 	samples map[fsm.NodeID][]sample // newest last, at most maxSamples of each peer
 }
 
-// Sample is what a peer's wall clock showed at a moment of this node's clock.
+// sample is a peer's wall clock time at one instant of this node's monotonic clock.
 type sample struct {
 	wall time.Time
 	at   time.Time
@@ -76,15 +75,15 @@ func (c *Clock) Monotonic() time.Time { return c.now() }
 // Wall returns the time of this node's wall clock.
 func (c *Clock) Wall() time.Time { return c.wall() }
 
-// Now is cluster time.
+// Now returns cluster time.
 func (c *Clock) Now() fsm.Millis {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return max(c.readLocked(c.now()), c.last, c.state)
 }
 
-// Present is cluster time for readers. A follower counts from when it applied the last entry, which
-// after its start in an idle cluster may be an old one: it then goes by the clocks that it hears of.
+// Present returns cluster time for readers. A follower counts from the moment when it applied the last entry.
+// After a restart in an idle cluster that entry may be old, so a follower also uses the wall clocks of its peers.
 func (c *Clock) Present() fsm.Millis {
 	at := c.Now()
 	c.mu.Lock()
@@ -100,7 +99,7 @@ func (c *Clock) readLocked(now time.Time) fsm.Millis {
 	return c.base + fsm.Millis(float64(elapsed)*c.rate/float64(time.Millisecond))
 }
 
-// Stamp gives the time of an entry: never below that of an earlier one.
+// Stamp returns the time for a new entry. It is never lower than that of an earlier entry.
 func (c *Clock) Stamp() fsm.Millis {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +107,7 @@ func (c *Clock) Stamp() fsm.Millis {
 	return c.last
 }
 
-// Applied notes State's time.
+// Applied records the time of State after an entry was applied.
 func (c *Clock) Applied(t fsm.Millis) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -117,12 +116,12 @@ func (c *Clock) Applied(t fsm.Millis) {
 	switch {
 	case !c.leading:
 		c.base, c.at, c.rate = t, now, 1
-	case t > c.readLocked(now): // from the log that a start found, and ahead of the clocks
+	case t > c.readLocked(now): // an entry from before the restart is ahead of the clocks
 		c.base, c.at = t, now
 	}
 }
 
-// Sample notes what a peer said its wall clock shows, rtt after it was asked.
+// Sample records the wall clock time that a peer reported. rtt is the round-trip time of the request.
 func (c *Clock) Sample(from fsm.NodeID, wall time.Time, rtt time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -130,9 +129,9 @@ func (c *Clock) Sample(from fsm.NodeID, wall time.Time, rtt time.Duration) {
 	c.samples[from] = all[max(0, len(all)-maxSamples):]
 }
 
-// clocksLocked gives what the clocks show of this node and of the voters heard lately. Of what a
-// voter has told the furthest counts: a message may have been long on its way, but none comes before
-// it was sent. A clock that is behind by less than a message may take is taken to show the same.
+// clocksLocked returns the wall clock times of this node and of the voters with recent samples. For each voter it
+// uses the sample that is furthest ahead, because a message can be delayed but never arrives early. A clock that
+// lags by less than a plausible message delay counts as equal to the local clock.
 func (c *Clock) clocksLocked(now time.Time, voters []fsm.NodeID) []int64 {
 	own := c.wall().UnixMilli()
 	out := []int64{own}
@@ -144,7 +143,7 @@ func (c *Clock) clocksLocked(now time.Time, voters []fsm.NodeID) []int64 {
 			}
 		}
 		switch {
-		case shown == math.MinInt64: // it was not heard
+		case shown == math.MinInt64: // no recent sample
 		case shown < own && own-shown < clockWarn.Milliseconds():
 			out = append(out, own)
 		default:
@@ -154,25 +153,24 @@ func (c *Clock) clocksLocked(now time.Time, voters []fsm.NodeID) []int64 {
 	return out
 }
 
-// agreedLocked is the median of the wall clocks of the voters heard lately; of an even
-// number the lower of the two in the middle, since time that went ahead on one node's
-// word cannot be taken back.
+// agreedLocked returns the median wall clock time of the voters with recent samples. For an even number it returns
+// the lower median, because cluster time cannot go back after one node has advanced it wrongly.
 func (c *Clock) agreedLocked(now time.Time, voters []fsm.NodeID) fsm.Millis {
 	all := c.clocksLocked(now, voters)
 	slices.Sort(all)
 	return fsm.Millis(all[(len(all)-1)/2])
 }
 
-// Known counts the voters whose clocks are known, this node's among them.
+// Known returns the number of voters whose clocks are known, including this node.
 func (c *Clock) Known(voters []fsm.NodeID) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.clocksLocked(c.now(), voters))
 }
 
-// Lead begins a term. It may step the time forward, once, and gives how long nobody led
-// as far as this node can tell, at most fsm.MaxGap: since the last entry, but not longer
-// than since a leader was heard, as an idle cluster has no entries.
+// Lead begins a term, and may step the time forward once. It returns the estimated time without a leader, at most
+// fsm.MaxGap. The estimate is the time since the last entry or, if that is shorter, since the last contact with a
+// leader, because an idle cluster has no entries.
 func (c *Clock) Lead(voters []fsm.NodeID, heard time.Time) (gap fsm.Millis) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -190,7 +188,7 @@ func (c *Clock) Lead(voters []fsm.NodeID, heard time.Time) (gap fsm.Millis) {
 	default:
 		t = agreed
 	}
-	if !c.stateAt.IsZero() { // it has run on since, whatever the clocks show
+	if !c.stateAt.IsZero() { // time has passed since the last entry, regardless of the wall clocks
 		t = max(t, c.state+fsm.Millis(now.Sub(c.stateAt).Milliseconds()))
 	}
 	c.base, c.at, c.rate, c.leading = t, now, 1, true
@@ -212,8 +210,8 @@ func (c *Clock) Resign() {
 	c.base, c.at, c.rate, c.leading = max(c.readLocked(now), c.state), now, 1, false
 }
 
-// Steer draws cluster time towards the voters' clocks. It is called about every second.
-func (c *Clock) Steer(voters []fsm.NodeID) {
+// Slew adjusts the rate of cluster time so that it converges on the voters' clocks. Call it about once per second.
+func (c *Clock) Slew(voters []fsm.NodeID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
@@ -234,14 +232,14 @@ func (c *Clock) Steer(voters []fsm.NodeID) {
 	c.rate = min(slewAhead, max(slewBehind, 1+away/float64(slewOver.Milliseconds())))
 }
 
-// Offset is how far this node's clock was ahead of the voters' when they were compared last.
+// Offset returns how far this node's clock was ahead of the voters' clocks at the last Slew.
 func (c *Clock) Offset() time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ahead
 }
 
-// Accept takes the step that was refused when this node began to lead.
+// Accept applies the step that was rejected when this node became the leader.
 func (c *Clock) Accept(voters []fsm.NodeID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

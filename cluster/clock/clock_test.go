@@ -8,8 +8,8 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// TestTimeIsTheSameForEachLeaderHoweverLongMessagesTake lets nodes lead one after another, whose
-// messages take longer and longer. Time that went ahead with a leader would let timers fire early.
+// TestTimeIsTheSameForEachLeaderHoweverLongMessagesTake runs successive leaders with increasing message delays. If
+// cluster time ran ahead under a leader, timers would fire early.
 func TestTimeIsTheSameForEachLeaderHoweverLongMessagesTake(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	clock := func() time.Time { return now }
@@ -22,7 +22,7 @@ func TestTimeIsTheSameForEachLeaderHoweverLongMessagesTake(t *testing.T) {
 		c.Applied(fsm.Millis(now.UnixMilli()))
 		c.Lead(voters, time.Time{})
 		now = now.Add(time.Second)
-		c.Steer(voters)
+		c.Slew(voters)
 		if off := int64(c.Now()) - now.UnixMilli(); off != 0 {
 			t.Errorf("with messages that take %d00 ms time is %d ms off", delay, off)
 		}
@@ -30,8 +30,8 @@ func TestTimeIsTheSameForEachLeaderHoweverLongMessagesTake(t *testing.T) {
 	}
 }
 
-// TestTimeMovesOnWhenTheLogIsAheadOfTheClocks starts a whole cluster again with clocks that were
-// set back: who leads learns only then, from the log, how far time had come.
+// TestTimeMovesOnWhenTheLogIsAheadOfTheClocks restarts a whole cluster with clocks that were set back. The leader
+// learns the previous cluster time from the log only after its election.
 func TestTimeMovesOnWhenTheLogIsAheadOfTheClocks(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	c := New(func() time.Time { return now }, func() time.Time { return now }, 0, slog.New(slog.DiscardHandler))
@@ -39,22 +39,22 @@ func TestTimeMovesOnWhenTheLogIsAheadOfTheClocks(t *testing.T) {
 	const reached = 2_000_000
 	c.Applied(reached)
 	now = now.Add(10 * time.Second)
-	c.Steer(nil)
+	c.Slew(nil)
 	now = now.Add(10 * time.Second)
 	if got := c.Now() - reached; got < 10_000 {
 		t.Errorf("time moved on by %d ms in 20 s, want half of that at least", got)
 	}
 }
 
-// TestTimeRunsOnWhenOldMessagesTellOfTheClocks lets a node lead that has just got what was held up
-// on its way. Time that stood still would have to be made up for, with timers that fire early.
+// TestTimeRunsOnWhenOldMessagesTellOfTheClocks elects a node that has just received delayed clock samples. If time
+// stopped, it would have to catch up later, and timers would fire early.
 func TestTimeRunsOnWhenOldMessagesTellOfTheClocks(t *testing.T) {
 	now := time.UnixMilli(1_000_000)
 	clock := func() time.Time { return now }
 	voters := []fsm.NodeID{{1}, {2}}
 	c := New(clock, clock, 0, slog.New(slog.DiscardHandler))
 	c.Applied(fsm.Millis(now.UnixMilli()))
-	now = now.Add(time.Second) // nobody leads
+	now = now.Add(time.Second) // there is no leader
 	for _, v := range voters {
 		c.Sample(v, now.Add(-4*time.Second), 0)
 	}
@@ -64,8 +64,8 @@ func TestTimeRunsOnWhenOldMessagesTellOfTheClocks(t *testing.T) {
 	}
 }
 
-// TestAJumpOfTheClocksIsRefusedAfterAnIdleMinute has a cluster without work lose its leader when the
-// clocks have jumped: the time since the last entry is known, and the jump is not part of it.
+// TestAJumpOfTheClocksIsRefusedAfterAnIdleMinute fails over an idle cluster after the clocks have jumped. The time
+// since the last entry is known, and does not include the jump.
 func TestAJumpOfTheClocksIsRefusedAfterAnIdleMinute(t *testing.T) {
 	now, jump := time.UnixMilli(1_000_000), time.Duration(0)
 	c := New(func() time.Time { return now }, func() time.Time { return now.Add(jump) }, 0, slog.New(slog.DiscardHandler))

@@ -7,17 +7,16 @@ import (
 	"time"
 )
 
-// A file system that trims what is freed holds up the syncs of all files meanwhile: those of the log for
-// a tenth of a second when a snapshot of 500 MB goes at once. So large files go in steps.
+// A file system that trims freed blocks stalls the syncs of all files meanwhile. Deleting a 500 MB snapshot at
+// once delays the log by 100 ms. Large files are therefore freed in steps.
 const (
 	discardStep  = 16 << 20
 	discardPause = 20 * time.Millisecond
-	// discardSteps bounds how long one file takes; the steps of a very large one are larger.
+	// discardSteps bounds the time for one file. A very large file uses larger steps.
 	discardSteps = 64
 )
 
-// Discard is Remove for a file that may be large, while others wait for the disk. It takes up to two
-// seconds.
+// Discard removes a file that may be large, without stalling other users of the disk. It takes up to two seconds.
 func Discard(fsys FS, name string) error {
 	remove := func() error { return fsys.Remove(name) }
 	if d, ok := fsys.(*dir); ok {
@@ -26,10 +25,10 @@ func Discard(fsys FS, name string) error {
 	return remove()
 }
 
-// DiscardAfter calls unlink, which takes its name from a file of the machine, and then frees the room
-// of the file in steps. One that has another name, or that anybody has open, stays whole for them.
+// DiscardAfter calls unlink, which must remove or replace the file at an operating system path, and then frees the
+// file's disk space in steps. A file that has another link, or that is open elsewhere, stays intact.
 func DiscardAfter(path string, unlink func() error) error {
-	f, err := os.OpenFile(path, os.O_RDWR, 0) //nolint:gosec // a file of the data folder
+	f, err := os.OpenFile(path, os.O_RDWR, 0) //nolint:gosec // a file in the data directory
 	if err != nil {
 		return unlink()
 	}
@@ -41,7 +40,7 @@ func DiscardAfter(path string, unlink func() error) error {
 	if err != nil || st.Size() <= discardStep || !alone(f) {
 		return nil
 	}
-	// No crash may leave the name with a part of the file.
+	// Sync the directory first, so that a crash cannot leave a truncated file under the old name.
 	folder, err := os.Open(filepath.Dir(path))
 	if err != nil {
 		return err
@@ -51,7 +50,7 @@ func DiscardAfter(path string, unlink func() error) error {
 	}
 	for size, step := st.Size(), max(discardStep, st.Size()/discardSteps); size > 0; time.Sleep(discardPause) {
 		if size = max(0, size-step); f.Truncate(size) != nil || f.Sync() != nil {
-			break // the rest goes at once
+			break // closing the file frees the rest at once
 		}
 	}
 	return nil

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// largeFile makes a file of four steps, and gives its folder and its path.
+// largeFile creates a file that takes four steps to discard, and returns its directory and its path.
 func largeFile(t *testing.T) (FS, string) {
 	folder := t.TempDir()
 	fsys, err := Dir(folder)
@@ -32,7 +32,7 @@ func TestLargeFileIsDiscardedInSteps(t *testing.T) {
 		}
 		want := 4 * discardPause
 		if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_RDLCK); err != nil {
-			want = 0 // a file system without leases cannot tell who has a file
+			want = 0 // without leases, the file system cannot report whether a file is open elsewhere
 		}
 		f.Close()
 		began := time.Now()

@@ -2,5 +2,5 @@
 
 package disk
 
-// DropMapped does nothing here; see that of Linux.
+// DropMapped does nothing on systems other than Linux.
 func DropMapped(uintptr, int64) {}

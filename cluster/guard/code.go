@@ -48,8 +48,8 @@ func (d *Damaged) ExitCode() int { return ExitDamaged }
 const WayBack = "`pawl node rebuild` rebuilds the node from its peers; " +
 	"alternatively, restore the data directory exactly as the node last left it (an older copy is not safe)"
 
-// Anew is what a person can do about a folder that its cluster will not have back.
-const Anew = "`pawl node rebuild` moves its data aside; it can then join as a new node with a token from `pawl cluster token`"
+// RebuildAdvice explains how to recover a node whose data directory the cluster no longer accepts.
+const RebuildAdvice = "`pawl node rebuild` moves its data aside; it can then join as a new node with a token from `pawl cluster token`"
 
 // RunNewer is what a person can do about data that a newer program wrote.
 const RunNewer = "Start this node with the same version as the other nodes, or a newer one; nothing was changed"

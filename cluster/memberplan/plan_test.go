@@ -13,10 +13,9 @@ import (
 
 func nodeNamed(name byte) fsm.NodeID { return fsm.NodeID{name} }
 
-// drawn builds a plan from two strings. In the first, a letter is a node of the configuration:
-// capitals vote, and one with a dash behind it is out of contact. In the second are the members
-// that are wanted: capitals as voters, A>B to replace B, a! as a standby that takes over, and
-// -a for one that is to go. The first node leads.
+// drawn builds a plan from two strings. have lists the nodes of the configuration, with the leader first: capitals
+// are voters, and a trailing dash marks an unreachable node. want lists the desired members: capitals are voters,
+// A>B replaces B, a! is a standby that takes over, and -a is to be removed.
 func drawn(have, want string) *Plan {
 	s := &Plan{}
 	for _, word := range strings.Fields(have) {
@@ -97,8 +96,8 @@ func TestPlanGoesToWhatIsWanted(t *testing.T) {
 	}
 }
 
-// However members come and go, each change leaves a majority in contact, and once all are
-// there the cluster is as it is wanted.
+// For any membership change, each step keeps a quorum reachable. Once all nodes are reachable, the cluster has the
+// desired members.
 func TestPlanKeepsAMajorityWhateverIsWanted(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed.Of(t), 0))
 	for range 20 * seed.Runs(t, 100) {
@@ -111,7 +110,7 @@ func TestPlanKeepsAMajorityWhateverIsWanted(t *testing.T) {
 			s.Want = append(s.Want, fsm.Member{ID: id, Role: fsm.Role(1 + r.IntN(3)), TakeOver: fsm.Millis(r.IntN(2))})
 		}
 		if all, up := s.after(fsm.NodeID{}, false); up <= all/2 {
-			continue // nobody leads
+			continue // there is no leader
 		}
 		begun := fmt.Sprintf("%+v", *s)
 		for moves := 0; ; moves++ {

@@ -8,25 +8,25 @@ import (
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
-// Commit says that an entry is committed. The node that leads tells the others, since raft does
-// so only with the next append: on an idle cluster tens of milliseconds later.
+// Commit announces that an entry is committed. The leader sends it to the followers, because Raft informs them
+// only with the next append. On an idle cluster, that is tens of milliseconds later.
 type Commit struct {
-	Term  uint64 // in which the sender leads
+	Term  uint64 // the term in which the sender is the leader
 	Index uint64 // of the entry
-	Entry uint64 // the term that it was proposed in
+	Entry uint64 // the term in which the entry was proposed
 }
 
-// news is the newest Commit that raft was not told of. The zero value has none.
-type news struct {
+// pendingCommit holds the newest Commit that was not yet passed to Raft. The zero value holds none.
+type pendingCommit struct {
 	mu      sync.Mutex
 	leader  types.NodeID
 	commit  Commit
-	handed  uint64 // last entry of the last append that raft was given
+	handed  uint64 // last index of the last append that was passed to Raft
 	pending bool
 }
 
-// take keeps a Commit, and reports whether raft has been given its entry.
-func (n *news) take(from types.NodeID, c Commit) bool {
+// take stores a Commit, and reports whether its entry was already passed to Raft.
+func (n *pendingCommit) take(from types.NodeID, c Commit) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.pending || c.Term > n.commit.Term || c.Term == n.commit.Term && c.Index > n.commit.Index {
@@ -35,8 +35,8 @@ func (n *news) take(from types.NodeID, c Commit) bool {
 	return n.commit.Index <= n.handed
 }
 
-// append notes what raft was given, and reports whether a Commit has waited for it.
-func (n *news) append(entries []*raft.Log) bool {
+// append records the entries that were passed to Raft, and reports whether a pending Commit can now follow.
+func (n *pendingCommit) append(entries []*raft.Log) bool {
 	if len(entries) == 0 {
 		return false
 	}
@@ -46,9 +46,8 @@ func (n *news) append(entries []*raft.Log) bool {
 	return n.pending && n.commit.Index <= n.handed
 }
 
-// next gives the Commit that raft is to be told of, as the append without entries that the
-// leader could have sent.
-func (n *news) next() *raft.AppendEntriesRequest {
+// next returns the pending Commit as an empty append that the leader could have sent, or nil if none is ready.
+func (n *pendingCommit) next() *raft.AppendEntriesRequest {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.pending || n.commit.Index > n.handed {
@@ -62,30 +61,29 @@ func (n *news) next() *raft.AppendEntriesRequest {
 	}
 }
 
-// Committed takes what the leader says of an entry. It does not block.
+// Committed handles a commit notification from the leader. It does not block.
 //
-// Raft may be told whatever became of the message on its way. That an entry of a term is
-// committed at an index stays true for ever, and raft takes it only if its own log has an entry
-// of that term there, for then both logs are the same up to it: a log that lacks the entry, or
-// had its end replaced, learns nothing. It is said in the name of the leader that this node
-// follows in its term, so neither a term nor a role changes, and on raft's main goroutine like
-// any append.
+// The notification is safe even if it was delayed, duplicated or reordered. A committed entry stays committed.
+// Raft accepts the notification only if its own log has an entry of that term at that index, in which case both
+// logs are identical up to there. A log that lacks the entry, or whose tail was replaced, learns nothing. The
+// notification is passed on in the name of the leader that this node follows in its current term, so it changes
+// neither the term nor the role. Raft handles it on its main goroutine, like any append.
 func (t *Transport) Committed(from types.NodeID, c Commit) {
 	if t.news.take(from, c) {
-		t.tell()
+		t.signalCommit()
 	}
 }
 
-// tell lets join give raft the news.
-func (t *Transport) tell() {
+// signalCommit wakes join, which passes the pending Commit to Raft.
+func (t *Transport) signalCommit() {
 	select {
 	case t.told <- struct{}{}:
 	default:
 	}
 }
 
-// passNews gives raft the news unless they are old by now, or of a leader that is none here.
-func (t *Transport) passNews() {
+// passCommit passes the pending Commit to Raft, unless it is outdated or not from this node's current leader.
+func (t *Transport) passCommit() {
 	a := t.news.next()
 	if a == nil || !t.oldNews(a) || (*t.raft.Load()).CommitIndex() >= a.LeaderCommitIndex {
 		return

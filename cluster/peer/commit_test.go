@@ -8,13 +8,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// word is what a node is told in a test, by whom: an append of one entry, or a Commit.
+// word is a test message and its sender: an append of one entry, or a Commit.
 type word struct {
 	from  byte
 	term  uint64
-	prev  uint64 // of an append: the entry before, of term 5
-	entry uint64 // its term
-	at    uint64 // of a Commit
+	prev  uint64 // for an append: the index of the preceding entry, which has term 5
+	entry uint64 // the term of the entry
+	at    uint64 // for a Commit: its index
 }
 
 func appended(from byte, term, index uint64) word {
@@ -25,9 +25,8 @@ func committed(from byte, term, index, entry uint64) word {
 	return word{from: from, term: term, at: index, entry: entry}
 }
 
-// A node whose log has ten entries of term 5 learns from a Commit what is committed, and never
-// of an entry that it does not have, whatever comes late, twice, in another order or from a
-// leader that leads no more.
+// A node with ten entries of term 5 learns the commit index from a Commit. It never commits an entry that it
+// lacks, even if messages are late, duplicated, reordered or from a former leader.
 func TestCommitIsTakenForTheEntryItNamesOnly(t *testing.T) {
 	for name, tt := range map[string]struct {
 		words []word
@@ -67,7 +66,7 @@ func TestCommitIsTakenForTheEntryItNamesOnly(t *testing.T) {
 	}
 }
 
-// hear tells a node something, and gives the term that it is in by an append.
+// hear delivers a message to a node. For an append, it returns the node's term from the response.
 func (x *rafter) hear(t *testing.T, at *Transport, w word) uint64 {
 	t.Helper()
 	defer synctest.Wait()

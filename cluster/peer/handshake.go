@@ -310,7 +310,7 @@ func (n *Net) refuse(c *conn, no Refusal) error {
 		a := Alarm{Peer: err.Peer, Addr: err.Addr, Reason: no, Text: err.Error()}
 		if no == RefusedIncarnation && c.hello.Incarnation > n.identity().Incarnation {
 			a.Fatal = true
-			a.Text = fmt.Sprintf("peer %s is in incarnation %d of the cluster, and this node is in an earlier one. %s", err.Peer, c.hello.Incarnation, guard.Anew)
+			a.Text = fmt.Sprintf("peer %s is in incarnation %d of the cluster, and this node is in an earlier one. %s", err.Peer, c.hello.Incarnation, guard.RebuildAdvice)
 		}
 		n.cfg.Alarm(a)
 	}
@@ -335,7 +335,7 @@ func (n *Net) refused(c *conn, no Refusal) error {
 		a.Text += ". " + guard.WayBack
 	case RefusedExpelled:
 		a.Fatal = true
-		a.Text = no.String() + ". " + guard.Anew
+		a.Text = no.String() + ". " + guard.RebuildAdvice
 	case RefusedLive:
 		a.Fatal = n.doubted.again(time.Now(), doubtFor*n.heartbeat)
 	case RefusedIncarnation:

@@ -77,7 +77,7 @@ type Transport struct {
 	out     chan raft.RPC
 	copies  chan raft.RPC // at most the one that waiting stands for
 	waiting atomic.Bool
-	news    news
+	news    pendingCommit
 	told    chan struct{} // capacity 1: there may be news for raft
 
 	ctx  context.Context
@@ -164,7 +164,7 @@ func (t *Transport) join() {
 			t.pass(rpc)
 			t.waiting.Store(false)
 		case <-t.told:
-			t.passNews()
+			t.passCommit()
 		case <-t.ctx.Done():
 			return
 		}
@@ -232,7 +232,7 @@ func (t *Transport) pass(rpc raft.RPC) {
 		return
 	}
 	if a, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.news.append(a.Entries) {
-		t.tell()
+		t.signalCommit()
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/pawlhq/pawl/cluster/peer"
 )
 
-// maxAnswers bounds the answers that a pipeline keeps for a raft that has stopped to
-// read them: more than raft sends before it notices.
+// maxAnswers bounds the responses that a pipeline buffers after Raft has stopped reading them. It exceeds the
+// number of requests that Raft sends before it notices.
 const maxAnswers = 64
 
 // Transport wraps the peer transport with pipelines that cannot deadlock. Raft sends on one goroutine and
@@ -71,7 +71,7 @@ func (t Transport) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAdd
 	return p, nil
 }
 
-// pipeline takes answers out of the one inside, whether raft reads them or not.
+// pipeline drains the responses of the inner pipeline, whether or not Raft reads them.
 type pipeline struct {
 	raft.AppendPipeline
 	guard   *guard.Guard
@@ -104,7 +104,7 @@ func (p *pipeline) AppendEntries(a *raft.AppendEntriesRequest, resp *raft.Append
 	return p.AppendPipeline.AppendEntries(a, resp)
 }
 
-// Consumer gives the answers.
+// Consumer returns the channel of responses.
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
 
 // Close ends the pipeline.

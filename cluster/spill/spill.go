@@ -1,9 +1,9 @@
-// Package spill keeps in files what State does not need in memory: large payloads, and pages of old
-// iterations. A file goes once neither State nor any View has what it holds.
+// Package spill moves data that State does not need in memory to files: large payloads, and pages of old
+// iterations. A file is deleted once neither State nor any View refers to its data.
 //
-// The files are no part of what a node has promised. All that is in them is in a snapshot or the log
-// too, so they are not synced, and each start makes them anew. What cannot be written stays in memory;
-// what cannot be read back ends the node, whose next start mends it.
+// The files are not needed for durability. A snapshot or the log also holds their data, so they are not synced,
+// and each start recreates them. Data that cannot be written stays in memory. A failed read stops the node, and
+// the next start repairs it.
 package spill
 
 import (
@@ -24,13 +24,13 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// Folder is where the files are, within the folder of a node.
+// Folder is the subdirectory of the data directory that holds the spill files.
 const Folder = "spill"
 
-// The log needs the disk more: a tenth of it is left free, or mostSpared.
+// The log has priority, so spill files leave a tenth of the disk free, but at most mostSpared bytes.
 const sparedPart, mostSpared = 10, 4 << 30
 
-// Store is the files of one node. All methods may be called at the same time.
+// Store holds the spill files of one node. Its methods are safe for concurrent use.
 type Store struct {
 	fs    disk.FS
 	guard *guard.Guard
@@ -52,20 +52,20 @@ type file struct{ number, size int64 }
 
 func (f file) name() string { return fmt.Sprintf("%s/%016x", Folder, f.number) }
 
-// blob is bytes that were spilled.
+// blob is a spilled byte slice.
 type blob struct {
 	store *Store
-	held  atomic.Pointer[[]byte] // until they are written, which sets the next two
+	held  atomic.Pointer[[]byte] // the data until it is written; writing sets file and sum
 	file  file
 	sum   uint64
 	used  atomic.Uint64 // the latest Mark when the blob was last read or created
 	// fileMu keeps the file from being erased while it is read.
 	fileMu sync.RWMutex
-	// cached serves all who read before the next collection of garbage.
+	// cached serves repeated reads until the next garbage collection.
 	cached atomic.Pointer[weak.Pointer[[]byte]]
 }
 
-// Open removes what an earlier start has left.
+// Open returns an empty Store. It deletes the files of earlier runs.
 func Open(fsys disk.FS, g *guard.Guard, log *slog.Logger) (*Store, error) {
 	old, err := fsys.ReadDir(Folder)
 	for _, f := range old {
@@ -79,7 +79,7 @@ func Open(fsys disk.FS, g *guard.Guard, log *slog.Logger) (*Store, error) {
 	return &Store{fs: fsys, guard: g, log: log, files: map[file]weak.Pointer[blob]{}}, nil
 }
 
-// Later is an fsm.Spill that does not wait for the disk: the bytes leave memory with a Flush.
+// Later is an fsm.Spill that does not wait for the disk. The data stays in memory until a Flush writes it.
 func (s *Store) Later(data []byte) func() []byte {
 	b := &blob{store: s}
 	b.held.Store(&data)
@@ -90,13 +90,13 @@ func (s *Store) Later(data []byte) func() []byte {
 	return b.read
 }
 
-// Now is Later and Flush.
+// Now calls Later and then Flush.
 func (s *Store) Now(data []byte) func() []byte {
 	defer s.Flush()
 	return s.Later(data)
 }
 
-// Flush removes the files that nobody uses and writes what waits, as far as the disk takes it.
+// Flush deletes the unused files and writes the pending data. It stops at the first failed write.
 func (s *Store) Flush() {
 	_ = s.removeUnused() // The next Flush tries again.
 	s.mu.Lock()
@@ -121,14 +121,14 @@ func (s *Store) Flush() {
 	}
 }
 
-// Failing reports whether the disk did not take the last file. More would only wait behind it.
+// Failing reports whether the last write failed. Further data would only queue up after it.
 func (s *Store) Failing() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.failing.Load() && len(s.waiting) > 0
 }
 
-// Bytes is what the store has on the disk.
+// Bytes returns the total size of the spill files.
 func (s *Store) Bytes() int64 { return s.bytes.Load() }
 
 func (s *Store) release(f file) {
