@@ -21,7 +21,7 @@ func TestRestoreWhileAnExecutionIsBeingTerminated(t *testing.T) {
 		}
 		return s.Apply(s.Index()+1, decoded)
 	}
-	const width = fsm.MaxSteps + 500 // more than one command ends
+	const width = fsm.MaxSteps + 500 // more tasks than one command can end
 	var branches, refs []string
 	for i := range width {
 		branches = append(branches, fmt.Sprintf(`[{"name":"step","taskReferenceName":"s%d","type":"SIMPLE"}]`, i))

@@ -12,7 +12,7 @@ var rewrite = flag.Bool("rewrite", false, "write docs/metrics.md from the table"
 
 const (
 	pagePath = "../docs/metrics.md"
-	// tables is the heading behind which the page is made from the code.
+	// tables is the heading after which the page is generated from the code.
 	tables = "\n## All metrics\n"
 )
 

@@ -9,16 +9,16 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// Reading is what a node has told of itself. What it did not tell is 0.
+// Reading holds the metrics that a node reported. A missing metric reads as 0.
 type Reading map[string]reading
 
 // reading is one sample.
 type reading struct {
-	value float64 // the sum of a histogram
-	times uint64  // of a histogram
+	value float64 // for a histogram, the sum
+	times uint64  // for a histogram, the count
 }
 
-// Read reads what Text writes.
+// Read parses the output of Text.
 func Read(r io.Reader) (Reading, error) {
 	p := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := p.TextToMetricFamilies(r)
@@ -32,7 +32,7 @@ func Read(r io.Reader) (Reading, error) {
 			for i, l := range m.GetLabel() {
 				labels[i] = l.GetValue()
 			}
-			all[key(name, labels)] = reading{ // of the three one is there
+			all[key(name, labels)] = reading{ // only one of the three types is set
 				value: m.GetGauge().GetValue() + m.GetCounter().GetValue() + m.GetHistogram().GetSampleSum(),
 				times: m.GetHistogram().GetSampleCount(),
 			}
@@ -45,13 +45,13 @@ func key(name string, labels []string) string {
 	return strings.Join(append([]string{name}, labels...), "\x00")
 }
 
-// Value gives a Gauge or Counter; labels are in the order of their names.
+// Value returns the value of a Gauge or Counter. Label values are in the order of the label names.
 func (r Reading) Value(f *Figure, labels ...string) float64 { return r.Named(f.Name, labels...) }
 
-// Named gives a gauge or counter that is none of ours.
+// Named returns the value of a gauge or counter that this package does not declare.
 func (r Reading) Named(name string, labels ...string) float64 { return r[key(name, labels)].value }
 
-// Mean gives how long something took on average, in seconds, and how often it happened.
+// Mean returns the mean of a histogram, in seconds, and its number of observations.
 func (r Reading) Mean(f *Figure, labels ...string) (seconds float64, times uint64) {
 	h := r[key(f.Name, labels)]
 	return h.value / float64(max(1, h.times)), h.times

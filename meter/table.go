@@ -2,19 +2,19 @@ package meter
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// Part is a part of the table, with what its figures have in common.
+// Part is a section of the table of metrics, with a note that applies to all of them.
 type Part struct {
 	Title   string
 	Note    string
 	Figures []*Figure
 }
 
-// Parts gives the table, in the order in which a person reads it.
+// Parts returns the sections of the table, in reading order.
 func Parts() []Part { return parts }
 
 var parts []Part
 
-// part begins a part of the table; what is declared below it belongs to it.
+// part begins a section of the table. The metrics that are declared after it belong to that section.
 func part(title, note string) struct{} {
 	parts = append(parts, Part{Title: title, Note: note})
 	return struct{}{}
@@ -27,7 +27,7 @@ func figure(kind Kind, name, help string, labels ...string) *Figure {
 	return f
 }
 
-// The figures of executions and tasks.
+// The metrics of executions and tasks.
 var (
 	_ = part("Executions and tasks", "The gauges describe the replicated state: read them from one node, or use `max` over all nodes. "+
 		"Only the leader reports the counters and durations, so use `sum` over all nodes.")
@@ -44,7 +44,7 @@ var (
 	Late      = figure(Counter, "pawl_late_task_updates_total", "Task reports that this node rejected because they arrived too late.")
 )
 
-// The figures of clients and workers.
+// The metrics of clients and workers.
 var (
 	_ = part("Calls, clients and workers", "Each node reports its own clients.")
 
@@ -55,7 +55,7 @@ var (
 	Builtin     = figure(Durations, "pawl_builtin_seconds", "Duration of built-in tasks that this node ran, such as HTTP calls and scripts, by kind and outcome.", "kind", "outcome")
 )
 
-// The figures of consensus.
+// The metrics of consensus.
 var (
 	_ = part("Consensus", "Each node reports its own view of the cluster.")
 
@@ -78,7 +78,7 @@ var (
 	Apply         = figure(Durations, "pawl_apply_seconds", "Time to apply one entry, including all of its commands.")
 )
 
-// The figures of the log and its snapshots.
+// The metrics of the log and its snapshots.
 var (
 	_ = part("Log and snapshots", "")
 
@@ -103,7 +103,7 @@ var (
 	ErasureAge         = figure(Gauge, "pawl_erasure_age_seconds", "Time since the start of the last completed erasure. Executions that were deleted earlier are no longer on the disk of this node.")
 )
 
-// The figures of room.
+// The metrics of disk space and memory.
 var (
 	_ = part("Disk space and memory", "")
 
@@ -116,7 +116,7 @@ var (
 	StartsRefused = figure(Gauge, "pawl_starts_refused", "1 while new executions are rejected for lack of disk space or memory.")
 )
 
-// The figures of backups.
+// The metrics of backups.
 var (
 	_ = part("Backups", "The leader reports them if it runs with `--backup`. If it does not, the followers that run with `--backup` report them.")
 
@@ -125,7 +125,7 @@ var (
 	BackupHealthy = figure(Gauge, "pawl_backup_healthy", "1 while backups are written and the newest one is complete, otherwise 0. `/readyz?verbose` gives the reason.")
 )
 
-// Build names the program.
+// Build reports the version of the binary.
 var (
 	_ = part("The process", "Nodes also export the standard metrics of the Prometheus Go client: "+
 		"`go_*` and `process_*`, such as `process_resident_memory_bytes`.")

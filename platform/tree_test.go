@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// listed is a package as "go list" tells of it, and the importer of its files.
+// listed is a package in the output of "go list". It is also the importer for the package's files.
 type listed struct {
 	ImportPath, Dir string
 	GoFiles         []string
@@ -33,7 +33,7 @@ func (p listed) Import(path string) (*types.Package, error) {
 	return p.checked[path], nil
 }
 
-// Checking types finds in seconds what a build for another system finds in minutes.
+// Type checking takes seconds, and finds the errors that a cross-compilation would find in minutes.
 func TestModuleHasNoTypeErrorsOnOtherSystems(t *testing.T) {
 	set, parsed := token.NewFileSet(), map[string]*ast.File{}
 	for _, system := range []string{"darwin", "windows"} {
@@ -44,7 +44,7 @@ func TestModuleHasNoTypeErrorsOnOtherSystems(t *testing.T) {
 			t.Fatal(err)
 		}
 		checked := map[string]*types.Package{}
-		for d := json.NewDecoder(bytes.NewReader(out)); d.More(); { // each behind those that it imports
+		for d := json.NewDecoder(bytes.NewReader(out)); d.More(); { // each package follows its imports
 			p := listed{checked: checked}
 			if err := d.Decode(&p); err != nil {
 				t.Fatal(err)
@@ -63,7 +63,8 @@ func TestModuleHasNoTypeErrorsOnOtherSystems(t *testing.T) {
 					t.Errorf("%s: %v", system, err)
 				}
 			}}
-			checked[p.ImportPath], _ = config.Check(p.ImportPath, set, files, nil) // Error has had them
+			// Config.Error has reported the errors.
+			checked[p.ImportPath], _ = config.Check(p.ImportPath, set, files, nil)
 		}
 		if checked["github.com/pawlhq/pawl/cmd/pawl"] == nil {
 			t.Errorf("%s: the program was not checked", system)

@@ -13,26 +13,26 @@ import (
 	"time"
 )
 
-// Freeze and Thaw are the signals that stop a process and let it go on.
+// Freeze and Thaw are the signals that suspend and resume a process.
 const (
 	Freeze = syscall.SIGSTOP
 	Thaw   = syscall.SIGCONT
 )
 
-// ErrAddressInUse is why a port that is taken cannot be listened on.
+// ErrAddressInUse is the error for listening on a port that is in use.
 const ErrAddressInUse = syscall.EADDRINUSE
 
-// MapsBeyondEnd says that a file can be mapped beyond its end without growing.
+// MapsBeyondEnd reports whether a file can be mapped beyond its end without growing.
 const MapsBeyondEnd = true
 
-// NeedUnix refuses what relies on signals, on syncing folders or on renaming open files, where the
-// system lacks them.
+// NeedUnix returns nil on Unix. It guards operations that rely on signals, on syncing directories or on renaming
+// open files.
 func NeedUnix(string) error { return nil }
 
-// Lock takes the advisory lock of a file or folder until it is closed, or fails with ErrLocked.
+// Lock takes the advisory lock of a file or directory until it is closed, or fails with ErrLocked.
 func Lock(f *os.File) error { return flock(f, syscall.LOCK_EX) }
 
-// LockShared is Lock for readers, who do not keep each other out.
+// LockShared is like Lock, but several readers can hold the lock at once.
 func LockShared(f *os.File) error { return flock(f, syscall.LOCK_SH) }
 
 func flock(f *os.File, how int) error {
@@ -43,7 +43,7 @@ func flock(f *os.File, how int) error {
 	return err
 }
 
-// OpenTemporary is os.OpenFile for a file that is gone once it is closed, or its process is.
+// OpenTemporary is os.OpenFile for a file that is deleted when it is closed or the process exits.
 func OpenTemporary(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	f, err := os.OpenFile(name, flag, perm)
 	if err != nil {
@@ -55,7 +55,7 @@ func OpenTemporary(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	return f, nil
 }
 
-// SpaceOf tells of the file system that has a path.
+// SpaceOf returns the capacity of the file system that contains a path.
 func SpaceOf(path string) (Space, error) {
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(path, &st); err != nil {
@@ -65,7 +65,7 @@ func SpaceOf(path string) (Space, error) {
 	return Space{Free: st.Bavail * block, Total: st.Blocks * block, FreeInodes: st.Ffree}, nil
 }
 
-// Occupied is how many bytes a file takes on the disk.
+// Occupied returns the disk space that a file uses, in bytes.
 func Occupied(info fs.FileInfo) int64 {
 	if st, ok := info.Sys().(*syscall.Stat_t); ok {
 		return st.Blocks * 512
@@ -73,12 +73,12 @@ func Occupied(info fs.FileInfo) int64 {
 	return info.Size()
 }
 
-// Shell is a command that runs a line in the system's shell.
+// Shell returns a command that runs a line in the system's shell.
 func Shell(ctx context.Context, line string) *exec.Cmd {
 	return exec.CommandContext(ctx, "sh", "-c", line)
 }
 
-// OwnGroup lets a command start a process group, which ^C on the terminal does not reach.
+// OwnGroup makes a command start its own process group, which ^C on the terminal does not reach.
 func OwnGroup(c *exec.Cmd) { c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
 // SignalGroup signals all processes of a group.
@@ -87,7 +87,7 @@ func SignalGroup(group int, s syscall.Signal) error { return syscall.Kill(-group
 // Kill ends a process at once.
 func Kill(pid int) error { return syscall.Kill(pid, syscall.SIGKILL) }
 
-// AddressSpace is what "ulimit -v" leaves to this process, math.MaxInt64 when that is no bound.
+// AddressSpace returns the "ulimit -v" limit of this process in bytes, or math.MaxInt64 if there is none.
 func AddressSpace() int64 {
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_AS, &l); err != nil || l.Cur > math.MaxInt64 {
@@ -96,7 +96,7 @@ func AddressSpace() int64 {
 	return int64(l.Cur)
 }
 
-// ProcessorTime is what this process has used, 0 when the system does not tell.
+// ProcessorTime returns the CPU time that this process has used, or 0 if it is unavailable.
 func ProcessorTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {

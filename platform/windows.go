@@ -20,41 +20,42 @@ const (
 	Thaw   = syscall.Signal(-2)
 )
 
-// ErrAddressInUse is why a port that is taken cannot be listened on.
+// ErrAddressInUse is the error for listening on a port that is in use.
 const ErrAddressInUse = windows.WSAEADDRINUSE
 
 // MapsBeyondEnd is false: a file grows to the size of its mapping.
 const MapsBeyondEnd = false
 
-// NeedUnix refuses what relies on signals, on syncing folders or on renaming open files.
+// NeedUnix returns an *UnsupportedError. It guards operations that rely on signals, on syncing directories or on
+// renaming open files.
 func NeedUnix(what string) error { return &UnsupportedError{what} }
 
-// Lock is refused.
+// Lock returns an *UnsupportedError.
 func Lock(*os.File) error { return NeedUnix("locking a folder") }
 
-// LockShared is refused.
+// LockShared returns an *UnsupportedError.
 func LockShared(f *os.File) error { return Lock(f) }
 
-// OpenTemporary is os.OpenFile for a file that is gone once it is closed, or its process is.
+// OpenTemporary is os.OpenFile for a file that is deleted when it is closed or the process exits.
 func OpenTemporary(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	return os.OpenFile(name, flag|windows.O_FILE_FLAG_DELETE_ON_CLOSE, perm)
 }
 
-// SpaceOf is refused: only data folders are asked about.
+// SpaceOf returns an *UnsupportedError. It is needed only for data directories.
 func SpaceOf(string) (Space, error) { return Space{}, NeedUnix("a data folder") }
 
-// Occupied is how many bytes a file takes on the disk.
+// Occupied returns the size of a file, in bytes.
 func Occupied(info fs.FileInfo) int64 { return info.Size() }
 
-// Shell is a command that runs a line in cmd.exe.
+// Shell returns a command that runs a line in cmd.exe.
 func Shell(ctx context.Context, line string) *exec.Cmd {
 	c := exec.CommandContext(ctx, "cmd.exe")
-	// cmd.exe does not undo the quoting of arguments; with /s it takes the outer quotes away.
+	// cmd.exe does not unquote arguments. With /s it strips the outer quotes.
 	c.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd.exe /d /s /c "` + line + `"`}
 	return c
 }
 
-// OwnGroup lets a command start a process group, which ^C on the terminal does not reach.
+// OwnGroup makes a command start its own process group, which ^C on the terminal does not reach.
 func OwnGroup(c *exec.Cmd) {
 	if c.SysProcAttr == nil {
 		c.SysProcAttr = &syscall.SysProcAttr{}
@@ -62,7 +63,7 @@ func OwnGroup(c *exec.Cmd) {
 	c.SysProcAttr.CreationFlags |= syscall.CREATE_NEW_PROCESS_GROUP
 }
 
-// SignalGroup is refused.
+// SignalGroup returns an *UnsupportedError.
 func SignalGroup(int, syscall.Signal) error { return NeedUnix("signalling processes") }
 
 // Kill ends a process at once.
@@ -75,10 +76,10 @@ func Kill(pid int) error {
 	return p.Kill()
 }
 
-// AddressSpace is math.MaxInt64: there is no "ulimit -v".
+// AddressSpace returns math.MaxInt64, because Windows has no "ulimit -v".
 func AddressSpace() int64 { return math.MaxInt64 }
 
-// ProcessorTime is what this process has used, 0 when the system does not tell.
+// ProcessorTime returns the CPU time that this process has used, or 0 if it is unavailable.
 func ProcessorTime() time.Duration {
 	var began, ended, kernel, user windows.Filetime
 	if windows.GetProcessTimes(windows.CurrentProcess(), &began, &ended, &kernel, &user) != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// Workers of several queues finish what they have begun, however many executions wait.
+// Workers of several queues finish the started executions first, regardless of the backlog.
 func TestWorkersOfSeveralQueuesFinishExecutionsFirst(t *testing.T) {
 	const workers, backlog = 4, 200
 	synctest.Test(t, func(t *testing.T) {

@@ -6,35 +6,35 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// Steps does by call what Run does in loops, for a simulation that has one goroutine and
-// says itself whose turn it is. Nothing here waits. A Scheduler has either Run or Steps.
+// Steps exposes the work of Run's loops as single calls, for a simulation that has one goroutine and controls the
+// order itself. No method blocks. Use either Run or Steps on a Scheduler.
 type Steps struct{ s *Scheduler }
 
-// Steps gives the steps of a Scheduler that does not run.
+// Steps returns the steps of a Scheduler that is not running.
 func (s *Scheduler) Steps() Steps { return Steps{s} }
 
-// Follow takes over v, whose last entry is one of term: the State that a node begins with or,
-// with missed, one that it got in the place of entries that were not observed.
+// Follow loads v, whose last entry has the given term. v is the initial State of a node or, if missed is set, a
+// State that replaces entries which were not observed.
 func (st Steps) Follow(v fsm.View, term uint64, missed bool) {
 	st.s.rebuild(v, missed)
 	st.s.host.reach(v.Index(), term)
 }
 
-// Pace says whether the leader should ask for an entry without commands now, else how long
-// nothing can happen without a call.
+// Pace reports whether the leader should propose an empty entry now. Otherwise it returns how long the scheduler
+// stays idle unless it is called.
 func (st Steps) Pace() (tick bool, wait time.Duration) {
 	return st.s.books.pace(st.s.clock.Now(), time.Now())
 }
 
-// Slots is what the leader elsewhere is to be told, if there is anything. With refresh, which
-// is due every second, there is a set even if it has nothing to tell.
+// Slots returns the slot update to send to a remote leader, if there is one. With refresh, which is due every
+// second, it returns a set even if nothing has changed.
 func (st Steps) Slots(refresh bool) (set fsm.SlotSet, ok bool) { return st.s.host.nextSet(refresh) }
 
-// Unsent says that the last set was not sent: the next is a full one.
+// Unsent records that the last set was not sent, so the next set is a full one.
 func (st Steps) Unsent() { st.s.host.resend() }
 
-// Errands takes what this node owes to the log: leases to give back and to extend. The caller
-// proposes each until the machine has answered.
+// Errands takes the pending commands that return and extend leases. The caller must propose each one until the
+// state machine has responded.
 func (st Steps) Errands() []*fsm.Command {
 	var cs []*fsm.Command
 	for _, e := range st.s.host.takeReturns() {

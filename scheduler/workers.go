@@ -12,21 +12,21 @@ import (
 const (
 	// pollerKept is how long a worker is remembered after its last poll: it may be busy with a task.
 	pollerKept = 10 * time.Minute
-	// maxPollers bounds what is remembered so. From half of it on, which takes names that change all
-	// the time, pollerKeptLeast holds; beyond it a worker shows only while its poll is parked.
+	// maxPollers bounds the remembered pollers. Above half of it, which happens only if worker names keep
+	// changing, pollerKeptLeast applies. Above the limit, a worker is listed only while its poll is parked.
 	maxPollers      = 16_384
 	pollerKeptLeast = 30 * time.Second
-	// speedSeconds is the time that the rate of a worker is of.
+	// speedSeconds is the window for a worker's task rate.
 	speedSeconds = 10
 )
 
-// Worker is all streams and polls of one name at a node.
+// Worker summarizes the streams and polls of one worker name on a node.
 type Worker struct {
 	Name   string
 	Queues []fsm.Queue   // ascending
-	Polls  bool          // it has no stream
-	Free   int           // slots
-	Rate   float64       // tasks a second that it was handed lately
+	Polls  bool          // the worker has no stream
+	Free   int           // free slots
+	Rate   float64       // tasks per second that were recently dispatched to the worker
 	Silent time.Duration // since its last poll ended; 0 while a stream or poll is open
 }
 
@@ -35,13 +35,13 @@ type pollerKey struct {
 	queue  fsm.Queue
 }
 
-// poller is what stays of the polls of one worker for one queue.
+// poller records the past polls of one worker for one queue.
 type poller struct {
 	seen   time.Time
 	handed speed
 }
 
-// Workers gives those that ask this node for tasks, but for the server's own, in no order.
+// Workers returns the workers that request tasks from this node, unordered. It omits the built-in workers.
 func (s *Scheduler) Workers() []Worker {
 	var all []Worker
 	for name, w := range s.host.workers(time.Now()) {
@@ -81,7 +81,7 @@ func (h *host) workers(now time.Time) map[string]*Worker {
 	return all
 }
 
-// seeLocked notes that a poll is there, and gives where its tasks, or those of a stream, are counted.
+// seeLocked records a poll, and returns the counter for the tasks of the poll or stream.
 func (h *host) seeLocked(st *stream) (handed *speed) {
 	if !st.once {
 		return &speed{}
@@ -92,7 +92,7 @@ func (h *host) seeLocked(st *stream) (handed *speed) {
 		p := h.pollers[k]
 		if p == nil {
 			if p = (&poller{}); len(h.pollers) < maxPollers {
-				// The texts may be parts of a long request.
+				// Clone the strings, because they may be slices of a large request.
 				h.pollers[pollerKey{strings.Clone(st.worker), fsm.Queue(strings.Clone(string(q)))}] = p
 			}
 		}
@@ -109,7 +109,7 @@ func (h *host) forgetPollersLocked(now time.Time) {
 	maps.DeleteFunc(h.pollers, func(_ pollerKey, p *poller) bool { return now.Sub(p.seen) > kept })
 }
 
-// speed counts what happened in each of the last seconds, and in the one that is not over.
+// speed counts events in each of the last speedSeconds seconds and in the current second.
 type speed [speedSeconds + 1]struct{ second, count uint32 }
 
 func (s *speed) add(now time.Time) {
@@ -121,7 +121,7 @@ func (s *speed) add(now time.Time) {
 	at.count++
 }
 
-// rate is of the seconds that are over.
+// rate returns the events per second, excluding the current second.
 func (s *speed) rate(now time.Time) (sum float64) {
 	for _, at := range s {
 		if ago := uint32(now.Unix()) - at.second; ago >= 1 && ago <= speedSeconds {

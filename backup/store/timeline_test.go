@@ -11,8 +11,8 @@ import (
 
 var noon = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
 
-// line makes one of a cluster; an entry was made each second from noon on. A part is FROM-TO, a full
-// backup -TO.
+// line builds the timeline of a cluster that wrote one entry per second from noon. In parts, FROM-TO is a log part
+// and -TO is a full backup.
 func line(incarnation uint8, digit string, parts string) Timeline {
 	l := Timeline{Cluster: strings.Repeat(digit, 32), Incarnation: incarnation}
 	for _, text := range strings.Fields(parts) {
@@ -53,7 +53,7 @@ func TestPathsLeadToAnIndexOrATime(t *testing.T) {
 		{whole, Target{Index: 25}, "-10 11-25"},
 		{whole, Target{Index: 51}, "the backups end before that, with index 50, 2026-12-01T12:00:50Z"},
 		{whole, at(20), "-10 11-25"},
-		{whole, at(25), "-10 11-25 21-30"}, // more may have come at that time
+		{whole, at(25), "-10 11-25 21-30"}, // the next part may have more entries with that time
 		{whole, at(50), "-35 31-40 41-50"},
 		{whole, at(51), "the backups end before that, with index 50, 2026-12-01T12:00:50Z"},
 		{"-10 11-20 31-40 -35 41-50", Target{}, "-35 31-40 41-50"},
