@@ -13,7 +13,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// bySize answers without a socket, which virtual time could not wait for.
+// bySize responds without a socket, because virtual time cannot wait for network I/O.
 type bySize struct{}
 
 func (bySize) RoundTrip(r *http.Request) (*http.Response, error) {

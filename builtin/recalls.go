@@ -13,17 +13,17 @@ import (
 
 // Archive looks up archived executions for the state machine, which cannot read them itself.
 type Archive interface {
-	// Load loads an execution into State, if it exists as of an index or later. The evidence names
-	// it as Holder then. A *fsm.Rejection means that it can never be loaded.
+	// Load loads an execution into State if it exists at or after an index. The evidence then names the
+	// execution as Holder. A *fsm.Rejection means that the execution can never be loaded.
 	Load(ctx context.Context, index uint64, id fsm.ExecID) (fsm.Outside, error)
 	// Holder returns the evidence about an idempotency key as of a View.
 	Holder(ctx context.Context, v fsm.View, key fsm.StartKey) (fsm.Outside, error)
 }
 
 const (
-	// recallRoom is how many steps a node looks things up for at a time.
-	recallRoom = 16
-	// recallPause is the wait before a step asks again after the archive could not be read.
+	// recallConcurrency is the number of steps for which a node runs lookups concurrently.
+	recallConcurrency = 16
+	// recallPause is the delay before a step retries after a failed read of the archive.
 	recallPause = time.Second
 )
 
@@ -34,11 +34,11 @@ type lookup struct {
 	KeyOnly                    bool // the step does not need the holder of the key in State
 }
 
-// Recalls is the kind of steps that name an execution or a key that may be archived.
+// Recalls returns the Kind for steps that name an execution or a key that may be archived.
 func Recalls(a Archive, views Views, log *slog.Logger) Kind {
 	failure := func(l fsm.Leased, why string) fsm.Body { return finish(l, failed(fsm.JobThrew, why)) }
 	return Kind{
-		Queues: []fsm.Queue{fsm.RecallQueue}, Room: recallRoom, Failure: failure,
+		Queues: []fsm.Queue{fsm.RecallQueue}, Room: recallConcurrency, Failure: failure,
 		Do: func(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 			var job struct{ Input lookup }
 			if err := json.Unmarshal(l.Input, &job); err != nil {
@@ -76,7 +76,7 @@ func (q *lookup) run(ctx context.Context, a Archive, views Views, index uint64) 
 	return evidence, err
 }
 
-// KeyLookups is the duty to look up the idempotency keys that event handlers and schedules wait for.
+// KeyLookups returns the leader job that looks up idempotency keys for waiting event handlers and schedules.
 func KeyLookups(a Archive, proposer Proposer) Duty {
 	return Duty{
 		Name:  "look up idempotency keys in the archive",
@@ -85,7 +85,7 @@ func KeyLookups(a Archive, proposer Proposer) Duty {
 	}
 }
 
-// resolveKeys answers the first pending keys. A definition whose history is incomplete holds up no other.
+// resolveKeys resolves the first pending keys. A definition with an incomplete history does not block the others.
 func resolveKeys(ctx context.Context, v fsm.View, a Archive, proposer Proposer) (failed error) {
 	c := &fsm.ResolveKeys{At: v.Index()}
 	seen, unavailable := map[fsm.StartKey]bool{}, map[string]bool{}

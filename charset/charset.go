@@ -1,6 +1,6 @@
-// Package charset gives texts in UTF-8, in whatever encoding they were saved or sent. Text and
-// Sent refuse what they cannot read for certain, and say where; Guess reads what other programs
-// send as well as it can. All functions may be called from any goroutine.
+// Package charset converts text to UTF-8 from the encoding in which it was saved or sent. Text and Sent
+// reject input that they cannot decode with certainty, and report the position. Guess decodes the output
+// of other programs on a best-effort basis. All functions are safe for concurrent use.
 package charset
 
 import (
@@ -15,14 +15,13 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// named finds an encoding by a name that the web or the IANA has for it; nil when nobody
-// knows it.
+// named returns the encoding with a WHATWG or IANA name, or nil if the name is unknown.
 func named(name string) encoding.Encoding {
 	name = strings.ToLower(strings.Trim(name, " \t\"'"))
 	switch name {
 	case "":
 		return nil
-	case "utf-16": // which begins with its most significant byte unless it says otherwise
+	case "utf-16": // big-endian unless a byte order mark says otherwise
 		return unicode.UTF16(unicode.BigEndian, unicode.UseBOM)
 	case "utf-32", "utf-32be":
 		return utf32.UTF32(utf32.BigEndian, utf32.UseBOM)
@@ -36,7 +35,7 @@ func named(name string) encoding.Encoding {
 	if e, err := htmlindex.Get(name); err == nil {
 		return e
 	}
-	e, _ := ianaindex.IANA.Encoding(name) // one that nobody knows is nil
+	e, _ := ianaindex.IANA.Encoding(name) // nil for an unknown name
 	return e
 }
 
@@ -45,8 +44,8 @@ func isWide(e encoding.Encoding) bool {
 	return strings.HasPrefix(name, "UTF-16") || strings.HasPrefix(name, "UTF-32")
 }
 
-// wide tells UTF-16 and UTF-32 by the byte order mark, or by the zeros beside each letter of
-// ASCII, which no text in UTF-8 has. It is nil for all others.
+// wide detects UTF-16 and UTF-32 by the byte order mark, or by the zero bytes next to each ASCII
+// character, which UTF-8 text never has. It returns nil for all other encodings.
 func wide(text []byte) encoding.Encoding {
 	if len(text) < 2 {
 		return nil

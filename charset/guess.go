@@ -13,12 +13,11 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-// Guess gives what another program sends as text. The encoding is that of a byte order mark, of
-// the content type, of what the text says of itself, or the one that it looks like, in this
-// order. A text that says nothing and is no UTF-8 is taken for windows-1252; where a body may
-// be no text, what cannot be read is replaced.
+// Guess converts a body from another program to UTF-8. It takes the encoding from a byte order mark, the
+// content type, a declaration in the text, or the bytes themselves, in this order. Undeclared text that is
+// not UTF-8 is decoded as windows-1252. If the body may be binary, invalid bytes are replaced.
 func Guess(contentType string, body []byte) []byte {
-	media, parameters, _ := mime.ParseMediaType(contentType) // one that is wrong says nothing
+	media, parameters, _ := mime.ParseMediaType(contentType) // an invalid content type is ignored
 	told, isText := named(parameters["charset"]), textual(media)
 	if rest, ok := bytes.CutPrefix(body, []byte(byteOrderMark)); ok {
 		return decoded(unicode.UTF8, rest)
@@ -26,7 +25,8 @@ func Guess(contentType string, body []byte) []byte {
 	if e := wide(body); e != nil && (isText || told != nil) {
 		return decoded(e, body)
 	}
-	if told != nil && !(isWide(told) && json.Valid(body)) { // what reads as it is, is not wide
+	// A body that is already valid JSON is not UTF-16 or UTF-32.
+	if told != nil && !(isWide(told) && json.Valid(body)) {
 		return decoded(told, body)
 	}
 	if !isText || utf8.Valid(body) {
@@ -39,16 +39,16 @@ func Guess(contentType string, body []byte) []byte {
 	return decoded(own, body)
 }
 
-// textual says whether bodies of a type are text. One that names no type may be.
+// textual reports whether a media type is text. A body without a media type may be text.
 func textual(media string) bool {
 	return media == "" || strings.HasPrefix(media, "text/") || strings.HasSuffix(media, "json") || strings.HasSuffix(media, "xml") ||
 		strings.HasSuffix(media, "javascript") || strings.HasSuffix(media, "yaml") || media == "application/x-www-form-urlencoded"
 }
 
-// ownCharset is where XML and HTML say it.
+// ownCharset matches the encoding declaration of an XML or HTML document.
 var ownCharset = regexp.MustCompile(`(?i)^\s*<\?xml[^>]*encoding\s*=\s*["']([\w.:-]+)|<meta[^>]+charset\s*=\s*["']?([\w.:-]+)`)
 
-// declaredWithin is how far into a document it may say so.
+// declaredWithin is the number of leading bytes that are searched for an encoding declaration.
 const declaredWithin = 1024
 
 func declared(body []byte) string {

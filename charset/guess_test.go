@@ -25,14 +25,14 @@ func TestTextIsReadInItsOwnCharacters(t *testing.T) {
 		{"application/json", doc, doc},
 		{"application/json; charset=ISO-8859-1", in(charmap.ISO8859_1, doc), doc},
 		{`application/json; charset="latin1"`, in(charmap.ISO8859_1, doc), doc},
-		{"application/json", in(charmap.ISO8859_1, doc), doc}, // which says nothing, and is no UTF-8
+		{"application/json", in(charmap.ISO8859_1, doc), doc}, // undeclared, and not UTF-8
 		{"application/json; charset=utf-16", in(big, doc), doc},
 		{"application/json; charset=utf-16", in(little, doc), doc},
 		{"application/json; charset=utf-16le", in(little, doc), doc},
 		{"application/json; charset=utf-16", "\xff\xfe" + in(little, doc), doc},
 		{"application/json", "\xfe\xff" + in(big, doc), doc},
 		{"application/json", in(little, doc), doc},
-		{"application/json; charset=utf-16", doc, doc}, // which is not true
+		{"application/json; charset=utf-16", doc, doc}, // the declared charset is wrong
 		{"application/json", in(utf32.UTF32(utf32.LittleEndian, utf32.UseBOM), doc), doc},
 		{"application/json; charset=utf-8", "\xef\xbb\xbf" + doc, doc},
 		{"text/plain; charset=windows-1252", in(charmap.Windows1252, price), price},

@@ -10,15 +10,15 @@ import (
 
 const (
 	byteOrderMark = "\uFEFF"
-	// unreadable is what decoders put in the place of what they cannot read.
+	// unreadable is the replacement character that decoders emit for invalid input.
 	unreadable = "\uFFFD"
 )
 
 var errTorn = errors.New("the text is in UTF-16 or UTF-32 and ends within a character, or has half of one: save it as UTF-8")
 
-// Text gives a text as people save it, without a byte order mark. It reads UTF-8, and UTF-16
-// and UTF-32 as Windows writes them, with a mark or without. Any other encoding looks like any
-// other, so it is refused with the line that tells it.
+// Text converts a text file to UTF-8 without a byte order mark. It accepts UTF-8, and UTF-16 and UTF-32 as
+// Windows writes them, with or without a mark. Other encodings cannot be distinguished from each other, so
+// Text rejects them with an error that names the offending line.
 func Text(src []byte) ([]byte, error) {
 	if e := wide(src); e != nil {
 		text, err := e.NewDecoder().Bytes(src)
@@ -45,14 +45,14 @@ func Text(src []byte) ([]byte, error) {
 	return nil, fmt.Errorf("line %d: the byte 0x%02X is no UTF-8: save the text as UTF-8, not as ANSI or Windows-1252", line, src[at])
 }
 
-// Sent gives the text of a request, whose Content-Type may name an encoding. Many clients name
-// one and send UTF-8 all the same, so that comes first.
+// Sent converts a request body to UTF-8. The Content-Type may name an encoding, but many clients name one
+// and send UTF-8 anyway, so Sent tries UTF-8 first.
 func Sent(src []byte, contentType string) ([]byte, error) {
 	text, err := Text(src)
 	if err == nil {
 		return text, nil
 	}
-	_, params, _ := mime.ParseMediaType(contentType) // without one nothing is named
+	_, params, _ := mime.ParseMediaType(contentType) // an invalid content type names no encoding
 	if e := named(params["charset"]); e != nil && !isWide(e) {
 		if text, fault := e.NewDecoder().Bytes(src); fault == nil && !bytes.Contains(text, []byte(unreadable)) {
 			return text, nil

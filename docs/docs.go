@@ -1,10 +1,10 @@
-// Package docs holds the pages and pictures of the manual, for the program to serve. Only the
-// program imports it: whatever does is compiled again when a page changes.
+// Package docs embeds the pages and images of the manual, so that the binary can serve them. Only the pawl
+// command imports it, because every importer is recompiled when a page changes.
 package docs
 
 import "embed"
 
-// Files are the pages in Markdown and the pictures, by their paths below this folder.
+// Files holds the Markdown pages and the images, by their paths relative to this directory.
 //
 //go:embed *.md */*.md images
 var Files embed.FS

@@ -7,25 +7,25 @@ import (
 	"strings"
 )
 
-// prefixBytes is what stands before each message of a stream: a byte of flags and four of length.
+// prefixBytes is the size of each stream message's prefix: one byte of flags and four bytes of length.
 const prefixBytes = 5
 
-// wholeMessages is the body of a stream, read so that a message comes together with its prefix.
-// Package connect writes the two apart, and HTTP/2 sends at once whatever it reads: the node would
-// wake twice for each message.
+// wholeMessages wraps the body of a stream so that a read returns a message together with its prefix.
+// Package connect writes the two separately, and HTTP/2 sends each read immediately, so the node would
+// otherwise wake twice for each message.
 type wholeMessages struct {
 	io.ReadCloser
-	left int // of the message at hand
+	left int // unread bytes of the current message
 }
 
-// sendWhole gives a request such a body, if it is that of a stream.
+// sendWhole wraps the body of a streaming request in wholeMessages.
 func sendWhole(req *http.Request) {
 	if req.GetBody == nil && req.Body != nil && strings.HasPrefix(req.Header.Get("Content-Type"), "application/connect+") {
 		req.Body = &wholeMessages{ReadCloser: req.Body}
 	}
 }
 
-// Read gives bytes of one message. HTTP/2 calls it with room for a frame.
+// Read returns bytes of one message. HTTP/2 calls it with a buffer that can hold a frame.
 func (b *wholeMessages) Read(p []byte) (n int, err error) {
 	if b.left == 0 {
 		if len(p) < prefixBytes {

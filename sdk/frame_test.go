@@ -19,7 +19,7 @@ func (c countedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// With so much room each answer frees some, which is not worth a message.
+// With this many slots, each report frees capacity, which does not justify a separate message.
 func TestTaskTakesItsWorkerOneWrite(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		b := newBench(t, WithConcurrency(maxLeases))

@@ -12,28 +12,28 @@ import (
 )
 
 const (
-	// complainAfter is how long a call looks for a node in silence, and complainEvery how
-	// often it is said after that.
+	// complainAfter is how long a call looks for a node before it logs an outage. complainEvery is the
+	// interval between later log lines.
 	complainAfter = time.Second
 	complainEvery = 30 * time.Second
-	// maxTaskLines bounds the lines about tasks of one type within complainEvery: when a
-	// database is down, thousands fail a second, all for one reason.
+	// maxTaskLines limits the log lines for one task type within complainEvery. When a database is down,
+	// thousands of tasks fail each second for the same reason.
 	maxTaskLines = 10
-	// maxLogged bounds a reason in the log: an error may quote a whole answer.
+	// maxLogged limits the length of a logged reason, because an error may quote a whole response.
 	maxLogged = 2000
 )
 
-// outageLog tells that no node serves a client, and that one does again.
+// outageLog logs when no node serves a client, and when the cluster is available again.
 type outageLog struct {
 	log   *slog.Logger
 	nodes *nodes
 
-	last atomic.Int64 // when an outage was last told, in Unix nanoseconds
-	open atomic.Bool  // its end has not been told
+	last atomic.Int64 // when an outage was last logged, in Unix nanoseconds
+	open atomic.Bool  // the end of the outage has not been logged
 }
 
-// complain says now and then that a call which began some time ago finds nobody to serve it:
-// most often the cluster was not started, or the address is wrong.
+// complain logs, at a limited rate, that a call has found no available node for some time. Usually the
+// cluster was not started, or the address is wrong.
 func (o *outageLog) complain(began time.Time, err error) {
 	now, last := time.Now(), o.last.Load()
 	if !errors.Is(err, ErrUnavailable) || now.Sub(began) < complainAfter || last != 0 && now.Sub(time.Unix(0, last)) < complainEvery {
@@ -45,25 +45,25 @@ func (o *outageLog) complain(began time.Time, err error) {
 	}
 }
 
-// answered takes a complaint back.
+// answered logs the end of an outage.
 func (o *outageLog) answered(n *node) {
 	if o.open.Load() && o.open.CompareAndSwap(true, false) {
 		o.log.Info("cluster is available again", "address", n.host)
 	}
 }
 
-// taskLog tells what goes wrong with the tasks of one type. Each type has its own, so that
-// one that fails all the time does not hide the others.
+// taskLog logs the problems of the tasks of one type. Each type has its own taskLog, so that a type that
+// always fails does not hide the others.
 type taskLog struct {
 	log      *slog.Logger
 	taskType string
 
 	mu    sync.Mutex
-	lines int         // asked for in this period
+	lines int         // lines requested in this period
 	timer *time.Timer // ends the period
 }
 
-// warn writes a line about a task, or counts it when the period has had enough.
+// warn logs a line about a task, or only counts the line if the period's limit is reached.
 func (l *taskLog) warn(message string, attrs ...any) {
 	l.mu.Lock()
 	l.lines++
@@ -77,7 +77,7 @@ func (l *taskLog) warn(message string, attrs ...any) {
 	}
 }
 
-// failed tells of a handler's failure.
+// failed logs a handler's failure.
 func (l *taskLog) failed(t *apiv1.LeasedTask, f *apiv1.FailReport) {
 	l.warn("task failed", "execution", t.ExecutionId, "task", t.TaskId, "attempt", t.Retry+1,
 		"terminal", f.Terminal, "err", shorten(f.Reason))
@@ -92,7 +92,7 @@ func shorten(reason string) string {
 	return strings.ToValidUTF8(reason[:half]+"…"+reason[len(reason)-half:], "")
 }
 
-// flush ends the period and says how many lines it left out.
+// flush ends the period and logs the number of suppressed lines.
 func (l *taskLog) flush() {
 	l.mu.Lock()
 	more := l.lines - maxTaskLines

@@ -41,7 +41,7 @@ type writer func([]byte)
 
 func (w writer) Write(b []byte) (int, error) { w(b); return len(b), nil }
 
-// dialLogged gives a client, and a check of how often its log has a text.
+// dialLogged returns a client, and a function that checks how often the client's log contains a text.
 func dialLogged(t *testing.T, n *network) (*Client, func(times int, text string)) {
 	var mu sync.Mutex
 	var log strings.Builder

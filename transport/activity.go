@@ -9,22 +9,22 @@ import (
 )
 
 const (
-	// failingFor is how far back failures count, and maxFailing how many definitions are named.
+	// failingFor is the time window for counting failures. maxFailing limits the definitions that are listed.
 	failingFor = time.Hour
 	maxFailing = 10
-	// failingShare keeps a count for so many times as long as it took: however many ask, counting
-	// takes no more than that part of a processor.
+	// failingShare is how long a count is cached, as a multiple of the time that counting took. Counting
+	// therefore uses at most 1/failingShare of a core, regardless of the number of requests.
 	failingShare = 10
 )
 
-// failures keeps the last count of failed executions.
+// failures caches the last count of failed executions.
 type failures struct {
-	turn  chan struct{} // capacity 1; guards the others
+	turn  chan struct{} // capacity 1; guards the other fields
 	last  *apiv1.ActivityResponse
 	until time.Time
 }
 
-// Activity gives what the cluster did lately.
+// Activity returns the cluster's recent activity.
 func (c *cluster) Activity(ctx context.Context, _ *apiv1.ActivityRequest) (*apiv1.ActivityResponse, error) {
 	f, err := c.failing(ctx)
 	if err != nil {
@@ -42,7 +42,7 @@ func (c *cluster) Activity(ctx context.Context, _ *apiv1.ActivityRequest) (*apiv
 	return resp, nil
 }
 
-// failing gives an answer without its samples. It is read only.
+// failing returns a response without samples. The caller must not modify it.
 func (c *cluster) failing(ctx context.Context) (*apiv1.ActivityResponse, error) {
 	f := c.s.failures
 	select {
@@ -52,7 +52,7 @@ func (c *cluster) failing(ctx context.Context) (*apiv1.ActivityResponse, error) 
 		return nil, ctx.Err()
 	}
 	if begun := time.Now(); !begun.Before(f.until) {
-		f.last = c.countFailing(context.WithoutCancel(ctx)) // it is for others too
+		f.last = c.countFailing(context.WithoutCancel(ctx)) // other requests share the result
 		f.until = begun.Add(failingShare * time.Since(begun))
 	}
 	return f.last, nil
@@ -66,7 +66,7 @@ func (c *cluster) countFailing(ctx context.Context) *apiv1.ActivityResponse {
 	since := time.UnixMilli(int64(v.Time())).Add(-failingFor).Truncate(time.Minute)
 	query := "status IN (FAILED, TIMED_OUT) AND endTime >= " + since.UTC().Format(time.RFC3339)
 	all, partial, err := v.TallyDefinitions(fsm.Query{Where: query, Past: c.s.past(ctx, v)})
-	// A history that cannot be read now is no reason to keep the rest from who looks for the cause.
+	// If the history is unreadable, still return the other data, because the user may be looking for the cause.
 	resp := &apiv1.ActivityResponse{FailingQuery: query, FailingPartial: partial || err != nil || ctx.Err() != nil, Position: position(v).String()}
 	for _, d := range all[:min(len(all), maxFailing)] {
 		resp.Failing = append(resp.Failing, &apiv1.FailingDefinition{Name: validText(d.Name), Failed: int64(d.Count), Reason: validText(d.Reason)})

@@ -12,13 +12,13 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// MaxApplied bounds the documents of one Apply: each takes a commit, all within one deadline.
+// MaxApplied limits the documents of one Apply. Each document needs a commit, and all share one deadline.
 const MaxApplied = 500
 
-// applyOrder has the documents that can be registered; none needs one behind it.
+// applyOrder lists the kinds of documents that can be registered. No kind depends on a later one.
 var applyOrder = []def.Shape{def.ShapeSchema, def.ShapeIntegration, def.ShapeTaskType, def.ShapeWorkflow, def.ShapeEventHandler, def.ShapeSchedule}
 
-// Apply registers a document, or a list of them one by one. The answer is that for the last.
+// Apply registers a document, or a list of documents one by one. It returns the response for the last document.
 func (d *definitions) Apply(ctx context.Context, req *apiv1.ApplyDefinitionRequest) (resp *apiv1.ApplyDefinitionResponse, err error) {
 	source, err := sourceOf(req.Source)
 	if err != nil {
@@ -35,7 +35,7 @@ func (d *definitions) Apply(ctx context.Context, req *apiv1.ApplyDefinitionReque
 	id := req.RequestId
 	for _, shape := range applyOrder {
 		for _, doc := range byShape[shape] {
-			if id != "" { // each change needs an id of its own, and the same when the call is repeated
+			if id != "" { // each change needs its own id, which must be the same when the call is retried
 				id = fmt.Sprintf("%x", sha256.Sum224([]byte(id)))
 			}
 			resp, err = d.register(ctx, shape, &apiv1.ApplyDefinitionRequest{Source: doc, Overwrite: req.Overwrite, RequestId: id})
@@ -47,8 +47,7 @@ func (d *definitions) Apply(ctx context.Context, req *apiv1.ApplyDefinitionReque
 	return resp, nil
 }
 
-// sortDocuments gives the documents of a list by their shape, or what is wrong with the first
-// that is malformed.
+// sortDocuments groups the documents of a list by shape, or returns the error of the first malformed document.
 func sortDocuments(list [][]byte) (map[def.Shape][]string, error) {
 	if len(list) == 0 || len(list) > MaxApplied {
 		return nil, badField("source", fmt.Sprintf("a list of %d documents; 1 to %d are allowed", len(list), MaxApplied))
@@ -70,7 +69,7 @@ func sortDocuments(list [][]byte) (map[def.Shape][]string, error) {
 	return byShape, nil
 }
 
-// register gives one document to the service of its kind.
+// register passes one document to the service for its kind.
 func (d *definitions) register(ctx context.Context, shape def.Shape, req *apiv1.ApplyDefinitionRequest) (*apiv1.ApplyDefinitionResponse, error) {
 	var done interface{ GetPosition() string }
 	var err error
@@ -89,6 +88,6 @@ func (d *definitions) register(ctx context.Context, shape def.Shape, req *apiv1.
 	if err != nil {
 		return nil, err
 	}
-	_, _, o, _ := read(req.Source) // what was registered can be read
+	_, _, o, _ := read(req.Source) // a registered document is always readable
 	return &apiv1.ApplyDefinitionResponse{Name: o.Name, Position: done.GetPosition()}, nil
 }

@@ -17,7 +17,7 @@ func TestMembersAreChangedAsAsked(t *testing.T) {
 		}
 		return res.Token
 	}
-	if token(0) != "1h0m0s" || token(90) != "1m30s" { // the machine of the tests gives the time back
+	if token(0) != "1h0m0s" || token(90) != "1m30s" { // the test's state machine echoes the duration
 		t.Errorf("a token lives for %s, and for %s where 90 s were asked", token(0), token(90))
 	}
 	ask := &apiv1.ChangeMemberRequest{Node: testNode.String(), Role: apiv1.MemberRole_MEMBER_ROLE_STANDBY, TakeOverSeconds: 60, DryRun: true}

@@ -11,7 +11,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// TestPageOfErrorsHasEveryCode compares docs/codes.md with how errors are shown.
+// TestPageOfErrorsHasEveryCode compares docs/codes.md with the mapping of errors to wire codes.
 func TestPageOfErrorsHasEveryCode(t *testing.T) {
 	page, err := os.ReadFile("../docs/codes.md")
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/pawlhq/pawl/transport/conductor"
 )
 
-// Export gives what has left State, in the order in which it did.
+// Export streams archived executions in the order in which they were archived.
 func (x *executions) Export(ctx context.Context, req *apiv1.ExportExecutionsRequest, conn *connect.ServerStream[apiv1.ExportExecutionsResponse]) error {
 	behind, err := fsm.ParsePosition(req.Behind)
 	if err != nil {
@@ -44,7 +44,7 @@ func (x *executions) Export(ctx context.Context, req *apiv1.ExportExecutionsRequ
 	return out.send(true)
 }
 
-// exportOne sends one execution. An export can run for long, so it returns the memory after each one.
+// exportOne sends one execution. An export can run for a long time, so it releases the memory after each execution.
 func (x *executions) exportOne(ctx context.Context, out *lines, k *fsm.Kept) error {
 	release, err := hold(ctx, readCopies*len(k.Body))
 	if err != nil {
@@ -58,17 +58,17 @@ func (x *executions) exportOne(ctx context.Context, out *lines, k *fsm.Kept) err
 	return out.add(k, line)
 }
 
-// lines sends documents in messages. Who takes one whole goes on behind its last entry.
+// lines batches documents into messages. A client that received a complete batch resumes after its last log entry.
 type lines struct {
 	conn *connect.ServerStream[apiv1.ExportExecutionsResponse]
 	view fsm.View
 	data []byte
-	left uint64 // the entry with which the last one left
+	left uint64 // the log entry that archived the last execution
 	at   fsm.Millis
 }
 
-// exportMinute is the span of time from which one message may have executions, so that a client can
-// cut what it writes by any period.
+// exportMinute is the maximum time span of the executions in one message, so that a client can split its
+// output by any period.
 const exportMinute fsm.Millis = 60_000
 
 func (l *lines) add(k *fsm.Kept, line []byte) error {
@@ -77,7 +77,8 @@ func (l *lines) add(k *fsm.Kept, line []byte) error {
 			return err
 		}
 	}
-	l.left, l.at = k.Left, max(l.at, k.LeftAt.Millis()) // executions are not archived in the order of their ends
+	// Executions are not archived in the order in which they finish.
+	l.left, l.at = k.Left, max(l.at, k.LeftAt.Millis())
 	l.data = append(append(l.data, line...), '\n')
 	if len(l.data) > 2*maxPiece {
 		return l.send(false)
@@ -85,7 +86,7 @@ func (l *lines) add(k *fsm.Kept, line []byte) error {
 	return nil
 }
 
-// send gives what there is; whole says that nothing else left with the last entry.
+// send sends the buffered data. whole means that the data includes all executions that the last log entry archived.
 func (l *lines) send(whole bool) error {
 	m := &apiv1.ExportExecutionsResponse{Left: instant(l.at)}
 	for len(l.data) > maxPiece {
@@ -95,7 +96,7 @@ func (l *lines) send(whole bool) error {
 		}
 	}
 	if !whole || l.left == 0 {
-		return nil // what is left over goes with the next
+		return nil // the remainder is sent with the next message
 	}
 	m.Data, m.Next = l.data, fsm.Position{Incarnation: l.view.Incarnation(), Index: l.left}.String()
 	l.data = nil

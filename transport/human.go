@@ -12,7 +12,7 @@ import (
 // humans serves HumanService.
 type humans struct{ s *Server }
 
-// List gives a page of the HUMAN tasks that wait.
+// List returns a page of the waiting HUMAN tasks.
 func (x *humans) List(ctx context.Context, req *apiv1.ListHumanTasksRequest) (*apiv1.ListHumanTasksResponse, error) {
 	q := fsm.HumanQuery{Assignee: req.Assignee, Limit: cmp.Or(int(req.Limit), fsm.DefaultPage)}
 	if q.Limit < 0 || q.Limit > fsm.MaxPage {
@@ -44,7 +44,7 @@ func (x *humans) List(ctx context.Context, req *apiv1.ListHumanTasksRequest) (*a
 	return resp, nil
 }
 
-// Assign gives a task to somebody else.
+// Assign reassigns a task.
 func (x *humans) Assign(ctx context.Context, req *apiv1.AssignHumanTaskRequest) (*apiv1.AssignHumanTaskResponse, error) {
 	id, err := x.target(ctx, req.TaskId)
 	if err != nil {
@@ -68,20 +68,22 @@ func (x *humans) Escalate(ctx context.Context, req *apiv1.EscalateHumanTaskReque
 		return nil, err
 	}
 	resp := &apiv1.EscalateHumanTaskResponse{Position: out.Position.String()}
-	if v, err := x.s.deps.Views.AtLeast(ctx, out.Position); err == nil { // it is done, so no error may follow
+	// The change is applied, so errors are ignored.
+	if v, err := x.s.deps.Views.AtLeast(ctx, out.Position); err == nil {
 		h, _ := v.HumanTask(id, x.s.present(v).Time())
 		resp.Assignee = validText(h.Assignee)
 	}
 	return resp, nil
 }
 
-// target reads the id of a task, in a cluster whose nodes all know the commands for it.
+// target parses a task id, and checks that all nodes support the assignment commands.
 func (x *humans) target(ctx context.Context, text string) (fsm.TaskID, error) {
 	id, err := taskID("taskId", text)
 	if err != nil {
 		return id, changeError(err)
 	}
-	known, err := x.s.knows(ctx, fsm.Version4)
+	const humanAssignment = fsm.Version4
+	known, err := x.s.knows(ctx, humanAssignment)
 	if err == nil && !known {
 		err = changeError(&fsm.Rejection{Code: fsm.Conflict, Message: "tasks cannot be assigned until all nodes run this version: upgrade the other nodes"})
 	}

@@ -10,7 +10,7 @@ import (
 // maxInspectedMessages bounds the unread messages that Inspect returns.
 const maxInspectedMessages = 100
 
-// Inspect gives what it takes to show an execution.
+// Inspect returns the data that is needed to display an execution.
 func (x *executions) Inspect(ctx context.Context, req *apiv1.InspectExecutionRequest) (*apiv1.InspectExecutionResponse, error) {
 	id, err := execID("executionId", req.ExecutionId)
 	if err != nil {

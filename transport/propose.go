@@ -76,7 +76,7 @@ func (s *Server) changeFor(ctx context.Context, requestID, reason string, body f
 	return out, nil
 }
 
-// propose gives the machine's answer to c, after as many tries as patience allows. A rejection
+// propose gives the machine's answer to c, after as many tries as retryPolicy allows. A rejection
 // is an error. With one of a Bulk come the answers that are known: it is of those that are busy.
 func (s *Server) propose(ctx context.Context, by caller, c *fsm.Command) (fsm.Outcome, error) {
 	if err := s.redactReport(ctx, c.Body); err != nil {

@@ -9,54 +9,54 @@ import (
 )
 
 const (
-	// reclaimPause lies between two looks at the leases of workers that are new here.
+	// reclaimPause is the delay between two scans of the leases of newly connected workers.
 	reclaimPause = 100 * time.Millisecond
-	// reclaimPauses is how many of them a stream is looked after for: until a node that the
-	// worker was cut off from has certainly ended its stream, and has learned what it was to
-	// hand out though it was far behind. It is a power of two.
+	// reclaimPauses is the number of pauses for which a new stream is tracked. By then, a node that lost
+	// the worker has certainly ended the old stream, and has applied the leases granted to that stream
+	// even if it lagged far behind. The value is a power of two.
 	reclaimPauses = 256
 )
 
-// reclaimer gives back what workers were leased by earlier streams and never got, as happens
-// when a node dies or is out of their reach: leases go on being granted to its streams until
-// it notices. Each look goes over all leases, once for all workers that are new here.
+// reclaimer releases tasks that were leased to a worker's earlier streams but never delivered. This
+// happens when a node dies or the worker cannot reach it: the node's streams receive leases until the
+// failure is detected. Each scan visits all leases once, for all newly connected workers together.
 type reclaimer struct {
 	deps *Deps
-	wake chan struct{} // of capacity 1
+	wake chan struct{} // capacity 1
 
 	mu      sync.Mutex
-	streams map[fsm.StreamID]*newcomer
+	streams map[fsm.StreamID]*recentStream
 }
 
-// newcomer is a stream that began lately.
-type newcomer struct {
-	held   []fsm.Lease // by its worker when it began
-	pauses int         // that have passed since
+// recentStream is a stream that started recently.
+type recentStream struct {
+	held   []fsm.Lease // the worker's leases when the stream started
+	pauses int         // pauses since the stream started
 }
 
 func newReclaimer(d *Deps) *reclaimer {
-	return &reclaimer{deps: d, wake: make(chan struct{}, 1), streams: make(map[fsm.StreamID]*newcomer)}
+	return &reclaimer{deps: d, wake: make(chan struct{}, 1), streams: make(map[fsm.StreamID]*recentStream)}
 }
 
-// add looks after a stream, whose worker held those leases when it began.
+// add starts to track a stream. held lists the worker's leases when the stream started.
 func (r *reclaimer) add(id fsm.StreamID, held []fsm.Lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.streams[id] = &newcomer{held: held}
+	r.streams[id] = &recentStream{held: held}
 	select {
 	case r.wake <- struct{}{}:
 	default:
 	}
 }
 
-// drop forgets a stream that has ended.
+// drop stops tracking a stream that has ended.
 func (r *reclaimer) drop(id fsm.StreamID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.streams, id)
 }
 
-// due gives the streams to look at now: at once, and after 1, 2, 4 … pauses.
+// due returns the streams to scan now. A stream is due immediately, and after 1, 2, 4 … pauses.
 func (r *reclaimer) due() map[fsm.StreamID][]fsm.Lease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -69,7 +69,7 @@ func (r *reclaimer) due() map[fsm.StreamID][]fsm.Lease {
 	return due
 }
 
-// pass notes that a pause has passed, and reports whether there is anybody left.
+// pass counts one pause, and reports whether any streams are still tracked.
 func (r *reclaimer) pass() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -81,7 +81,7 @@ func (r *reclaimer) pass() bool {
 	return len(r.streams) > 0
 }
 
-// look gives back what is found now. It reports false while nobody leads.
+// look releases the undelivered leases of the due streams. It returns false while there is no leader.
 func (r *reclaimer) look(ctx context.Context) bool {
 	due := r.due()
 	if len(due) == 0 {
@@ -95,7 +95,7 @@ func (r *reclaimer) look(ctx context.Context) bool {
 	return true
 }
 
-// run looks after new streams until ctx ends. Pauses in which nobody leads do not count.
+// run tracks new streams until ctx ends. Pauses without a leader do not count.
 func (r *reclaimer) run(ctx context.Context) {
 	for {
 		select {

@@ -11,10 +11,10 @@ import (
 	"github.com/pawlhq/pawl/transport/document"
 )
 
-// Whatever is registered by a name, from definitions to webhooks, is put, found, listed and
+// All resources that are registered by name, from definitions to webhooks, are put, found, listed and
 // deleted in the same way.
 
-// sourceOf gives the document of a request as JSON.
+// sourceOf returns the document of a request as JSON.
 func sourceOf(source string) ([]byte, error) {
 	if source == "" {
 		return nil, badField("source", "required")
@@ -26,7 +26,7 @@ func sourceOf(source string) ([]byte, error) {
 	return raw, nil
 }
 
-// changed proposes body and gives the position where it is applied.
+// changed proposes body and returns the position at which it was applied.
 func (s *Server) changed(ctx context.Context, requestID string, body fsm.Body) (at string, err error) {
 	out, err := s.change(ctx, requestID, body)
 	if err != nil {
@@ -35,7 +35,7 @@ func (s *Server) changed(ctx context.Context, requestID string, body fsm.Body) (
 	return out.Position.String(), nil
 }
 
-// named finds what has a name in the state that a request reads. what tells its kind to people.
+// named looks up a resource by name in the state that a request reads. what names the resource's kind in errors.
 func named[T any](ctx context.Context, s *Server, r *apiv1.Read, what, name string, get func(fsm.View, string) (T, bool)) (x T, at string, err error) {
 	v, err := s.view(ctx, r)
 	if err != nil {
@@ -48,7 +48,7 @@ func named[T any](ctx context.Context, s *Server, r *apiv1.Read, what, name stri
 	return x, position(v).String(), nil
 }
 
-// listed gives all of a kind that the state has which a request reads.
+// listed returns all resources of one kind in the state that a request reads.
 func listed[T, M any](ctx context.Context, s *Server, r *apiv1.Read, all func(fsm.View) iter.Seq[T], message func(*T) *M) (list []*M, at string, err error) {
 	v, err := s.view(ctx, r)
 	if err != nil {

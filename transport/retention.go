@@ -11,7 +11,7 @@ import (
 // retention serves RetentionService.
 type retention struct{ s *Server }
 
-// List gives the rules.
+// List returns the retention rules.
 func (x *retention) List(ctx context.Context, req *apiv1.ListRetentionRequest) (*apiv1.ListRetentionResponse, error) {
 	v, err := x.s.view(ctx, req.Read)
 	if err != nil {
@@ -25,7 +25,7 @@ func (x *retention) List(ctx context.Context, req *apiv1.ListRetentionRequest) (
 	return resp, nil
 }
 
-// Set makes or replaces a rule.
+// Set creates or replaces a rule.
 func (x *retention) Set(ctx context.Context, req *apiv1.SetRetentionRequest) (*apiv1.SetRetentionResponse, error) {
 	if req.Rule == nil {
 		return nil, changeError(badField("rule", "required"))
@@ -40,10 +40,10 @@ func (x *retention) Set(ctx context.Context, req *apiv1.SetRetentionRequest) (*a
 	return &apiv1.SetRetentionResponse{Executions: freed.Executions, Bytes: freed.Bytes, Position: at, Incomplete: freed.Missing > 0}, nil
 }
 
-// statusOf is a status that the machine takes, or refuses.
+// statusOf converts a status, and clamps it so that the state machine can reject an invalid value.
 func statusOf(s apiv1.Execution_Status) fsm.Status { return fsm.Status(max(0, min(s, 255))) }
 
-// Remove takes a rule away.
+// Remove deletes a rule.
 func (x *retention) Remove(ctx context.Context, req *apiv1.RemoveRetentionRequest) (*apiv1.RemoveRetentionResponse, error) {
 	c := &fsm.SetRetention{Definition: req.Definition, Status: statusOf(req.Status), Remove: true}
 	freed, at, err := x.change(ctx, c, req.DryRun, req.RequestId)
@@ -53,7 +53,7 @@ func (x *retention) Remove(ctx context.Context, req *apiv1.RemoveRetentionReques
 	return &apiv1.RemoveRetentionResponse{Executions: freed.Executions, Bytes: freed.Bytes, Position: at, Incomplete: freed.Missing > 0}, nil
 }
 
-// change looks what a change of the rules lets go of, and makes it unless that is all that is asked.
+// change computes the history that a rule change expires, and applies the change unless this is a dry run.
 func (x *retention) change(ctx context.Context, c *fsm.SetRetention, dry bool, requestID string) (freed HistoryUsage, at string, err error) {
 	v, err := x.view(ctx)
 	if err != nil {
@@ -75,16 +75,17 @@ func (x *retention) change(ctx context.Context, c *fsm.SetRetention, dry bool, r
 	return freed, at, err
 }
 
-// view is that of a cluster whose nodes all know the rules.
+// view returns a View, or an error unless all nodes support retention rules.
 func (x *retention) view(ctx context.Context) (fsm.View, error) {
+	const retentionRules = fsm.Version3
 	v, err := x.s.view(ctx, nil)
-	if err == nil && v.Version() < fsm.Version3 {
+	if err == nil && v.Version() < retentionRules {
 		err = changeError(&fsm.Rejection{Code: fsm.Conflict, Message: "executions stay in memory until all nodes run this version: upgrade the other nodes"})
 	}
 	return v, err
 }
 
-// SetMemory says how long executions stay in memory.
+// SetMemory sets how long finished executions stay in memory.
 func (x *retention) SetMemory(ctx context.Context, req *apiv1.SetMemoryRequest) (*apiv1.SetMemoryResponse, error) {
 	if req.Seconds != 0 && (req.Seconds < int64(fsm.MinStay/1000) || req.Seconds > int64(fsm.MaxStay/1000)) {
 		return nil, changeError(badField("seconds", "must be from 1 to 86400, or 0 for the default of 300"))

@@ -16,11 +16,12 @@ import (
 const (
 	// pollerShown is how long after its last poll a worker without a task is listed.
 	pollerShown = 30 * time.Second
-	// maxLeasesCounted bounds the walk over leases: as many as the slots of a node.
+	// maxLeasesCounted limits the scan of leases to the number of slots that a node has.
 	maxLeasesCounted = 65_536
 )
 
-// List gives the workers of all nodes. One that asks at several, as behind a load balancer, is one.
+// List returns the workers of all nodes. A worker that polls several nodes, for example through a load
+// balancer, is listed once.
 func (w *workers) List(ctx context.Context, _ *apiv1.ListWorkersRequest) (*apiv1.ListWorkersResponse, error) {
 	all, unreached := w.s.deps.Overview.Workers(ctx)
 	slices.SortFunc(all, func(a, b Worker) int {
@@ -45,7 +46,7 @@ func (w *workers) List(ctx context.Context, _ *apiv1.ListWorkersRequest) (*apiv1
 	return resp, nil
 }
 
-// leases counts by worker what State has: a lease outlives its stream, and the node that gave it.
+// leases counts the leases in State by worker. A lease outlives its stream and the node that granted it.
 func (w *workers) leases() map[string]int32 {
 	v, _ := w.s.deps.Views.Stale()
 	held, n := map[string]int32{}, 0

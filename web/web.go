@@ -1,6 +1,5 @@
-// Package web serves the console: a page that knows the cluster by the public API alone. Its
-// sources are in src; dist is built from them by make console, and committed, so that building
-// Pawl needs no Node.
+// Package web serves the console, a single page that uses only the cluster's public API. Its sources are in src. make
+// console builds dist from them, and dist is committed, so that building Pawl does not need Node.
 package web
 
 import (
@@ -18,22 +17,22 @@ import (
 //go:embed dist
 var dist embed.FS
 
-// policy lets the page run its own script and call its own node, and nothing else. With no trusted
-// types, no text can become markup, whatever the script does.
+// policy allows the page only to run its own script and call its own node. It allows no trusted types, so
+// the script cannot turn text into markup.
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// sections are the first parts of the addresses that src/routes.tsx knows. Other paths stay not
-// found, as programs with a wrong URL expect.
+// sections are the first path segments of the routes in src/routes.tsx. Other paths return 404, as API
+// clients with a wrong URL expect.
 var sections = []string{
 	"executions", "tasks", "definitions", "task-types", "schemas", "editor", "queues", "schedules",
 	"events", "inbox", "integrations", "secrets", "cluster",
-	// Of Conductor's own interface.
+	// The paths of Conductor's UI.
 	"execution", "search", "workflowDef", "workflowDefs", "taskDef", "taskDefs", "taskQueue",
 	"eventHandlerDef", "scheduler",
 }
 
-// Mount hands each path of the console, with its handler, to a function like http.ServeMux.Handle.
+// Mount passes each path of the console, with its handler, to a function like http.ServeMux.Handle.
 func Mount(handle func(pattern string, h http.Handler)) {
 	page := file("index.html", "text/html")
 	handle("GET /{$}", page)
@@ -48,15 +47,15 @@ func Mount(handle func(pattern string, h http.Handler)) {
 	} {
 		handle("GET /"+name, file(name, mediaType))
 	}
-	// The page asks which nodes it may kill. None, unless pawl dev mounts "GET /dev/state", which
-	// is the more specific pattern.
+	// The page asks which nodes it may kill. The list is empty unless pawl dev mounts "GET /dev/state",
+	// which is the more specific pattern.
 	handle("/dev/state", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		fmt.Fprint(w, `{"nodes":[]}`)
 	}))
 }
 
-// file serves a file of dist, which is compressed when it is first asked for.
+// file serves a file from dist, and compresses it on the first request.
 func file(name, mediaType string) http.HandlerFunc {
 	content := sync.OnceValue(func() encoded { return encode(name) })
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -89,7 +88,7 @@ func encode(name string) encoded {
 	}
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
-	_, _ = z.Write(plain) // a buffer takes everything
+	_, _ = z.Write(plain) // writes to a buffer cannot fail
 	_ = z.Close()
 	return encoded{plain, b.Bytes(), fmt.Sprintf(`W/"%.8x"`, sha256.Sum256(plain))}
 }

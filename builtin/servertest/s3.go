@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// s3Limit bounds the time until a server that speaks S3 is ready.
+// s3Limit is the startup timeout of the S3-compatible server.
 const s3Limit = time.Minute
 
-// S3 runs a server that speaks S3, with one bucket, until the test ends or stop is called. It keeps
-// what it has below dir, where another one can go on with it, and listens on addr, a port of
-// loopback. Clients of this process find it by the variables that it sets.
+// S3 runs an S3-compatible server with one bucket until the test ends or stop is called. The server stores
+// its data in dir, where a later server can reuse it, and listens on addr, a loopback port. S3 sets the
+// environment variables that direct this process's clients to the server.
 func S3(t testing.TB, dir, addr, bucket string) (stop func()) {
 	t.Helper()
 	for name, value := range map[string]string{
@@ -33,7 +33,7 @@ func S3(t testing.TB, dir, addr, bucket string) (stop func()) {
 		t.Fatal(err)
 	}
 	stop = sync.OnceFunc(func() {
-		_ = c.Process.Kill() // an error says that it has ended
+		_ = c.Process.Kill() // an error means that the process has exited
 		_ = c.Wait()
 	})
 	t.Cleanup(stop)
@@ -46,6 +46,6 @@ func S3(t testing.TB, dir, addr, bucket string) (stop func()) {
 			t.Fatalf("the S3 server does not start: %v\n%s", err, said)
 		}
 	}
-	go func() { _, _ = io.Copy(io.Discard, log) }() // until it ends
+	go func() { _, _ = io.Copy(io.Discard, log) }() // until the server exits
 	return stop
 }

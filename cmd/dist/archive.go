@@ -19,11 +19,11 @@ type member struct {
 	content []byte
 }
 
-// packed is the time of all members, so that the same source gives the same checksums.
+// packed is the modification time of all members. It is fixed so that builds have reproducible checksums.
 var packed = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// pack gives the archive of a program, in the format that its system opens without further tools.
-// It unpacks into one folder of its own name.
+// pack returns the archive of a binary, in a format that the target system opens without extra tools. The
+// archive unpacks into one directory with the archive's name.
 func pack(version, system, processor string, program []byte) (name string, archive []byte, err error) {
 	folder := "pawl_" + version + "_" + system + "_" + processor
 	binary, ending, write := "pawl", ".tar.gz", writeTar

@@ -1,5 +1,5 @@
-// Command dist builds Pawl for each system and packs it, with checksums. "make dist" runs it in the
-// root of the module.
+// Command dist builds Pawl for each system and writes release archives with checksums. "make dist" runs it
+// in the root of the module.
 package main
 
 import (
@@ -17,7 +17,7 @@ import (
 
 var targets = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64", "windows/amd64", "windows/arm64"}
 
-// release is what all archives of a run have in common.
+// release holds the settings that all archives of a run share.
 type release struct {
 	goCommand, version, commit, dir string
 	talk                            io.Writer
@@ -36,7 +36,7 @@ func main() {
 	}
 }
 
-// write makes the archives of some targets, of all when none is named.
+// write builds the archives of the chosen targets, or of all targets if none is chosen.
 func (r release) write(chosen []string) (err error) {
 	if len(chosen) == 0 {
 		chosen = targets
@@ -100,7 +100,7 @@ var (
 	released = regexp.MustCompile(`(?m)^## (\d+\.\d+\.\d+)`)
 )
 
-// versionOf gives the version that was asked for, or one that cannot be taken for a release.
+// versionOf returns the requested version, or by default a version that cannot be mistaken for a release.
 func versionOf(asked, commit string) (string, error) {
 	version := strings.TrimPrefix(asked, "v")
 	if asked == "" {

@@ -24,7 +24,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// enterModule goes into a module with a program that is built in a moment.
+// enterModule changes into a temporary module whose program builds quickly.
 func enterModule(t *testing.T) {
 	t.Chdir(t.TempDir())
 	err := os.CopyFS(".", fstest.MapFS{

@@ -15,8 +15,8 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-// TestANewClusterGoesOnWithABackup takes a backup while a worker has a task, and founds three nodes
-// with it. Their worker gets the task again, and the old one is refused.
+// TestANewClusterGoesOnWithABackup takes a backup while a worker has a task, and bootstraps three nodes
+// from the backup. The new cluster's worker receives the task again, and the old worker is rejected.
 func TestANewClusterGoesOnWithABackup(t *testing.T) {
 	seed.SkipIfShort(t)
 	_, old := startDev(t)
@@ -75,7 +75,7 @@ func TestANewClusterGoesOnWithABackup(t *testing.T) {
 		t.Errorf("got %s, want it completed", e)
 	}
 
-	// Killed together, they come back with what came after the backup.
+	// After all nodes are killed together, they restart with the changes made after the backup.
 	for _, p := range f.Nodes {
 		p.Kill()
 	}
@@ -85,8 +85,8 @@ func TestANewClusterGoesOnWithABackup(t *testing.T) {
 	}
 }
 
-// TestANewClusterGoesOnFromAPlaceForBackups is the drill: three servers keep backups in a store that
-// speaks S3, and are killed together while a worker has a task. What they had is compared by digest.
+// TestANewClusterGoesOnFromAPlaceForBackups is the disaster recovery drill: three servers back up to an S3-compatible
+// store, and are killed together while a worker has a task. Digests verify the restored state.
 func TestANewClusterGoesOnFromAPlaceForBackups(t *testing.T) {
 	seed.SkipIfShort(t)
 	addrs, err := ports.Free(1)
@@ -139,7 +139,7 @@ func restoreDrill(t *testing.T) {
 			}
 		}
 	}
-	saved(old, old.state) // one cannot go back behind the first full backup, which a later leader may make
+	saved(old, old.state) // recovery cannot go back before the first full backup, which a later leader may take
 	first := field(t, old.want(0, "execution", "start", "flow").out, "executionId")
 	before := old.polled("step")
 	then := old.state()
@@ -169,14 +169,14 @@ func restoreDrill(t *testing.T) {
 			t.Errorf("got %s, want it completed", e)
 		}
 	}
-	saved(now, now.state) // in the same place
+	saved(now, now.state) // in the same backup store
 	here.want(0, "backup", "verify", place)
 	if list := here.want(0, "backup", "list", place).out; strings.Count(list, "\n") < 3 {
 		t.Errorf("got %s, want backups of both clusters", list)
 	}
 }
 
-// state is how far a cluster has come, and the digest of all that it has.
+// state is the applied position of a cluster and the digest of its data.
 type state struct{ Applied, Digest string }
 
 func (s shell) state() state {
@@ -187,7 +187,7 @@ func (s shell) state() state {
 
 type polledTask struct{ TaskID, ExecutionID, Lease string }
 
-// polled takes the next task of a type.
+// polled polls for the next task of a type.
 func (s shell) polled(kind string) polledTask {
 	s.t.Helper()
 	var polled struct{ Tasks []polledTask }

@@ -13,8 +13,8 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-// TestPageOfBackupsRuns types each block of docs/backups.md into a shell. One that fails is typed
-// again for a while, as a reader does who is quicker than the servers.
+// TestPageOfBackupsRuns runs each block of docs/backups.md in a shell. It retries a failed block for a
+// while, as a reader would when the servers are not ready yet.
 func TestPageOfBackupsRuns(t *testing.T) {
 	seed.SkipIfShort(t)
 	page, err := os.ReadFile("../../docs/backups.md")
@@ -33,7 +33,7 @@ func TestPageOfBackupsRuns(t *testing.T) {
 	var server *exec.Cmd
 	stop := func() {
 		if server != nil {
-			_ = server.Process.Signal(syscall.SIGTERM) // an error says that it has ended
+			_ = server.Process.Signal(syscall.SIGTERM) // an error means that the process has exited
 			_ = server.Wait()
 		}
 		server = nil
@@ -54,7 +54,7 @@ func TestPageOfBackupsRuns(t *testing.T) {
 		if before, isServer := strings.CutSuffix(strings.TrimSpace(block), " &"); isServer {
 			stop()
 			lines := strings.Split(before, "\n")
-			lines[len(lines)-1] = "exec " + lines[len(lines)-1] // so that it gets the signal
+			lines[len(lines)-1] = "exec " + lines[len(lines)-1] // so that the server receives the signal
 			server = sh(strings.Join(lines, "\n"))
 			if err := server.Start(); err != nil {
 				t.Fatal(err)

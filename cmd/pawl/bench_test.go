@@ -9,7 +9,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-// How large the figures are is up to the machine.
+// The values of the results depend on the machine.
 func TestBenchTakesItsFigures(t *testing.T) {
 	seed.SkipIfShort(t)
 	got := runWithin(t, 5*time.Minute, nil, "", "bench", "-o", "json", "--nodes", "1", "--profile", "lan", "--seconds", "1",

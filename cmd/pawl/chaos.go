@@ -21,7 +21,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/workload"
 )
 
-// The exit codes of a chaos run whose promises did not hold, and of one that proves nothing.
+// The exit codes of a chaos run that violated a guarantee, and of an inconclusive run.
 const (
 	exitViolated  = 8
 	exitNotProven = 9
@@ -48,10 +48,10 @@ func newChaos(g *globals) *cobra.Command {
 		newChaosRun(g), newChaosCheck(g), newChaosDoctor(g), newChaosClean(g))
 }
 
-// servedWithin is how soon a client is served again by the nodes that can.
+// servedWithin is the time within which the healthy nodes must serve a client again.
 const servedWithin = 3 * time.Second
 
-// ordersWorkload is the workload whose worker is a process of its own.
+// ordersWorkload is the workload whose worker runs in a separate process.
 const ordersWorkload = "orders"
 
 func workloads() []string { return append([]string{ordersWorkload}, workload.Kinds()...) }
@@ -106,7 +106,7 @@ Exit codes: 0 if all guarantees held, 8 if one was violated, 9 if the run is inc
 	return c
 }
 
-// check looks at the flags, and gives the workflow of the user's, if there is one.
+// check validates the flags, and returns the user's workflow, if there is one.
 func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 	if f.nodes != 3 && f.nodes != 5 {
 		return nil, usagef("nodes: %d is not 3 or 5", f.nodes)
@@ -149,7 +149,7 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 	return own, nil
 }
 
-// ownClients is how many clients run a workflow of the user's.
+// ownClients is the number of clients that run the user's workflow.
 const ownClients = 4
 
 func (f *chaosFlags) own(cmd *cobra.Command) (*workload.Own, error) {
@@ -189,12 +189,12 @@ func (f *chaosFlags) own(cmd *cobra.Command) (*workload.Own, error) {
 const (
 	// chaosPace is the time between the starts of two orders.
 	chaosPace = 100 * time.Millisecond
-	// chaosRest bounds what comes after the load: executions end, and nodes are compared.
+	// chaosRest limits the phase after the load, in which executions finish and nodes are compared.
 	chaosRest = 5 * time.Minute
 )
 
-// usualFootprint, in MiB, is well above what a node takes for all workloads at once. One that can be
-// broken from inside also holds a copy of its disk, which grows with the length of a run.
+// usualFootprint returns a memory limit in MiB that is well above a node's usage under all workloads at once. A node
+// with fault injection also holds a copy of its disk, which grows during the run, so it has no limit.
 func usualFootprint() uint32 {
 	if canBreak {
 		return 0
@@ -214,7 +214,7 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 	if f.memory == 0 && slices.Contains(f.workload, workload.HistoryKind) {
 		f.memory = workload.ArchiveAfter
 	}
-	dir, err := os.MkdirTemp("", chaosFolder)
+	dir, err := os.MkdirTemp("", chaosDirPrefix)
 	if err != nil {
 		return err
 	}
@@ -252,15 +252,15 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 	e, err := r.Evidence(ctx)
 	unwatch()
 	<-watched
-	servers.Stop() // before their folder goes
+	servers.Stop() // before their directory is deleted
 	if err != nil {
 		return &codedError{exitFailed, fmt.Errorf("%w (logs are in %s)", err, dir)}
 	}
 	e.Version, e.Command = fullVersion(), command
-	return tellEvidence(cmd, g, e, f.report, dir)
+	return reportEvidence(cmd, g, e, f.report, dir)
 }
 
-// some draws at least one of a list, and keeps their order.
+// some returns a random non-empty subset of a list, in the original order.
 func some(random *rand.Rand, all []string) []string {
 	if len(all) == 0 {
 		return nil
@@ -275,7 +275,7 @@ func some(random *rand.Rand, all []string) []string {
 	return out
 }
 
-// command is what makes the same run again.
+// command returns the command line that reproduces the run.
 func (f *chaosFlags) command() string {
 	out := fmt.Sprintf("pawl chaos run --nodes %d --duration %s --seed %d", f.nodes, f.duration, f.seed)
 	if !slices.Equal(f.nemesis, chaos.Kinds(canBreak)) {
@@ -307,5 +307,5 @@ func (f *chaosFlags) command() string {
 	return out
 }
 
-// quoted is a word for the shell.
+// quoted quotes s as one shell word.
 func quoted(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

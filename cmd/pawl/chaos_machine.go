@@ -15,10 +15,10 @@ import (
 	"github.com/pawlhq/pawl/jepsen/nemesis"
 )
 
-// chaosFolder is how the names of the folders of runs begin, in that of temporary files.
-const chaosFolder = "pawl-chaos-"
+// chaosDirPrefix is the name prefix of the temporary directories of chaos runs.
+const chaosDirPrefix = "pawl-chaos-"
 
-// doctorWithin bounds the try of all faults.
+// doctorWithin is the timeout for trying all faults.
 const doctorWithin = 5 * time.Minute
 
 func newChaosDoctor(g *globals) *cobra.Command {
@@ -28,7 +28,7 @@ func newChaosDoctor(g *globals) *cobra.Command {
 detects it. The exit code is 1 if a fault that this binary supports has no effect.`,
 		Example: "  pawl chaos doctor", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			dir, err := os.MkdirTemp("", chaosFolder)
+			dir, err := os.MkdirTemp("", chaosDirPrefix)
 			if err != nil {
 				return err
 			}
@@ -82,7 +82,7 @@ logs of failed runs. Only processes that a run recorded are stopped. A process i
 another program now has its id.`,
 		Example: "  pawl chaos clean", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			dirs, err := filepath.Glob(filepath.Join(os.TempDir(), chaosFolder+"*"))
+			dirs, err := filepath.Glob(filepath.Join(os.TempDir(), chaosDirPrefix+"*"))
 			if err != nil {
 				return err
 			}

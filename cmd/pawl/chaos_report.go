@@ -13,7 +13,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/chaos"
 )
 
-// evidenceFile is what a run has left, in the folder of its report.
+// evidenceFile is the file in the report directory that holds the evidence of a run.
 const evidenceFile = "evidence.json"
 
 func newChaosCheck(g *globals) *cobra.Command {
@@ -32,14 +32,14 @@ The exit codes are the same as for pawl chaos run.`,
 			if err := json.Unmarshal(b, &e); err != nil {
 				return fmt.Errorf("%s: %w", filepath.Join(args[0], evidenceFile), err)
 			}
-			return tellEvidence(cmd, g, &e, args[0], "")
+			return reportEvidence(cmd, g, &e, args[0], "")
 		},
 	}
 }
 
-// tellEvidence judges what a run has left, writes the report into a folder if one is named, and
-// prints it. The nodes' data and logs in data are kept unless all held.
-func tellEvidence(cmd *cobra.Command, g *globals, e *chaos.Evidence, folder, data string) error {
+// reportEvidence checks the evidence of a run and prints the report. If a directory is given, it also
+// writes the report there. The nodes' data and logs in data are kept unless all guarantees held.
+func reportEvidence(cmd *cobra.Command, g *globals, e *chaos.Evidence, folder, data string) error {
 	rep, err := e.Judge()
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func tellEvidence(cmd *cobra.Command, g *globals, e *chaos.Evidence, folder, dat
 	switch rep.Outcome {
 	case chaos.Valid:
 		if data != "" {
-			_ = os.RemoveAll(data) // a temporary folder that stays is no failure of the run
+			_ = os.RemoveAll(data) // a leftover temporary directory does not fail the run
 		}
 		return nil
 	case chaos.Violated:
@@ -73,7 +73,7 @@ func tellEvidence(cmd *cobra.Command, g *globals, e *chaos.Evidence, folder, dat
 	return &codedError{code, why}
 }
 
-// writeReport writes a report for people and for programs, and what it was judged by.
+// writeReport writes a report in human-readable and machine-readable form, together with its evidence.
 func writeReport(dir string, rep *chaos.Report) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -94,7 +94,7 @@ func writeReport(dir string, rep *chaos.Report) error {
 	return errors.Join(rep.WritePage(page), page.Close())
 }
 
-// reportText is what ends a run.
+// reportText returns the summary that is printed at the end of a run.
 func reportText(rep *chaos.Report) string {
 	var b strings.Builder
 	second := func(ms int64) string { return fmt.Sprintf("%.1fs", float64(ms)/1000) }
@@ -102,7 +102,7 @@ func reportText(rep *chaos.Report) string {
 	for _, f := range rep.Faults {
 		faults.row(f.Who(), f.What, second(f.Lasted()), second(f.Silence), second(f.Recovery()), yesNo(f.Confirmed))
 	}
-	_ = faults.flush() // into memory
+	_ = faults.flush() // writes to memory cannot fail
 	b.WriteByte('\n')
 	promises := newTable(&b, "GUARANTEE", "WORKLOAD", "CHECKED", "HELD")
 	for _, p := range rep.Promises {

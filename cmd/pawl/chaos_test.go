@@ -13,7 +13,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-// chaosLimit bounds a run of some seconds: its servers start, and everything is read back.
+// chaosLimit is the timeout of a run of a few seconds, including server startup and the final reads.
 const chaosLimit = 3 * time.Minute
 
 func TestChaosBreaksACutAndAKilledNodeAndReports(t *testing.T) {
@@ -57,7 +57,7 @@ func TestChaosRunsAWorkflowOfOnesOwn(t *testing.T) {
 	if err := os.WriteFile(flow, []byte("name: mine\nversion: 1\nownerEmail: me@example.com\nschemaVersion: 2\ntasks:\n- {name: step, taskReferenceName: step, type: SIMPLE}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// A worker that is frozen while it polls may never hear of its task.
+	// A worker that is frozen while it polls may never receive its task.
 	step := filepath.Join(dir, "step.yaml")
 	if err := os.WriteFile(step, []byte("name: step\nresponseTimeoutSeconds: 5\nretryDelaySeconds: 0\n"), 0o600); err != nil {
 		t.Fatal(err)

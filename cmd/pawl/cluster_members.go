@@ -110,5 +110,5 @@ func changeMember(g *globals, verb, short string, role apiv1.MemberRole, long st
 	return c
 }
 
-// wholeSeconds never makes a short time none.
+// wholeSeconds rounds up, so that a short duration does not become zero.
 func wholeSeconds(d time.Duration) int64 { return int64(math.Ceil(d.Seconds())) }

@@ -15,11 +15,11 @@ func onTerminal(w io.Writer) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// wantsColour reports whether a person reads w on a terminal that knows colours.
+// wantsColour reports whether w is a terminal that supports colours, and NO_COLOR is unset.
 func wantsColour(w io.Writer) bool { return knowsEscapes(w) && os.Getenv("NO_COLOR") == "" }
 
-// knowsEscapes reports whether w is a terminal that obeys escape sequences. Of the consoles of
-// Windows only Windows Terminal does so without being asked.
+// knowsEscapes reports whether w is a terminal that supports escape sequences. On Windows, only Windows
+// Terminal supports them by default.
 func knowsEscapes(w io.Writer) bool {
 	return onTerminal(w) && os.Getenv("TERM") != "dumb" &&
 		(runtime.GOOS != "windows" || os.Getenv("WT_SESSION") != "")
@@ -27,15 +27,15 @@ func knowsEscapes(w io.Writer) bool {
 
 var (
 	capitals = regexp.MustCompile(`\b[A-Z_]{6,}\b`)
-	// statusColours are red, green, yellow and cyan as terminals number them. PAUSED and SCHEDULED have
-	// none, as columns are called so too.
+	// statusColours maps statuses to the ANSI codes of red, green, yellow and cyan. PAUSED and SCHEDULED
+	// have no colour, because they are also column headings.
 	statusColours = map[string]int{
 		"FAILED": 31, "FAILED_WITH_TERMINAL_ERROR": 31, "TIMED_OUT": 31, "COMPLETED": 32,
 		"COMPLETED_WITH_ERRORS": 33, "TERMINATED": 33, "CANCELED": 33, "RUNNING": 36, "IN_PROGRESS": 36,
 	}
 )
 
-// colourStatuses is for text whose columns are aligned already.
+// colourStatuses colours the statuses in text. The columns must already be aligned.
 func colourStatuses(text []byte) []byte {
 	return capitals.ReplaceAllFunc(text, func(word []byte) []byte {
 		if colour, ok := statusColours[string(word)]; ok {

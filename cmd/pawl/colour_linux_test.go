@@ -25,7 +25,7 @@ func TestTerminalGetsColoursAndHints(t *testing.T) {
 		if err := errors.Join(c.Start(), screen.Close()); err != nil {
 			t.Fatal(err)
 		}
-		got, _ := io.ReadAll(keys) // a terminal ends with an error
+		got, _ := io.ReadAll(keys) // a closed terminal returns an error instead of EOF
 		if err := c.Wait(); !strings.Contains(string(got), x.want) {
 			t.Errorf("%s pawl %s: got %q, %v; want %q in it", x.env, x.line, got, err, x.want)
 		}

@@ -19,7 +19,7 @@ func TestPageOfTheCommandLineRuns(t *testing.T) {
 	(&reader{t: t, cluster: c, node: c.Address(0)}).read("../../docs/command-line.md")
 }
 
-// TestPageOfCommandsHasEveryCommand makes docs/commands.md from the command tree.
+// TestPageOfCommandsHasEveryCommand generates docs/commands.md from the command tree.
 func TestPageOfCommandsHasEveryCommand(t *testing.T) {
 	const path = "../../docs/commands.md"
 	t.Setenv("CONDUCTOR_SERVER_URL", "") // the default of a flag

@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	// completionLimit is how long the tab key waits for a cluster, unless --timeout is given.
+	// completionLimit is how long tab completion waits for a cluster, unless --timeout is given.
 	completionLimit = time.Second
-	// maxOffers bounds the executions and tasks that are offered: the newest.
+	// maxOffers limits the suggested executions and tasks to the newest ones.
 	maxOffers = 50
 )
 
-// offers gives the values that may stand at a place, each with a description behind a tab or without.
+// offers returns the completions for an argument or flag. Each may be followed by a tab and a description.
 type offers func(q *completing) []string
 
-// completing is one press of the tab key.
+// completing is one tab completion request.
 type completing struct {
 	cmd    *cobra.Command
 	args   []string
@@ -27,8 +27,8 @@ type completing struct {
 	limit  time.Duration
 }
 
-// attachCompletion lets the arguments and flags of a command, and of all below it, complete by what
-// they are called. A command that says by itself how they do is left alone.
+// attachCompletion adds completion to the arguments and flags of a command and its subcommands, based on
+// their names. It does not replace a completion that a command defines itself.
 func attachCompletion(g *globals, c *cobra.Command) {
 	for _, child := range c.Commands() {
 		attachCompletion(g, child)
@@ -37,7 +37,8 @@ func attachCompletion(g *globals, c *cobra.Command) {
 		if f.NoOptDefVal != "" || slices.Contains(fileFlags, f.Name) {
 			return
 		}
-		_ = c.RegisterFlagCompletionFunc(f.Name, g.completer(flagOffers(c, f.Name))) // an error says that it has one
+		// An error means that the flag already has one.
+		_ = c.RegisterFlagCompletionFunc(f.Name, g.completer(flagOffers(c, f.Name)))
 	}
 	c.Flags().VisitAll(register)
 	c.PersistentFlags().VisitAll(register)
@@ -54,10 +55,10 @@ func attachCompletion(g *globals, c *cobra.Command) {
 	}
 }
 
-// fileFlags are left to the shell, which offers files.
+// fileFlags are the flags for which the shell completes file names.
 var fileFlags = []string{"backup", "config", "data", "exec", "file", "mocks", "profiles", "report", "secret-key-file"}
 
-// placeholder is what the usage line of a command calls an argument, such as ID; empty behind the last.
+// placeholder returns the name of argument i in a command's usage line, such as ID, or "" after the last argument.
 func placeholder(cmd *cobra.Command, i int) string {
 	words := strings.Fields(cmd.Use)[1:]
 	if strings.Contains(cmd.Use, "...") {
@@ -70,11 +71,11 @@ func placeholder(cmd *cobra.Command, i int) string {
 	return word
 }
 
-// pathOf is a command as it is typed behind "pawl", and nounOf that of its group.
+// pathOf returns a command's path without the leading "pawl". nounOf returns the path of its group.
 func pathOf(cmd *cobra.Command) string { return strings.TrimPrefix(cmd.CommandPath(), "pawl ") }
 func nounOf(cmd *cobra.Command) string { return strings.TrimSuffix(pathOf(cmd), " "+cmd.Name()) }
 
-// flagText is the value of a flag, empty when the command has none of that name.
+// flagText returns the value of a flag, or "" if the command has no such flag.
 func flagText(cmd *cobra.Command, name string) string {
 	if f := cmd.Flag(name); f != nil {
 		return f.Value.String()
@@ -109,7 +110,7 @@ func argumentOffers(cmd *cobra.Command, word string) offers {
 	return fixedOffers()
 }
 
-// flagOffers is nil for a flag that takes a file in this command.
+// flagOffers returns the completions of a flag, or nil if the flag takes a file in this command.
 func flagOffers(cmd *cobra.Command, name string) offers {
 	switch pathOf(cmd) + " --" + name {
 	case "chaos run --definition", "chaos run --worker":
@@ -170,7 +171,7 @@ func (g *globals) completer(source offers) cobra.CompletionFunc {
 			q.limit = g.timeout
 		}
 		for _, offer := range source(q) {
-			// Others have chosen these names, and some shells expand what they are offered.
+			// Other users chose these names, and some shells expand the completions that they receive.
 			if name, _, _ := strings.Cut(offer, "\t"); strings.HasPrefix(name, prefix) && plainWord.MatchString(strings.ReplaceAll(name, " ", "_")) {
 				found = append(found, offer)
 			}

@@ -22,8 +22,8 @@ func contextOffers(*completing) []string {
 	return f.names()
 }
 
-// fromCluster offers what a cluster knows. Whatever goes wrong, here and in ask, there is just nothing
-// to offer: a message would land in the line that is being typed.
+// fromCluster returns completions that come from a cluster. An error, here or in ask, yields no
+// completions, because an error message would corrupt the line that is being typed.
 func fromCluster(ask func(context.Context, *pawl.Client, *completing) []string) offers {
 	return func(q *completing) []string {
 		d, err := destinationOf(q.cmd)
@@ -42,7 +42,7 @@ func fromCluster(ask func(context.Context, *pawl.Client, *completing) []string) 
 	}
 }
 
-// dialOnce gives up when every address has refused, where a client would wait for a node to come up.
+// dialOnce fails as soon as every address has refused the connection. A normal client would wait for a node.
 func dialOnce(ctx context.Context, addresses []string) (*pawl.Client, error) {
 	ctx, giveUp := context.WithCancel(ctx)
 	defer giveUp()
@@ -69,7 +69,7 @@ func registryOffers(noun string) offers {
 	})
 }
 
-// typeOffers has those of queues too: a task type need not be registered.
+// typeOffers includes the task types of queues, because a task type need not be registered.
 func typeOffers(ctx context.Context, c *pawl.Client, _ *completing) []string {
 	names, _ := registeredNames(ctx, c, "task type")
 	res, _ := c.Queues().List(ctx, &apiv1.ListQueuesRequest{})
@@ -83,7 +83,7 @@ func nodeOffers(ctx context.Context, c *pawl.Client, _ *completing) []string {
 	return distinct(res.GetMembers(), func(m *apiv1.Member) string { return m.NodeId + "\t" + role(m) + " at " + inLine(m.PeerAddress) })
 }
 
-// query finds the ids that begin as typed, of those that the command can do something with.
+// query returns a query for the ids that start with the typed prefix and to which the command applies.
 func (q *completing) query(idField string, terms ...string) string {
 	if q.prefix != "" {
 		terms = append(terms, idField+" STARTS_WITH "+queryLiteral(q.prefix))
@@ -132,10 +132,10 @@ func taskOffers(ctx context.Context, c *pawl.Client, q *completing) (out []strin
 	return out
 }
 
-// referenceName finds the steps of a definition, however deep they stand.
+// referenceName matches the steps of a definition at any nesting depth.
 var referenceName = regexp.MustCompile(`"taskReferenceName"\s*:\s*"([^"\\]+)"`)
 
-// refOffers are the steps of the definition or execution that the line names.
+// refOffers returns the steps of the definition or execution that the command line names.
 func refOffers(ctx context.Context, c *pawl.Client, q *completing) []string {
 	req := &apiv1.GetDefinitionRequest{Name: flagText(q.cmd, "execution")}
 	if len(q.args) > 0 {

@@ -9,7 +9,7 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 )
 
-// closedAddress is one that the test has listened on, and where nobody does now.
+// closedAddress returns an address on which the test listened, and which is now closed.
 func closedAddress(t *testing.T) string {
 	t.Helper()
 	free, err := ports.Free(1)
@@ -50,7 +50,7 @@ func TestValuesComplete(t *testing.T) {
 		"context use ''":                         "default gone here",
 		"queue list --context h":                 "here",
 		"execution start --context here o":       "order",
-		"execution start --context gone ''":      "", // at once: the test would not outlast the hour
+		"execution start --context gone ''":      "", // must return immediately: the test cannot wait for an hour
 		"execution start --context nope ''":      "",
 	} {
 		r := d.want(0, "__completeNoDesc --timeout 1h "+line)

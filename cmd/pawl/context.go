@@ -10,15 +10,15 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// destination is the cluster that a command talks to, and what has chosen it.
+// destination is the cluster that a command connects to, and the setting that selected it.
 type destination struct {
 	Context string `json:"context"`
 	Address string `json:"address"`
 	From    string `json:"from"`
 }
 
-// destinationOf lets flags go before variables, and those before the file. PAWL_ADDR goes before
-// PAWL_CONTEXT, so that what runs in "pawl sandbox" stays there.
+// destinationOf selects the cluster. Flags override environment variables, which override the context
+// file. PAWL_ADDR overrides PAWL_CONTEXT, so that commands in "pawl sandbox" stay in the sandbox.
 func destinationOf(cmd *cobra.Command) (destination, error) {
 	address, name := cmd.Flag("address"), cmd.Flag("context")
 	variable, set := os.LookupEnv("PAWL_ADDR")
@@ -59,7 +59,7 @@ the file that PAWL_CONTEXT_FILE names.`
 
 var (
 	contextName = regexp.MustCompile(`^[\pL\pN][\pL\pN._-]{0,62}$`)
-	// nodeAddress is a host with a port, or with a scheme that has one.
+	// nodeAddress matches a host with a port, or with a scheme that implies a port.
 	nodeAddress = regexp.MustCompile(`^(https?://[^\s/@]+|[^\s/@]+:\d{1,5})/?$`)
 )
 
@@ -164,7 +164,7 @@ func printContexts(g *globals, cmd *cobra.Command, f *contextFile) error {
 	current := cmp.Or(f.Current, defaultContext)
 	var all []map[string]string
 	for _, name := range f.names() {
-		address, _ := f.address(name) // it has just named it
+		address, _ := f.address(name) // the name comes from the file
 		all = append(all, map[string]string{"name": name, "address": address})
 	}
 	if g.json() {

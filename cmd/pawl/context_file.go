@@ -14,31 +14,31 @@ import (
 )
 
 const (
-	// defaultContext is always there, and stands for defaultAddress, where "pawl dev" listens.
+	// defaultContext always exists, and refers to defaultAddress, where "pawl dev" listens.
 	defaultContext = "default"
 	defaultAddress = "127.0.0.1:8080"
 )
 
-// contextFile has the clusters that a user has given names.
+// contextFile holds a user's named clusters.
 type contextFile struct {
 	Current  string                    `yaml:"current,omitempty"`
 	Contexts map[string]clusterContext `yaml:"contexts"`
 
-	path string // empty for a user without a home
+	path string // empty if the user has no home directory
 }
 
-// clusterContext is how one cluster is reached.
+// clusterContext holds the connection settings of one cluster.
 type clusterContext struct {
 	Address string `yaml:"address"`
 }
 
-// readContexts gives an empty file when there is none.
+// readContexts reads the context file. A missing file is treated as empty.
 func readContexts() (*contextFile, error) {
 	f := &contextFile{path: os.Getenv("PAWL_CONTEXT_FILE")}
 	if dir, err := os.UserConfigDir(); err == nil && f.path == "" {
 		f.path = filepath.Join(dir, "pawl", "contexts.yaml")
 	}
-	// Under sudo or a supervisor the home may be somebody else's, and closed: that is no file either.
+	// Under sudo or a supervisor, the home directory may be another user's and unreadable. Treat the file as missing.
 	if _, err := os.Stat(f.path); err != nil {
 		return f, nil
 	}
@@ -71,7 +71,7 @@ func (f *contextFile) address(name string) (string, error) {
 	return c.Address, nil
 }
 
-// save replaces the file as a whole, so that no other command reads half of it.
+// save replaces the file atomically, so that other commands never read a partial file.
 func (f *contextFile) save() error {
 	if f.path == "" {
 		return usagef("contexts: there is no home directory; set PAWL_CONTEXT_FILE to a file name")
@@ -91,7 +91,7 @@ func (f *contextFile) save() error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(next.Name()) // it has another name by then, or is of no use
+	defer os.Remove(next.Name()) // the file has been renamed by then, or is not needed
 	_, err = next.Write(text)
 	if err = errors.Join(err, next.Sync(), next.Close()); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 func TestContextsChooseTheCluster(t *testing.T) {
 	d := newDesk(t)
 	d.vars["other"] = sdktest.Start(t, 1).Address(0)
-	os.Unsetenv("PAWL_ADDR") // the desk puts it back
+	os.Unsetenv("PAWL_ADDR") // the desk restores the variable
 	d.want(0, "context set full $node")
 	d.want(0, "context set empty $other")
 	d.want(0, "context show", defaultAddress)

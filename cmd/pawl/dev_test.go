@@ -15,7 +15,7 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// comesTrue waits for what a real process does by itself.
+// comesTrue waits until a real process meets a condition.
 func comesTrue(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	tick := time.NewTicker(50 * time.Millisecond)
@@ -29,7 +29,7 @@ func comesTrue(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// anew asks the very address that it is told, on a new connection each time.
+// anew connects directly to the given address, with a new connection for each request.
 var anew = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: runLimit}
 
 func askDev(t *testing.T, method, url string, header http.Header) (int, string) {
@@ -61,7 +61,7 @@ func dialDev(t *testing.T, addrs []string) *pawl.Client {
 	return c
 }
 
-// startsSeen sums up the activity that one node shows.
+// startsSeen sums the activity that one node reports.
 func startsSeen(t *testing.T, addr string) (starts float64, timed bool) {
 	t.Helper()
 	res, err := apiv1connect.NewClusterServiceClient(anew, "http://"+addr).Activity(t.Context(), &apiv1.ActivityRequest{})

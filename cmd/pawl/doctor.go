@@ -29,20 +29,20 @@ The exit code is 0 if there are no problems, 10 if there are only warnings, and
 		Example: "  pawl doctor --address 10.0.0.1:8080\n  pawl doctor --data /var/lib/pawl", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if data != "" {
-				return tellReport(cmd, g, doctor.Folder(data))
+				return printDoctorReport(cmd, g, doctor.Folder(data))
 			}
 			if g.unaddressed != nil {
 				return g.unaddressed
 			}
-			return tellReport(cmd, g, doctor.Cluster(cmd.Context(), strings.Split(g.address, ","), g.discovery))
+			return printDoctorReport(cmd, g, doctor.Cluster(cmd.Context(), strings.Split(g.address, ","), g.discovery))
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "data directory of a stopped node")
 	return c
 }
 
-// tellReport prints a report, and gives the error that ends the program with its code.
-func tellReport(cmd *cobra.Command, g *globals, r *doctor.Report) error {
+// printDoctorReport prints a report, and returns an error that carries the matching exit code.
+func printDoctorReport(cmd *cobra.Command, g *globals, r *doctor.Report) error {
 	if g.json() {
 		if err := printJSON(cmd, r); err != nil {
 			return err

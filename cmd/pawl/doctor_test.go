@@ -11,7 +11,7 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/doctor"
 )
 
-// diagnose runs the command and gives what it found, but for the room of this machine.
+// diagnose runs the command and returns its findings, except those about this machine's capacity.
 func diagnose(t *testing.T, args ...string) (found []string, code int) {
 	t.Helper()
 	r := run(t, nil, "", append([]string{"doctor", "-o", "json"}, args...)...)
@@ -30,7 +30,7 @@ func diagnose(t *testing.T, args ...string) (found []string, code int) {
 	return found, r.code
 }
 
-// filesIn gives the files of a folder.
+// filesIn returns the files in a directory.
 func filesIn(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -66,7 +66,7 @@ func TestDoctorSaysWhatToMend(t *testing.T) {
 	}
 	stopped(t, c)
 	found, code := diagnose(t, "--address", a.Client)
-	for code != exitBroken && ctx.Err() == nil { // the others heard of it a moment ago
+	for code != exitBroken && ctx.Err() == nil { // the other nodes heard from it a moment ago
 		found, code = diagnose(t, "--address", a.Client)
 	}
 	if code != exitBroken || len(found) != 2 || !strings.HasPrefix(found[0], "broken "+c.Client+": the node is unreachable from the other nodes; one more failure would lose the quorum") {

@@ -15,7 +15,7 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// withDryRun gives --dry-run to a command that asks isDryRun, or makes its change through change.
+// withDryRun adds --dry-run to a command. The command must call isDryRun, or make its change through change.
 func withDryRun(c *cobra.Command) *cobra.Command {
 	c.Flags().Bool("dry-run", false, "show the effect without making the change")
 	return c
@@ -23,7 +23,7 @@ func withDryRun(c *cobra.Command) *cobra.Command {
 
 func isDryRun(cmd *cobra.Command) bool { return flagText(cmd, "dry-run") == "true" }
 
-// printDryRun tells effects, each of which goes on from the word "would".
+// printDryRun prints effects. Each effect completes a sentence that starts with "would".
 func printDryRun(g *globals, cmd *cobra.Command, effects ...string) error {
 	if len(effects) == 0 {
 		effects = []string{"change nothing"}
@@ -31,8 +31,8 @@ func printDryRun(g *globals, cmd *cobra.Command, effects ...string) error {
 	return done(g, cmd, map[string]any{"dryRun": true, "would": effects}, "would "+strings.Join(effects, "\nwould "))
 }
 
-// change is call for an f that sends req. In a dry run f is not called: the cluster is only read, to
-// say what req would do or why it would be refused.
+// change is like call, for an f that sends req. A dry run does not call f. It only reads from the cluster,
+// to report the effect of req or the reason for its rejection.
 func (g *globals) change(cmd *cobra.Command, req proto.Message, f func(ctx context.Context, c *pawl.Client) error) error {
 	if isDryRun(cmd) {
 		return g.rehearse(cmd, req)
@@ -52,7 +52,7 @@ func (g *globals) rehearse(cmd *cobra.Command, requests ...proto.Message) error 
 	})
 }
 
-// effectOfRequest says what a request would do. The text means nothing beside an error.
+// effectOfRequest describes the effect of a request. The text is meaningless if the error is not nil.
 func effectOfRequest(ctx context.Context, c *pawl.Client, req proto.Message) (string, error) {
 	switch r := req.(type) {
 	case *apiv1.StartExecutionRequest:
@@ -93,12 +93,12 @@ func effectOfRequest(ctx context.Context, c *pawl.Client, req proto.Message) (st
 	return effectOnRegistry(ctx, c, req)
 }
 
-// refusalf is an error as a cluster gives it, with a code of docs/codes.md.
+// refusalf returns an error in the form that a cluster returns, with a code from docs/codes.md.
 func refusalf(code, format string, args ...any) *pawl.Error {
 	return &pawl.Error{Code: code, Message: fmt.Sprintf(format, args...), Definite: true}
 }
 
-// wellFormed makes the checks of shape and size that a server begins with.
+// wellFormed runs the format and size checks that a server runs first.
 func wellFormed(body fsm.Body) error {
 	err := fsm.Validate(&fsm.Command{Body: body})
 	var r *fsm.Rejection

@@ -16,7 +16,7 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// effectOnRegistry is effectOfRequest for what is registered under a name.
+// effectOnRegistry is effectOfRequest for resources that are registered by name.
 func effectOnRegistry(ctx context.Context, c *pawl.Client, req proto.Message) (string, error) {
 	switch r := req.(type) {
 	case *apiv1.PutScheduleRequest:
@@ -83,7 +83,7 @@ func effectOfDeletion(ctx context.Context, c *pawl.Client, req proto.Message) (s
 	return "", fmt.Errorf("%s has no dry run", proto.MessageName(req))
 }
 
-// inSentence is what a kind of registeredNames is called in a sentence.
+// inSentence converts a kind of registeredNames to the noun that messages use.
 var inSentence = strings.NewReplacer("handler webhook", "webhook", "handler", "event handler", "env", "variable").Replace
 
 func wouldTouch(ctx context.Context, c *pawl.Client, verb, noun, name string) (string, error) {
@@ -102,7 +102,7 @@ func wouldSet(ctx context.Context, c *pawl.Client, noun, name string) (string, e
 	return effect, err
 }
 
-// wouldSetValue checks a secret as a variable: before it is sealed, it has the same bounds.
+// wouldSetValue validates a secret like a variable, because both have the same limits before encryption.
 func wouldSetValue(ctx context.Context, c *pawl.Client, noun, name, value string) (string, error) {
 	if err := wellFormed(&fsm.PutVariable{Name: name, Value: value}); err != nil {
 		return "", err
@@ -138,13 +138,13 @@ func wouldPut(ctx context.Context, c *pawl.Client, d doc) (string, error) {
 	return wouldRegister(ctx, c, d)
 }
 
-// wouldRegister compares a valid document with what is registered in its place.
+// wouldRegister compares a valid document with the registered document that it would replace.
 func wouldRegister(ctx context.Context, c *pawl.Client, d doc) (string, error) {
 	source, err := kindOf(d.shape).get(ctx, c, d)
 	switch {
 	case errors.Is(err, pawl.ErrNotFound):
 		return "register " + d.title(), nil
-	case err != nil, d.shape == def.ShapeIntegration: // its passwords are not shown, so it cannot be compared
+	case err != nil, d.shape == def.ShapeIntegration: // passwords are hidden, so it cannot be compared
 		return "replace " + d.title(), err
 	}
 	if differ := d.shape.Differences([]byte(source), d.source); len(differ) > 0 {

@@ -34,7 +34,7 @@ func wouldStart(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequ
 	return "", refusal
 }
 
-// openWaits tells what an execution, or one of its steps, waits for, and refuses one that has ended.
+// openWaits returns the wait reasons of an execution or one of its steps. It rejects a finished execution.
 func openWaits(ctx context.Context, c *pawl.Client, execution, ref string) (fsm.ExecID, *apiv1.ExplainExecutionResponse, error) {
 	id, err := fsm.ParseExecID(execution)
 	if err != nil {
@@ -52,7 +52,7 @@ func wouldSignal(ctx context.Context, c *pawl.Client, r *apiv1.SignalExecutionRe
 	if err = cmp.Or(err, wellFormed(&fsm.Signal{Exec: id, Ref: r.Ref, Output: []byte(r.Output), Reason: r.Reason})); err != nil {
 		return "", err
 	}
-	// A signal looks into children only when the execution itself has no such task.
+	// A signal goes to child executions only if the execution itself has no matching task.
 	slices.SortStableFunc(res.Reasons, func(a, b *apiv1.WaitReason) int { return cmp.Compare(min(a.Depth, 1), min(b.Depth, 1)) })
 	for _, w := range res.Reasons {
 		named := r.Ref == "" || w.Ref == r.Ref || strings.HasPrefix(w.Ref, r.Ref+"__") // in a loop
@@ -66,7 +66,7 @@ func wouldSignal(ctx context.Context, c *pawl.Client, r *apiv1.SignalExecutionRe
 	return "", refusalf("nothing_waits", "no task of execution %s is waiting for this signal", r.ExecutionId)
 }
 
-// wouldReport is for a report with a lease, or with 0 for one from outside.
+// wouldReport describes the effect of a task report. The lease is 0 for a report that is not from a worker.
 func wouldReport(ctx context.Context, c *pawl.Client, lease uint64, r *apiv1.UpdateTaskRequest) (string, error) {
 	task := r.TaskId
 	if task == "" {

@@ -90,7 +90,7 @@ func pagesIn(t *testing.T, folder string) []string {
 	return names
 }
 
-// eachBlock visits the fenced blocks of a page. With -rewrite they become what visit gives.
+// eachBlock visits the fenced blocks of a page. With -rewrite, it replaces them with the results of visit.
 func eachBlock(t *testing.T, name string, visit func(language, file, text string) string) {
 	path := filepath.Join(clone, "docs", name+".md")
 	page, err := os.ReadFile(path)
@@ -110,8 +110,8 @@ func eachBlock(t *testing.T, name string, visit func(language, file, text string
 	}
 }
 
-// typePage types the commands of a page into a shell, beside a pawl dev of its own: in a folder
-// of the clone, or without one in an empty folder where it saves the files that the page shows.
+// typePage runs the commands of a page in a shell, against a separate pawl dev. It runs them in a directory of the
+// clone or, if none is given, in an empty directory where it saves the files that the page shows.
 func typePage(t *testing.T, name, folder string) {
 	t.Parallel()
 	dir := filepath.Join(clone, folder)
@@ -130,18 +130,18 @@ func (l *learner) follow(name string, saveFiles bool) {
 				t.Fatal(err)
 			}
 		}
-		if language != "console" || t.Failed() { // what follows may wait for what has failed
+		if language != "console" || t.Failed() { // later commands may wait for the one that failed
 			return text
 		}
 		return converse(t, l.enter, "\n"+text)[1:]
 	})
 }
 
-// pageLimit bounds all commands of a page, which may have the server to compile.
+// pageLimit is the timeout for all commands of a page, which may have to compile the server.
 const pageLimit = 8 * time.Minute
 
-// learner runs each line in a shell of its own, so that what each prints can be compared, and
-// keeps variables from one to the next.
+// learner runs each line in a separate shell, so that each output can be compared. It carries variables
+// over from one line to the next.
 type learner struct {
 	t         *testing.T
 	ctx       context.Context
@@ -163,7 +163,7 @@ func newLearner(t *testing.T, dir string) *learner {
 			"GOFLAGS="+os.Getenv("GOFLAGS")+" -vet=off")} // else go test would analyse the whole server
 }
 
-// enter types one line and gives what it prints.
+// enter runs one line and returns its output.
 func (l *learner) enter(line string) (out string, ok bool) {
 	line = strings.ReplaceAll(line, firstNode, l.node)
 	if pair, found := strings.CutPrefix(line, "export "); found {
@@ -189,7 +189,7 @@ func (l *learner) enter(line string) (out string, ok bool) {
 	return strings.ReplaceAll(strings.TrimRight(string(printed), "\n"), l.node, firstNode), err == nil
 }
 
-// beside runs a worker until the end of the test.
+// beside runs a worker in the background until the test ends.
 func (l *learner) beside(line string) {
 	sh, ended := l.shell(line), make(chan struct{})
 	l.t.Cleanup(func() { <-ended })
@@ -202,7 +202,7 @@ func (l *learner) beside(line string) {
 	}()
 }
 
-// shell gives a command that ends together with all that it has started.
+// shell returns a command whose child processes are stopped together with it.
 func (l *learner) shell(line string) *exec.Cmd {
 	sh := exec.CommandContext(l.ctx, "sh", "-c", line)
 	sh.Dir, sh.Env, sh.WaitDelay = l.dir, l.env, runLimit

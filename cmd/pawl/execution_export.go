@@ -21,15 +21,15 @@ import (
 )
 
 const (
-	// exportPeriod is the time of which a file has the executions.
+	// exportPeriod is the time span that one file covers.
 	exportPeriod = time.Hour
-	// exportLook is the wait before it is looked for more, or tried again, and exportTries bounds the
-	// tries in a row that fail, unless it is to go on for ever.
-	exportLook  = 2 * time.Second
+	// exportPoll is the delay before the next poll or retry. exportTries limits consecutive failed
+	// attempts, unless the export follows new executions indefinitely.
+	exportPoll  = 2 * time.Second
 	exportTries = 15
-	// exportMark is where a folder remembers how far it is.
+	// exportMark is the checkpoint file of an export directory.
 	exportMark = "export.json"
-	// exportPart is added to the name of a file that is not finished.
+	// exportPart is the name suffix of an unfinished file.
 	exportPart = ".part"
 )
 
@@ -75,32 +75,32 @@ line after it finishes again.`,
 	return c
 }
 
-// export is a folder that executions are written to.
+// export is a directory that executions are written to.
 type export struct {
 	dir   string
-	lock  *os.File // the folder itself
+	lock  *os.File // the directory itself
 	mark  mark
 	wrote func(file string, lines int) error
 
-	next  string // how far it is
+	next  string // the position that the export has reached
 	file  *os.File
 	name  string
-	began time.Time // of its period
-	size  int64     // of the file up to next
-	tail  int64     // behind that
-	lines int       // up to next
-	more  int       // behind that
+	began time.Time // start of the file's period
+	size  int64     // bytes in the file up to next
+	tail  int64     // bytes after next
+	lines int       // lines up to next
+	more  int       // lines after next
 }
 
-// mark is what the folder remembers. Once it names a file, that is whole and has everything up to
-// Next, whether it has got its name yet or not.
+// mark is the checkpoint of an export directory. If it names a file, that file is complete and holds
+// everything up to Next, even if it has not been renamed yet.
 type mark struct {
 	Cluster string `json:"cluster"`
 	Next    string `json:"next"`
 	File    string `json:"file,omitempty"`
 }
 
-// openExport takes a folder, and finishes what a stop has interrupted.
+// openExport locks a directory, and completes any work that was interrupted.
 func openExport(ctx context.Context, c *pawl.Client, dir string) (*export, error) {
 	if err := platform.NeedUnix("an export"); err != nil {
 		return nil, err
@@ -155,7 +155,7 @@ func (x *export) resume(cluster string) error {
 
 func (x *export) path(name string) string { return filepath.Join(x.dir, name) }
 
-// run writes what there is, and with follow what comes, until ctx ends.
+// run exports the archived executions. With follow, it also exports new ones until ctx ends.
 func (x *export) run(ctx context.Context, c *pawl.Client, follow bool) error {
 	for tries := 0; ; {
 		before := x.next
@@ -174,19 +174,19 @@ func (x *export) run(ctx context.Context, c *pawl.Client, follow bool) error {
 			return x.finish()
 		case err != nil && (code == exitRefused && !errors.Is(err, pawl.ErrOverloaded) || code == exitFailed || !follow && tries == exportTries):
 			return errors.Join(err, x.finish())
-		case x.file != nil && !time.Now().Before(x.began.Add(exportPeriod+exportLook)):
+		case x.file != nil && !time.Now().Before(x.began.Add(exportPeriod+exportPoll)):
 			if err := x.finish(); err != nil {
 				return err
 			}
 		}
 		select {
-		case <-time.After(exportLook):
+		case <-time.After(exportPoll):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// pull takes what there is now. Of what was cut short nothing stays.
+// pull exports the executions that are available now. It discards partially received data.
 func (x *export) pull(ctx context.Context, c *pawl.Client) error {
 	stream, err := c.Executions().Export(ctx, &apiv1.ExportExecutionsRequest{Behind: x.next})
 	if err != nil {
@@ -195,7 +195,7 @@ func (x *export) pull(ctx context.Context, c *pawl.Client) error {
 	defer stream.Close()
 	for stream.Receive() {
 		if err := x.take(stream.Msg()); err != nil {
-			return &codedError{exitFailed, err} // the disk: no other try helps
+			return &codedError{exitFailed, err} // a disk error: a retry does not help
 		}
 	}
 	return errors.Join(stream.Err(), x.rewind())
@@ -220,7 +220,7 @@ func (x *export) take(m *apiv1.ExportExecutionsResponse) error {
 	return nil
 }
 
-// rewind forgets what came behind the last position.
+// rewind discards the data after the last position.
 func (x *export) rewind() error {
 	if x.tail == 0 {
 		return nil
@@ -230,7 +230,7 @@ func (x *export) rewind() error {
 	return errors.Join(err, x.file.Truncate(x.size))
 }
 
-// begin starts the file of another period.
+// begin starts the file of a new period.
 func (x *export) begin(began time.Time) (err error) {
 	if err := x.finish(); err != nil {
 		return err
@@ -241,7 +241,7 @@ func (x *export) begin(began time.Time) (err error) {
 	return err
 }
 
-// finish gives the file its name, and has the folder remember how far it is.
+// finish renames the file to its final name, and saves the checkpoint.
 func (x *export) finish() error {
 	file, lines := x.file, x.lines
 	x.file, x.lines = nil, 0

@@ -14,18 +14,17 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// executionStatuses has those of open executions first.
+// executionStatuses lists all statuses, those of open executions first.
 var executionStatuses = []string{"RUNNING", "PAUSED", "COMPLETED", "FAILED", "TIMED_OUT", "TERMINATED"}
 
-// queryLiteral is a value in a query that stands for this text alone.
+// queryLiteral quotes text as a query value that matches only this text.
 func queryLiteral(text string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`, `*`, `\*`).Replace(text) + "'"
 }
 
 func keyIs(key string) string { return "idempotencyKey = " + queryLiteral(key) }
 
-// newestExecution gives the first that a query finds, nil when there is none. An empty definition
-// stands for all.
+// newestExecution returns the first result of a query, or nil. An empty definition matches all definitions.
 func newestExecution(ctx context.Context, c *pawl.Client, definition, condition string) (*apiv1.Execution, error) {
 	req := &apiv1.ListExecutionsRequest{Definition: definition, Query: condition, Limit: 1}
 	for {
@@ -33,17 +32,17 @@ func newestExecution(ctx context.Context, c *pawl.Client, definition, condition 
 		if len(res.GetExecutions()) > 0 {
 			return res.Executions[0], nil
 		}
-		if req.Cursor = res.GetNext(); req.Cursor == "" { // else the search was cut short at its budget
+		if req.Cursor = res.GetNext(); req.Cursor == "" { // otherwise the search stopped at its budget
 			return nil, err
 		}
 	}
 }
 
-// warnOfEmptyList tells of names in a search that look mistyped. They are no error: Conductor takes
+// warnOfEmptyList warns about names in a search that look mistyped. They are not errors: Conductor accepts
 // any status in a query, and executions outlive their definition.
 func warnOfEmptyList(ctx context.Context, cmd *cobra.Command, c *pawl.Client, req *apiv1.ListExecutionsRequest) {
 	warnOfUnknownDefinition(ctx, cmd, c, req.Definition)
-	tree, _ := query.Parse(req.Query) // the cluster has taken it
+	tree, _ := query.Parse(req.Query) // the cluster has accepted the query
 	for nodes := []query.Node{tree}; len(nodes) > 0; nodes = append(nodes[1:], nodes[0].Kids...) {
 		for _, v := range nodes[0].Values {
 			exact := !v.Wild() && nodes[0].Op != query.StartsWith

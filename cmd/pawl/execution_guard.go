@@ -13,13 +13,13 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// guardVerbs has the commands that steer executions look at the cluster first, where going ahead
+// guardOperations makes the commands that manage executions check the cluster first, in cases where they
 // could do more than the user expects.
-func guardVerbs(g *globals, verbs []*cobra.Command) []*cobra.Command {
+func guardOperations(g *globals, verbs []*cobra.Command) []*cobra.Command {
 	for _, c := range verbs {
 		goAhead := c.RunE
 		c.RunE = func(cmd *cobra.Command, ids []string) error {
-			mistaken := (len(ids) == 0) == (flagText(cmd, "query") == "") // which the verb tells
+			mistaken := (len(ids) == 0) == (flagText(cmd, "query") == "") // the operation reports this error
 			if mistaken || !isDryRun(cmd) && cmd.Name() != "terminate" {
 				return goAhead(cmd, ids)
 			}
@@ -42,15 +42,15 @@ func guardVerbs(g *globals, verbs []*cobra.Command) []*cobra.Command {
 	return verbs
 }
 
-// dryRunOnOlderNodes answers for a cluster that may have a node of before Version4: that would skip
-// the field dry_run, which it does not know, and make the change.
+// dryRunOnOlderNodes handles a dry run if the cluster may have a node that predates the dry_run field.
+// Such a node would ignore the field and make the change.
 func dryRunOnOlderNodes(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client) (answered bool, _ error) {
-	if cmd.Name() == "upgrade" && cmd.Flags().NArg() == 1 { // its own call has always had the field
+	if cmd.Name() == "upgrade" && cmd.Flags().NArg() == 1 { // its request has always had the field
 		return false, nil
 	}
-	const knows = uint32(fsm.Version4)
+	const serverDryRun = uint32(fsm.Version4)
 	st, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
-	if err != nil || st.StateVersion >= knows || len(st.Members) == 1 && st.NewestVersion >= knows {
+	if err != nil || st.StateVersion >= serverDryRun || len(st.Members) == 1 && st.NewestVersion >= serverDryRun {
 		return false, err
 	}
 	if cmd.Flags().NArg() > 0 {
@@ -64,11 +64,11 @@ func dryRunOnOlderNodes(ctx context.Context, g *globals, cmd *cobra.Command, c *
 	return true, printIDs(g, cmd, ids)
 }
 
-// warnWithin is how long a warning may hold up what it warns of.
+// warnWithin is how long the lookup for a warning may delay the operation.
 const warnWithin = 5 * time.Second
 
-// warnOfLostReasons tells that terminate, as in Conductor, also takes executions that have failed. Of
-// many ids it looks at the first maxIDs/4, which fit into a query.
+// warnOfLostReasons warns that terminate, as in Conductor, also applies to failed executions. It checks
+// only the first maxIDs/4 ids, which fit into a query.
 func warnOfLostReasons(ctx context.Context, cmd *cobra.Command, c *pawl.Client, ids []string) {
 	ctx, cancel := context.WithTimeout(ctx, warnWithin)
 	defer cancel()
@@ -76,7 +76,7 @@ func warnOfLostReasons(ctx context.Context, cmd *cobra.Command, c *pawl.Client, 
 	if len(ids) > 0 {
 		which = "workflowId IN (" + strings.Join(distinct(ids[:min(len(ids), maxIDs/4)], queryLiteral), ",") + ")"
 	}
-	// A warning is no reason to fail.
+	// A failed lookup for a warning must not fail the command.
 	res, _ := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: "(" + which + ") AND status IN (FAILED, TIMED_OUT)", Limit: 1})
 	for _, e := range res.GetExecutions() {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: terminate overwrites the status and reason of failed executions, such as %s: %s\n",

@@ -11,16 +11,17 @@ import (
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
-// halfUpgraded tells of a cluster that still has an older node.
+// halfUpgraded reports a cluster that still has an older node.
 type halfUpgraded struct {
 	apiv1connect.UnimplementedClusterServiceHandler
 }
 
 func (halfUpgraded) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv1.ClusterStatusResponse, error) {
-	return &apiv1.ClusterStatusResponse{StateVersion: uint32(fsm.Version3), NewestVersion: uint32(fsm.Newest), Members: []*apiv1.Member{{}, {}, {}}}, nil
+	const beforeServerDryRun = fsm.Version3
+	return &apiv1.ClusterStatusResponse{StateVersion: uint32(beforeServerDryRun), NewestVersion: uint32(fsm.Newest), Members: []*apiv1.Member{{}, {}, {}}}, nil
 }
 
-// onlyLists fails every other call.
+// onlyLists fails all calls except List.
 type onlyLists struct {
 	apiv1connect.UnimplementedExecutionServiceHandler
 }

@@ -40,7 +40,7 @@ func newExecutionHistory(g *globals) *cobra.Command {
 	}
 }
 
-// withAllTasks reads page after page, for as long as ctx allows.
+// withAllTasks reads an execution with all pages of its tasks, unless ctx ends first.
 func withAllTasks(ctx context.Context, c *pawl.Client, id string) (*apiv1.GetExecutionResponse, error) {
 	req := &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true, PageBySize: true}
 	var tasks []*apiv1.Task

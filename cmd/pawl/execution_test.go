@@ -31,7 +31,7 @@ func TestExecutionIsFoundByItsKey(t *testing.T) {
 	d.want(exitUsage, "execution get --key ab "+again)
 
 	d.want(0, "execution terminate "+ids["a*"])
-	d.cluster.Advance(10 * time.Minute) // it leaves memory
+	d.cluster.Advance(10 * time.Minute) // the execution is archived
 	d.want(0, "execution get --key a*", ids["a*"])
 }
 
@@ -60,7 +60,7 @@ func TestSlipsGetAHint(t *testing.T) {
 	}
 }
 
-// goingOn starts a command as a process, and gives what reads its two outputs up to a line with a text.
+// goingOn starts a command as a process. until reads its stdout and stderr up to a line that contains text.
 func (d *desk) goingOn(line string) (c *exec.Cmd, until func(text string) string) {
 	ctx, cancel := context.WithTimeout(d.t.Context(), runLimit)
 	c = exec.CommandContext(ctx, program(d.t), d.words(line)...)

@@ -10,7 +10,7 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// traced is an intervention as it is printed.
+// traced is the output format of an intervention.
 type traced struct {
 	Verb     string `json:"verb"`
 	Reason   string `json:"reason"`

@@ -4,7 +4,7 @@ package main
 
 import "github.com/pawlhq/pawl/cmd/pawl/server"
 
-// canBreak says that the disks and clocks of this program's servers can be broken on purpose.
+// canBreak reports whether this binary can inject disk and clock faults into its servers.
 const canBreak = false
 
 func breakable(server.Config, *server.Options) error { return nil }

@@ -7,12 +7,12 @@ import (
 	"github.com/pawlhq/pawl/jepsen/breaker"
 )
 
-// canBreak says that the disks and clocks of this program's servers can be broken on purpose.
+// canBreak reports whether this binary can inject disk and clock faults into its servers.
 const canBreak = true
 
 func init() { version += "+faults" }
 
-// breakable puts what can be broken between a server and its data and clock.
+// breakable wraps a server's file system and clock for fault injection.
 func breakable(cfg server.Config, opts *server.Options) error {
 	if cfg.Data == "" {
 		return nil

@@ -15,19 +15,19 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// maxHints bounds the commands that an answer suggests.
+// maxHints limits the commands that one response suggests.
 const maxHints = 3
 
-// hints collects the commands that are useful behind one that has run. Each can be run as it stands.
+// hints collects useful follow-up commands. Each can be run without changes.
 type hints struct {
 	cmd   *cobra.Command
 	lines []string
 }
 
-// plainWord is what a shell takes as it is.
+// plainWord matches a word that needs no shell quoting.
 var plainWord = regexp.MustCompile(`^[\pL\pM\pN_./:,@+=-]+$`)
 
-// add suggests a command with arguments, for the cluster that the one before was told to use.
+// add suggests a command with arguments, for the same cluster as the command that just ran.
 func (h *hints) add(command string, args ...string) {
 	line := "pawl " + command
 	for _, name := range []string{"address", "context"} {
@@ -53,7 +53,7 @@ func shellWord(s string) string {
 	return quoted(s)
 }
 
-// nextCommands goes by the answer of a command, which may be nil, and else by what was typed.
+// nextCommands derives hints from a command's response, which may be nil, or else from the command line.
 func nextCommands(cmd *cobra.Command, answer any) []string {
 	h := &hints{cmd: cmd}
 	if isDryRun(cmd) {
@@ -128,7 +128,7 @@ func (h *hints) ofAnswer(answer any) {
 }
 
 func (h *hints) ofExecution(id string, status apiv1.Execution_Status, failedTask string) {
-	if pathOf(h.cmd) == "definition test" { // its execution is in no cluster
+	if pathOf(h.cmd) == "definition test" { // its execution is not in a cluster
 		if status == apiv1.Execution_COMPLETED {
 			h.add("definition apply", h.cmd.Flags().Args()...)
 		}
@@ -152,9 +152,9 @@ func (h *hints) ofExecution(id string, status apiv1.Execution_Status, failedTask
 	}
 }
 
-// ofWaiting suggests what ends the waits.
+// ofWaiting suggests commands that end the waits.
 func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
-	asked, _ := fsm.ParseID(h.cmd.Flags().Arg(0)) // the cluster has taken it
+	asked, _ := fsm.ParseID(h.cmd.Flags().Arg(0)) // the cluster has accepted the id
 	id := asked.Exec.String()
 	for _, r := range res.Reasons {
 		switch {
@@ -178,7 +178,7 @@ func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 	}
 }
 
-// ofCommand suggests how to undo a pause, and how to look at what a command has changed.
+// ofCommand suggests commands that undo a pause, or that show the result of a change.
 func (h *hints) ofCommand() {
 	noun, verb, args := nounOf(h.cmd), h.cmd.Name(), h.cmd.Flags().Args()
 	of := ""
@@ -192,7 +192,7 @@ func (h *hints) ofCommand() {
 		h.add("execution history", args[0])
 	case verb == "logs" && of == "TASK":
 		h.add("task get", args[0])
-	case h.cmd.Flag("dry-run") == nil, verb == "apply": // it has changed nothing, or tells of each document
+	case h.cmd.Flag("dry-run") == nil, verb == "apply": // nothing changed, or each document is reported
 	case noun == "human":
 		h.list()
 	case verb == "pause" && of != "":
@@ -214,7 +214,7 @@ func (h *hints) ofCommand() {
 	}
 }
 
-// list suggests the list of the command's group, if that has one which needs no argument.
+// list suggests the list command of the command's group, if there is one that needs no argument.
 func (h *hints) list() {
 	if !h.cmd.HasParent() {
 		return
@@ -230,7 +230,7 @@ func (h *hints) list() {
 	}
 }
 
-// answerError is an error that comes with an answer, from which follows what to do next.
+// answerError is an error with a response from which hints can be derived.
 type answerError struct {
 	error
 	answer any
@@ -238,7 +238,7 @@ type answerError struct {
 
 func (e *answerError) Unwrap() error { return e.error }
 
-// nextAfterError suggests how to find out more about an error, or to get past it.
+// nextAfterError suggests commands that diagnose or resolve an error.
 func nextAfterError(cmd *cobra.Command, err error, p problem) []string {
 	h := &hints{cmd: cmd}
 	var with *answerError
@@ -272,7 +272,7 @@ func nextAfterError(cmd *cobra.Command, err error, p problem) []string {
 	return h.lines
 }
 
-// printHints is for people: where standard error is no terminal, a script may be reading it.
+// printHints prints hints only if standard error is a terminal, because otherwise a script may be reading it.
 func printHints(cmd *cobra.Command, lines []string) {
 	if len(lines) > 0 && onTerminal(cmd.ErrOrStderr()) {
 		fmt.Fprintln(cmd.ErrOrStderr(), "next: "+strings.Join(lines, "\n  or: "))

@@ -134,7 +134,7 @@ func wouldEscalate(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.
 	return printDryRun(g, cmd, "escalate task "+id+" to "+cmp.Or(inLine(h.NextAssignee), "nobody"))
 }
 
-// waitingHumanTask finds a task for a dry run. A cursor is the id of the task that its page begins with.
+// waitingHumanTask finds a task for a dry run. A cursor is the id of the first task of its page.
 func waitingHumanTask(ctx context.Context, c *pawl.Client, id string) (*apiv1.HumanTask, error) {
 	got, err := c.Tasks().Get(ctx, &apiv1.GetTaskRequest{TaskId: id})
 	if err != nil {
@@ -152,14 +152,14 @@ func waitingHumanTask(ctx context.Context, c *pawl.Client, id string) (*apiv1.Hu
 
 const stepUsage = "reference name of the step; TASK is then the id or short id of the execution"
 
-// taskOfStep gives the id of the newest task of a step in an execution; without a step, id itself.
+// taskOfStep returns the id of the newest task of a step in an execution. If ref is empty, it returns id.
 func taskOfStep(ctx context.Context, c *pawl.Client, id, ref string) (string, error) {
 	if ref == "" {
 		return id, nil
 	}
 	res, err := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: id, Ref: ref})
 	for _, r := range res.GetReasons() {
-		if r.Ref != "" { // those before it are of the execution as a whole
+		if r.Ref != "" { // earlier reasons concern the whole execution
 			return r.TaskId, nil
 		}
 	}

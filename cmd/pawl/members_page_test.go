@@ -15,8 +15,8 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-// TestPageOfMembersRuns types each block of docs/members.md into a shell, beside three nodes that have
-// the addresses of the page here. Before a block comes what the page says has happened.
+// TestPageOfMembersRuns runs each block of docs/members.md in a shell, against three nodes whose addresses
+// replace those on the page. Before each block, the test sets up the situation that the page describes.
 func TestPageOfMembersRuns(t *testing.T) {
 	seed.SkipIfShort(t)
 	page, err := os.ReadFile("../../docs/members.md")
@@ -42,7 +42,7 @@ func TestPageOfMembersRuns(t *testing.T) {
 	}
 	reader := &typist{t: t, dir: f.Dir, env: append(os.Environ(), "PATH="+f.Dir+":"+os.Getenv("PATH"), "PAWL_ADDR="+f.Nodes[0].Client)}
 	defer reader.stop()
-	// replaced waits until three vote, one of them at the address of a node that was not there before.
+	// replaced waits until there are three voters, and a new node is the voter at the given node's address.
 	var before string
 	replaced := func(p *fleet.Node) {
 		reader.until("cluster members", func(out string) bool {
@@ -85,7 +85,7 @@ func TestPageOfMembersRuns(t *testing.T) {
 	}
 }
 
-// typist types what a page says into a shell. What goes on in the background ends with the test.
+// typist runs the commands of a page in a shell. Background processes stop when the test ends.
 type typist struct {
 	t      *testing.T
 	dir    string
@@ -119,7 +119,7 @@ func (y *typist) enter(block string) {
 	}
 }
 
-// until repeats a command of pawl until its output is right.
+// until repeats a pawl command until its output is as expected.
 func (y *typist) until(command string, right func(out string) bool) {
 	y.t.Helper()
 	for end := time.Now().Add(runLimit); ; {
@@ -135,6 +135,6 @@ func (y *typist) until(command string, right func(out string) bool) {
 
 func (y *typist) stop() {
 	for _, group := range y.groups {
-		_ = syscall.Kill(-group, syscall.SIGKILL) // an error says that all of them have ended
+		_ = syscall.Kill(-group, syscall.SIGKILL) // an error means that all processes have exited
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-// While a client starts executions, one node becomes three, the first machine is lost with its disk
-// and replaced, and then another one dies.
+// While a client starts executions, the cluster grows from one node to three, the first machine is lost
+// with its disk and replaced, and then another node dies.
 func TestClusterGrowsAndALostMachineIsReplacedUnderLoad(t *testing.T) {
 	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)

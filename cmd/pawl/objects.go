@@ -10,17 +10,16 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// documentFields are the fields in which the API carries JSON as a text.
+// documentFields are the API fields that carry JSON as a string.
 var documentFields = []string{"input", "output", "variables", "source", "schema"}
 
-// withObjects takes the JSON of a message and puts, behind each text that holds a JSON object, the
-// object itself: outputObject behind output. Nothing is decoded into numbers, so digits and the order
-// of members stay as they are.
+// withObjects extends the JSON of a message: after each string that holds a JSON object, it adds the object itself,
+// such as outputObject after output. It decodes no numbers, so digits and member order are preserved.
 func withObjects(of protoreflect.MessageDescriptor, text json.RawMessage) (json.RawMessage, error) {
 	if text[0] == '[' {
 		return eachWithObjects(of, text)
 	}
-	if text[0] != '{' { // a time
+	if text[0] != '{' { // a timestamp
 		return text, nil
 	}
 	d, out := json.NewDecoder(bytes.NewReader(text)), []byte("{}")
@@ -62,7 +61,7 @@ func eachWithObjects(of protoreflect.MessageDescriptor, list json.RawMessage) (j
 	return plainJSON(items)
 }
 
-// objectIn gives the object that a JSON string holds, nil when it holds something else.
+// objectIn returns the object that a JSON string holds, or nil if the string holds anything else.
 func objectIn(member json.RawMessage) []byte {
 	var text string
 	var object bytes.Buffer

@@ -17,7 +17,7 @@ import (
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
-// fileOf gives the one block of a page that is called name, and writes it to a file.
+// fileOf returns the only block of a page that has this name, and writes the block to a file.
 func fileOf(t *testing.T, page, name string) (text, path string) {
 	t.Helper()
 	b, err := os.ReadFile("../../docs/" + page)
@@ -99,7 +99,7 @@ func TestProbesOfThePageAreAnswered(t *testing.T) {
 	}
 }
 
-// Without promtool there is nobody to ask.
+// This test needs promtool.
 func TestPrometheusTakesWhatThePageSays(t *testing.T) {
 	tool, err := exec.LookPath("promtool")
 	if err != nil {

@@ -9,8 +9,7 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// registeredNames gives the names of all that a cluster has of a kind, which is called as its group of
-// commands is.
+// registeredNames returns the names of a cluster's resources of one kind. noun is the kind's command group.
 func registeredNames(ctx context.Context, c *pawl.Client, noun string) ([]string, error) {
 	switch noun {
 	case "definition":
@@ -65,7 +64,7 @@ func scheduleNames(ctx context.Context, c *pawl.Client) (names []string, _ error
 	}
 }
 
-// distinct gives a text of each item, sorted and each once.
+// distinct returns the text of each item, sorted and without duplicates.
 func distinct[T any](items []T, text func(T) string) []string {
 	out := make([]string, len(items))
 	for i, item := range items {

@@ -72,7 +72,7 @@ func limitText(n uint64, text string) string {
 	return text
 }
 
-// rule has the flags that say what a rule is for.
+// rule holds the flags that select a retention rule.
 type rule struct {
 	definition, status string
 	dry                bool
@@ -95,7 +95,7 @@ func (r *rule) ended() (apiv1.Execution_Status, error) {
 	return s, nil
 }
 
-// told says what a change lets go of, and what has become of it.
+// told describes the executions that a change expires, and whether the change was saved.
 func (r *rule) told(executions, bytes uint64, incomplete bool) string {
 	what := "expires no executions now"
 	if executions > 0 {
@@ -205,13 +205,13 @@ oldest are archived sooner; docs/retention.md has the thresholds.`,
 	})
 }
 
-// ages are the units of an age that are longer than those of time.ParseDuration.
+// ages are the age units that are longer than those of time.ParseDuration.
 var ages = []struct {
 	unit    string
 	seconds int64
 }{{"y", 365 * 86_400}, {"w", 7 * 86_400}, {"d", 86_400}}
 
-// parseAge gives an age in seconds; none and 0 are for ever.
+// parseAge returns an age in seconds. An empty text or 0 means no limit.
 func parseAge(text string) (int64, error) {
 	if text == "" || text == "0" {
 		return 0, nil

@@ -17,7 +17,7 @@ import (
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
-// past is a cluster some of whose executions have ended and left its memory.
+// past is a cluster with archived executions.
 type past struct {
 	*sdktest.Cluster
 	t *testing.T
@@ -35,7 +35,7 @@ func newPast(t *testing.T, nodes int) *past {
 	return &past{c, t}
 }
 
-// end starts executions that end at once, and waits until they have left memory.
+// end starts executions that finish immediately, and waits until they are archived.
 func (p *past) end(n int, name, status string) (ids []string) {
 	p.t.Helper()
 	for range n {
@@ -64,7 +64,7 @@ func (p *past) kept() uint64 {
 	return st.History.Executions
 }
 
-// shows wants as many executions as there are in a search, in a count, and one by one.
+// shows checks that a search, a count and individual lookups all find exactly these executions.
 func (p *past) shows(query string, ids ...string) {
 	p.t.Helper()
 	page, err := p.Client.Executions().List(p.t.Context(), &apiv1.ListExecutionsRequest{Query: query, Count: true})
@@ -102,7 +102,7 @@ func TestRulesOfRetentionLetGoOfWhatTheySay(t *testing.T) {
 	if out := p.run("retention set --definition order --status failed --number 2"); !strings.Contains(out, "the change expires 4 executions") {
 		t.Error(out)
 	}
-	p.shows("status = FAILED", old[4:]...) // at once
+	p.shows("status = FAILED", old[4:]...) // takes effect immediately
 	p.shows("", slices.Concat(old[4:], good, refunds)...)
 	if _, err := p.Client.Executions().Get(t.Context(), &apiv1.GetExecutionRequest{ExecutionId: old[0]}); err == nil {
 		t.Error("what has expired is still there by its id")
@@ -113,7 +113,7 @@ func TestRulesOfRetentionLetGoOfWhatTheySay(t *testing.T) {
 	p.shows("", slices.Concat(old[4:], good)...)
 	p.run("retention remove --definition refund")
 	p.run("retention remove --definition order --status FAILED")
-	p.shows("", slices.Concat(old[4:], good)...) // what is gone stays gone
+	p.shows("", slices.Concat(old[4:], good)...) // expired executions do not return
 
 	p.run("execution delete " + good[0])
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, "http://"+p.Address(0)+"/api/workflow/"+good[1]+"/remove", nil)
@@ -153,7 +153,7 @@ func TestWhatIsWrongWithARuleIsSaid(t *testing.T) {
 	}
 }
 
-// exported gives the ids in the finished files of a folder, in order, and wants nothing else there.
+// exported returns the ids in the finished files of a directory, in order. Any other file fails the test.
 func exported(t *testing.T, dir string) (ids []string) {
 	t.Helper()
 	files, err := os.ReadDir(dir)
@@ -208,7 +208,7 @@ func TestExportGoesOnWithoutLossOrDoubles(t *testing.T) {
 	p.run("execution export " + dir)
 	want()
 
-	// A stop between the two steps that finish a file, and one in the midst of writing.
+	// Simulate a stop between the two steps that finish a file, and a stop during a write.
 	files, _ := filepath.Glob(filepath.Join(dir, "*.jsonl"))
 	slices.Sort(files)
 	last := files[len(files)-1]

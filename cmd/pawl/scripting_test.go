@@ -18,7 +18,7 @@ import (
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
-// inProcess runs a command in this process, and keeps its two outputs apart.
+// inProcess runs a command in this process, and captures stdout and stderr separately.
 func inProcess(ctx context.Context, args ...string) (r ran) {
 	var out, errs bytes.Buffer
 	cmd := newRoot()
@@ -33,7 +33,7 @@ func inProcess(ctx context.Context, args ...string) (r ran) {
 	return r
 }
 
-// desk is a user with a cluster, a folder of documents and contexts of their own.
+// desk is a user's environment: a cluster, a directory of documents and a context file.
 type desk struct{ reader }
 
 var deskFiles = map[string]string{
@@ -66,7 +66,7 @@ func newDesk(t *testing.T) *desk {
 	return d
 }
 
-// want types a line, and wants an exit code and texts in what it prints.
+// want runs a line, and checks its exit code and that its output contains the texts.
 func (d *desk) want(code int, line string, texts ...string) ran {
 	d.t.Helper()
 	r := inProcess(d.t.Context(), d.words(line)...)
@@ -83,7 +83,8 @@ func (d *desk) want(code int, line string, texts ...string) ran {
 
 var firstValue = regexp.MustCompile(`"(executionId|taskId|lease)":"([^"]+)"`)
 
-// document wants one JSON document whose hints are commands, and keeps its ids as $executionId, $taskId and $lease.
+// document checks that a line prints one JSON document whose hints are valid commands. It saves the
+// document's ids as $executionId, $taskId and $lease.
 func (d *desk) document(line string) {
 	d.t.Helper()
 	out := d.want(0, line+" -o json").out
@@ -94,7 +95,7 @@ func (d *desk) document(line string) {
 		d.vars[m[1]] = m[2]
 	}
 	var answer struct{ NextCommands []string }
-	_ = json.Unmarshal([]byte(out), &answer) // a list has none
+	_ = json.Unmarshal([]byte(out), &answer) // a list has no such fields
 	for _, next := range answer.NextCommands {
 		c, args, err := newRoot().Find(d.words(strings.ReplaceAll(next, "='", " '"))[1:])
 		c.InitDefaultHelpFlag()
@@ -104,8 +105,8 @@ func (d *desk) document(line string) {
 	}
 }
 
-// dryRun wants a dry run to add nothing to the log and to leave files alone. The cluster may still be
-// busy with the command before, so it has many tries; a change would add an entry in each.
+// dryRun checks that a dry run adds no log entry and changes no file. It retries, because the cluster may
+// still be processing the previous command. A real change would add an entry in every attempt.
 func (d *desk) dryRun(line string) {
 	d.t.Helper()
 	applied := func() string { return field(d.t, d.want(0, "cluster status -o json").out, "applied") }
@@ -124,8 +125,8 @@ func (d *desk) dryRun(line string) {
 	d.t.Errorf("pawl %s --dry-run changes something", line)
 }
 
-// tourOfCommands has every command in an order in which it succeeds. A ! marks those that change
-// something, and so need a dry run.
+// tourOfCommands lists every command, in an order in which all succeed. A ! marks the commands that make a
+// change, and therefore need a dry run.
 const tourOfCommands = `version
 !context set here $node; !context use here; context list; context show; !context delete here
 definition validate order.yaml; definition test order.yaml --mocks mocks.yaml; !definition apply order.yaml; definition get order; definition list
@@ -156,7 +157,7 @@ backup create b.pawl; backup verify b.pawl; !backup restore b.pawl --data restor
 !import conductor --from http://$node/api --yes; !chaos clean
 !definition delete waits --version 1; !definition delete charge --task-type`
 
-// besideTheTour says why a command is not in it.
+// besideTheTour maps each command that tourOfCommands omits to the reason.
 var besideTheTour = map[string]string{
 	"server": "prints its log alone", "sandbox": "prints what its command does", "execution watch": "is a stream",
 	"dev": "startDev", "demo": "TestDemoLosesNothingWhileLeadersAreKilled", "doctor": "TestDoctorSaysWhatToMend",
@@ -167,7 +168,7 @@ var besideTheTour = map[string]string{
 	"node rebuild": "TestCommandsForNodes", "node recover": "TestCommandsForNodes",
 }
 
-// eachCommand visits a command and all that help shows below it.
+// eachCommand visits a command and all subcommands that its help lists.
 func eachCommand(c *cobra.Command, visit func(*cobra.Command)) {
 	visit(c)
 	for _, child := range c.Commands() {
@@ -180,7 +181,7 @@ func eachCommand(c *cobra.Command, visit func(*cobra.Command)) {
 func TestEveryCommandPrintsOneDocumentAndChangesHaveADryRun(t *testing.T) {
 	d, root, seen := newDesk(t), newRoot(), map[*cobra.Command]bool{}
 	d.vars["place"] = t.TempDir()
-	t.Setenv("TMPDIR", t.TempDir()) // where chaos clean looks
+	t.Setenv("TMPDIR", t.TempDir()) // the directory that chaos clean searches
 	for _, line := range regexp.MustCompile("; |\n").Split(tourOfCommands, -1) {
 		line, changes := strings.CutPrefix(line, "!")
 		c, _, _ := root.Find(d.words(line))
@@ -205,7 +206,7 @@ func TestCommandsForNodes(t *testing.T) {
 	t.Setenv("PAWL_ADDR", strings.Join(f.Addresses(), ","))
 	for _, verb := range []string{"demote", "remove"} {
 		r := ran{code: exitRefused}
-		for r.code == exitRefused && ctx.Err() == nil { // until the nodes have heard of each other
+		for r.code == exitRefused && ctx.Err() == nil { // until the nodes have contacted each other
 			r = inProcess(ctx, "cluster", verb, n.Peer, "--dry-run", "-o", "json")
 		}
 		if !json.Valid([]byte(r.out)) {

@@ -13,15 +13,14 @@ import (
 
 const (
 	settingsPath = "../../docs/settings.md"
-	// settingsMade is the heading behind which the page is made from the code.
+	// settingsMade is the heading after which the page is generated from the code.
 	settingsMade = "\n## Settings of a node\n"
 )
 
-// TestPageOfSettingsHasEverySetting makes docs/settings.md from the flags, which all settings but
-// one have.
+// TestPageOfSettingsHasEverySetting generates docs/settings.md from the flags. All settings but one have a flag.
 func TestPageOfSettingsHasEverySetting(t *testing.T) {
 	for _, name := range []string{"PAWL_ADDR", "PAWL_OUTPUT", "PAWL_TIMEOUT", "PAWL_CONFIG"} {
-		t.Setenv(name, "") // which brings it back behind the test
+		t.Setenv(name, "") // restores the variable after the test
 		os.Unsetenv(name)
 	}
 	page, err := os.ReadFile(settingsPath)
@@ -63,7 +62,7 @@ func TestPageOfSettingsHasEverySetting(t *testing.T) {
 	}
 }
 
-// withoutFlag says what settings are that everybody on the machine could read in a flag.
+// withoutFlag describes the settings that have no flag, because every user of the machine could read a flag.
 var withoutFlag = map[string]string{
 	"secret_key": "the keys for secrets themselves, comma separated; in place of `secret_key_file`",
 }
@@ -75,7 +74,7 @@ func byDefault(f *pflag.Flag) string {
 	return "`" + f.DefValue + "`"
 }
 
-// meaning is a flag's usage without the variable at its end.
+// meaning returns a flag's usage without the trailing environment variable.
 func meaning(usage string) string {
 	text, _, _ := strings.Cut(usage, " (PAWL_")
 	return text

@@ -8,7 +8,7 @@ import (
 	"github.com/pawlhq/pawl/web"
 )
 
-// mountSite gives a node what it serves to browsers: the console and the manual.
+// mountSite registers a node's handlers for browsers: the console and the manual.
 func mountSite(handle func(pattern string, h http.Handler)) {
 	web.Mount(handle)
 	handle("GET /docs/", manual.New(docs.Files))

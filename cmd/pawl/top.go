@@ -21,14 +21,14 @@ import (
 )
 
 const (
-	// topEvery is the pause between two looks at the cluster, and topWithin bounds one: enough to
-	// leave a silent node for another.
+	// topEvery is the delay between two polls of the cluster. topWithin is the timeout of one poll, and is
+	// long enough to fail over from an unresponsive node.
 	topEvery  = time.Second
 	topWithin = 5 * time.Second
 	// topResize is how often the size of the terminal is read; not every system has a signal for it.
 	topResize = 200 * time.Millisecond
-	// topEnter takes the second screen of a terminal, without a cursor and without wrapping lines, and
-	// topLeave gives all that back.
+	// topEnter switches to the terminal's alternate screen, hides the cursor and disables line wrapping.
+	// topLeave restores the terminal.
 	topEnter = "\x1b[?1049h\x1b[?25l\x1b[?7l"
 	topLeave = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 )
@@ -62,7 +62,7 @@ document with the fields cluster, activity, queues and workers.`,
 	}
 }
 
-// takeFrame asks only for what a node can tell without a leader.
+// takeFrame requests only data that a node can return without a leader.
 func takeFrame(ctx context.Context, c *pawl.Client) (f topFrame, err error) {
 	if f.cluster, err = c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{}); err != nil {
 		return f, err
@@ -88,16 +88,16 @@ func (f topFrame) printJSON(cmd *cobra.Command) (err error) {
 	return printJSON(cmd, all)
 }
 
-// liveTop draws frames, beginning with f, until ctx ends or a key says so.
+// liveTop draws frames, starting with f, until ctx ends or the user presses a quit key.
 func liveTop(ctx context.Context, c *pawl.Client, tty *os.File, f topFrame) error {
 	var taking sync.WaitGroup
 	defer taking.Wait()
 	ctx, quit := context.WithCancel(ctx)
 	defer quit()
 	keys := int(os.Stdin.Fd())
-	if was, err := term.MakeRaw(keys); err == nil { // else there are no keys, and ^C is a signal
-		defer func() { _ = term.Restore(keys, was) }() // it fails for a terminal that is gone
-		go awaitQuit(os.Stdin, quit)                   // a read cannot be called off: it ends with the process
+	if was, err := term.MakeRaw(keys); err == nil { // otherwise keys are not read, and ^C is a signal
+		defer func() { _ = term.Restore(keys, was) }() // fails if the terminal is closed
+		go awaitQuit(os.Stdin, quit)                   // a read cannot be cancelled: it ends with the process
 	}
 	fmt.Fprint(tty, topEnter)
 	defer fmt.Fprint(tty, topLeave)
@@ -123,7 +123,7 @@ func liveTop(ctx context.Context, c *pawl.Client, tty *os.File, f topFrame) erro
 	}
 }
 
-// takeFrames sends the frames after f until ctx ends. Without an answer it is the last one, with why.
+// takeFrames sends the frames after f until ctx ends. If a poll fails, it sends the last frame with the error.
 func takeFrames(ctx context.Context, c *pawl.Client, f topFrame, frames chan<- topFrame) {
 	for {
 		select {
@@ -145,7 +145,7 @@ func takeFrames(ctx context.Context, c *pawl.Client, f topFrame, frames chan<- t
 	}
 }
 
-// awaitQuit calls quit at q, ^C or ^D, or when the terminal is gone.
+// awaitQuit calls quit on q, ^C or ^D, or when the terminal is closed.
 func awaitQuit(keys io.Reader, quit func()) {
 	defer quit()
 	for key := make([]byte, 1); !strings.ContainsAny(string(key), "qQ\x03\x04"); {

@@ -14,23 +14,23 @@ import (
 )
 
 const (
-	// topMean is how many samples a rate is the mean of: ten seconds.
+	// topMean is the number of samples over which a rate is averaged: ten seconds.
 	topMean = 5
-	// topBars is how many samples a line of bars shows: so many fit 80 columns.
+	// topBars is the number of samples in a sparkline, chosen to fit 80 columns.
 	topBars = 24
 )
 
-// topFrame is a cluster at one time.
+// topFrame is the state of a cluster at one point in time.
 type topFrame struct {
 	cluster  *apiv1.ClusterStatusResponse
 	activity *apiv1.ActivityResponse
 	queues   *apiv1.ListQueuesResponse
 	workers  *apiv1.ListWorkersResponse
 	taken    time.Time
-	trouble  error // why there is no newer one
+	trouble  error // the error that prevented a newer frame
 }
 
-// drawing is what puts the frame on a terminal, over the one before.
+// drawing returns the terminal output that draws the frame over the previous one.
 func (f topFrame) drawing(width, height int) string {
 	lines := make([]string, height)
 	lines[height-1] = withinWidth("press q to quit", width)
@@ -38,15 +38,15 @@ func (f topFrame) drawing(width, height int) string {
 	return "\x1b[H\x1b[K" + strings.Join(lines, "\r\n\x1b[K")
 }
 
-// lines gives the frame within a size. Of too many rows those of the longest table go first, and the
-// empty lines between tables before any of them is down to one.
+// lines returns the frame's lines within a size. If there are too many, it drops rows of the longest table
+// first. It drops the empty lines between tables before it reduces any table to one row.
 func (f topFrame) lines(width, height int) []string {
 	all := slices.Concat(f.heading(), f.rates())
 	tables := [][]string{f.nodeRows(), f.queueRows(), f.workerRows()}
 	if len(f.activity.Failing) > 0 {
 		tables = append(tables, f.failingRows())
 	}
-	const least = 3 // the heads, a row, and how many more there are
+	const least = 3 // the headings, one row, and the number of omitted rows
 	room, need, gap := make([]int, len(tables)), len(all), 1
 	if height < need+len(tables)*(least+gap) {
 		gap = 0
@@ -126,7 +126,7 @@ func (f topFrame) rates() []string {
 	}
 }
 
-// sparkline draws a bar for each sample, the highest in full. Only nothing gets the lowest.
+// sparkline draws a bar for each sample, scaled to the maximum. Only zero gets the lowest bar.
 func sparkline(samples []*apiv1.ActivitySample, of func(*apiv1.ActivitySample) float64) string {
 	bars, most := []rune("▁▂▃▄▅▆▇"), math.SmallestNonzeroFloat64
 	for _, s := range samples {
@@ -198,12 +198,12 @@ func (f topFrame) failingRows() []string {
 	}, "FAILING", "LAST HOUR", "REASON")
 }
 
-// tableLines gives the lines of a table.
+// tableLines returns the lines of a table.
 func tableLines(fill func(*table), heads ...string) []string {
 	var text strings.Builder
 	t := newTable(&text, heads...)
 	fill(t)
-	_ = t.flush() // memory takes everything
+	_ = t.flush() // writes to memory cannot fail
 	return strings.Split(strings.TrimSuffix(text.String(), "\n"), "\n")
 }
 
@@ -215,7 +215,7 @@ func withinWidth(line string, width int) string {
 	return string(r)
 }
 
-// elapsed says how long ago something was, - for never.
+// elapsed formats the time since t, or returns "-" if t is nil.
 func elapsed(t *timestamppb.Timestamp, now time.Time) string {
 	return limited(t != nil, max(0, now.Sub(t.AsTime())).Truncate(time.Second).String())
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// watched is the program with somebody reading along.
+// watched is a running pawl process whose output the test reads.
 type watched struct {
 	running
 	t    *testing.T
@@ -28,12 +28,12 @@ func watchOn(t *testing.T, keys, screen *os.File, args ...string) *watched {
 	if err := w.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	screen.Close() // so that reading ends with the program
+	screen.Close() // so that reads end when the process exits
 	t.Cleanup(func() { w.end(t) })
 	return w
 }
 
-// sees reads up to a line that matches, and gives the last group of the pattern.
+// sees reads up to a matching line, and returns the last group of the pattern.
 func (w *watched) sees(pattern string) string {
 	w.t.Helper()
 	for want := regexp.MustCompile(pattern); ; {

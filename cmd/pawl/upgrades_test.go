@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// TestUpgradeOfOneNodeRunsAsItsPageSays types the commands of the page. systemctl and install
-// belong to the machine; here the first asks this test to stop and to start a node.
+// TestUpgradeOfOneNodeRunsAsItsPageSays runs the commands of the page. It replaces the system commands
+// systemctl and install. The fake systemctl asks this test to stop and start a node.
 func TestUpgradeOfOneNodeRunsAsItsPageSays(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("the page needs curl")

@@ -11,8 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// version and commit are set by the linker where make knows them, and else from what Go has
-// written into the binary.
+// version and commit are set by the linker if make knows them, and otherwise from the binary's build information.
 var version, commit = unversioned, ""
 
 // unversioned is the version of a build that has none.
@@ -24,10 +23,10 @@ func init() {
 	}
 }
 
-// pseudoVersion ends what Go calls a commit without a tag, such as v0.1.1-0.20261224100000-9964c18a2b3c.
+// pseudoVersion matches the end of Go's version for an untagged commit, such as v0.1.1-0.20261224100000-9964c18a2b3c.
 var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{12})$`)
 
-// identify fills in what the linker has left open. A module that was installed by a tag has no
+// identify fills in the values that the linker did not set. A module that was installed by tag has no
 // record of its commit.
 func identify(version, commit string, info *debug.BuildInfo) (string, string) {
 	if number, ok := strings.CutPrefix(info.Main.Version, "v"); ok && version == unversioned {
@@ -48,7 +47,7 @@ func identify(version, commit string, info *debug.BuildInfo) (string, string) {
 	return version, cmp.Or(commit, found+dirty)
 }
 
-// fullVersion names this build for people and in reports.
+// fullVersion identifies this build in output and reports.
 func fullVersion() string {
 	if commit == "" {
 		return version

@@ -1,5 +1,5 @@
-// Package manual serves a folder of Markdown pages as a site below /docs/. Its README.md is the
-// table of contents, from which the navigation is made. /docs/?q=WORDS searches the pages on the
+// Package manual serves a directory of Markdown pages as a site below /docs/. The directory's README.md is
+// the table of contents, from which the navigation is generated. /docs/?q=WORDS searches the pages on the
 // server. The site has no script and loads nothing from other hosts.
 package manual
 
@@ -19,7 +19,7 @@ import (
 
 const (
 	root   = "/docs/"
-	index  = "README.md" // the page of a folder
+	index  = "README.md" // the index page of a directory
 	policy = "default-src 'none'; style-src 'self'; img-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
 )
 
@@ -30,7 +30,7 @@ var (
 	style []byte
 )
 
-// Manual is the handler of all that is below /docs/. It is safe for concurrent use.
+// Manual is the handler for all paths below /docs/. It is safe for concurrent use.
 type Manual struct {
 	files fs.FS
 	site  func() (*site, error)
@@ -56,8 +56,8 @@ type view struct {
 
 const notFound = ""
 
-// New gives the manual of these files. They are rendered when the first is asked for, so that
-// no start waits for it.
+// New returns the manual for these files. The pages are rendered on the first request, so that rendering
+// does not delay startup.
 func New(files fs.FS) *Manual {
 	return &Manual{files: files, site: sync.OnceValues(func() (*site, error) { return build(files) })}
 }
@@ -86,7 +86,7 @@ func (m *Manual) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		send(w, r, name, asset)
 		return
 	}
-	// Messages name pages by their files, and people type a slash more or less.
+	// Messages refer to pages by file name, and users add or omit the trailing slash.
 	for _, meant := range []string{address(strings.TrimSuffix(name, "/")), root + name + "/"} {
 		if s.pages[meant] != nil {
 			http.Redirect(w, r, meant, http.StatusFound)
@@ -95,7 +95,7 @@ func (m *Manual) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(http.StatusNotFound)
-	_, _ = w.Write(s.pages[notFound]) // the reader has gone
+	_, _ = w.Write(s.pages[notFound]) // an error means that the client has disconnected
 }
 
 func (s *site) serveResults(w http.ResponseWriter, r *http.Request, query string) {
@@ -110,7 +110,7 @@ func (s *site) serveResults(w http.ResponseWriter, r *http.Request, query string
 	send(w, r, "results.html", b.Bytes())
 }
 
-// asset gives the style sheet or a picture, nil for any other name.
+// asset returns the style sheet or an image, or nil for any other name.
 func (m *Manual) asset(name string) []byte {
 	if name == "style.css" {
 		return style
@@ -130,7 +130,7 @@ func send(w http.ResponseWriter, r *http.Request, name string, content []byte) {
 	http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(content))
 }
 
-// address is where a file is served.
+// address returns the URL path of a file.
 func address(name string) string {
 	if path.Base(name) == index {
 		return root + strings.TrimSuffix(name, index)
@@ -165,8 +165,7 @@ func build(files fs.FS) (*site, error) {
 	return s, nil
 }
 
-// readPages gives all pages by their address. A folder without a page of its own gets a list
-// of those that it holds.
+// readPages returns all pages by address. A directory without an index page gets a generated list of its pages.
 func readPages(files fs.FS) (map[string]*page, error) {
 	pages, lists := map[string]*page{}, map[string]string{}
 	err := fs.WalkDir(files, ".", func(name string, _ fs.DirEntry, err error) error {

@@ -76,7 +76,7 @@ func TestAddressesAreAnswered(t *testing.T) {
 }
 
 func TestNoLinkIsDeadAndEveryPageIsReached(t *testing.T) {
-	m, seen := New(docs.Files), map[string]bool{"/": true, "/icon.svg": true} // those are the console's
+	m, seen := New(docs.Files), map[string]bool{"/": true, "/icon.svg": true} // the console serves these paths
 	links := regexp.MustCompile(`(href|src)="([^"]*)"`)
 	var visit func(from, to *url.URL)
 	visit = func(from, to *url.URL) {
@@ -113,7 +113,7 @@ func TestNoLinkIsDeadAndEveryPageIsReached(t *testing.T) {
 	})
 }
 
-// Links out of the manual are text on a node, and links for those who read the repository.
+// Links to files outside the manual are plain text on a node, but must work for readers of the repository.
 func TestLinksOutOfTheManualNameFiles(t *testing.T) {
 	upwards := regexp.MustCompile(`\]\((\.\./[^)#]*)`)
 	eachPage(t, func(name, source string) {

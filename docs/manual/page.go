@@ -25,11 +25,11 @@ type page struct {
 	Sections []section
 
 	passages []*passage     // for the search
-	folder   string         // that its links start from
-	anchors  map[string]int // how many headings wanted each
+	folder   string         // the base directory of relative links
+	anchors  map[string]int // the number of headings with each anchor
 }
 
-// section is a heading of the second level, and the links that items of lists below it begin with.
+// section is a second-level heading, with the links that start the list items below it.
 type section struct {
 	Title, Anchor string
 	Links         []link
@@ -37,11 +37,11 @@ type section struct {
 
 type link struct{ Title, Address string }
 
-// render makes HTML of a page. HTML within the page is left out.
+// render converts a Markdown page to HTML. Raw HTML in the page is omitted.
 func render(name string, source []byte) (*page, error) {
 	p := &page{folder: path.Dir(name), anchors: map[string]int{}}
 	md := goldmark.New(
-		// The policy allows no style attributes.
+		// The content security policy allows no style attributes.
 		goldmark.WithExtensions(extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))),
 		goldmark.WithRendererOptions(renderer.WithNodeRenderers(util.Prioritized(p, 0))))
 	doc := md.Parser().Parse(text.NewReader(source))
@@ -52,7 +52,7 @@ func render(name string, source []byte) (*page, error) {
 		picture.Destination, _ = p.resolve(picture.Destination)
 	}
 	for _, table := range descendants[*east.Table](doc) {
-		table.SetAttributeString("tabindex", "0") // a wide one scrolls, by the keyboard too
+		table.SetAttributeString("tabindex", "0") // a wide table can be scrolled with the keyboard
 		labelCells(table, source)
 	}
 	p.outline(doc, source)
@@ -81,8 +81,8 @@ func labelCells(table *east.Table, source []byte) {
 	}
 }
 
-// relink makes a link to a file one to its page. Of a link to a file outside of the manual,
-// which a node does not have, the text stays.
+// relink points a link to a file at the file's page. A link to a file outside the manual becomes plain
+// text, because a node does not have that file.
 func (p *page) relink(l *ast.Link) {
 	var served bool
 	if l.Destination, served = p.resolve(l.Destination); served {
@@ -138,7 +138,7 @@ func (p *page) outline(doc ast.Node, source []byte) {
 	}
 }
 
-// anchor names a heading as GitHub does, so that one link works here and there.
+// anchor names a heading as GitHub does, so that the same link works in both places.
 func (p *page) anchor(title string) string {
 	name := strings.Map(func(r rune) rune {
 		switch {
@@ -156,15 +156,15 @@ func (p *page) anchor(title string) string {
 	return name
 }
 
-// RegisterFuncs takes the rendering of code over.
+// RegisterFuncs overrides the rendering of code blocks.
 func (*page) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
 	r.Register(ast.KindFencedCodeBlock, renderCode)
 }
 
-// renderCode shows the name of a file above its text, and tells commands from what they print.
+// renderCode shows a file's name above its text, and distinguishes commands from their output.
 func renderCode(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
 	if !entering {
-		_, err := w.WriteString("</code></pre></figure>\n") // it keeps the first error
+		_, err := w.WriteString("</code></pre></figure>\n") // the writer retains its first error
 		return ast.WalkContinue, err
 	}
 	var language, file string
@@ -189,7 +189,7 @@ func renderCode(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast
 	return ast.WalkContinue, nil
 }
 
-// plain is the text of a node without its marks.
+// plain returns the text of a node without markup.
 func plain(n ast.Node, source []byte) string {
 	var b strings.Builder
 	for _, t := range descendants[*ast.Text](n) {

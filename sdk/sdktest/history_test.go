@@ -9,8 +9,8 @@ import (
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
-// TestWhatHasLeftMemoryIsThereForEverybody lets executions end and leave State, kills a node and
-// begins another anew, and then asks for them in every way in which clients do.
+// TestWhatHasLeftMemoryIsThereForEverybody archives executions, kills one node and rebuilds another, and
+// then reads the executions through every client API.
 func TestWhatHasLeftMemoryIsThereForEverybody(t *testing.T) {
 	t.Parallel()
 	c := sdktest.Start(t, 3, document(values{"name": "end", "version": 1, "tasks": []values{

@@ -35,7 +35,7 @@ func TestPayloadOfTenMiBGoesToAWorkerAndBack(t *testing.T) {
 	}
 }
 
-// No message between nodes has room for such a task.
+// Such a task does not fit into one message between nodes.
 func TestPollOfAFollowerGetsAnInputOfTenMiB(t *testing.T) {
 	c := sdktest.Start(t, 3, largeFlow)
 	if _, err := (pawl.Definition[values, values]{Name: "large"}).Start(t.Context(), c.Client, values{"p": largeText()}); err != nil {
@@ -47,13 +47,14 @@ func TestPollOfAFollowerGetsAnInputOfTenMiB(t *testing.T) {
 	defer http.DefaultClient.CloseIdleConnections()
 	var tasks []*apiv1.LeasedTask
 	for len(tasks) == 0 && ctx.Err() == nil {
-		res, _ := follower.Poll(ctx, &apiv1.PollTasksRequest{Worker: "w", Types: []string{"shout"}, TimeoutMillis: 5000}) // a busy machine may elect
+		// Load may cause an election.
+		res, _ := follower.Poll(ctx, &apiv1.PollTasksRequest{Worker: "w", Types: []string{"shout"}, TimeoutMillis: 5000})
 		tasks = res.GetTasks()
 	}
 	if len(tasks) != 1 || len(tasks[0].Input) != 10<<20 {
 		t.Fatalf("got %d tasks, want one with all of the input", len(tasks))
 	}
-	// Its lease holds: the leader has not given it back.
+	// The lease is still valid: the leader has not requeued the task.
 	if _, err := c.Client.Tasks().Complete(ctx, &apiv1.CompleteTaskRequest{TaskId: tasks[0].TaskId, Lease: tasks[0].Lease}); err != nil {
 		t.Error(err)
 	}

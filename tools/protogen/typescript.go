@@ -10,11 +10,11 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 )
 
-// consoleTypes is where the console has the types of the API, seen from output.
+// consoleTypes is the path of the console's API types, relative to output.
 const consoleTypes = "../../web/src/api/types.ts"
 
-// typescript gives the JSON form of all messages and unary calls as types, and no code: the console
-// needs no library to speak JSON. Every field is optional, because zero values are not sent.
+// typescript returns TypeScript types for the JSON form of all messages and unary calls. It generates no code, because
+// the console needs no library for JSON. Every field is optional, because zero values are not sent.
 func typescript(req *pluginpb.CodeGeneratorRequest) []byte {
 	var types, calls bytes.Buffer
 	for _, f := range req.ProtoFile {

@@ -2,7 +2,7 @@ package conductor
 
 import "github.com/pawlhq/pawl/fsm"
 
-// Document gives an execution that has left State as GET /workflow/{workflowId} does, on one line.
+// Document returns an archived execution in the format of GET /workflow/{workflowId}, on one line.
 func Document(v fsm.View, k *fsm.Kept) ([]byte, error) {
 	shelf := v.Shelf()
 	if err := shelf.Lay(k); err != nil {

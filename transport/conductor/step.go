@@ -10,26 +10,25 @@ import (
 )
 
 const (
-	// maxSteps bounds the steps that are remembered, and maxStepBytes what each may take: some
-	// MiB in all. When there is no room, all are forgotten.
+	// maxSteps limits the cached steps, and maxStepBytes limits the size of each: a few MiB in total. A
+	// full cache is cleared.
 	maxSteps     = 1_024
 	maxStepBytes = 4 << 10
 )
 
-// source is a step and the type of its task, as they were written.
+// source is a step and its task type, as the user wrote them.
 type source struct{ step, kind string }
 
-// shownStep is how clients see them.
+// shownStep is a step and its task type in the form that clients receive.
 type shownStep struct{ step, kind Payload }
 
-// steps remembers how steps are shown, since every task of a step shows the same. Its zero value
-// is ready.
+// steps caches the client form of steps, which is the same for every task of a step. The zero value is ready to use.
 type steps struct {
 	mu   sync.RWMutex
 	seen map[source]shownStep
 }
 
-// known is of the whole process: what it holds follows from its keys alone.
+// known is shared by the whole process. This is safe because each value depends only on its key.
 var known steps
 
 func (s *steps) show(step, kind []byte) shownStep {
@@ -60,7 +59,7 @@ func showStep(step, kind []byte) shownStep {
 	return shown
 }
 
-// oneLine takes out the blanks that people write between values.
+// oneLine removes the white space between JSON values.
 func oneLine(raw []byte) []byte {
 	if len(raw) == 0 {
 		return nil

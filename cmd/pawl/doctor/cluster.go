@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// behind is how many entries a node that keeps up is never away from the others.
+	// behind is the replication lag, in log entries, that a healthy node never exceeds.
 	behind = 10_000
-	// unserved is how long tasks of a queue may wait while no worker has any of it.
+	// unserved is how long the tasks of a queue may wait while no worker holds any of them.
 	unserved = time.Minute
 )
 
-// Cluster asks the nodes at these addresses, and with discovery all others that they name.
+// Cluster checks the nodes at these addresses. With discovery, it also checks all members that they report.
 func Cluster(ctx context.Context, addrs []string, discovery bool) *Report {
 	r := &Report{}
 	nodes := askAll(ctx, addrs)
@@ -69,7 +69,7 @@ func askAll(ctx context.Context, addrs []string) []*node {
 	return nodes
 }
 
-// like gives the address of a member as the node was asked that named it.
+// like returns the address of a member with the scheme of the address that was queried.
 func like(asked, addr string) string {
 	if scheme, _, given := strings.Cut(asked, "://"); given {
 		return scheme + "://" + addr
@@ -77,13 +77,13 @@ func like(asked, addr string) string {
 	return addr
 }
 
-// known reports whether a member was asked already, by this address or by another.
+// known reports whether a member was already queried, at this address or another.
 func known(nodes []*node, m *apiv1.Member, addr string) bool {
 	return slices.ContainsFunc(nodes, func(n *node) bool { return n.addr == addr || n.self().GetNodeId() == m.NodeId })
 }
 
-// furthest is the node that knows most: of those with a leader the one that has applied most.
-// It is nil when none serves.
+// furthest returns the most up-to-date node: the one with the highest applied index among those that have
+// a leader. It returns nil if no node serves requests.
 func furthest(nodes []*node) *node {
 	var serve []*node
 	for _, n := range nodes {
@@ -99,7 +99,7 @@ func furthest(nodes []*node) *node {
 	})
 }
 
-// member is the one at an address, nil if there is none.
+// member returns the member at an address, or nil.
 func member(n *node, addr string) *apiv1.Member {
 	for _, m := range n.status.Members {
 		if like(n.addr, m.ClientAddress) == addr {
@@ -109,7 +109,7 @@ func member(n *node, addr string) *apiv1.Member {
 	return nil
 }
 
-// members adds what is wrong with the nodes as the others see them.
+// members adds findings about the nodes, based on the cluster's view of them.
 func (r *Report) members(best *node, nodes []*node, discovery bool) {
 	voters, gone := 0, 0
 	for _, m := range best.status.Members {
@@ -120,7 +120,7 @@ func (r *Report) members(best *node, nodes []*node, discovery bool) {
 			}
 		}
 	}
-	most := (voters - 1) / 2 // that the cluster can do without
+	most := (voters - 1) / 2 // the number of failures that the cluster tolerates
 	for _, m := range best.status.Members {
 		i := slices.IndexFunc(nodes, func(n *node) bool {
 			return n.self().GetNodeId() == m.NodeId || n.addr == like(best.addr, m.ClientAddress)
@@ -137,7 +137,7 @@ func (r *Report) members(best *node, nodes []*node, discovery bool) {
 				what += "; one more failure would lose the quorum"
 			}
 			r.add(Broken, name, what, "restart the node; its exit code gives the cause: docs/codes.md#exit-codes. If it is permanently lost, replace it: docs/members.md")
-		case !m.Alive && nodes[i].ready(): // it has just started
+		case !m.Alive && nodes[i].ready(): // the node has just started
 		case !m.Alive:
 			r.add(Broken, name, "the node responds to clients, but is unreachable from the other nodes", "check that the nodes can connect to each other's --peer-listen addresses")
 		case !answers && (discovery || i >= 0):
@@ -146,7 +146,7 @@ func (r *Report) members(best *node, nodes []*node, discovery bool) {
 			r.add(Warning, name, fmt.Sprintf("the node lags %d log entries behind", best.status.Committed-m.Applied), "wait for it to catch up; if the lag grows, its disk or CPU is too slow")
 		}
 		for _, w := range m.Warnings {
-			if !answers && m.Alive { // else it says so itself
+			if !answers && m.Alive { // otherwise the node reports the warning itself
 				r.add(Warning, name, w, "docs/operations.md#disk-and-memory-limits")
 			}
 		}
@@ -161,7 +161,7 @@ func (r *Report) members(best *node, nodes []*node, discovery bool) {
 	}
 }
 
-// count is a number of things.
+// count formats a number with a singular or plural noun.
 func count(n int, thing string) string {
 	if n != 1 {
 		thing += "s"
@@ -169,7 +169,7 @@ func count(n int, thing string) string {
 	return fmt.Sprintf("%d %s", n, thing)
 }
 
-// versions adds that nodes run different programs.
+// versions adds a finding if the nodes run different versions.
 func (r *Report) versions(best *node) {
 	by := map[string][]string{}
 	for _, m := range best.status.Members {
@@ -188,7 +188,7 @@ func (r *Report) versions(best *node) {
 	r.add(Warning, "", "nodes run different versions: "+strings.Join(list, "; "), "finish the rolling upgrade (docs/upgrades.md); new features are enabled once all nodes are upgraded")
 }
 
-// waiting adds queues whose tasks nobody takes.
+// waiting adds findings for queues whose tasks no worker takes.
 func (r *Report) waiting(ctx context.Context, n *node) {
 	all, err := queues(ctx, n)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 )
 
 // definitionsWithin bounds the time for reading all definitions.
-const definitionsWithin = 5 * patience
+const definitionsWithin = 5 * requestTimeout
 
 // definitions adds the workflows whose latest version names a failure workflow that is not registered.
 func (r *Report) definitions(ctx context.Context, n *node) {

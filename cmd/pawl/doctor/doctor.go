@@ -1,5 +1,5 @@
-// Package doctor looks at a cluster, or at the data folder of a node, and says what a person
-// should mend. It only reads.
+// Package doctor checks a cluster or the data directory of a node, and reports the problems that an
+// operator should fix. It changes nothing.
 package doctor
 
 import (
@@ -7,16 +7,16 @@ import (
 	"slices"
 )
 
-// Level says how bad something is.
+// Level is the severity of a finding.
 type Level string
 
 // The levels.
 const (
 	Broken  Level = "broken"  // something does not work, or is about to
-	Warning Level = "warning" // it works, and a person should look at it
+	Warning Level = "warning" // the system works, but an operator should investigate
 )
 
-// Finding is one thing to mend.
+// Finding is one problem to fix.
 type Finding struct {
 	Level Level  `json:"level"`
 	Node  string `json:"node,omitempty"` // client address; empty for the cluster as a whole
@@ -24,13 +24,13 @@ type Finding struct {
 	Mend  string `json:"mend"` // a command, or a page of the manual
 }
 
-// Report is what was looked at, and what was found, the worst first.
+// Report names the subject of a check and lists its findings, the most severe first.
 type Report struct {
 	Of       string    `json:"of"`
 	Findings []Finding `json:"findings"`
 }
 
-// Worst is the level of the worst finding, empty without any.
+// Worst returns the level of the most severe finding, or "" if there are no findings.
 func (r *Report) Worst() Level {
 	if len(r.Findings) == 0 {
 		return ""
@@ -42,7 +42,7 @@ func (r *Report) add(l Level, node, what, mend string) {
 	r.Findings = append(r.Findings, Finding{Level: l, Node: node, What: what, Mend: mend})
 }
 
-// sort puts the worst first, and else keeps the order.
+// sort orders the findings by severity. The sort is stable.
 func (r *Report) sort() {
 	rank := map[Level]int{Broken: 0, Warning: 1}
 	slices.SortStableFunc(r.Findings, func(a, b Finding) int { return cmp.Compare(rank[a.Level], rank[b.Level]) })

@@ -12,7 +12,7 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// told gives what a report says, without how to mend it.
+// told returns the findings of a report without their suggested fixes.
 func told(r *Report) (all []string) {
 	r.sort()
 	for _, f := range r.Findings {

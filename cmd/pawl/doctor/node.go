@@ -19,25 +19,25 @@ import (
 )
 
 const (
-	// patience is how long a node may take for an answer.
-	patience = 5 * time.Second
-	// mostText bounds what is read of an answer: figures of many queues and endpoints.
+	// requestTimeout is how long a node may take to respond.
+	requestTimeout = 5 * time.Second
+	// mostText limits the size of a response. The metrics of many queues and endpoints can be large.
 	mostText = 32 << 20
 )
 
-// client goes to the nodes themselves, whatever proxy the environment names.
+// client connects directly to the nodes, and ignores proxy settings in the environment.
 var client = &http.Client{Transport: &http.Transport{}}
 
-// node is what one node says of itself.
+// node is the state that one node reports about itself.
 type node struct {
 	addr    string
-	silent  error                        // it does not answer at all
-	checks  []string                     // of /readyz that do not hold, as it writes them
-	status  *apiv1.ClusterStatusResponse // nil when it does not serve
-	figures meter.Reading                // nil when it does not serve
+	silent  error                        // set if the node does not respond at all
+	checks  []string                     // the failing checks of /readyz, verbatim
+	status  *apiv1.ClusterStatusResponse // nil if the node does not serve requests
+	figures meter.Reading                // nil if the node does not serve requests
 }
 
-// self is the node as it sees itself, nil when it does not say.
+// self returns the node's own member entry, or nil if the node reports none.
 func (n *node) self() *apiv1.Member {
 	for _, m := range n.status.GetMembers() {
 		if m.Self {
@@ -47,12 +47,12 @@ func (n *node) self() *apiv1.Member {
 	return nil
 }
 
-// ready reports whether the node serves.
+// ready reports whether the node serves requests.
 func (n *node) ready() bool {
 	return n.status != nil && !slices.ContainsFunc(n.checks, func(c string) bool { return strings.HasPrefix(c, "[-]") })
 }
 
-// url completes an address of the command line.
+// url converts a command-line address to a base URL.
 func url(addr string) string {
 	if strings.Contains(addr, "://") {
 		return strings.TrimSuffix(addr, "/")
@@ -62,7 +62,7 @@ func url(addr string) string {
 
 func askNode(ctx context.Context, addr string) *node {
 	n := &node{addr: addr}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	body, err := get(ctx, url(addr)+"/readyz?verbose")
 	if err != nil {
@@ -77,12 +77,12 @@ func askNode(ctx context.Context, addr string) *node {
 	}
 	status, err := apiv1connect.NewClusterServiceClient(client, url(addr)).Status(ctx, &apiv1.ClusterStatusRequest{})
 	if err != nil {
-		return n // it says why among its checks
+		return n // the checks contain the reason
 	}
 	n.status = status
 	if body, err := get(ctx, url(addr)+"/metrics"); err == nil {
 		defer body.Close()
-		n.figures, _ = meter.Read(body) // a node that tells none has other worries
+		n.figures, _ = meter.Read(body) // a node without metrics has other findings
 	}
 	return n
 }
@@ -95,7 +95,7 @@ func get(ctx context.Context, url string) (io.ReadCloser, error) {
 	res, err := client.Do(req)
 	if err != nil {
 		if asked := (*neturl.Error)(nil); errors.As(err, &asked) {
-			err = asked.Err // who asked knows the address
+			err = asked.Err // the caller knows the address
 		}
 		return nil, err
 	}
@@ -105,8 +105,8 @@ func get(ctx context.Context, url string) (io.ReadCloser, error) {
 	}{io.LimitReader(res.Body, mostText), res.Body}, nil
 }
 
-// mends says what to do about a check of /readyz.
-var mends = map[string]string{
+// fixes maps each check of /readyz to the suggested fix.
+var fixes = map[string]string{
 	"serving": "the node is shutting down; restart it once it has stopped",
 	"cluster": "this may be temporary; otherwise read the node's log and docs/operations.md#startup-time-and-snapshots",
 	"secrets": "start the node with the same keys as the other nodes: --secret-key-file",
@@ -117,16 +117,16 @@ var mends = map[string]string{
 }
 
 const (
-	// clockOff is a difference of clocks that timers feel.
+	// clockOff is the clock skew that noticeably affects timers.
 	clockOff = 250 * time.Millisecond
-	// slowSync is a mean that makes every change slow, and fewWrites too few to tell.
+	// slowSync is the mean log write latency that slows every change. fewWrites is too small a sample to check it.
 	slowSync  = 50 * time.Millisecond
 	fewWrites = 100
-	// unsteady is how many changes of leader an hour are no accident, and some the fewest.
+	// unsteady is the rate of leader changes per hour that indicates a problem, once there are more than some.
 	unsteady, some = 1, 3
 )
 
-// examine adds what is wrong with a node that answers.
+// examine adds the findings for a node that responds.
 func (r *Report) examine(n *node) {
 	for _, c := range n.checks {
 		level := Warning
@@ -135,12 +135,12 @@ func (r *Report) examine(n *node) {
 		}
 		name, what, _ := strings.Cut(c[len("[-] "):], ": ")
 		if name == "history" && !strings.HasPrefix(what, "copying") {
-			level = Broken // it does not pass by itself, and calls fail meanwhile
+			level = Broken // the condition does not clear by itself, and calls fail meanwhile
 		}
 		if name == "history" {
 			what = "history: " + what
 		}
-		r.add(level, n.addr, what, cmp.Or(mends[name], "docs/operations.md#health-checks-and-kubernetes-probes"))
+		r.add(level, n.addr, what, cmp.Or(fixes[name], "docs/operations.md#health-checks-and-kubernetes-probes"))
 	}
 	f := n.figures
 	if f == nil {
@@ -168,9 +168,9 @@ func (r *Report) examine(n *node) {
 	}
 }
 
-// queues gives the queues as a node knows them.
+// queues returns the queues from a node's local state.
 func queues(ctx context.Context, n *node) ([]*apiv1.Queue, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	res, err := apiv1connect.NewQueueServiceClient(client, url(n.addr)).List(ctx,
 		&apiv1.ListQueuesRequest{Read: &apiv1.Read{Consistency: apiv1.Read_STALE}})

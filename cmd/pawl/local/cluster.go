@@ -1,5 +1,5 @@
-// Package local runs the nodes of "pawl dev" in one process, and lets people kill the leader. It
-// keeps the addresses of clients itself, so that the first one answers while its node is dead.
+// Package local runs the nodes of "pawl dev" in one process, and lets users kill the leader. The package
+// owns the client listeners, so that the first address still responds while its node is down.
 package local
 
 import (
@@ -16,32 +16,32 @@ import (
 )
 
 const (
-	// downFor is how long a killed node stays away: long enough to watch the others go on.
+	// downFor is how long a killed node stays down: long enough to watch the failover.
 	downFor = 5 * time.Second
-	// lookEvery is the pause between two looks at what is waited for.
-	lookEvery = 5 * time.Millisecond
+	// pollInterval is the delay between two checks of a condition.
+	pollInterval = 5 * time.Millisecond
 )
 
-// Cluster is some nodes of one process. Its methods are safe for concurrent use.
+// Cluster is a set of nodes in one process. Its methods are safe for concurrent use.
 type Cluster struct {
-	places []*place
+	places []*nodeSlot
 
 	mu   sync.Mutex
-	down *place // was killed, and has not caught up yet
+	down *nodeSlot // was killed, and has not caught up yet
 }
 
-// place is what stays of a node when it is killed.
-type place struct {
+// nodeSlot holds the parts of a node that survive a kill.
+type nodeSlot struct {
 	cfg  server.Config
 	opts server.Options
 	ln   net.Listener
 
 	// Guarded by Cluster.mu.
-	door *door
-	node *server.Node // nil until it is first open
+	door *nodeListener
+	node *server.Node // nil until the node is first opened
 }
 
-// Listen takes the addresses of clients, which Run gives back.
+// Listen binds the client addresses. Run releases them.
 func Listen(cfgs []server.Config, opts server.Options) (*Cluster, error) {
 	c := &Cluster{}
 	for i, cfg := range cfgs {
@@ -50,7 +50,7 @@ func Listen(cfgs []server.Config, opts server.Options) (*Cluster, error) {
 			c.close()
 			return nil, fmt.Errorf("listen for clients: %w", err)
 		}
-		p := &place{cfg: cfg, opts: opts, ln: ln, door: newDoor(ln.Addr())}
+		p := &nodeSlot{cfg: cfg, opts: opts, ln: ln, door: newNodeListener(ln.Addr())}
 		p.opts.Log = opts.Log.With("node", i+1)
 		if cfg.Data == "" {
 			p.opts.FS = server.Memory()
@@ -60,7 +60,7 @@ func Listen(cfgs []server.Config, opts server.Options) (*Cluster, error) {
 	return c, nil
 }
 
-// Addresses are where clients connect.
+// Addresses returns the client addresses.
 func (c *Cluster) Addresses() (all []string) {
 	for _, p := range c.places {
 		all = append(all, p.ln.Addr().String())
@@ -68,14 +68,14 @@ func (c *Cluster) Addresses() (all []string) {
 	return all
 }
 
-// Whole reports whether no node is away for having been killed.
+// Whole reports whether every killed node has recovered.
 func (c *Cluster) Whole() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.down == nil
 }
 
-// Ready waits until every node serves, and is false when ctx ends before.
+// Ready waits until every node serves requests. It returns false if ctx ends first.
 func (c *Cluster) Ready(ctx context.Context) bool {
 	defer http.DefaultClient.CloseIdleConnections()
 	for _, addr := range c.Addresses() {
@@ -86,7 +86,7 @@ func (c *Cluster) Ready(ctx context.Context) bool {
 	return true
 }
 
-// Run runs the nodes until ctx ends, or one of them does without being killed. It is called once.
+// Run runs the nodes until ctx ends, or until a node stops without being killed. Call it only once.
 func (c *Cluster) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -107,13 +107,13 @@ func (c *Cluster) Run(ctx context.Context) error {
 
 func (c *Cluster) close() {
 	for _, p := range c.places {
-		_ = p.ln.Close() // nothing is written to it
+		_ = p.ln.Close() // a listener has no pending writes
 	}
 }
 
-// keep runs a node, and again whenever it was killed.
-func (c *Cluster) keep(ctx context.Context, p *place) error {
-	for d := p.door; ; d = newDoor(p.ln.Addr()) {
+// keep runs a node, and restarts it after each kill.
+func (c *Cluster) keep(ctx context.Context, p *nodeSlot) error {
+	for d := p.door; ; d = newNodeListener(p.ln.Addr()) {
 		if err := c.live(ctx, p, d); err != nil || ctx.Err() != nil {
 			return err
 		}
@@ -123,8 +123,8 @@ func (c *Cluster) keep(ctx context.Context, p *place) error {
 	}
 }
 
-// live opens a node and runs it to its end.
-func (c *Cluster) live(ctx context.Context, p *place, d *door) error {
+// live opens a node and runs it until it stops.
+func (c *Cluster) live(ctx context.Context, p *nodeSlot, d *nodeListener) error {
 	opts := p.opts
 	opts.Listener = d
 	n, err := server.Open(ctx, p.cfg, opts)
@@ -154,15 +154,15 @@ func (c *Cluster) live(ctx context.Context, p *place, d *door) error {
 	return n.Run(ctx)
 }
 
-// accept hands the connections of an address to a node until ctx ends.
-func (c *Cluster) accept(ctx context.Context, p *place) {
+// accept passes the connections of an address to a node until ctx ends.
+func (c *Cluster) accept(ctx context.Context, p *nodeSlot) {
 	for ctx.Err() == nil {
 		conn, err := p.ln.Accept()
-		if err != nil { // closed, or out of files for now
-			syncx.Sleep(ctx, lookEvery)
+		if err != nil { // closed, or temporarily out of file descriptors
+			syncx.Sleep(ctx, pollInterval)
 			continue
 		}
-		if d := c.doorFor(p); d != nil {
+		if d := c.listenerFor(p); d != nil {
 			d.admit(conn.(*net.TCPConn))
 		} else {
 			_ = conn.Close() // nothing was written
@@ -170,9 +170,9 @@ func (c *Cluster) accept(ctx context.Context, p *place) {
 	}
 }
 
-// doorFor says who answers at an address now, nil for nobody. The console is at the first one, and a
-// page may talk to no other.
-func (c *Cluster) doorFor(p *place) *door {
+// listenerFor returns the listener that currently serves an address, or nil. Another node takes over the
+// first address, because the console is served there and its page may not connect to other addresses.
+func (c *Cluster) listenerFor(p *nodeSlot) *nodeListener {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -184,10 +184,10 @@ func (c *Cluster) doorFor(p *place) *door {
 	return nil
 }
 
-// await is false when ctx ends before something holds.
+// await waits until holds returns true. It returns false if ctx ends first.
 func await(ctx context.Context, holds func() bool) bool {
 	for !holds() {
-		if !syncx.Sleep(ctx, lookEvery) {
+		if !syncx.Sleep(ctx, pollInterval) {
 			return false
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/server"
 )
 
-// nodeState is a node as the panel of the console shows it.
+// nodeState describes a node for the console's panel.
 type nodeState struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
@@ -31,9 +31,9 @@ func (c *Cluster) serveState(w http.ResponseWriter, _ *http.Request) {
 	answer(w, http.StatusOK, map[string]any{"nodes": nodes})
 }
 
-// serveKill answers first: the connection may be one of the leader's.
+// serveKill responds before it kills the leader, because the leader may own the request's connection.
 func (c *Cluster) serveKill(w http.ResponseWriter, r *http.Request) {
-	n, d, err := c.doom()
+	n, d, err := c.isolateLeader()
 	if err != nil {
 		answer(w, http.StatusConflict, map[string]string{"message": err.Error()})
 		return
@@ -41,13 +41,13 @@ func (c *Cluster) serveKill(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Connection", "close")
 	answer(w, http.StatusOK, map[string]string{"killed": n.Name()})
 	context.AfterFunc(r.Context(), func() {
-		d.slam()
+		d.disconnect()
 		n.Kill()
 	})
 }
 
-// doom finds the leader, and sends no more connections to it.
-func (c *Cluster) doom() (*server.Node, *door, error) {
+// isolateLeader finds the leader, and stops passing connections to it.
+func (c *Cluster) isolateLeader() (*server.Node, *nodeListener, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.places) == 1 {
@@ -65,9 +65,9 @@ func (c *Cluster) doom() (*server.Node, *door, error) {
 	return nil, nil, errors.New("there is no leader at the moment; try again in a second")
 }
 
-// answer has sent all of a document when it returns. Errors say that the client has gone.
+// answer sends and flushes a JSON document. It ignores write errors, which mean that the client has disconnected.
 func answer(w http.ResponseWriter, status int, document any) {
-	body, _ := json.Marshal(document) // texts and truth values always encode
+	body, _ := json.Marshal(document) // strings and booleans always encode
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.Header().Set("Cache-Control", "no-store")

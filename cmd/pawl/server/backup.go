@@ -15,7 +15,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// backups gives what writes backups of a cluster.
+// backups returns a function that writes a backup of the cluster.
 func backups(p *cluster.Parts, version string) func(w io.Writer, v fsm.View) error {
 	return func(w io.Writer, v fsm.View) error {
 		return backup.Write(w, backup.Info{Cluster: p.Cluster, Made: time.Now().UTC(), Version: version}, v, p.Archive.Store())
@@ -49,8 +49,8 @@ func newUploader(p *cluster.Parts, dst store.Store, cfg Config, opts Options, lo
 	return u
 }
 
-// save keeps backups, if a place for them is named, until what it gives is called. That saves what is new,
-// unless the node was killed.
+// save runs continuous backups until finish is called, if a backup store is configured. finish uploads the
+// remaining changes, unless the node was killed.
 func (n *Node) save(ctx context.Context) (finish func(context.Context)) {
 	if n.uploader == nil {
 		return func(context.Context) {}

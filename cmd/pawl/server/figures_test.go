@@ -16,7 +16,7 @@ import (
 	"github.com/pawlhq/pawl/meter"
 )
 
-// ask sends a request to a node and gives the answer.
+// ask sends a request to a node and returns the response.
 func ask(t *testing.T, ctx context.Context, method, url, body string) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
@@ -36,8 +36,8 @@ func ask(t *testing.T, ctx context.Context, method, url, body string) string {
 	return string(got)
 }
 
-// worked gives the figures of a node with one execution that has ended, one that waits, a lease
-// that ran out and a call that was refused.
+// worked returns the metrics of a node with one finished execution, one waiting execution, an expired
+// lease and a rejected call.
 func worked(t *testing.T, ctx context.Context) string {
 	r := startNode(t, ctx, disk.Mem(), func(c *Config) { c.Backup = t.TempDir() })
 	for !Ready(ctx, r.node.Addr()) {
@@ -103,7 +103,7 @@ func TestFiguresTellWhatANodeDoes(t *testing.T) {
 	}
 	tool, err := exec.LookPath("promtool")
 	if err != nil {
-		return // it asks the same
+		return // promlint has run the same checks
 	}
 	check := exec.CommandContext(ctx, tool, "check", "metrics")
 	check.Stdin = strings.NewReader(all)

@@ -17,31 +17,31 @@ import (
 )
 
 const (
-	// workersWithin bounds the wait for a node's workers: pages ask about once a second.
+	// workersWithin is the timeout for listing a node's workers. Console pages poll about once a second.
 	workersWithin = time.Second
-	// maxWorkers and maxWorkerBytes, of names, bound what a node tells: it has to fit one message.
+	// maxWorkers and maxWorkerBytes, which counts names, limit a node's worker list so that it fits one message.
 	maxWorkers     = 2_000
 	maxWorkerBytes = 384 << 10
-	// nameDigits of an id tell the nodes of a cluster apart.
+	// nameDigits is the length of the id prefix that distinguishes the nodes of a cluster.
 	nameDigits = 8
 )
 
 func nameOf(id fsm.NodeID) string { return id.String()[:nameDigits] }
 
-// overview shows the API what goes on at all nodes.
+// overview provides the API with the activity and the workers of all nodes.
 type overview struct {
 	parts *cluster.Parts
 	sched *scheduler.Scheduler
 }
 
-// newOverview also answers the other nodes from now on.
+// newOverview returns an overview, and registers the handler for requests from other nodes.
 func newOverview(parts *cluster.Parts, sched *scheduler.Scheduler) overview {
 	o := overview{parts, sched}
 	parts.Net.Handle(peer.Workers, func(context.Context, fsm.NodeID, []byte) ([]byte, error) { return json.Marshal(o.own()) })
 	return o
 }
 
-// Activity gives what the cluster did lately.
+// Activity returns the cluster's recent activity.
 func (o overview) Activity() (all []transport.Sample) {
 	for _, s := range o.parts.Activity.Samples() {
 		all = append(all, transport.Sample(s))
@@ -49,7 +49,7 @@ func (o overview) Activity() (all []transport.Sample) {
 	return all
 }
 
-// Workers asks all nodes at once. One of an older program turns the question away.
+// Workers queries all nodes concurrently. A node with an older version rejects the request.
 func (o overview) Workers(ctx context.Context) (all []transport.Worker, unreached []string) {
 	ctx, cancel := context.WithTimeout(ctx, workersWithin)
 	defer cancel()
@@ -84,7 +84,7 @@ func (o overview) ask(ctx context.Context, id fsm.NodeID) (all []scheduler.Worke
 	return all, err
 }
 
-// own gives the workers of this node that were seen last.
+// own returns this node's most recently seen workers.
 func (o overview) own() []scheduler.Worker {
 	all, size := o.sched.Workers(), 0
 	slices.SortFunc(all, func(a, b scheduler.Worker) int {

@@ -10,16 +10,16 @@ import (
 )
 
 const (
-	// tellFirst is how long a node may be silent while it does not serve: most starts take
-	// less. The pause doubles up to tellMost.
-	tellFirst = time.Second
-	tellMost  = 10 * time.Second
+	// firstProgressDelay is how long a node may be unready before it logs the reason. Most starts take
+	// less time. The delay doubles up to maxProgressDelay.
+	firstProgressDelay = time.Second
+	maxProgressDelay   = 10 * time.Second
 )
 
-// tellProgress logs what keeps a node from serving, again and again until ctx ends. waits gives
-// nothing while it serves.
-func tellProgress(ctx context.Context, log *slog.Logger, waits func() string) {
-	pause, silent := tellFirst, true
+// logProgress periodically logs why a node is not serving requests, until ctx ends. waits returns "" while
+// the node is serving.
+func logProgress(ctx context.Context, log *slog.Logger, waits func() string) {
+	pause, silent := firstProgressDelay, true
 	for {
 		timer := time.NewTimer(pause)
 		select {
@@ -31,20 +31,21 @@ func tellProgress(ctx context.Context, log *slog.Logger, waits func() string) {
 		switch what := waits(); {
 		case what != "":
 			log.Info("not serving yet", "because", what)
-			pause, silent = min(2*pause, tellMost), false
+			pause, silent = min(2*pause, maxProgressDelay), false
 		case !silent:
 			log.Info("ready")
 			fallthrough
 		default:
-			pause, silent = tellFirst, true
+			pause, silent = firstProgressDelay, true
 		}
 	}
 }
 
-// unready says what keeps the node from serving once it has its parts.
+// unready returns the reason why the node is not serving requests, once its components are open.
 func (n *Node) unready() string {
 	err := cluster.Ready(n.parts)
-	if err == nil || strings.HasPrefix(err.Error(), cluster.Applying) { // which the cluster logs with the time that is left
+	// The cluster logs this state with the remaining time.
+	if err == nil || strings.HasPrefix(err.Error(), cluster.Applying) {
 		return ""
 	}
 	return err.Error()

@@ -22,7 +22,7 @@ func TestNodeSaysEveryFewSecondsWhatItWaitsFor(t *testing.T) {
 		}
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan struct{})
-		go func() { defer close(done); tellProgress(ctx, slog.New(slog.NewTextHandler(&out, nil)), waits) }()
+		go func() { defer close(done); logProgress(ctx, slog.New(slog.NewTextHandler(&out, nil)), waits) }()
 		time.Sleep(time.Minute)
 		stop()
 		<-done

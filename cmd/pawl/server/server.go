@@ -154,7 +154,7 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	}
 	telling, told := context.WithCancel(ctx)
 	defer told()
-	go tellProgress(telling, opts.Log, what)
+	go logProgress(telling, opts.Log, what)
 	n, err := open(ctx, cfg, opts, ln, func(what string) { waits.Store(what) })
 	if err != nil {
 		started()
@@ -396,7 +396,7 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 	})
 	running.Go(func() { n.duties.Run(inner); n.taken.Wait(); n.told.Wait() })
-	running.Go(func() { tellProgress(inner, n.log, n.unready) })
+	running.Go(func() { logProgress(inner, n.log, n.unready) })
 	saved := n.save(inner)
 	if n.debug != "" {
 		running.Go(func() {

@@ -14,21 +14,21 @@ import (
 
 const (
 	firstOrder = 1001
-	// Of so many orders the first has a card that is declined, and the second is a large one.
+	// One in declinedEvery orders has a declined card, and one in largeEvery is large.
 	declinedEvery = 40
 	largeEvery    = 10
-	// maxLarge bounds the orders that wait for a person, and maxOpen all that run: customers stay away
-	// while a queue is paused.
+	// maxLarge limits the orders that wait for approval, and maxOpen limits all running orders, so that
+	// orders do not accumulate while a queue is paused.
 	maxLarge = 3
 	maxOpen  = 30
-	// Orders are created by one of these.
+	// The creators of orders.
 	retail    = "example_retail"
 	wholesale = "example_wholesale"
 	// declinedCard is over its limit at the first attempt.
 	declinedCard = "ending in 0051"
 )
 
-// values are the input or output of an execution or a task.
+// values is the input or output of an execution or a task.
 type values = map[string]any
 
 var (
@@ -39,7 +39,7 @@ var (
 // order places an order every second or two until ctx ends.
 func (s *Shop) order(ctx context.Context) {
 	for {
-		// A cluster that takes none now, or whose example somebody has deleted, loses a customer.
+		// The order is dropped if the cluster is unavailable or a user has deleted the example.
 		_ = s.place(ctx)
 		if spend(ctx, time.Second, 2*time.Second) != nil {
 			return
@@ -47,7 +47,7 @@ func (s *Shop) order(ctx context.Context) {
 	}
 }
 
-// place starts the next order if there is room. All that it has to know is in the cluster.
+// place starts the next order unless a limit is reached. It reads all of its state from the cluster.
 func (s *Shop) place(ctx context.Context) error {
 	open, err := s.find(ctx, "status = RUNNING", maxOpen)
 	if err != nil || len(open) == maxOpen {
@@ -75,11 +75,11 @@ func (s *Shop) place(ctx context.Context) error {
 	return err
 }
 
-// next gives the number after that of the newest order.
+// next returns the next order number.
 func (s *Shop) next(ctx context.Context) (int, error) {
 	newest, err := s.find(ctx, "createdBy IN ("+retail+", "+wholesale+")", maxOpen)
 	n := firstOrder
-	for _, e := range newest { // one that was restarted stands before newer ones
+	for _, e := range newest { // a restarted order is listed before newer ones
 		if had, err := strconv.Atoi(strings.TrimPrefix(e.Correlation, "order-")); err == nil {
 			n = max(n, had+1)
 		}
@@ -94,7 +94,7 @@ func (s *Shop) find(ctx context.Context, query string, most int32) ([]*apiv1.Exe
 
 func oneOf[T any](all []T) T { return all[rand.IntN(len(all))] }
 
-// spend lets some time pass, unless ctx ends.
+// spend sleeps for a random duration, or until ctx ends.
 func spend(ctx context.Context, least, most time.Duration) error {
 	select {
 	case <-time.After(least + rand.N(most-least)):

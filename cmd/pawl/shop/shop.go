@@ -1,6 +1,5 @@
-// Package shop is the example that "pawl dev" has at work: customers order, a worker serves them, and
-// now and then something needs a person. It is a client like any other, and all that it registers has
-// a name that begins with example_.
+// Package shop is the example that "pawl dev" runs: customers place orders, a worker processes them, and some orders
+// need a person's attention. The shop is an ordinary client, and all names that it registers start with example_.
 package shop
 
 import (
@@ -20,22 +19,22 @@ import (
 //go:embed shop.json
 var source []byte
 
-// documents are all that the shop registers.
+// documents holds the documents that the shop registers.
 type documents struct {
 	TaskTypes, Workflows             []json.RawMessage
 	Schema, Handler, Schedule, Order json.RawMessage
 }
 
-// kept bounds the ended executions of each definition: those of about an hour.
+// kept limits the finished executions of each definition to about an hour's worth.
 const kept = 2_500
 
 // Shop is the example on one cluster.
 type Shop struct {
 	client *pawl.Client
-	rest   string // address of the REST API, which takes the logs of tasks
+	rest   string // address of the REST API, which receives task logs
 }
 
-// Open registers the example. A cluster that has it keeps it as it is, with what people have changed.
+// Open registers the example. If the cluster already has the example, Open preserves it, including any user changes.
 func Open(ctx context.Context, addresses []string) (*Shop, error) {
 	c, err := pawl.Dial(ctx, pawl.WithAddresses(addresses...), pawl.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
@@ -52,7 +51,7 @@ func Open(ctx context.Context, addresses []string) (*Shop, error) {
 	return s, nil
 }
 
-// Run places orders and works on them until ctx ends. It is called once.
+// Run places and processes orders until ctx ends. Call it only once.
 func (s *Shop) Run(ctx context.Context) error {
 	defer s.client.Close()
 	var ordering sync.WaitGroup
@@ -63,7 +62,7 @@ func (s *Shop) Run(ctx context.Context) error {
 	return s.worker().Run(ctx)
 }
 
-// register ends with the definition of orders, which so stands for all.
+// register registers the order definition last, so its presence means that all documents are registered.
 func (s *Shop) register(ctx context.Context) error {
 	var d documents
 	if err := json.Unmarshal(source, &d); err != nil {

@@ -12,18 +12,18 @@ import (
 )
 
 const (
-	// largeFrom is the price in euros from which a person has to approve.
+	// largeFrom is the lowest price, in euros, that requires approval.
 	largeFrom = 500
-	// The carrier does not answer the first attempt for one of so many orders.
+	// The carrier does not respond to the first attempt for one in busyEvery orders.
 	busyEvery = 7
-	// logWithin bounds the wait for a line to be logged.
+	// logWithin is the timeout for logging a line.
 	logWithin = 2 * time.Second
-	// drainTime is short: ^C is not to wait for make-believe.
+	// drainTime is short, so that Ctrl-C does not wait for simulated work.
 	drainTime = 50 * time.Millisecond
 	slots     = 8
 )
 
-// good is something that the shop sells.
+// good is a product that the shop sells.
 type good struct {
 	name, shelf  string
 	euros, grams int
@@ -41,7 +41,7 @@ func (s *Shop) worker() *pawl.Worker {
 	w := pawl.NewWorker(s.client, pawl.WithName("example_shop"), pawl.WithConcurrency(slots), pawl.WithDrainTimeout(drainTime))
 	for _, step := range []struct {
 		name  string
-		takes time.Duration // up to twice as long
+		takes time.Duration // the step may take up to twice as long
 		do    func(context.Context, *task) (values, error)
 	}{
 		{"example_price", 50 * time.Millisecond, price},
@@ -115,7 +115,7 @@ func mail(_ context.Context, t *task) (values, error) { return values{"sentTo": 
 
 func count(context.Context, *task) (values, error) { return values{"low": oneOf(goods).name}, nil }
 
-// log adds a line to the log of a task. One that is lost, as while a leader is killed, fails nothing.
+// log adds a line to a task's log. A lost line, for example during a failover, does not fail the task.
 func (s *Shop) log(ctx context.Context, t *task, format string, args ...any) {
 	ctx, cancel := context.WithTimeout(ctx, logWithin)
 	defer cancel()
@@ -123,8 +123,8 @@ func (s *Shop) log(ctx context.Context, t *task, format string, args ...any) {
 	if err != nil {
 		return
 	}
-	req.Close = true // a connection that was opened ahead and never used would hold up the stop of its node
+	req.Close = true // an idle connection that was never used would delay its node's shutdown
 	if res, err := http.DefaultClient.Do(req); err == nil {
-		_ = res.Body.Close() // it is empty
+		_ = res.Body.Close() // the body is empty
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/server"
 )
 
-// Folder looks at the data folder of a node that does not run.
+// Folder checks the data directory of a stopped node.
 func Folder(dir string) *Report {
 	f, err := server.Inspect(dir)
 	r := &Report{Of: "data directory " + dir}
@@ -69,7 +69,7 @@ func (r *Report) storedHistory(dir string, members int) {
 	}
 }
 
-// ways says what to do about a folder with which a node would end with a code.
+// ways maps the exit code that a data directory would cause to the suggested fix.
 var ways = map[int]string{
 	guard.ExitConfig:   "pass the node's data directory, and run this command as the node's user",
 	guard.ExitDamaged:  "restore the directory to its state when the node last ran, or see docs/codes.md#exit-codes",

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What is written without encoding/json reads as if it had been written by it.
+// The custom encoder's output must decode to the same values as the output of encoding/json.
 func TestTasksAreWrittenAsTheirFieldsSay(t *testing.T) {
 	full := Task{}
 	v := reflect.ValueOf(&full).Elem()

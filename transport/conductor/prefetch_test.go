@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// What is leased to a worker while its report is on the way is given back when that is refused,
-// and is its next task when it is taken.
+// A task that is leased while the worker's report is in flight is released if the report is rejected, and
+// becomes the worker's next task if the report is accepted.
 func TestTheNextTaskComesWithTheReportOnly(t *testing.T) {
 	_, c := serve(t, 3, `{"name":"one","version":1,"schemaVersion":2,"tasks":[{"name":"a","taskReferenceName":"a","type":"SIMPLE"}]}`)
 	for range 3 {

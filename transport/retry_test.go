@@ -10,10 +10,10 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// callTime is what the calls of these tests have.
+// callTime is the timeout of the calls in these tests.
 const callTime = 9 * time.Second
 
-// insist lets a server repeat a try in a call, and gives how long that took.
+// insist lets a server retry an attempt within a call, and returns the result and the elapsed time.
 func insist(t *testing.T, by caller, stopping bool, try func() (fsm.Outcome, error)) (fsm.Outcome, time.Duration, error) {
 	s := &Server{draining: make(chan struct{}), deps: Deps{After: time.After}}
 	if stopping {
@@ -32,7 +32,7 @@ func TestEachCallerWaitsAsLongAsAnObstacleIsWorth(t *testing.T) {
 		name   string
 		result fsm.Result
 		err    error
-		told   limits // after how long, by caller
+		told   limits // the time until the error is returned, by caller
 	}{
 		{"done", fsm.Result{}, nil, limits{0, 0}},
 		{"refused", refused(fsm.Conflict), nil, limits{0, 0}},

@@ -10,10 +10,10 @@ import (
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
-// taskMember is a field of Task as JSON has it.
+// taskMember describes the JSON encoding of a field of Task.
 type taskMember struct {
 	key  string // with its quotes and colon
-	omit bool   // when it is empty
+	omit bool   // omit the field when it is empty
 }
 
 var taskMembers = func() (all []taskMember) {
@@ -25,8 +25,8 @@ var taskMembers = func() (all []taskMember) {
 	return all
 }()
 
-// appendTo writes a task as encoding/json does, which would read each payload twice more on the
-// way: workers are given tasks all the time, and State has no payload that is no JSON.
+// appendTo encodes a task like encoding/json, but avoids two more passes over each payload. Tasks are
+// encoded for every dispatch, and all payloads in State are valid JSON.
 func (t *Task) appendTo(b []byte) []byte {
 	v := reflect.ValueOf(t).Elem()
 	b = append(slices.Grow(b, t.size()), '{')
@@ -51,14 +51,14 @@ func (t *Task) appendTo(b []byte) []byte {
 		case reflect.Slice: // a Payload
 			b = append(b, f.Bytes()...)
 		default:
-			raw, _ := json.Marshal(f.Interface()) // texts
+			raw, _ := json.Marshal(f.Interface()) // strings always encode
 			b = append(b, raw...)
 		}
 	}
 	return append(b, '}')
 }
 
-// size is about what appendTo writes.
+// size estimates the number of bytes that appendTo writes.
 func (t *Task) size() int {
 	const rest = 1 << 10 // names, numbers and ids
 	return rest + len(t.InputData) + len(t.OutputData) + len(t.WorkflowTask) + len(t.TaskDefinition)

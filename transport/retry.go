@@ -12,46 +12,46 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// caller is whose call a write or a read belongs to.
+// caller identifies the API through which a read or write arrived.
 type caller int
 
 const (
-	// byConnect: the client asks again by itself, other nodes too.
+	// byConnect: the client retries by itself, also on other nodes.
 	byConnect caller = iota
-	// byREST: most of Conductor's clients know one address, and treat an error as the loss of a
-	// worker's result. Their commands have a request id, or do no harm when they are done twice.
+	// byREST: most Conductor clients know one address, and treat an error as the loss of a worker's
+	// result. Their commands have a request id, or are idempotent.
 	byREST
 )
 
-// obstacle is why a try came to nothing, or may have, though a further one need not.
+// obstacle is a retryable reason why an attempt failed or may have failed.
 type obstacle int
 
 const (
 	none       obstacle = iota
-	busy                // the machine is, with an earlier change of the execution; the try has left no trace
-	partlyBusy          // with some executions of a Bulk
-	leaderless          // the try was certainly not taken; an election takes about a second
-	adrift              // leaderless, at a node that has lost the others: perhaps for a moment, after a stall
-	unknown             // the try may have been taken
+	busy                // the state machine is busy with an earlier change of the execution; the attempt had no effect
+	partlyBusy          // the state machine is busy with some executions of a Bulk
+	leaderless          // the attempt was certainly not accepted; an election takes about a second
+	adrift              // leaderless, on an isolated node: perhaps only briefly, after a stall
+	unknown             // the attempt may have been accepted
 )
 
 const (
-	// busyTime is enough for the quanta of hundreds of thousands of records.
+	// busyTime is long enough for the state machine to process hundreds of thousands of task attempts in quanta.
 	busyTime = 5 * time.Second
-	// wholeCall is as long as the call has, even at a node that is about to stop.
+	// wholeCall retries until the call's deadline, even on a node that is shutting down.
 	wholeCall time.Duration = math.MaxInt64
 )
 
-// limits are how long tries are repeated in all, by caller; 0: it is told at once.
+// limits holds the total retry time for each caller. 0 returns the error immediately.
 type limits [2]time.Duration
 
-// patience has for each obstacle how long tries are repeated, and the first and the longest
-// pause between them: each is twice the one before. What meets no obstacle is the answer.
+// retryPolicy holds, for each obstacle, the total retry time and the first and longest delay between
+// attempts. The delay doubles each time. An attempt that meets no obstacle is final.
 //
-// All waits of one write together take at most 5 s by Connect. By REST they end with the call:
-// after 9 s, and what its route waits by design. A try ends with its call too; the cluster holds
-// it for up to 2 s until somebody leads.
-var patience = [...]struct {
+// Through Connect, the waits of one write total at most 5 s. Through REST, they end with the call: after 9
+// s, plus the time that the route waits by design. An attempt also ends with its call. The cluster holds
+// an attempt for up to 2 s while there is no leader.
+var retryPolicy = [...]struct {
 	within      limits
 	first, most time.Duration
 }{
@@ -62,15 +62,15 @@ var patience = [...]struct {
 	unknown:    {limits{byREST: wholeCall}, 100 * time.Millisecond, 100 * time.Millisecond},
 }
 
-// repeat does a try, again and again while patience allows it.
+// repeat calls try, and retries for as long as retryPolicy allows.
 func (s *Server) repeat(ctx context.Context, by caller, try func() (fsm.Outcome, error)) (fsm.Outcome, error) {
-	var waited [len(patience)]time.Duration
+	var waited [len(retryPolicy)]time.Duration
 	var pause time.Duration
-	var lost error // of a try that may have been taken: a later refusal does not hide it
+	var lost error // from an attempt that may have been accepted: a later rejection must not hide it
 	for {
 		out, err := try()
 		why, stop := obstacleOf(&out, err), s.draining
-		row := &patience[why]
+		row := &retryPolicy[why]
 		if row.within[by] == wholeCall {
 			stop = nil
 		}
@@ -118,12 +118,12 @@ func obstacleOf(out *fsm.Outcome, err error) obstacle {
 
 func isBusy(r *fsm.Rejection) bool { return r != nil && r.Code == fsm.Busy }
 
-// lasting says of a refusal for how long the machine was busy.
+// lasting adds to a busy rejection how long the state machine was busy.
 func lasting(r *fsm.Rejection, waited time.Duration) *fsm.Rejection {
 	if !isBusy(r) {
 		return r
 	}
-	told := *r // the machine's own is shared
+	told := *r // copy, because the state machine's rejection is shared
 	told.Message = strings.TrimSuffix(r.Message, "; try again shortly") + ", and still is after " + waited.String() + " of retries; try again later"
 	return &told
 }
