@@ -159,7 +159,7 @@ func (s *State) doItem(i item) (again bool) {
 	case itemDeliver:
 		return s.deliverMore(i)
 	case itemDormant:
-		return s.allRest(i)
+		return s.startOldStays(i)
 	}
 	e, ok := s.executions.Get(i.exec)
 	if !ok {

@@ -7,14 +7,14 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// answerList is the answers that one entry has given. A busy node remembers a million, which would be
-// most of its memory and of its snapshots as a row each. Answers are numbered as they come, and a list
-// stands under the number of its last.
+// answerList holds the deduplication entries that one log entry produced. A busy node retains a million of them;
+// with one row each, they would take most of its memory and snapshots. Answers are numbered in order of arrival,
+// and the key of a list is the number of its last answer.
 type answerList struct {
 	at    Millis
-	index uint64 // of the entry
-	ids   []byte // of the requests, one behind the other
-	rest  []byte // a field for each
+	index uint64 // index of the log entry
+	ids   []byte // concatenated request ids
+	rest  []byte // one encoded field per answer
 
 	// The id offsets of the entry, which keep seeded ids as short as others.
 	counter uint64
@@ -33,8 +33,8 @@ func answerListFields(f *store.Codec, last *uint64, l *answerList) {
 	store.Num(f, 7, &l.ordinal)
 }
 
-// answerFields writes index and execution by how they differ from those of the entry: of a start hardly
-// anything is left.
+// answerFields encodes the index and the execution id as differences from those of the log entry, so the answer to
+// a start takes very few bytes.
 func (l *answerList) answerFields(f *store.Codec, a *answer) {
 	own := newExecID(l.index+l.counter, 0, l.ordinal)
 	older, hi, lo := l.index-a.index, a.exec.Hi^own.Hi, bits.RotateLeft64(a.exec.Lo^own.Lo, 32)
@@ -61,10 +61,10 @@ func (l *answerList) add(id RequestID, a answer) {
 	l.ids, l.rest = append(l.ids, id[:]...), f.Written()
 }
 
-// cut leaves so many bytes of ids and of rest.
+// cut truncates ids and rest to the given lengths in bytes.
 func (l *answerList) cut(ids, rest int) { l.ids, l.rest = l.ids[:ids], l.rest[:rest] }
 
-// find gives the answer that has so many behind it, if that is to a request.
+// find returns the answer at offset behind from the end of the list, if it belongs to the request id.
 func (l *answerList) find(behind int, id RequestID) (answer, bool) {
 	at := l.len() - 1 - behind
 	if at < 0 || RequestID(l.ids[at*requestIDBytes:]) != id {
@@ -82,7 +82,7 @@ func (l *answerList) find(behind int, id RequestID) (answer, bool) {
 	return a, true
 }
 
-// numbered gives the ids with their numbers.
+// numbered returns the request ids with their answer numbers.
 func (l *answerList) numbered(last uint64) iter.Seq2[uint64, RequestID] {
 	return func(yield func(uint64, RequestID) bool) {
 		for i := range l.len() {
@@ -93,11 +93,11 @@ func (l *answerList) numbered(last uint64) iter.Seq2[uint64, RequestID] {
 	}
 }
 
-// requestIndex leads from requests to the low halves of the numbers of their answers: far fewer are kept
-// than those tell apart. The zero value is empty.
+// requestIndex maps request ids to the low 32 bits of their answer numbers. That is enough, because far fewer than
+// 2^32 answers are retained. The zero value is empty.
 type requestIndex struct {
 	byHash map[uint32]uint32
-	others map[RequestID]uint32 // whose hash was taken: one in thousands
+	others map[RequestID]uint32 // ids with a hash collision: one in thousands
 }
 
 func hashOfID(id RequestID) uint32 { return uint32(store.HashPayload(id[:])) }

@@ -44,7 +44,7 @@ func (s *State) work(e *Entry) {
 	before := s.scratch.work
 	s.runAgenda()
 	s.out.Worked = int(min(e.Work, MaxWork)) - s.scratch.work
-	s.dismiss(s.out.Spent + before - s.scratch.work)
+	s.archiveDue(s.out.Spent + before - s.scratch.work)
 	s.dispatch(e.Offers)
 }
 

@@ -58,7 +58,7 @@ func (s *State) archivedAge(e *execution) Micros {
 }
 
 // parentHolds reports whether a finished child has to stay in State for its parent. It becomes
-// eligible for archiving again when the parent's task goes; see restsAlone.
+// eligible for archiving again when the parent's task goes; see releaseChild.
 func (s *State) parentHolds(e *execution) bool {
 	t, ok := s.findTask(e.parent)
 	if !ok || t.child != e.id {

@@ -9,26 +9,25 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// Keeper brings executions that leave into the form in which they are kept, one after the other. It
-// reads them in a State of its own: to make one for each would take longer. The zero Keeper is ready
-// to use, on one goroutine at a time.
+// Keeper encodes executions for the archive, one at a time. It reads them in a private State, which it reuses
+// because one State per execution would be slower. The zero Keeper is ready to use, on one goroutine at a time.
 type Keeper struct {
 	s     *State
 	terms search.Terms
-	body  []byte      // as it was last written; its room is used again
-	plans []*def.Plan // of the last execution, and their number in s
+	body  []byte      // the last encoded body; the buffer is reused
+	plans []*def.Plan // plans of the last execution; plan is their id in s
 	plan  planID
-	e     execution // room for the records at hand
+	e     execution // scratch space for the current records
 	t     task
 }
 
-// A Keeper begins anew once it knows so many definitions, or has had a body so large.
+// A Keeper resets itself when its number of definitions or the size of its buffer exceeds these limits.
 const (
 	maxKeeperPlans = 64
 	maxKeeperBody  = 1 << 20
 )
 
-// Keep gives an execution in the form in which it is kept.
+// Keep returns the archived form of an execution.
 func (k *Keeper) Keep(l *Left) *Kept {
 	if k.s == nil || k.s.plans.Len() > maxKeeperPlans || cap(k.body) > maxKeeperBody {
 		*k = Keeper{s: New(0)}
@@ -51,7 +50,7 @@ func (k *Keeper) Keep(l *Left) *Kept {
 	return kept
 }
 
-// termsOf gives the terms by which an execution, or a task of it, may be found.
+// termsOf returns the search terms of an execution and its tasks.
 func (k *Keeper) termsOf(l *Left) []uint64 {
 	if !slices.Equal(k.plans, l.plans) {
 		k.plans, k.plan = l.plans, k.s.adopt(l.plans)
@@ -68,7 +67,8 @@ func (k *Keeper) termsOf(l *Left) []uint64 {
 	return slices.Clone(k.terms.List())
 }
 
-// addLaidOut reads an execution in tables, where its records find each other.
+// addLaidOut adds the terms of an execution after inserting it into tables, so that references between its records
+// can be resolved.
 func (k *Keeper) addLaidOut(l *Left) {
 	defer k.s.Settle()
 	defer k.s.rollback(k.s.save())
@@ -81,14 +81,15 @@ func (k *Keeper) addLaidOut(l *Left) {
 	}
 }
 
-// plain says whether each record tells by itself all that is searched of it.
+// plain reports whether the searchable fields of each record can be read without other records.
 func (r *remains) plain() bool {
 	return len(r.fragments) == 0 && r.exec.output.kind <= dataRaw &&
 		!slices.ContainsFunc(r.queues, func(q namedQueue) bool { return strings.Contains(string(q.name), ":") }) &&
 		!slices.ContainsFunc(r.tasks, func(t *task) bool { return t.loop != 0 || t.output.kind > dataRaw || !t.status.Successful() })
 }
 
-// addPlain reads the records of a plain execution as they are. A payload that was handed on is read once.
+// addPlain adds the terms of a plain execution directly from its records. A payload that passes from one task to
+// the next is read once.
 func (k *Keeper) addPlain(l *Left) {
 	v := View{k.s}
 	k.e = *l.exec
@@ -109,7 +110,7 @@ func (k *Keeper) addPlain(l *Left) {
 	k.e, k.t = execution{}, task{}
 }
 
-// ownFields are those of tasks that do not repeat their execution.
+// ownFields are the task fields that do not repeat a field of the execution.
 var ownFields = slices.DeleteFunc(slices.Clone(search.Tasks), func(f search.Named) bool {
 	return f.Field == search.WorkflowID || f.Field == search.WorkflowType || f.Field == search.Correlation
 })

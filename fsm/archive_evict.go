@@ -6,40 +6,56 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// An execution that has ended rests in State for some minutes, so that trying it again soon after
-// a failure costs nothing extra. Then it leaves: State forgets it, and every node keeps it outside.
+// A finished execution stays in State for a few minutes, so that a retry soon after a failure has no extra cost.
+// Then it is archived: State deletes it, and every node stores it outside State.
 
 const (
-	// usualStay is how long an execution rests in State, unless SetStay says otherwise.
+	// finishedAreArchived is the State version from which finished executions are archived.
+	finishedAreArchived = Version3
+	// largeAreArchived is the State version from which executions with large payloads are archived, and the
+	// archived bytes count as work.
+	largeAreArchived = Version5
+	// earlyEviction is the State version from which the stay shrinks to MinStay above manyRest executions.
+	earlyEviction = Version5
+	// evictionIsBatched is the State version from which leaveAtOnce applies.
+	evictionIsBatched = Version5
+	// recordsAreReadLater is the State version from which an entry archives an execution with many records
+	// without reading them.
+	recordsAreReadLater = Version7
+)
+
+const (
+	// usualStay is the default time that a finished execution stays in State. SetStay overrides it.
 	usualStay Millis = 300_000
-	// manyRest is how many may rest that long: beyond it the oldest leave after MinStay, so that
-	// the size of State follows what is alive however many end.
+	// manyRest is the number of finished executions that may stay for the full time. Above it, the oldest are
+	// archived after MinStay, so that the size of State depends on running executions and not on throughput.
 	manyRest = 2_000
-	// longStay lets a verb find what was brought back for it, and keeps a look for an idempotency key
-	// outside of State good while its start waits for the log.
+	// longStay lets an operation find an execution that was loaded for it. It also keeps the archive lookup of an
+	// idempotency key valid while the start waits for the log.
 	longStay Millis = 5_000
-	// manyRestBefore5 is manyRest before Version5, beyond which all had longStay.
+	// manyRestBefore5 is manyRest before earlyEviction. Above it, all executions stayed for longStay.
 	manyRestBefore5        = 10_000
-	MinStay         Millis = 1_000      // the least that SetStay takes
-	MaxStay         Millis = 86_400_000 // the most that SetStay takes
-	// stayStep is the part of a stay that the times of leaving are rounded up to: an idle cluster
-	// wakes for many at once.
+	MinStay         Millis = 1_000      // the minimum that SetStay accepts
+	MaxStay         Millis = 86_400_000 // the maximum that SetStay accepts
+	// stayStep rounds archiving times up to a multiple of 1/stayStep of the stay, so that an idle cluster archives
+	// many executions per wake-up.
 	stayStep = 16
-	// yieldsFor is how long those that would leave make way for timers that are late: they take as
-	// much work, and nobody waits for them.
+	// yieldsFor is how long archiving yields to late timers. Archiving takes as much work as a timer, and no client
+	// waits for it.
 	yieldsFor Millis = 30_000
-	// maxLeaving bounds the large records of an execution that leaves: outside it is read as a whole.
+	// maxLeaving limits the total size of the large records of an archived execution, which is read as a whole.
 	maxLeaving = 128 << 20
-	// leaveAtOnce bounds those that leave with an entry that has nothing else to do: a block of history.
+	// leaveAtOnce limits the executions that an otherwise idle entry archives. They fill one history block.
 	leaveAtOnce = 256
-	// leavingUnit is how many bytes that leave count as a unit of work.
+	// leavingUnit is the number of archived bytes that count as one unit of work.
 	leavingUnit = 4 << 10
 )
 
-// itemDormant notes, after the version was raised, since when executions rest that had ended before.
+// itemDormant is the work item that makes executions eligible for archiving if they finished before the upgrade to
+// finishedAreArchived.
 const itemDormant itemKind = 60
 
-// dormantKey orders resting executions by since when they rest.
+// dormantKey orders finished executions by the start of their stay in State.
 type dormantKey struct {
 	since Millis
 	exec  ExecID
@@ -54,8 +70,8 @@ func dormantFields(f *store.Codec, k *dormantKey, _ *none) {
 	execID(f, 2, &k.exec)
 }
 
-// SetStay says how long executions rest in memory after their end.
-type SetStay struct{ For Millis } // 0: as long as is usual
+// SetStay sets how long finished executions stay in memory.
+type SetStay struct{ For Millis } // 0 selects the default
 
 func (c *SetStay) fields(f *store.Codec) { store.Signed(f, 1, &c.For) }
 
@@ -71,16 +87,16 @@ func (c *SetStay) do(s *State) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-// Stay is how long executions rest in State after their end.
+// Stay returns how long finished executions stay in State.
 func (v View) Stay() Millis { return v.s().stayTime() }
 
-// LastLeft is the index of the last entry with which executions left State or came back, 0 when
-// there was none: who has all that is kept up to it lacks nothing that the View does not show.
+// LastLeft returns the index of the last entry that archived or restored an execution, or 0 if there was none. The
+// View and an archive that is complete up to this index together contain every execution.
 func (v View) LastLeft() uint64 { return v.s().lastLeft }
 
 func (s *State) stayTime() Millis { return cmp.Or(s.stay, usualStay) }
 
-// rests notes since when an execution rests, 0 when it does not any more.
+// rests sets the time at which the stay of a finished execution started. Zero cancels the stay.
 func (s *State) rests(e *execution, since Millis) {
 	if e.dormant != 0 {
 		s.dormant.Drop(dormantKey{since: e.dormant, exec: e.id})
@@ -90,28 +106,28 @@ func (s *State) rests(e *execution, since Millis) {
 	}
 }
 
-// hurries says whether an execution rests for little more than longStay even if few do: each snapshot
-// would have its large payloads.
-func (s *State) hurries(e *execution) bool {
-	return s.since(Version5) && (e.bulky || largest(e.payloads()) > largePayload)
+// archivesEarly reports whether an execution is archived soon after longStay even if few executions have finished.
+// Otherwise every snapshot would contain its large payloads.
+func (s *State) archivesEarly(e *execution) bool {
+	return s.since(largeAreArchived) && (e.bulky || largest(e.payloads()) > largePayload)
 }
 
-// lingers lets an execution rest from now on, for longStay even if many do.
-func (s *State) lingers(e *execution) {
+// restartStay restarts the stay of an execution, so that it lasts for longStay even if many have finished.
+func (s *State) restartStay(e *execution) {
 	since := s.now
-	if s.since(Version5) {
+	if s.since(earlyEviction) {
 		since += min(s.stayTime(), longStay) - MinStay
 	}
 	s.rests(e, since)
 }
 
-// nextLeaves is when the execution may leave that rests the longest, 0 when none rests.
-func (s *State) nextLeaves() Millis {
+// nextArchiveTime returns the time at which the execution with the oldest stay may be archived, or 0 if there is none.
+func (s *State) nextArchiveTime() Millis {
 	k, _, ok := s.dormant.Min()
 	switch stay := s.stayTime(); {
 	case !ok:
 		return 0
-	case s.dormant.Len() > manyRest && s.since(Version5):
+	case s.dormant.Len() > manyRest && s.since(earlyEviction):
 		return k.since + MinStay
 	case s.dormant.Len() > manyRestBefore5:
 		return k.since + min(stay, longStay)
@@ -121,10 +137,11 @@ func (s *State) nextLeaves() Millis {
 	}
 }
 
-// dismiss lets those leave that have rested long enough, the oldest first, while there is work to
-// spend. When many rest, that is as much more as the flow has spent in this entry: else they would pile
-// up under full load. They yield to an agenda that has not had its whole turn: its items may need them.
-func (s *State) dismiss(spent int) {
+// archiveDue archives executions whose stay is over, oldest first, until the work budget is used up. When many are
+// waiting, the budget grows by the work that running executions spent in this entry; otherwise a backlog would
+// build up under full load. Archiving yields to an agenda that ran out of budget, because its items may need these
+// executions.
+func (s *State) archiveDue(spent int) {
 	if late := s.lateness(); late > 0 && late < yieldsFor {
 		return
 	}
@@ -132,11 +149,11 @@ func (s *State) dismiss(spent int) {
 	if s.scratch.work <= 0 {
 		until -= yieldsFor
 	}
-	if s.dormant.Len() > manyRest && s.since(Version5) {
+	if s.dormant.Len() > manyRest && s.since(earlyEviction) {
 		s.scratch.work += spent
 	}
-	for s.scratch.work > 0 && (len(s.out.Left) < leaveAtOnce+spent || !s.since(Version5)) {
-		at := s.nextLeaves()
+	for s.scratch.work > 0 && (len(s.out.Left) < leaveAtOnce+spent || !s.since(evictionIsBatched)) {
+		at := s.nextArchiveTime()
 		if at == 0 || at > until {
 			return
 		}
@@ -145,10 +162,10 @@ func (s *State) dismiss(spent int) {
 		s.scratch.steps = budget
 		_, fault := s.guarded(func() *Rejection {
 			e, _ := s.executions.Get(k.exec)
-			s.depart(s.executions.Mut(e))
+			s.archiveExecution(s.executions.Mut(e))
 			return nil
 		})
-		if fault { // it stays until somebody deletes it or lets it run again
+		if fault { // the execution stays in State until it is deleted or runs again
 			e, _ := s.executions.Get(k.exec)
 			s.rests(s.executions.Mut(e), 0)
 			s.emit(Event{Kind: ExecutionFaulted, Exec: k.exec})
@@ -159,30 +176,30 @@ func (s *State) dismiss(spent int) {
 	}
 }
 
-// depart lets an execution leave, unless its parent may still go on with it.
-func (s *State) depart(e *execution) {
+// archiveExecution archives an execution, unless its parent may still continue it.
+func (s *State) archiveExecution(e *execution) {
 	s.rests(e, 0)
 	if e.loaded() {
 		s.unload(e)
 		return
 	}
 	if e.sweep != sweepNone || e.faulted || e.failing || !e.status.Terminal() || s.parentHolds(e) {
-		return // what ends that lets it rest anew
+		return // a new stay starts when the condition ends
 	}
-	if s.hurries(e) && s.now < e.endTime+min(s.stayTime(), longStay) { // many rest, and it only looks the oldest
-		s.lingers(e)
+	if s.archivesEarly(e) && s.now < e.endTime+min(s.stayTime(), longStay) { // it only appears oldest
+		s.restartStay(e)
 		return
 	}
 	if n := s.manyRecords(e); n > 0 {
-		s.spend(n) // their sizes are not known: a unit for each, so that few such leave at a time
-		s.goes(e, &Left{Size: n * leavingUnit, unread: true, remains: remains{exec: e.asKept()}})
+		s.spend(n) // sizes are unknown: one unit per record limits such executions per entry
+		s.markArchived(e, &Left{Size: n * leavingUnit, unread: true, remains: remains{exec: e.asKept()}})
 		e.sweep = sweepPurging
-		s.push(item{kind: itemPurge, exec: e.id}) // with the next entry: this one ends with a View of its records
+		s.push(item{kind: itemPurge, exec: e.id}) // runs in the next entry: this one ends with a View of the records
 		return
 	}
 	r := s.remainsOf(e)
 	all, large := r.sizes()
-	if large > maxLeaving || large > 0 && !s.since(Version5) { // it stays until it is to be kept no more
+	if large > maxLeaving || large > 0 && !s.since(largeAreArchived) { // stays in State until it expires
 		if !s.expired(e) {
 			s.rests(e, s.now)
 		} else {
@@ -190,17 +207,17 @@ func (s *State) depart(e *execution) {
 		}
 		return
 	}
-	if s.since(Version5) {
+	if s.since(largeAreArchived) {
 		s.spend(all / leavingUnit)
 	}
-	s.goes(e, &Left{Size: all, remains: r})
+	s.markArchived(e, &Left{Size: all, remains: r})
 	s.beginPurge(e)
 }
 
-// manyRecords is the number of records of an execution if they are too many to be read within an
-// entry, else 0. Those of one with large payloads are read nevertheless: they may be too large to leave.
+// manyRecords returns the number of records of an execution if one entry cannot read them all, and otherwise 0. An
+// execution with large payloads is always read, because it may be too large to archive.
 func (s *State) manyRecords(e *execution) int {
-	if e.nextSerial <= quantum || e.bulky || !s.since(Version7) {
+	if e.nextSerial <= quantum || e.bulky || !s.since(recordsAreReadLater) {
 		return 0
 	}
 	if n := (View{s}).records(e); n > quantum {
@@ -209,8 +226,8 @@ func (s *State) manyRecords(e *execution) int {
 	return 0
 }
 
-// goes tells that an execution leaves, and hides it from readers of State.
-func (s *State) goes(e *execution, l *Left) {
+// markArchived reports an execution as archived, and hides it from readers of State.
+func (s *State) markArchived(e *execution, l *Left) {
 	l.Exec, l.index, l.at, l.plans = e.id, s.index, s.archivedAge(e), s.plansOf(e)
 	s.out.Left = append(s.out.Left, l)
 	s.lastLeft = s.index
@@ -223,7 +240,8 @@ func (s *State) goes(e *execution, l *Left) {
 	s.conceal(e)
 }
 
-// showUnread gives a View to those that have left with the entry and were not read. The entry is settled.
+// showUnread attaches a View to the executions that the entry archived without reading their records. The entry
+// must be settled.
 func (s *State) showUnread(left []*Left) {
 	for _, l := range left {
 		if l.unread {
@@ -232,7 +250,8 @@ func (s *State) showUnread(left []*Left) {
 	}
 }
 
-// sizes gives the bytes of all payloads, and of those in records that come back only in pieces.
+// sizes returns the size of all payloads, and the size of the payloads in records that need a chunked command to be
+// restored.
 func (r *remains) sizes() (all, large int) {
 	add := func(n int) {
 		if all += n; n >= maxRecalled {
@@ -249,14 +268,15 @@ func (r *remains) sizes() (all, large int) {
 	return all, large
 }
 
-// expired says whether an execution would be kept no more, had it left when it ended.
+// expired reports whether an execution would have expired if it had been archived when it finished.
 func (s *State) expired(e *execution) bool {
 	return e.endTime.Micros() <= View{s}.goneUntil(s.planOf(e).Name, e.status)
 }
 
-// restsAlone lets the child of a record that goes rest by itself: nothing goes on with it any more.
-func (s *State) restsAlone(t *task) {
-	if t.child.IsZero() || !s.since(Version3) {
+// releaseChild makes the child of a task that is being removed eligible for archiving, because the parent can no
+// longer continue it.
+func (s *State) releaseChild(t *task) {
+	if t.child.IsZero() || !s.since(finishedAreArchived) {
 		return
 	}
 	c, ok := s.executions.Get(t.child)
@@ -276,9 +296,9 @@ func (s *State) restsAlone(t *task) {
 	}
 }
 
-// allRest goes on with noting since when executions rest that had ended before the version was
-// raised which lets them leave.
-func (s *State) allRest(i item) (again bool) {
+// startOldStays starts the stay of the next batch of executions that finished before the upgrade to
+// finishedAreArchived.
+func (s *State) startOldStays(i item) (again bool) {
 	var ended []*execution
 	next := ExecID{}
 	for id, e := range s.executions.From(i.exec) {
@@ -301,7 +321,7 @@ func (s *State) allRest(i item) (again bool) {
 	return true
 }
 
-// verifyDormant checks that each execution that rests has its row, and that only such do.
+// verifyDormant checks that the dormant table has exactly one row for each execution that waits to be archived.
 func (s *State) verifyDormant() error {
 	resting := 0
 	for _, e := range s.executions.All() {

@@ -16,7 +16,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-// outside keeps what leaves a State, as every node does.
+// outside is an in-memory archive that stores the executions that a State archives.
 type outside struct{ kept map[ExecID]*Kept }
 
 func (o *outside) take(out *Applied) {
@@ -28,7 +28,7 @@ func (o *outside) take(out *Applied) {
 	}
 }
 
-// Kept gives an execution.
+// Kept returns an archived execution.
 func (o *outside) Kept(id ExecID) (*Kept, error) { return o.kept[id], nil }
 
 // Count counts executions.
@@ -41,7 +41,7 @@ func (o *outside) Count(status Status, definition string) (n int, known bool) {
 	return n, true
 }
 
-// Scan gives executions that have what a search needs.
+// Scan returns the executions that have the terms that a search needs.
 func (o *outside) Scan(q PastQuery) PastCursor {
 	list := slices.SortedFunc(valuesOf(o.kept), func(a, b *Kept) int {
 		c := compareTime(timeKey{a.Created, a.Exec}, timeKey{b.Created, b.Exec})
@@ -89,7 +89,7 @@ func (l *keptList) Next() (k *Kept, err error) {
 
 func (l *keptList) Close() {}
 
-// leavers is a State whose executions leave soon after their end.
+// leavers returns a State that archives executions soon after they finish, and its archive.
 func leavers(t *testing.T) (*twin, *outside) {
 	w := newTwin(t)
 	o := &outside{kept: map[ExecID]*Kept{}}
@@ -98,7 +98,7 @@ func leavers(t *testing.T) (*twin, *outside) {
 	return w, o
 }
 
-// recall brings an execution back.
+// recall loads an archived execution into State.
 func (w *twin) recall(k *Kept) {
 	w.t.Helper()
 	list, err := w.a.View().Recall(k)
@@ -107,7 +107,7 @@ func (w *twin) recall(k *Kept) {
 	}
 	for _, c := range list {
 		r := w.apply(&Entry{Work: MaxWork, Commands: []*Command{c}}).Results[0]
-		for r.Rejection != nil && r.Rejection.Code == Busy { // its records are still being taken away
+		for r.Rejection != nil && r.Rejection.Code == Busy { // its records are still being purged
 			r = w.apply(&Entry{Work: MaxWork, Commands: []*Command{c}}).Results[0]
 		}
 		if r.Rejection != nil {
@@ -121,7 +121,7 @@ const longLoop = `{"name":"w","version":1,"schemaVersion":2,"outputParameters":{
 
 func TestLongLoopLeavesWithoutBeingReadAndComesBack(t *testing.T) {
 	w, o := leavers(t)
-	w.blind = true // Verify reads all
+	w.blind = true // Verify would read every record
 	w.define(longLoop)
 	id := w.start("w", `{}`)
 	w.tick(0)
@@ -136,14 +136,14 @@ func TestLongLoopLeavesWithoutBeingReadAndComesBack(t *testing.T) {
 	if n := w.a.tasks.Len(); n != 0 {
 		t.Fatalf("got %d records in State, want none", n)
 	}
-	o.take(&Applied{Left: left}) // as a node does whose disk is behind
+	o.take(&Applied{Left: left}) // like a node whose disk lags
 	w.blind = false
 	if w.recall(o.kept[id]); described(w.a.View(), id) != want {
 		t.Error("it has come back otherwise")
 	}
 }
 
-// Whoever keeps them has all in memory that leave with one entry.
+// The archiver holds in memory all executions that one entry archives.
 func TestLongLoopsLeaveOneAfterTheOther(t *testing.T) {
 	const many = 4
 	w, o := leavers(t)
@@ -272,7 +272,7 @@ func TestSearchHoldsLittleOfWhatItReadsOutside(t *testing.T) {
 	}
 }
 
-// counted is a Past that has a million executions of each status, and gives none of them.
+// counted is a Past that counts a million executions of each status, and returns none of them.
 type counted struct{ outside }
 
 func (*counted) Count(Status, string) (int, bool) { return 1_000_000, true }
@@ -286,7 +286,7 @@ func TestWhatHasLeftIsCountedWithoutReadingIt(t *testing.T) {
 	}
 }
 
-// described is all that readers are shown of an execution.
+// described returns everything that readers can see of an execution.
 func described(v View, id ExecID) string {
 	e, ok := v.Execution(id)
 	text := fmt.Sprintf("%v %+v\n", ok, e)
@@ -299,8 +299,8 @@ func described(v View, id ExecID) string {
 	return text
 }
 
-// TestRandomDepartures runs random histories whose executions leave after a second, and brings
-// some back. All is found as if none had ever left: by id, and by random searches.
+// TestRandomDepartures runs random histories that archive executions after a second, and restores some of them.
+// Lookups by id and random searches must return the same results as without archiving.
 func TestRandomDepartures(t *testing.T) {
 	first, runs := seed.Of(t), seed.Runs(t, 30)
 	left, back := 0, 0
@@ -335,7 +335,7 @@ func TestRandomDepartures(t *testing.T) {
 			c.must(&RaiseVersion{To: Newest})
 		}
 		for range 150 {
-			before = View{} // what leaves with these entries may have been changed by them
+			before = View{} // these entries may change an execution before they archive it
 			c.step()
 			if id := c.exec(); o.kept[id] != nil && c.r.IntN(4) == 0 {
 				c.recall(o.kept[id])
@@ -357,7 +357,7 @@ func TestRandomDepartures(t *testing.T) {
 	}
 }
 
-// termsIn gives the terms of all fields of an execution and of its tasks.
+// termsIn returns the terms of all fields of an execution and of its tasks.
 func termsIn(v View, id ExecID) []uint64 {
 	var all search.Terms
 	e, _ := v.s().find(id)
@@ -382,7 +382,7 @@ func checkSignatures(t *testing.T, s *State) {
 	}
 }
 
-// searchPast compares searches over State and what has left it with those over a State that has all.
+// searchPast compares searches of State and the archive with searches of a State that has all executions.
 func searchPast(t *testing.T, c *chaos, o *outside) {
 	t.Helper()
 	v, whole := c.b.View(), c.a.View().Shelf()
@@ -424,7 +424,7 @@ func idsOf(p Page) (ids []string) {
 	return ids
 }
 
-// BenchmarkKeep is what each node does for an execution of three steps that leaves.
+// BenchmarkKeep measures the work of each node to archive an execution of three steps.
 func BenchmarkKeep(b *testing.B) {
 	w := newTwin(b)
 	w.define(`{"name":"three","version":1,"schemaVersion":2,"tasks":[

@@ -6,29 +6,30 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// A command works on an archived execution by first loading it into State. A loaded execution is a
-// cache of its archived copy: commands find it by id, but it is in no index, and searches, counts, keys
-// and retention still use the copy. If nothing changes it, State drops it again and nobody can tell that
-// it was loaded. The first change unarchives it: the copy gets a tombstone, and State is the authority.
+// A command works on an archived execution by first loading it into State. A loaded execution is a cache of its
+// archived copy: commands find it by id, but it is in no index, and searches, counts, keys and retention still use
+// the copy. If nothing changes the execution, State drops it again and the load has no visible effect. The first
+// change unarchives it: the copy gets a tombstone, and State is the authority.
 
-// loadsAreInvisible is the version from which that holds. Before, loading unarchived an execution.
+// loadsAreInvisible is the State version from which loading has no visible effect. In earlier versions, loading
+// unarchived an execution.
 const loadsAreInvisible = Version8
 
-// RecallExecution loads an archived execution into State. A large one comes in several parts, and can
-// be found with the last.
+// RecallExecution loads an archived execution into State. A large execution is loaded in several parts, and becomes
+// visible with the last part.
 type RecallExecution struct {
 	Exec   ExecID
-	Left   uint64   // Kept.Left: when what is brought back has left
+	Left   uint64   // Kept.Left: the index of the entry that archived this copy
 	Body   []byte   // a part of Kept.Body
-	Shared [][]byte // that of Kept, with the first part
+	Shared [][]byte // Kept.Shared, in the first part only
 	Part   uint32   // from 1
 	Parts  uint32
 }
 
-// partBytes is about how large a part is. One record alone may take more, and comes nevertheless.
+// partBytes is the approximate size of a part. A single larger record still forms one part.
 const partBytes = MaxCommandBytes / 2
 
-// maxRecalled bounds the payloads of a record for which an entry has room beside a part.
+// maxRecalled limits the payloads of a record that fits into an entry together with a part.
 const maxRecalled = MaxCommandBytes - partBytes - 64<<10
 
 func (c *RecallExecution) fields(f *store.Codec) {
@@ -71,8 +72,8 @@ func (v View) Recall(k *Kept) ([]*Command, error) {
 	return list, nil
 }
 
-// Recalled is how many parts State has of an execution that comes back, 0 unless some are missing.
-// Whoever needs the execution next brings the rest.
+// Recalled returns the number of parts that State has of a partly loaded execution, or 0 if no part is missing. The
+// next caller that needs the execution loads the remaining parts.
 func (v View) Recalled(id ExecID) int {
 	if e, ok := v.s().executions.Get(id); ok {
 		return int(e.parts)
@@ -80,7 +81,7 @@ func (v View) Recalled(id ExecID) int {
 	return 0
 }
 
-// split cuts what is there of an execution into parts that a command and an entry can bear.
+// split divides the records of an execution into parts that fit the limits of a command and an entry.
 func (r *remains) split() []*remains {
 	part := &remains{exec: r.exec, queues: r.queues}
 	all, size, rows := []*remains{part}, 0, 0
@@ -111,7 +112,7 @@ func (r *remains) split() []*remains {
 func (c *RecallExecution) do(s *State) (Result, *Rejection) {
 	e, here := s.executions.Get(c.Exec)
 	switch {
-	case !s.since(Version3):
+	case !s.since(finishedAreArchived):
 		return Result{}, reject(Conflict, "archiving is unavailable until all nodes are upgraded")
 	case here && !e.gone:
 		return Result{Exec: c.Exec, Repeated: true}, nil
@@ -133,7 +134,7 @@ func (c *RecallExecution) do(s *State) (Result, *Rejection) {
 		return Result{}, badField("body", err.Error())
 	}
 	if !here {
-		if e, err = s.comes(k, r); err != nil {
+		if e, err = s.beginLoad(k, r); err != nil {
 			return Result{}, badField("shared", err.Error())
 		}
 	}
@@ -152,12 +153,12 @@ func (c *RecallExecution) do(s *State) (Result, *Rejection) {
 			return Result{}, badField("body", err.Error())
 		}
 	}
-	s.isBack(e)
+	s.finishLoad(e)
 	return Result{Exec: c.Exec}, nil
 }
 
-// comes makes the execution itself, which nobody sees until all parts are there.
-func (s *State) comes(k *Kept, r *remains) (*execution, error) {
+// beginLoad inserts the execution record, which stays hidden until all parts are loaded.
+func (s *State) beginLoad(k *Kept, r *remains) (*execution, error) {
 	if r.exec == nil || r.exec.id != k.Exec {
 		return nil, ErrCorrupt
 	}
@@ -171,10 +172,10 @@ func (s *State) comes(k *Kept, r *remains) (*execution, error) {
 	return e, nil
 }
 
-// isBack shows an execution to readers and verbs again.
-func (s *State) isBack(e *execution) {
+// finishLoad makes an execution visible to readers and operations again.
+func (s *State) finishLoad(e *execution) {
 	e.gone, e.sweep, e.parts = false, sweepNone, 0
-	s.lingers(e)
+	s.restartStay(e)
 	if e.loaded() {
 		return
 	}
@@ -206,8 +207,8 @@ func (s *State) changing(e *execution) *execution {
 	return e
 }
 
-// unarchive makes State the authority on an execution, if that is loaded. It keeps its age. The caller
-// may change e.
+// unarchive makes State the authority on a loaded execution, and ignores other executions. The execution keeps its
+// age. The caller must be allowed to change e.
 func (s *State) unarchive(e *execution) {
 	if !e.loaded() {
 		return
@@ -218,8 +219,8 @@ func (s *State) unarchive(e *execution) {
 	s.indexKey(e)
 }
 
-// unload drops a loaded execution from State, or the parts of one that never came whole. A child that
-// its parent may continue stays with the parent.
+// unload drops a fully or partly loaded execution from State. A child that its parent may continue stays with the
+// parent.
 func (s *State) unload(e *execution) {
 	if !s.hidden(e) && s.parentHolds(e) {
 		if parent, _ := s.find(e.parent.Exec); !parent.loaded() {
@@ -231,8 +232,8 @@ func (s *State) unload(e *execution) {
 	s.beginPurge(e)
 }
 
-// recallID is the request id of a part: a body that was read long ago cannot undo what happened
-// to the execution since it came back.
+// recallID returns the request id of a part. The id prevents a stale body from undoing changes that were made to
+// the execution after it was restored.
 func recallID(id ExecID, left uint64, part uint32) RequestID {
 	b := binary.BigEndian.AppendUint64(nil, id.Hi)
 	b = binary.BigEndian.AppendUint64(b, id.Lo)

@@ -5,14 +5,14 @@ import (
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
-// What a step names may have left State: the execution that it reads, or the one that has the
-// idempotency key of what it starts. Then the record waits, as for a script, until a worker of the
-// server has brought that back or has found that there is none, and the step is done anew.
+// A step may refer to an archived execution: the execution that it reads, or the holder of the idempotency key that
+// it starts an execution with. The task then waits, as it does for a script, until a built-in worker has loaded
+// that execution or found that it does not exist. Then the step runs again.
 
-// RecallQueue holds the records that wait so.
+// RecallQueue holds the tasks that wait for an archive lookup.
 const RecallQueue Queue = "$recall"
 
-// fetches lets a record wait for what it names, unless that has been looked for.
+// fetches makes a task wait for an archive lookup, unless the lookup is done or nothing was ever archived.
 func (s *State) fetches(t *task) bool {
 	if s.lastLeft == 0 || s.scratch.fetched {
 		return false
@@ -21,7 +21,7 @@ func (s *State) fetches(t *task) bool {
 	return true
 }
 
-// waitsForKey lets a record wait if the holder of a key must be looked up in the archive first.
+// waitsForKey makes a task wait if the holder of a key must be looked up in the archive first.
 func (s *State) waitsForKey(t *task, key startKey, strategy Strategy) bool {
 	if !s.since(oneKeyRule) {
 		return !s.keys.Has(key) && s.fetches(t)
@@ -57,20 +57,20 @@ func readLookup(result []byte) (evidence Outside) {
 	return evidence
 }
 
-// fetched does a step again whose record has waited.
+// fetched runs a step again after its archive lookup.
 func (s *State) fetched(r *run, t *task, n *def.Node, a finding) {
 	if a.failure != JobDone {
 		s.failInline(r, t, TaskStatusFailed, join("what has ended could not be looked up: ", a.text()))
 		return
 	}
 	s.rest(t)
-	final := true // an execution that State lacks now does not exist
+	final := true // an execution that is not in State now does not exist
 	if s.since(oneKeyRule) {
 		o := readLookup(a.result)
 		s.scratch.holders, s.scratch.holdersAt = []KeyHolder{{Key: o.Key, Exec: o.Holder}}, o.At
 		final = o.At != 0 && o.Holder.IsZero()
 	}
-	if acts(n.Kind) { // by an item of its own
+	if acts(n.Kind) { // runs as a separate work item
 		i := item{kind: itemAct, exec: r.e.id, serial: t.id.Serial}
 		if final {
 			i.done = 1
@@ -83,7 +83,7 @@ func (s *State) fetched(r *run, t *task, n *def.Node, a finding) {
 	s.scratch.fetched = false
 }
 
-// recallInput is what the worker is to look for: an execution by its id, or by its key.
+// recallInput returns the input of the lookup job, which identifies an execution by id or by key.
 func (s *State) recallInput(e *execution, t *task, n *def.Node) []byte {
 	id, name, key := "", "", ""
 	switch n.Kind {
@@ -116,7 +116,7 @@ func (s *State) recallInput(e *execution, t *task, n *def.Node) []byte {
 	return append(b, '}')
 }
 
-// definitionName is the name of the definition that is started.
+// definitionName returns the name of the definition to start.
 func (c *StartExecution) definitionName() string {
 	if len(c.Definition) > 0 {
 		return DefinitionName(c.Definition)

@@ -8,19 +8,19 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// Shelf is a View on which executions are laid that have left State: they are read from it like all
-// others. It is for one goroutine.
+// Shelf overlays archived executions on a View, so that they can be read like all other executions. It is not safe
+// for concurrent use.
 type Shelf struct{ s *State }
 
-// Shelf gives a View to lay executions on. It costs little, and the View does not change.
+// Shelf returns an empty overlay on the View. The call is cheap, and the View does not change.
 func (v View) Shelf() *Shelf { return &Shelf{v.fork()} }
 
-// View gives all that is on the shelf, also what is laid on it later.
+// View returns a View of the overlay, which also shows executions that are added later.
 func (x *Shelf) View() View { return View{x.s} }
 
-// Lay adds an execution, unless it is there. The error says that what was kept of it cannot be read.
+// Lay adds an archived execution, unless it is present. It returns an error if the record cannot be decoded.
 func (x *Shelf) Lay(k *Kept) error {
-	if e, ok := x.s.find(k.Exec); ok { // what State still has of one that left, or has again, is covered
+	if e, ok := x.s.find(k.Exec); ok { // State still has the execution, or has loaded it again
 		if e.loaded() {
 			e = x.s.executions.Mut(e)
 			e.copyIndex = 0
@@ -50,7 +50,7 @@ func (x *Shelf) Lay(k *Kept) error {
 	return nil
 }
 
-// fork is a State of its own that begins as the View.
+// fork returns an independent State that starts with the contents of the View.
 func (v View) fork() *State {
 	of := v.s()
 	s := &State{
@@ -61,7 +61,7 @@ func (v View) fork() *State {
 	return s
 }
 
-// adopt gives the number that the last of some plans has here, each of which succeeds the one before.
+// adopt interns a chain of plans, each the successor of the previous one, and returns the id of the last.
 func (s *State) adopt(plans []*def.Plan) planID {
 	p := s.intern(plans[0])
 	for _, next := range plans[1:] {
@@ -70,7 +70,7 @@ func (s *State) adopt(plans []*def.Plan) planID {
 	return p.id
 }
 
-// decodeKept reads what was kept of an execution, or a part of it.
+// decodeKept decodes an archived execution, or a part of one.
 func decodeKept(k *Kept) (*remains, error) {
 	r, f := &remains{}, store.Read(k.Body)
 	r.fields(&f)
@@ -88,10 +88,10 @@ func decodeKept(k *Kept) (*remains, error) {
 	return r, nil
 }
 
-// errNoPlan says that a definition that was once taken does not compile.
+// errNoPlan reports that a previously accepted definition does not compile.
 var errNoPlan = errors.New("the definition that it ran by does not compile")
 
-// planOfKept gives the plan of the last of some definitions, each of which succeeds the one before.
+// planOfKept returns the plan of the last of a chain of definitions, each the successor of the previous one.
 func (s *State) planOfKept(sources [][]byte) (planID, error) {
 	var over planID
 	for _, source := range sources {
@@ -116,7 +116,7 @@ func (s *State) planOfKept(sources [][]byte) (planID, error) {
 	return over, nil
 }
 
-// planOver finds the plan of a source, that succeeds another one unless over is 0.
+// planOver finds the plan of a source. Unless over is 0, the plan must be a successor of over.
 func (s *State) planOver(over planID, source []byte) (*plan, bool) {
 	if over != 0 {
 		return s.knownSuccessor(over, source)
@@ -125,7 +125,7 @@ func (s *State) planOver(over planID, source []byte) (*plan, bool) {
 	return p, ok && p.over == 0 && bytes.Equal(p.source.raw, source)
 }
 
-// putExecution makes the record of an execution part of State again.
+// putExecution inserts an archived execution record into State.
 func (s *State) putExecution(kept *execution, plan planID) *execution {
 	e := *kept
 	e.plan = plan
@@ -134,8 +134,8 @@ func (s *State) putExecution(kept *execution, plan planID) *execution {
 	return s.executions.Insert(&e)
 }
 
-// putRecords makes the records of an execution part of State again, with what hangs on them. The
-// caller sees to the steps of fragments, and to the rows by which an execution is found.
+// putRecords inserts the tasks of an execution and their dependent rows into State. The caller must derive the
+// steps of fragments and index the execution.
 func (s *State) putRecords(e *execution, r *remains) {
 	queues := make(map[queueID]queueID, len(r.queues))
 	for _, q := range r.queues {

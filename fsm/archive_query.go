@@ -7,18 +7,18 @@ import (
 	"github.com/pawlhq/pawl/fsm/search"
 )
 
-// Past is where executions are that have left State, as of the index of one View.
+// Past reads the archive as of the index of one View.
 type Past interface {
-	// Kept gives one, nil when there is none.
+	// Kept returns an archived execution, or nil if there is none.
 	Kept(id ExecID) (*Kept, error)
-	// Scan begins to give those that a search may select.
+	// Scan returns a cursor over the executions that a search may select.
 	Scan(q PastQuery) PastCursor
-	// Count is how many have a status, 0 for any; of one definition, or of all. When that is not
-	// known they have to be scanned.
+	// Count returns the number of executions with a status (0 for any) and a definition (empty for any). If the
+	// number is not known, the caller must scan.
 	Count(status Status, definition string) (n int, known bool)
 }
 
-// With gives a View that also shows an execution which has left State, if past has it.
+// With returns a View that also shows an archived execution, if past has it.
 func (v View) With(id ExecID, past Past) (View, error) {
 	if _, ok := v.s().find(id); ok || past == nil {
 		return v, nil
@@ -31,8 +31,8 @@ func (v View) With(id ExecID, past Past) (View, error) {
 	return shelf.View(), shelf.Lay(k)
 }
 
-// Relatives gives what may go on together with an execution that is on the shelf: what it is a
-// child of, and children of it that did not succeed.
+// Relatives returns the executions that may continue together with an execution in the overlay: its parent and its
+// unsuccessful children.
 func (x *Shelf) Relatives(id ExecID) []ExecID {
 	e, ok := x.s.find(id)
 	if !ok {
@@ -50,51 +50,49 @@ func (x *Shelf) Relatives(id ExecID) []ExecID {
 	return all
 }
 
-// PastCursor gives executions one after the other.
+// PastCursor iterates over archived executions.
 type PastCursor interface {
-	// Next gives nil at the end.
+	// Next returns the next execution, or nil at the end.
 	Next() (*Kept, error)
 	Close()
 }
 
-// PastQuery narrows a scan. What it gives need not satisfy the search, but all that do are there.
+// PastQuery narrows a scan. The scan returns every execution that matches the search, and may return others.
 type PastQuery struct {
-	// Any has groups of terms: what a search selects has one of each.
+	// Any lists groups of terms. A matching execution has at least one term of each group.
 	Any [][]uint64
-	// Key, unless 0, says that one of them is a KeyTerm alone.
+	// Key, unless 0, is a KeyTerm that forms one of the groups by itself.
 	Key uint64
-	// From and To bound when an execution was created, both included.
+	// From and To are inclusive bounds on the creation time.
 	From, To Millis
-	// LeftFrom is when it left State at the earliest.
+	// LeftFrom is the earliest archiving time.
 	LeftFrom Millis
 	// Definitions and Statuses, unless nil, list the only ones that the search can select. They decide
 	// whether a gap in the history matters; a scan may still return others.
 	Definitions []string
 	Statuses    []Status
-	// Behind is the execution behind which to begin, zero for the beginning; BehindAt is when it
-	// was created.
+	// Behind is the execution after which the scan starts, or zero to start at the beginning. BehindAt is its
+	// creation time.
 	Behind   ExecID
 	BehindAt Millis
-	// Oldest wants the oldest first. Otherwise it is the newest, and of two that were created at
-	// the same time the one with the higher id.
+	// Oldest selects oldest-first order. Otherwise the newest execution comes first, and the higher id wins a tie.
 	Oldest bool
 }
 
-// timeline walks the executions that a search looks at in the order of time, those in State and
-// those that have left it.
+// timeline iterates over the candidates of a search in time order, merging State and the archive.
 type timeline struct {
 	v      View
-	shelf  *Shelf // made when the first comes from outside
-	laid   int    // bytes on it
+	shelf  *Shelf // created for the first archived execution
+	laid   int    // bytes in the overlay
 	inside *walker
 	past   Past
 	cursor PastCursor
 	oldest bool
-	needs  [][]uint64 // of a search for executions: those in State that lack them are passed over
+	needs  [][]uint64 // in an execution search, skips executions in State that lack these terms
 
-	next   timeKey // in State
+	next   timeKey // next execution in State
 	more   bool
-	kept   *Kept // outside
+	kept   *Kept // next archived execution
 	failed error
 }
 
@@ -113,7 +111,7 @@ func (v View) timeline(spans []span, q PastQuery, past Past) *timeline {
 func pastQuery(s *search.Search, behind timeKey, oldest bool) PastQuery {
 	q := PastQuery{Any: s.Needs(), Behind: behind.exec, BehindAt: behind.created, Oldest: oldest}
 	q.From, q.To = startTimes(s.Condition())
-	for _, c := range partsOf(s.Condition()) { // nothing leaves before it has ended
+	for _, c := range partsOf(s.Condition()) { // an execution is archived only after it has finished
 		if c.Field == search.End && (c.Op == query.Greater || c.Op == query.GreaterOrEqual) && c.Values[0].Whole {
 			q.LeftFrom = max(q.LeftFrom, Millis(c.Values[0].Num))
 		}
@@ -145,7 +143,7 @@ func excludesStatus(c *search.Condition, status Status) bool {
 	return listed && !slices.Contains(allowed, status)
 }
 
-// startTimes gives the bounds that a condition sets to when executions were created.
+// startTimes returns the bounds that a condition sets on the creation time of executions.
 func startTimes(c *search.Condition) (from, to Millis) {
 	from, to = firstTime, lastTime
 	for _, part := range partsOf(c) {
@@ -156,15 +154,15 @@ func startTimes(c *search.Condition) (from, to Millis) {
 	return from, to
 }
 
-// countPast counts what satisfies a condition outside of State, if that asks for no more than
-// definitions and statuses.
+// countPast counts the archived executions that match a condition, if the condition tests only definitions and
+// statuses.
 func countPast(past Past, c *search.Condition) (n int, ok bool) {
 	names, statuses := []string{""}, []Status{0}
 	for _, part := range partsOf(c) {
 		switch {
 		case part.Field == search.WorkflowType && names[0] == "":
 			names, ok = textsOf(&part)
-			ok = ok && !slices.Contains(names, "") // which Count takes for all
+			ok = ok && !slices.Contains(names, "") // Count treats the empty name as any definition
 		case part.Field == search.Status && statuses[0] == 0:
 			statuses, ok = statusesOf(&part)
 		default:
@@ -186,7 +184,7 @@ func countPast(past Past, c *search.Condition) (n int, ok bool) {
 	return n, true
 }
 
-// fetch reads on outside.
+// fetch reads the next archived execution.
 func (l *timeline) fetch() {
 	if l.kept, l.failed = l.cursor.Next(); l.failed != nil {
 		l.kept = nil
@@ -199,7 +197,7 @@ func (l *timeline) close() {
 	}
 }
 
-// view shows State, and what the timeline has given last.
+// view returns a View of State and of the execution that the timeline returned last.
 func (l *timeline) view() View {
 	if l.shelf == nil {
 		return l.v
@@ -207,7 +205,7 @@ func (l *timeline) view() View {
 	return l.shelf.View()
 }
 
-// take gives the next execution. It ends early with an error in failed.
+// take returns the next execution. After an error, it stops early and leaves the error in failed.
 func (l *timeline) take() (timeKey, *execution, bool) {
 	for l.failed == nil && (l.more || l.kept != nil) {
 		k := l.next
@@ -227,14 +225,14 @@ func (l *timeline) take() (timeKey, *execution, bool) {
 		if len(l.needs) > 0 && !search.Signature(l.v.s().executions.Note(k.exec)).Meets(l.needs) {
 			continue
 		}
-		if e, found := l.v.s().find(k.exec); found && !e.loaded() { // the archive has a loaded one
+		if e, found := l.v.s().find(k.exec); found && !e.loaded() { // the scan returns loaded executions
 			return k, e, true
 		}
 	}
 	return timeKey{}, nil, false
 }
 
-// maxLaid bounds what a search holds of the executions that it has read, but for the last.
+// maxLaid limits the bytes of archived executions that a search holds, excluding the last one read.
 const maxLaid = 8 << 20
 
 func (l *timeline) lay(k *Kept) error {
@@ -245,7 +243,7 @@ func (l *timeline) lay(k *Kept) error {
 	return l.shelf.Lay(k)
 }
 
-// find gives an execution wherever it is.
+// find returns an execution from State or from the archive.
 func (l *timeline) find(id ExecID) (*execution, bool) {
 	e, ok := l.view().s().find(id)
 	if ok || l.past == nil || l.failed != nil {
@@ -275,7 +273,7 @@ func (l *timeline) add(page *Page, id ExecID, payloads bool) {
 	page.View = l.view()
 }
 
-// subjects gives executions to a search.
+// subjects yields the executions as search subjects.
 func (l *timeline) subjects(yield func(search.Position, search.Subject) bool) {
 	for k, e, ok := l.take(); ok; k, e, ok = l.take() {
 		if !yield(k.at(0), executionSubject{v: l.view(), e: e}) {

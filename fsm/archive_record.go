@@ -6,20 +6,20 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// Left is an execution on its way out of State: what readers were shown of it at that index.
+// Left is an execution that is being archived, as readers saw it at that index.
 type Left struct {
 	Exec  ExecID
-	Size  int // of its payloads; a guess if it is unread
+	Size  int // size of the payloads; an estimate if unread is set
 	index uint64
 	at    Micros
-	plans []*def.Plan // that of its definition last, before it those that it has gone over from
+	plans []*def.Plan // earlier plans that it was upgraded from, and then its current plan
 	remains
-	// unread says that remains has only the execution itself. Who keeps it reads the rest from a View.
+	// unread means that remains has only the execution record. The Keeper reads the other records from a View.
 	unread bool
 	from   View
 }
 
-// whole is l with all its records.
+// whole returns l with all its records.
 func (l *Left) whole() *Left {
 	if !l.unread {
 		return l
@@ -29,15 +29,15 @@ func (l *Left) whole() *Left {
 	return &own
 }
 
-// remains is all that State held of an execution and cannot make again. Stored.
+// remains holds all data of an execution that State cannot derive. It is a stored format.
 type remains struct {
 	exec      *execution
 	tasks     []*task
 	fragments []*fragment
-	latest    []uint32 // serials of the records that are the newest of their steps
+	latest    []uint32 // serial of the newest task of each step
 	logs      []loggedLine
-	queues    []namedQueue // that its records have been in
-	messages  []inboxRow   // unread
+	queues    []namedQueue // queues that the tasks have been in
+	messages  []inboxRow   // unread messages
 }
 
 type loggedLine struct {
@@ -69,7 +69,7 @@ func (r *remains) fields(f *store.Codec) {
 	store.List(f, 7, &r.messages, (*inboxRow).fields)
 }
 
-// recordFields is a field that repeats, once for each record.
+// recordFields encodes or decodes a repeated field with one element per record.
 func recordFields[R any](f *store.Codec, tag int, list *[]*R, fields func(*R, *store.Codec)) {
 	store.Each(f, tag, list, func(f *store.Codec, tag int, r **R) {
 		if f.Reading() {
@@ -79,8 +79,8 @@ func recordFields[R any](f *store.Codec, tag int, list *[]*R, fields func(*R, *s
 	})
 }
 
-// remainsOf gathers what State holds of an execution. The records are those of State: nothing
-// changes them once it has left.
+// remainsOf collects the data of an execution. It shares the records with State, which is safe because they do not
+// change after archiving.
 func (s *State) remainsOf(e *execution) remains {
 	few := min(e.nextSerial, 64) // a guess: a loop may have dropped most of its tasks
 	r := remains{exec: e.asKept(), tasks: make([]*task, 0, few), latest: make([]uint32, 0, few), queues: make([]namedQueue, 0, min(few, 4))}
@@ -113,7 +113,7 @@ func (s *State) remainsOf(e *execution) remains {
 	return r
 }
 
-// asKept is a copy of e as it is kept.
+// asKept returns a copy of e in its archived form.
 func (e *execution) asKept() *execution {
 	own := *e
 	own.Meta, own.dormant = store.Meta{}, 0
@@ -121,7 +121,7 @@ func (e *execution) asKept() *execution {
 	return &own
 }
 
-// nameQueue notes the name of a queue, which may have another number where the record is read.
+// nameQueue records the name of a queue, because its id may differ in the State that reads the record.
 func (s *State) nameQueue(r *remains, id queueID) {
 	for i := len(r.queues) - 1; i >= 0; i-- {
 		if r.queues[i].id == id {
@@ -133,7 +133,7 @@ func (s *State) nameQueue(r *remains, id queueID) {
 	}
 }
 
-// plansOf gives the plans by which an execution has run, its own last.
+// plansOf returns the plans that an execution has used, with the current plan last.
 func (s *State) plansOf(e *execution) []*def.Plan {
 	list := make([]*def.Plan, s.upgrades(e.plan)+1)
 	for i, id := len(list)-1, e.plan; i >= 0; i-- {
@@ -156,10 +156,10 @@ func MayHaveRestarted(k *Kept) bool {
 	return err != nil || len(r.tasks) == 0 || r.tasks[0].id.Serial > 1
 }
 
-// startKeyText is what an execution is found by that has an idempotency key.
+// startKeyText returns the search value of an execution that has an idempotency key.
 func startKeyText(definition, key string) string { return join(definition, "\x00", key) }
 
-// KeyTerm is the term of executions of a definition that were started with an idempotency key.
+// KeyTerm returns the search term of the executions of a definition that were started with an idempotency key.
 func KeyTerm(definition, key string) uint64 {
 	return search.ValueTerm(search.StartKey, startKeyText(definition, key))
 }

@@ -5,14 +5,18 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// Who has a HUMAN task follows from its input and the time, so passing it on takes no timer and no
-// entry. Stored are only what a verb has changed, and in task.ready when the task times out.
+// The assignee of a HUMAN task is derived from its input and the time, so escalation needs no timer and no log
+// entry. State stores only the changes that operations made, and the timeout in task.ready.
 
-// assignment is the place of a HUMAN task among the assignments of its input. It never changes.
+// humanTasksAreAssigned is the State version from which HUMAN tasks can be assigned and escalated, and time out
+// with their last assignment.
+const humanTasksAreAssigned = Version4
+
+// assignment is the position of a HUMAN task in the list of assignments in its input. It is immutable.
 type assignment struct {
-	n     uint32 // which of them holds, from 0
+	n     uint32 // index of the current assignment, from 0
 	since Millis
-	given bool // user stands in for the one that the input names
+	given bool // user replaces the assignee in the input
 	user  string
 }
 
@@ -23,7 +27,7 @@ func (a *assignment) fields(f *store.Codec) {
 	store.Str(f, 4, &a.user)
 }
 
-// assignmentAt is the assignment that holds at a time. The last one holds beyond its end.
+// assignmentAt returns the assignment in effect at a time. The last assignment stays in effect after its end.
 func (t *task) assignmentAt(h *def.HumanTask, now Millis) assignment {
 	a := assignment{since: t.start}
 	if assigned := t.rareState().assigned; assigned != nil {
@@ -37,7 +41,7 @@ func (t *task) assignmentAt(h *def.HumanTask, now Millis) assignment {
 
 func (a *assignment) last(h *def.HumanTask) bool { return int(a.n)+1 >= len(h.Assignments) }
 
-// end is when its time is over, 0 for never.
+// end returns the time at which the assignment expires, or 0 for never.
 func (a *assignment) end(h *def.HumanTask) Millis {
 	if int(a.n) >= len(h.Assignments) || h.Assignments[a.n].Millis == 0 {
 		return 0
@@ -52,9 +56,9 @@ func (a *assignment) assignee(h *def.HumanTask) string {
 	return h.Assignments[a.n].User
 }
 
-// armHuman lets a HUMAN task time out with its last assignment, if its input says so.
+// armHuman sets a HUMAN task to time out with its last assignment, if its input requests that.
 func (s *State) armHuman(t *task) {
-	if !s.since(Version4) || t.place != placeWaiting {
+	if !s.since(humanTasksAreAssigned) || t.place != placeWaiting {
 		return
 	}
 	if h := def.ReadHumanTask(t.input.bytes()); h.Terminates {
@@ -65,11 +69,10 @@ func (s *State) armHuman(t *task) {
 	}
 }
 
-// AssignTask puts somebody else in the place of the assignee of a HUMAN task. The time of that
-// assignment begins anew.
+// AssignTask replaces the assignee of a HUMAN task, and restarts the time of the current assignment.
 type AssignTask struct {
 	Task     TaskID
-	Assignee string // empty: nobody
+	Assignee string // empty leaves the task unassigned
 }
 
 func (c *AssignTask) fields(f *store.Codec) {
@@ -90,7 +93,7 @@ func (c *AssignTask) do(s *State) (Result, *Rejection) {
 	return s.assign(t, assignment{n: t.assignmentAt(&h, s.now).n, since: s.now, given: true, user: c.Assignee}), nil
 }
 
-// EscalateTask passes a HUMAN task on to its next assignment now.
+// EscalateTask moves a HUMAN task to its next assignment immediately.
 type EscalateTask struct{ Task TaskID }
 
 func (c *EscalateTask) fields(f *store.Codec) { taskID(f, 1, &c.Task) }
@@ -112,7 +115,7 @@ func (c *EscalateTask) do(s *State) (Result, *Rejection) {
 
 // assignable finds a HUMAN task that waits for its answer.
 func (s *State) assignable(id TaskID) (*task, *Rejection) {
-	if !s.since(Version4) {
+	if !s.since(humanTasksAreAssigned) {
 		return nil, reject(Conflict, "tasks cannot be assigned until all nodes are upgraded")
 	}
 	t, ok := s.findTask(id)

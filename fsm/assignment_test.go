@@ -22,7 +22,7 @@ func peopleStart(members string) *StartExecution {
 	return &StartExecution{Name: "ask", Definition: []byte(askingPeople), Input: []byte(`{"h":{` + members + `}}`)}
 }
 
-// assignment is a random verb on a HUMAN task, or a start that makes one.
+// assignment returns a random operation on a HUMAN task, or a start that creates such a task.
 func (c *chaos) assignment() Body {
 	open, _ := c.a.View().HumanTasks(HumanQuery{Limit: 8, Now: c.now})
 	if len(open) == 0 || c.r.IntN(4) == 0 {

@@ -1,14 +1,14 @@
 package fsm
 
 const (
-	// maxDryRelatives bounds the executions that a dry run reads besides those that it is asked for.
+	// maxDryRelatives limits the executions that a dry run reads in addition to the requested ones.
 	maxDryRelatives = 1000
-	// maxDryRounds bounds how often it sweeps and asks again for what was busy, as a server would.
+	// maxDryRounds limits how often a dry run runs background work and retries busy executions, as a server would.
 	maxDryRounds = 16
 )
 
-// DryRun gives the answer that a valid Bulk or RerunExecution would get as of a View. It does the
-// verb to a copy, so the refusals are those of the verb itself. The error is of past, which may be nil.
+// DryRun returns the result that a valid Bulk or RerunExecution would have as of a View. It applies the operation
+// to a copy, so the rejections are those of the real operation. Errors come from past, which may be nil.
 func DryRun(v View, past Past, b Body) (Result, error) {
 	x := v.Shelf()
 	switch c := b.(type) {
@@ -26,7 +26,7 @@ func DryRun(v View, past Past, b Body) (Result, error) {
 	panic("fsm: a command that has no dry run")
 }
 
-// layFamilies lays on the shelf what would come back for a verb.
+// layFamilies adds the archived executions that an operation would restore to the overlay.
 func (x *Shelf) layFamilies(past Past, ids []ExecID) error {
 	ids = ids[:len(ids):len(ids)]
 	seen := map[ExecID]bool{{}: true}
@@ -50,7 +50,7 @@ func (x *Shelf) layFamilies(past Past, ids []ExecID) error {
 	return nil
 }
 
-// try does a command as the next entry would, without timers and leases.
+// try applies a command as the next entry would, without timers and leases.
 func (x *Shelf) try(b Body) Result {
 	x.s.begin(x.s.index+1, &Entry{Work: MaxWork})
 	x.s.scratch.steps = MaxSteps

@@ -6,7 +6,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-// A dry run that wrote to what it shares with State would set the twins apart, or fail Verify.
+// A dry run that wrote to data shared with State would make the two state machines diverge, or fail Verify.
 func TestDryRunsForetellVerbsAndChangeNothing(t *testing.T) {
 	for i := range seed.Runs(t, 10) {
 		c := newChaos(t, seed.Of(t)+i, &coverage{done: map[string]int{}, refused: map[Code]int{}})

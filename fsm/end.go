@@ -192,12 +192,12 @@ func (s *State) swept(e *execution) {
 	switch {
 	case e.gone:
 		s.beginPurge(e)
-	case s.hurries(e):
+	case s.archivesEarly(e):
 		s.rests(e, max(1, s.now-max(0, s.stayTime()-longStay)))
 	case s.expiresSoon(e):
 		s.restsBriefly(e)
 	case s.since(Version3) && e.idempotencyKey != "":
-		s.lingers(e)
+		s.restartStay(e)
 	case s.since(Version3):
 		s.rests(e, s.now)
 	}

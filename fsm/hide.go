@@ -74,7 +74,7 @@ func (s *State) removeTask(e *execution, t *task) {
 
 // discard takes a record away, and what is only there for it.
 func (s *State) discard(t *task) {
-	s.restsAlone(t)
+	s.releaseChild(t)
 	s.dropLogs(t.id)
 	if f, ok := s.fragments.Get(t.id); ok {
 		s.fragments.Remove(f)

@@ -8,35 +8,35 @@ import (
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
-// Bounds of one page of HUMAN tasks: how many it looks at, and the bytes of their payloads and schemas.
+// Limits of one page of HUMAN tasks: the tasks scanned, and the bytes of their payloads and schemas.
 const (
 	maxHumanScan  = 10_000
 	maxHumanBytes = 4 << 20
 )
 
-// HumanTask is a HUMAN task that waits for its answer, as readers see it at some time.
+// HumanTask describes a HUMAN task that waits for its answer, as of a given time.
 type HumanTask struct {
 	Task       TaskInfo
 	Definition string
 	Title      string
 	Assignee   string
-	Due        Millis // when the time of the assignment is over, 0 for never
-	Escalates  Millis // the same, if there is a next one
-	Next       string // assignee of that
-	Overdue    bool   // the time of the last is over
-	Schema     []byte // of the answer, nil when there is none
+	Due        Millis // end of the current assignment, 0 for never
+	Escalates  Millis // equals Due if there is a next assignment
+	Next       string // assignee of the next assignment
+	Overdue    bool   // the last assignment has expired
+	Schema     []byte // schema of the answer, nil if there is none
 	Problems   []def.Problem
 }
 
 // HumanQuery asks for a page of HUMAN tasks.
 type HumanQuery struct {
-	Assignee string // empty: anybody, or nobody
+	Assignee string // empty matches all tasks, including unassigned ones
 	From     TaskID
 	Limit    int
-	Now      Millis // cluster time, which goes on between entries
+	Now      Millis // cluster time, which also advances between entries
 }
 
-// HumanTasks gives the HUMAN tasks that wait, by id, and where to go on; that is zero at the end.
+// HumanTasks returns the waiting HUMAN tasks in id order, and the start of the next page, which is zero at the end.
 func (v View) HumanTasks(q HumanQuery) (page []HumanTask, next TaskID) {
 	const taskType = "HUMAN"
 	looked, bytes := 0, 0
@@ -56,7 +56,7 @@ func (v View) HumanTasks(q HumanQuery) (page []HumanTask, next TaskID) {
 	return page, TaskID{}
 }
 
-// HumanTask gives a task as of a time, if it is a HUMAN task that waits.
+// HumanTask returns a task as of a time, if it is a waiting HUMAN task.
 func (v View) HumanTask(id TaskID, now Millis) (HumanTask, bool) {
 	t, ok := v.s().findTask(id)
 	if !ok {
@@ -67,7 +67,7 @@ func (v View) HumanTask(id TaskID, now Millis) (HumanTask, bool) {
 		return HumanTask{}, false
 	}
 	x := HumanTask{Task: v.info(e, t), Definition: v.s().planOf(e).Name}
-	h := def.ReadHumanTask(x.Task.Input) // so what is masked there stays so
+	h := def.ReadHumanTask(x.Task.Input) // reads the masked input, so masked values stay hidden
 	a := t.assignmentAt(&h, now)
 	x.Title, x.Assignee, x.Due, x.Problems = cmp.Or(h.Title, x.Task.Name), a.assignee(&h), a.end(&h), h.Problems
 	x.Overdue = x.Due != 0 && x.Due <= now
@@ -79,7 +79,7 @@ func (v View) HumanTask(id TaskID, now Millis) (HumanTask, bool) {
 	}
 	n := v.s().nodeOf(e, t.node)
 	for _, source := range [...][]byte{n.Written, v.s().typeOf(n).Source} {
-		if x.Schema == nil { // read as written, since a form does not need it to be enforced
+		if x.Schema == nil { // read from the source, because a form also uses a schema that is not enforced
 			ref, _ := expr.Get(source, "outputSchema")
 			x.Schema = v.schemaData(ref, 1)
 		}
@@ -87,8 +87,8 @@ func (v View) HumanTask(id TaskID, now Millis) (HumanTask, bool) {
 	return x, true
 }
 
-// schemaData is the JSON Schema that an object holds or names, nil when there is none. The version
-// is for one that names none; 0 is the newest.
+// schemaData returns the JSON Schema that an object contains or names, or nil if there is none. version applies if
+// the object names no version; 0 selects the newest.
 func (v View) schemaData(ref []byte, version int32) []byte {
 	if data, ok := expr.Get(ref, "data"); ok && expr.KindOf(data) == expr.Map {
 		return data

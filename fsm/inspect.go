@@ -9,43 +9,43 @@ import (
 
 // Bounds of an inspection.
 const (
-	// MaxInspected bounds the tasks that it gives.
+	// MaxInspected limits the tasks that an inspection returns.
 	MaxInspected = 5000
-	// unfolded is how many members of a dynamic fork it gives, how many further ones that failed,
-	// and how many iterations of a loop.
+	// unfolded limits the members shown of a dynamic fork, the additional failed members, and the iterations shown
+	// of a loop.
 	unfolded = 20
-	// maxCounted bounds the records that it counts. Of an execution with more it looks at the
-	// oldest and the newest.
+	// maxCounted limits the tasks that an inspection counts. In a larger execution, it reads only the oldest and
+	// the newest tasks.
 	maxCounted = 250_000
-	// stepsEach is what the explanation of each open task may look at in a folded execution.
+	// stepsEach is the step budget for explaining each open task of a folded execution.
 	stepsEach = 1024
 )
 
-// Inspection is what it takes to show an execution, whatever its size.
+// Inspection holds the data needed to display an execution of any size.
 type Inspection struct {
 	Execution     ExecutionInfo
 	Tasks         []TaskInfo // by serial, without payloads
-	Folds         []Fold     // of each dynamic fork in Tasks, and each loop that hides some
-	More          bool       // a bound was reached
+	Folds         []Fold     // one per dynamic fork in Tasks, and per loop with hidden tasks
+	More          bool       // a limit was reached
 	Reasons       []Reason   // of the execution and of Tasks
 	Interventions []Intervention
 }
 
-// Fold sums up the tasks of a dynamic fork or a loop.
+// Fold summarizes the tasks of a dynamic fork or a loop.
 type Fold struct {
 	Serial uint32
-	// Counts has by status the newest attempts of the members, or all tasks of the iterations.
+	// Counts counts by status the newest attempts of a fork's members, or all tasks of a loop's iterations.
 	Counts [TaskStatusCanceled + 1]int32
-	Hidden int32 // tasks in it that are not given
+	Hidden int32 // tasks of the fork or loop that are omitted
 }
 
-// Inspect gives an execution with wide forks and long loops folded, and whether it is known.
+// Inspect returns an execution with wide forks and long loops folded, and reports whether it exists.
 func (v View) Inspect(id ExecID) (Inspection, bool) {
 	e, ok := v.s().find(id)
 	if !ok {
 		return Inspection{}, false
 	}
-	f := folder{s: v.s(), e: e, groups: map[uint32]*group{}}
+	f := taskFolder{s: v.s(), e: e, groups: map[uint32]*group{}}
 	f.walk(maxCounted)
 	in := Inspection{More: f.more, Reasons: f.reasons(), Interventions: e.trace.list()}
 	in.Execution, _ = v.Execution(id)
@@ -58,7 +58,7 @@ func (v View) Inspect(id ExecID) (Inspection, bool) {
 	return in, true
 }
 
-// within is the serial of the dynamic fork that a record is a member of, else of its loop.
+// within returns the serial of the dynamic fork that a task is a member of, or else the serial of its loop.
 func (s *State) within(e *execution, t *task) uint32 {
 	if t.member != 0 {
 		return s.base(e, t.node).fragment
@@ -66,14 +66,13 @@ func (s *State) within(e *execution, t *task) uint32 {
 	return t.loop
 }
 
-// folder decides in one pass which records of an execution are shown: a fork or loop is older than
-// all that is in it.
-type folder struct {
+// taskFolder selects the tasks to show. One pass is enough, because a fork or loop is older than all its tasks.
+type taskFolder struct {
 	s      *State
 	e      *execution
 	groups map[uint32]*group
 	shown  []*task
-	folded bool // some are left out
+	folded bool // some tasks are omitted
 	more   bool
 }
 
@@ -83,12 +82,12 @@ type group struct {
 	around *group
 	shown  bool
 	fork   bool
-	newest uint32 // loop: its iteration
-	nodes  int32  // fork: steps below this number are of its first members
-	failed int    // fork: records shown because they failed
+	newest uint32 // loop: the current iteration
+	nodes  int32  // fork: steps below this number belong to the first members
+	failed int    // fork: tasks shown because they failed
 }
 
-func (f *folder) walk(most int) {
+func (f *taskFolder) walk(most int) {
 	var rest uint32
 	for id, t := range f.s.tasks.Skim(TaskID{Exec: f.e.id}, (*task).outline) {
 		if id.Exec != f.e.id {
@@ -112,10 +111,10 @@ func (f *folder) walk(most int) {
 	slices.SortFunc(f.shown, func(a, b *task) int { return a.id.Compare(b.id) })
 }
 
-// take counts a record, of which it needs only the outline.
-func (f *folder) take(t *task) {
+// take counts a task. It needs only the fields of the outline.
+func (f *taskFolder) take(t *task) {
 	at, status := f.s.base(f.e, t.node), effective(f.e, t)
-	in := f.groups[max(at.fragment, t.loop)] // the younger is the inner
+	in := f.groups[max(at.fragment, t.loop)] // the newer group is the inner one
 	shown := in == nil || in.shown && in.unfolds(t, at)
 	failure := !shown && in.shown && in.fork && in.failed < unfolded &&
 		!t.retried && status.Terminal() && !status.Successful() && status != TaskStatusCanceled
@@ -153,9 +152,9 @@ func (g *group) unfolds(t *task, at nodeRef) bool {
 	return at.node < g.nodes
 }
 
-// firstNodes is where the steps of the first members of a fork end. Members may have steps in them,
-// whose numbers follow their own.
-func (f *folder) firstNodes(fork *task) int32 {
+// firstNodes returns the step number at which the first members of a fork end. A member may contain steps, whose
+// numbers follow its own.
+func (f *taskFolder) firstNodes(fork *task) int32 {
 	if fork.width <= unfolded {
 		return math.MaxInt32
 	}
@@ -169,8 +168,9 @@ func (f *folder) firstNodes(fork *task) int32 {
 	return math.MaxInt32
 }
 
-// newestAttempt also holds of what a jump has left behind, which only counts as replaced.
-func (f *folder) newestAttempt(t *task) bool {
+// newestAttempt reports whether a task is the newest attempt of its step. This includes a task that a jump
+// abandoned, which is only marked as replaced.
+func (f *taskFolder) newestAttempt(t *task) bool {
 	if !t.behind() {
 		return !t.retried
 	}
@@ -178,7 +178,7 @@ func (f *folder) newestAttempt(t *task) bool {
 	return serial == t.id.Serial
 }
 
-func (f *folder) show(t *task) bool {
+func (f *taskFolder) show(t *task) bool {
 	if len(f.shown) == MaxInspected {
 		f.more = true
 		return false
@@ -187,8 +187,8 @@ func (f *folder) show(t *task) bool {
 	return true
 }
 
-// showEarlier adds the attempts before one that is shown because it failed.
-func (f *folder) showEarlier(t *task, in *group) {
+// showEarlier adds the earlier attempts of a task that is shown because it failed.
+func (f *taskFolder) showEarlier(t *task, in *group) {
 	for range unfolded {
 		var ok bool
 		if t, ok = (View{f.s}).record(f.e, t.retriedOf); !ok || !f.show(t) {
@@ -200,7 +200,7 @@ func (f *folder) showEarlier(t *task, in *group) {
 	}
 }
 
-func (f *folder) reasons() []Reason {
+func (f *taskFolder) reasons() []Reason {
 	x := explainer{s: f.s, left: maxExplainSteps}
 	if !f.folded {
 		x.whole(f.e, maxReasons)

@@ -10,7 +10,7 @@ import (
 const fanSteps = `{"name":"f","taskReferenceName":"f","type":"FORK_JOIN_DYNAMIC","inputParameters":{"forkTaskName":"a","forkTaskInputs":"${workflow.input.list}"}},
  {"name":"j","taskReferenceName":"j","type":"JOIN"}`
 
-// checkInspection wants each task given, or hidden in one of the outermost folds.
+// checkInspection checks that each task is either returned or hidden in one of the outermost folds.
 func checkInspection(t testing.TB, v View, id ExecID) Inspection {
 	t.Helper()
 	in, _ := v.Inspect(id)
@@ -26,7 +26,7 @@ func checkInspection(t testing.TB, v View, id ExecID) Inspection {
 	return in
 }
 
-// inspect wants the same of both machines, one of which has its records packed.
+// inspect checks that both state machines return the same inspection. One of them has packed records.
 func (w *twin) inspect(id ExecID) Inspection {
 	w.t.Helper()
 	a, b := checkInspection(w.t, w.a.View(), id), checkInspection(w.t, w.b.View(), id)
@@ -44,7 +44,7 @@ func TestWideForkIsFoldedToItsFirstMembersAndFailures(t *testing.T) {
 	fail := func(serial uint32) {
 		w.must(&UpdateTask{Task: TaskID{Exec: id, Serial: serial}, Status: TaskStatusFailed})
 	}
-	fail(50) // and is tried again as 103
+	fail(50) // the retry has serial 103
 	w.must(&PauseExecution{Exec: id})
 	fail(103)
 	in := w.inspect(id)
@@ -105,13 +105,13 @@ func TestInspectionIsBounded(t *testing.T) {
 	s, index, now := New(1), uint64(1), Millis(1000)
 	id, _ := wideFork(s, &index, &now, MaxInspected+500, 0)
 	e, _ := s.find(id)
-	f := folder{s: s, e: e, groups: map[uint32]*group{}}
+	f := taskFolder{s: s, e: e, groups: map[uint32]*group{}}
 	f.walk(100)
 	if got := f.groups[1].Counts[TaskStatusScheduled]; !f.more || got != 99+MaxInspected-1 || len(f.shown) != 22 {
 		t.Errorf("counted %d, gave %d, more %v; want the oldest and the newest", got, len(f.shown), f.more)
 	}
-	f = folder{s: s, e: e}
-	for x := range s.View().recordsOf(e, 2) { // without their fork nothing folds them
+	f = taskFolder{s: s, e: e}
+	for x := range s.View().recordsOf(e, 2) { // without their fork, the tasks are not folded
 		f.take(x)
 	}
 	if !f.more || len(f.shown) != MaxInspected {
@@ -119,7 +119,7 @@ func TestInspectionIsBounded(t *testing.T) {
 	}
 }
 
-// BenchmarkInspect looks at a fork of 100,000 whose records are fresh, and packed.
+// BenchmarkInspect inspects a fork of 100,000 tasks, with unpacked and with packed records.
 func BenchmarkInspect(b *testing.B) {
 	s, index, now := New(1), uint64(1), Millis(1000)
 	id, _ := wideFork(s, &index, &now, 100_000, 0)

@@ -19,8 +19,8 @@ type Intervention struct {
 	Verb     string
 	Reason   string
 	At       Millis
-	Ref      string // of the step, if it was done to one
-	Assignee string // who was given a task by assign
+	Ref      string // reference name of the step, if the operation targeted one
+	Assignee string // the new assignee, for assign
 }
 
 func (i *Intervention) fields(f *store.Codec) {
@@ -31,8 +31,8 @@ func (i *Intervention) fields(f *store.Codec) {
 	store.Str(f, 5, &i.Assignee)
 }
 
-// trace is the interventions of an execution, nil for none. It never changes. They are encoded as
-// one payload, so that a change of the execution does not hash them again.
+// trace holds the interventions of an execution, and is nil if there are none. It is immutable. The interventions
+// are encoded as one payload, so that a change to the execution does not hash them again.
 type trace struct{ encoded Data }
 
 func (t *trace) fields(f *store.Codec) { data(f, 1, &t.encoded) }
@@ -58,8 +58,8 @@ func (t *trace) with(i Intervention) *trace {
 	return &trace{raw(f.Written())}
 }
 
-// doTraced does a command, and keeps it in the trace of its execution if it is an intervention.
-// One that reaches a task of an execution below is kept there too.
+// doTraced applies a command, and records it in the trace of its execution if it is an intervention. A command that
+// affects a task of a descendant execution is also recorded in that execution.
 func (s *State) doTraced(b Body, reason string) (Result, *Rejection) {
 	i := Intervention{Reason: reason, At: s.now}
 	asked, t := s.describe(b, &i)
@@ -67,7 +67,7 @@ func (s *State) doTraced(b Body, reason string) (Result, *Rejection) {
 		return b.do(s)
 	}
 	reached := asked
-	if t != nil { // which may be gone afterwards
+	if t != nil { // the command may delete the task
 		i.Ref, reached = visibleRef(s, t), t.id.Exec
 	}
 	res, rej := b.do(s)
@@ -82,8 +82,8 @@ func (s *State) doTraced(b Body, reason string) (Result, *Rejection) {
 	return res, nil
 }
 
-// describe fills in what a command says of itself, no verb if it is no intervention. It gives the
-// execution and the record that the command names; either may be missing.
+// describe fills in i from a command, and leaves Verb empty if the command is not an intervention. It returns the
+// execution and the task that the command names; either may be missing.
 func (s *State) describe(b Body, i *Intervention) (id ExecID, t *task) {
 	switch c := b.(type) {
 	case *PauseExecution:
@@ -116,7 +116,7 @@ func (s *State) describe(b Body, i *Intervention) (id ExecID, t *task) {
 		i.Verb = "escalate"
 		t, _ = s.findTask(c.Task)
 	case *Signal:
-		if c.Reason != "" { // else it is the everyday work of a program
+		if c.Reason != "" { // a signal without a reason is routine application traffic
 			i.Verb, i.Reason, id = "signal", c.Reason, c.Exec
 			t, _ = s.signaled(c)
 		}
@@ -128,8 +128,8 @@ func (s *State) describe(b Body, i *Intervention) (id ExecID, t *task) {
 	return id, t
 }
 
-// intervenes tells an update from progress, and from the reports of Conductor's workers, which have
-// no lease either: they replace the output of a task that was polled.
+// intervenes reports whether an update is an intervention. Progress updates are not. Neither are the reports of
+// Conductor workers, which also have no lease: they replace the output of a polled task.
 func (c *UpdateTask) intervenes(t *task) bool {
 	if c.ExtendLease || c.Replace && t.polls > 0 {
 		return false
@@ -145,7 +145,7 @@ func (s *State) intervened(id ExecID, i Intervention) {
 	}
 }
 
-// verifyTrace checks that a trace is within its bounds and in the order of time.
+// verifyTrace checks that a trace is within its limits and in time order.
 func (s *State) verifyTrace(e *execution) error {
 	list := e.trace.list()
 	if e.trace != nil && (len(list) == 0 || len(list) > MaxInterventions || !s.since(interventionsRecorded)) {

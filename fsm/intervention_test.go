@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// because does a verb with a reason.
+// because applies an operation with a reason.
 func (w *twin) because(reason string, b Body) {
 	w.t.Helper()
 	if rej := w.apply(&Entry{Work: MaxWork, Commands: []*Command{{Body: b, Reason: reason}}}).Results[0].Rejection; rej != nil {
@@ -33,7 +33,7 @@ func TestVerbsLeaveATraceThatOutlastsRestartsAndLeaving(t *testing.T) {
 	id := w.start("two", `{}`)
 	w.because("a", &PauseExecution{Exec: id})
 	w.because("changes nothing", &PauseExecution{Exec: id})
-	w.must(&Bulk{Verb: BulkResume, IDs: []ExecID{id, id}, Reason: "b"}) // the second is refused
+	w.must(&Bulk{Verb: BulkResume, IDs: []ExecID{id, id}, Reason: "b"}) // the second is rejected
 	w.because("c", &SkipTask{Exec: id, Ref: "t2"})
 	w.must(&UpdateTask{Exec: id, Ref: "t1", Status: TaskStatusFailedTerminal, Reason: "d"})
 	w.because("e", &RerunExecution{Exec: id, Task: TaskID{Exec: id, Serial: 1}})

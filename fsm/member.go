@@ -9,42 +9,41 @@ import (
 
 // Bounds of a cluster.
 const (
-	// MaxVoters bounds the nodes that vote: each more makes every commit wait for more disks.
+	// MaxVoters limits the voters. Each additional voter makes commits wait for more disks.
 	MaxVoters = 5
 	// MaxMembers bounds all nodes.
 	MaxMembers = 15
-	// MaxTakeOver bounds how long a standby may wait before it takes a place.
+	// MaxTakeOver limits how long a standby may wait before it replaces a voter.
 	MaxTakeOver Millis = 7 * 24 * 3600_000
 	// MaxTokenLife bounds how long a token may be used.
 	MaxTokenLife Millis = 30 * 24 * 3600_000
 
 	maxTokens  = 64
-	maxRemoved = 64 // nodes that are remembered as removed, the latest
+	maxRemoved = 64 // the number of most recently removed nodes that State remembers
 )
 
-// Role is what a node is to be in its cluster. Stored.
+// Role is the desired role of a node in its cluster. The values are stored.
 type Role uint8
 
 // The roles.
 const (
-	Voter   Role = 1 + iota // counts for commits and elections, and may lead
-	Standby                 // has everything that is committed, and no vote
-	Removed                 // is no member any more, for ever
+	Voter   Role = 1 + iota // counts towards the quorum, and may become the leader
+	Standby                 // replicates all committed entries, but does not vote
+	Removed                 // is permanently removed from the cluster
 )
 
-// Member is a node as the cluster wants it. The leader changes the configuration of Raft
-// until that is so.
+// Member is the desired configuration of a node. The leader changes the Raft configuration until it matches.
 type Member struct {
 	ID         NodeID
 	Key        [32]byte // fingerprint of its public key
-	PeerAddr   string   // where it was when it joined; it tells of changes itself
+	PeerAddr   string   // address when the node joined; the node announces later changes itself
 	ClientAddr string
 	Role       Role
-	Replaces   NodeID // is removed once this one votes
-	// TakeOver is how long a voter has to be gone before this standby takes its place by
-	// itself, 0 for never.
+	Replaces   NodeID // the node to remove once this member is a voter
+	// TakeOver is how long a voter must be unreachable before this standby replaces it automatically. Zero means
+	// never.
 	TakeOver Millis
-	At       Millis // of the last change
+	At       Millis // time of the last change
 }
 
 func (m *Member) fields(f *store.Codec) {
@@ -65,10 +64,10 @@ func memberFields(f *store.Codec, id *NodeID, m *Member) {
 	}
 }
 
-// token lets one node join. State has its hash only.
+// token lets one node join. State stores only its hash.
 type token struct {
 	expires Millis
-	used    NodeID // the node that joined with it, zero before
+	used    NodeID // the node that joined with the token, zero if unused
 }
 
 type tokenHash [32]byte
@@ -82,20 +81,20 @@ func tokenFields(f *store.Codec, hash *tokenHash, t *token) {
 func compareNode(a, b NodeID) int     { return bytes.Compare(a[:], b[:]) }
 func compareToken(a, b tokenHash) int { return bytes.Compare(a[:], b[:]) }
 
-// PutToken lets one node join the cluster, for a while.
+// PutToken lets one node join the cluster within a limited time.
 type PutToken struct {
-	Hash [32]byte // SHA-256 of what the node will show
+	Hash [32]byte // SHA-256 of the token that the node will present
 	Life Millis
 }
 
-// AdmitMember makes a node a member. Without a token it is for the node that leads: it has
-// members that the cluster was founded with, and nodes that prove whose place they take.
+// AdmitMember adds a node to the cluster. Only the leader omits the token: for bootstrap nodes, and for nodes that
+// prove which member they replace.
 type AdmitMember struct {
-	Token  [32]byte // hash of what the node shows, or zero
+	Token  [32]byte // hash of the token that the node presents, or zero
 	Member Member
 }
 
-// ChangeMember says anew what a member is to be.
+// ChangeMember changes the desired role of a member.
 type ChangeMember struct {
 	ID       NodeID
 	Role     Role
@@ -132,14 +131,14 @@ func (c *AdmitMember) validate() *Rejection {
 	if m.Role == Removed {
 		return badField("role", "must be voter or standby")
 	}
-	return first(checkPlace(m.ID, m.Role, m.Replaces, m.TakeOver), checkName("peer_address", m.PeerAddr, false), checkName("client_address", m.ClientAddr, false))
+	return first(checkRole(m.ID, m.Role, m.Replaces, m.TakeOver), checkName("peer_address", m.PeerAddr, false), checkName("client_address", m.ClientAddr, false))
 }
 
 func (c *ChangeMember) validate() *Rejection {
-	return checkPlace(c.ID, c.Role, c.Replaces, c.TakeOver)
+	return checkRole(c.ID, c.Role, c.Replaces, c.TakeOver)
 }
 
-func checkPlace(id NodeID, r Role, replaces NodeID, takeOver Millis) *Rejection {
+func checkRole(id NodeID, r Role, replaces NodeID, takeOver Millis) *Rejection {
 	switch {
 	case id.IsZero():
 		return badField("node_id", "must not be empty")
@@ -198,7 +197,7 @@ func (c *AdmitMember) do(s *State) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-// fits says why a node cannot have a place, nil if it can.
+// fits returns the reason why a node cannot have a role, or nil if it can.
 func (s *State) fits(id NodeID, r Role, replaces NodeID) *Rejection {
 	if r == Removed {
 		return nil
@@ -230,7 +229,7 @@ func (s *State) fits(id NodeID, r Role, replaces NodeID) *Rejection {
 	return nil
 }
 
-// replaced reports whether another node takes the place of a member.
+// replaced reports whether another node is replacing a member.
 func (s *State) replaced(id NodeID) bool {
 	for _, m := range s.members.All() {
 		if m.Replaces == id && m.Role == Voter {
@@ -262,8 +261,8 @@ func (c *ChangeMember) do(s *State) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-// removed ends what others had to do with a member that is gone, and forgets the one that
-// was removed first when there are many.
+// removed clears the references to a removed member. Above maxRemoved, it deletes the member that was removed
+// first.
 func (s *State) removed(id NodeID) {
 	var oldest Member
 	n := 0
@@ -284,7 +283,7 @@ func (s *State) removed(id NodeID) {
 	}
 }
 
-// roster is a copy of the table, to change it by.
+// roster returns a copy of the members, so that the caller can change the table while iterating.
 func (s *State) roster() []Member {
 	list := make([]Member, 0, s.members.Len())
 	for _, m := range s.members.All() {
@@ -293,7 +292,7 @@ func (s *State) roster() []Member {
 	return list
 }
 
-// disband forgets the members: those of a new incarnation are others.
+// disband deletes all members and tokens, because a new incarnation has different members.
 func (s *State) disband() {
 	s.out.Members = true
 	for id, _, ok := s.members.Min(); ok; id, _, ok = s.members.Min() {
@@ -304,8 +303,8 @@ func (s *State) disband() {
 	}
 }
 
-// Members gives the nodes of the cluster as they are wanted, and the latest that were
-// removed, by id. It has none before the first leader of Version2 has told.
+// Members returns the desired members and the most recently removed nodes, in id order. It is empty until the first
+// leader at Version2 has recorded the members.
 func (v View) Members() iter.Seq[Member] {
 	return func(yield func(Member) bool) {
 		for _, m := range v.s().members.All() {
@@ -316,5 +315,5 @@ func (v View) Members() iter.Seq[Member] {
 	}
 }
 
-// Member gives one of them.
+// Member returns the member with an id.
 func (v View) Member(id NodeID) (Member, bool) { return v.s().members.Get(id) }

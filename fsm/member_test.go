@@ -4,7 +4,7 @@ import "testing"
 
 func memberID(n byte) NodeID { return NodeID{n} }
 
-// roles gives what a few nodes are, a letter each: voter, standby, removed, or - for none.
+// roles returns one letter per node for its role: voter, standby, removed, or - for none.
 func (w *twin) roles(ids ...byte) string {
 	var b []byte
 	for _, n := range ids {
@@ -53,7 +53,7 @@ func TestOneNodeAtATimeReplacesAnother(t *testing.T) {
 	w.wantRefused(Malformed, &AdmitMember{Member: Member{ID: memberID(7), Role: Voter, Replaces: memberID(99)}})
 	w.must(&PutToken{Hash: [32]byte{7}, Life: 1000})
 	w.wantRefused(Exhausted, &AdmitMember{Token: [32]byte{7}, Member: Member{ID: memberID(8), Role: Voter}})
-	w.must(&AdmitMember{Token: [32]byte{7}, Member: Member{ID: memberID(7), Role: Standby, TakeOver: 5}}) // the refused one has not used it up
+	w.must(&AdmitMember{Token: [32]byte{7}, Member: Member{ID: memberID(7), Role: Standby, TakeOver: 5}}) // the token is still unused
 	w.wantRefused(Exhausted, &ChangeMember{ID: memberID(7), Role: Voter})
 	w.must(&ChangeMember{ID: memberID(1), Role: Removed})
 	if m, _ := w.a.View().Member(memberID(6)); !m.Replaces.IsZero() {

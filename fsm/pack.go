@@ -5,25 +5,25 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// What nobody has changed for a while takes less memory: small records are packed, and large payloads
-// and the finished tasks of loops are spilled to whoever runs the machine. None of that is State.
+// Idle data takes less memory: small records are packed, and large payloads and the finished tasks of loops are
+// spilled to storage that the caller provides. Packing and spilling are not part of the replicated State.
 
 type (
-	// PackStep is what State.Pack may do.
+	// PackStep sets the budget and the options of one State.Pack call.
 	PackStep = store.Step
-	// Spill takes bytes out of memory.
+	// Spill moves bytes out of memory.
 	Spill = store.Spill
-	// Lost is the panic of spilled bytes that cannot be read. Apply does not catch it.
+	// Lost is the panic value for spilled bytes that cannot be read. Apply does not recover it.
 	Lost = store.Lost
 )
 
-// largePayload is the size above which a payload that nobody uses leaves memory. It also decides which
-// executions leave State early, so another value needs a new Version.
+// largePayload is the size above which an unused payload is spilled. It also decides which executions are archived
+// early, so a different value needs a new Version.
 const largePayload = 64 << 10
 
 var packing = store.Packing{Rest: 15_000, Rows: 1 << 16, Inline: largePayload, Page: 32 << 10}
 
-// packBy says how executions and tasks are packed.
+// packBy configures the packing of executions and tasks.
 func (s *State) packBy(p store.Packing) {
 	s.executions.Packer = packerOf(p, (*execution).payloads)
 	s.executions.Packer.Index = s.signature
@@ -37,7 +37,7 @@ func (t *task) payloads() (input, output *Data)      { return &t.input, &t.outpu
 
 func largest(input, output *Data) int { return max(input.size(), output.size()) }
 
-// packerOf packs records that have an input and an output.
+// packerOf returns a Packer for records that have an input and an output.
 func packerOf[R any](p store.Packing, payloads func(*R) (input, output *Data)) *store.Packer[*R] {
 	return &store.Packer[*R]{
 		Packing: p,
@@ -57,9 +57,9 @@ func packerOf[R any](p store.Packing, payloads func(*R) (input, output *Data)) *
 // maxSignedFailures is how many failed tasks an execution may have and still get a signature.
 const maxSignedFailures = 64
 
-// signature lets a search pass over an execution without reading it. It holds until the execution
-// is changed, which it is whenever a task of it fails. One is read every time whose text takes long
-// to put together, or that is at fault.
+// signature returns a filter that lets a search skip an execution without reading it. The filter is valid until the
+// execution changes, which includes every failure of one of its tasks. An execution that is faulted, or whose text
+// is expensive to build, gets a filter that matches every search.
 func (s *State) signature(e *execution) string {
 	failures := s.bad.Rank(TaskID{Exec: e.id, Serial: 1<<32 - 1}) - s.bad.Rank(TaskID{Exec: e.id})
 	if e.sweep != sweepNone || e.faulted || e.output.kind > dataRaw || e.input.size()+e.output.size() > largePayload || failures > maxSignedFailures {

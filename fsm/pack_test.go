@@ -8,7 +8,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// packAll packs a State as a node does that is left alone.
+// packAll packs a State as an idle node does.
 func (s *State) packAll(to Spill) {
 	for lap := range int64(3) {
 		s.Pack(PackStep{Now: (lap + 1) * packing.Rest, Most: 1 << 30, Spill: to, Idle: true})
@@ -41,7 +41,7 @@ func TestOldIterationsAndLargePayloadsAreSpilled(t *testing.T) {
 	if described(w.a.View(), id) != want || described(loaded.View(), id) != want {
 		t.Error("what was spilled reads otherwise")
 	}
-	w.blind, reads = true, 0 // Verify reads all
+	w.blind, reads = true, 0 // Verify would read every record
 	for range 20 {
 		w.complete(w.mustPoll("a"), `{}`)
 	}
@@ -50,7 +50,7 @@ func TestOldIterationsAndLargePayloadsAreSpilled(t *testing.T) {
 	}
 }
 
-// A fault is rolled back because all nodes have it. A file that cannot be read is of one.
+// A fault is rolled back because it occurs on all nodes. An unreadable file affects only one node.
 func TestLostPayloadStopsTheMachine(t *testing.T) {
 	w := newTwin(t)
 	w.define(twoSteps)

@@ -10,5 +10,5 @@ func TestQueuesThatComeUpTogetherGetTheSameNumbersEverywhere(t *testing.T) {
 	for i := range MaxSeen {
 		e.Seen = append(e.Seen, Queue(fmt.Sprintf("d%d:a", i)))
 	}
-	newTwin(t).apply(e) // which holds two machines to one digest
+	newTwin(t).apply(e) // checks that two state machines have the same digest
 }

@@ -2,9 +2,9 @@ package fsm
 
 import "iter"
 
-// Whatever is registered by a name, from definitions to webhooks, has these in common.
+// This file has the functions that all registries share, from definitions to webhooks.
 
-// checkSource refuses a document that is empty.
+// checkSource rejects an empty document.
 func checkSource(source []byte) *Rejection {
 	if len(source) == 0 {
 		return badField("source", "must not be empty")
@@ -12,12 +12,12 @@ func checkSource(source []byte) *Rejection {
 	return nil
 }
 
-// crowded refuses one more of what there are so many of already.
+// crowded returns the rejection for a registry that has reached its limit.
 func crowded(most int, what string) *Rejection {
 	return reject(Exhausted, "the limit of ", itoa(int64(most)), " ", what, " is reached; delete some first")
 }
 
-// infos gives what readers see of the rows of a table, in their order.
+// infos converts the rows of a table to their public form, in order.
 func infos[K, R, I any](rows iter.Seq2[K, R], info func(R) I) iter.Seq[I] {
 	return func(yield func(I) bool) {
 		for _, r := range rows {

@@ -49,7 +49,7 @@ func TestAnswersAreFoundWhenTheirNumbersOutgrow32Bits(t *testing.T) {
 	}
 }
 
-// twoOfOneHash finds request ids that the index does not tell apart by their hashes.
+// twoOfOneHash finds two request ids whose hashes collide in the index.
 func twoOfOneHash() (a, b RequestID) {
 	seen := map[uint32]RequestID{}
 	for n := uint64(1); ; n++ {

@@ -8,29 +8,29 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// An execution that has left State is kept for as long as the closest rule says: that of its
-// definition and status, of its definition, of its status, or of all. What a rule has let go of is
-// gone for good, on every node, whether that has freed its bytes or not: a later rule does not bring it
-// back. So State has, besides the rules, up to when those are gone that left, by definition and
-// status: for the definitions that ever had a rule, and as the empty definition for all others.
+// The most specific rule decides how long an archived execution is retained: the rule for its definition and
+// status, for its definition, for its status, or for all executions. Expiry is permanent on every node, even if the
+// disk space is not yet freed: a later rule does not restore the execution. State therefore stores, besides the
+// rules, an expiry cutoff per definition and status. Definitions that ever had a rule have their own cutoffs, and
+// the empty definition stands for all others.
 
 const (
-	// usualRetention is how long executions are kept for which no rule says otherwise: 30 days.
+	// usualRetention is the retention of executions that no rule covers: 30 days.
 	usualRetention Millis = 30 * 86_400_000
 	// MaxRetentions bounds the definitions that have rules.
 	MaxRetentions = 1_000
-	// retentionRows is what a definition takes in the table: one row, and one for each end.
+	// retentionRows is the number of rows per definition: one for all statuses, and one per terminal status.
 	retentionRows = 1 + int(Terminated-Completed) + 1
 )
 
-// Retain is how long executions are kept, once they have left State.
+// Retain sets the retention limits of archived executions.
 type Retain struct {
-	Age    Millis // since they finished; 0: for ever
-	Number uint64 // only so many, the newest; 0: however many
-	Bytes  uint64 // only so many on the disk of a node, of the newest; 0: however many
+	Age    Millis // maximum time since they finished; 0: no limit
+	Number uint64 // maximum count, keeping the newest; 0: no limit
+	Bytes  uint64 // maximum disk space per node, keeping the newest; 0: no limit
 }
 
-// retentionKey says what a row is for: the empty definition and status 0 mean all.
+// retentionKey is the scope of a row. The empty definition and status 0 mean all.
 type retentionKey struct {
 	definition string
 	status     Status
@@ -40,11 +40,11 @@ func compareRetention(a, b retentionKey) int {
 	return cmp.Or(strings.Compare(a.definition, b.definition), cmp.Compare(a.status, b.status))
 }
 
-// retention is a row: a rule, if there is one, and for one status what is gone already.
+// retention is a row with an optional rule and, if the key has a status, the expiry cutoff.
 type retention struct {
 	Retain
 	rule bool
-	gone Micros // those that left until then
+	gone Micros // executions with a Kept.LeftAt up to this time have expired
 }
 
 func retentionFields(f *store.Codec, k *retentionKey, r *retention) {
@@ -57,13 +57,13 @@ func retentionFields(f *store.Codec, k *retentionKey, r *retention) {
 	store.Signed(f, 7, &r.gone)
 }
 
-// SetRetention says how long ended executions are kept: those of a definition, with a status, or
-// all that no closer rule is for.
+// SetRetention sets the retention of finished executions: those of a definition, those with a status, or all that
+// no more specific rule covers.
 type SetRetention struct {
 	Definition string // empty: all
-	Status     Status // of one that has ended; 0: all
+	Status     Status // a terminal status; 0: all
 	Retain
-	Remove bool // takes the rule away instead
+	Remove bool // deletes the rule instead
 }
 
 func (c *SetRetention) fields(f *store.Codec) {
@@ -110,8 +110,8 @@ func (c *SetRetention) do(s *State) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-// settleRetention notes what is gone by the rules that are about to change, and forgets definitions
-// that have no rule and nothing to say any more.
+// settleRetention stores the expiry cutoffs of the current rules before they change. It deletes the rows of
+// definitions that have no rule and the same cutoffs as the default.
 func (s *State) settleRetention() {
 	v := View{s}
 	var all []retentionKey
@@ -147,11 +147,11 @@ func (s *State) settleRetention() {
 	}
 }
 
-// CutRetention lets go of the oldest executions that a rule is for, being more than it keeps.
+// CutRetention expires the oldest executions of a rule whose count or size limit is exceeded.
 type CutRetention struct {
-	Definition string // this and the next name the rule
+	Definition string // Definition and Status identify the rule
 	Status     Status
-	Cut        Micros // those that left until then are kept no more
+	Cut        Micros // executions with a Kept.LeftAt up to this time expire
 }
 
 func (c *CutRetention) fields(f *store.Codec) {
@@ -172,7 +172,7 @@ func (c *CutRetention) do(s *State) (Result, *Rejection) {
 	return Result{}, nil
 }
 
-// cutRetention lets go of what left until then, of all that one rule is for.
+// cutRetention advances the expiry cutoff to until for all executions that a rule covers.
 func (s *State) cutRetention(rule retentionKey, until Micros) {
 	var some []retentionKey
 	for k, r := range s.retention.From(retentionKey{definition: rule.definition}) {
@@ -190,14 +190,15 @@ func (s *State) cutRetention(rule retentionKey, until Micros) {
 	}
 }
 
-// RetentionRule is how long some executions are kept.
+// RetentionRule is a retention rule with its scope.
 type RetentionRule struct {
 	Definition string // empty: all
 	Status     Status // 0: all
 	Retain
 }
 
-// Retention gives the rules by definition and status. What none is for is kept for 30 days.
+// Retention returns the rules, ordered by definition and status. Executions without a rule are retained for 30
+// days.
 func (v View) Retention() iter.Seq[RetentionRule] {
 	return func(yield func(RetentionRule) bool) {
 		for k, r := range v.s().retention.All() {
@@ -208,8 +209,7 @@ func (v View) Retention() iter.Seq[RetentionRule] {
 	}
 }
 
-// RetentionOf gives the rule for executions of a definition that ended with a status: the closest
-// that there is.
+// RetentionOf returns the most specific rule for executions of a definition that finished with a status.
 func (v View) RetentionOf(definition string, status Status) RetentionRule {
 	k := v.ruleOf(definition, status)
 	if r, _ := v.s().retention.Get(k); r.rule {
@@ -218,7 +218,8 @@ func (v View) RetentionOf(definition string, status Status) RetentionRule {
 	return RetentionRule{Retain: Retain{Age: usualRetention}}
 }
 
-// ruleOf names that rule; there need not be one for all.
+// ruleOf returns the key of the most specific rule. The fallback is the key for all executions, which may have no
+// rule.
 func (v View) ruleOf(definition string, status Status) retentionKey {
 	for _, k := range [...]retentionKey{{definition, status}, {definition, 0}, {"", status}} {
 		if r, _ := v.s().retention.Get(k); r.rule {
@@ -228,7 +229,7 @@ func (v View) ruleOf(definition string, status Status) retentionKey {
 	return retentionKey{}
 }
 
-// goneUntil says up to when those are gone that left.
+// goneUntil returns the expiry cutoff: archived executions with a Kept.LeftAt up to this time have expired.
 func (v View) goneUntil(definition string, status Status) Micros {
 	r, own := v.s().retention.Get(retentionKey{definition, status})
 	if !own {
@@ -240,7 +241,7 @@ func (v View) goneUntil(definition string, status Status) Micros {
 	return r.gone
 }
 
-// Retain shows on the shelf what were if a rule changed, and let go of what left until a time.
+// Retain previews a rule change in the overlay, and expires the rule's executions up to cut.
 func (x *Shelf) Retain(c *SetRetention, cut Micros) *Rejection {
 	if rej := c.validate(); rej != nil {
 		return rej
@@ -250,11 +251,11 @@ func (x *Shelf) Retain(c *SetRetention, cut Micros) *Rejection {
 	return rej
 }
 
-// Expiry says which executions that have left State are kept no more, as of one View, which it does
-// not hold. It may be read by many goroutines at once.
+// Expiry holds the expiry cutoffs of archived executions as of one View, without a reference to that View. It is
+// safe for concurrent reads.
 type Expiry map[retentionKey]Micros
 
-// Expiry gives that of the View.
+// Expiry returns the expiry cutoffs of the View.
 func (v View) Expiry() Expiry {
 	x := Expiry{}
 	for st := Completed; st <= Terminated; st++ {
@@ -268,7 +269,7 @@ func (v View) Expiry() Expiry {
 	return x
 }
 
-// Expired says whether an execution that left at a time is kept no more.
+// Expired reports whether an archived execution has expired. left is its Kept.LeftAt.
 func (x Expiry) Expired(definition string, status Status, left Micros) bool {
 	until, own := x[retentionKey{definition, status}]
 	if !own {
@@ -277,7 +278,7 @@ func (x Expiry) Expired(definition string, status Status, left Micros) bool {
 	return left <= until
 }
 
-// verifyRetention checks that each definition with a rule says of every end what is gone.
+// verifyRetention checks that each definition with a rule has an expiry cutoff for every terminal status.
 func (s *State) verifyRetention() error {
 	for k := range s.retention.All() {
 		for st := Completed; st <= Terminated; st++ {

@@ -8,7 +8,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-// leftOne is an execution as a simple model has it, which looks at each by itself.
+// leftOne is an archived execution in a simple model that evaluates each execution separately.
 type leftOne struct {
 	definition string
 	status     Status
@@ -16,8 +16,8 @@ type leftOne struct {
 	gone       bool
 }
 
-// judge lets go of what the rules keep no more. Nothing comes back.
-func judge(all []*leftOne, rules map[retentionKey]Retain, now Millis) {
+// applyRetention expires the executions that the rules no longer retain. Expiry is permanent.
+func applyRetention(all []*leftOne, rules map[retentionKey]Retain, now Millis) {
 	for _, x := range all {
 		rule := Retain{Age: usualRetention}
 		for _, k := range []retentionKey{{"", 0}, {"", x.status}, {x.definition, 0}, {x.definition, x.status}} {
@@ -47,7 +47,7 @@ func TestRandomRulesOfRetentionShowWhatAModelShows(t *testing.T) {
 					k.status = Completed + Status(r.IntN(4))
 				}
 				w.apply(&Entry{})
-				judge(all, rules, w.now) // by the rules until now
+				applyRetention(all, rules, w.now) // with the rules before the change
 				rule, known := rules[k]
 				switch r.IntN(4) {
 				case 0:
@@ -66,7 +66,7 @@ func TestRandomRulesOfRetentionShowWhatAModelShows(t *testing.T) {
 					rules[k] = Retain{Age: Millis(r.Int64N(int64(2 * usualRetention))), Number: r.Uint64N(2)}
 					w.must(&SetRetention{Definition: k.definition, Status: k.status, Retain: rules[k]})
 				}
-				judge(all, rules, w.now)
+				applyRetention(all, rules, w.now)
 				expiry := w.a.View().Expiry()
 				for _, x := range all {
 					if got := expiry.Expired(x.definition, x.status, x.at.Micros()); got != x.gone {
@@ -89,7 +89,7 @@ func closest(rules map[retentionKey]Retain, x *leftOne) retentionKey {
 
 func TestRulesOfRetentionAreBounded(t *testing.T) {
 	w := newTwin(t)
-	w.must(&SetRetention{}) // for ever
+	w.must(&SetRetention{}) // no limit
 	for n := range MaxRetentions - 1 {
 		w.must(&SetRetention{Definition: fmt.Sprint("d", n), Retain: Retain{Age: 5}})
 	}

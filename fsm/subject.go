@@ -7,7 +7,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/search"
 )
 
-// executionSubject is an execution under search.
+// executionSubject adapts an execution to search.Subject.
 type executionSubject struct {
 	v View
 	e *execution
@@ -76,7 +76,8 @@ func (x executionSubject) Size() int {
 	return x.e.input.size() + x.e.output.size() + x.e.variables.size()
 }
 
-// classifier is agent for definitions that say so or were made by an agent SDK.
+// classifier returns the classifier in the definition's metadata. The default is "agent" for a definition from an
+// agent SDK, and otherwise "workflow".
 func (x executionSubject) classifier() string {
 	metadata := x.v.s().planOf(x.e).Metadata
 	if metadata == nil {
@@ -95,7 +96,7 @@ func (x executionSubject) classifier() string {
 	return "workflow"
 }
 
-// taskSubject is a record under search, with its execution.
+// taskSubject adapts a task and its execution to search.Subject.
 type taskSubject struct {
 	v View
 	e *execution
@@ -151,7 +152,7 @@ func (x taskSubject) fact(f search.Field) search.Value {
 	return executionSubject{v: x.v, e: x.e}.Value(f)
 }
 
-// size counts the members of outputs that are put together when they are read.
+// Size includes an estimate for outputs that are assembled from other tasks when they are read.
 func (x taskSubject) Size() int {
 	n := x.t.input.size() + x.t.output.size()
 	if x.t.output.kind > dataRaw {
@@ -160,7 +161,7 @@ func (x taskSubject) Size() int {
 	return n
 }
 
-// end is the execution's for a record that its end canceled.
+// end returns the end time of the task, or that of the execution if its end canceled the task.
 func (x taskSubject) end() Millis {
 	if x.t.open() && x.e.status.Terminal() {
 		return x.e.endTime
@@ -168,8 +169,8 @@ func (x taskSubject) end() Millis {
 	return x.t.end
 }
 
-// failed lists reference names and task names that have an attempt that failed, retried
-// ones too, by first failure.
+// failed returns the reference names and task names that have a failed attempt, including retried attempts, in
+// order of first failure.
 func (v View) failed(e *execution) (refs, names []string) {
 	var seenRefs, seenNames map[string]bool
 	for id := range v.s().bad.From(TaskID{Exec: e.id}) {

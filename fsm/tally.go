@@ -10,21 +10,21 @@ import (
 )
 
 const (
-	// tallyBudget bounds the records that a count looks at. It is less than a search has: counts are
-	// asked for again and again.
+	// tallyBudget limits the records that a count scans. It is lower than the budget of a search, because clients
+	// poll counts.
 	tallyBudget = 50_000
-	// keptCost is how many records one counts as that has left State: it is decoded with all its tasks.
+	// keptCost is the cost of an archived execution, in records. It is decoded with all its tasks.
 	keptCost = 10
 )
 
-// Tally is how many executions a query selects.
+// Tally is the number of executions that a query selects.
 type Tally struct {
 	Of      [Terminated + 1]int // by Status
-	Partial bool                // the budget was reached: there are at least so many
+	Partial bool                // the budget was reached, so the counts are lower bounds
 }
 
-// Tally counts what a query selects, leaving aside its Status, its order and its page. Errors are
-// those of Search; with one of Past it gives what was counted until then.
+// Tally counts the executions that a query selects, ignoring its Status, order and page. It returns the same errors
+// as Search. After an error from Past, it also returns the counts so far.
 func (v View) Tally(q Query) (Tally, error) {
 	s, err := v.counting(q)
 	if err != nil {
@@ -42,7 +42,8 @@ func (v View) Tally(q Query) (Tally, error) {
 	return t, err
 }
 
-// fromCounters adds what count knows of each status, and reports whether it knew all; else it adds nothing.
+// fromCounters adds the result of count for each status, and reports whether all results were known. If one is
+// unknown, it adds nothing.
 func (t *Tally) fromCounters(s *search.Search, count func(*search.Condition) (int, bool)) bool {
 	if s.HasText() {
 		return false
@@ -63,7 +64,7 @@ func (t *Tally) fromCounters(s *search.Search, count func(*search.Condition) (in
 	return true
 }
 
-// ofOneStatus narrows a condition to a status, in the form that indexes answer: it names a status once.
+// ofOneStatus narrows a condition to one status. The result names the status once, as the indexes require.
 func ofOneStatus(c *search.Condition, status Status) (one search.Condition, possible bool) {
 	name := search.Literal{Value: query.Value{Text: status.String(), Parts: []string{status.String()}}}
 	parts := []search.Condition{{Op: query.Equal, Field: search.Status, Kind: search.OfText, Values: []search.Literal{name}}}
@@ -78,15 +79,15 @@ func ofOneStatus(c *search.Condition, status Status) (one search.Condition, poss
 	return search.Condition{Op: query.And, Kids: parts}, true
 }
 
-// DefinitionTally is how many executions of one definition a query selects.
+// DefinitionTally is the number of executions of one definition that a query selects.
 type DefinitionTally struct {
 	Name   string
 	Count  int
-	Ended  Millis // of the one that ended last
-	Reason string // of the same
+	Ended  Millis // end time of the execution that finished last
+	Reason string // reason of that execution
 }
 
-// TallyDefinitions is Tally by definition, those with most first. It always takes a scan.
+// TallyDefinitions is like Tally, but counts by definition, highest count first. It always scans.
 func (v View) TallyDefinitions(q Query) (all []DefinitionTally, partial bool, err error) {
 	s, err := v.counting(q)
 	if err != nil {
@@ -110,14 +111,14 @@ func (v View) TallyDefinitions(q Query) (all []DefinitionTally, partial bool, er
 	return all, partial, err
 }
 
-// counting reads what of a query matters to a count.
+// counting compiles the parts of a query that affect a count.
 func (v View) counting(q Query) (*search.Search, error) {
 	q = Query{Definition: q.Definition, Correlation: q.Correlation, Where: q.Where, Text: q.Text, Search: q.Search, Zone: q.Zone, Reserve: q.Reserve}
 	s, err := search.New(q.plain(), search.Executions, int64(v.Time()), true)
 	return s, wrongQuery(err)
 }
 
-// eachSelected visits what a search selects of spans and of past, newest first, within tallyBudget.
+// eachSelected visits the matching executions in spans and in past, newest first, within tallyBudget.
 func (v View) eachSelected(s *search.Search, spans []span, past Past, visit func(executionSubject)) (partial bool, err error) {
 	l := v.timeline(spans, pastQuery(s, timeKey{}, false).narrowTo(s.Condition()), past)
 	l.needs = s.Needs()

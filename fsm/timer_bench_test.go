@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// BenchmarkTimersOfOneMoment fires timers that are due together, each of which ends an execution that is packed.
+// BenchmarkTimersOfOneMoment fires simultaneous timers, each of which finishes a packed execution.
 func BenchmarkTimersOfOneMoment(b *testing.B) {
 	s, index, now := New(0), uint64(0), Millis(1_000_000)
 	apply := func(e *Entry) *Applied {
@@ -24,7 +24,7 @@ func BenchmarkTimersOfOneMoment(b *testing.B) {
 	}
 	s.packAll(nil)
 	now += 2 * 3_600_000
-	debug.FreeOSMemory() // as a node does that rests
+	debug.FreeOSMemory() // as an idle node does
 	b.ReportAllocs()
 	b.ResetTimer()
 	entries := 1

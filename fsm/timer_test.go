@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// oneMoment starts executions of a WAIT whose times are all over at the next entry.
+// oneMoment starts executions with a WAIT task whose timers are all due at the next entry.
 func (w *twin) oneMoment(n int) {
 	w.t.Helper()
 	w.define(`{"name":"w","version":1,"schemaVersion":2,"tasks":[
@@ -20,8 +20,8 @@ func (w *twin) oneMoment(n int) {
 	w.now += 3_600_000
 }
 
-// Timers of one moment are spread over entries, each of which also does its commands, hands out
-// tasks and goes on with the agenda.
+// Simultaneous timers are spread over several entries. Each entry also applies its commands, dispatches tasks and
+// runs background work.
 func TestTimersOfOneMomentHoldNothingUp(t *testing.T) {
 	const timers, work = 8 * MaxCommands, 256
 	w := newTwin(t)
@@ -29,7 +29,7 @@ func TestTimersOfOneMomentHoldNothingUp(t *testing.T) {
 	w.define(strings.Replace(forkedWide, `"forkTaskName":"a"`, `"forkTaskName":"swept"`, 1), steps("one", 1))
 	id := w.start("forked", `{"i":[`+strings.TrimSuffix(strings.Repeat("1,", 7000), ",")+`]}`)
 	w.settle()
-	w.apply(&Entry{Commands: []*Command{{Body: &TerminateExecution{Exec: id}}}}) // whose records the agenda sweeps
+	w.apply(&Entry{Commands: []*Command{{Body: &TerminateExecution{Exec: id}}}}) // creates background work
 	w.oneMoment(timers)
 	entries, swept, fired := 0, 0, 0
 	for more := true; more; entries++ {

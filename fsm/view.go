@@ -337,7 +337,7 @@ func (v View) NextDue() Millis { return v.s().nextWork() }
 
 func (s *State) nextWork() Millis {
 	k, _, armed := s.due.Min()
-	if at := s.nextLeaves(); at != 0 && (!armed || at < k.at) {
+	if at := s.nextArchiveTime(); at != 0 && (!armed || at < k.at) {
 		return at
 	}
 	return k.at

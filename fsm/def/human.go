@@ -7,28 +7,28 @@ import (
 )
 
 const (
-	// HumanKey is the member of a HUMAN task's input that says how it is shown, and to whom.
+	// HumanKey is the member of a HUMAN task's input that defines its presentation and its assignees.
 	HumanKey = "__humanTaskDefinition"
 	// MaxAssignments bounds the assignments of one task.
 	MaxAssignments = 100
-	// maxSLAMinutes is ten years: the times of all assignments together still end at a date.
+	// maxSLAMinutes is ten years, so that the sum of all assignments still ends at a valid date.
 	maxSLAMinutes = 10 * 365 * 24 * 60
 )
 
-// HumanTask is what the input of a HUMAN task says of it.
+// HumanTask holds the settings in the input of a HUMAN task.
 type HumanTask struct {
 	Title       string
 	Form        []byte // JSON object with the name and version of a schema; nil for none
 	Assignments []Assignment
-	Terminates  bool // it times out with the last assignment
-	// Problems tell what was left aside. They fail nothing: the task can be answered all the same.
+	Terminates  bool // the task times out with the last assignment
+	// Problems lists the invalid settings, which are ignored. The task can still be answered.
 	Problems []Problem
 }
 
-// Assignment says who has a task, and for how long.
+// Assignment names the assignee of a task and the duration of the assignment.
 type Assignment struct {
 	User   string
-	Millis int64 // 0: for good
+	Millis int64 // 0 means no time limit
 }
 
 // ReadHumanTask reads the input of a HUMAN task, a JSON object whose expressions are evaluated.
@@ -78,7 +78,7 @@ func (h *HumanTask) assignment(v []byte, at string) (a Assignment) {
 	return a
 }
 
-// member gives a member of an object if it is of a kind, else nil.
+// member returns a member of an object if it has the given kind, and otherwise nil.
 func (h *HumanTask) member(object []byte, at, key string, kind expr.Kind, allowed string) []byte {
 	v, ok := expr.Get(object, key)
 	if ok && expr.KindOf(v) == kind {

@@ -10,8 +10,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/query"
 )
 
-// Condition is a query whose fields and numbers have been read. The zero Condition
-// holds for everything.
+// Condition is a query with resolved fields and parsed numbers. The zero Condition matches every record.
 type Condition struct {
 	Op     query.Op
 	Kids   []Condition
@@ -21,19 +20,19 @@ type Condition struct {
 	path   []string // for OfPath: keys and indexes inside the payload
 }
 
-// Literal is a value of a query, read for the kind of its field.
+// Literal is a value in a query, parsed for the kind of its field.
 type Literal struct {
 	query.Value
 	Num     int64
-	Whole   bool         // Num holds
+	Whole   bool         // Num is valid
 	real    float64      // for numbers with a fraction
 	phrase  query.Phrase // for documents
-	alike   string       // for documents: what all spellings of an object have in common
+	alike   string       // for documents: the canonical form of a JSON object
 	numeric bool         // for OfPath: the text is a number
 	short   ShortID      // for OfShortID
 }
 
-// filter is what a record has to satisfy: a condition and a free text.
+// filter is the condition and the free text that a record must match.
 type filter struct {
 	condition Condition
 	free      free
@@ -42,8 +41,7 @@ type filter struct {
 	zone      func(wall int64) int64
 }
 
-// newFilter reads a query for records that have some fields. Its times may be told from
-// now on backwards.
+// newFilter compiles a query for records with the given fields. Relative times count back from now.
 func newFilter(q *Query, fields []Named, now int64) (*filter, error) {
 	n, err := query.Parse(q.Where)
 	if err != nil {
@@ -67,10 +65,10 @@ func newFilter(q *Query, fields []Named, now int64) (*filter, error) {
 	return f, nil
 }
 
-// narrowed adds what the query says besides to its conditions.
+// narrowed adds the conditions in q.Equal to n.
 func narrowed(n query.Node, q *Query) query.Node {
 	kids := []query.Node{n}
-	if n.Op == query.And { // so that whoever looks for an index sees all parts side by side
+	if n.Op == query.And { // flatten, so that index selection sees all parts at one level
 		kids = n.Kids
 	}
 	for _, e := range q.Equal {
@@ -136,7 +134,7 @@ func (f *filter) compile(n *query.Node) (Condition, error) {
 	return c, nil
 }
 
-// upper lets a status be written in any case.
+// upper converts a value to upper case, so that statuses are case-insensitive.
 func upper(v query.Value) query.Value {
 	parts := make([]string, len(v.Parts))
 	for i, part := range v.Parts {
@@ -146,10 +144,10 @@ func upper(v query.Value) query.Value {
 	return v
 }
 
-// maxNumber is the length of the longest number that is read.
+// maxNumber is the maximum length of a numeric literal.
 const maxNumber = 32
 
-// number reads the value as a number, whole or with a fraction.
+// number parses the value as an integer or a decimal number.
 func (l *Literal) number() bool {
 	if len(l.Text) > maxNumber {
 		return false
@@ -160,7 +158,7 @@ func (l *Literal) number() bool {
 	}
 	for _, c := range []byte(l.Text) {
 		if !strings.ContainsRune("0123456789+-.eE", rune(c)) {
-			return false // what ParseFloat reads besides: hexadecimal, Inf, NaN
+			return false // ParseFloat would also accept hexadecimal, Inf and NaN
 		}
 	}
 	var err error
@@ -168,12 +166,12 @@ func (l *Literal) number() bool {
 	return err == nil
 }
 
-// holds tests a record.
+// holds reports whether a record matches the filter.
 func (f *filter) holds(x Subject) bool {
 	return f.condition.holds(x) && (f.free.all() || f.free.holds(&legible{f: f, x: x}))
 }
 
-// reads reports whether the filter looks into payloads.
+// reads reports whether the filter reads payloads.
 func (f *filter) reads() bool { return !f.free.all() || f.condition.reads() }
 
 func (c *Condition) reads() bool {
@@ -185,7 +183,7 @@ func (c *Condition) reads() bool {
 	return c.Field == Input || c.Field == Output || c.Field == Variables || c.Field == Classifier
 }
 
-// holds tests a record. Its depth is bounded by query.MaxDepth.
+// holds reports whether a record matches the condition. query.MaxDepth limits the recursion.
 func (c *Condition) holds(x Subject) bool {
 	switch c.Op {
 	case query.And:
@@ -229,8 +227,8 @@ func (c *Condition) holds(x Subject) bool {
 	return c.ordered(&v)
 }
 
-// equal also says that what is null equals the empty text, as clients ask for top-level
-// executions.
+// equal reports whether a value equals a literal. Null equals the empty text, because clients use that to select
+// top-level executions.
 func (c *Condition) equal(v *Value, l *Literal) bool {
 	switch c.Kind {
 	case OfShortID:
@@ -256,7 +254,7 @@ func (c *Condition) equal(v *Value, l *Literal) bool {
 	return query.Match(l.Parts, v.Text) && (!v.Null || !l.Wild())
 }
 
-// ordered tests the operators that null satisfies never.
+// ordered evaluates the operators that never match null.
 func (c *Condition) ordered(v *Value) bool {
 	if v.Null {
 		return false
@@ -285,8 +283,7 @@ func (c *Condition) orderedText(text string) bool {
 	return c.inOrder(strings.Compare(text, c.Values[0].Text), func() int { return strings.Compare(text, c.Values[1].Text) })
 }
 
-// inOrder judges how the record's value compares with the first bound, and for BETWEEN
-// with the second.
+// inOrder applies the operator to the comparison of a value with the first bound and, for BETWEEN, with the second.
 func (c *Condition) inOrder(first int, second func() int) bool {
 	switch c.Op {
 	case query.Less:
@@ -301,7 +298,7 @@ func (c *Condition) inOrder(first int, second func() int) bool {
 	return first >= 0 && second() <= 0
 }
 
-// compare orders a number of a record against the value.
+// compare compares a record's number with the literal.
 func (l *Literal) compare(n int64) int {
 	if l.Whole {
 		return cmp.Compare(n, l.Num)

@@ -1,6 +1,6 @@
-// Package search finds records by conditions, free text and orders, page by page. It sees each
-// record as a Subject and knows nothing of State: its caller says where records lie, which index
-// leads to them, and who may see what is in them. A Search is for one goroutine.
+// Package search filters, sorts and paginates records by conditions and free text. It sees each record as a Subject
+// and does not depend on State: the caller supplies the records, selects the index, and controls access to their
+// contents. A Search is not safe for concurrent use.
 package search
 
 import (
@@ -8,20 +8,20 @@ import (
 	"strings"
 )
 
-// Kind says how values of a field compare.
+// Kind defines how the values of a field are compared.
 type Kind uint8
 
 // The kinds.
 const (
 	OfText     Kind = iota // byte by byte
 	OfNumber               // also times, in milliseconds since 1970
-	OfList                 // of texts: one that fits is enough
-	OfDocument             // long text: what equals it is a phrase in it
+	OfList                 // list of texts; one matching element is enough
+	OfDocument             // long text; equality means that it contains the phrase
 	OfPath                 // a field inside a JSON payload
 	OfShortID              // a full or abbreviated execution id
 )
 
-// Field names what a search can ask for.
+// Field identifies a searchable field.
 type Field uint8
 
 // The fields of executions, tasks and schedules.
@@ -61,17 +61,17 @@ const (
 	Abbreviation // WorkflowID, compared with a ShortID
 )
 
-// isTime says whether the values of a field are times.
+// isTime reports whether the values of a field are times.
 func (f Field) isTime() bool { return f == Start || f == End || f == Update || f == Scheduled }
 
-// Named is a field as queries write it. Some have a second, shorter name.
+// Named is a field with its name in queries. Some fields have a second, shorter name.
 type Named struct {
 	Name  string
 	Field Field
 	Kind  Kind
 }
 
-// Executions are what executions are searched by.
+// Executions lists the searchable fields of executions.
 var Executions = []Named{
 	{"workflowId", WorkflowID, OfText}, {"workflowType", WorkflowType, OfText},
 	{"version", Version, OfNumber}, {"correlationId", Correlation, OfText},
@@ -86,7 +86,7 @@ var Executions = []Named{
 	{"def", WorkflowType, OfText}, {"started", Start, OfNumber}, {"ended", End, OfNumber},
 }
 
-// Tasks are what tasks are searched by.
+// Tasks lists the searchable fields of tasks.
 var Tasks = []Named{
 	{"taskId", TaskID, OfText}, {"taskType", TaskType, OfText}, {"taskDefName", TaskName, OfText},
 	{"taskReferenceName", TaskRef, OfText}, {"workflowId", WorkflowID, OfText},
@@ -99,14 +99,14 @@ var Tasks = []Named{
 	{"def", WorkflowType, OfText}, {"started", Start, OfNumber}, {"ended", End, OfNumber},
 }
 
-// Schedules are what schedules are searched by.
+// Schedules lists the searchable fields of schedules.
 var Schedules = []Named{
 	{"name", Schedule, OfText}, {"scheduleName", Schedule, OfText}, {"workflowName", WorkflowType, OfText},
 	{"paused", Paused, OfText}, {"createTime", Start, OfNumber}, {"updatedTime", Update, OfNumber},
 	{"nextRunTime", Scheduled, OfNumber}, {"pausedReason", Reason, OfDocument},
 }
 
-// Runs are what runs of schedules are searched by.
+// Runs lists the searchable fields of schedule runs.
 var Runs = []Named{
 	{"scheduleName", Schedule, OfText}, {"state", Status, OfText}, {"scheduledTime", Scheduled, OfNumber},
 	{"startTime", Scheduled, OfNumber}, {"executionTime", Start, OfNumber}, {"workflowName", WorkflowType, OfText},
@@ -142,7 +142,7 @@ func names(fields []Named) string {
 	return strings.Join(names, ", ")
 }
 
-// Value is what a record has in a field. Null fields have none.
+// Value is the value of a field in a record. Null means that the field has no value.
 type Value struct {
 	Null bool
 	Text string
@@ -151,16 +151,16 @@ type Value struct {
 	List []string
 }
 
-// Text is a value that is null when it is empty.
+// Text returns a text value, which is null if s is empty.
 func Text(s string) Value { return Value{Text: s, Null: s == ""} }
 
-// Time is a value that is null when it is 0.
+// Time returns a time value, which is null if t is 0.
 func Time[T ~int64](t T) Value { return Value{Num: int64(t), Null: t == 0} }
 
-// List is a value that is null when it has no text.
+// List returns a list value, which is null if l is empty.
 func List(l []string) Value { return Value{List: l, Null: len(l) == 0} }
 
-// Span is the time from start to end, null before the end.
+// Span returns the duration from start to end, which is null if either is 0.
 func Span[T ~int64](start, end T) Value {
 	if start == 0 || end == 0 {
 		return Value{Null: true}
@@ -168,8 +168,8 @@ func Span[T ~int64](start, end T) Value {
 	return Value{Num: int64(max(0, end-start))}
 }
 
-// Subject is a record that a search looks at.
+// Subject is a record that a search can test.
 type Subject interface {
 	Value(f Field) Value
-	Size() int // bytes of its payloads, roughly
+	Size() int // approximate size of the payloads in bytes
 }

@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// Query is what a search asks for.
+// Query holds the parameters of a search.
 type Query struct {
 	Where string      // conditions in the language of package query; empty selects all
-	Equal [][2]string // fields and what they have to be besides
-	Text  string      // what query.ParseFree reads: words, phrases, fields, operators; empty or * selects all
-	Sort  string      // field:ASC or field:DESC, several separated by |; empty: the order of time
-	Start int         // leave out so many; only without After, and up to MaxStart
-	After string      // Next of the page before, of the same query
+	Equal [][2]string // additional conditions, as pairs of field and required value
+	Text  string      // free text in the syntax of query.ParseFree; empty or * selects all
+	Sort  string      // field:ASC or field:DESC, several separated by |; empty: time order
+	Start int         // number of matches to skip, up to MaxStart; not allowed with After
+	After string      // cursor that Next returned for the previous page of the same query
 	Limit int         // 1 to MaxPage
-	Count bool        // count all that it selects, as far as the budget goes
-	Check uint64      // tells the queries apart that a cursor must not be used for
+	Count bool        // count all matches, within the scan budget
+	Check uint64      // identifies the query, so that cursors of other queries are rejected
 
 	// Search is the text of a search box: conditions, or a key, correlation id, id or words. It narrows the other fields.
 	Search string
@@ -30,20 +30,19 @@ type Query struct {
 
 // Bounds of a search.
 const (
-	// MaxPage is the longest page.
+	// MaxPage is the maximum page size.
 	MaxPage = 5000
-	// MaxStart is how far a page may be from the beginning.
+	// MaxStart is the maximum offset of a page.
 	MaxStart = 100_000
-	// MaxScan bounds the records that one search looks at. What is left out then comes
-	// with the cursor.
+	// MaxScan limits the records that one search scans. The cursor continues with the remaining records.
 	MaxScan = 200_000
-	// SizeUnit is how many bytes of payload count as one record more.
+	// SizeUnit is the number of payload bytes that count as one additional record.
 	SizeUnit = 4 << 10
-	// maxSortFields bounds the fields of one order.
+	// maxSortFields limits the sort fields of a query.
 	maxSortFields = 8
 )
 
-// Error says which part of a Query is wrong, and why.
+// Error reports which part of a Query is invalid, and why.
 type Error struct{ Field, Message string }
 
 func (e *Error) Error() string { return e.Field + ": " + e.Message }
@@ -61,28 +60,28 @@ type order struct {
 	desc  bool
 }
 
-// Search is one search under way. Where the order is not that of time and it was cut short,
-// what has been looked at is sorted by itself, and the cursor goes on with the rest.
+// Search is one running search. If a search that is not in time order reaches its budget, it sorts only the scanned
+// records, and the cursor continues with the remaining ones.
 type Search struct {
 	Total   int  // records that the query selects; -1 when it is not known
-	Partial bool // the search was cut short at its budget, and the page is short for it
+	Partial bool // the search reached its budget, so the page is incomplete
 
 	q      *Query
 	f      *filter
-	orders []order // none when the order is that of time
-	oldest bool    // in the order of time: oldest first
+	orders []order // empty for time order
+	oldest bool    // in time order: oldest first
 	from   cursor
 
 	budget  int
-	scanned Position // looked at last
+	scanned Position // the last record scanned
 	hits    []hit    // of the page
 	matched int
-	stopped bool // not all was looked at
-	more    bool // there may be more behind the page
+	stopped bool // the scan stopped early
+	more    bool // more matches may follow the page
 }
 
-// New reads a query for records that have some fields. Its times may be told from now on
-// backwards. byStart says that the order of time is that of the field Start.
+// New compiles a query for records with the given fields. Relative times count back from now. byStart means that
+// time order is the order of the field Start.
 func New(q *Query, fields []Named, now int64, byStart bool) (*Search, error) {
 	s := &Search{q: q, budget: MaxScan}
 	switch {
@@ -107,7 +106,7 @@ func New(q *Query, fields []Named, now int64, byStart bool) (*Search, error) {
 	return s, err
 }
 
-// parseSort reads an order. No direction means ascending.
+// parseSort parses a sort order. The default direction is ascending.
 func parseSort(text string, fields []Named) ([]order, error) {
 	var out []order
 	for rest := text; rest != ""; {
@@ -136,14 +135,13 @@ func parseSort(text string, fields []Named) ([]order, error) {
 	return out, nil
 }
 
-// Condition is what the query asks of each record but for its text: indexes may lead to those
-// that satisfy it.
+// Condition returns the query's condition without its free text. The caller can use it to select an index.
 func (s *Search) Condition() *Condition { return &s.f.condition }
 
-// HasText reports whether the query asks more of a record than its Condition.
+// HasText reports whether the query has free text in addition to its Condition.
 func (s *Search) HasText() bool { return !s.f.free.all() }
 
-// Selects tests one record outside of Run, and tells how many records that counts as.
+// Selects tests one record outside of Run, and returns its cost as a number of records.
 func (s *Search) Selects(x Subject) (selected bool, cost int) { return s.f.holds(x), s.cost(x) }
 
 // Reserve calls Query.Reserve for a record, if the query reads payloads.
@@ -154,13 +152,13 @@ func (s *Search) Reserve(x Subject) error {
 	return s.q.Reserve(x.Size())
 }
 
-// From says where to begin: behind a position, unless it is zero, and with the oldest record
-// or the newest.
+// From returns the position after which the scan starts, or zero for the beginning, and whether the oldest record
+// comes first.
 func (s *Search) From() (behind Position, oldest bool) { return s.from.scan, s.oldest }
 
-// Run looks at records until the page is full, or all has been seen. source gives them in the
-// order of time, from the beginning that From tells. rows is how many satisfy the condition,
-// or -1 when that is not known. The error is that of Query.Reserve.
+// Run scans records until the page is full or the source ends. source yields the records in time order, starting at
+// the position that From returns. rows is the number of records that match the condition, or -1 if it is unknown.
+// Errors come from Query.Reserve.
 func (s *Search) Run(rows int, source iter.Seq2[Position, Subject]) error {
 	s.Total = s.from.total
 	if rows >= 0 && s.f.free.all() {
@@ -211,7 +209,7 @@ func (s *Search) Spent() bool {
 	return true
 }
 
-// Pass takes what it costs to find that no record at a position can satisfy the query.
+// Pass charges the budget for skipping a position at which no record can match.
 func (s *Search) Pass(at Position) {
 	s.budget--
 	if at != (Position{}) {
@@ -221,10 +219,10 @@ func (s *Search) Pass(at Position) {
 
 func (s *Search) full() bool { return len(s.hits) == s.q.Limit }
 
-// counting says whether to go on behind a full page.
+// counting reports whether the scan continues after the page is full, to count matches.
 func (s *Search) counting() bool { return s.q.Count && s.Total < 0 && s.q.After == "" }
 
-// cost is what looking at a record takes of a budget.
+// cost returns the budget needed to test a record.
 func (s *Search) cost(x Subject) int {
 	if s.f.reads() {
 		return 1 + x.Size()/SizeUnit
@@ -244,10 +242,10 @@ func (s *Search) hitOf(at Position, x Subject) hit {
 	return h
 }
 
-// keep remembers a hit if it may be among the first that are asked for.
+// keep stores a hit if it may belong to the requested page or precede it.
 func (s *Search) keep(h hit) {
 	if s.from.after != nil && s.compare(h, *s.from.after) <= 0 {
-		s.matched-- // on a page before
+		s.matched-- // returned on an earlier page
 		return
 	}
 	if s.hits = append(s.hits, h); len(s.hits) >= 2*s.most() {
@@ -255,24 +253,23 @@ func (s *Search) keep(h hit) {
 	}
 }
 
-// most is how many hits it takes to fill the page.
+// most returns the number of hits needed to fill the page.
 func (s *Search) most() int { return s.q.Start + s.q.Limit }
 
-// prune sorts the hits and leaves those out that the page has no room for.
+// prune sorts the hits and drops those after the end of the page.
 func (s *Search) prune() {
 	slices.SortFunc(s.hits, s.compare)
 	s.hits = s.hits[:min(len(s.hits), s.most())]
 }
 
-// rank gives the page its hits in order.
+// rank reduces the hits to the sorted page.
 func (s *Search) rank() {
 	s.prune()
 	s.more = s.more || s.matched > len(s.hits)
 	s.hits = s.hits[min(s.q.Start, len(s.hits)):]
 }
 
-// compare orders hits as the query wants them; null comes last, and equals follow the order of
-// time.
+// compare orders hits by the sort fields. Null sorts last, and ties are in time order.
 func (s *Search) compare(a, b hit) int {
 	for i, o := range s.orders {
 		x, y := &a.keys[i], &b.keys[i]
@@ -298,7 +295,7 @@ func (s *Search) compare(a, b hit) int {
 	return a.at.Compare(b.at)
 }
 
-// Found gives the records of the page.
+// Found returns the positions of the records on the page.
 func (s *Search) Found() iter.Seq[Position] {
 	return func(yield func(Position) bool) {
 		for i := range s.hits {
@@ -309,7 +306,7 @@ func (s *Search) Found() iter.Seq[Position] {
 	}
 }
 
-// Next gives the cursor behind the page, empty at the end.
+// Next returns the cursor of the next page, or an empty string at the end.
 func (s *Search) Next() string {
 	if !s.more {
 		return ""
@@ -319,15 +316,15 @@ func (s *Search) Next() string {
 	case len(s.orders) == 0 && s.full():
 		c.scan = s.hits[len(s.hits)-1].at
 	case len(s.orders) == 0 || s.Partial && s.matched <= len(s.hits)+s.q.Start:
-		c.scan = s.scanned // all of what was looked at has been given
+		c.scan = s.scanned // all scanned matches have been returned
 	default:
 		c.after = &s.hits[len(s.hits)-1]
 	}
 	return c.text()
 }
 
-// Pick gives the page that a query selects of rows that no index leads to, and how many it
-// selects in all. It looks at MaxScan of them; those that compare equal stay in their order.
+// Pick returns the page that a query selects from unindexed rows, and the total number of matches. It scans at most
+// MaxScan rows. The sort is stable.
 func Pick[R Subject](q *Query, fields []Named, now int64, rows iter.Seq[R]) (page []R, total int, err error) {
 	s, err := New(q, fields, now, false)
 	if err != nil {

@@ -33,7 +33,7 @@ var (
 	shoes      = []shoe{{"sneaker", 42, `{"colour":"red"}`}, {"boot", 44, `{"colour":"black", "for":"snow"}`}, {"clog", 38, `{}`}, {"loafer", 42, `{"colour":"brown"}`}}
 )
 
-// pages gives the names of those that a query selects, page by page.
+// pages returns the names of the records that a query selects, page by page.
 func pages(t *testing.T, q Query) (names []string) {
 	t.Helper()
 	for {

@@ -2,16 +2,17 @@ package search
 
 import "slices"
 
-// Signature is a Bloom filter of the terms of one record. It is never stored. The empty one has all terms.
+// Signature is a Bloom filter of the terms of one record. It is never stored. The empty Signature matches all
+// terms.
 type Signature string
 
-// Anything is a Signature with all terms that is not empty.
+// Anything is a non-empty Signature that matches all terms.
 const Anything Signature = "\xff"
 
-// With these, fewer than one in a hundred records seem to have a term that they lack.
+// These parameters give a false positive rate below 1%.
 const signatureBits, signatureProbes = 12, 4
 
-// Signature gives that of the terms that were added.
+// Signature returns the Bloom filter of the added terms.
 func (t *Terms) Signature() Signature {
 	b := append(t.word[:0], make([]byte, 1+len(t.list)*signatureBits/8)...)
 	for _, term := range t.list {
@@ -24,7 +25,7 @@ func (t *Terms) Signature() Signature {
 	return Signature(b)
 }
 
-// Meets reports whether the record may have what Search.Needs gives.
+// Meets reports whether the record may have the terms that Search.Needs returned.
 func (s Signature) Meets(needs [][]uint64) bool {
 	for _, group := range needs {
 		if s != "" && !slices.ContainsFunc(group, s.has) {

@@ -7,29 +7,28 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// Terms are hashes of what a record may be found by. Whoever keeps many records apart from their
-// terms can tell from those alone which records no search selects: a search needs certain terms,
-// and a record that it selects has them. They are stored, so how they are made is for ever.
+// Terms collects the hashes by which a record can be found. A search requires certain terms, and every matching
+// record has them, so an index of terms can exclude records without reading them. Terms are stored, so their
+// computation must never change.
 type Terms struct {
 	list []uint64
-	// seen are hashes of texts and terms that were added of late: the tasks of an execution have much in common.
+	// seen caches the hashes of recently added texts and terms, because the tasks of an execution share many.
 	seen [256]uint64
 	word []byte
 }
 
-// List gives the terms that were added, few of them more than once. It is good until the next call.
+// List returns the added terms, with few duplicates. The result is valid until the next call on t.
 func (t *Terms) List() []uint64 { return t.list }
 
-// Reset makes them as new, but for the memory that they have.
+// Reset removes all terms and keeps the allocated memory.
 func (t *Terms) Reset() {
 	t.list = t.list[:0]
 	clear(t.seen[:])
 }
 
-// Add adds the terms of a record that has some fields: the words in all of them, and the values
-// of those that are short texts.
+// Add adds the terms of a record: the words in all given fields, and the values of the short text fields.
 func (t *Terms) Add(x Subject, fields []Named) {
-	var seen uint64 // fields that have been looked at: some have two names
+	var seen uint64 // fields already added; some have two names
 	for i := range fields {
 		f := &fields[i]
 		if seen>>f.Field&1 == 1 {
@@ -41,7 +40,7 @@ func (t *Terms) Add(x Subject, fields []Named) {
 		case v.Null:
 			continue
 		case f.Kind == OfNumber:
-			t.number(max(v.Num, -v.Num)) // a sign is part of no word
+			t.number(max(v.Num, -v.Num)) // the sign is not part of a word
 		case f.Kind == OfList:
 			for _, text := range v.List {
 				t.AddValue(f.Field, text)
@@ -64,7 +63,7 @@ func (t *Terms) number(n int64) {
 }
 
 func (t *Terms) words(text string) {
-	if t.again(^store.HashText(text)) { // apart from the term that a text of one word has
+	if t.again(^store.HashText(text)) { // inverted, to differ from the term of a one-word text
 		return
 	}
 	for text != "" {
@@ -74,7 +73,7 @@ func (t *Terms) words(text string) {
 	}
 }
 
-// AddValue adds the term of a value that a field has.
+// AddValue adds the term of a field value.
 func (t *Terms) AddValue(f Field, text string) {
 	t.word = append(append(t.word[:0], 0, byte(f)), text...)
 	t.add()
@@ -87,7 +86,7 @@ func (t *Terms) add() {
 	}
 }
 
-// again notes a hash, and reports whether it is known to have come before.
+// again records a hash, and reports whether it was already in the cache.
 func (t *Terms) again(h uint64) bool {
 	at := &t.seen[h%uint64(len(t.seen))]
 	was := *at
@@ -97,14 +96,14 @@ func (t *Terms) again(h uint64) bool {
 
 func wordTerm(folded string) uint64 { return store.HashPayload([]byte(folded)) }
 
-// ValueTerm is the term of records that have a value in a field. It differs from the terms of
-// words, which have no zero byte.
+// ValueTerm returns the term of records that have a value in a field. It differs from the terms of words, which
+// have no zero byte.
 func ValueTerm(f Field, text string) uint64 {
 	return store.HashPayload(append([]byte{0, byte(f)}, text...))
 }
 
-// Needs gives groups of terms: a record that the search selects has at least one term of each
-// group. Without groups it may be any.
+// Needs returns groups of terms. A matching record has at least one term of each group. If there are no groups, any
+// record may match.
 func (s *Search) Needs() [][]uint64 {
 	var all [][]uint64
 	s.f.condition.needs(&all)
@@ -135,7 +134,7 @@ func (c *Condition) needs(all *[][]uint64) {
 	}
 }
 
-// oneOf gives terms of which a record that satisfies c has one, none if it may have others.
+// oneOf returns terms of which every record that matches c has at least one, or nil if there is no such set.
 func (c *Condition) oneOf() (group []uint64) {
 	if c.Op == query.Or {
 		for i := range c.Kids {
@@ -157,7 +156,7 @@ func (c *Condition) oneOf() (group []uint64) {
 		return nil
 	}
 	for i := range c.Values {
-		if l := &c.Values[i]; l.Wild() || l.Text == "" { // the empty text is also what has no value
+		if l := &c.Values[i]; l.Wild() || l.Text == "" { // the empty text also matches null
 			return nil
 		}
 		group = append(group, ValueTerm(c.Field, c.Values[i].Parts[0]))
@@ -165,8 +164,8 @@ func (c *Condition) oneOf() (group []uint64) {
 	return group
 }
 
-// needs adds the words of a text that is looked for in a document. A whole document may equal the
-// text without having its words as people read them.
+// needs adds the words of a text that is searched for in a document. It skips a text with JSON syntax, because a
+// whole document may equal that text while its decoded words differ.
 func (l *Literal) needs(all *[][]uint64) {
 	for i := range l.Text {
 		if c := l.Text[i]; c == '{' || c == '[' || c == '"' || c == '\\' {

@@ -1,20 +1,21 @@
 package store
 
-// Step is one part of the walk that packs records.
+// Step configures one increment of the pass that packs records.
 type Step struct {
-	Now   int64 // milliseconds that have passed
-	Most  int   // looks at records, in each table
+	Now   int64 // elapsed milliseconds
+	Most  int   // budget per table, in record visits
 	Spill Spill // nil keeps everything in memory
 	Idle  bool  // there is time for Packer.Index
 }
 
-// What work counts as, in looks at a record: for each, and for how many of its bytes.
+// The cost of packing and indexing in record visits: a fixed cost per record, and the bytes per additional visit.
 const (
 	packLooks, packBytes   = 8, 512
 	indexLooks, indexBytes = 16, 32
 )
 
-// Pack goes on with packing records, and says whether to go on soon. No entry may be under way.
+// Pack continues packing records, and reports whether it should be called again soon. It must not be called while
+// an entry is being applied.
 func (s *Set) Pack(step Step) (more bool) {
 	for _, t := range s.all {
 		if t != nil && t.pack(step) {
@@ -24,13 +25,13 @@ func (s *Set) Pack(step Step) (more bool) {
 	return more
 }
 
-// lap is a walk over a table that packs its records.
+// lap is one pass over a table that packs its records.
 type lap[K, P any] struct {
-	next     K // where it goes on
+	next     K // key at which the pass continues
 	under    bool
-	from     int64  // when it began
-	rows     int    // of the table then
-	gen, was uint64 // of the tree when this lap began, and the one before it
+	from     int64  // start time of the pass
+	rows     int    // table size at the start of the pass
+	gen, was uint64 // tree generation at the start of this pass and of the previous pass
 	scratch  Codec
 	found    []row[K, cell[P]]
 }
@@ -43,7 +44,7 @@ func (t *records[K, R, P]) pack(step Step) (more bool) {
 	if !l.under {
 		l.from, l.rows = step.Now, t.tree.Len()
 		l.was, l.gen = l.gen, t.tree.Gen()
-		t.tree.View() // from here on a change is seen by the generation
+		t.tree.View() // starts a new generation, which marks later changes
 		l.next, _, _ = t.tree.Min()
 	}
 	l.under = false
@@ -76,7 +77,7 @@ func (t *records[K, R, P]) pack(step Step) (more bool) {
 	return more
 }
 
-// rested gives the cell of a record that rests as it is to be.
+// rested returns the new cell of an idle record, after indexing, packing or spilling it.
 func (t *records[K, R, P]) rested(c cell[P], step *Step) cell[P] {
 	p, was := t.shown.Packer, c
 	var r resting
@@ -106,7 +107,7 @@ func (t *records[K, R, P]) rested(c cell[P], step *Step) cell[P] {
 	return c
 }
 
-// packed gives a record in its packed form, nil if it is better left as it is.
+// packed returns the packed form of a record, or nil if the record should stay unpacked.
 func (t *records[K, R, P]) packed(x P, step *Step) packed {
 	p, f := t.shown.Packer, &t.lap.scratch
 	cold := p.Cold != nil && p.Cold(x)

@@ -5,26 +5,26 @@ import (
 	"iter"
 )
 
-// Loading is what whoever loads tables lends to it. Both parts may be nil.
+// Loading holds the functions that the caller provides for loading tables. Both may be nil.
 type Loading struct {
-	// Spill takes at once what would be spilled after a rest.
+	// Spill immediately receives the data that would otherwise be spilled once it is idle.
 	Spill Spill
-	// Each calls do for all numbers below n, at the same time if it can, and waits for them.
+	// Each calls do for all numbers below n, concurrently if possible, and waits for the calls.
 	Each func(n int, do func(i int))
 }
 
-// Rows are read in batches of so many, or so many bytes, and those of a batch in so many parts.
+// Rows are read in batches, limited in rows and in bytes. Each batch is decoded in up to batchParts parts.
 const batchRows, batchBytes, batchParts = 1 << 14, 4 << 20, 8
 
-// loader is a table while it is loaded.
+// loader holds the callbacks that load one table.
 type loader struct {
-	begin func(rows int) // of a batch
-	// reader gives what decodes the rows of one part, and hashes each by a log of that part.
+	begin func(rows int) // starts a batch
+	// reader returns a function that decodes the rows of one part, and hashes each with the log of that part.
 	reader func(log *Log) func(i int, row []byte) (Digest, error)
 	end    func() (more bool)
 }
 
-// run takes all rows through a loader, and adds their hashes to the digest.
+// run passes all rows to a loader, and adds their hashes to the digest.
 func (l Loading) run(log *Log, rows iter.Seq[[]byte], to loader) (err error) {
 	var bytes []byte
 	bounds := []int{0}

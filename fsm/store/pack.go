@@ -5,52 +5,53 @@ import (
 	"iter"
 )
 
-// A record as a struct takes several times the room of what is stored of it. Most of a large table
-// are records that wait for days, so those that nobody has changed for a while are packed: the
-// table has their encoding, and who reads one gets a struct of it that is gone with its reader. In
-// which form a record is kept is in no digest, and may differ from node to node.
+// A record takes several times more memory as a struct than encoded. Most records in a large table wait for days,
+// so records that have not changed for a while are packed: the table holds their encoding, and each reader gets a
+// temporary struct. The form of a record is not part of any digest, and may differ between nodes.
 
-// Packing says which records of a table are packed, and which are spilled.
+// Packing defines which records of a table are packed, and which are spilled.
 type Packing struct {
-	Rest   int64 // milliseconds for which a record has not changed before anything is done to it
-	Rows   int   // of a table, from which on its small records are packed; growing by as many counts as Rest
-	Inline int   // bytes of a payload above which it is spilled
-	Page   int   // bytes of cold records that are spilled together, at least
+	Rest   int64 // milliseconds that a record must be unchanged before it is packed or spilled
+	Rows   int   // table size from which small records are packed; growth by this many rows counts as Rest
+	Inline int   // size in bytes above which a payload is spilled
+	Page   int   // minimum bytes of cold records that are spilled together
 }
 
-// Packer is what a table that packs has to know of its records.
+// Packer holds the functions that a table needs to pack its records.
 type Packer[P any] struct {
 	Packing
-	Largest func(P) int      // the size of its largest payload
-	Shed    func(P, Spill) P // gives a copy whose large payloads are spilled; the record if they are
-	Cold    func(P) bool     // if set: it is hardly read again, and is spilled whole
-	// At most one of these is set: a text of the record that Settled derives, or one for Note.
+	Largest func(P) int      // returns the size of the largest payload
+	Shed    func(P, Spill) P // returns a copy with large payloads spilled, or the record if they already are
+	Cold    func(P) bool     // optional: reports that the record is rarely read, so it is spilled whole
+	// At most one of these is set. Local points to a string of the record that Settled derives, and Index computes
+	// the string that Note returns.
 	Local func(P) **string
 	Index func(P) string
 }
 
-// maxPacked bounds what is packed in memory: of a large record little is struct, and each read copies it.
+// maxPacked limits the size of a record that is packed in memory. Packing a large record saves little, and each
+// read copies it.
 const maxPacked = 1 << 10
 
-// cell is a record in a table. Without live, rest has its row.
+// cell is a record in a table. If live is nil, rest holds the encoded row.
 type cell[P any] struct {
 	live P
-	rest *resting // nil while it is being changed
+	rest *resting // nil while the record is being changed
 }
 
-// resting is what a table has of a record that rests. It does not change once a view may see it.
+// resting holds the data of an idle record. It is immutable once a view can see it.
 type resting struct {
 	packed packed
-	out    *extent // where packed is instead
-	note   string  // of Packer.Local or Packer.Index
+	out    *extent // location of packed, if it was spilled
+	note   string  // from Packer.Local or Packer.Index
 }
 
-// packed is the hash of a record, whether it is cold, and its row.
+// packed holds the hash of a record, its cold flag and its row.
 type packed []byte
 
 const packedHead = 16 + 1
 
-// packRow gives the packed form of a row without its table.
+// packRow returns the packed form of a row without its table.
 func packRow(h Digest, cold bool, row []byte) packed {
 	b := make(packed, packedHead+len(row))
 	binary.BigEndian.PutUint64(b, h.Hi)
@@ -69,14 +70,14 @@ func (c packed) hash() Digest {
 	return Digest{Hi: binary.BigEndian.Uint64(c), Lo: binary.BigEndian.Uint64(c[8:])}
 }
 
-// of gives the record of a cell, nil for the zero cell.
+// of returns the record of a cell, or nil for the zero cell.
 func (r *Records[K, R, P]) of(c cell[P]) P {
 	if c.live != nil || c.rest == nil {
 		return c.live
 	}
 	p, from := P(new(R)), c.rest.read()
 	f := Read(from.row())
-	f.lends = c.rest.out == nil // a row is little more than its payloads, but a page is
+	f.lends = c.rest.out == nil // sharing the bytes is cheap for a row, but would retain a whole page
 	p.Fields(&f)
 	if f.End() != nil {
 		panic("store: a packed record cannot be read")
@@ -88,7 +89,7 @@ func (r *Records[K, R, P]) of(c cell[P]) P {
 	return p
 }
 
-// Note is what Packer.Index has made of a record as it is now, empty if it has not come to it.
+// Note returns the result of Packer.Index for the current record, or an empty string if it is not yet indexed.
 func (r *Records[K, R, P]) Note(k K) string {
 	if c, _ := r.rows.Get(k); c.rest != nil {
 		return c.rest.note
@@ -96,8 +97,8 @@ func (r *Records[K, R, P]) Note(k K) string {
 	return ""
 }
 
-// Skim is From for who needs a few fields of many records. Of a packed record only those are read
-// that some names, and it is good only until the next.
+// Skim is like From, for callers that need a few fields of many records. For a packed record, it decodes only the
+// fields that the function some reads, and the result is valid only until the next record.
 func (r *Records[K, R, P]) Skim(from K, some func(P, *Codec)) iter.Seq2[K, P] {
 	return func(yield func(K, P) bool) {
 		var s skimmer[R]
@@ -109,7 +110,7 @@ func (r *Records[K, R, P]) Skim(from K, some func(P, *Codec)) iter.Seq2[K, P] {
 	}
 }
 
-// skimmer is the room in which one packed record after the other is read.
+// skimmer is a reusable buffer for decoding packed records.
 type skimmer[R any] struct {
 	read R
 	f    Codec
@@ -125,8 +126,8 @@ func skim[R any, P ~*R](s *skimmer[R], c cell[P], some func(P, *Codec)) P {
 	return &s.read
 }
 
-// Peek gives a Get for who needs a few fields of many records, as with Skim. It finds nil for a
-// key that has none.
+// Peek returns a function like Get that decodes only a few fields, as Skim does. The function returns nil for a
+// missing key.
 func Peek[K comparable, R any, P Record[K, R]](r *Records[K, R, P], some func(P, *Codec)) func(K) P {
 	var s skimmer[R]
 	return func(k K) P {

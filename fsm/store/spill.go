@@ -1,14 +1,14 @@
 package store
 
-// Spill takes bytes out of memory. They never change, and are kept for as long as anybody has the result.
+// Spill moves bytes out of memory. The bytes never change, and are retained while the result is referenced.
 type Spill func(b []byte) Spilled
 
-// Spilled gives bytes back, to any goroutine; they are not to be changed. When they cannot be read it
-// panics with a Lost.
+// Spilled reads spilled bytes, on any goroutine. The caller must not change them. It panics with a Lost if they
+// cannot be read.
 type Spilled = func() []byte
 
-// Lost is the panic of bytes that one node cannot read. The others can, so nothing may go on after it
-// as if all had failed.
+// Lost is the panic value for spilled bytes that one node cannot read. Other nodes can read their copies, so this
+// node must not continue as if the failure were deterministic.
 type Lost struct{ Err error }
 
 // extent is a packed record within a page that was spilled.
@@ -24,7 +24,7 @@ func (r *resting) read() packed {
 	return r.out.page()[r.out.from:r.out.to]
 }
 
-// page gathers cold records, which no view has seen in this form, until they are worth a file.
+// page collects cold records until there are enough for a file. No view has seen the records in this form.
 type page struct {
 	spill Spill
 	rests []*resting

@@ -1,7 +1,6 @@
 package table
 
-// Owned is a [Tree] in the hands of the one goroutine that may write to it. Make one with [New]
-// or [Load].
+// Owned is a writable [Tree], for use by one goroutine. Create one with [New] or [Load].
 type Owned[K, V any] struct{ Tree[K, V] }
 
 // New returns an empty tree ordered by compare, which must be a strict total
@@ -10,24 +9,24 @@ func New[K, V any](compare func(a, b K) int) *Owned[K, V] {
 	return &Owned[K, V]{Tree[K, V]{compare: compare, gen: 1}}
 }
 
-// Fork returns a tree of its own that begins with the rows of a view, of which it changes
-// nothing. As a method it would lead whoever meets a Tree to Owned.
+// Fork returns an independent tree that starts with the rows of a view and never changes that view. It is not a
+// method, because every user of Tree would then also instantiate Owned.
 func Fork[K, V any](t *Tree[K, V]) *Owned[K, V] {
 	fork := &Owned[K, V]{*t}
 	fork.gen++
 	return fork
 }
 
-// View returns the tree as it is now, as one that never changes. It costs a small
-// constant; afterwards the owner copies each node once before changing it.
+// View returns an immutable snapshot of the tree in constant time. Afterwards the owner copies each node once
+// before changing it.
 func (t *Owned[K, V]) View() *Tree[K, V] {
 	view := t.Tree
 	t.gen++
 	return &view
 }
 
-// Gen returns the owner generation, which is at least 1 and raised by each
-// View. Whatever was made or copied under the present one is in no view.
+// Gen returns the owner generation, which is at least 1 and is incremented by each View. No view contains data that
+// was created or copied in the current generation.
 func (t *Owned[K, V]) Gen() uint64 { return t.gen }
 
 // Set stores v under k. It returns the value it replaced and whether there was
@@ -113,11 +112,9 @@ func (t *Owned[K, V]) insert(n *node[K, V], k K, v V, last bool) (old V, had boo
 	return old, false, right
 }
 
-// split divides the full node n, into which something is to go at i, and says
-// in which half, and where there, that is. At the right end of the tree the
-// left half stays full: keys that only ever ascend then leave no half-empty
-// nodes behind. Elsewhere that would strand one row per node when keys descend
-// towards a gap.
+// split divides the full node n before an insertion at i, and returns the half and the position for that insertion.
+// At the right end of the tree the left half stays full, so that ascending keys leave no half-empty nodes.
+// Elsewhere that would strand one row per node when keys descend towards a gap.
 func (t *Owned[K, V]) split(n *node[K, V], i int, last bool) (right, to *node[K, V], at int) {
 	cut := fanout / 2
 	if last && i == fanout {
@@ -159,18 +156,17 @@ func (t *Owned[K, V]) remove(n *node[K, V], k K) (old V, had bool) {
 	switch outer := i == 0 || i == len(n.kids)-1; {
 	case len(kid.keys) == 0:
 		n.keys, n.kids, n.counts = deleteAt(n.keys, i), deleteAt(n.kids, i), deleteAt(n.counts, i)
-	case len(kid.keys) < minFill && !outer: // rows that were moved to the end of a queue would be the next to go
+	case len(kid.keys) < minFill && !outer: // rows moved to the end of a queue would be deleted next
 		t.refill(n, i)
 	}
 	return old, true
 }
 
-// refill gives a meagre child of n, the r-th, which the tree owns, rows of the one before it, or
-// merges the two.
+// refill rebalances the underfull child r of n with its left sibling, or merges the two. The tree must own n.
 func (t *Owned[K, V]) refill(n *node[K, V], r int) {
 	left, right := t.ownKid(n, r-1), n.kids[r]
 	if right.kids != nil {
-		right.keys[0] = n.keys[r] // about to be looked at: not the first of its node any more
+		right.keys[0] = n.keys[r] // this key is about to be used, as it may no longer be first
 	}
 	have, others := len(left.keys), len(right.keys)
 	if have+others <= mergeFill {
@@ -212,7 +208,7 @@ func takeBack[K, V any](n, left *node[K, V], count int) {
 	n.counts, left.counts = moveBack(n.counts, left.counts, count)
 }
 
-// ownKid is own for the child of n that a write goes to.
+// ownKid applies own to the child of n that a write descends into.
 func (t *Owned[K, V]) ownKid(n *node[K, V], i int) *node[K, V] {
 	n.near = uint8(i)
 	if n.kids[i].gen != t.gen {
@@ -221,7 +217,7 @@ func (t *Owned[K, V]) ownKid(n *node[K, V], i int) *node[K, V] {
 	return n.kids[i]
 }
 
-// own returns n if no view can see it, else a copy that none can.
+// own returns n if no view can see it, and otherwise a private copy.
 func (t *Owned[K, V]) own(n *node[K, V]) *node[K, V] {
 	if n.gen == t.gen {
 		return n

@@ -6,7 +6,7 @@ import (
 	"errors"
 )
 
-// ErrBadID says that a text is not an id of the kind asked for.
+// ErrBadID reports that a text is not an id of the requested kind.
 var ErrBadID = errors.New("not a valid id")
 
 // The fixed bits that make the text of an execution or task id a valid version 8 UUID. Package fsm
@@ -19,7 +19,7 @@ const (
 // NodeID names a node for the life of its disk: 128 random bits.
 type NodeID [16]byte
 
-// String gives the 32 lower-case hexadecimal digits that ParseNodeID reads back.
+// String returns the 32 lower-case hexadecimal digits that ParseNodeID accepts.
 func (n NodeID) String() string { return hex.EncodeToString(n[:]) }
 
 // IsZero reports whether n names no node.
@@ -50,7 +50,7 @@ type TaskID struct {
 // IsZero reports whether e names no execution.
 func (e ExecID) IsZero() bool { return e == ExecID{} }
 
-// String gives the id as a lower-case UUID.
+// String returns the id as a lower-case UUID.
 func (e ExecID) String() string { return uuid(e.Hi, e.Lo) }
 
 // Compare orders ids by creation.
@@ -71,7 +71,7 @@ func (e ExecID) Compare(o ExecID) int {
 // IsZero reports whether t names no task.
 func (t TaskID) IsZero() bool { return t == TaskID{} }
 
-// String gives the id as a lower-case UUID whose last eight digits are the serial.
+// String returns the id as a lower-case UUID whose last eight digits are the serial.
 func (t TaskID) String() string { return uuid(t.Exec.Hi, t.Exec.Lo|uint64(t.Serial)) }
 
 // Compare orders task ids by execution, then serial.
@@ -102,8 +102,8 @@ func uuid(hi, lo uint64) string {
 	return string(b[:])
 }
 
-// ParseID reads the text form of an execution or task id; for an execution the
-// serial is 0. Text of any other shape gives ErrBadID.
+// ParseID parses the text form of an execution or task id. The serial of an execution is 0. It returns ErrBadID for
+// any other text.
 func ParseID(s string) (TaskID, error) {
 	if len(s) != 36 || s[8] != '-' || s[13] != '-' || s[18] != '-' || s[23] != '-' {
 		return TaskID{}, ErrBadID

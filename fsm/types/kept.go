@@ -1,22 +1,21 @@
 package types
 
-// Kept is an execution as it is kept outside State, some time after its end. Whoever keeps it
-// reads what it may be found by, and hands Body and Shared back as they are.
+// Kept is an archived execution. The archive reads the searchable fields, and returns Body and Shared unchanged.
 type Kept struct {
 	Exec ExecID
-	// Left is the index of the entry with which it left State. An execution that comes back
-	// leaves anew, and is then kept as it is at its second leaving.
+	// Left is the index of the entry that archived the execution. A restored execution is archived again later, and
+	// the new copy replaces the old one.
 	Left       uint64
 	Definition string
 	Status     Status
 	Created    Millis
-	LeftAt     Micros // the time from which its age counts: its end, or before State version 8 when it left
+	LeftAt     Micros // start of its age: its end time, or before State version 8 its archiving time
 	Body       []byte
-	// Shared are parts of it that many executions have: the source of its definition, and before
-	// that those of the versions that it has gone over from.
+	// Shared holds data that many executions have in common: the sources of the definition versions that the
+	// execution was upgraded from, and then the source of its current definition.
 	Shared [][]byte
 	// Terms are hashes of the words and values by which a search may select it.
 	Terms []uint64
-	// Key is the one of them that fsm.KeyTerm gives, 0 without an idempotency key.
+	// Key is the term that fsm.KeyTerm returns, or 0 without an idempotency key.
 	Key uint64
 }

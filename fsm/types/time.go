@@ -4,12 +4,12 @@ package types
 // milliseconds. Every time in State is one; none comes from a local clock.
 type Millis int64
 
-// Micros is cluster time in microseconds. Each execution leaves State at a time of its own, so that of
-// two one is always the older.
+// Micros is cluster time in microseconds. Each archived execution has a unique time, so that their ages are totally
+// ordered.
 type Micros int64
 
-// Micros gives the same time.
+// Micros converts the time to microseconds.
 func (m Millis) Micros() Micros { return Micros(m) * 1000 }
 
-// Millis gives the time without what is below a millisecond.
+// Millis truncates the time to milliseconds.
 func (m Micros) Millis() Millis { return Millis(m / 1000) }

@@ -9,12 +9,12 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-// ofBytes is a payload of so many bytes, with p at its end.
+// ofBytes returns a payload of n bytes that ends with the member p.
 func ofBytes(n int) []byte {
 	return []byte(`{"x":"` + strings.Repeat("x", n-len(`{"x":"","p":7}`)) + `","p":7}`)
 }
 
-// send applies a command, in pieces if it is large.
+// send applies a command, in chunks if it is large.
 func (w *twin) send(c *Command) (r Result) {
 	w.t.Helper()
 	list := []*Command{c}
@@ -109,7 +109,7 @@ func TestSizeIsThatOfTheEncoding(t *testing.T) {
 	}
 }
 
-// Version 4 kept large executions in State, and its log still says so.
+// Version 4 kept large executions in State, and its log entries must keep that effect.
 func TestLargeExecutionOfVersion4LeavesAfterTheUpgrade(t *testing.T) {
 	w := newTwin(t)
 	w.begin(Blank(1), Blank(1))

@@ -2,7 +2,7 @@ package fsm
 
 import "testing"
 
-// steps is a definition of n tasks of one type, one after the other.
+// steps returns a definition of n sequential tasks of one type.
 func steps(name string, n int) string {
 	list := ""
 	for i := range n {
@@ -14,8 +14,8 @@ func steps(name string, n int) string {
 	return `{"name":"` + name + `","version":1,"schemaVersion":2,"tasks":[` + list + `]}`
 }
 
-// drain lets workers with one slot each take all tasks of a queue, and gives the most executions
-// that had begun and not ended at any time.
+// drain runs all tasks of a queue on workers with one slot each, and returns the maximum number of executions that
+// were started and unfinished at the same time.
 func (w *twin) drain(workers int) (most int) {
 	w.t.Helper()
 	begun, held := map[ExecID]bool{}, []Leased(nil)
@@ -55,7 +55,7 @@ func TestExecutionsAreFinishedBeforeOthersBegin(t *testing.T) {
 	for i := range backlog {
 		w.start([]string{"three", "tree"}[i%2], `{}`)
 	}
-	// Those of a tree are two, the parent and its child.
+	// Each tree has two executions: the parent and its child.
 	if most := w.drain(workers); most > 2*workers {
 		t.Errorf("%d executions had begun at a time for %d workers, want at most two for each", most, workers)
 	}
@@ -64,7 +64,7 @@ func TestExecutionsAreFinishedBeforeOthersBegin(t *testing.T) {
 	}
 }
 
-// A cluster of which some nodes know version 2 only hands tasks out as those do.
+// A cluster in which some nodes support only version 2 dispatches tasks in the order of that version.
 func TestSecondVersionHandsOutTasksAsTheyBecomeReady(t *testing.T) {
 	w := newTwin(t)
 	w.alter(func(s *State) { s.version = Version2 })

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// BenchmarkWaiting is the memory of executions that wait: in a queue, and for a signal of time.
+// BenchmarkWaiting measures the memory of executions that wait in a queue or for a timer.
 func BenchmarkWaiting(b *testing.B) {
 	for name, step := range map[string]string{
 		"queue": `{"name":"a","taskReferenceName":"a","type":"SIMPLE","inputParameters":{"order":"${workflow.input.order}"}}`,
@@ -30,7 +30,7 @@ func BenchmarkWaiting(b *testing.B) {
 	}
 }
 
-// waitingState has executions that wait at one step.
+// waitingState returns a State with executions that wait at one step.
 func waitingState(step string, many int) *State {
 	s := New(1)
 	index, now := uint64(1), Millis(1000)
@@ -45,7 +45,7 @@ func waitingState(step string, many int) *State {
 	return s
 }
 
-// BenchmarkLoad is the time that a start takes to read a snapshot, by execution.
+// BenchmarkLoad measures the time per execution to read a snapshot at startup.
 func BenchmarkLoad(b *testing.B) {
 	const many = 100_000
 	v := waitingState(`{"name":"w","taskReferenceName":"w","type":"WAIT"}`, many).View()
@@ -58,8 +58,8 @@ func BenchmarkLoad(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/many, "ns/execution")
 }
 
-// BenchmarkSizing gives the table in docs/operations.md: what an execution of three steps takes in memory,
-// in a snapshot and in the log, while it waits for its first task and once it has ended.
+// BenchmarkSizing produces the table in docs/operations.md: the size of an execution of three steps in memory, in a
+// snapshot and in the log, while it waits for its first task and after it has finished.
 func BenchmarkSizing(b *testing.B) {
 	const many, width = manyRest, 50
 	for _, size := range []int{256, 10_000} {

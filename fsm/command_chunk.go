@@ -6,28 +6,36 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// A command that is too large for an entry goes through the log in pieces, between which others have
-// their turn. State gathers them, and the last one stands for the command.
+// A command that is too large for an entry goes through the log in chunks, and other commands can run between them.
+// State collects the chunks, and applies the command in place of the last one.
+
+const (
+	// chunkedCommands is the State version from which large commands can be sent in chunks.
+	chunkedCommands = Version5
+	// chunkedJobResults is the State version from which the result of a built-in job may exceed MaxCommandBytes.
+	chunkedJobResults = Version6
+)
 
 const (
 	pieceBytes = MaxCommandBytes / 2
-	// maxPieces is room for an execution that comes back with a task, each with the largest payloads.
+	// maxPieces is enough to restore an execution and one task, both with the largest payloads.
 	maxPieces = 120
-	// maxGathered bounds the pieces of all commands together. Each takes its room with its first.
+	// maxGathered limits the chunks of all uploads together. The first chunk of an upload reserves capacity for
+	// all.
 	maxGathered = 256
-	// keepPieces is how long State waits for the next piece.
+	// keepPieces is how long State waits for the next chunk.
 	keepPieces Millis = 20_000
 )
 
-// Piece is a part of a large command. The last is answered as that command is.
+// Piece is a chunk of a large command. The result of the last chunk is the result of the command.
 type Piece struct {
-	Upload RequestID // the same in all pieces of one try, and in no other
+	Upload RequestID // identifies one attempt to upload the command
 	N, Of  uint32    // from 1
 	Bytes  []byte
 }
 
-// Pieces cuts a command up. They are proposed one after the other; after a refusal all is done anew,
-// as another upload. Programs before Version5 cannot read them.
+// Pieces splits a command into chunks, which the caller proposes in order. After a rejection, the caller starts
+// again with a new upload id. Binaries before Version5 cannot read chunks.
 func (c *Command) Pieces(upload RequestID) []*Command {
 	f := store.Write(nil)
 	c.fields(&f)
@@ -56,10 +64,10 @@ func (c *Piece) validate() *Rejection {
 	return nil
 }
 
-// upload is what State has of a large command.
+// upload holds the chunks that State has received of a large command.
 type upload struct {
 	of     uint32
-	at     Millis // of the newest piece
+	at     Millis // time of the newest chunk
 	pieces []Data
 }
 
@@ -70,7 +78,7 @@ func uploadFields(f *store.Codec, k *RequestID, u *upload) {
 	store.Each(f, 4, &u.pieces, data)
 }
 
-// follows says whether c is the next piece of an upload, or the first where there is none.
+// follows reports whether c is the next chunk of an upload, or the first chunk of a new upload.
 func (c *Piece) follows(u upload) bool {
 	return int(c.N) == len(u.pieces)+1 && (c.N == 1 || c.Of == u.of)
 }
@@ -78,7 +86,7 @@ func (c *Piece) follows(u upload) bool {
 func (c *Piece) do(s *State) (Result, *Rejection) {
 	u, _ := s.uploads.Get(c.Upload)
 	switch {
-	case !s.since(Version5):
+	case !s.since(chunkedCommands):
 		return Result{}, reject(Conflict, "large requests are unavailable until all nodes are upgraded")
 	case int(c.N) <= len(u.pieces):
 		return Result{Repeated: true}, nil
@@ -98,11 +106,11 @@ func (s *State) gathered() (pieces uint32) {
 	return pieces
 }
 
-// assembled gives the command that a last piece stands for, and any other as it is. The pieces go
-// whatever becomes of that command: if it is refused, State is as before the first.
+// assembled returns the complete command if c is the last chunk, and otherwise c. It deletes the chunks regardless
+// of the command's result, so a rejection leaves State as it was before the first chunk.
 func (s *State) assembled(c *Command) *Command {
 	last, ok := c.Body.(*Piece)
-	if !ok || c.malformed != nil || last.N != last.Of || !s.since(Version5) {
+	if !ok || c.malformed != nil || last.N != last.Of || !s.since(chunkedCommands) {
 		return c
 	}
 	u, _ := s.uploads.Get(last.Upload)
@@ -121,7 +129,7 @@ func (s *State) assembled(c *Command) *Command {
 		return &Command{Body: last, malformed: ErrCorrupt}
 	}
 	most := mostOf(whole.Body)
-	if _, job := whole.Body.(*FinishJob); job && !s.since(Version6) {
+	if _, job := whole.Body.(*FinishJob); job && !s.since(chunkedJobResults) {
 		most = MaxCommandBytes
 	}
 	if bad := whole.check(len(b), most); bad != nil {
@@ -130,7 +138,7 @@ func (s *State) assembled(c *Command) *Command {
 	return whole
 }
 
-// expireUploads forgets an upload that nobody goes on with.
+// expireUploads deletes at most one abandoned upload.
 func (s *State) expireUploads() {
 	if s.uploads.Len() == 0 {
 		return

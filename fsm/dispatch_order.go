@@ -1,34 +1,33 @@
 package fsm
 
-// Turns are the order in which tasks leave a queue. Executions are finished before others are
-// begun: one keeps the place that it had when a worker was first given a task of it, and so its
-// next tasks go before the first ones of those that came later.
+// Turns define the dispatch order of a queue. Started executions finish before others start: an execution keeps the
+// position that it had when its first task was dispatched, so its next tasks precede the first tasks of later
+// executions.
 
 const (
-	// ageStep is how much older a task of one priority less must be to be handed out
-	// first. Priorities therefore hold strictly among executions of the same hour, and
-	// nothing starves.
+	// ageStep is how much older a task must be to be dispatched before a task of the next higher priority.
+	// Priorities are therefore strict among executions of the same hour, and no task starves.
 	ageStep Millis = 3_600_000
-	// keepsTurn is how long after it has begun an execution keeps its place: less than what a
-	// priority is worth. From then on it falls back as time goes on, as others grow older.
+	// keepsTurn is how long a started execution keeps its position, which is less than one priority level. After
+	// that, its position moves back as time passes.
 	keepsTurn = ageStep - 2
-	// freeTurns is how many records an execution may make before each puts its tasks back by
-	// turnCost, so that a loop without an end does not keep the workers to itself.
+	// freeTurns is the number of tasks that an execution may create before each further task moves its position
+	// back by turnCost. This keeps an endless loop from monopolizing the workers.
 	freeTurns = 256
 	turnCost  = Millis(1000)
 )
 
 const (
-	// turnStep is how far a job puts those off that its definition asks for behind it,
-	// against those of others: what a script takes that never ends.
+	// turnStep is how far a job moves back the later jobs of its definition, relative to other definitions. It is
+	// the time that a script takes if it never terminates.
 	turnStep Millis = 4_000
-	// maxTurn bounds that, so that a burst is soon forgotten.
+	// maxTurn limits the total delay, so that the effect of a burst ends soon.
 	maxTurn Millis = 600_000
 )
 
-// turn is the time by which a task is ranked in its queue: when it became ready, or earlier if its
-// execution has begun. A task that its worker put off without a time goes behind those that wait,
-// as it may wait for one of them.
+// turn returns the time by which a task is ranked in its queue: the time it became ready, or earlier if its
+// execution has started. A task that its worker postponed without a delay goes after the waiting tasks, because it
+// may depend on one of them.
 func (s *State) turn(t *task) Millis {
 	e := s.execOf(t)
 	switch {
@@ -71,6 +70,6 @@ func (s *State) noteBegun(e *execution, t *task) {
 	}
 	for ok := true; ok && e.begun == 0; e, ok = s.executions.Get(e.parent.Exec) {
 		e = s.executions.Mut(e)
-		e.begun, e.turn = s.now, t.ready-1 // also before those that came in the same moment, for its children
+		e.begun, e.turn = s.now, t.ready-1 // -1 puts its children before tasks that became ready at the same time
 	}
 }
