@@ -97,7 +97,7 @@ func (r *rule) ended() (apiv1.Execution_Status, error) {
 
 // told describes the executions that a change expires, and whether the change was saved.
 func (r *rule) told(executions, bytes uint64, incomplete bool) string {
-	what := "expires no executions now"
+	what := "expires no archived executions now"
 	if executions > 0 {
 		what = fmt.Sprintf("expires %s, about %s", count(int(executions), "execution"), sizeText(bytes))
 	}
