@@ -37,7 +37,7 @@ var archiveChecks = []check{
 		},
 	},
 	{
-		promise: "A node that lacks history asks the client to retry, and reports no internal error",
+		promise: "A node that lacks history returns 503, not an internal error",
 		judge:   func(h *History) Finding { return audit(h).errors },
 		lie: func(h *History) bool {
 			h.Ops = append(h.Ops, Op{Kind: HistoryKind, Do: doLoad, Outcome: Refused, Code: codeInternal})
