@@ -85,6 +85,7 @@ func TestNodeThatLosesTheOthersEndsAParkedPoll(t *testing.T) {
 }
 
 func TestNodeThatLosesTheOthersSaysSoOverREST(t *testing.T) {
+	t.Parallel()
 	s := serve(t)
 	s.lose()
 	for _, call := range []string{"POST /api/workflow/greet", "GET /api/workflow/search", "POST /api/tasks"} {

@@ -67,6 +67,7 @@ const unparsable = `{"name":"odd","tasks":[{"name":"i","taskReferenceName":"i","
 	`{"name":"i","taskReferenceName":"i","type":"HTTP"}]}`
 
 func TestScriptsThatNoEngineCanParseAreRefusedWithEverythingElse(t *testing.T) {
+	t.Parallel()
 	s := serve(t)
 	c := s.clients(s.h2)
 	want := []string{"tasks[1].taskReferenceName", "tasks[0].inputParameters.expression"}

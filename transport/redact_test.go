@@ -11,6 +11,7 @@ import (
 )
 
 func TestSecretsAreMaskedInWorkerReports(t *testing.T) {
+	t.Parallel()
 	s := serve(t)
 	c := s.clients(s.h2)
 	setUpSecrets(t, c)

@@ -38,6 +38,7 @@ func wantFilled(t *testing.T, task *apiv1.LeasedTask) {
 }
 
 func TestSecretsAreFilledInForWorkersAlone(t *testing.T) {
+	t.Parallel()
 	s := serve(t)
 	c := s.clients(s.h2)
 	setUpSecrets(t, c)
