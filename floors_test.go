@@ -20,6 +20,8 @@ const module = "github.com/pawlhq/pawl/"
 var floors = map[string][]string{
 	"proto":           nil,
 	"proto/gen":       nil,
+	"keyring":         {"charset"},
+	"fsm/access":      nil,
 	"fsm/table":       nil,
 	"fsm/expr":        nil,
 	"fsm/types":       nil,
@@ -27,7 +29,7 @@ var floors = map[string][]string{
 	"fsm/query":       nil,
 	"fsm/store":       {"fsm/table"},
 	"fsm/search":      {"fsm/def", "fsm/expr", "fsm/query", "fsm/store"},
-	"fsm":             {"fsm/def", "fsm/expr", "fsm/query", "fsm/search", "fsm/store", "fsm/table", "fsm/types"},
+	"fsm":             {"fsm/access", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "fsm/store", "fsm/table", "fsm/types"},
 	"cluster/disk":    nil,
 	"meter":           nil,
 	"charset":         nil,
@@ -41,20 +43,22 @@ var floors = map[string][]string{
 	"cluster/spill":   {"cluster/disk", "cluster/guard", "fsm"},
 	"cluster/history": {"cluster/disk", "cluster/guard", "fsm/types"},
 	"cluster/archive": {"cluster/history", "fsm", "fsm/types", "meter"},
-	"cluster":         {"cluster/archive", "cluster/clock", "cluster/memberplan", "cluster/raftadapter", "fsm", "meter", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "cluster/history", "cluster/spill"},
+	"cluster":         {"cluster/journal", "cluster/wire", "keyring", "fsm/access", "cluster/archive", "cluster/clock", "cluster/memberplan", "cluster/raftadapter", "fsm", "meter", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "cluster/history", "cluster/spill"},
 	"scheduler":       {"fsm"},
 	"builtin/cron":    {"fsm/def"},
 	"builtin/web":     {"charset"},
 	"builtin/broker":  {"fsm/def", "builtin/web"},
-	"builtin":         {"redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
-	"transport":       {"redact", "charset", "meter", "transport/document", "transport/conductor", "transport/trial", "fsm", "fsm/def", "proto/gen"},
+	"builtin":         {"keyring", "fsm/access", "redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
+	"transport":       {"keyring", "fsm/access", "redact", "charset", "meter", "transport/document", "transport/conductor", "transport/trial", "fsm", "fsm/def", "proto/gen"},
 
+	"cluster/journal":     {"fsm"},
+	"cluster/wire":        {"fsm"},
 	"cluster/clock":       {"fsm"},
 	"cluster/memberplan":  {"cluster/archive", "fsm"},
 	"cluster/raftadapter": {"cluster/guard", "cluster/peer", "fsm/types"},
 
 	"transport/document":  {"charset"},
-	"transport/conductor": {"charset", "meter", "transport/document", "transport/trial", "fsm", "fsm/def", "fsm/expr"},
+	"transport/conductor": {"fsm/access", "charset", "meter", "transport/document", "transport/trial", "fsm", "fsm/def", "fsm/expr"},
 	"transport/trial":     {"fsm", "fsm/def"},
 
 	"jepsen/behaviour": {"fsm", "fsm/def", "fsm/expr", "builtin", "builtin/broker"},
@@ -91,13 +95,13 @@ var floors = map[string][]string{
 	"cmd/pawl/local":  {"cmd/pawl/server"},
 	"cmd/pawl/shop":   {"sdk", "proto/gen"},
 	"cmd/pawl/ports":  nil,
-	"cmd/pawl/server": {"cluster/archive", "cluster/clock", "charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
+	"cmd/pawl/server": {"cluster/journal", "keyring", "fsm/access", "cluster/archive", "cluster/clock", "charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
-	"cmd/pawl":        {"backup", "backup/store", "charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "fsm/search", "cluster/guard", "transport/document"},
+	"cmd/pawl":        {"keyring", "fsm/access", "backup", "backup/store", "charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "fsm/search", "cluster/guard", "transport/document"},
 }
 
 // testOnly lists what test files may import besides.
-var testOnly = []string{"jepsen/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports"}
+var testOnly = []string{"keyring", "fsm/access", "jepsen/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports"}
 
 // sourceFiles walks the Go files of the module that people write.
 func sourceFiles(t *testing.T, visit func(path string, file *ast.File, set *token.FileSet)) {
@@ -170,7 +174,7 @@ func importPath(spec *ast.ImportSpec) string {
 
 // pure lists the packages that the machine may use. None of them has a clock,
 // randomness, I/O, goroutines or an iteration order.
-var pure = []string{"bytes", "cmp", "encoding/binary", "encoding/hex", "errors", "iter", "math", "math/bits", "reflect", "slices",
+var pure = []string{"bytes", "cmp", "crypto/sha256", "encoding/binary", "encoding/hex", "errors", "iter", "math", "math/bits", "reflect", "slices",
 	"strconv", "strings", "unicode/utf16", "unicode/utf8", "github.com/zeebo/xxh3"}
 
 // impure lists functions of those packages whose result may change with the Go

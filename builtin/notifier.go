@@ -18,7 +18,7 @@ const (
 	maxRounds = 256
 	// maxLoad bounds the notices that are delivered before the machine is told.
 	maxLoad = 100
-	// deliverWithin bounds one delivery, so that a sink that hangs is tried anew.
+	// deliverWithin bounds one delivery, so that a sink that hangs is retried.
 	deliverWithin = 30 * time.Second
 	// patience is how often a notice is tried before its sink is asked whether it takes
 	// others: about half a minute.

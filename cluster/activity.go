@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/meter"
 	"github.com/pawlhq/pawl/syncx"
@@ -135,7 +136,7 @@ func (a *Activity) read() Sample {
 
 // broadcast sends a new pulse to the peers. A peer that misses it fetches it in backfill.
 func (a *Activity) broadcast(p pulse) {
-	b, err := pack(p)
+	b, err := wire.Marshal(p)
 	if err != nil {
 		a.log.Error("failed to report worker activity", "err", err)
 		return
@@ -150,7 +151,7 @@ func (a *Activity) broadcast(p pulse) {
 // receive records a new pulse from a peer. It runs on the goroutine of the link.
 func (a *Activity) receive(_ context.Context, _ fsm.NodeID, b []byte) ([]byte, error) {
 	var p pulse
-	if err := unpack(b, &p); err != nil {
+	if err := wire.Unmarshal(b, &p); err != nil {
 		return nil, err
 	}
 	a.note(p)
@@ -192,7 +193,7 @@ func (a *Activity) backfill(ctx context.Context) {
 			var pulses []pulse
 			b, err := a.links.Call(ctx, id, peer.Pulses, nil)
 			if err == nil {
-				err = unpack(b, &pulses)
+				err = wire.Unmarshal(b, &pulses)
 			}
 			if err != nil {
 				a.log.Debug("failed to load worker activity", "peer", id, "err", err)
@@ -209,5 +210,5 @@ func (a *Activity) backfill(ctx context.Context) {
 func (a *Activity) serve(context.Context, fsm.NodeID, []byte) ([]byte, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return pack(a.pulses)
+	return wire.Marshal(a.pulses)
 }

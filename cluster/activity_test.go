@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -65,13 +66,13 @@ func TestHealthIsUnderstoodByProgramsThatKnowNoSnapshotInIt(t *testing.T) {
 		Room                          Room
 		Met                           []meeting
 	}
-	b, _ := pack(health{Applied: 7, Snapshot: SnapshotMark{5, 6}})
-	if err := unpack(b, &older); err != nil || older.Applied != 7 {
+	b, _ := wire.Marshal(health{Applied: 7, Snapshot: SnapshotMark{5, 6}})
+	if err := wire.Unmarshal(b, &older); err != nil || older.Applied != 7 {
 		t.Errorf("to them: got %+v, %v", older, err)
 	}
 	var h health
-	b, _ = pack(older)
-	if err := unpack(b, &h); err != nil || h.Applied != 7 || h.Snapshot != (SnapshotMark{}) {
+	b, _ = wire.Marshal(older)
+	if err := wire.Unmarshal(b, &h); err != nil || h.Applied != 7 || h.Snapshot != (SnapshotMark{}) {
 		t.Errorf("from them: got %+v, %v", h, err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/syncx"
 )
@@ -50,22 +51,22 @@ var errNoLeader = errors.New("the cluster has no leader")
 // admit handles a node's request to join.
 func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
 	var a application
-	if err := unpack(b, &a); err != nil || a.Member.ID != from {
-		return nil, errShort
+	if err := wire.Unmarshal(b, &a); err != nil || a.Member.ID != from {
+		return nil, wire.ErrMalformed
 	}
 	if _, open := p.Leadership.Current(); !open {
 		leader, _ := p.Leadership.Leader()
 		if leader.IsZero() || leader == p.Node {
 			return nil, errNoLeader
 		}
-		return pack(admission{Ask: p.Members.member(leader).PeerAddr})
+		return wire.Marshal(admission{Ask: p.Members.member(leader).PeerAddr})
 	}
 	replaces, err := p.replaced(&a)
 	if err != nil {
-		return pack(admission{Reason: err.Error()})
+		return wire.Marshal(admission{Reason: err.Error()})
 	}
 	if reason := p.unfit(from, &a, replaces); reason != "" {
-		return pack(admission{Reason: reason})
+		return wire.Marshal(admission{Reason: reason})
 	}
 	c := &fsm.AdmitMember{Member: fsm.Member{
 		ID: from, Key: a.Member.Key, PeerAddr: a.Member.PeerAddr, ClientAddr: a.Member.ClientAddr, Role: fsm.Voter, Replaces: replaces,
@@ -83,14 +84,14 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 	}
 	command := &fsm.Command{Body: c}
 	if err := fsm.Validate(command); err != nil {
-		return pack(admission{Reason: err.Error()})
+		return wire.Marshal(admission{Reason: err.Error()})
 	}
 	o, err := p.Proposer.Propose(ctx, command)
 	if err != nil {
 		return nil, err
 	}
 	if o.Result.Rejection != nil {
-		return pack(admission{Reason: o.Result.Rejection.Message})
+		return wire.Marshal(admission{Reason: o.Result.Rejection.Message})
 	}
 	if c.Member.Replaces != replaces { // a standby has no vote to transfer, so it is removed at once
 		if err := p.Members.decide(ctx, &fsm.Command{Body: &fsm.ChangeMember{ID: replaces, Role: fsm.Removed}}); err != nil {
@@ -104,7 +105,7 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 	id := p.Members.store.id
 	members := slices.DeleteFunc(p.Members.stored(), func(m Member) bool { return m.ID == from })
 	g := genesis{Cluster: id.Cluster, Genesis: id.Genesis, Members: append(members, a.Member)}
-	return pack(admission{Admitted: true, Cluster: g, Incarnation: id.Incarnation})
+	return wire.Marshal(admission{Admitted: true, Cluster: g, Incarnation: id.Incarnation})
 }
 
 // replaced returns the member that an applicant wants to replace, or zero.

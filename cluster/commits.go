@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/syncx"
 )
@@ -98,12 +99,12 @@ func (c *commits) run(ctx context.Context) {
 }
 
 func (c *commits) notify(n *peer.Commit, nodes []fsm.NodeID) {
-	w := out{make([]byte, 0, 32)}
-	w.num(n.Term)
-	w.num(n.Index)
-	w.num(n.Entry)
+	w := wire.Writer{Buf: make([]byte, 0, 32)}
+	w.Uint(n.Term)
+	w.Uint(n.Index)
+	w.Uint(n.Entry)
 	for _, id := range nodes {
-		if err := c.links.Cast(id, peer.Committed, w.b); err != nil {
+		if err := c.links.Cast(id, peer.Committed, w.Buf); err != nil {
 			c.log.Debug("failed to send the commit index", "peer", id, "err", err)
 		}
 	}
@@ -112,11 +113,11 @@ func (c *commits) notify(n *peer.Commit, nodes []fsm.NodeID) {
 // receiveCommit returns the handler for the leader's commit notifications. It runs on the goroutine of the link.
 func receiveCommit(t *peer.Transport) peer.Handler {
 	return func(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
-		r := in{b: b}
-		n := peer.Commit{Term: r.num(), Index: r.num(), Entry: r.num()}
-		if r.err == nil {
+		r := wire.Reader{Rest: b}
+		n := peer.Commit{Term: r.Uint(), Index: r.Uint(), Entry: r.Uint()}
+		if r.Err == nil {
 			t.Committed(from, n)
 		}
-		return nil, r.err
+		return nil, r.Err
 	}
 }

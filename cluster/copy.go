@@ -11,6 +11,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -62,7 +63,7 @@ func (p *Parts) consult(ctx context.Context, members []Member) error {
 // link that is up proves nothing yet: who dialled it may be about to refuse. So the node is
 // asked something that it answers in every version.
 func (p *Parts) greeting(ctx context.Context, id fsm.NodeID) (peer.Hello, error) {
-	question, err := pack(promise{Founder: p.Node})
+	question, err := wire.Marshal(promise{Founder: p.Node})
 	if err != nil {
 		return peer.Hello{}, err
 	}

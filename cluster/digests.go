@@ -15,6 +15,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -96,16 +97,16 @@ func (d *Digests) note(index uint64, digest fsm.Digest) {
 
 // receive records the marks of a peer. It runs on the goroutine of the link.
 func (d *Digests) receive(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
-	r := in{b: b}
+	r := wire.Reader{Rest: b}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.heard[from] == nil {
 		d.heard[from] = new(marks)
 	}
-	for len(r.b) > 0 {
-		m := mark{r.num(), fsm.Digest{Hi: r.fixed(), Lo: r.fixed()}}
-		if r.err != nil {
-			return nil, r.err
+	for len(r.Rest) > 0 {
+		m := mark{r.Uint(), fsm.Digest{Hi: r.Fixed(), Lo: r.Fixed()}}
+		if r.Err != nil {
+			return nil, r.Err
 		}
 		d.heard[from].add(m)
 		d.news = true
@@ -133,23 +134,23 @@ func (d *Digests) Run(ctx context.Context) error {
 
 // broadcast sends this node's new marks to its peers.
 func (d *Digests) broadcast() {
-	w := out{}
+	w := wire.Writer{}
 	d.mu.Lock()
 	for _, m := range d.own {
 		if m.index > d.told {
-			w.num(m.index)
-			w.fixed(m.digest.Hi)
-			w.fixed(m.digest.Lo)
+			w.Uint(m.index)
+			w.Fixed(m.digest.Hi)
+			w.Fixed(m.digest.Lo)
 			d.told = m.index
 		}
 	}
 	d.mu.Unlock()
-	if len(w.b) == 0 {
+	if len(w.Buf) == 0 {
 		return
 	}
 	for _, id := range d.members.others() {
 		// A peer that misses or does not support this message is compared at later marks.
-		if err := d.links.Cast(id, peer.Digest, w.b); err != nil {
+		if err := d.links.Cast(id, peer.Digest, w.Buf); err != nil {
 			d.log.Debug("failed to send state digests", "peer", id, "err", err)
 		}
 	}

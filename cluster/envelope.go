@@ -3,6 +3,7 @@ package cluster
 import (
 	"fmt"
 
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -38,12 +39,12 @@ type envelope struct {
 
 // appendHead writes all of an envelope but the entry, which is what follows it.
 func appendHead(b []byte, n Nonce, term uint64, origins []origin) []byte {
-	w := out{b}
-	w.byte(envelopeVersion)
-	w.node(n.Node)
-	w.num(uint64(n.Boot))
-	w.num(n.Seq)
-	w.num(term)
+	w := wire.Writer{Buf: b}
+	w.Byte(envelopeVersion)
+	w.Node(n.Node)
+	w.Uint(uint64(n.Boot))
+	w.Uint(n.Seq)
+	w.Uint(term)
 	type start struct {
 		node fsm.NodeID
 		boot uint32
@@ -62,57 +63,57 @@ func appendHead(b []byte, n Nonce, term uint64, origins []origin) []byte {
 			starts = append(starts, start{o.node, o.boot})
 		}
 	}
-	w.num(uint64(len(starts)))
+	w.Uint(uint64(len(starts)))
 	for _, s := range starts {
-		w.node(s.node)
-		w.num(uint64(s.boot))
+		w.Node(s.node)
+		w.Uint(uint64(s.boot))
 	}
-	w.num(uint64(len(origins)))
+	w.Uint(uint64(len(origins)))
 	for _, o := range origins {
-		w.num(uint64(find(o)))
-		w.num(o.seq)
+		w.Uint(uint64(find(o)))
+		w.Uint(o.seq)
 	}
-	return w.b
+	return w.Buf
 }
 
 // readNonce reads only who proposed an entry; false for bytes that are no envelope.
 func readNonce(b []byte) (Nonce, bool) {
-	r := in{b: b}
-	if r.byte() != envelopeVersion {
+	r := wire.Reader{Rest: b}
+	if r.Byte() != envelopeVersion {
 		return Nonce{}, false
 	}
-	n := Nonce{Node: r.node(), Boot: uint32(r.num()), Seq: r.num()}
-	return n, r.err == nil
+	n := Nonce{Node: r.Node(), Boot: uint32(r.Uint()), Seq: r.Uint()}
+	return n, r.Err == nil
 }
 
 // readEnvelope takes an entry apart. The error wraps fsm.ErrVersion for an entry of
 // another version, and fsm.ErrCorrupt for anything else.
 func readEnvelope(b []byte) (envelope, error) {
-	r := in{b: b}
-	if v := r.byte(); r.err == nil && v != envelopeVersion {
+	r := wire.Reader{Rest: b}
+	if v := r.Byte(); r.Err == nil && v != envelopeVersion {
 		return envelope{}, fmt.Errorf("envelope version %d: %w", v, fsm.ErrVersion)
 	}
-	e := envelope{nonce: Nonce{Node: r.node(), Boot: uint32(r.num()), Seq: r.num()}, term: r.num()}
-	starts := make([]origin, 0, r.count())
+	e := envelope{nonce: Nonce{Node: r.Node(), Boot: uint32(r.Uint()), Seq: r.Uint()}, term: r.Uint()}
+	starts := make([]origin, 0, r.Count())
 	for range cap(starts) {
-		starts = append(starts, origin{node: r.node(), boot: uint32(r.num())})
+		starts = append(starts, origin{node: r.Node(), boot: uint32(r.Uint())})
 	}
-	n := r.count()
+	n := r.Count()
 	e.origins = make([]origin, 0, min(n, fsm.MaxCommands))
 	for range n {
-		i := r.num()
+		i := r.Uint()
 		if i >= uint64(len(starts)) {
-			r.fail()
+			r.Fail()
 			break
 		}
 		o := starts[i]
-		o.seq = r.num()
+		o.seq = r.Uint()
 		e.origins = append(e.origins, o)
 	}
-	if r.err != nil {
+	if r.Err != nil {
 		return envelope{}, fmt.Errorf("envelope: %w", fsm.ErrCorrupt)
 	}
-	e.entry = r.b
+	e.entry = r.Rest
 	return e, nil
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/wal"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/syncx"
 )
@@ -90,7 +91,7 @@ func newEraser(p *Parts) *Eraser {
 		e.last.Started = time.Now().UnixMilli()
 		err = e.save(e.last)
 	case err == nil:
-		err = unpack(body, &e.last)
+		err = wire.Unmarshal(body, &e.last)
 	}
 	if err != nil {
 		e.last = erasureRecord{}
@@ -323,7 +324,7 @@ func (e *Eraser) laggingReaders(ctx context.Context, index uint64, skipUnreachab
 }
 
 func (e *Eraser) save(r erasureRecord) error {
-	body, err := pack(r)
+	body, err := wire.Marshal(r)
 	if err != nil {
 		return err
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/meter"
 )
@@ -134,28 +135,28 @@ func (e *Eraser) ask(ctx context.Context, id fsm.NodeID, index uint64) (s erasur
 	}
 	ctx, cancel := context.WithTimeout(ctx, eraseCallTimeout)
 	defer cancel()
-	var question out
-	question.num(index)
-	answer, err := e.p.Net.Call(ctx, id, peer.Erase, question.b)
+	var question wire.Writer
+	question.Uint(index)
+	answer, err := e.p.Net.Call(ctx, id, peer.Erase, question.Buf)
 	if err != nil {
 		return s, err
 	}
-	err = unpack(answer, &s)
+	err = wire.Unmarshal(answer, &s)
 	return s, err
 }
 
 // serve answers peer.Erase.
 func (e *Eraser) serve(_ context.Context, from fsm.NodeID, question []byte) ([]byte, error) {
-	r := in{b: question}
-	index := r.num()
-	if r.err != nil {
-		return nil, r.err
+	r := wire.Reader{Rest: question}
+	index := r.Uint()
+	if r.Err != nil {
+		return nil, r.Err
 	}
 	if !slices.Contains(e.p.Members.others(), from) {
 		return nil, errors.New("only a member may request an erasure")
 	}
 	e.request(index)
-	return pack(e.status())
+	return wire.Marshal(e.status())
 }
 
 func (e *Eraser) status() erasureStatus {
@@ -181,7 +182,7 @@ func (e *Eraser) status() erasureStatus {
 	return s
 }
 
-func (e *Eraser) figures() []meter.Sample {
+func (e *Eraser) metrics() []meter.Sample {
 	last, _ := e.progress()
 	return []meter.Sample{meter.ErasureAge.Is(max(0, time.Since(time.UnixMilli(last.Started)).Seconds()))}
 }

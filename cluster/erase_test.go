@@ -122,9 +122,7 @@ func (n *node) backdateErasure(age time.Duration) {
 
 // installedSnapshot reports whether a node has received a snapshot since its start.
 func (n *node) installedSnapshot() bool {
-	n.p.Journal.mu.Lock()
-	defer n.p.Journal.mu.Unlock()
-	return n.p.Journal.epoch > 0
+	return n.p.Journal.Resets() > 0
 }
 
 func TestRequestedErasureClearsEveryNodeAndSurvivesPowerLoss(t *testing.T) {

@@ -35,8 +35,8 @@ func (t *eventCounters) count(a *fsm.Applied) {
 	}
 }
 
-// figures returns the counters as metric samples.
-func (t *eventCounters) figures() []meter.Sample {
+// metrics returns the counters as metric samples.
+func (t *eventCounters) metrics() []meter.Sample {
 	of := func(k fsm.EventKind) float64 { return float64(t.events[k].Load()) }
 	all := []meter.Sample{
 		meter.Started.Is(of(fsm.ExecutionStarted)), meter.Expired.Is(float64(t.expired.Load())),

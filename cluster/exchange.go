@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/syncx"
 )
@@ -62,7 +63,7 @@ type exchange struct {
 
 	mu       sync.Mutex
 	commands map[fsm.NodeID][]sent
-	outcomes map[target]*out
+	outcomes map[target]*wire.Writer
 }
 
 // sent is an attempt that is on its way to the leader.
@@ -80,7 +81,7 @@ type target struct {
 func newExchange(self fsm.NodeID, boot uint32, l links, p *Proposer, log *slog.Logger) *exchange {
 	return &exchange{
 		self: self, boot: boot, links: l, proposer: p, log: log, wake: make(chan struct{}, 1),
-		commands: map[fsm.NodeID][]sent{}, outcomes: map[target]*out{},
+		commands: map[fsm.NodeID][]sent{}, outcomes: map[target]*wire.Writer{},
 	}
 }
 
@@ -126,19 +127,19 @@ func (x *exchange) sendAll() {
 	now := time.Now()
 	for to, list := range all {
 		for len(list) > 0 {
-			w := out{make([]byte, 0, 1024)}
-			w.byte(msgCommands)
-			w.num(uint64(x.boot))
+			w := wire.Writer{Buf: make([]byte, 0, 1024)}
+			w.Byte(msgCommands)
+			w.Uint(uint64(x.boot))
 			n := 0
-			for n < len(list) && len(w.b) < frameBytes {
+			for n < len(list) && len(w.Buf) < frameBytes {
 				s := list[n]
-				w.num(s.seq)
-				w.num(s.term)
-				w.num(uint64(max(0, s.c.deadline.Sub(now).Milliseconds())))
-				w.bytes(s.c.enc)
+				w.Uint(s.seq)
+				w.Uint(s.term)
+				w.Uint(uint64(max(0, s.c.deadline.Sub(now).Milliseconds())))
+				w.Bytes(s.c.enc)
 				n++
 			}
-			if err := x.links.Cast(to, peer.Propose, w.b); err != nil {
+			if err := x.links.Cast(to, peer.Propose, w.Buf); err != nil {
 				x.refuse(list[:n], err)
 			}
 			list = list[n:]
@@ -156,27 +157,27 @@ func (x *exchange) refuse(list []sent, why error) {
 
 // receive takes a message on the goroutine of its link.
 func (x *exchange) receive(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
-	r := in{b: b}
-	switch r.byte() {
+	r := wire.Reader{Rest: b}
+	switch r.Byte() {
 	case msgCommands:
 		x.takeCommands(from, &r)
 	case msgOutcomes:
 		x.takeOutcomes(&r)
 	default:
-		r.fail()
+		r.Fail()
 	}
-	return nil, r.err
+	return nil, r.Err
 }
 
 // takeCommands puts commands of another node into this one's queues. They are not
 // handed on once more: a node that does not lead says so.
-func (x *exchange) takeCommands(from fsm.NodeID, r *in) {
-	boot := uint32(r.num())
+func (x *exchange) takeCommands(from fsm.NodeID, r *wire.Reader) {
+	boot := uint32(r.Uint())
 	now := time.Now()
 	taken, refused := false, false
-	for len(r.b) > 0 && r.err == nil {
-		seq, term, left, enc := r.num(), r.num(), r.num(), r.bytes()
-		if r.err != nil {
+	for len(r.Rest) > 0 && r.Err == nil {
+		seq, term, left, enc := r.Uint(), r.Uint(), r.Uint(), r.Bytes()
+		if r.Err != nil {
 			break
 		}
 		err := x.takeCommand(origin{from, boot, seq}, term, enc, now, time.Duration(min(left, uint64(maxPropose.Milliseconds())))*time.Millisecond)
@@ -215,16 +216,16 @@ func (x *exchange) answer(to fsm.NodeID, boot uint32, seq uint64, o fsm.Outcome,
 	t := target{to, boot}
 	w := x.outcomes[t]
 	if w == nil {
-		w = &out{make([]byte, 0, 512)}
-		w.byte(msgOutcomes)
-		w.num(uint64(boot))
+		w = &wire.Writer{Buf: make([]byte, 0, 512)}
+		w.Byte(msgOutcomes)
+		w.Uint(uint64(boot))
 		x.outcomes[t] = w
 	}
-	w.num(seq)
+	w.Uint(seq)
 	writeOutcome(w, o, err)
-	if len(w.b) > frameBytes {
+	if len(w.Buf) > frameBytes {
 		delete(x.outcomes, t)
-		x.cast(to, w.b)
+		x.cast(to, w.Buf)
 	}
 }
 
@@ -234,7 +235,7 @@ func (x *exchange) flush() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for t, w := range x.outcomes {
-		x.cast(t.node, w.b)
+		x.cast(t.node, w.Buf)
 		delete(x.outcomes, t)
 	}
 }
@@ -245,15 +246,15 @@ func (x *exchange) cast(to fsm.NodeID, b []byte) {
 	}
 }
 
-func (x *exchange) takeOutcomes(r *in) {
-	if boot := uint32(r.num()); boot != x.boot {
+func (x *exchange) takeOutcomes(r *wire.Reader) {
+	if boot := uint32(r.Uint()); boot != x.boot {
 		return
 	}
-	for len(r.b) > 0 && r.err == nil {
-		seq := r.num()
+	for len(r.Rest) > 0 && r.Err == nil {
+		seq := r.Uint()
 		o, err := readOutcome(r)
 		switch {
-		case r.err != nil:
+		case r.Err != nil:
 		case err == nil || errors.Is(err, fsm.ErrUnknown):
 			x.proposer.calls.settle(seq, o, err)
 		default:
@@ -262,42 +263,42 @@ func (x *exchange) takeOutcomes(r *in) {
 	}
 }
 
-func writeOutcome(w *out, o fsm.Outcome, err error) {
+func writeOutcome(w *wire.Writer, o fsm.Outcome, err error) {
 	var other *fsm.NotLeaderError
 	var full *fsm.OverloadedError
 	switch {
 	case err == nil:
-		w.byte(codeDone)
+		w.Byte(codeDone)
 		writeResult(w, o)
 	case errors.As(err, &other):
-		w.byte(codeNotLeader)
-		w.node(other.Leader)
-		w.str(other.Addr)
+		w.Byte(codeNotLeader)
+		w.Node(other.Leader)
+		w.Text(other.Addr)
 	case errors.As(err, &full):
-		w.byte(codeOverloaded)
-		w.str(full.Reason)
-		w.num(uint64(full.RetryAfter))
+		w.Byte(codeOverloaded)
+		w.Text(full.Reason)
+		w.Uint(uint64(full.RetryAfter))
 	case errors.Is(err, fsm.ErrNoLeader):
-		w.byte(codeNoLeader)
+		w.Byte(codeNoLeader)
 	default:
-		w.byte(codeUnknown)
+		w.Byte(codeUnknown)
 	}
 }
 
-func readOutcome(r *in) (fsm.Outcome, error) {
-	switch r.byte() {
+func readOutcome(r *wire.Reader) (fsm.Outcome, error) {
+	switch r.Byte() {
 	case codeDone:
 		return readResult(r), nil
 	case codeNotLeader:
-		return fsm.Outcome{}, &fsm.NotLeaderError{Leader: r.node(), Addr: r.str()}
+		return fsm.Outcome{}, &fsm.NotLeaderError{Leader: r.Node(), Addr: r.Text()}
 	case codeOverloaded:
-		return fsm.Outcome{}, &fsm.OverloadedError{Reason: r.str(), RetryAfter: fsm.Millis(r.num())}
+		return fsm.Outcome{}, &fsm.OverloadedError{Reason: r.Text(), RetryAfter: fsm.Millis(r.Uint())}
 	case codeNoLeader:
 		return fsm.Outcome{}, fsm.ErrNoLeader
 	case codeUnknown:
 		return fsm.Outcome{}, fsm.ErrUnknown
 	}
-	r.fail()
+	r.Fail()
 	return fsm.Outcome{}, nil
 }
 
@@ -309,7 +310,7 @@ const (
 	bitItems
 )
 
-func writeResult(w *out, o fsm.Outcome) {
+func writeResult(w *wire.Writer, o fsm.Outcome) {
 	res := &o.Result
 	var bits byte
 	if res.Repeated {
@@ -324,66 +325,66 @@ func writeResult(w *out, o fsm.Outcome) {
 	if len(res.Items) > 0 {
 		bits |= bitItems
 	}
-	w.byte(bits)
-	w.byte(o.Position.Incarnation)
-	w.num(uint64(o.Position.Group))
-	w.num(o.Position.Index)
-	w.exec(res.Exec)
-	w.task(res.Task)
-	w.int(int64(res.Version))
-	w.num(res.Index)
+	w.Byte(bits)
+	w.Byte(o.Position.Incarnation)
+	w.Uint(uint64(o.Position.Group))
+	w.Uint(o.Position.Index)
+	w.Exec(res.Exec)
+	w.Task(res.Task)
+	w.Int(int64(res.Version))
+	w.Uint(res.Index)
 	if res.Rejection != nil {
 		writeRejection(w, res.Rejection)
 	}
 	if len(res.Items) > 0 {
-		w.num(uint64(len(res.Items)))
+		w.Uint(uint64(len(res.Items)))
 		for _, item := range res.Items {
-			w.exec(item.Exec)
+			w.Exec(item.Exec)
 			writeRejection(w, item.Rejection)
 		}
 	}
 }
 
 // writeRejection writes nothing as an empty text.
-func writeRejection(w *out, rej *fsm.Rejection) {
+func writeRejection(w *wire.Writer, rej *fsm.Rejection) {
 	var b []byte
 	if rej != nil {
-		b, _ = pack(rej) // a struct of plain fields encodes without error
+		b, _ = wire.Marshal(rej) // a struct of plain fields encodes without error
 	}
-	w.bytes(b)
+	w.Bytes(b)
 }
 
-func readResult(r *in) fsm.Outcome {
-	bits := r.byte()
+func readResult(r *wire.Reader) fsm.Outcome {
+	bits := r.Byte()
 	o := fsm.Outcome{
-		Position: fsm.Position{Incarnation: r.byte(), Group: uint16(r.num()), Index: r.num()},
-		Result:   fsm.Result{Exec: r.exec(), Task: r.task(), Version: int32(r.int()), Index: r.num()},
+		Position: fsm.Position{Incarnation: r.Byte(), Group: uint16(r.Uint()), Index: r.Uint()},
+		Result:   fsm.Result{Exec: r.Exec(), Task: r.Task(), Version: int32(r.Int()), Index: r.Uint()},
 	}
 	o.Result.Repeated, o.Result.Ignored = bits&bitRepeated != 0, bits&bitIgnored != 0
 	if bits&bitRejected != 0 {
 		o.Result.Rejection = readRejection(r)
 	}
 	if bits&bitItems != 0 {
-		n := r.num()
+		n := r.Uint()
 		if n > fsm.MaxBulk {
-			r.fail()
+			r.Fail()
 			return o
 		}
 		for range n {
-			o.Result.Items = append(o.Result.Items, fsm.BulkItem{Exec: r.exec(), Rejection: readRejection(r)})
+			o.Result.Items = append(o.Result.Items, fsm.BulkItem{Exec: r.Exec(), Rejection: readRejection(r)})
 		}
 	}
 	return o
 }
 
-func readRejection(r *in) *fsm.Rejection {
-	b := r.bytes()
+func readRejection(r *wire.Reader) *fsm.Rejection {
+	b := r.Bytes()
 	if len(b) == 0 {
 		return nil
 	}
 	rej := new(fsm.Rejection)
-	if r.err == nil && unpack(b, rej) != nil {
-		r.fail()
+	if r.Err == nil && wire.Unmarshal(b, rej) != nil {
+		r.Fail()
 	}
 	return rej
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -27,14 +28,14 @@ func TestRejectionIsExchangedWithRelease020(t *testing.T) {
 		Problems: []fsm.Problem{{Path: "a", Message: "b"}, {Path: "c", Message: "d"}}}
 
 	var gotCurrent fsm.Rejection
-	b, _ := pack(old)
-	if err := unpack(b, &gotCurrent); err != nil || !reflect.DeepEqual(gotCurrent, current) {
+	b, _ := wire.Marshal(old)
+	if err := wire.Unmarshal(b, &gotCurrent); err != nil || !reflect.DeepEqual(gotCurrent, current) {
 		t.Errorf("from 0.2.0: got %+v, %v", gotCurrent, err)
 	}
 	var gotOld rejection
 	current.Conductor, current.Problems[0].Legacy = "new field", "new field"
-	b, _ = pack(current)
-	if err := unpack(b, &gotOld); err != nil || !reflect.DeepEqual(gotOld, old) {
+	b, _ = wire.Marshal(current)
+	if err := wire.Unmarshal(b, &gotOld); err != nil || !reflect.DeepEqual(gotOld, old) {
 		t.Errorf("to 0.2.0: got %+v, %v", gotOld, err)
 	}
 }
@@ -59,20 +60,20 @@ func TestOutcomeCrossesNodesWhole(t *testing.T) {
 			}
 		}
 	}
-	var w out
+	var w wire.Writer
 	writeOutcome(&w, want, nil)
-	r := in{b: w.b}
+	r := wire.Reader{Rest: w.Buf}
 	got, err := readOutcome(&r)
-	if err != nil || r.err != nil {
-		t.Fatal(err, r.err)
+	if err != nil || r.Err != nil {
+		t.Fatal(err, r.Err)
 	}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(fsm.Rejection{})); diff != "" {
 		t.Errorf("(-sent +received)\n%s", diff)
 	}
-	for n := range w.b { // cut short anywhere, it is refused
-		r := in{b: w.b[:n]}
-		if _, err := readOutcome(&r); err == nil && r.err == nil {
-			t.Fatalf("%d of %d bytes are taken for an answer", n, len(w.b))
+	for n := range w.Buf { // cut short anywhere, it is refused
+		r := wire.Reader{Rest: w.Buf[:n]}
+		if _, err := readOutcome(&r); err == nil && r.Err == nil {
+			t.Fatalf("%d of %d bytes are taken for an answer", n, len(w.Buf))
 		}
 	}
 }
@@ -98,20 +99,20 @@ func TestSlotsAreUnderstoodByNodesThatDoNotNumberStreams(t *testing.T) {
 	}
 	before := set{Term: 1, Boot: 2, Seq: 3, Add: []group{{Stream: 4, Worker: "w", Slots: []uint64{5}}, {Stream: 6, Once: true}}, Polled: []fsm.Queue{"a"}}
 	now := fsm.SlotSet{Term: 1, Boot: 2, Seq: 3, Add: []fsm.SlotGroup{{Stream: 4, Worker: "w", Slots: []uint64{5}, Number: 7}, {Stream: 6, Once: true}}, Polled: []fsm.Queue{"a"}}
-	b, err := pack(now)
+	b, err := wire.Marshal(now)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var there set
-	if err := unpack(b, &there); err != nil || !reflect.DeepEqual(there, before) {
+	if err := wire.Unmarshal(b, &there); err != nil || !reflect.DeepEqual(there, before) {
 		t.Errorf("they read %+v, %v", there, err)
 	}
-	if b, err = pack(before); err != nil {
+	if b, err = wire.Marshal(before); err != nil {
 		t.Fatal(err)
 	}
 	now.Add[0].Number = 0
 	var here fsm.SlotSet
-	if err := unpack(b, &here); err != nil || !reflect.DeepEqual(here, now) {
+	if err := wire.Unmarshal(b, &here); err != nil || !reflect.DeepEqual(here, now) {
 		t.Errorf("we read %+v, %v", here, err)
 	}
 }

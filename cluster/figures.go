@@ -12,7 +12,7 @@ import (
 
 // Figures gives what an operator watches of a node: consensus, log, snapshots and room.
 func Figures(p *Parts) []meter.Sample {
-	return slices.Concat(p.raftFigures(), p.Proposer.figures(), p.storeFigures(), p.Eraser.figures(), p.Archive.Figures(), p.Space.figures())
+	return slices.Concat(p.raftFigures(), p.Proposer.figures(), p.storeFigures(), p.Eraser.metrics(), p.Archive.Metrics(), p.Space.figures())
 }
 
 func (p *Parts) raftFigures() []meter.Sample {
@@ -48,7 +48,7 @@ func (p *Proposer) figures() []meter.Sample {
 	p.mu.Lock()
 	urgent, normal := p.urgent.len(), p.normal.len()
 	p.mu.Unlock()
-	return append(p.eventCounters.figures(), meter.Queued.Is(float64(urgent), "urgent"), meter.Queued.Is(float64(normal), "normal"))
+	return append(p.eventCounters.metrics(), meter.Queued.Is(float64(urgent), "urgent"), meter.Queued.Is(float64(normal), "normal"))
 }
 
 func (p *Parts) storeFigures() []meter.Sample {

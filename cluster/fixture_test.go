@@ -111,7 +111,7 @@ func (n *wires) dialer(from string) func(context.Context, string) (net.Conn, err
 			return nil, refused
 		}
 		x, y := newFlow(), newFlow()
-		a, b := &wire{n, from, to, x, y}, &wire{n, to, from, y, x}
+		a, b := &pipeEnd{n, from, to, x, y}, &pipeEnd{n, to, from, y, x}
 		select {
 		case p.in <- b:
 			return a, nil

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -379,7 +380,7 @@ func (f *founder) ask(ctx context.Context, id fsm.NodeID, pledged []fsm.NodeID) 
 	if err := f.net.Await(ctx, id); err != nil {
 		return Member{}, err
 	}
-	b, err := pack(promise{Founder: f.self().ID, Seed: f.seed.Digest, Pledged: pledged})
+	b, err := wire.Marshal(promise{Founder: f.self().ID, Seed: f.seed.Digest, Pledged: pledged})
 	if err != nil {
 		return Member{}, err
 	}
@@ -387,14 +388,14 @@ func (f *founder) ask(ctx context.Context, id fsm.NodeID, pledged []fsm.NodeID) 
 		return Member{}, err
 	}
 	var p pledge
-	if err := unpack(b, &p); err != nil {
+	if err := wire.Unmarshal(b, &p); err != nil {
 		return Member{}, err
 	}
 	if !p.Given {
 		return Member{}, errors.New(p.Reason)
 	}
 	if p.Member.ID != id {
-		return Member{}, errShort
+		return Member{}, wire.ErrMalformed
 	}
 	return p.Member, nil
 }
@@ -402,13 +403,13 @@ func (f *founder) ask(ctx context.Context, id fsm.NodeID, pledged []fsm.NodeID) 
 // pledge answers a node that wants to found a cluster with this one.
 func (f *founder) pledge(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
 	var q promise
-	if err := unpack(b, &q); err != nil || q.Founder != from {
-		return nil, errShort
+	if err := wire.Unmarshal(b, &q); err != nil || q.Founder != from {
+		return nil, wire.ErrMalformed
 	}
 	if q.Seed != f.seed.Digest {
-		return pack(pledge{Reason: "the two nodes do not start from the same backup: restore it into the data directory of every node, or of none"})
+		return wire.Marshal(pledge{Reason: "the two nodes do not start from the same backup: restore it into the data directory of every node, or of none"})
 	}
-	return pack(f.promiseTo(from, q.Pledged))
+	return wire.Marshal(f.promiseTo(from, q.Pledged))
 }
 
 // promiseTo gives the one promise of this node, durably, or says why not. An earlier promise moves
@@ -497,11 +498,11 @@ func (f *founder) bootstrappedWith(id fsm.NodeID) fsm.Version {
 // accept takes the genesis from the node that this one promised itself to.
 func (f *founder) accept(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
 	var g genesis
-	if err := unpack(b, &g); err != nil {
+	if err := wire.Unmarshal(b, &g); err != nil {
 		return nil, err
 	}
 	if from.IsZero() {
-		return nil, errShort
+		return nil, wire.ErrMalformed
 	}
 	return nil, f.enter(g, f.seed.Incarnation, from)
 }
@@ -515,7 +516,7 @@ func (f *founder) spread(ctx context.Context, members []Member) {
 	if id.Promised != id.Node {
 		return // another node founded the cluster
 	}
-	b, err := pack(genesis{Cluster: id.Cluster, Genesis: id.Genesis, Members: members, Version: version})
+	b, err := wire.Marshal(genesis{Cluster: id.Cluster, Genesis: id.Genesis, Members: members, Version: version})
 	if err != nil {
 		f.log.Error("failed to send the initial configuration", "err", err)
 		return

@@ -16,6 +16,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/cluster/wal"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -178,30 +179,30 @@ func (s *identities) require(v fsm.Version) error {
 }
 
 func (i *Identity) encode() []byte {
-	w := out{}
-	w.b = append(w.b, i.Cluster[:]...)
-	w.b = append(w.b, i.Genesis[:]...)
-	w.byte(i.Incarnation)
-	w.node(i.Node)
-	w.bytes(i.Key.Seed())
-	w.num(uint64(i.Boot) | witnessed)
-	w.flag(i.Admitted)
-	w.node(i.Promised)
-	return w.b
+	w := wire.Writer{}
+	w.Buf = append(w.Buf, i.Cluster[:]...)
+	w.Buf = append(w.Buf, i.Genesis[:]...)
+	w.Byte(i.Incarnation)
+	w.Node(i.Node)
+	w.Bytes(i.Key.Seed())
+	w.Uint(uint64(i.Boot) | witnessed)
+	w.Bool(i.Admitted)
+	w.Node(i.Promised)
+	return w.Buf
 }
 
 func (i *Identity) decode(b []byte) error {
-	r := in{b: b}
-	copy(i.Cluster[:], r.take(16))
-	copy(i.Genesis[:], r.take(16))
-	i.Incarnation = r.byte()
-	i.Node = r.node()
-	seed := r.bytes()
-	boot := r.num()
+	r := wire.Reader{Rest: b}
+	copy(i.Cluster[:], r.Take(16))
+	copy(i.Genesis[:], r.Take(16))
+	i.Incarnation = r.Byte()
+	i.Node = r.Node()
+	seed := r.Bytes()
+	boot := r.Uint()
 	i.Boot, i.Alone = uint32(boot), boot < witnessed
-	i.Admitted = r.byte() == 1
-	i.Promised = r.node()
-	if r.err != nil || len(r.b) != 0 || len(seed) != ed25519.SeedSize {
+	i.Admitted = r.Byte() == 1
+	i.Promised = r.Node()
+	if r.Err != nil || len(r.Rest) != 0 || len(seed) != ed25519.SeedSize {
 		return &guard.Damaged{File: identityFile, Offset: -1, What: "its fields are inconsistent"}
 	}
 	i.Key = ed25519.NewKeyFromSeed(seed)
@@ -209,15 +210,15 @@ func (i *Identity) decode(b []byte) error {
 }
 
 func (s *identities) saveMembers(ms []Member) error {
-	w := out{}
-	w.num(uint64(len(ms)))
+	w := wire.Writer{}
+	w.Uint(uint64(len(ms)))
 	for _, m := range ms {
-		w.node(m.ID)
-		w.b = append(w.b, m.Key[:]...)
-		w.str(m.PeerAddr)
-		w.str(m.ClientAddr)
+		w.Node(m.ID)
+		w.Buf = append(w.Buf, m.Key[:]...)
+		w.Text(m.PeerAddr)
+		w.Text(m.ClientAddr)
 	}
-	return writeSealed(s.fs, membersFile, membersMagic, membersVersion, w.b)
+	return writeSealed(s.fs, membersFile, membersMagic, membersVersion, w.Buf)
 }
 
 // loadMembers reads the members, which each member of a cluster knows.
@@ -229,15 +230,15 @@ func (s *identities) loadMembers() ([]Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := in{b: body}
-	ms := make([]Member, 0, r.count())
+	r := wire.Reader{Rest: body}
+	ms := make([]Member, 0, r.Count())
 	for range cap(ms) {
-		m := Member{ID: r.node()}
-		copy(m.Key[:], r.take(len(m.Key)))
-		m.PeerAddr, m.ClientAddr = r.str(), r.str()
+		m := Member{ID: r.Node()}
+		copy(m.Key[:], r.Take(len(m.Key)))
+		m.PeerAddr, m.ClientAddr = r.Text(), r.Text()
 		ms = append(ms, m)
 	}
-	if r.err != nil || len(r.b) != 0 {
+	if r.Err != nil || len(r.Rest) != 0 {
 		return nil, &guard.Damaged{File: membersFile, Offset: -1, What: "its fields are inconsistent"}
 	}
 	if !slices.ContainsFunc(ms, func(m Member) bool { return m.ID == s.id.Node }) {

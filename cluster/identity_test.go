@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/wal"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -146,12 +147,12 @@ func TestOutcomeAndLeaseRoundTrip(t *testing.T) {
 		{err: fsm.ErrUnknown},
 	}
 	for _, tc := range outcomes {
-		w := &out{}
+		w := &wire.Writer{}
 		writeOutcome(w, tc.o, tc.err)
-		r := &in{b: w.b}
+		r := &wire.Reader{Rest: w.Buf}
 		o, err := readOutcome(r)
-		if r.err != nil || len(r.b) != 0 || !cmp.Equal(o, tc.o, cmp.AllowUnexported(fsm.Rejection{})) || (err == nil) != (tc.err == nil) || err != nil && err.Error() != tc.err.Error() {
-			t.Errorf("got %+v, %v; want %+v, %v (%v)", o, err, tc.o, tc.err, r.err)
+		if r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(o, tc.o, cmp.AllowUnexported(fsm.Rejection{})) || (err == nil) != (tc.err == nil) || err != nil && err.Error() != tc.err.Error() {
+			t.Errorf("got %+v, %v; want %+v, %v (%v)", o, err, tc.o, tc.err, r.Err)
 		}
 	}
 }
@@ -194,17 +195,17 @@ func TestLeaseReachesTheNodeOfItsWorkerWhole(t *testing.T) {
 	fill(reflect.ValueOf(&l).Elem(), new(int))
 	l.Told, l.Secrets, l.SecretNames = nil, nil, nil // filled in where the worker is, and nowhere else
 	l.Schema.Source = nil
-	w := &out{}
+	w := &wire.Writer{}
 	writeWhole(w, &l)
-	r := &in{b: w.b}
-	if got := readWhole(r); r.err != nil || len(r.b) != 0 || !cmp.Equal(got, l) {
-		t.Errorf("%s (%v)", cmp.Diff(l, got), r.err)
+	r := &wire.Reader{Rest: w.Buf}
+	if got := readWhole(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
+		t.Errorf("%s (%v)", cmp.Diff(l, got), r.Err)
 	}
 	l.Schema = nil
-	w = &out{}
+	w = &wire.Writer{}
 	writeLeased(w, &l)
-	r = &in{b: w.b}
-	if got := readLeased(r); r.err != nil || len(r.b) != 0 || !cmp.Equal(got, l) {
-		t.Errorf("to a node of the first version: %s (%v)", cmp.Diff(l, got), r.err)
+	r = &wire.Reader{Rest: w.Buf}
+	if got := readLeased(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
+		t.Errorf("to a node of the first version: %s (%v)", cmp.Diff(l, got), r.Err)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -29,15 +30,15 @@ type former struct {
 }
 
 func (x *former) encode() []byte {
-	w := out{}
-	w.node(x.node)
+	w := wire.Writer{}
+	w.Node(x.node)
 	if x.key == nil {
-		w.bytes(nil)
+		w.Bytes(nil)
 	} else {
-		w.bytes(x.key.Seed())
+		w.Bytes(x.key.Seed())
 	}
-	w.strs(x.peers)
-	return w.b
+	w.Texts(x.peers)
+	return w.Buf
 }
 
 // readFormer reads the previous identity of a node. It returns the zero value if there is none.
@@ -49,13 +50,13 @@ func readFormer(fsys disk.FS) (x former, err error) {
 	if err != nil {
 		return x, err
 	}
-	r := in{b: body}
-	x.node = r.node()
-	if seed := r.bytes(); len(seed) == ed25519.SeedSize {
+	r := wire.Reader{Rest: body}
+	x.node = r.Node()
+	if seed := r.Bytes(); len(seed) == ed25519.SeedSize {
 		x.key = ed25519.NewKeyFromSeed(seed)
 	}
-	x.peers = r.strs()
-	return x, r.err
+	x.peers = r.Texts()
+	return x, r.Err
 }
 
 // joins reports whether the node should join an existing cluster.
@@ -135,14 +136,14 @@ func (f *founder) apply(ctx context.Context, addr string) (elsewhere string, err
 }
 
 func (f *founder) submit(ctx context.Context, to fsm.NodeID, x application) (a admission, err error) {
-	b, err := pack(x)
+	b, err := wire.Marshal(x)
 	if err != nil {
 		return a, err
 	}
 	if b, err = f.net.Call(ctx, to, peer.Join, b); err != nil {
 		return a, err
 	}
-	err = unpack(b, &a)
+	err = wire.Unmarshal(b, &a)
 	return a, err
 }
 

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -38,33 +37,4 @@ func TestJournalDoesNotHoldWhatHasLeftState(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestJournalKeepsWhatAReaderHasNotSeenAndLittleElse(t *testing.T) {
-	const each = journalSpare / 4
-	j := newJournal(0)
-	slow := j.Now()
-	index := uint64(0)
-	add := func(n int) {
-		for range n {
-			index++
-			j.add(fsm.Batch{Index: index}, each)
-		}
-	}
-	add(40)
-	for want := uint64(1); want <= index; want++ {
-		if b, err := slow.Next(t.Context()); err != nil || b.Index != want {
-			t.Fatalf("got entry %d, %v, want %d", b.Index, err, want)
-		}
-	}
-	if add(1); j.size > journalSpare+each {
-		t.Errorf("it holds %d bytes that were read, want %d", j.size-each, journalSpare)
-	}
-	if _, err := j.From(index - 2); err != nil {
-		t.Errorf("a reader that begins a moment ago: %v", err)
-	}
-	add(2 * journalBytes / each)
-	if _, err := slow.Next(t.Context()); !errors.Is(err, fsm.ErrLapped) || len(j.cursors) > 0 || j.size > journalSpare+each {
-		t.Errorf("readers that have stopped: got %v, and %d of them hold %d bytes", err, len(j.cursors), j.size)
-	}
 }

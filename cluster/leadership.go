@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/syncx"
 )
@@ -298,7 +299,7 @@ func (l *Leadership) lose() {
 }
 
 func (l *Leadership) announce(n notice, to []fsm.NodeID) {
-	b, err := pack(n)
+	b, err := wire.Marshal(n)
 	if err != nil {
 		l.log.Error("failed to announce leadership", "err", err)
 		return
@@ -324,11 +325,11 @@ func (l *Leadership) up(id fsm.NodeID) {
 // heard takes another node's announcement.
 func (l *Leadership) heard(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
 	var n notice
-	if err := unpack(b, &n); err != nil {
+	if err := wire.Unmarshal(b, &n); err != nil {
 		return nil, err
 	}
 	if n.Node != from {
-		return nil, errShort
+		return nil, wire.ErrMalformed
 	}
 	there, _ := l.links.Remote(from)
 	n.boot = there.Boot

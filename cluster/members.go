@@ -14,6 +14,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/cluster/snap"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -235,7 +236,7 @@ func (m *Members) Run(ctx context.Context) error {
 
 // tell tells other nodes how this one is.
 func (m *Members) tell(others ...fsm.NodeID) {
-	b, err := pack(health{
+	b, err := wire.Marshal(health{
 		Wall: m.clock.Wall().UnixMilli(), Applied: m.replica.Applied(),
 		ClientAddr: m.ownClientAddr(), PeerAddr: m.peerAddr(), Version: m.version, Room: m.space.Room(), Met: m.met(),
 		Snapshot: m.snapshot(), History: m.archive.Coverage(m.replica.Applied()), NoBackups: !m.cfg.Backups,
@@ -253,24 +254,24 @@ func (m *Members) tell(others ...fsm.NodeID) {
 }
 
 func (m *Members) tellApplied(index uint64) {
-	var w out
-	w.num(index)
+	var w wire.Writer
+	w.Uint(index)
 	for _, id := range m.others() {
-		_ = m.links.Cast(id, peer.Applied, w.b) // the next health has it too
+		_ = m.links.Cast(id, peer.Applied, w.Buf) // the next health has it too
 	}
 }
 
 // hearApplied takes how far another node is, on the goroutine of the link.
 func (m *Members) hearApplied(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
-	r := in{b: b}
-	index := r.num()
+	r := wire.Reader{Rest: b}
+	index := r.Uint()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if h, ok := m.heard[from]; ok && r.err == nil {
+	if h, ok := m.heard[from]; ok && r.Err == nil {
 		h.Applied = index
 		m.heard[from] = h
 	}
-	return nil, r.err
+	return nil, r.Err
 }
 
 func (m *Members) snapshot() SnapshotMark {
@@ -293,7 +294,7 @@ func (m *Members) met() (list []meeting) {
 // hear takes what another node tells, on the goroutine of the link.
 func (m *Members) hear(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
 	var h health
-	if err := unpack(b, &h); err != nil {
+	if err := wire.Unmarshal(b, &h); err != nil {
 		return nil, err
 	}
 	h.at = time.Now()

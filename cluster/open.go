@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +18,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/cluster/journal"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/cluster/raftadapter"
 	"github.com/pawlhq/pawl/cluster/wal"
@@ -35,7 +35,7 @@ type Parts struct {
 	Proposer   *Proposer
 	Reads      *Reads
 	Replica    *Replica
-	Journal    *Journal
+	Journal    *journal.Journal
 	Leadership *Leadership
 	Members    *Members
 	Clock      *clock.Clock
@@ -356,8 +356,7 @@ func (p *Parts) build(ids *identities) error {
 	p.stores.state = nil // it goes on in the Replica
 	log := p.deps.Log
 	p.Clock = clock.New(p.deps.Now, p.deps.Wall, state.Now(), log)
-	p.Journal = newJournal(at.Index)
-	p.Journal.max = int(cmp.Or(p.cfg.JournalBytes, journalBytes))
+	p.Journal = journal.New(at.Index, int(p.cfg.JournalBytes))
 	last, err := p.stores.log.LastIndex()
 	if err != nil {
 		return err

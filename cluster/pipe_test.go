@@ -109,24 +109,24 @@ func (f *flow) setDeadline(t time.Time) {
 	syncx.Notify(f.wake)
 }
 
-// wire is one end of a connection.
-type wire struct {
+// pipeEnd is one end of a connection.
+type pipeEnd struct {
 	net      *wires
 	from, to string
 	in, out  *flow
 }
 
-var _ net.Conn = (*wire)(nil)
+var _ net.Conn = (*pipeEnd)(nil)
 
-func (w *wire) LocalAddr() net.Addr               { return addr(w.from) }
-func (w *wire) RemoteAddr() net.Addr              { return addr(w.to) }
-func (w *wire) Read(b []byte) (int, error)        { return w.in.read(b) }
-func (w *wire) SetReadDeadline(t time.Time) error { w.in.setDeadline(t); return nil }
-func (w *wire) SetWriteDeadline(time.Time) error  { return nil }
-func (w *wire) SetDeadline(t time.Time) error     { return w.SetReadDeadline(t) }
+func (w *pipeEnd) LocalAddr() net.Addr               { return addr(w.from) }
+func (w *pipeEnd) RemoteAddr() net.Addr              { return addr(w.to) }
+func (w *pipeEnd) Read(b []byte) (int, error)        { return w.in.read(b) }
+func (w *pipeEnd) SetReadDeadline(t time.Time) error { w.in.setDeadline(t); return nil }
+func (w *pipeEnd) SetWriteDeadline(time.Time) error  { return nil }
+func (w *pipeEnd) SetDeadline(t time.Time) error     { return w.SetReadDeadline(t) }
 
 // Write puts bytes on the way, or loses them where the direction is cut.
-func (w *wire) Write(b []byte) (int, error) {
+func (w *pipeEnd) Write(b []byte) (int, error) {
 	if w.net.isCut(w.from, w.to) {
 		return len(b), nil
 	}
@@ -134,7 +134,7 @@ func (w *wire) Write(b []byte) (int, error) {
 }
 
 // Close ends both directions. The other side is not told through a cut.
-func (w *wire) Close() error {
+func (w *pipeEnd) Close() error {
 	w.in.drop()
 	if !w.net.isCut(w.from, w.to) {
 		w.out.close()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/syncx"
 )
@@ -208,7 +209,7 @@ func (r *Reads) find(ctx context.Context) point {
 		return point{err: &fsm.NotLeaderError{Leader: id, Addr: addr}}
 	}
 	var a indexReply
-	if err := unpack(b, &a); err != nil || a.Index == 0 {
+	if err := wire.Unmarshal(b, &a); err != nil || a.Index == 0 {
 		return point{err: &fsm.NotLeaderError{Leader: a.Leader}}
 	}
 	return point{index: a.Index}
@@ -218,22 +219,22 @@ func (r *Reads) find(ctx context.Context) point {
 func (r *Reads) serveIndex(ctx context.Context, _ fsm.NodeID, _ []byte) ([]byte, error) {
 	if _, open := r.lead.Current(); !open {
 		id, _ := r.lead.Leader()
-		return pack(indexReply{Leader: id})
+		return wire.Marshal(indexReply{Leader: id})
 	}
 	p := r.join(ctx)
 	if p.err != nil {
-		return pack(indexReply{})
+		return wire.Marshal(indexReply{})
 	}
-	return pack(indexReply{Index: p.index})
+	return wire.Marshal(indexReply{Index: p.index})
 }
 
 // serveConfirm answers a round. It runs on the goroutine that reads the link.
 func (r *Reads) serveConfirm(_ context.Context, _ fsm.NodeID, b []byte) ([]byte, error) {
 	var q question
-	if err := unpack(b, &q); err != nil {
+	if err := wire.Unmarshal(b, &q); err != nil {
 		return nil, err
 	}
-	return pack(reply{Round: q.Round, Term: r.raft.CurrentTerm(), Wall: r.clock.Wall().UnixMilli()})
+	return wire.Marshal(reply{Round: q.Round, Term: r.raft.CurrentTerm(), Wall: r.clock.Wall().UnixMilli()})
 }
 
 // confirm does a round for term, which is open here.
@@ -246,7 +247,7 @@ func (r *Reads) confirm(ctx context.Context, term uint64) point {
 		return lost
 	}
 	q := question{Term: term, Round: r.round.Add(1)}
-	b, err := pack(q)
+	b, err := wire.Marshal(q)
 	if err != nil {
 		return point{err: err}
 	}
@@ -288,7 +289,7 @@ func (r *Reads) ask(ctx context.Context, v fsm.NodeID, q question, b []byte) boo
 		return false
 	}
 	var a reply
-	if unpack(raw, &a) != nil || a.Round != q.Round {
+	if wire.Unmarshal(raw, &a) != nil || a.Round != q.Round {
 		return false
 	}
 	r.clock.Sample(v, time.UnixMilli(a.Wall), r.clock.Monotonic().Sub(sent))
@@ -308,7 +309,7 @@ func (r *Reads) meet(ctx context.Context, voters []fsm.NodeID) {
 		return
 	}
 	q := question{Round: r.round.Add(1), Term: r.raft.CurrentTerm()}
-	b, err := pack(q)
+	b, err := wire.Marshal(q)
 	if err != nil {
 		return
 	}

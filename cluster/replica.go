@@ -17,6 +17,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/cluster/journal"
 	"github.com/pawlhq/pawl/cluster/spill"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/meter"
@@ -34,7 +35,7 @@ const (
 
 // Replica is State on this node. It is what raft applies the log to.
 type Replica struct {
-	journal *Journal
+	journal *journal.Journal
 	clock   *clock.Clock
 	log     *slog.Logger
 	exit    func(code int, reason string)
@@ -96,7 +97,7 @@ type landed struct {
 
 var _ raft.BatchingFSM = (*Replica)(nil)
 
-func newReplica(s *fsm.State, index uint64, j *Journal, c *clock.Clock, log *slog.Logger, exit func(int, string)) *Replica {
+func newReplica(s *fsm.State, index uint64, j *journal.Journal, c *clock.Clock, log *slog.Logger, exit func(int, string)) *Replica {
 	r := &Replica{
 		journal: j, clock: c, log: log, exit: exit, state: s, turn: make(chan struct{}, 1),
 		onApplied: func([]landed) {}, onCommit: func(uint64, uint64) {}, onRestored: func(uint64) {}, onConfig: func(uint64, raft.Configuration) {},
@@ -223,7 +224,7 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 	r.entries.Add(1)
 	r.meanBytes.Store((r.meanBytes.Load()*15 + int64(size)) / 16)
 	batch := fsm.Batch{Index: l.Index, Term: l.Term, Time: r.state.Now(), Took: fsm.Micros(took.Microseconds()), Applied: applied}
-	r.journal.add(batch, appliedBytes(size, applied))
+	r.journal.Add(batch, appliedBytes(size, applied))
 	return landed{index: l.Index, term: l.Term, nonce: env.nonce, origins: env.origins, results: applied.Results,
 		applied: applied}, nil
 }
@@ -329,7 +330,7 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 	r.mu.Unlock()
 	r.incarnation.Store(uint32(v.Incarnation()))
 	r.version.Store(uint32(v.Version()))
-	r.journal.reset(index)
+	r.journal.Reset(index)
 	r.view.Store(&taken{view: v, index: index, at: time.Now()})
 	r.index.Store(index)
 	r.changes.Add(1)

@@ -15,6 +15,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/cluster/journal"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -379,7 +380,7 @@ func TestPoisonCommand(t *testing.T) {
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
 			code, reason := 0, ""
-			r := newReplica(fsm.New(0), 0, newJournal(0), clock.New(time.Now, time.Now, 0, log), log, func(c int, s string) { code, reason = c, s })
+			r := newReplica(fsm.New(0), 0, journal.New(0, 0), clock.New(time.Now, time.Now, 0, log), log, func(c int, s string) { code, reason = c, s })
 			r.ApplyBatch([]*raft.Log{{Index: 5, Term: 1, Type: raft.LogCommand, Data: entry()}})
 			if code != 0 || r.Applied() != 5 {
 				t.Fatalf("a good entry: code %d, applied %d", code, r.Applied())
@@ -400,7 +401,7 @@ func TestPoisonCommand(t *testing.T) {
 // callers were told so.
 func TestEntryOfALeadershipThatWasOver(t *testing.T) {
 	log := testLog(t)
-	r := newReplica(fsm.New(0), 0, newJournal(0), clock.New(time.Now, time.Now, 0, log), log, func(int, string) { t.Error("exit") })
+	r := newReplica(fsm.New(0), 0, journal.New(0, 0), clock.New(time.Now, time.Now, 0, log), log, func(int, string) { t.Error("exit") })
 	var seen []landed
 	r.onApplied = func(done []landed) { seen = append(seen, done...) }
 	data := (&fsm.Entry{Time: 1}).AppendTo(appendHead(nil, Nonce{Node: me, Boot: 1, Seq: 1}, 4, []origin{{me, 1, 9}}))
@@ -631,42 +632,5 @@ func TestKillDuringInstallEachChunk(t *testing.T) {
 			t.Fatal("no install was interrupted")
 		}
 		t.Logf("%d installs were interrupted", installs)
-	})
-}
-
-func TestJournalOvertakesSlowReaders(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		j := newJournal(0)
-		slow, err := j.From(1)
-		if err != nil {
-			t.Fatal(err)
-		}
-		now := j.Now()
-		for i := uint64(2); i < journalEntries+10; i += 2 {
-			j.add(fsm.Batch{Index: i}, 3000)
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		if _, err := slow.Next(ctx); err != fsm.ErrLapped {
-			t.Fatalf("got %v, want %v", err, fsm.ErrLapped)
-		}
-		if _, err := now.Next(ctx); err != fsm.ErrLapped {
-			t.Fatalf("got %v, want %v", err, fsm.ErrLapped)
-		}
-		fresh := j.Now()
-		if _, err := fresh.Next(ctx); err != context.DeadlineExceeded {
-			t.Fatalf("got %v", err)
-		}
-		j.add(fsm.Batch{Index: 1 << 20}, 1)
-		if b, err := fresh.Next(context.Background()); err != nil || b.Index != 1<<20 {
-			t.Fatalf("got %d, %v", b.Index, err)
-		}
-		j.reset(1 << 21)
-		if _, err := fresh.Next(context.Background()); err != fsm.ErrLapped {
-			t.Fatalf("got %v, want %v", err, fsm.ErrLapped)
-		}
-		if _, err := j.From(1 << 21); err != fsm.ErrLapped {
-			t.Fatalf("got %v, want %v", err, fsm.ErrLapped)
-		}
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/syncx"
 )
@@ -55,7 +56,7 @@ func (s *Slots) Register(set fsm.SlotSet) error {
 		s.host.Register(set.Term, s.self, set)
 		return nil
 	}
-	b, err := pack(set)
+	b, err := wire.Marshal(set)
 	if err != nil {
 		return err
 	}
@@ -114,37 +115,37 @@ func (s *Slots) send() {
 		if h, _ := s.links.Remote(node); h.MaxVersion < uint16(fsm.Version2) {
 			kind, write = peer.Deliver, writeLeased
 		}
-		w := out{make([]byte, 0, 1024)}
+		w := wire.Writer{Buf: make([]byte, 0, 1024)}
 		for i := range q.list {
 			write(&w, &q.list[i])
-			if len(w.b) >= frameBytes || i == len(q.list)-1 {
-				if err := s.links.Cast(node, kind, w.b); err != nil {
+			if len(w.Buf) >= frameBytes || i == len(q.list)-1 {
+				if err := s.links.Cast(node, kind, w.Buf); err != nil {
 					s.log.Debug("failed to send leases", "peer", node, "err", err)
 				}
-				w.b = make([]byte, 0, 1024)
+				w.Buf = make([]byte, 0, 1024)
 			}
 		}
 	}
 }
 
 // takeLeases takes leases of the leader, on the goroutine of the link.
-func (s *Slots) takeLeases(read func(r *in) fsm.Leased) peer.Handler {
+func (s *Slots) takeLeases(read func(r *wire.Reader) fsm.Leased) peer.Handler {
 	return func(_ context.Context, _ fsm.NodeID, b []byte) ([]byte, error) {
-		r := in{b: b}
-		for len(r.b) > 0 && r.err == nil {
+		r := wire.Reader{Rest: b}
+		for len(r.Rest) > 0 && r.Err == nil {
 			l := read(&r)
-			if r.err == nil {
+			if r.Err == nil {
 				s.local(l)
 			}
 		}
-		return nil, r.err
+		return nil, r.Err
 	}
 }
 
 // takeSlots takes slots of another node, on the goroutine of the link.
 func (s *Slots) takeSlots(_ context.Context, from fsm.NodeID, b []byte) ([]byte, error) {
 	var set fsm.SlotSet
-	if err := unpack(b, &set); err != nil {
+	if err := wire.Unmarshal(b, &set); err != nil {
 		return nil, err
 	}
 	s.host.Register(set.Term, from, set)
@@ -161,65 +162,65 @@ func (s *Slots) down(id fsm.NodeID) {
 }
 
 // writeLeased writes a lease as nodes of Version1 know it, without its schema.
-func writeLeased(w *out, l *fsm.Leased) {
-	w.slot(l.Slot)
-	w.task(l.Task)
-	w.fixed(uint64(l.Lease))
+func writeLeased(w *wire.Writer, l *fsm.Leased) {
+	w.Slot(l.Slot)
+	w.Task(l.Task)
+	w.Fixed(uint64(l.Lease))
 	for _, s := range [...]string{string(l.Queue), l.Type, l.Ref, l.Definition, l.Correlation, l.Worker} {
-		w.str(s)
+		w.Text(s)
 	}
-	w.num(uint64(l.Retry))
-	w.num(uint64(l.Iteration))
-	w.int(int64(l.Priority))
-	w.bytes(l.Input)
-	w.int(int64(l.Scheduled))
-	w.int(int64(l.ResponseMillis))
-	w.queues(l.Hints)
-	w.num(l.Index)
-	w.strs(l.Wants)
+	w.Uint(uint64(l.Retry))
+	w.Uint(uint64(l.Iteration))
+	w.Int(int64(l.Priority))
+	w.Bytes(l.Input)
+	w.Int(int64(l.Scheduled))
+	w.Int(int64(l.ResponseMillis))
+	w.Queues(l.Hints)
+	w.Uint(l.Index)
+	w.Texts(l.Wants)
 }
 
-func readLeased(r *in) fsm.Leased {
+func readLeased(r *wire.Reader) fsm.Leased {
 	return fsm.Leased{
-		Slot: r.slot(), Task: r.task(), Lease: fsm.Lease(r.fixed()),
-		Queue: fsm.Queue(r.str()), Type: r.str(), Ref: r.str(), Definition: r.str(), Correlation: r.str(), Worker: r.str(),
-		Retry: uint32(r.num()), Iteration: uint32(r.num()), Priority: int32(r.int()), Input: append([]byte(nil), r.bytes()...),
-		Scheduled: fsm.Millis(r.int()), ResponseMillis: fsm.Millis(r.int()), Hints: r.queues(), Index: r.num(), Wants: r.strs(),
+		Slot: r.Slot(), Task: r.Task(), Lease: fsm.Lease(r.Fixed()),
+		Queue: fsm.Queue(r.Text()), Type: r.Text(), Ref: r.Text(), Definition: r.Text(), Correlation: r.Text(), Worker: r.Text(),
+		Retry: uint32(r.Uint()), Iteration: uint32(r.Uint()), Priority: int32(r.Int()), Input: append([]byte(nil), r.Bytes()...),
+		Scheduled: fsm.Millis(r.Int()), ResponseMillis: fsm.Millis(r.Int()), Hints: r.Queues(), Index: r.Uint(), Wants: r.Texts(),
 	}
 }
 
 // writeWhole writes all that the node of the worker needs. What only View.Complete fills in
 // there never travels, nor does the source of the schema, which nobody there reads.
-func writeWhole(w *out, l *fsm.Leased) {
+func writeWhole(w *wire.Writer, l *fsm.Leased) {
 	writeLeased(w, l)
 	x := l.Schema
 	if x == nil {
-		w.byte(0)
+		w.Byte(0)
 		return
 	}
-	w.byte(1)
-	w.str(x.Name)
-	w.int(int64(x.Version))
-	w.str(x.Type)
-	w.bytes(x.Data)
-	w.str(x.External)
-	w.num(uint64(len(x.Refs)))
+	w.Byte(1)
+	w.Text(x.Name)
+	w.Int(int64(x.Version))
+	w.Text(x.Type)
+	w.Bytes(x.Data)
+	w.Text(x.External)
+	w.Uint(uint64(len(x.Refs)))
 	for _, ref := range x.Refs {
-		w.str(ref.Path)
-		w.str(ref.To)
+		w.Text(ref.Path)
+		w.Text(ref.To)
 	}
 }
 
-func readWhole(r *in) fsm.Leased {
+func readWhole(r *wire.Reader) fsm.Leased {
 	l := readLeased(r)
-	if r.byte() == 0 {
+	if r.Byte() == 0 {
 		return l
 	}
 	l.Schema = &fsm.Schema{
-		Name: r.str(), Version: int32(r.int()), Type: r.str(), Data: append([]byte(nil), r.bytes()...), External: r.str(),
+		Name: r.Text(), Version: int32(r.Int()), Type: r.Text(), Data: append([]byte(nil), r.Bytes()...), External: r.Text(),
 	}
-	for range r.count() {
-		l.Schema.Refs = append(l.Schema.Refs, fsm.SchemaRef{Path: r.str(), To: r.str()})
+	for range r.Count() {
+		l.Schema.Refs = append(l.Schema.Refs, fsm.SchemaRef{Path: r.Text(), To: r.Text()})
 	}
 	return l
 }

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -38,14 +39,14 @@ func versionOf(begin []byte) uint16 {
 func writeState(w io.Writer, v fsm.View, index uint64) error {
 	b := bufio.NewWriterSize(w, streamBuffer)
 	d := v.Digest()
-	head := out{[]byte(streamMagic)}
-	head.byte(byte(v.Version()))
-	head.fixed(index)
-	head.fixed(uint64(v.Time()))
-	head.byte(v.Incarnation())
-	head.fixed(d.Hi)
-	head.fixed(d.Lo)
-	if _, err := b.Write(head.b); err != nil {
+	head := wire.Writer{Buf: []byte(streamMagic)}
+	head.Byte(byte(v.Version()))
+	head.Fixed(index)
+	head.Fixed(uint64(v.Time()))
+	head.Byte(v.Incarnation())
+	head.Fixed(d.Hi)
+	head.Fixed(d.Lo)
+	if _, err := b.Write(head.Buf); err != nil {
 		return err
 	}
 	num := make([]byte, 0, binary.MaxVarintLen64)
@@ -86,16 +87,16 @@ func readState(r io.Reader, to fsm.Spill) (*fsm.State, uint64, error) {
 	if _, err := io.ReadFull(b, head); err != nil {
 		return nil, 0, fmt.Errorf("read header: %w", err)
 	}
-	h := in{b: head}
-	if string(h.take(len(streamMagic))) != streamMagic {
+	h := wire.Reader{Rest: head}
+	if string(h.Take(len(streamMagic))) != streamMagic {
 		return nil, 0, fmt.Errorf("header: %w", fsm.ErrCorrupt)
 	}
-	if v := h.byte(); v > byte(fsm.Newest) {
+	if v := h.Byte(); v > byte(fsm.Newest) {
 		return nil, 0, fmt.Errorf("snapshot version %d: %w", v, fsm.ErrVersion)
 	}
-	index := h.fixed()
-	h.take(9) // time and incarnation are in the rows; here they are for people
-	digest := fsm.Digest{Hi: h.fixed(), Lo: h.fixed()}
+	index := h.Fixed()
+	h.Take(9) // time and incarnation are in the rows; here they are for people
+	digest := fsm.Digest{Hi: h.Fixed(), Lo: h.Fixed()}
 	t := &tableReader{r: b}
 	s, err := fsm.Load(t.tables(), digest, fsm.Loading{Spill: to, Each: together})
 	if t.err != nil {

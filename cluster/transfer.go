@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/syncx"
 )
@@ -31,7 +32,7 @@ func (m *Members) HandOver(ctx context.Context, to fsm.NodeID) (fsm.NodeID, erro
 // serveHandOver handles a HandOver that another node forwarded.
 func (m *Members) serveHandOver(ctx context.Context, _ fsm.NodeID, b []byte) ([]byte, error) {
 	if len(b) != len(fsm.NodeID{}) {
-		return nil, errShort
+		return nil, wire.ErrMalformed
 	}
 	id, err := m.Transfer(ctx, fsm.NodeID(b))
 	return id[:], err

@@ -18,6 +18,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/cluster/stable"
 	"github.com/pawlhq/pawl/cluster/wal"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -145,68 +146,68 @@ func readWitness(fsys disk.FS, g *guard.Guard) (*witness, error) {
 func readSlot(b []byte) (turn uint64, h held, err error) {
 	size := binary.BigEndian.Uint32(b)
 	if size > witnessSlot-4 {
-		return 0, h, errShort
+		return 0, h, wire.ErrMalformed
 	}
 	body, err := unseal(witnessFile, witnessMagic, witnessVersion, b[4:4+size])
 	if err != nil {
 		return 0, h, err
 	}
-	r := in{b: body}
-	turn = r.num()
+	r := wire.Reader{Rest: body}
+	turn = r.Uint()
 	h.decode(&r)
-	if r.err != nil || len(r.b) != 0 {
-		return 0, h, errShort
+	if r.Err != nil || len(r.Rest) != 0 {
+		return 0, h, wire.ErrMalformed
 	}
 	return turn, h, nil
 }
 
-func (h *held) encode(w *out) {
-	w.node(h.Node)
-	w.num(uint64(h.Boot))
-	w.flag(h.Stored)
-	w.flag(h.Closed)
-	w.num(h.Log.Syncs)
-	w.num(h.Log.Next)
-	w.num(h.Done)
-	w.num(h.Votes)
-	w.num(uint64(len(h.Starts)))
+func (h *held) encode(w *wire.Writer) {
+	w.Node(h.Node)
+	w.Uint(uint64(h.Boot))
+	w.Bool(h.Stored)
+	w.Bool(h.Closed)
+	w.Uint(h.Log.Syncs)
+	w.Uint(h.Log.Next)
+	w.Uint(h.Done)
+	w.Uint(h.Votes)
+	w.Uint(uint64(len(h.Starts)))
 	for _, s := range h.Starts {
-		w.start(s)
+		writeStart(w, s)
 	}
-	w.num(uint64(len(h.Seen)))
+	w.Uint(uint64(len(h.Seen)))
 	for _, s := range h.Seen {
-		w.node(s.Node)
-		w.start(s.start)
+		w.Node(s.Node)
+		writeStart(w, s.start)
 	}
-	w.num(h.Born)
-	w.flag(h.Copy)
-	w.num(h.Floor.Term)
-	w.num(h.Floor.Index)
+	w.Uint(h.Born)
+	w.Bool(h.Copy)
+	w.Uint(h.Floor.Term)
+	w.Uint(h.Floor.Index)
 }
 
-func (h *held) decode(r *in) {
-	h.Node, h.Boot = r.node(), uint32(r.num())
-	h.Stored, h.Closed = r.byte() == 1, r.byte() == 1
-	h.Log = wal.End{Syncs: r.num(), Next: r.num()}
-	h.Done, h.Votes = r.num(), r.num()
-	for range r.count() {
-		h.Starts = append(h.Starts, r.start())
+func (h *held) decode(r *wire.Reader) {
+	h.Node, h.Boot = r.Node(), uint32(r.Uint())
+	h.Stored, h.Closed = r.Byte() == 1, r.Byte() == 1
+	h.Log = wal.End{Syncs: r.Uint(), Next: r.Uint()}
+	h.Done, h.Votes = r.Uint(), r.Uint()
+	for range r.Count() {
+		h.Starts = append(h.Starts, readStart(r))
 	}
-	for range r.count() {
-		h.Seen = append(h.Seen, sighting{r.node(), r.start()})
+	for range r.Count() {
+		h.Seen = append(h.Seen, sighting{r.Node(), readStart(r)})
 	}
-	h.Born, h.Copy = r.num(), r.byte() == 1
-	h.Floor = tip{Term: r.num(), Index: r.num()}
+	h.Born, h.Copy = r.Uint(), r.Byte() == 1
+	h.Floor = tip{Term: r.Uint(), Index: r.Uint()}
 }
 
-func (w *out) start(s start) {
-	w.num(uint64(s.Boot))
-	w.b = append(w.b, s.Nonce[:]...)
+func writeStart(w *wire.Writer, s start) {
+	w.Uint(uint64(s.Boot))
+	w.Buf = append(w.Buf, s.Nonce[:]...)
 }
 
-func (r *in) start() (s start) {
-	s.Boot = uint32(r.num())
-	copy(s.Nonce[:], r.take(len(s.Nonce)))
+func readStart(r *wire.Reader) (s start) {
+	s.Boot = uint32(r.Uint())
+	copy(s.Nonce[:], r.Take(len(s.Nonce)))
 	return s
 }
 
@@ -339,10 +340,10 @@ func (w *witness) put() (err error) {
 }
 
 func (w *witness) slot() []byte {
-	body := out{}
-	body.num(w.turn + 1)
+	body := wire.Writer{}
+	body.Uint(w.turn + 1)
 	w.held.encode(&body)
-	sealed := seal(witnessMagic, witnessVersion, body.b)
+	sealed := seal(witnessMagic, witnessVersion, body.Buf)
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(sealed))), sealed...)
 }
 

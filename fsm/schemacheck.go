@@ -362,7 +362,7 @@ func (s *State) checkOf(e *execution, q question) SchemaCheck {
 	return c
 }
 
-// checkAgain has open questions looked at anew: the schemas have changed.
+// checkAgain repeats the pending validations, because the schemas have changed.
 func (s *State) checkAgain() {
 	s.out.SchemaChecks = s.out.SchemaChecks || s.questions.Len() > 0
 }

@@ -39,7 +39,7 @@ func TestEachCallerWaitsAsLongAsAnObstacleIsWorth(t *testing.T) {
 		{"overloaded", fsm.Result{}, &fsm.OverloadedError{}, limits{0, 0}},
 		{"busy", refused(fsm.Busy), nil, limits{busyTime, busyTime}},
 		{"busy with one of a Bulk", fsm.Result{Items: []fsm.BulkItem{{}, {Rejection: refused(fsm.Busy).Rejection}}}, nil, limits{busyTime, callTime}},
-		{"nobody leads", fsm.Result{}, fsm.ErrNoLeader, limits{0, callTime}},
+		{"no leader", fsm.Result{}, fsm.ErrNoLeader, limits{0, callTime}},
 		{"another node leads", fsm.Result{}, &fsm.NotLeaderError{}, limits{0, callTime}},
 		{"adrift", fsm.Result{}, fsm.ErrAdrift, limits{0, 1500 * time.Millisecond}},
 		{"outcome unknown", fsm.Result{}, fsm.ErrUnknown, limits{0, callTime}},

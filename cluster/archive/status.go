@@ -142,8 +142,8 @@ func (a *Archive) Usage() (history.Usage, Status) {
 	return a.store.Usage(), a.Holdings().Own()
 }
 
-// Figures returns the metrics of the history.
-func (a *Archive) Figures() []meter.Sample {
+// Metrics returns the metrics of the history.
+func (a *Archive) Metrics() []meter.Sample {
 	u, own := a.Usage()
 	missing := map[State]float64{}
 	s := a.Holdings().Missing()

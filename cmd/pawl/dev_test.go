@@ -29,8 +29,8 @@ func comesTrue(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// anew connects directly to the given address, with a new connection for each request.
-var anew = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: runLimit}
+// directClient connects directly to the given address, with a new connection for each request.
+var directClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: runLimit}
 
 func askDev(t *testing.T, method, url string, header http.Header) (int, string) {
 	t.Helper()
@@ -39,7 +39,7 @@ func askDev(t *testing.T, method, url string, header http.Header) (int, string) 
 		t.Fatal(err)
 	}
 	req.Header = header
-	res, err := anew.Do(req)
+	res, err := directClient.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func dialDev(t *testing.T, addrs []string) *pawl.Client {
 // startsSeen sums the activity that one node reports.
 func startsSeen(t *testing.T, addr string) (starts float64, timed bool) {
 	t.Helper()
-	res, err := apiv1connect.NewClusterServiceClient(anew, "http://"+addr).Activity(t.Context(), &apiv1.ActivityRequest{})
+	res, err := apiv1connect.NewClusterServiceClient(directClient, "http://"+addr).Activity(t.Context(), &apiv1.ActivityRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +112,7 @@ func TestKilledLeaderComesBackWhileTheFirstAddressAnswers(t *testing.T) {
 		t.Error("the killed node is said to be up")
 	}
 	comesTrue(t, "it is missed", func() bool {
-		res, err := apiv1connect.NewWorkerServiceClient(anew, "http://"+first).List(t.Context(), &apiv1.ListWorkersRequest{})
+		res, err := apiv1connect.NewWorkerServiceClient(directClient, "http://"+first).List(t.Context(), &apiv1.ListWorkersRequest{})
 		return err == nil && slices.Contains(res.Unreached, name)
 	})
 	s.want(0, "execution", "start", "kept")

@@ -56,7 +56,7 @@ func printDoctorReport(cmd *cobra.Command, g *globals, r *doctor.Report) error {
 			if f.Node != "" {
 				where = f.Node + ": "
 			}
-			fmt.Fprintf(out, "\n%s  %s\n         %s\n", padded(f.Level), wrap(inLine(where+f.What), indent, width), wrap("fix: "+inLine(f.Mend), indent, width))
+			fmt.Fprintf(out, "\n%s  %s\n         %s\n", padded(f.Level), wrap(inLine(where+f.What), indent, width), wrap("fix: "+inLine(f.Fix), indent, width))
 		}
 	}
 	switch r.Worst() {

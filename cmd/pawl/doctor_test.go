@@ -20,10 +20,10 @@ func diagnose(t *testing.T, args ...string) (found []string, code int) {
 		t.Fatalf("%v: %s%s", err, r.out, r.errs)
 	}
 	for _, f := range report.Findings {
-		if f.Mend == "" {
-			t.Errorf("nothing is said of how to mend that %s", f.What)
+		if f.Fix == "" {
+			t.Errorf("nothing is said of how to fix that %s", f.What)
 		}
-		if f.Mend != "docs/operations.md#disk-and-memory-limits" {
+		if f.Fix != "docs/operations.md#disk-and-memory-limits" {
 			found = append(found, string(f.Level)+" "+f.Node+": "+f.What)
 		}
 	}

@@ -154,7 +154,7 @@ func TestDeleteTreeByQuerySDKAndREST(t *testing.T) {
 		{f.start, "/remove?tree=true", http.StatusConflict, 3},
 	} {
 		req, _ := http.NewRequestWithContext(t.Context(), http.MethodDelete, "http://"+f.Address(0)+"/api/workflow/"+c.start()+c.path, nil)
-		res, err := anew.Do(req)
+		res, err := directClient.Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -36,7 +36,7 @@ func TestEveryNodeListsTheWorkersOfAll(t *testing.T) {
 	const want = "native [x y] true 0 0\nrest [q0 q1 q2] true 0 0\nstreamer [cut] false 2 1\n"
 	for _, addr := range addrs {
 		comesTrue(t, "a node lists\n"+want, func() bool {
-			res, _ := apiv1connect.NewWorkerServiceClient(anew, "http://"+addr).List(t.Context(), &apiv1.ListWorkersRequest{})
+			res, _ := apiv1connect.NewWorkerServiceClient(directClient, "http://"+addr).List(t.Context(), &apiv1.ListWorkersRequest{})
 			got := ""
 			for _, w := range res.GetWorkers() {
 				got += fmt.Sprintln(w.Name, w.Queues, w.Polls, w.Free, w.Leased)

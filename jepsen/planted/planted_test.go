@@ -76,7 +76,7 @@ var quick = []string{"change-a-view", "digest-without-a-row", "forget-a-wake-up"
 
 func TestPlantedBugsAreFound(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds several packages anew")
+		t.Skip("rebuilds several packages")
 	}
 	var out strings.Builder
 	if err := run(t.Context(), &out, quick); err != nil {
@@ -86,7 +86,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 
 func TestOnlyATestThatFailsFindsABug(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds a package anew")
+		t.Skip("rebuilds a package")
 	}
 	f, err := newWorkspace(t.Context())
 	if err != nil {

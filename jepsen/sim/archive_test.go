@@ -92,7 +92,7 @@ func (n *node) maintainArchive(boot uint32) {
 		for i, e := range peer.archive.entries[:min(len(peer.archive.entries), n.applied+1)] {
 			if e != nil && n.archive.entries[i] == nil {
 				n.archive.entries[i] = e
-				n.w.figures.backfilled++
+				n.w.counters.backfilled++
 			}
 		}
 		n.archive.sync()
@@ -125,7 +125,7 @@ func (n *node) readArchive(v fsm.View) ([]*fsm.Kept, bool) {
 			continue
 		}
 		if m != n {
-			n.w.figures.peerReads++
+			n.w.counters.peerReads++
 		}
 		copies := m.archive.visibleAt(v)
 		if n.w.wrong != uncheckedArchive { // that mistake must show in the answers to clients
@@ -220,7 +220,7 @@ func (n *node) proposeWithArchive(c *fsm.Command, limit time.Duration, done func
 		own.Outside, err = v.CopyEvidence(copies[at])
 	case at >= 0:
 		restore, err = v.Recall(copies[at])
-		n.w.figures.unarchived++
+		n.w.counters.unarchived++
 	}
 	if err != nil {
 		n.w.fail("node %d cannot read the copy of %v: %v", n.at, id, err)

@@ -43,7 +43,7 @@ func (q *request) send() {
 	q.tries++
 	try := q.tries
 	if try > 1 {
-		w.figures.repeated++
+		w.counters.repeated++
 		if w.wrong == newRequestID && !q.cmd.RequestID.IsZero() {
 			q.cmd = w.command(q.cmd.Body)
 		}
@@ -78,7 +78,7 @@ func (w *world) carry(do func()) {
 }
 
 func (q *request) unknown() {
-	q.w.figures.unknown++
+	q.w.counters.unknown++
 	if q.bare {
 		q.end()
 		return

@@ -76,7 +76,7 @@ func (w *world) useArchive(o operation) {
 				h.told[key] = r.Exec
 			}
 		case rej.Code == fsm.Unsearched || rej.Code == fsm.Busy:
-			w.figures.outdated++
+			w.counters.outdated++
 			return false
 		case rej.Code == fsm.NotFound && !id.IsZero():
 			if !h.gone(id, w.ahead().state.View()) {
@@ -147,7 +147,7 @@ func (h *history) applied(v fsm.View, e *fsm.Entry, b fsm.Batch) {
 		}
 	}
 	h.complete.put(int(b.Index), b.Applied)
-	h.w.figures.archived += len(b.Applied.Left)
+	h.w.counters.archived += len(b.Applied.Left)
 	h.noteExpired(v)
 	if !h.complete.matches(v) {
 		h.w.fail("entry %d: the manifest does not match the executions that were archived", b.Index)

@@ -75,8 +75,8 @@ func (l *ledger) applied(n *node, e *fsm.Entry, b fsm.Batch) {
 		return
 	}
 	l.top, l.digests[i] = i, d
-	l.w.figures.entries++
-	l.w.figures.commands += len(e.Commands)
+	l.w.counters.entries++
+	l.w.counters.commands += len(e.Commands)
 	if err := n.state.Verify(fsm.Touched); err != nil {
 		l.w.fail("entry %d: %v", i, err)
 	}
@@ -141,7 +141,7 @@ func (l *ledger) event(e *fsm.Event, now fsm.Millis) {
 			l.tasks[id].notBefore = now + pauseFor
 		}
 	case fsm.TaskTimedOut:
-		l.w.figures.expired++
+		l.w.counters.expired++
 		if t := l.tasks[id]; t != nil && t.response > 0 && now < t.alive+t.response {
 			l.w.fail("the lease of task %v ran out after %d ms, not %d", id, now-t.alive, t.response)
 		}

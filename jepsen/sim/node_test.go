@@ -114,7 +114,7 @@ func (n *node) load(s *snapshot) {
 
 // restore replaces State by another node's snapshot.
 func (n *node) restore(s *snapshot) {
-	n.w.figures.restored++
+	n.w.counters.restored++
 	n.load(s)
 	n.snap = s
 	n.journal = nil
@@ -160,7 +160,7 @@ func (n *node) apply() {
 		n.applied++
 		e := n.raft.log[n.applied]
 		if e.meant != e.term && n.w.wrong != lateYes { // its callers were rejected and have retried
-			n.w.figures.voids++
+			n.w.counters.voids++
 			n.w.ledger.top = max(n.w.ledger.top, n.applied)
 			n.proposer.passed(n.applied, e.term)
 			continue

@@ -336,7 +336,7 @@ func (p *proposer) lost(f *flight) {
 	if !p.forget(f) {
 		return
 	}
-	p.n.w.figures.lost++
+	p.n.w.counters.lost++
 	if len(f.offers) > 0 {
 		p.n.sched.Settle(f.offers, false)
 	}

@@ -284,7 +284,7 @@ func (n *node) win() {
 		f.match[i], f.next[i], f.heard[i] = 0, len(f.log), n.w.now
 	}
 	f.match[n.at] = f.last()
-	n.w.figures.terms++
+	n.w.counters.terms++
 	n.begin()
 	n.beat(f.term)
 }

@@ -181,18 +181,18 @@ var documents = func() (cs []*fsm.Command) {
 const bound = 90 * time.Second
 
 // run executes a scenario in a synctest bubble. It returns the first violation, or nil.
-func run(t *testing.T, sc scenario, wrong mistake) (f figures, err error) {
+func run(t *testing.T, sc scenario, wrong mistake) (f counters, err error) {
 	f, _, err = trace(t, sc, wrong)
 	return f, err
 }
 
 // trace is like run, but also returns a string with the end time and the digests of all States.
-func trace(t *testing.T, sc scenario, wrong mistake) (f figures, way string, err error) {
+func trace(t *testing.T, sc scenario, wrong mistake) (f counters, way string, err error) {
 	synctest.Test(t, func(*testing.T) {
 		w := &world{sc: sc, wrong: wrong, r: rand.New(rand.NewPCG(sc.seed, 2))}
 		defer w.close()
 		defer func() {
-			f, way = w.figures, fmt.Sprint(w.now, w.ties, w.ledger.digests)
+			f, way = w.counters, fmt.Sprint(w.now, w.ties, w.ledger.digests)
 			switch v := recover().(type) {
 			case nil:
 			case broken:
@@ -379,7 +379,7 @@ func (w *world) crash(n *node) (end func()) {
 		return func() {}
 	}
 	n.crash()
-	return func() { w.figures.restarts++; n.start() }
+	return func() { w.counters.restarts++; n.start() }
 }
 
 // cut blocks all messages from one node to another.

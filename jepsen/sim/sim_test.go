@@ -88,7 +88,7 @@ func cpuTime() time.Duration {
 
 // many runs the scenarios of consecutive seeds from first, one per core, while more returns true. It stops at the
 // first failure and reports the minimized scenario.
-func many(t *testing.T, scenarioOf func(seed uint64) scenario, first uint64, more func(i uint64) bool) (total figures) {
+func many(t *testing.T, scenarioOf func(seed uint64) scenario, first uint64, more func(i uint64) bool) (total counters) {
 	var next atomic.Uint64
 	var stop atomic.Bool
 	var mu sync.Mutex

@@ -20,24 +20,24 @@ type world struct {
 	todo  events
 	ties  uint64
 
-	nodes   []*node
-	links   [][]link // from, to
-	noisy   int      // active faults that drop, delay and duplicate messages
-	faults  int      // active or pending
-	workers []*worker
-	asks    int // unfinished client requests
-	ledger  ledger
-	history history
-	figures figures
+	nodes    []*node
+	links    [][]link // from, to
+	noisy    int      // active faults that drop, delay and duplicate messages
+	faults   int      // active or pending
+	workers  []*worker
+	asks     int // unfinished client requests
+	ledger   ledger
+	history  history
+	counters counters
 }
 
-// figures holds the counters of a run.
-type figures struct {
+// counters counts the events of a run.
+type counters struct {
 	commands, entries, terms, voids, lost, restored, restarts, expired, repeated, unknown int
 	archived, unarchived, outdated, peerReads, backfilled                                 int
 }
 
-func (f *figures) add(o figures) {
+func (f *counters) add(o counters) {
 	f.commands += o.commands
 	f.entries += o.entries
 	f.terms += o.terms

@@ -21,7 +21,7 @@ type Finding struct {
 	Level Level  `json:"level"`
 	Node  string `json:"node,omitempty"` // client address; empty for the cluster as a whole
 	What  string `json:"what"`
-	Mend  string `json:"mend"` // a command, or a page of the manual
+	Fix   string `json:"mend"` // a command, or a page of the manual
 }
 
 // Report names the subject of a check and lists its findings, the most severe first.
@@ -38,8 +38,8 @@ func (r *Report) Worst() Level {
 	return r.Findings[0].Level
 }
 
-func (r *Report) add(l Level, node, what, mend string) {
-	r.Findings = append(r.Findings, Finding{Level: l, Node: node, What: what, Mend: mend})
+func (r *Report) add(l Level, node, what, fix string) {
+	r.Findings = append(r.Findings, Finding{Level: l, Node: node, What: what, Fix: fix})
 }
 
 // sort orders the findings by severity. The sort is stable.

@@ -29,7 +29,7 @@ func expect(t *testing.T, r *Report, want ...string) {
 	}
 }
 
-func TestFiguresOfANodeTellWhatIsWrong(t *testing.T) {
+func TestMetricsOfANodeRevealItsProblems(t *testing.T) {
 	var disk meter.Histogram
 	for range fewWrites + 1 {
 		disk.Observe(2 * slowSync)
@@ -41,7 +41,7 @@ func TestFiguresOfANodeTellWhatIsWrong(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := &node{addr: "a", checks: []string{"[-] secrets: the key of x is missing", "[!] room: the disk has 3 MiB free"}}
-	if n.figures, err = meter.Read(strings.NewReader(text)); err != nil {
+	if n.metrics, err = meter.Read(strings.NewReader(text)); err != nil {
 		t.Fatal(err)
 	}
 	r := &Report{}
@@ -49,7 +49,7 @@ func TestFiguresOfANodeTellWhatIsWrong(t *testing.T) {
 	expect(t, r, "broken a: the key of x is missing", "warning a: the disk has 3 MiB free", "warning a: the node's clock differs from the other nodes by 3s", "warning a: the node's disk write latency is 100 ms",
 		"warning a: the node saw 1000 leader changes", "warning a: 2 snapshots failed")
 	sound := &Report{}
-	sound.examine(&node{addr: "a", figures: meter.Reading{}})
+	sound.examine(&node{addr: "a", metrics: meter.Reading{}})
 	expect(t, sound)
 }
 
@@ -76,7 +76,7 @@ func TestMembersTellWhatIsWrongWithTheOthers(t *testing.T) {
 	expect(t, r, "broken b: the node is unreachable from the other nodes", "broken c: the node is unreachable from the other nodes",
 		"broken : there is no leader, so writes fail: 1 of 3 voters are up, and a quorum needs 2", "warning : nodes run different versions: 0.9 at b; 1.0 at a")
 
-	b.checks = []string{"[-] cluster: nobody leads"}
+	b.checks = []string{"[-] cluster: there is no leader"}
 	a.status.LeaderId, a.status.Members[2] = "a", &apiv1.Member{NodeId: "c", ClientAddress: "c", Voter: true, Alive: true, Applied: 50_000, Warnings: []string{"its disk is full"}}
 	r = &Report{}
 	r.members(a, []*node{a, b, c}, true)
@@ -87,12 +87,12 @@ func TestNodeThatIsUpForLongMaySeeLeadersChange(t *testing.T) {
 	long := float64(time.Now().Add(-1000 * time.Hour).Unix())
 	text := "# TYPE pawl_raft_leader_changes_total counter\npawl_raft_leader_changes_total 40\n# TYPE process_start_time_seconds gauge\n"
 	for start, want := range map[float64][]string{long: nil, float64(time.Now().Add(-time.Hour).Unix()): {"warning a: the node saw 40 leader changes in 1h"}} {
-		figures, err := meter.Read(strings.NewReader(text + "process_start_time_seconds " + strconv.FormatFloat(start, 'f', 0, 64) + "\n"))
+		metrics, err := meter.Read(strings.NewReader(text + "process_start_time_seconds " + strconv.FormatFloat(start, 'f', 0, 64) + "\n"))
 		if err != nil {
 			t.Fatal(err)
 		}
 		r := &Report{}
-		r.examine(&node{addr: "a", figures: figures})
+		r.examine(&node{addr: "a", metrics: metrics})
 		expect(t, r, want...)
 	}
 }

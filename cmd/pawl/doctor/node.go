@@ -34,7 +34,7 @@ type node struct {
 	silent  error                        // set if the node does not respond at all
 	checks  []string                     // the failing checks of /readyz, verbatim
 	status  *apiv1.ClusterStatusResponse // nil if the node does not serve requests
-	figures meter.Reading                // nil if the node does not serve requests
+	metrics meter.Reading                // nil if the node does not serve requests
 }
 
 // self returns the node's own member entry, or nil if the node reports none.
@@ -82,7 +82,7 @@ func askNode(ctx context.Context, addr string) *node {
 	n.status = status
 	if body, err := get(ctx, url(addr)+"/metrics"); err == nil {
 		defer body.Close()
-		n.figures, _ = meter.Read(body) // a node without metrics has other findings
+		n.metrics, _ = meter.Read(body) // a node without metrics has other findings
 	}
 	return n
 }
@@ -142,7 +142,7 @@ func (r *Report) examine(n *node) {
 		}
 		r.add(level, n.addr, what, cmp.Or(fixes[name], "docs/operations.md#health-checks-and-kubernetes-probes"))
 	}
-	f := n.figures
+	f := n.metrics
 	if f == nil {
 		return
 	}

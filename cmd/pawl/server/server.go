@@ -25,6 +25,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/disk"
+	"github.com/pawlhq/pawl/cluster/journal"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/scheduler"
 	"github.com/pawlhq/pawl/transport"
@@ -119,19 +120,19 @@ var (
 	_ scheduler.Deliverer     = (*cluster.Slots)(nil)
 	_ scheduler.Registrar     = (*cluster.Slots)(nil)
 	_ scheduler.Clock         = (*clock.Clock)(nil)
-	_ scheduler.Events        = (*cluster.Cursor)(nil)
+	_ scheduler.Events        = (*journal.Cursor)(nil)
 	_ transport.Proposer      = (*builtin.SchemaChecker)(nil)
 	_ transport.AsyncProposer = (*builtin.SchemaChecker)(nil)
 	_ transport.Schemas       = (*builtin.SchemaChecker)(nil)
 	_ transport.Views         = (*cluster.Reads)(nil)
 	_ transport.Parking       = (*scheduler.Scheduler)(nil)
 	_ transport.Scripts       = (*builtin.Pool)(nil)
-	_ transport.Events        = (*cluster.Cursor)(nil)
+	_ transport.Events        = (*journal.Cursor)(nil)
 	_ builtin.Parking         = (*scheduler.Scheduler)(nil)
 	_ builtin.Views           = desk{}
 	_ transport.Secrets       = (*builtin.Keys)(nil)
 	_ builtin.LeaderViews     = (*cluster.Reads)(nil)
-	_ builtin.Events          = (*cluster.Cursor)(nil)
+	_ builtin.Events          = (*journal.Cursor)(nil)
 	_ builtin.AsyncProposer   = (*archive.Proposer)(nil)
 	_ broker.Views[fsm.View]  = desk{}
 	_ transport.Integrations  = (*broker.Publisher)(nil)

@@ -1,6 +1,9 @@
-package cluster
+// Package journal keeps the most recently applied log entries for the readers on one node, such as the
+// scheduler and waiting clients. The replica is its only writer.
+package journal
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -40,13 +43,13 @@ type record struct {
 	bytes int
 }
 
-// newJournal makes a journal that begins behind index floor.
-func newJournal(floor uint64) *Journal {
-	return &Journal{ring: make([]record, journalEntries), floor: floor, max: journalBytes}
+// New returns a journal that starts after index floor and holds at most maxBytes, or 64 MiB if that is 0.
+func New(floor uint64, maxBytes int) *Journal {
+	return &Journal{ring: make([]record, journalEntries), floor: floor, max: cmp.Or(maxBytes, journalBytes)}
 }
 
-// add appends an entry that took about size bytes.
-func (j *Journal) add(b fsm.Batch, size int) {
+// Add appends an entry that uses about size bytes.
+func (j *Journal) Add(b fsm.Batch, size int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	read := b.Index
@@ -70,8 +73,15 @@ func (j *Journal) add(b fsm.Batch, size int) {
 	j.tellLocked()
 }
 
-// reset forgets everything, for a State that came from a snapshot of index floor.
-func (j *Journal) reset(floor uint64) {
+// Resets returns how often Reset was called.
+func (j *Journal) Resets() uint64 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.epoch
+}
+
+// Reset deletes all entries and invalidates all cursors, after State was loaded from a snapshot at index floor.
+func (j *Journal) Reset(floor uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	clear(j.ring)
