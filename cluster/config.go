@@ -14,6 +14,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/keyring"
 )
 
 // Profile names a set of timings for the network between the nodes.
@@ -46,6 +47,8 @@ type Config struct {
 	Dir string
 	// FS is the data folder as the node sees it; nil opens Dir.
 	FS disk.FS
+	// Keys holds the cluster key. It is nil for a node without one.
+	Keys *keyring.Source
 	// history is the directory of archived executions when Dir is empty.
 	history string
 	// planted says that the node begins with a snapshot, and has no log yet.

@@ -53,6 +53,11 @@ type Config struct {
 	TakeOver string `yaml:"take_over"`
 	// Profile is lan, fast or wan: how soon a silent leader is noticed.
 	Profile string `yaml:"profile"`
+	// KeyDirectory is the directory that "pawl init" creates, with the cluster key and the certificate authority.
+	KeyDirectory string `yaml:"keys"`
+	// ClusterKey holds the cluster keys, comma separated, instead of the file in KeyDirectory. It has no
+	// flag, because other users of the machine can read command lines.
+	ClusterKey string `yaml:"cluster_key"`
 	// SecretKeyFile names a file with the keys that seal and open secrets, 32 bytes of
 	// base64 each: the first seals, all open. All nodes have the same.
 	SecretKeyFile string `yaml:"secret_key_file"`

@@ -27,6 +27,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/journal"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/keyring"
 	"github.com/pawlhq/pawl/scheduler"
 	"github.com/pawlhq/pawl/transport"
 	"github.com/pawlhq/pawl/transport/conductor"
@@ -109,6 +110,8 @@ type Node struct {
 	once     sync.Once        // of Kill
 	version  string
 	debug    string // where profiles are served, empty for nowhere
+	// clusterKeys is nil for a node without a cluster key.
+	clusterKeys *keyring.Source
 }
 
 // The proof that the parts fit.
@@ -187,7 +190,10 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 	if err != nil {
 		return nil, err
 	}
-	n.parts, err = cluster.Open(ctx, clusterConfig(cfg, opts, ln), cluster.Deps{
+	if n.clusterKeys, err = cfg.ClusterKeys(); err != nil {
+		return nil, err
+	}
+	n.parts, err = cluster.Open(ctx, clusterConfig(cfg, opts, ln, n.clusterKeys), cluster.Deps{
 		Log: opts.Log, Now: opts.Now, Wall: opts.Wall, Exit: opts.Exit, Kill: opts.Kill, Version: opts.Version,
 		Connected: n.finder.connected, Suggest: n.finder.suggest, Waiting: waiting,
 	})
@@ -307,9 +313,9 @@ func (n *Node) publish(ctx context.Context, sink string, x *fsm.Notice, notice c
 	return n.broker.Publish(ctx, sink, broker.Message{ID: x.ID.String(), Index: x.ID.Index, Made: int64(x.At), Key: x.Exec.String(), Body: body})
 }
 
-func clusterConfig(cfg Config, opts Options, ln net.Listener) cluster.Config {
+func clusterConfig(cfg Config, opts Options, ln net.Listener, keys *keyring.Source) cluster.Config {
 	c := cluster.Config{
-		Dir: cfg.Data, FS: opts.FS, Profile: cluster.Profile(cfg.Profile), Expect: cfg.Expect, Join: cfg.Seeds(),
+		Dir: cfg.Data, FS: opts.FS, Keys: keys, Profile: cluster.Profile(cfg.Profile), Expect: cfg.Expect, Join: cfg.Seeds(),
 		PeerListen: cfg.PeerListen, Token: cfg.Token, Replaces: cfg.Replaces, Standby: cfg.Standby, Backups: cfg.Backup != "",
 		ClientAddr: func() string { return advertised(cfg.Advertise, ln.Addr().String()) },
 	}
