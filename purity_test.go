@@ -40,7 +40,7 @@ var machine = sync.OnceValues(func() (map[string]*checked, error) {
 	set := token.NewFileSet()
 	from := importer.ForCompiler(set, "source", nil)
 	all := map[string]*checked{}
-	for _, dir := range []string{"fsm/table", "fsm/store", "fsm/expr", "fsm/def", "fsm/search", "fsm"} {
+	for _, dir := range []string{"fsm/access", "fsm/table", "fsm/store", "fsm/expr", "fsm/def", "fsm/search", "fsm"} {
 		names, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil {
 			return nil, err

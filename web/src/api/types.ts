@@ -1,6 +1,30 @@
 // Code generated from proto/api by make generate. DO NOT EDIT.
 
 export interface Calls {
+  'Access.GetLoginOptions': [GetLoginOptionsRequest, GetLoginOptionsResponse]
+  'Access.WhoAmI': [WhoAmIRequest, WhoAmIResponse]
+  'Access.Logout': [LogoutRequest, LogoutResponse]
+  'Access.Can': [CanRequest, CanResponse]
+  'Access.PutAccount': [PutAccountRequest, PutAccountResponse]
+  'Access.ListAccounts': [ListAccountsRequest, ListAccountsResponse]
+  'Access.DeleteAccount': [DeleteAccountRequest, AccessChangeResponse]
+  'Access.IssueToken': [IssueTokenRequest, IssueTokenResponse]
+  'Access.ListTokens': [ListTokensRequest, ListTokensResponse]
+  'Access.RevokeToken': [RevokeTokenRequest, AccessChangeResponse]
+  'Access.PutRole': [PutRoleRequest, AccessChangeResponse]
+  'Access.ListRoles': [ListRolesRequest, ListRolesResponse]
+  'Access.DeleteRole': [DeleteRoleRequest, AccessChangeResponse]
+  'Access.PutBinding': [PutBindingRequest, AccessChangeResponse]
+  'Access.ListBindings': [ListBindingsRequest, ListBindingsResponse]
+  'Access.DeleteBinding': [DeleteBindingRequest, AccessChangeResponse]
+  'Access.SetMode': [SetModeRequest, AccessChangeResponse]
+  'Access.Report': [AccessReportRequest, AccessReportResponse]
+  'Provider.Put': [PutProviderRequest, PutProviderResponse]
+  'Provider.List': [ListProvidersRequest, ListProvidersResponse]
+  'Provider.Delete': [DeleteProviderRequest, AccessChangeResponse]
+  'Audit.List': [ListAuditRecordsRequest, ListAuditRecordsResponse]
+  'Audit.Status': [AuditStatusRequest, AuditStatusResponse]
+  'Audit.SetSink': [SetAuditSinkRequest, SetAuditSinkResponse]
   'Cluster.Status': [ClusterStatusRequest, ClusterStatusResponse]
   'Cluster.Activity': [ActivityRequest, ActivityResponse]
   'Cluster.Transfer': [TransferLeadershipRequest, TransferLeadershipResponse]
@@ -101,16 +125,68 @@ export interface Calls {
   'Setting.DeleteVariable': [DeleteVariableRequest, DeleteVariableResponse]
   'Worker.List': [ListWorkersRequest, ListWorkersResponse]
 }
+export type AccessMode = 'ACCESS_MODE_UNSPECIFIED' | 'ACCESS_MODE_OPEN' | 'ACCESS_MODE_ENFORCED'
+export interface AccessChangeResponse { position?: string; pendingNodes?: string[]; }
+export interface GetLoginOptionsRequest { }
+export interface GetLoginOptionsResponse { mode?: AccessMode; providers?: LoginProvider[]; keyRequired?: boolean; }
+export interface LoginProvider { name?: string; displayName?: string; }
+export interface WhoAmIRequest { }
+export interface WhoAmIResponse { subject?: string; name?: string; groups?: string[]; tokenId?: string; expires?: string; mode?: AccessMode; permissions?: HeldPermission[]; roles?: string[]; deniedProcedures?: Record<string, string>; namespace?: string; }
+export interface HeldPermission { permission?: string; patterns?: string[]; }
+export interface LogoutRequest { }
+export interface LogoutResponse { }
+export interface CanRequest { permission?: string; name?: string; subject?: string; groups?: string[]; }
+export interface CanResponse { allowed?: boolean; reason?: string; }
+export interface Account { name?: string; description?: string; disabled?: boolean; bindings?: Binding[]; tokenCount?: number; created?: string; updated?: string; createdBy?: string; }
+export interface PutAccountRequest { name?: string; description?: string; disabled?: boolean; createOnly?: boolean; roles?: string[]; patterns?: string[]; requestId?: string; }
+export interface PutAccountResponse { account?: Account; position?: string; }
+export interface ListAccountsRequest { }
+export interface ListAccountsResponse { accounts?: Account[]; }
+export interface DeleteAccountRequest { name?: string; requestId?: string; }
+export interface Token { id?: string; subject?: string; description?: string; groups?: string[]; disabled?: boolean; created?: string; expires?: string; createdBy?: string; expired?: boolean; }
+export interface IssueTokenRequest { account?: string; description?: string; ttlSeconds?: string; noExpiry?: boolean; }
+export interface IssueTokenResponse { secret?: string; token?: Token; conductorSecret?: string; position?: string; }
+export interface ListTokensRequest { subject?: string; }
+export interface ListTokensResponse { tokens?: Token[]; }
+export interface RevokeTokenRequest { id?: string; subject?: string; requestId?: string; }
+export interface Role { name?: string; description?: string; permissions?: string[]; builtIn?: boolean; takesPatterns?: boolean; }
+export interface PutRoleRequest { name?: string; description?: string; permissions?: string[]; requestId?: string; }
+export interface ListRolesRequest { }
+export interface ListRolesResponse { roles?: Role[]; permissions?: string[]; }
+export interface DeleteRoleRequest { name?: string; requestId?: string; }
+export interface Binding { subject?: string; role?: string; patterns?: string[]; namespace?: string; }
+export interface PutBindingRequest { binding?: Binding; requestId?: string; }
+export interface ListBindingsRequest { subject?: string; }
+export interface ListBindingsResponse { bindings?: Binding[]; }
+export interface DeleteBindingRequest { subject?: string; role?: string; requestId?: string; }
+export interface SetModeRequest { mode?: AccessMode; force?: boolean; requestId?: string; }
+export interface AccessReportRequest { sinceSeconds?: string; }
+export interface AccessReportResponse { mode?: AccessMode; findings?: AccessFinding[]; unreachedNodes?: string[]; truncated?: boolean; }
+export interface AccessFinding { problem?: string; subject?: string; tokenId?: string; source?: string; userAgent?: string; operation?: string; permission?: string; count?: string; lastSeen?: string; node?: string; }
+export interface Provider { name?: string; displayName?: string; issuer?: string; clientId?: string; hasClientSecret?: boolean; redirectUrl?: string; scopes?: string[]; audiences?: string[]; algorithms?: string[]; groupsClaim?: string; ca?: string; created?: string; updated?: string; }
+export interface PutProviderRequest { source?: string; requestId?: string; }
+export interface PutProviderResponse { provider?: Provider; warnings?: string[]; position?: string; }
+export interface ListProvidersRequest { }
+export interface ListProvidersResponse { providers?: Provider[]; }
+export interface DeleteProviderRequest { name?: string; requestId?: string; }
+export interface AuditRecord { chain?: string; number?: string; index?: string; time?: string; namespace?: string; subject?: string; tokenId?: string; source?: string; operation?: string; action?: string; target?: string; outcome?: string; count?: string; previousHash?: string; hash?: string; }
+export interface ListAuditRecordsRequest { chain?: string; since?: string; until?: string; subject?: string; action?: string; target?: string; ascending?: boolean; limit?: number; cursor?: string; }
+export interface ListAuditRecordsResponse { records?: AuditRecord[]; cursor?: string; }
+export interface AuditStatusRequest { }
+export interface AuditStatusResponse { chains?: AuditChain[]; sink?: string; }
+export interface AuditChain { name?: string; first?: string; last?: string; head?: string; delivered?: string; }
+export interface SetAuditSinkRequest { sink?: string; requestId?: string; }
+export interface SetAuditSinkResponse { position?: string; }
 export interface Read { consistency?: ReadConsistency; atLeast?: string; }
 export type ReadConsistency = 'LINEARIZABLE' | 'STALE'
 export interface ErrorDetail { code?: string; field?: string; problems?: Problem[]; executionId?: string; taskId?: string; gotLease?: string; wantLease?: string; retryAfterMillis?: string; leaderAddress?: string; definite?: boolean; message?: string; }
 export interface Problem { path?: string; message?: string; }
 export interface GoElsewhere { reason?: string; leaderAddress?: string; }
 export type MemberRole = 'MEMBER_ROLE_UNSPECIFIED' | 'MEMBER_ROLE_VOTER' | 'MEMBER_ROLE_STANDBY' | 'MEMBER_ROLE_REMOVED'
-export interface Member { nodeId?: string; name?: string; voter?: boolean; leader?: boolean; self?: boolean; clientAddress?: string; peerAddress?: string; alive?: boolean; applied?: string; version?: string; diskFree?: string; diskTotal?: string; warnings?: string[]; role?: MemberRole; waits?: string; snapshotIndex?: string; snapshotTime?: string; newestVersion?: number; history?: HistoryStatus; }
+export interface Member { nodeId?: string; name?: string; voter?: boolean; leader?: boolean; self?: boolean; clientAddress?: string; peerAddress?: string; alive?: boolean; applied?: string; version?: string; diskFree?: string; diskTotal?: string; warnings?: string[]; role?: MemberRole; waits?: string; snapshotIndex?: string; snapshotTime?: string; newestVersion?: number; history?: HistoryStatus; keyIds?: string[]; }
 export interface HistoryStatus { state?: string; entries?: string; executions?: string; exact?: boolean; extent?: string; }
 export interface ClusterStatusRequest { }
-export interface ClusterStatusResponse { clusterId?: string; leaderId?: string; term?: string; members?: Member[]; applied?: string; committed?: string; position?: string; digest?: string; stateVersion?: number; newestVersion?: number; history?: History; }
+export interface ClusterStatusResponse { clusterId?: string; leaderId?: string; term?: string; members?: Member[]; applied?: string; committed?: string; position?: string; digest?: string; stateVersion?: number; newestVersion?: number; history?: History; keyRequired?: boolean; accessMode?: string; restricted?: boolean; accessWarnings?: string[]; }
 export interface History { executions?: string; bytes?: string; oldest?: string; missing?: string; damages?: string; }
 export interface ActivityRequest { }
 export interface ActivityResponse { samples?: ActivitySample[]; failing?: FailingDefinition[]; position?: string; failingQuery?: string; failingPartial?: boolean; }
@@ -147,7 +223,7 @@ export interface ExtendTaskRequest { taskId?: string; lease?: string; requestId?
 export interface ExtendTaskResponse { position?: string; }
 export interface PollTasksRequest { worker?: string; types?: string[]; domain?: string; count?: number; timeoutMillis?: number; }
 export interface PollTasksResponse { tasks?: LeasedTask[]; }
-export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; }
+export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; }
 export type ExecutionStatus = 'STATUS_UNSPECIFIED' | 'RUNNING' | 'PAUSED' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'TERMINATED'
 export interface UnreadMessage { id?: string; received?: string; body?: string; }
 export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; }
@@ -206,7 +282,7 @@ export interface WaitReason { taskId?: string; ref?: string; kind?: string; text
 export interface InspectExecutionRequest { executionId?: string; read?: Read; }
 export interface InspectExecutionResponse { execution?: Execution; position?: string; now?: string; definition?: string; tasks?: Task[]; folds?: Fold[]; more?: boolean; reasons?: WaitReason[]; interventions?: Intervention[]; unreadMessages?: UnreadMessage[]; }
 export interface Fold { serial?: number; counts?: Record<string, number>; hidden?: number; }
-export interface Intervention { verb?: string; reason?: string; time?: string; ref?: string; assignee?: string; }
+export interface Intervention { verb?: string; reason?: string; time?: string; ref?: string; assignee?: string; by?: string; }
 export interface SessionRequest { starts?: SessionStart[]; waits?: SessionWait[]; }
 export interface SessionStart { call?: string; start?: StartExecutionRequest; wait?: boolean; }
 export interface SessionWait { call?: string; executionId?: string; }

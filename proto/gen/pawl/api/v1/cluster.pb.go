@@ -116,7 +116,9 @@ type Member struct {
 	// answered, or if that node runs a version without this field.
 	NewestVersion uint32 `protobuf:"varint,30,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"`
 	// The archived executions that the node is missing.
-	History       *HistoryStatus `protobuf:"bytes,31,opt,name=history,proto3" json:"history,omitempty"`
+	History *HistoryStatus `protobuf:"bytes,31,opt,name=history,proto3" json:"history,omitempty"`
+	// The ids of the node's cluster keys, starting with the primary key; empty without a key or if unknown.
+	KeyIds        []string `protobuf:"bytes,32,rep,name=key_ids,json=keyIds,proto3" json:"key_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -284,6 +286,13 @@ func (x *Member) GetHistory() *HistoryStatus {
 	return nil
 }
 
+func (x *Member) GetKeyIds() []string {
+	if x != nil {
+		return x.KeyIds
+	}
+	return nil
+}
+
 // HistoryStatus describes archived executions that are missing.
 type HistoryStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -422,8 +431,16 @@ type ClusterStatusResponse struct {
 	// The highest state version that this node's binary supports.
 	NewestVersion uint32   `protobuf:"varint,21,opt,name=newest_version,json=newestVersion,proto3" json:"newest_version,omitempty"`
 	History       *History `protobuf:"bytes,22,opt,name=history,proto3" json:"history,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Every peer must prove the cluster key.
+	KeyRequired bool `protobuf:"varint,23,opt,name=key_required,json=keyRequired,proto3" json:"key_required,omitempty"`
+	// "open" or "enforced"; empty from a node of an older version.
+	AccessMode string `protobuf:"bytes,24,opt,name=access_mode,json=accessMode,proto3" json:"access_mode,omitempty"`
+	// The caller lacks cluster.read, so the response has only the leader and the members' ids and client addresses.
+	Restricted bool `protobuf:"varint,25,opt,name=restricted,proto3" json:"restricted,omitempty"`
+	// Warnings about tokens and certificates that expire soon.
+	AccessWarnings []string `protobuf:"bytes,26,rep,name=access_warnings,json=accessWarnings,proto3" json:"access_warnings,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ClusterStatusResponse) Reset() {
@@ -529,6 +546,34 @@ func (x *ClusterStatusResponse) GetNewestVersion() uint32 {
 func (x *ClusterStatusResponse) GetHistory() *History {
 	if x != nil {
 		return x.History
+	}
+	return nil
+}
+
+func (x *ClusterStatusResponse) GetKeyRequired() bool {
+	if x != nil {
+		return x.KeyRequired
+	}
+	return false
+}
+
+func (x *ClusterStatusResponse) GetAccessMode() string {
+	if x != nil {
+		return x.AccessMode
+	}
+	return ""
+}
+
+func (x *ClusterStatusResponse) GetRestricted() bool {
+	if x != nil {
+		return x.Restricted
+	}
+	return false
+}
+
+func (x *ClusterStatusResponse) GetAccessWarnings() []string {
+	if x != nil {
+		return x.AccessWarnings
 	}
 	return nil
 }
@@ -1404,7 +1449,7 @@ var File_pawl_api_v1_cluster_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x19pawl/api/v1/cluster.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xeb\x04\n" +
+	"\x19pawl/api/v1/cluster.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\x84\x05\n" +
 	"\x06Member\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -1426,7 +1471,8 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\x0esnapshot_index\x18\x10 \x01(\x04R\rsnapshotIndex\x12?\n" +
 	"\rsnapshot_time\x18\x11 \x01(\v2\x1a.google.protobuf.TimestampR\fsnapshotTime\x12%\n" +
 	"\x0enewest_version\x18\x1e \x01(\rR\rnewestVersion\x124\n" +
-	"\ahistory\x18\x1f \x01(\v2\x1a.pawl.api.v1.HistoryStatusR\ahistory\"\x8d\x01\n" +
+	"\ahistory\x18\x1f \x01(\v2\x1a.pawl.api.v1.HistoryStatusR\ahistory\x12\x17\n" +
+	"\akey_ids\x18  \x03(\tR\x06keyIds\"\x8d\x01\n" +
 	"\rHistoryStatus\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\x04R\aentries\x12\x1e\n" +
@@ -1435,7 +1481,7 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"executions\x12\x14\n" +
 	"\x05exact\x18\x04 \x01(\bR\x05exact\x12\x16\n" +
 	"\x06extent\x18\x05 \x01(\tR\x06extent\"\x16\n" +
-	"\x14ClusterStatusRequest\"\xfe\x02\n" +
+	"\x14ClusterStatusRequest\"\x8b\x04\n" +
 	"\x15ClusterStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -1448,7 +1494,14 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\x06digest\x18\b \x01(\tR\x06digest\x12#\n" +
 	"\rstate_version\x18\x14 \x01(\rR\fstateVersion\x12%\n" +
 	"\x0enewest_version\x18\x15 \x01(\rR\rnewestVersion\x12.\n" +
-	"\ahistory\x18\x16 \x01(\v2\x14.pawl.api.v1.HistoryR\ahistory\"\xa7\x01\n" +
+	"\ahistory\x18\x16 \x01(\v2\x14.pawl.api.v1.HistoryR\ahistory\x12!\n" +
+	"\fkey_required\x18\x17 \x01(\bR\vkeyRequired\x12\x1f\n" +
+	"\vaccess_mode\x18\x18 \x01(\tR\n" +
+	"accessMode\x12\x1e\n" +
+	"\n" +
+	"restricted\x18\x19 \x01(\bR\n" +
+	"restricted\x12'\n" +
+	"\x0faccess_warnings\x18\x1a \x03(\tR\x0eaccessWarnings\"\xa7\x01\n" +
 	"\aHistory\x12\x1e\n" +
 	"\n" +
 	"executions\x18\x01 \x01(\x04R\n" +

@@ -263,8 +263,11 @@ type Execution struct {
 	FailedExecutionId string `protobuf:"bytes,22,opt,name=failed_execution_id,json=failedExecutionId,proto3" json:"failed_execution_id,omitempty"`
 	// Why the failure workflow could not be started, for example because it is not registered.
 	FailureWorkflowError string `protobuf:"bytes,23,opt,name=failure_workflow_error,json=failureWorkflowError,proto3" json:"failure_workflow_error,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	// The authenticated subject that started the execution. Unlike created_by, callers cannot choose it. It
+	// is empty in a cluster without a key, and if the cluster itself started the execution.
+	StartedBy     string `protobuf:"bytes,24,opt,name=started_by,json=startedBy,proto3" json:"started_by,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Execution) Reset() {
@@ -454,6 +457,13 @@ func (x *Execution) GetFailedExecutionId() string {
 func (x *Execution) GetFailureWorkflowError() string {
 	if x != nil {
 		return x.FailureWorkflowError
+	}
+	return ""
+}
+
+func (x *Execution) GetStartedBy() string {
+	if x != nil {
+		return x.StartedBy
 	}
 	return ""
 }
@@ -4560,7 +4570,9 @@ type Intervention struct {
 	// The reference name of the affected step, if any.
 	Ref string `protobuf:"bytes,4,opt,name=ref,proto3" json:"ref,omitempty"`
 	// For assign: the new assignee.
-	Assignee      string `protobuf:"bytes,5,opt,name=assignee,proto3" json:"assignee,omitempty"`
+	Assignee string `protobuf:"bytes,5,opt,name=assignee,proto3" json:"assignee,omitempty"`
+	// The authenticated subject that made the intervention; empty in a cluster without a key.
+	By            string `protobuf:"bytes,6,opt,name=by,proto3" json:"by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4626,6 +4638,13 @@ func (x *Intervention) GetRef() string {
 func (x *Intervention) GetAssignee() string {
 	if x != nil {
 		return x.Assignee
+	}
+	return ""
+}
+
+func (x *Intervention) GetBy() string {
+	if x != nil {
+		return x.By
 	}
 	return ""
 }
@@ -5144,7 +5163,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x16pawl/api/v1/task.proto\"\xc6\a\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x16pawl/api/v1/task.proto\"\xe5\a\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -5174,7 +5193,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x14unread_message_count\x18\x14 \x01(\x05R\x12unreadMessageCount\x12.\n" +
 	"\x13failure_workflow_id\x18\x15 \x01(\tR\x11failureWorkflowId\x12.\n" +
 	"\x13failed_execution_id\x18\x16 \x01(\tR\x11failedExecutionId\x124\n" +
-	"\x16failure_workflow_error\x18\x17 \x01(\tR\x14failureWorkflowError\"s\n" +
+	"\x16failure_workflow_error\x18\x17 \x01(\tR\x14failureWorkflowError\x12\x1d\n" +
+	"\n" +
+	"started_by\x18\x18 \x01(\tR\tstartedBy\"s\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +
@@ -5557,13 +5578,14 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06hidden\x18\x03 \x01(\x05R\x06hidden\x1a9\n" +
 	"\vCountsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"\x98\x01\n" +
+	"\x05value\x18\x02 \x01(\x05R\x05value:\x028\x01\"\xa8\x01\n" +
 	"\fIntervention\x12\x12\n" +
 	"\x04verb\x18\x01 \x01(\tR\x04verb\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12.\n" +
 	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x10\n" +
 	"\x03ref\x18\x04 \x01(\tR\x03ref\x12\x1a\n" +
-	"\bassignee\x18\x05 \x01(\tR\bassignee\"s\n" +
+	"\bassignee\x18\x05 \x01(\tR\bassignee\x12\x0e\n" +
+	"\x02by\x18\x06 \x01(\tR\x02by\"s\n" +
 	"\x0eSessionRequest\x121\n" +
 	"\x06starts\x18\x01 \x03(\v2\x19.pawl.api.v1.SessionStartR\x06starts\x12.\n" +
 	"\x05waits\x18\x02 \x03(\v2\x18.pawl.api.v1.SessionWaitR\x05waits\"p\n" +
