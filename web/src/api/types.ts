@@ -236,7 +236,7 @@ export interface ListExecutionsResponse { executions?: Execution[]; next?: strin
 export interface WaitExecutionRequest { executionId?: string; timeoutMillis?: number; atLeast?: string; untilRefs?: string[]; }
 export interface WaitExecutionResponse { ended?: boolean; execution?: Execution; position?: string; reached?: Task; }
 export interface StartAndWaitRequest { start?: StartExecutionRequest; timeoutMillis?: number; untilRefs?: string[]; requestId?: string; }
-export interface StartAndWaitResponse { executionId?: string; existing?: boolean; ended?: boolean; execution?: Execution; reached?: Task; position?: string; }
+export interface StartAndWaitResponse { executionId?: string; existing?: boolean; ended?: boolean; execution?: Execution; reached?: Task; position?: string; warnings?: Problem[]; }
 export interface WatchExecutionRequest { executionId?: string; atLeast?: string; }
 export interface WatchExecutionResponse { execution?: Execution; tasks?: Task[]; more?: boolean; changes?: ExecutionChange[]; position?: string; gap?: boolean; ended?: boolean; goElsewhere?: GoElsewhere; }
 export interface ExecutionChange { kind?: string; time?: string; status?: ExecutionStatus; taskId?: string; ref?: string; taskStatus?: TaskStatus; retry?: number; retries?: boolean; delayMillis?: string; queue?: string; reason?: string; }

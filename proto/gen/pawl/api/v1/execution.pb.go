@@ -1400,10 +1400,12 @@ type StartAndWaitResponse struct {
 	// The execution already existed, because the key or the request_id had been used before.
 	Existing bool `protobuf:"varint,2,opt,name=existing,proto3" json:"existing,omitempty"`
 	// As in WaitExecutionResponse. execution is unset if the wait failed.
-	Ended         bool       `protobuf:"varint,3,opt,name=ended,proto3" json:"ended,omitempty"`
-	Execution     *Execution `protobuf:"bytes,4,opt,name=execution,proto3" json:"execution,omitempty"`
-	Reached       *Task      `protobuf:"bytes,5,opt,name=reached,proto3" json:"reached,omitempty"`
-	Position      string     `protobuf:"bytes,6,opt,name=position,proto3" json:"position,omitempty"`
+	Ended     bool       `protobuf:"varint,3,opt,name=ended,proto3" json:"ended,omitempty"`
+	Execution *Execution `protobuf:"bytes,4,opt,name=execution,proto3" json:"execution,omitempty"`
+	Reached   *Task      `protobuf:"bytes,5,opt,name=reached,proto3" json:"reached,omitempty"`
+	Position  string     `protobuf:"bytes,6,opt,name=position,proto3" json:"position,omitempty"`
+	// As in StartExecutionResponse.
+	Warnings      []*Problem `protobuf:"bytes,7,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1478,6 +1480,13 @@ func (x *StartAndWaitResponse) GetPosition() string {
 		return x.Position
 	}
 	return ""
+}
+
+func (x *StartAndWaitResponse) GetWarnings() []*Problem {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type WatchExecutionRequest struct {
@@ -5306,14 +5315,15 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"until_refs\x18\x03 \x03(\tR\tuntilRefs\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId\"\xea\x01\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\"\x9c\x02\n" +
 	"\x14StartAndWaitResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1a\n" +
 	"\bexisting\x18\x02 \x01(\bR\bexisting\x12\x14\n" +
 	"\x05ended\x18\x03 \x01(\bR\x05ended\x124\n" +
 	"\texecution\x18\x04 \x01(\v2\x16.pawl.api.v1.ExecutionR\texecution\x12+\n" +
 	"\areached\x18\x05 \x01(\v2\x11.pawl.api.v1.TaskR\areached\x12\x1a\n" +
-	"\bposition\x18\x06 \x01(\tR\bposition\"U\n" +
+	"\bposition\x18\x06 \x01(\tR\bposition\x120\n" +
+	"\bwarnings\x18\a \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings\"U\n" +
 	"\x15WatchExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x19\n" +
 	"\bat_least\x18\x02 \x01(\tR\aatLeast\"\xc4\x02\n" +
@@ -5766,100 +5776,101 @@ var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	5,  // 18: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
 	3,  // 19: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
 	74, // 20: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
-	3,  // 21: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	74, // 22: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	17, // 23: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
-	75, // 24: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	71, // 25: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
-	0,  // 26: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
-	76, // 27: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
-	76, // 28: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
-	2,  // 29: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
-	52, // 30: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
-	77, // 31: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
-	73, // 32: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
-	0,  // 33: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
-	55, // 34: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	71, // 35: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
-	73, // 36: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 37: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	71, // 38: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
-	74, // 39: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	58, // 40: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
-	55, // 41: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	59, // 42: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
-	4,  // 43: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	70, // 44: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
-	71, // 45: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
-	61, // 46: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	62, // 47: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
-	5,  // 48: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	64, // 49: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	65, // 50: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	75, // 51: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	77, // 52: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
-	0,  // 53: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	77, // 54: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	71, // 55: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
-	5,  // 56: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
-	7,  // 57: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
-	9,  // 58: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
-	13, // 59: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
-	11, // 60: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	66, // 61: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
-	15, // 62: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
-	18, // 63: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
-	20, // 64: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
-	22, // 65: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
-	24, // 66: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
-	26, // 67: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
-	28, // 68: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
-	30, // 69: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
-	32, // 70: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
-	34, // 71: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
-	36, // 72: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
-	38, // 73: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
-	40, // 74: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
-	42, // 75: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
-	44, // 76: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
-	46, // 77: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	48, // 78: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
-	50, // 79: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	53, // 80: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	56, // 81: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
-	60, // 82: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	6,  // 83: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	8,  // 84: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	10, // 85: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	14, // 86: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	12, // 87: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	67, // 88: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	16, // 89: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	19, // 90: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	21, // 91: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	23, // 92: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	25, // 93: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	27, // 94: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	29, // 95: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	31, // 96: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	33, // 97: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	35, // 98: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	37, // 99: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	39, // 100: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	41, // 101: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	43, // 102: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	45, // 103: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	47, // 104: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	49, // 105: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
-	51, // 106: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	54, // 107: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	57, // 108: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
-	63, // 109: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	83, // [83:110] is the sub-list for method output_type
-	56, // [56:83] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	72, // 21: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
+	3,  // 22: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	74, // 23: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	17, // 24: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
+	75, // 25: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	71, // 26: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
+	0,  // 27: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
+	76, // 28: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
+	76, // 29: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
+	2,  // 30: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
+	52, // 31: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
+	77, // 32: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
+	73, // 33: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
+	0,  // 34: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
+	55, // 35: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	71, // 36: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
+	73, // 37: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 38: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
+	71, // 39: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	74, // 40: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	58, // 41: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	55, // 42: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	59, // 43: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	4,  // 44: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
+	70, // 45: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	71, // 46: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	61, // 47: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	62, // 48: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	5,  // 49: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
+	64, // 50: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	65, // 51: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	75, // 52: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	77, // 53: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	0,  // 54: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
+	77, // 55: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	71, // 56: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	5,  // 57: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
+	7,  // 58: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
+	9,  // 59: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
+	13, // 60: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
+	11, // 61: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
+	66, // 62: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	15, // 63: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
+	18, // 64: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
+	20, // 65: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
+	22, // 66: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
+	24, // 67: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
+	26, // 68: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
+	28, // 69: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
+	30, // 70: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
+	32, // 71: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
+	34, // 72: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
+	36, // 73: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
+	38, // 74: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
+	40, // 75: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
+	42, // 76: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
+	44, // 77: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
+	46, // 78: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
+	48, // 79: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
+	50, // 80: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	53, // 81: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	56, // 82: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	60, // 83: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	6,  // 84: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	8,  // 85: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	10, // 86: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	14, // 87: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	12, // 88: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	67, // 89: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	16, // 90: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	19, // 91: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	21, // 92: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	23, // 93: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	25, // 94: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	27, // 95: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	29, // 96: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	31, // 97: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	33, // 98: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	35, // 99: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	37, // 100: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	39, // 101: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	41, // 102: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	43, // 103: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	45, // 104: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	47, // 105: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	49, // 106: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
+	51, // 107: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	54, // 108: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	57, // 109: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	63, // 110: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	84, // [84:111] is the sub-list for method output_type
+	57, // [57:84] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_execution_proto_init() }
