@@ -74,6 +74,8 @@ type Replica struct {
 	turn chan struct{} // capacity 1: held by who takes the next View
 	view atomic.Pointer[taken]
 
+	access atomic.Pointer[publishedAccess]
+
 	waitMu  sync.Mutex
 	waiters waitHeap
 }
@@ -109,6 +111,7 @@ func newReplica(s *fsm.State, index uint64, j *journal.Journal, c *clock.Clock, 
 	r.incarnation.Store(uint32(v.Incarnation()))
 	r.version.Store(uint32(v.Version()))
 	r.view.Store(&taken{view: v, index: index})
+	r.publishAccess(v)
 	return r
 }
 
@@ -172,6 +175,7 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 		done = append(done, a)
 	}
 	now := r.state.Now()
+	r.publishChangedAccess(done)
 	r.mu.Unlock()
 	r.worked(time.Since(begun))
 	for _, l := range logs {
@@ -327,6 +331,7 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 	r.state, r.mark = s, index/markEvery
 	v := s.View()
 	r.archive.Jump(v)
+	r.publishAccess(v)
 	r.mu.Unlock()
 	r.incarnation.Store(uint32(v.Incarnation()))
 	r.version.Store(uint32(v.Version()))

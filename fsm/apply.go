@@ -77,6 +77,10 @@ func (s *State) begin(index uint64, e *Entry) {
 func (s *State) step(c *Command) Result {
 	var res Result
 	s.scratch.proof, s.scratch.outside = c.Proof, c.Outside
+	s.scratch.principal, s.scratch.intervened = "", false
+	if s.since(AccessControl) {
+		s.scratch.principal = c.Principal
+	}
 	if o := &c.Outside; o.Key != 0 && o.Left == 0 {
 		s.scratch.holders, s.scratch.holdersAt = []KeyHolder{{Key: o.Key, Exec: o.Holder}}, o.At
 	}
@@ -84,17 +88,23 @@ func (s *State) step(c *Command) Result {
 		if c.malformed != nil {
 			return reject(Malformed, c.malformed.Error())
 		}
+		if rej := s.checkStamp(c); rej != nil {
+			return rej
+		}
 		if again, rej, seen := s.repeated(c); seen {
 			res = again
 			return rej
 		}
 		var rej *Rejection
+		events := len(s.out.Events)
 		if res, rej = s.doTraced(s.taken(c.Body), c.Reason); rej != nil {
 			return rej
 		}
+		s.auditCommand(c, res, s.out.Events[events:])
 		s.remember(c, res)
 		return nil
 	})
+	s.scratch.principal = ""
 	switch {
 	case fault:
 		s.emit(Event{Kind: CommandFaulted})

@@ -151,6 +151,10 @@ type Applied struct {
 	NewSegment bool
 	// KeysPending says that View.PendingKeys has something to look up.
 	KeysPending bool
+	// AccessChanged says that View.Policy may have changed.
+	AccessChanged bool
+	// Audited says that the audit log may have new records.
+	Audited bool
 }
 
 // Behind reports whether the entry had more to do in the background than it could.

@@ -33,7 +33,7 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 	x := &execution{
 		input: args.input, parent: t.id, corr: r.e.corr, priority: args.priority,
 		domains: args.domains, createdBy: r.e.createdBy, depth: r.e.depth + 1, idempotencyKey: args.key,
-		begun: r.e.begun, turn: r.e.turn,
+		begun: r.e.begun, turn: r.e.turn, startedBy: r.e.startedBy,
 	}
 	if why := s.refusedByQuota(p, x); why != "" {
 		s.failInline(r, t, TaskStatusFailed, why)

@@ -76,11 +76,12 @@ func everyCommand() []*Command {
 	}
 	out[len(out)-1].Outside = Outside{At: 8, Holder: id, Left: 9}
 	out = append(out, &Command{Body: &BeginTerm{Node: NodeID{15: 1}, Seed: 9}}, &Command{Body: &RaiseVersion{To: Version8, Seed: 9}})
-	return append(out, &Command{Body: &AssignTask{Task: task, Assignee: "a"}, Reason: "r"}, &Command{Body: &EscalateTask{Task: task}},
+	out = append(out, &Command{Body: &AssignTask{Task: task, Assignee: "a"}, Reason: "r"}, &Command{Body: &EscalateTask{Task: task}},
 		&Command{Body: &PlanSchedule{Name: "s", Last: true, Missed: Missed{Count: 2, Last: 5}}},
 		&Command{Body: &Piece{Upload: RequestID{1}, N: 1, Of: 2, Bytes: []byte{1}}},
 		&Command{Body: &AcceptLoss{From: 3, To: 4}}, &Command{Body: &ResolveKeys{At: 3, Holders: []KeyHolder{{Key: 4, Exec: id}}}},
 		&Command{Body: &DeleteExecution{Exec: id}, Outside: Outside{At: 8, Key: 7, Left: 6, LeftAt: 5, Definition: "w", Status: Failed}})
+	return append(out, everyAccessCommand(id)...)
 }
 
 // golden compares lines with a file of testdata; -rewrite writes it.
@@ -211,6 +212,9 @@ func lived(t *testing.T) *twin {
 	shared := &Command{Body: &StartExecution{Key: "k", Strategy: FailOnRunning,
 		Definition: []byte(`{"name":"n","schemaVersion":2,"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`)}}
 	w.apply(&Entry{Commands: []*Command{shared, shared}})
+	for _, b := range accessSetUp() {
+		w.apply(&Entry{Commands: []*Command{{Body: b}}})
+	}
 	return w
 }
 

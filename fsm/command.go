@@ -28,7 +28,9 @@ const (
 // Command asks the machine for one change. It is immutable once proposed.
 type Command struct {
 	RequestID RequestID
-	Principal string // who asks; empty for the cluster itself
+	// Principal is the subject that sends the command. It is set only if NeedsPrincipal says so.
+	Principal string
+	Stamp     AccessStamp
 	Body      Body
 	// Proof says what has been checked of the payload in Body. It is no part of what the
 	// command asks for: a repeated request may bring another.
@@ -142,6 +144,25 @@ var commands = [...]func() Body{
 	83: empty[Piece],
 	84: empty[AcceptLoss],
 	85: empty[ResolveKeys],
+
+	100: empty[RequireKey],
+	101: empty[SetAccessMode],
+	102: empty[PutAccount],
+	103: empty[DeleteAccount],
+	104: empty[IssueToken],
+	105: empty[RevokeTokens],
+	106: empty[SetTokenStatus],
+	107: empty[PutRole],
+	108: empty[DeleteRole],
+	109: empty[PutBinding],
+	110: empty[DeleteBinding],
+	111: empty[PutProvider],
+	112: empty[DeleteProvider],
+	113: empty[ReencryptSecret],
+	114: empty[RecordOperation],
+	115: empty[RecordDenials],
+	116: empty[SetAuditSink],
+	117: empty[AcknowledgeAudit],
 }
 
 func empty[T any, B interface {

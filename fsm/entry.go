@@ -107,6 +107,7 @@ func (c *Command) fields(f *store.Codec) {
 	store.Signed(f, 12, &c.Outside.LeftAt)
 	store.Str(f, 13, &c.Outside.Definition)
 	store.Num(f, 14, &c.Outside.Status)
+	c.Stamp.fields(f)
 }
 
 // kindField tells the kind of the body, and makes one of it.

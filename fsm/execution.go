@@ -72,6 +72,8 @@ type execution struct {
 	retainFrom Micros
 	// copyIndex is Kept.Left of the archived copy that it was loaded from, and 0 unless it is loaded.
 	copyIndex uint64
+	// startedBy is the authenticated subject that started it, or the execution that it descends from.
+	startedBy string
 }
 
 // sweep is background work on an execution that other verbs wait for. Stored.
@@ -164,4 +166,5 @@ func (e *execution) Fields(f *store.Codec) {
 	store.Num(f, 61, &e.copyIndex)
 	f.Flag(62, &e.keyShared)
 	store.Optional(f, 63, &e.links, (*links).fields)
+	store.Str(f, 64, &e.startedBy)
 }

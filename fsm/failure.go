@@ -55,7 +55,7 @@ func (s *State) startFailure(e *execution) {
 	}
 	p, _ := s.plans.Get(d.plan)
 	input, omitted := s.failureInput(e)
-	x := &execution{input: raw(input), corr: e.corr, domains: e.domains, createdBy: e.createdBy}
+	x := &execution{input: raw(input), corr: e.corr, domains: e.domains, createdBy: e.createdBy, startedBy: e.startedBy}
 	why := s.refusedByQuota(p, x)
 	if omitted == omittedTasks && bytes.Contains(p.compiled.Source, []byte("failedWorkflow.tasks")) {
 		why = join("workflow ", quote(name), " reads failedWorkflow.tasks, but the failed execution has too many tasks to fit into its input")

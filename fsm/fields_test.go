@@ -18,6 +18,7 @@ var derived = []string{
 	"answer].val.rest.task", "answer].val.serial", "answer.rest.task", "answer.serial", // two forms of one field
 	"Lines[0].N",                    // its place among the record's lines
 	"ZoneRules].key", "Member].key", // the name in the value
+	"Account].key", "Token].key", "Role].key", "Binding].key", "Provider].key", "Record].key",
 	"Segment.From", "Groups[0].Expir", // the key; derived from the rules
 }
 
@@ -88,6 +89,13 @@ func fill(v reflect.Value, name string) []leaf {
 	case reflect.String:
 		v.SetString("x")
 	case reflect.Array:
+		if v.Type().Elem().Kind() == reflect.Struct {
+			var leaves []leaf
+			for i := range v.Len() {
+				leaves = append(leaves, fill(v.Index(i), name+"[]")...)
+			}
+			return leaves
+		}
 		v.Index(0).SetUint(2)
 	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))

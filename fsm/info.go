@@ -24,6 +24,9 @@ type ExecutionInfo struct {
 	FailedNames []string // task names of such attempts
 	FailedTask  TaskID   // the task whose failure ended it
 	Tasks       int      // records
+	// StartedBy is the authenticated subject that started it or its ancestor. It is empty in a cluster without
+	// a key, and if a schedule or an event handler started it.
+	StartedBy string
 	// Quota is the value of the definition's quota key, empty without a quota; Parked
 	// says that the execution waits for its part.
 	Quota  string

@@ -2,8 +2,8 @@ package fsm
 
 import "github.com/pawlhq/pawl/fsm/store"
 
-// interventionsRecorded is the State version from which executions record their interventions.
-const interventionsRecorded = Version4
+// InterventionsRecorded is the State version from which executions record their interventions.
+const InterventionsRecorded = Version4
 
 // Limits on stored interventions.
 const (
@@ -21,6 +21,7 @@ type Intervention struct {
 	At       Millis
 	Ref      string // reference name of the step, if the operation targeted one
 	Assignee string // the new assignee, for assign
+	By       string // the authenticated subject; empty in a cluster without a key
 }
 
 func (i *Intervention) fields(f *store.Codec) {
@@ -29,6 +30,7 @@ func (i *Intervention) fields(f *store.Codec) {
 	store.Signed(f, 3, &i.At)
 	store.Str(f, 4, &i.Ref)
 	store.Str(f, 5, &i.Assignee)
+	store.Str(f, 6, &i.By)
 }
 
 // trace holds the interventions of an execution, and is nil if there are none. It is immutable. The interventions
@@ -61,9 +63,9 @@ func (t *trace) with(i Intervention) *trace {
 // doTraced applies a command, and records it in the trace of its execution if it is an intervention. A command that
 // affects a task of a descendant execution is also recorded in that execution.
 func (s *State) doTraced(b Body, reason string) (Result, *Rejection) {
-	i := Intervention{Reason: reason, At: s.now}
+	i := Intervention{Reason: reason, At: s.now, By: s.scratch.principal}
 	asked, t := s.describe(b, &i)
-	if i.Verb == "" || !s.since(interventionsRecorded) {
+	if i.Verb == "" || !s.since(InterventionsRecorded) {
 		return b.do(s)
 	}
 	reached := asked
@@ -75,6 +77,7 @@ func (s *State) doTraced(b Body, reason string) (Result, *Rejection) {
 		return res, rej
 	}
 	i.Reason, i.Ref = cutAt(i.Reason, MaxInterventionReason), cut(i.Ref)
+	s.scratch.intervened = true
 	s.intervened(reached, i)
 	if asked != reached {
 		s.intervened(asked, i)
@@ -148,7 +151,7 @@ func (s *State) intervened(id ExecID, i Intervention) {
 // verifyTrace checks that a trace is within its limits and in time order.
 func (s *State) verifyTrace(e *execution) error {
 	list := e.trace.list()
-	if e.trace != nil && (len(list) == 0 || len(list) > MaxInterventions || !s.since(interventionsRecorded)) {
+	if e.trace != nil && (len(list) == 0 || len(list) > MaxInterventions || !s.since(InterventionsRecorded)) {
 		return broken("has a trace that is empty, too long, or of a later version")
 	}
 	for n, i := range list {

@@ -118,6 +118,7 @@ func (c *chaos) setUp() {
 			c.met.done[fmt.Sprintf("%T", p.Body)]++
 		}
 	}
+	c.setUpAccess()
 	for i := range 4 {
 		name := fmt.Sprintf("d%d", i)
 		o := model.Options{Name: name, Depth: 1 + c.r.IntN(3), Width: 1 + c.r.IntN(4), Steps: 4 + c.r.IntN(16),
@@ -205,7 +206,10 @@ func (c *chaos) step() {
 		return
 	}
 	for range c.r.IntN(6) {
-		e.Commands = append(e.Commands, c.command())
+		e.Commands = append(e.Commands, c.stamped(c.command()))
+	}
+	if c.r.IntN(3) == 0 {
+		e.Commands = append(e.Commands, c.stamped(&Command{Body: c.accessCommand()}))
 	}
 	for range c.r.IntN(6) {
 		e.Offers = append(e.Offers, c.offer())
@@ -218,7 +222,7 @@ func (c *chaos) step() {
 
 // lone applies a command alone: refused, it must leave no trace but the index.
 func (c *chaos) lone() {
-	e := &Entry{Commands: []*Command{c.command()}}
+	e := &Entry{Commands: []*Command{c.stamped(c.command())}}
 	quiet := c.now == c.a.now && !c.a.answerExpires()
 	digest, scalars := c.a.log.Digest(), c.a.scalars
 	out := c.apply(e)

@@ -25,12 +25,15 @@ const (
 	Unproven          Code = "unproven"       // a schema is enforced on the payload: see SchemaCheck
 	NotMigratable     Code = "not_migratable" // Problems say which steps cannot go over to a version
 	Unsearched        Code = "unsearched"     // an idempotency key was not looked up outside of State: see Outside
+	Reconsider        Code = "reconsider"     // the Stamp is outdated; the API boundary decides again
+	Forbidden         Code = "forbidden"      // the task is outside Stamp.Queues
 )
 
 // Codes lists every Code, for tests that must meet each.
 func Codes() []Code {
 	return []Code{NotFound, AlreadyExists, Conflict, StaleLease, Busy, Malformed, InvalidDefinition, NoDefinition,
-		TooLarge, Duplicate, NothingWaits, Faulted, Exhausted, NotRestartable, NothingToRetry, Unproven, NotMigratable, Unsearched}
+		TooLarge, Duplicate, NothingWaits, Faulted, Exhausted, NotRestartable, NothingToRetry, Unproven, NotMigratable, Unsearched,
+		Reconsider, Forbidden}
 }
 
 // Problem is one thing wrong with a document or request.

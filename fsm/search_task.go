@@ -81,7 +81,7 @@ func (v View) SearchByTasks(q Query) (Page, error) {
 type taskSearch struct {
 	*search.Search
 	v      View
-	access access
+	access accessPath
 	past   Past
 	line   *timeline // finds again what the search has been given
 }

@@ -139,12 +139,16 @@ func (v View) Secrets() iter.Seq[SettingInfo] {
 	}
 }
 
-// Sealed gives the names and sealed values of all secrets, for whoever checks that they
-// can be opened.
+// Sealed returns the names and encrypted values of all secrets, including the client secrets of identity providers.
 func (v View) Sealed() iter.Seq2[string, string] {
 	return func(yield func(name, sealed string) bool) {
 		for name, x := range v.s().secrets.All() {
 			if !yield(name, x.value) {
+				return
+			}
+		}
+		for _, p := range v.s().providers.All() {
+			if p.ClientSecret != "" && !yield(p.SecretName(), p.ClientSecret) {
 				return
 			}
 		}

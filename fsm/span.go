@@ -35,8 +35,8 @@ const (
 	lastTime  Millis = 1<<63 - 1
 )
 
-// access is where executions that satisfy a condition are: in the union of spans.
-type access struct {
+// accessPath is where executions that satisfy a condition are: in the union of spans.
+type accessPath struct {
 	spans []span
 	rows  int
 	// exact says that the condition holds for all that is in the spans, and that
@@ -48,7 +48,7 @@ type access struct {
 const maxSpans = 1024
 
 // plan finds the narrowest access that a condition implies, within bounds of time.
-func (v View) plan(c *search.Condition, ofTasks bool) access {
+func (v View) plan(c *search.Condition, ofTasks bool) accessPath {
 	p := planner{v: v, tasks: ofTasks}
 	if a, ok := p.access(c, firstTime, lastTime); ok {
 		return a
@@ -66,8 +66,8 @@ type planner struct {
 }
 
 // sized counts the rows of index ranges without walking them.
-func (p *planner) sized(spans []span) access {
-	a := access{spans: spans, exact: true}
+func (p *planner) sized(spans []span) accessPath {
+	a := accessPath{spans: spans, exact: true}
 	for i := range spans {
 		n, exact := p.v.spanRows(&spans[i])
 		a.rows += n
@@ -77,7 +77,7 @@ func (p *planner) sized(spans []span) access {
 }
 
 // access gives a path for c; none when only a walk through all would do.
-func (p *planner) access(c *search.Condition, lo, hi Millis) (access, bool) {
+func (p *planner) access(c *search.Condition, lo, hi Millis) (accessPath, bool) {
 	switch c.Op {
 	case query.And:
 		return p.both(c, lo, hi)
@@ -91,22 +91,22 @@ func (p *planner) access(c *search.Condition, lo, hi Millis) (access, bool) {
 	}
 	spans, ok := p.leaf(c, lo, hi)
 	if !ok {
-		return access{}, false
+		return accessPath{}, false
 	}
 	a := p.sized(spans)
 	if len(spans) > 0 && spans[0].kind >= spanCorrelation && a.rows > search.MaxScan {
-		return access{}, false // too many to be sorted by time
+		return accessPath{}, false // too many to be sorted by time
 	}
 	return a, true
 }
 
 // either unites the paths of all alternatives.
-func (p *planner) either(c *search.Condition, lo, hi Millis) (access, bool) {
-	var out access
+func (p *planner) either(c *search.Condition, lo, hi Millis) (accessPath, bool) {
+	var out accessPath
 	for i := range c.Kids {
 		a, ok := p.access(&c.Kids[i], lo, hi)
 		if !ok || len(out.spans)+len(a.spans) > maxSpans {
-			return access{}, false
+			return accessPath{}, false
 		}
 		out.spans = append(out.spans, a.spans...)
 		out.rows += a.rows
@@ -116,7 +116,7 @@ func (p *planner) either(c *search.Condition, lo, hi Millis) (access, bool) {
 
 // both takes the narrowest path of the parts. Bounds of time narrow every path, and a
 // status together with a type have a path of their own.
-func (p *planner) both(c *search.Condition, lo, hi Millis) (access, bool) {
+func (p *planner) both(c *search.Condition, lo, hi Millis) (accessPath, bool) {
 	covered, found := 0, false // parts that the bounds of time say in full
 	for i := range c.Kids {
 		if low, high, exact, ok := p.times(&c.Kids[i]); ok {
@@ -151,7 +151,7 @@ func (p *planner) both(c *search.Condition, lo, hi Millis) (access, bool) {
 }
 
 // pair gives the path of one part, or of a status and a type together.
-func (p *planner) pair(a, b *search.Condition, lo, hi Millis) (access, bool) {
+func (p *planner) pair(a, b *search.Condition, lo, hi Millis) (accessPath, bool) {
 	if a == b {
 		return p.access(a, lo, hi)
 	}
@@ -159,12 +159,12 @@ func (p *planner) pair(a, b *search.Condition, lo, hi Millis) (access, bool) {
 		a, b = b, a
 	}
 	if p.tasks || a.Field != search.Status || b.Field != search.WorkflowType {
-		return access{}, false
+		return accessPath{}, false
 	}
 	statuses, ok := statusesOf(a)
 	names, named := p.names(b)
 	if !ok || !named || len(statuses)*len(names) > maxSpans {
-		return access{}, false
+		return accessPath{}, false
 	}
 	var spans []span
 	for _, status := range statuses {

@@ -97,14 +97,14 @@ func (c *StartExecution) do(s *State) (Result, *Rejection) {
 		return Result{}, reject(Exhausted, "the server has too much pending background work; try again later").
 			inVersion7("too much unfinished background work: ask again later")
 	}
-	return s.start(c, true)
+	return s.start(c, true, s.scratch.principal)
 }
 
 // startAsked is startExecution for those who may start even while much waits: steps of
 // executions that are there. Their input is checked once the execution is made.
-func (s *State) startAsked(c *StartExecution) (Result, *Rejection) { return s.start(c, false) }
+func (s *State) startAsked(c *StartExecution) (Result, *Rejection) { return s.start(c, false, "") }
 
-func (s *State) start(c *StartExecution, proven bool) (Result, *Rejection) {
+func (s *State) start(c *StartExecution, proven bool, startedBy string) (Result, *Rejection) {
 	compiled, rej := s.planToStart(c)
 	if rej != nil {
 		return Result{}, rej
@@ -122,7 +122,7 @@ func (s *State) start(c *StartExecution, proven bool) (Result, *Rejection) {
 	}
 	p, x := s.intern(compiled), &execution{
 		input: raw(c.Input), corr: c.Correlation, createdBy: c.CreatedBy, event: c.Event,
-		idempotencyKey: c.Key, priority: c.Priority, domains: slices.Clone(c.Domains),
+		idempotencyKey: c.Key, priority: c.Priority, domains: slices.Clone(c.Domains), startedBy: startedBy,
 	}
 	if why := s.refusedByQuota(p, x); why != "" {
 		return Result{}, reject(Exhausted, why)

@@ -56,6 +56,8 @@ type scalars struct {
 	leftWithKey uint64
 	// evidenceFrom outdates evidence about any archived execution from before this index.
 	evidenceFrom uint64
+	// access is nil until the cluster requires its key.
+	access *accessSettings
 }
 
 // scratch is what one entry needs while it is applied. It is empty between entries.
@@ -85,6 +87,9 @@ type scratch struct {
 	holdersAt uint64
 	// unsearched is the key that holderOf last had no evidence for.
 	unsearched StartKey
+	// principal is the sender of the current command, and intervened says that the command was an intervention.
+	principal  string
+	intervened bool
 }
 
 // New makes an empty State of the newest version.
@@ -211,6 +216,7 @@ func (s *scalars) fields(f *store.Codec) {
 	store.Num(f, 28, &s.leftWithKey)
 	store.Signed(f, 29, &s.leftAt)
 	store.Num(f, 30, &s.evidenceFrom)
+	store.Optional(f, 31, &s.access, (*accessSettings).fields)
 }
 
 // planOf is the compiled plan of an execution.

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 
+	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/store"
 	"github.com/pawlhq/pawl/fsm/table"
@@ -166,6 +167,13 @@ type tables struct {
 	sharedKeys     *store.Rows[sharedKey, none]      // executions whose idempotency key another one has in keys
 	deferredRuns   *store.Rows[string, deferredRuns] // runs of schedules that wait for the lookup of a key
 	seeds          *store.Rows[uint64, idOffsets]    // one row for each incarnation whose ids are seeded
+
+	accounts  *store.Rows[string, access.Account]
+	apiTokens *store.Rows[access.TokenID, access.Token]
+	roles     *store.Rows[string, access.Role] // without the built-in roles
+	bindings  *store.Rows[bindingKey, access.Binding]
+	providers *store.Rows[string, access.Provider]
+	audit     *store.Rows[auditKey, access.Record]
 }
 
 func newTables(log *store.Log) tables {
@@ -249,6 +257,12 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 55, &t.sharedKeys, compareSharedKey, sharedKeyFields)
 	store.AddRows(set, 56, &t.deferredRuns, cmp.Compare, deferredRunsFields)
 	store.AddRows(set, 57, &t.seeds, cmp.Compare, idOffsetsFields)
+	store.AddRows(set, 58, &t.accounts, cmp.Compare, accountRowFields)
+	store.AddRows(set, 59, &t.apiTokens, cmp.Compare, apiTokenRowFields)
+	store.AddRows(set, 60, &t.roles, cmp.Compare, roleRowFields)
+	store.AddRows(set, 61, &t.bindings, compareBinding, bindingRowFields)
+	store.AddRows(set, 62, &t.providers, cmp.Compare, providerRowFields)
+	store.AddRows(set, 63, &t.audit, compareAudit, auditRowFields)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered

@@ -18,9 +18,10 @@ const (
 	Version6 // the answers of an entry are kept in one row; results of scripts come in pieces
 	Version7 // an execution with many records is not read while it leaves State
 	Version8 // State lists the history that must exist; ids differ between clusters
+	Version9 // access control and the audit log
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version8
+	Newest = Version9
 )
 
 // since reports whether State is at v or above, so that what came with v holds.

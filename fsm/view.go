@@ -105,7 +105,7 @@ func (v View) summary(e *execution) ExecutionInfo {
 		ID: e.id, Definition: p.Name, Version: p.Version, Status: e.status, Reason: e.reason,
 		Created: e.created, Updated: e.updated, Ended: e.endTime, Correlation: e.corr, Priority: e.priority,
 		CreatedBy: e.createdBy, Key: e.idempotencyKey, Parent: e.parent, Tasks: v.records(e), Jobs: int(e.jobs),
-		Source: p.Source, Domains: e.domains, Event: e.event, Revived: e.lastRetried,
+		Source: p.Source, Domains: e.domains, Event: e.event, Revived: e.lastRetried, StartedBy: e.startedBy,
 	}
 	if e.quota != "" {
 		i.Quota, i.Parked = e.quota[len(quotaPrefix(p.Name)):], e.quotaState == quotaWaits

@@ -19,8 +19,8 @@ type Settings struct {
 	// Enforced denies every call that no binding allows. Otherwise the mode is open, and anybody may do
 	// everything except manage access. It implies KeyRequired.
 	Enforced bool
-	// Revision increases with each change that can reduce a caller's permissions, except the revocation of
-	// a token. It is at least 1.
+	// Revision increases with each change of accounts, roles, bindings, providers or the mode, but not with
+	// changes of tokens. It is at least 1.
 	Revision uint64
 }
 

@@ -35,6 +35,12 @@ func GroupSubject(provider, name string) Subject {
 // CertificateSubject returns the subject of a client certificate with a URI or DNS name.
 func CertificateSubject(name string) Subject { return Subject(KindCertificate + ":" + name) }
 
+// Kind returns the text before the first colon.
+func (s Subject) Kind() string {
+	kind, _, _ := strings.Cut(string(s), ":")
+	return kind
+}
+
 // Account returns the name of the account, if the subject is one.
 func (s Subject) Account() (string, bool) { return strings.CutPrefix(string(s), KindAccount+":") }
 

@@ -1,0 +1,42 @@
+package cluster
+
+import (
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
+)
+
+// publishedAccess is the access policy of a node. It is immutable, so that deciding a call needs neither
+// a View nor a lock.
+type publishedAccess struct {
+	policy  *access.Policy
+	version fsm.Version
+	changed chan struct{} // closed when a newer one is published
+}
+
+// Access returns the node's current access policy and State version, and a channel that is closed when
+// either changes. The policy includes every entry up to Applied, and every entry whose caller has got its
+// result from this node.
+func (r *Replica) Access() (policy *access.Policy, version fsm.Version, changed <-chan struct{}) {
+	a := r.access.Load()
+	return a.policy, a.version, a.changed
+}
+
+// publishAccess runs on Raft's goroutine, before the applied index advances.
+func (r *Replica) publishAccess(v fsm.View) {
+	next := &publishedAccess{policy: v.Policy(), version: v.Version(), changed: make(chan struct{})}
+	if old := r.access.Swap(next); old != nil {
+		close(old.changed)
+	}
+}
+
+// publishChangedAccess publishes a new policy if one of the applied entries has changed it. The caller holds
+// r.mu, so no View can show an entry before its policy is published.
+func (r *Replica) publishChangedAccess(done []landed) {
+	changed := r.access.Load().version != r.state.Version()
+	for i := range done {
+		changed = changed || done[i].applied != nil && done[i].applied.AccessChanged
+	}
+	if changed {
+		r.publishAccess(r.state.View())
+	}
+}

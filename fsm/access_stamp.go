@@ -1,0 +1,147 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// AccessControl is the State version from which commands may carry an AccessStamp, and State stores accounts,
+// tokens, roles, bindings, providers and the audit log.
+const AccessControl = Version9
+
+// WaitingTasks is the entry of Stamp.Queues that matches tasks that wait for an external result: WAIT,
+// HUMAN and similar tasks, and asynchronous calls. No pattern of a binding may start with a $.
+const WaitingTasks = "$waiting"
+
+// AccessStamp records the decision that admitted a command. The API boundary decides, and the state machine
+// only checks that the decision is still current. The meaning of roles is therefore no part of the log.
+//
+// The zero value marks a command of the cluster itself, or any command in a cluster without a key. Like
+// Command.Proof, a Stamp may differ when a request is repeated.
+type AccessStamp struct {
+	Namespace access.Namespace
+	// PolicyAt is the revision of the policy that admitted the command.
+	PolicyAt uint64
+	// Credential is the caller's token, or 0 for another kind of credential.
+	Credential access.TokenID
+	// Queues restricts a command about tasks to the queues that match a pattern. Empty means no restriction.
+	Queues []string
+	// Operation and Source are the API call and the caller's address, for the audit log.
+	Operation, Source string
+}
+
+// fields continues the fields of a Command.
+func (x *AccessStamp) fields(f *store.Codec) {
+	store.Num(f, 15, &x.Namespace)
+	store.Num(f, 16, &x.PolicyAt)
+	store.Num(f, 17, &x.Credential)
+	store.Each(f, 18, &x.Queues, store.Str)
+	store.Str(f, 19, &x.Operation)
+	store.Str(f, 20, &x.Source)
+}
+
+func (x *AccessStamp) validate() *Rejection {
+	if slices.Contains(x.Queues, "") {
+		return badField("queues", "must not contain an empty pattern")
+	}
+	return first(checkNamespace(x.Namespace), checkName("operation", x.Operation, false), checkName("source", x.Source, false))
+}
+
+func checkNamespace(n access.Namespace) *Rejection {
+	if n != access.DefaultNamespace {
+		return badField("namespace", "must be ", access.DefaultNamespaceName)
+	}
+	return nil
+}
+
+// checkStamp rejects a command whose admission is outdated, or that concerns a task outside its queues.
+// It runs before every other check, because other rejections describe the task and its lease.
+func (s *State) checkStamp(c *Command) *Rejection {
+	x := &c.Stamp
+	if x.PolicyAt == 0 {
+		return nil
+	}
+	if x.PolicyAt != s.settingsOfAccess().revision() {
+		return reject(Reconsider, "the permissions have changed since the request was admitted")
+	}
+	if x.Credential != 0 {
+		if t, ok := s.apiTokens.Get(x.Credential); !ok || t.Disabled {
+			return reject(Reconsider, "the token was revoked after the request was admitted")
+		}
+	}
+	if len(x.Queues) == 0 {
+		return nil
+	}
+	return s.checkQueues(c.Body, x.Queues)
+}
+
+// checkQueues leaves the rejection of an unknown task to the command.
+func (s *State) checkQueues(b Body, patterns []string) *Rejection {
+	switch c := b.(type) {
+	case *CompleteTask:
+		return s.checkQueueOf(c.Task, patterns)
+	case *FailTask:
+		return s.checkQueueOf(c.Task, patterns)
+	case *ProgressTask:
+		return s.checkQueueOf(c.Task, patterns)
+	case *ReturnLease:
+		return s.checkQueueOf(c.Task, patterns)
+	case *AppendLogs:
+		return s.checkQueueOf(c.Task, patterns)
+	case *UpdateTask:
+		if t, _ := s.taskToUpdate(c); t != nil && !s.taskAllowed(t, patterns) {
+			return forbiddenTask(t.id)
+		}
+	case *ExtendLeases:
+		for _, x := range c.Items {
+			if rej := s.checkQueueOf(x.Task, patterns); rej != nil {
+				return rej
+			}
+		}
+	}
+	return nil
+}
+
+func (s *State) checkQueueOf(id TaskID, patterns []string) *Rejection {
+	if t, ok := s.findTask(id); ok && !s.taskAllowed(t, patterns) {
+		return forbiddenTask(id)
+	}
+	return nil
+}
+
+// forbiddenTask does not name the task's queue, which the caller may not read.
+func forbiddenTask(id TaskID) *Rejection {
+	rej := reject(Forbidden, "task ", id.String(), " is not in a queue that the caller may work on")
+	rej.Task = id
+	return rej
+}
+
+func (s *State) taskAllowed(t *task, patterns []string) bool {
+	n := s.nodeOf(s.execOf(t), t.node)
+	if n.Kind != def.Worker {
+		return waitsForCaller(n) && slices.Contains(patterns, WaitingTasks)
+	}
+	q, ok := s.queues.Get(t.queue)
+	return ok && !strings.HasPrefix(string(q.name), "$") && access.MatchAny(patterns, string(q.name))
+}
+
+// waitsForCaller reports whether a call from outside is the normal way for the tasks of a step to finish.
+func waitsForCaller(n *def.Node) bool {
+	switch n.Kind {
+	case def.Wait, def.Human, def.Yield, def.AwaitWebhook:
+		return true
+	case def.Call:
+		return n.Async
+	}
+	return false
+}
+
+// TaskAllowed reports whether a task exists and matches the patterns, by the rule for Stamp.Queues.
+func (v View) TaskAllowed(id TaskID, patterns []string) bool {
+	t, ok := v.s().findTask(id)
+	return ok && v.s().taskAllowed(t, patterns)
+}
