@@ -60,6 +60,7 @@ var floors = map[string][]string{
 	"transport/document":  {"charset"},
 	"transport/conductor": {"fsm/access", "charset", "meter", "transport/document", "transport/trial", "fsm", "fsm/def", "fsm/expr"},
 	"transport/trial":     {"fsm", "fsm/def"},
+	"transport/oidc":      {"keyring", "fsm/access"},
 
 	"jepsen/behaviour": {"fsm", "fsm/def", "fsm/expr", "builtin", "builtin/broker"},
 
@@ -90,7 +91,7 @@ var floors = map[string][]string{
 	"jepsen/breaker":  {"cluster/disk"},
 	"jepsen/workload": {"jepsen/judge", "sdk", "proto/gen"},
 	"jepsen/chaos":    {"jepsen/breaker", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},
-	"tools/protogen":  nil,
+	"tools":           nil,
 	"cmd/zonegen":     nil,
 	"cmd/pawl/local":  {"cmd/pawl/server"},
 	"cmd/pawl/shop":   {"sdk", "proto/gen"},

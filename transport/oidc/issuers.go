@@ -1,0 +1,79 @@
+package oidc
+
+import (
+	"context"
+	"log/slog"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm/access"
+)
+
+// Issuers holds a client for each provider of the latest Policy that it was given. A change to a provider
+// discards everything that was cached for it.
+type Issuers struct {
+	now      func() time.Time
+	log      *slog.Logger
+	verified jwtCache
+
+	mu      sync.Mutex // serialises the stores to current
+	current atomic.Pointer[issuerList]
+}
+
+// issuerList is immutable.
+type issuerList struct {
+	policy  *access.Policy
+	issuers []*issuer
+}
+
+// NewIssuers returns an empty Issuers. It sends a request only when a caller needs the result.
+func NewIssuers(now func() time.Time, log *slog.Logger) *Issuers {
+	s := &Issuers{now: now, log: log}
+	s.current.Store(&issuerList{})
+	return s
+}
+
+// Check fetches the discovery document and the keys of a provider, and returns a warning for each problem.
+func (s *Issuers) Check(ctx context.Context, p access.Provider) (warnings []string) {
+	i := newIssuer(p, s.now, s.log)
+	m, err := i.fetch(ctx)
+	if err != nil {
+		return []string{"issuer: " + summary(err)}
+	}
+	if len(m.keys) == 0 {
+		warnings = append(warnings, "issuer: the provider publishes no supported signing key")
+	}
+	if p.ClientID != "" && !m.supportsLogins() {
+		warnings = append(warnings, "client_id: the provider has no secure authorization and token endpoints, so logins will fail")
+	}
+	var document struct {
+		Algorithms []string `json:"id_token_signing_alg_values_supported"`
+	}
+	allowed := func(a string) bool { return slices.Contains(p.Algorithms, a) }
+	if m.discovery.Claims(&document) == nil && len(document.Algorithms) > 0 && !slices.ContainsFunc(document.Algorithms, allowed) {
+		warnings = append(warnings, "algorithms: the provider supports none of them; its first algorithm is "+clip(document.Algorithms[0], maxQuoteBytes))
+	}
+	return warnings
+}
+
+// of returns the issuers of a policy, in the order of its providers.
+func (s *Issuers) of(policy *access.Policy) []*issuer {
+	if list := s.current.Load(); list.policy == policy {
+		return list.issuers
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	previous, list := s.current.Load().issuers, &issuerList{policy: policy}
+	for _, p := range policy.Providers {
+		if n := slices.IndexFunc(previous, func(i *issuer) bool { return reflect.DeepEqual(i.config, p) }); n >= 0 {
+			list.issuers = append(list.issuers, previous[n])
+		} else {
+			list.issuers = append(list.issuers, newIssuer(p, s.now, s.log))
+		}
+	}
+	s.current.Store(list)
+	return list.issuers
+}
