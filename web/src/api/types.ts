@@ -138,8 +138,8 @@ export interface LogoutResponse { }
 export interface CanRequest { permission?: string; name?: string; subject?: string; groups?: string[]; }
 export interface CanResponse { allowed?: boolean; reason?: string; }
 export interface Account { name?: string; description?: string; disabled?: boolean; bindings?: Binding[]; tokenCount?: number; created?: string; updated?: string; createdBy?: string; }
-export interface PutAccountRequest { name?: string; description?: string; disabled?: boolean; createOnly?: boolean; roles?: string[]; patterns?: string[]; requestId?: string; }
-export interface PutAccountResponse { account?: Account; position?: string; }
+export interface PutAccountRequest { name?: string; description?: string; disabled?: boolean; createOnly?: boolean; roles?: string[]; patterns?: string[]; requestId?: string; updateOnly?: boolean; }
+export interface PutAccountResponse { account?: Account; position?: string; pendingNodes?: string[]; }
 export interface ListAccountsRequest { }
 export interface ListAccountsResponse { accounts?: Account[]; }
 export interface DeleteAccountRequest { name?: string; requestId?: string; }
@@ -159,7 +159,7 @@ export interface PutBindingRequest { binding?: Binding; requestId?: string; }
 export interface ListBindingsRequest { subject?: string; }
 export interface ListBindingsResponse { bindings?: Binding[]; }
 export interface DeleteBindingRequest { subject?: string; role?: string; requestId?: string; }
-export interface SetModeRequest { mode?: AccessMode; force?: boolean; requestId?: string; }
+export interface SetModeRequest { mode?: AccessMode; force?: boolean; requestId?: string; dryRun?: boolean; }
 export interface AccessReportRequest { sinceSeconds?: string; }
 export interface AccessReportResponse { mode?: AccessMode; findings?: AccessFinding[]; unreachedNodes?: string[]; truncated?: boolean; }
 export interface AccessFinding { problem?: string; subject?: string; tokenId?: string; source?: string; userAgent?: string; operation?: string; permission?: string; count?: string; lastSeen?: string; node?: string; }
@@ -175,7 +175,7 @@ export interface ListAuditRecordsResponse { records?: AuditRecord[]; cursor?: st
 export interface AuditStatusRequest { }
 export interface AuditStatusResponse { chains?: AuditChain[]; sink?: string; }
 export interface AuditChain { name?: string; first?: string; last?: string; head?: string; delivered?: string; }
-export interface SetAuditSinkRequest { sink?: string; requestId?: string; }
+export interface SetAuditSinkRequest { sink?: string; requestId?: string; dryRun?: boolean; }
 export interface SetAuditSinkResponse { position?: string; }
 export interface Read { consistency?: ReadConsistency; atLeast?: string; }
 export type ReadConsistency = 'LINEARIZABLE' | 'STALE'

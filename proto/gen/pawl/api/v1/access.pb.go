@@ -800,9 +800,11 @@ type PutAccountRequest struct {
 	// Fail with already_exists if the account exists.
 	CreateOnly bool `protobuf:"varint,4,opt,name=create_only,json=createOnly,proto3" json:"create_only,omitempty"`
 	// Roles to grant in the same change, and the patterns that restrict them.
-	Roles         []string `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`
-	Patterns      []string `protobuf:"bytes,6,rep,name=patterns,proto3" json:"patterns,omitempty"`
-	RequestId     string   `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Roles     []string `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`
+	Patterns  []string `protobuf:"bytes,6,rep,name=patterns,proto3" json:"patterns,omitempty"`
+	RequestId string   `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Fail with not_found if the account does not exist.
+	UpdateOnly    bool `protobuf:"varint,8,opt,name=update_only,json=updateOnly,proto3" json:"update_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -886,10 +888,19 @@ func (x *PutAccountRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *PutAccountRequest) GetUpdateOnly() bool {
+	if x != nil {
+		return x.UpdateOnly
+	}
+	return false
+}
+
 type PutAccountResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Account       *Account               `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	Position      string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Account  *Account               `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
+	Position string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	// Set for a disabled account; see AccessChangeResponse.
+	PendingNodes  []string `protobuf:"bytes,3,rep,name=pending_nodes,json=pendingNodes,proto3" json:"pending_nodes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -936,6 +947,13 @@ func (x *PutAccountResponse) GetPosition() string {
 		return x.Position
 	}
 	return ""
+}
+
+func (x *PutAccountResponse) GetPendingNodes() []string {
+	if x != nil {
+		return x.PendingNodes
+	}
+	return nil
 }
 
 type ListAccountsRequest struct {
@@ -2035,8 +2053,10 @@ type SetModeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Mode  AccessMode             `protobuf:"varint,1,opt,name=mode,proto3,enum=pawl.api.v1.AccessMode" json:"mode,omitempty"`
 	// Enforce although the report lists calls that would be refused, or lacks a node.
-	Force         bool   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
-	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Force     bool   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Only run the checks.
+	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2090,6 +2110,13 @@ func (x *SetModeRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *SetModeRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
 }
 
 type AccessReportRequest struct {
@@ -2777,7 +2804,7 @@ const file_pawl_api_v1_access_proto_rawDesc = "" +
 	"\acreated\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x124\n" +
 	"\aupdated\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\aupdated\x12\x1d\n" +
 	"\n" +
-	"created_by\x18\b \x01(\tR\tcreatedBy\"\xd7\x01\n" +
+	"created_by\x18\b \x01(\tR\tcreatedBy\"\xf8\x01\n" +
 	"\x11PutAccountRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x1a\n" +
@@ -2787,10 +2814,13 @@ const file_pawl_api_v1_access_proto_rawDesc = "" +
 	"\x05roles\x18\x05 \x03(\tR\x05roles\x12\x1a\n" +
 	"\bpatterns\x18\x06 \x03(\tR\bpatterns\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\a \x01(\tR\trequestId\"`\n" +
+	"request_id\x18\a \x01(\tR\trequestId\x12\x1f\n" +
+	"\vupdate_only\x18\b \x01(\bR\n" +
+	"updateOnly\"\x85\x01\n" +
 	"\x12PutAccountResponse\x12.\n" +
 	"\aaccount\x18\x01 \x01(\v2\x14.pawl.api.v1.AccountR\aaccount\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\x15\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\x12#\n" +
+	"\rpending_nodes\x18\x03 \x03(\tR\fpendingNodes\"\x15\n" +
 	"\x13ListAccountsRequest\"H\n" +
 	"\x14ListAccountsResponse\x120\n" +
 	"\baccounts\x18\x01 \x03(\v2\x14.pawl.api.v1.AccountR\baccounts\"I\n" +
@@ -2866,12 +2896,13 @@ const file_pawl_api_v1_access_proto_rawDesc = "" +
 	"\asubject\x18\x01 \x01(\tR\asubject\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"r\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\"\x8b\x01\n" +
 	"\x0eSetModeRequest\x12+\n" +
 	"\x04mode\x18\x01 \x01(\x0e2\x17.pawl.api.v1.AccessModeR\x04mode\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\":\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\":\n" +
 	"\x13AccessReportRequest\x12#\n" +
 	"\rsince_seconds\x18\x01 \x01(\x03R\fsinceSeconds\"\xc2\x01\n" +
 	"\x14AccessReportResponse\x12+\n" +

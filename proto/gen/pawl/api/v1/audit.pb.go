@@ -301,7 +301,8 @@ func (x *ListAuditRecordsRequest) GetCursor() string {
 type ListAuditRecordsResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Records []*AuditRecord         `protobuf:"bytes,1,rep,name=records,proto3" json:"records,omitempty"`
-	// Continues the list; empty at its end.
+	// Continues the list; empty at its end. One call examines a limited number of records, so a page can
+	// be short or empty although the list continues.
 	Cursor        string `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -523,8 +524,10 @@ func (x *AuditChain) GetDelivered() uint64 {
 type SetAuditSinkRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// kafka:INTEGRATION:TOPIC, nats:INTEGRATION:SUBJECT or webhook:INTEGRATION. Empty removes the sink.
-	Sink          string `protobuf:"bytes,1,opt,name=sink,proto3" json:"sink,omitempty"`
-	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Sink      string `protobuf:"bytes,1,opt,name=sink,proto3" json:"sink,omitempty"`
+	RequestId string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Only check the sink and its integration.
+	DryRun        bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -571,6 +574,13 @@ func (x *SetAuditSinkRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *SetAuditSinkRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
 }
 
 type SetAuditSinkResponse struct {
@@ -662,11 +672,12 @@ const file_pawl_api_v1_audit_proto_rawDesc = "" +
 	"\x05first\x18\x02 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x03 \x01(\x04R\x04last\x12\x12\n" +
 	"\x04head\x18\x04 \x01(\tR\x04head\x12\x1c\n" +
-	"\tdelivered\x18\x05 \x01(\x04R\tdelivered\"H\n" +
+	"\tdelivered\x18\x05 \x01(\x04R\tdelivered\"a\n" +
 	"\x13SetAuditSinkRequest\x12\x12\n" +
 	"\x04sink\x18\x01 \x01(\tR\x04sink\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"2\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"2\n" +
 	"\x14SetAuditSinkResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition2\x8a\x02\n" +
 	"\fAuditService\x12X\n" +
