@@ -83,6 +83,9 @@ type SlotSpec struct {
 	// Once makes the slots a group that the first grant closes, as a poll needs:
 	// those still free then go, those already offered may still be granted.
 	Once bool
+	// Owner is the authenticated subject of the worker, or empty. Workers of different owners are
+	// different workers, even if they have the same name.
+	Owner string
 }
 
 // MaxQueuesPerWorker bounds the queues that one connection may serve.
@@ -96,6 +99,7 @@ type SlotGroup struct {
 	Slots  []uint64 // N of each
 	Once   bool
 	Number uint64 // see SlotSpec; nodes of 0.1 do not send it
+	Owner  string // see SlotSpec; nodes of 0.1 and 0.2 do not send it
 }
 
 // SlotSet is what a node tells the leader of a term about its slots.

@@ -53,20 +53,6 @@ type Body interface {
 	do(s *State) (Result, *Rejection)
 }
 
-// Urgent reports whether c finishes or steers work that is already there. Such
-// commands are refused only when their queue is full; starts and definitions wait
-// behind them.
-func (c *Command) Urgent() bool {
-	switch c.Body.(type) {
-	case *StartExecution, *Signal, *PushMessage, *PublishEvent, *RunSchedule,
-		*PutDefinition, *DeleteDefinition, *PutTaskType, *DeleteTaskType, *PutSchema, *DeleteSchema,
-		*PutSecret, *DeleteSecret, *PutVariable, *DeleteVariable, *PutSchedule, *DeleteSchedule,
-		*PutHandler, *DeleteHandler, *PutWebhook, *DeleteWebhook, *PutIntegration, *DeleteIntegration:
-		return false
-	}
-	return true
-}
-
 // kind numbers commands in entries.
 type kind uint8
 
