@@ -4,134 +4,174 @@ import (
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hmac"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync/atomic"
+
+	"github.com/pawlhq/pawl/keyring"
 )
 
-const (
-	// keyBytes is the length of a key: AES-256.
-	keyBytes = 32
-	// maxKeys bounds the keys of a node: the one that seals, and those that others are
-	// being replaced by or were sealed with.
-	maxKeys = 16
-)
+// maxSecretKeys limits the keys that decrypt secrets: the current ring, the secret keys and retired keys.
+const maxSecretKeys = 3 * keyring.MaxKeys
 
-// ErrNoKeys says that a node has no key to seal or open secrets with.
-var ErrNoKeys = errors.New("this node has no key for secrets: set secret_key_file or PAWL_SECRET_KEY to the same key on all nodes")
+// ErrNoKeys is returned by a node that has no key for secrets.
+var ErrNoKeys = errors.New("this node has no key for secrets: start all nodes with the same --keys directory from \"pawl init\", " +
+	"or set secret_key_file or PAWL_SECRET_KEY to the same key on all nodes")
 
-// Keys seal the secrets of a cluster on their way into State and open them where a task
-// is handed over. The nil Keys have none. They may be used by many goroutines.
+// errKeyNotRequired keeps a node from storing a secret that members without the cluster key could not decrypt.
+var errKeyNotRequired = errors.New("secrets cannot be stored until every node has the cluster key; \"pawl cluster status\" shows the nodes that lack it")
+
+// Keys encrypts secrets before they enter State, and decrypts them when a task is dispatched. A nil *Keys has
+// no key. All methods are safe for concurrent use.
 type Keys struct {
-	all []key // the first seals
+	cluster     *keyring.Source
+	secretKeys  *keyring.Ring
+	keyRequired func() bool
+	ciphers     atomic.Pointer[cipherSet]
 }
 
-// key is one key, and a name that tells nothing of it.
-type key struct {
-	name   string
-	nonces []byte // key of the nonces
+// cipherSet holds the ciphers for one cluster ring. It is immutable.
+type cipherSet struct {
+	ring *keyring.Ring
+	all  []secretCipher // the keys of the ring, then the secret keys, then retired keys
+}
+
+// secretCipher is the cipher of one key. It uses the key itself instead of a subkey, because stored secrets
+// predate the cluster key.
+type secretCipher struct {
+	id     string
+	nonces []byte // the HMAC key that derives nonces
 	aead   cipher.AEAD
 }
 
-// ParseKeys reads keys, 32 bytes each as standard base64, between blanks, line breaks or
-// commas; # begins a comment. The first one seals, and all open. A text without any gives nil.
-func ParseKeys(text string) (*Keys, error) {
-	k := &Keys{}
-	for line := range strings.Lines(text) {
-		line, _, _ = strings.Cut(line, "#")
-		for _, word := range strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(", \t\r\n", r) }) {
-			secret, err := base64.StdEncoding.DecodeString(word)
-			if err != nil || len(secret) != keyBytes {
-				return nil, fmt.Errorf("key %d is not %d bytes of base64; generate one with `openssl rand -base64 %d`", len(k.all)+1, keyBytes, keyBytes)
-			}
-			k.all = append(k.all, newKey(secret))
-		}
+// NewKeys returns the keys of a node, or nil if it has none. cluster holds the cluster key, and secretKeys the
+// keys of secret_key_file; either may be nil. All keys decrypt. The primary cluster key encrypts once
+// keyRequired returns true, and the primary secret key does until then. keyRequired may be nil if cluster is.
+func NewKeys(cluster *keyring.Source, secretKeys *keyring.Ring, keyRequired func() bool) *Keys {
+	if cluster == nil && secretKeys == nil {
+		return nil
 	}
+	k := &Keys{cluster: cluster, secretKeys: secretKeys, keyRequired: keyRequired}
+	k.ciphers.Store(k.newCipherSet(cluster.Ring(), nil))
+	return k
+}
+
+// RandomKey returns a new key in the form that keyring.Parse reads.
+func RandomKey() string { return keyring.NewKey().Encode() }
+
+// SecretKeyID returns the id of the key that encrypted a stored secret.
+func SecretKeyID(encrypted string) string {
+	if id, _, ok := strings.Cut(encrypted, "."); ok {
+		return id
+	}
+	return ""
+}
+
+// Seal returns the stored form of a secret, which is bound to its name. The nonce is derived from the name and
+// the value, so a repeated request has the same content.
+func (k *Keys) Seal(name, value string) (encrypted string, err error) {
+	var primary keyring.Key
 	switch {
-	case len(k.all) == 0:
-		return nil, nil
-	case len(k.all) > maxKeys:
-		return nil, fmt.Errorf("there are %d keys; at most %d are allowed", len(k.all), maxKeys)
-	}
-	return k, nil
-}
-
-// RandomKey makes a key in the form that ParseKeys reads.
-func RandomKey() string {
-	var secret [keyBytes]byte
-	_, _ = rand.Read(secret[:]) // it never fails
-	return base64.StdEncoding.EncodeToString(secret[:])
-}
-
-func newKey(secret []byte) key {
-	block, err := aes.NewCipher(secret)
-	if err != nil {
-		panic("builtin: a key of a wrong length: " + err.Error())
-	}
-	aead, err := cipher.NewGCM(block)
-	if err != nil {
-		panic("builtin: no cipher: " + err.Error())
-	}
-	name := digest(secret, "name", "")
-	return key{name: hex.EncodeToString(name[:4]), nonces: digest(secret, "nonces", ""), aead: aead}
-}
-
-// digest sums two texts up in a way that only whoever has the key can.
-func digest(key []byte, a, b string) []byte {
-	h := hmac.New(sha256.New, key)
-	fmt.Fprintf(h, "%d %s%s", len(a), a, b)
-	return h.Sum(nil)
-}
-
-// Seal gives the form in which the value of a secret is stored, which is of no use under
-// another name. The nonce is made of name and value, so that the same secret is sealed to
-// the same text: a request that is repeated is known by its content.
-func (k *Keys) Seal(name, value string) (sealed string, err error) {
-	if k == nil {
+	case k == nil:
 		return "", ErrNoKeys
+	case k.cluster != nil && k.keyRequired():
+		primary = k.cluster.Ring().Primary()
+	case k.secretKeys != nil:
+		primary = k.secretKeys.Primary()
+	default:
+		return "", errKeyNotRequired
 	}
-	by := &k.all[0]
-	nonce := digest(by.nonces, name, value)[:by.aead.NonceSize()]
-	box := by.aead.Seal(nonce, nonce, []byte(value), []byte(name))
-	return by.name + "." + base64.RawStdEncoding.EncodeToString(box), nil
+	c := newSecretCipher(primary)
+	nonce := digest(c.nonces, name, value)[:c.aead.NonceSize()]
+	box := c.aead.Seal(nonce, nonce, []byte(value), []byte(name))
+	return c.id + "." + base64.RawStdEncoding.EncodeToString(box), nil
 }
 
-// Open gives the value of a secret that Seal has made of it on any node. An error says
-// what is wrong without any part of the value.
-func (k *Keys) Open(name, sealed string) (value string, err error) {
-	known, err := k.find(name, sealed)
+// Open returns the value of a secret that Seal has encrypted on any node. Errors contain no part of the value.
+func (k *Keys) Open(name, encrypted string) (value string, err error) {
+	c, err := k.find(name, encrypted)
 	if err != nil {
 		return "", err
 	}
-	_, text, _ := strings.Cut(sealed, ".")
+	_, text, _ := strings.Cut(encrypted, ".")
 	box, err := base64.RawStdEncoding.DecodeString(text)
-	if n := known.aead.NonceSize(); err == nil && len(box) >= n {
-		if plain, err := known.aead.Open(nil, box[:n], box[n:], []byte(name)); err == nil {
+	if n := c.aead.NonceSize(); err == nil && len(box) >= n {
+		if plain, err := c.aead.Open(nil, box[:n], box[n:], []byte(name)); err == nil {
 			return string(plain), nil
 		}
 	}
 	return "", fmt.Errorf("secret %s is damaged: set it again", name)
 }
 
-// Check says why a secret cannot be opened if its key is missing here. It is quick.
-func (k *Keys) Check(name, sealed string) error {
-	_, err := k.find(name, sealed)
+// Check returns an error if this node lacks the key of a secret. It does not decrypt the secret.
+func (k *Keys) Check(name, encrypted string) error {
+	_, err := k.find(name, encrypted)
 	return err
 }
 
-func (k *Keys) find(name, sealed string) (key, error) {
+func (k *Keys) find(name, encrypted string) (secretCipher, error) {
 	if k == nil {
-		return key{}, fmt.Errorf("secret %s: %w", name, ErrNoKeys)
+		return secretCipher{}, fmt.Errorf("secret %s: %w", name, ErrNoKeys)
 	}
-	by, _, ok := strings.Cut(sealed, ".")
-	for _, x := range k.all {
-		if ok && x.name == by {
-			return x, nil
+	id := SecretKeyID(encrypted)
+	for _, c := range k.current() {
+		if c.id == id {
+			return c, nil
 		}
 	}
-	return key{}, fmt.Errorf("secret %s was encrypted with a key that this node does not have: give all nodes the same keys, or set the secret again", name)
+	return secretCipher{}, fmt.Errorf("secret %s was encrypted with a key that this node does not have: give all nodes the same keys, or set the secret again", name)
+}
+
+// current returns the ciphers for the current cluster ring.
+func (k *Keys) current() []secretCipher {
+	for {
+		set, ring := k.ciphers.Load(), k.cluster.Ring()
+		if set.ring == ring {
+			return set.all
+		}
+		k.ciphers.CompareAndSwap(set, k.newCipherSet(ring, set.all))
+	}
+}
+
+// newCipherSet keeps the previous ciphers, so a retired key decrypts until the process exits. If an operator
+// retires a key too early, tasks continue and the leader can still re-encrypt the secrets.
+func (k *Keys) newCipherSet(ring *keyring.Ring, previous []secretCipher) *cipherSet {
+	var candidates []secretCipher
+	for _, r := range []*keyring.Ring{ring, k.secretKeys} {
+		if r != nil {
+			for _, key := range r.Keys() {
+				candidates = append(candidates, newSecretCipher(key))
+			}
+		}
+	}
+	set := &cipherSet{ring: ring}
+	for _, c := range append(candidates, previous...) {
+		if len(set.all) < maxSecretKeys && !slices.ContainsFunc(set.all, func(x secretCipher) bool { return x.id == c.id }) {
+			set.all = append(set.all, c)
+		}
+	}
+	return set
+}
+
+func newSecretCipher(key keyring.Key) secretCipher {
+	block, err := aes.NewCipher(key.Secret())
+	if err != nil {
+		panic("builtin: create a cipher: " + err.Error())
+	}
+	aead, err := cipher.NewGCM(block)
+	if err != nil {
+		panic("builtin: create a cipher: " + err.Error())
+	}
+	return secretCipher{id: key.ID().String(), nonces: digest(key.Secret(), "nonces", ""), aead: aead}
+}
+
+// digest returns the HMAC of two strings.
+func digest(key []byte, a, b string) []byte {
+	h := hmac.New(sha256.New, key)
+	fmt.Fprintf(h, "%d %s%s", len(a), a, b)
+	return h.Sum(nil)
 }

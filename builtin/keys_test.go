@@ -4,15 +4,17 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/keyring"
 )
 
 func keys(t *testing.T, text string) *Keys {
 	t.Helper()
-	k, err := ParseKeys(text)
+	ring, err := keyring.Parse(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return k
+	return NewKeys(nil, ring, nil)
 }
 
 func TestKeysOpenWhatTheySealedUnderItsNameAlone(t *testing.T) {
@@ -64,16 +66,51 @@ func TestKeysAreReplacedOneAfterAnother(t *testing.T) {
 }
 
 func TestNodeWithoutKeysSaysSo(t *testing.T) {
-	none := keys(t, " \n# nothing yet\n")
+	none := NewKeys(nil, nil, nil)
 	if _, err := none.Seal("CARD", "s3cret"); !errors.Is(err, ErrNoKeys) {
 		t.Errorf("seal: got %v, want %v", err, ErrNoKeys)
 	}
 	if _, err := none.Open("CARD", "1.2"); !errors.Is(err, ErrNoKeys) {
 		t.Errorf("open: got %v, want %v", err, ErrNoKeys)
 	}
-	for _, text := range []string{"s3cret", RandomKey() + "A", RandomKey() + "\ns3cret", strings.Repeat(RandomKey()+",", maxKeys+1)} {
-		if k, err := ParseKeys(text); err == nil || strings.Contains(err.Error(), "s3cret") {
-			t.Errorf("keys %.60q: got %v, %v, want an error without a key in it", text, k, err)
+}
+
+// The ciphertext was computed independently from the format of releases 0.1.0 and 0.2.0.
+func TestSecretsKeepTheirStoredFormat(t *testing.T) {
+	const stored = "a7a1b6de.0Es/EbbqY/zY4Rt+zf9bsfSWW1/p2vpw/9/NSWbHGe3zmA"
+	k := keys(t, strings.Repeat("A", 43)+"=")
+	if got, err := k.Seal("CARD", "s3cret"); err != nil || got != stored {
+		t.Errorf("got %q, %v, want %q", got, err, stored)
+	}
+}
+
+func TestClusterKeyEncryptsOnceItIsRequired(t *testing.T) {
+	cluster, secretKeys, required := keyring.NewSource(keyring.Generate()), keyring.Generate(), false
+	isRequired := func() bool { return required }
+	k := NewKeys(cluster, secretKeys, isRequired)
+	before, _ := k.Seal("CARD", "s3cret")
+	if got, want := SecretKeyID(before), secretKeys.Primary().String(); got != want {
+		t.Errorf("before the key is required: got key %s, want the secret key %s, which all nodes have", got, want)
+	}
+	if _, err := NewKeys(cluster, nil, isRequired).Seal("CARD", "s3cret"); !errors.Is(err, errKeyNotRequired) {
+		t.Errorf("without a secret key: got %v, want %v", err, errKeyNotRequired)
+	}
+	required = true
+	first, _ := k.Seal("CARD", "s3cret")
+	if got, want := SecretKeyID(first), cluster.Ring().Primary().String(); got != want {
+		t.Errorf("got key %s, want the cluster key %s", got, want)
+	}
+	cluster.Replace(keyring.Generate())
+	second, _ := k.Seal("CARD", "s3cret")
+	if got, want := SecretKeyID(second), cluster.Ring().Primary().String(); got != want {
+		t.Errorf("after a rotation: got key %s, want %s", got, want)
+	}
+	for _, encrypted := range []string{before, first, second} {
+		if got, err := k.Open("CARD", encrypted); err != nil || got != "s3cret" {
+			t.Errorf("with key %s: got %q, %v", SecretKeyID(encrypted), got, err)
 		}
+	}
+	if err := NewKeys(cluster, secretKeys, isRequired).Check("CARD", first); err == nil {
+		t.Error("a restarted node still has the retired key")
 	}
 }

@@ -102,9 +102,9 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 		return nil, err
 	}
 	syncx.Notify(p.Members.changed)
-	id := p.Members.store.id
+	id := &p.Members.store.id
 	members := slices.DeleteFunc(p.Members.stored(), func(m Member) bool { return m.ID == from })
-	g := genesis{Cluster: id.Cluster, Genesis: id.Genesis, Members: append(members, a.Member)}
+	g := genesis{Cluster: id.Cluster, Genesis: id.Genesis, Members: append(members, a.Member), KeyRequired: p.KeyRequired()}
 	return wire.Marshal(admission{Admitted: true, Cluster: g, Incarnation: id.Incarnation})
 }
 

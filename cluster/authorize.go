@@ -55,7 +55,8 @@ func (a *authorizer) isRecentMember(id fsm.NodeID, key peer.Fingerprint) bool {
 
 // leaderless reports whether this node has had no leader for longer than a failover takes. The
 // leader may then be a node that joined while this one was down. Only the log can prove that, so the
-// node has to accept the log from a sender that it does not know.
+// node has to accept the log from a sender that it does not know. If the cluster requires its key, the
+// sender has proven the key in the handshake.
 func (a *authorizer) leaderless() bool {
 	if _, leader := a.raft.LeaderWithID(); leader != "" {
 		return false

@@ -40,6 +40,7 @@ type network interface {
 	Await(ctx context.Context, id fsm.NodeID) error
 	Admit(clusterID string, genesis [16]byte, incarnation uint8) error
 	Book() *peer.Book
+	KeyMismatches() []string
 }
 
 // founder brings a node into its first cluster. A fixed number of nodes find each
@@ -68,6 +69,9 @@ type founder struct {
 	hosts    map[string]string     // addresses of nodes that have one, with its id
 	silent   []string              // addresses where nobody answered the last look
 	without  *foundedError         // a cluster that was founded without this node
+
+	// mismatches describes the nodes of the last look that have no cluster key in common with this node.
+	mismatches []string
 }
 
 // promise asks a node to found a cluster with nobody else.
@@ -92,6 +96,8 @@ type genesis struct {
 	// Version is the newest that the programs of all members knew when they founded it; 0 from a
 	// program that does not tell, and for who joins later.
 	Version fsm.Version
+	// KeyRequired means that the cluster requires its cluster key.
+	KeyRequired bool
 }
 
 func newFounder(cfg Config, net network, ids *identities, was former, seed seedID, self func() Member, deps Deps) *founder {
@@ -195,13 +201,13 @@ func (f *founder) find(ctx context.Context) {
 	if len(addrs) > maxCandidates {
 		addrs = addrs[:maxCandidates]
 	}
-	answers := make([]peer.Hello, len(addrs))
+	answers, errs := make([]peer.Hello, len(addrs)), make([]error, len(addrs))
 	var wg sync.WaitGroup
 	for i, a := range addrs {
 		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, probeTime)
 			defer cancel()
-			answers[i], _ = f.net.Probe(ctx, a) // zero if nobody answers
+			answers[i], errs[i] = f.net.Probe(ctx, a) // zero if nobody answers
 		})
 	}
 	wg.Wait()
@@ -210,11 +216,15 @@ func (f *founder) find(ctx context.Context) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.looked, f.silent = true, nil
+	f.looked, f.silent, f.mismatches = true, nil, nil
 	clear(f.hosts)
 	clear(f.seen) // a node that lost its disk returns with another id
 	for i, a := range addrs {
-		f.metLocked(a, answers[i])
+		if mismatch, ok := errors.AsType[*peer.KeyMismatchError](errs[i]); ok {
+			f.mismatches = append(f.mismatches, mismatch.Error())
+		} else {
+			f.metLocked(a, answers[i])
+		}
 	}
 }
 
@@ -242,6 +252,8 @@ func (f *founder) blocked() error {
 	promised := f.ids.id.Promised
 	bound := !promised.IsZero() && promised != f.ids.id.Node
 	switch {
+	case len(f.mismatches) > 0: // such a node does not reveal whether it already belongs to a cluster
+		return errors.New(strings.Join(f.mismatches, "; "))
 	case bound && f.seen[promised] == "" && !f.net.Connected(promised):
 		return &lostFounderError{promised}
 	case bound && len(f.hosts) > 0:
@@ -318,6 +330,9 @@ func (f *founder) missing(found int) error {
 
 // whereNot names the addresses where nobody answers, as the rest of a sentence.
 func (f *founder) whereNot() string {
+	if mismatches := f.net.KeyMismatches(); len(mismatches) > 0 {
+		return ", and " + strings.Join(mismatches, "; ")
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
@@ -347,7 +362,7 @@ func (f *founder) group() []fsm.NodeID {
 // found collects the promises and makes the cluster.
 func (f *founder) found(ctx context.Context, group []fsm.NodeID) error {
 	self := f.self()
-	g := genesis{Members: []Member{self}, Version: f.cfg.newest()}
+	g := genesis{Members: []Member{self}, Version: f.cfg.newest(), KeyRequired: f.cfg.Keys != nil}
 	if p := f.promiseTo(self.ID, nil); !p.Given {
 		return errors.New(p.Reason)
 	}
@@ -429,6 +444,8 @@ func (f *founder) promiseTo(id fsm.NodeID, pledged []fsm.NodeID) pledge {
 		return pledge{Reason: "it is still checking its --join addresses for an existing cluster"}
 	case len(f.hosts) > 0:
 		return pledge{Reason: "it sees an existing cluster at " + strings.Join(slices.Sorted(maps.Keys(f.hosts)), ", ")}
+	case len(f.mismatches) > 0:
+		return pledge{Reason: "it sees a node with which it has no cluster key in common"}
 	case before == id:
 	case !before.IsZero() && !released:
 		return pledge{Reason: "it agreed to bootstrap a cluster with " + before.String() + ". If that node has lost its data directory, " + promiseRemedy}
@@ -457,12 +474,15 @@ func (f *founder) enter(g genesis, incarnation uint8, by fsm.NodeID) error {
 	if !by.IsZero() && f.ids.id.Promised != by {
 		return errors.New("it did not agree to bootstrap a cluster with this node")
 	}
+	if g.KeyRequired && f.cfg.Keys == nil {
+		return missingKeyError("this node was admitted to")
+	}
 	if err := f.ids.saveMembers(g.Members); err != nil {
 		return err
 	}
 	before := f.ids.id
 	f.ids.id.Cluster, f.ids.id.Genesis, f.ids.id.Admitted = g.Cluster, g.Genesis, true
-	f.ids.id.Incarnation = incarnation
+	f.ids.id.Incarnation, f.ids.id.KeyRequired = incarnation, g.KeyRequired
 	if f.joins() {
 		f.ids.id.Promised = fsm.NodeID{} // to no founder: see Parts.start
 	}
@@ -509,14 +529,14 @@ func (f *founder) accept(_ context.Context, from fsm.NodeID, b []byte) ([]byte, 
 
 // spread tells the members of the cluster that they are, until each has answered or ctx
 // ends. A node that was told already says so without harm.
-func (f *founder) spread(ctx context.Context, members []Member) {
+func (f *founder) spread(ctx context.Context, members []Member, keyRequired bool) {
 	f.mu.Lock()
-	id, version := f.ids.id, f.began.Version
+	id, version := &f.ids.id, f.began.Version
 	f.mu.Unlock()
 	if id.Promised != id.Node {
 		return // another node founded the cluster
 	}
-	b, err := wire.Marshal(genesis{Cluster: id.Cluster, Genesis: id.Genesis, Members: members, Version: version})
+	b, err := wire.Marshal(genesis{Cluster: id.Cluster, Genesis: id.Genesis, Members: members, Version: version, KeyRequired: keyRequired})
 	if err != nil {
 		f.log.Error("failed to send the initial configuration", "err", err)
 		return

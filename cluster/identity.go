@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"sync"
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
@@ -44,6 +45,8 @@ type Identity struct {
 	// Alone says that a program without a witness wrote this: the first version raises Boot
 	// before it looks at the rest, which it may refuse.
 	Alone bool
+	// KeyRequired means that the node's cluster requires its cluster key.
+	KeyRequired bool
 }
 
 // witnessed stands in what is stored of Boot, above the 32 bits that the first version reads
@@ -67,14 +70,15 @@ type Member struct {
 }
 
 // identities keeps the identity of a node and what it knows of the members. It is used
-// by one goroutine at a time.
+// by one goroutine at a time, except that require and requireKey may run concurrently.
 type identities struct {
 	fs    disk.FS
 	id    Identity
 	fresh bool     // made in this start
 	nonce [16]byte // of this start
 
-	format uint16 // version in the header of the identity file; 0 stands for 1
+	mu     sync.Mutex // held by require and requireKey
+	format uint16     // version in the header of the identity file; 0 stands for 1
 }
 
 // readIdentity reads the identity of a folder, or makes one for an empty folder. It
@@ -160,12 +164,26 @@ func (s *identities) create() error {
 
 // save makes the identity durable.
 func (s *identities) save() error {
-	return writeSealed(s.fs, identityFile, identityMagic, max(s.format, 1), s.id.encode())
+	format := max(s.format, 1)
+	if s.id.KeyRequired { // an older binary must exit, because it would not demand the key
+		format = max(format, uint16(fsm.AccessControl))
+	}
+	return writeSealed(s.fs, identityFile, identityMagic, format, s.id.encode())
+}
+
+// requireKey records durably that the cluster requires its key.
+func (s *identities) requireKey() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.id.KeyRequired = true
+	return s.save()
 }
 
 // require makes binaries that do not support a State version refuse the identity file. The layout of
 // the file stays the same. Binaries up to Version7 read format 1 only, so lower versions are not recorded.
 func (s *identities) require(v fsm.Version) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	before := s.format
 	if v <= fsm.Version7 || uint16(v) <= before {
 		return nil
@@ -188,6 +206,9 @@ func (i *Identity) encode() []byte {
 	w.Uint(uint64(i.Boot) | witnessed)
 	w.Bool(i.Admitted)
 	w.Node(i.Promised)
+	if i.KeyRequired {
+		w.Bool(true)
+	}
 	return w.Buf
 }
 
@@ -202,6 +223,7 @@ func (i *Identity) decode(b []byte) error {
 	i.Boot, i.Alone = uint32(boot), boot < witnessed
 	i.Admitted = r.Byte() == 1
 	i.Promised = r.Node()
+	i.KeyRequired = len(r.Rest) > 0 && r.Byte() == 1
 	if r.Err != nil || len(r.Rest) != 0 || len(seed) != ed25519.SeedSize {
 		return &guard.Damaged{File: identityFile, Offset: -1, What: "its fields are inconsistent"}
 	}

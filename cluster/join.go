@@ -27,6 +27,8 @@ type former struct {
 	node  fsm.NodeID         // zero for none
 	key   ed25519.PrivateKey // nil when it was lost
 	peers []string           // the addresses of the other nodes
+
+	keyRequired bool // the cluster required its key
 }
 
 func (x *former) encode() []byte {
@@ -38,6 +40,9 @@ func (x *former) encode() []byte {
 		w.Bytes(x.key.Seed())
 	}
 	w.Texts(x.peers)
+	if x.keyRequired {
+		w.Bool(true)
+	}
 	return w.Buf
 }
 
@@ -56,6 +61,7 @@ func readFormer(fsys disk.FS) (x former, err error) {
 		x.key = ed25519.NewKeyFromSeed(seed)
 	}
 	x.peers = r.Texts()
+	x.keyRequired = len(r.Rest) > 0 && r.Byte() == 1
 	return x, r.Err
 }
 

@@ -224,6 +224,7 @@ func (l *Leadership) begin(ctx context.Context, term uint64) {
 	if c := l.raise(); c != nil { // so that a new cluster never works by an old version
 		cs = append(cs, c)
 	}
+	cs = l.enforceFromBootstrap(cs)
 	if len(cs) > 1 || l.replica.since(fsm.IDsAreSeeded) { // every member can read it
 		first.Seed = newIDSeed()
 	}

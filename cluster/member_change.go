@@ -66,6 +66,9 @@ func (m *Members) Token(ctx context.Context, life time.Duration) (string, error)
 		return "", &fsm.Rejection{Code: fsm.Conflict, Message: notUpgraded}
 	}
 	token := rand.Text()
+	if m.keyRequired.isSet() {
+		token = keyTokenPrefix + token
+	}
 	c := &fsm.Command{Body: &fsm.PutToken{Hash: sha256.Sum256([]byte(token)), Life: fsm.Millis(life.Milliseconds())}}
 	if err := fsm.Validate(c); err != nil {
 		return "", err

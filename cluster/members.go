@@ -16,6 +16,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/snap"
 	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/keyring"
 )
 
 const (
@@ -50,6 +51,8 @@ type Members struct {
 	snaps    *snap.Store
 	archive  *archive.Archive
 
+	keyRequired latch // see Parts.KeyRequired
+
 	config atomic.Pointer[[]raft.Server] // as last asked of raft
 
 	changed chan struct{} // capacity 1: what State wants of the members has changed
@@ -73,8 +76,12 @@ type health struct {
 	Snapshot   SnapshotMark      // none from nodes before it was told
 	History    *archive.Coverage // none from release 0.2.0
 	NoBackups  bool              // false from older versions, which do not report it
-	at         time.Time
-	current    bool // keepsUp, when it reported
+	// KeyIDs and StateVersion are empty in reports from versions without cluster keys.
+	KeyIDs       []keyring.ID // the primary key is the first
+	StateVersion fsm.Version  // of the State that the node has applied
+
+	at      time.Time
+	current bool // keepsUp, when it reported
 }
 
 // SnapshotMark names the newest snapshot of a node. What is not known is 0.
@@ -118,7 +125,8 @@ type MemberStatus struct {
 	Waits      string         // why it is not yet that, as the rest of a sentence
 	History    archive.Status // that it lacks
 
-	NewestVersion fsm.Version // highest State version that it supports; 0 while it is not connected
+	NewestVersion fsm.Version  // highest State version that it supports; 0 while it is not connected
+	KeyIDs        []keyring.ID // of its cluster keys as last reported, starting with the primary key
 }
 
 // servers is the latest configuration.
@@ -154,6 +162,17 @@ func (m *Members) others() []fsm.NodeID {
 	for _, s := range m.servers() {
 		if id, err := fsm.ParseNodeID(string(s.ID)); err == nil && id != m.self {
 			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// allOthers is others, plus the admitted nodes that are not in Raft's configuration yet.
+func (m *Members) allOthers() []fsm.NodeID {
+	ids := m.others()
+	for x := range m.replica.View().Members() {
+		if x.Role != fsm.Removed && x.ID != m.self && !slices.Contains(ids, x.ID) {
+			ids = append(ids, x.ID)
 		}
 	}
 	return ids
@@ -240,6 +259,7 @@ func (m *Members) tell(others ...fsm.NodeID) {
 		Wall: m.clock.Wall().UnixMilli(), Applied: m.replica.Applied(),
 		ClientAddr: m.ownClientAddr(), PeerAddr: m.peerAddr(), Version: m.version, Room: m.space.Room(), Met: m.met(),
 		Snapshot: m.snapshot(), History: m.archive.Coverage(m.replica.Applied()), NoBackups: !m.cfg.Backups,
+		KeyIDs: m.keyIDs(), StateVersion: fsm.Version(m.replica.version.Load()),
 	})
 	if err != nil {
 		m.log.Error("failed to send health report", "err", err)
@@ -365,10 +385,10 @@ func (m *Members) Status() Status {
 			Leader: id == leader, Self: id == m.self, Alive: !h.at.IsZero() && now.Sub(h.at) < aliveFor, Applied: h.Applied,
 			Room: h.Room, Snapshot: h.Snapshot, Role: wanted.Member(id).Role, Waits: wanted.Waits[id], NewestVersion: m.supported(id),
 		}
-		e.History = holdings.Of(id)
+		e.History, e.KeyIDs = holdings.Of(id), h.KeyIDs
 		if e.Self {
 			e.ClientAddr, e.PeerAddr, e.Version = m.ownClientAddr(), m.peerAddr(), m.version
-			e.Alive, e.Applied, e.Room, e.Snapshot = true, s.Applied, m.space.Room(), own
+			e.Alive, e.Applied, e.Room, e.Snapshot, e.KeyIDs = true, s.Applied, m.space.Room(), own, m.keyIDs()
 		}
 		if e.Applied < s.Committed {
 			e.Lag = s.Committed - e.Applied

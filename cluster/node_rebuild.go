@@ -103,7 +103,7 @@ func wasRebuilt(fsys disk.FS) (bool, error) {
 func formerIdentity(fsys disk.FS) (x former, err error) {
 	ids := &identities{fs: fsys}
 	if body, err := readSealed(fsys, identityFile, identityMagic, identityVersion); err == nil && ids.id.decode(body) == nil && ids.id.Admitted {
-		x.node, x.key = ids.id.Node, ids.id.Key
+		x.node, x.key, x.keyRequired = ids.id.Node, ids.id.Key, ids.id.KeyRequired
 	}
 	members, err := ids.loadMembers()
 	if err != nil {

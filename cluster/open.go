@@ -76,6 +76,8 @@ type Parts struct {
 	once       sync.Once          // of Close
 
 	authorizer atomic.Pointer[authorizer] // nil until Raft runs
+
+	keyRequired latch // set once the identity file records that the cluster key is required
 }
 
 // Open builds a node from what its folder holds. A node that belongs to no cluster yet
@@ -93,7 +95,10 @@ func Open(ctx context.Context, cfg Config, deps Deps) (_ *Parts, err error) {
 			return nil, fmt.Errorf("open %s: %w", cfg.Dir, err)
 		}
 	}
-	p := &Parts{cfg: cfg, deps: deps, closing: make(chan struct{}), ended: make(chan struct{})}
+	if err = checkKeyPresent(cfg); err != nil {
+		return nil, err
+	}
+	p := &Parts{cfg: cfg, deps: deps, closing: make(chan struct{}), ended: make(chan struct{}), keyRequired: make(latch)}
 	defer func() {
 		if err != nil {
 			if disk.IsNoSpace(err) {
@@ -143,6 +148,9 @@ func Open(ctx context.Context, cfg Config, deps Deps) (_ *Parts, err error) {
 // begin raises the boot of a node, once all that its folder holds is read and found to be
 // what the node left there.
 func (p *Parts) begin(ids *identities) (err error) {
+	if err := p.checkSeedKey(); err != nil {
+		return err
+	}
 	if p.witness, err = readWitness(p.cfg.FS, p.Guard); err != nil {
 		return err
 	}
@@ -217,7 +225,7 @@ func (p *Parts) connect(ids *identities) error {
 	}
 	var err error
 	p.Net, err = peer.New(peer.Config{
-		Identity: pid, Book: book, Log: p.deps.Log, Addr: p.cfg.PeerListen,
+		Identity: pid, Book: book, Log: p.deps.Log, Addr: p.cfg.PeerListen, Keys: p.cfg.Keys, KeyRequired: p.demandsProof(&id),
 		Listen: p.deps.Listen, Dial: p.deps.Dial, Heartbeat: p.cfg.Timing.Heartbeat,
 		MinVersion: uint16(fsm.Version1), MaxVersion: uint16(p.cfg.newest()),
 		Admitted:  func() bool { return p.founder.isAdmitted() },
@@ -319,6 +327,7 @@ func (p *Parts) alarm(a peer.Alarm) {
 // enter opens the stores of a node that belongs to a cluster, and its way to the others.
 func (p *Parts) enter(ctx context.Context, ids *identities) error {
 	id := ids.id
+	p.adoptKeyRequirement(&id)
 	if p.stores.log == nil { // it has just founded its cluster, or joined one
 		var err error
 		if p.members, err = ids.loadMembers(); err != nil {
@@ -372,7 +381,7 @@ func (p *Parts) build(ids *identities) error {
 	p.Members = &Members{
 		self: id.Node, cfg: p.cfg, links: p.Net, log: log, lead: p.Leadership, replica: p.Replica, proposer: p.Proposer, clock: p.Clock,
 		version: p.deps.Version, peerAddr: p.peerAddr, suggest: p.Net.Book().Suggest, cluster: p.Cluster, known: map[fsm.NodeID]Member{}, heard: map[fsm.NodeID]health{}, store: ids,
-		changed: make(chan struct{}, 1), snaps: p.stores.snaps,
+		changed: make(chan struct{}, 1), snaps: p.stores.snaps, keyRequired: p.keyRequired,
 	}
 	for _, m := range members {
 		p.Members.known[m.ID] = m

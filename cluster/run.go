@@ -79,7 +79,8 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	wg.Go(func() { p.commits.run(ctx) })
 	wg.Go(func() { p.Activity.run(ctx) })
 	wg.Go(func() { p.Activity.backfill(ctx) })
-	wg.Go(func() { p.founder.spread(ctx, p.Members.stored()) })
+	wg.Go(func() { p.founder.spread(ctx, p.Members.stored(), p.KeyRequired()) })
+	wg.Go(func() { p.awaitKeyRequirement(ctx) })
 	wg.Go(func() { p.steer(ctx) })
 	wg.Go(func() { p.Eraser.run(ctx) })
 	wg.Go(func() { p.Replica.pack(ctx) })
@@ -116,9 +117,9 @@ func Ready(p *Parts) error {
 	left := p.replay.left(p.Replica.Applied(), p.Replica.each())
 	if id, _ := p.Leadership.Leader(); id.IsZero() {
 		if left != "" {
-			return fmt.Errorf("%w, and the log is not applied: %s", fsm.ErrNoLeader, left)
+			return fmt.Errorf("%w, and the log is not applied: %s", p.noLeaderError(), left)
 		}
-		return fsm.ErrNoLeader
+		return p.noLeaderError()
 	}
 	if left != "" && p.Raft.CommitIndex() > p.Replica.Applied() { // else the leader's log is shorter
 		return errors.New(Applying + left)

@@ -50,13 +50,7 @@ func (l *Leadership) raise() *fsm.Command {
 // One that is not connected may return with an older binary, which would have to stop at the entry.
 // The exception is a node that has just bootstrapped the cluster with a new binary.
 func (l *Leadership) upgradeBlockers(to fsm.Version) []fsm.NodeID {
-	ids := l.members.others()
-	for m := range l.replica.View().Members() { // an admitted node enters Raft's configuration later
-		if m.Role != fsm.Removed && m.ID != l.self && !slices.Contains(ids, m.ID) {
-			ids = append(ids, m.ID)
-		}
-	}
-	return slices.DeleteFunc(ids, func(id fsm.NodeID) bool {
+	return slices.DeleteFunc(l.members.allOthers(), func(id fsm.NodeID) bool {
 		if h, up := l.links.Remote(id); up {
 			return fsm.Version(h.MaxVersion) >= to
 		}

@@ -27,6 +27,10 @@ func (c *cluster) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv1.C
 		Position:      position(v).String(),
 		StateVersion:  uint32(v.Version()),
 		NewestVersion: uint32(fsm.Newest),
+		KeyRequired:   st.KeyRequired,
+	}
+	for _, k := range st.Keys {
+		resp.ClusterKeys = append(resp.ClusterKeys, &apiv1.ClusterKey{Id: k.ID, InUse: k.InUse})
 	}
 	if c.s.deps.History != nil {
 		u := c.s.deps.History.Usage()
@@ -60,6 +64,7 @@ func (c *cluster) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv1.C
 			SnapshotIndex: m.SnapshotIndex,
 			SnapshotTime:  instant(m.SnapshotTime),
 			NewestVersion: uint32(m.NewestVersion),
+			KeyIds:        m.KeyIDs,
 		})
 	}
 	return resp, nil

@@ -82,6 +82,16 @@ type ClusterStatus struct {
 	Term      uint64
 	Committed uint64
 	Members   []Member
+	// KeyRequired means that every peer must prove the cluster key.
+	KeyRequired bool
+	Keys        []ClusterKey // empty on a node without a cluster key
+}
+
+// ClusterKey is a key that a member has, or that encrypts a stored secret.
+type ClusterKey struct {
+	ID string
+	// InUse lists the reasons not to retire the key. It is empty if the running cluster no longer needs the key.
+	InUse []string
 }
 
 // Member is one node of the cluster.
@@ -108,6 +118,7 @@ type Member struct {
 	// NewestVersion is the highest State version that it supports, 0 while it is not connected.
 	NewestVersion fsm.Version
 	History       HistoryStatus // the archived executions that it lacks
+	KeyIDs        []string      // of its cluster keys, starting with the primary key
 }
 
 // Overview knows what goes on at all nodes and is no part of State. It is called by many goroutines

@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/keyring"
 )
 
 // machine is a cluster of one in memory: every command is an entry of its own, applied
@@ -58,13 +59,7 @@ type parking struct {
 
 var testNode = fsm.NodeID{1}
 
-func newKeys() *builtin.Keys {
-	k, err := builtin.ParseKeys(builtin.RandomKey())
-	if err != nil {
-		panic(err)
-	}
-	return k
-}
+func newKeys() *builtin.Keys { return builtin.NewKeys(nil, keyring.Generate(), nil) }
 
 func newMachine() *machine {
 	return &machine{

@@ -8,4 +8,5 @@
 //
 // Packets go by UDP. Streams, which memberlist needs for the full exchange on
 // joining, go over the connections of peers, so that one port serves both.
+// Once the cluster key is required, packets are encrypted and authenticated with it.
 package gossip

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/pawlhq/pawl/fsm/types"
+	"github.com/pawlhq/pawl/keyring"
 )
 
 const (
@@ -53,7 +54,12 @@ type Config struct {
 	// Streams carries what is no packet. Nil uses TCP on the same port, for a
 	// node whose peer listener is elsewhere.
 	Streams Streams
-	Log     *slog.Logger
+	// Keys holds the cluster key, or is nil. While KeyRequired returns true, the node encrypts its
+	// packets and drops all packets that it cannot decrypt. KeyRequired must be set if Keys is.
+	Keys        *keyring.Source
+	KeyRequired func() bool
+
+	Log *slog.Logger
 	// OnPeer is told of each node that is heard of anew, or says something new.
 	// It must not block, nor call back into the Gossip.
 	OnPeer func(Meta)
@@ -109,6 +115,9 @@ func Start(c Config) (*Gossip, error) {
 	mc.Logger = log.New(logWriter{c.Log}, "", 0)
 	mc.MsgpackUseNewTimeFormat = true
 	mc.TCPTimeout = streamTimeout
+	if c.Keys != nil {
+		mc.UDPBufferSize -= packetOverhead
+	}
 	if g.list, err = memberlist.Create(mc); err != nil {
 		return nil, errors.Join(fmt.Errorf("start gossip: %w", err), t.Shutdown())
 	}

@@ -23,6 +23,7 @@ const (
 // transport carries memberlist's packets by UDP and its streams by Streams.
 type transport struct {
 	udp     *net.UDPConn
+	cipher  packetCipher
 	streams Streams
 	packets chan *memberlist.Packet
 	conns   chan net.Conn
@@ -45,7 +46,7 @@ func newTransport(c Config) (*transport, error) {
 		return nil, err
 	}
 	t := &transport{
-		udp: udp, streams: streams, packets: make(chan *memberlist.Packet),
+		udp: udp, cipher: packetCipher{c.Keys, c.KeyRequired}, streams: streams, packets: make(chan *memberlist.Packet),
 		conns: make(chan net.Conn), done: make(chan struct{}),
 	}
 	t.wg.Go(t.receive)
@@ -95,7 +96,11 @@ func (t *transport) receive() {
 		if err != nil || n == 0 {
 			continue // an ICMP answer to an earlier packet; the socket is well
 		}
-		p := &memberlist.Packet{Buf: append([]byte(nil), buf[:n]...), From: from, Timestamp: time.Now()}
+		contents := t.cipher.decrypt(buf[:n])
+		if len(contents) == 0 {
+			continue
+		}
+		p := &memberlist.Packet{Buf: append([]byte(nil), contents...), From: from, Timestamp: time.Now()}
 		select {
 		case t.packets <- p:
 		case <-t.done:
@@ -169,7 +174,7 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	_, err = t.udp.WriteTo(b, to)
+	_, err = t.udp.WriteTo(t.cipher.encrypt(b), to)
 	return time.Now(), err
 }
 

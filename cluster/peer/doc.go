@@ -6,6 +6,9 @@
 // incarnation agree, and no second process with the same id is alive. An
 // address proves nothing; it is only where to try.
 //
+// A node with a cluster key proves it with each Hello. A node that requires the
+// key refuses every peer without a proof before it reads or reveals anything else.
+//
 // What runs on the connections:
 //
 //   - Call, Cast and Handle carry small messages over one link a pair of nodes.

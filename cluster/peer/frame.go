@@ -18,6 +18,7 @@ const (
 	kindAnswer             // the payload answers the call
 	kindFailed             // the handler's error, as text
 	kindTurned             // no handler ran, and why, as text
+	kindProofs             // the proofs of the sender's current cluster keys
 )
 
 // What nodes say to each other.

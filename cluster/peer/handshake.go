@@ -79,14 +79,15 @@ func (n *Net) serve(raw net.Conn) (err error) {
 	if err := t.Handshake(); err != nil {
 		return fmt.Errorf("handshake: %w", err)
 	}
-	class := Class(t.ConnectionState().NegotiatedProtocol)
-	first, err := readHello(t)
+	c, err := n.newConn(t, raw, raw.RemoteAddr().String(), false)
 	if err != nil {
 		return err
 	}
-	c := &conn{Conn: t, raw: raw, net: n, class: class, addr: raw.RemoteAddr().String(), hello: first.Hello}
+	if err := n.acceptHello(c); err != nil {
+		return err
+	}
 	no := n.judge(c, types.NodeID{})
-	if err := writeHello(t, reply{Hello: n.hello(first.Hello.From), Refused: no}); err != nil {
+	if err := c.sendHello(reply{Hello: n.hello(c.hello.From), Refused: no}); err != nil {
 		return err
 	}
 	if no != 0 {
@@ -95,7 +96,7 @@ func (n *Net) serve(raw net.Conn) (err error) {
 	if err := raw.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
-	if class == ClassLink && first.Hello.To.IsZero() {
+	if c.class == ClassLink && c.hello.To.IsZero() {
 		return raw.Close() // a probe has what it wanted
 	}
 	return n.take(c)
@@ -133,7 +134,8 @@ func (n *Net) reach(ctx context.Context, id types.NodeID, class Class) (*conn, e
 			return c, nil
 		}
 		var no *RefusedError
-		if errors.As(e, &no) && no.Reason == RefusedAddressee {
+		var mismatch *KeyMismatchError
+		if errors.As(e, &no) && no.Reason == RefusedAddressee || errors.As(e, &mismatch) && mismatch.Peer != id {
 			n.book.astray(id, addr)
 		}
 		if told == nil || !told.Reason.identity() {
@@ -173,14 +175,13 @@ func (n *Net) connect(ctx context.Context, id types.NodeID, class Class, addr st
 	if err := t.Handshake(); err != nil {
 		return nil, fmt.Errorf("greet %s: %w", addr, err)
 	}
-	if err := writeHello(t, reply{Hello: n.hello(id)}); err != nil {
+	if c, err = n.newConn(t, raw, addr, true); err != nil {
 		return nil, fmt.Errorf("greet %s: %w", addr, err)
 	}
-	r, err := readHello(t)
+	r, err := n.exchangeHellos(c, id)
 	if err != nil {
 		return nil, fmt.Errorf("greet %s: %w", addr, err)
 	}
-	c = &conn{Conn: t, raw: raw, net: n, class: class, addr: addr, hello: r.Hello, dialed: true}
 	if r.Refused != 0 {
 		return nil, n.refused(c, r.Refused)
 	}
@@ -194,7 +195,8 @@ func (n *Net) connect(ctx context.Context, id types.NodeID, class Class, addr st
 }
 
 // Probe asks addr who listens there. The key behind the answer is proven, but
-// nothing else: the node may belong to another cluster.
+// nothing else: the node may belong to another cluster. The error wraps a
+// *KeyMismatchError if either node requires a cluster key that the other lacks.
 func (n *Net) Probe(ctx context.Context, addr string) (Hello, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
@@ -303,7 +305,8 @@ func belongs(id Identity, h Hello) Refusal {
 }
 
 // refuse makes the error of a connection this node refused, and raises the
-// alarm if a person should know.
+// alarm if a person should know. If the cluster key is required, the peer has
+// proven it, so a process without the key cannot stop this node.
 func (n *Net) refuse(c *conn, no Refusal) error {
 	err := &RefusedError{Peer: c.hello.From, Addr: c.addr, Reason: no, Hello: c.hello}
 	if no.identity() || no == RefusedLive {

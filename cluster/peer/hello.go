@@ -75,6 +75,7 @@ const (
 	RefusedDuplicate                      // the pair has a link already
 	RefusedBusy                           // too many connections
 	RefusedNotMember                      // Config.Authorize does not allow the sender
+	RefusedClusterKey                     // the sender did not prove the cluster key
 )
 
 var refusals = map[Refusal]string{
@@ -93,6 +94,7 @@ var refusals = map[Refusal]string{
 	RefusedDuplicate:   "the two nodes are already connected",
 	RefusedBusy:        "too many connections",
 	RefusedNotMember:   "the sender is not a known member of the cluster",
+	RefusedClusterKey:  "the two nodes have no cluster key in common",
 }
 
 // String says the refusal in words.
@@ -148,6 +150,10 @@ func (a Alarm) ExitCode() int { return guard.ExitIdentity }
 type reply struct {
 	Hello   Hello   `codec:"hello"`
 	Refused Refusal `codec:"no"`
+	// Proofs has one proof for each of the sender's cluster keys; see proof.go.
+	Proofs []byte `codec:"proofs,omitempty"`
+	// ProofOnly means that the sender withholds the rest of its Hello until it has verified the receiver's proof.
+	ProofOnly bool `codec:"only,omitempty"`
 }
 
 // writeHello sends r as one frame: its length in four bytes, then msgpack.

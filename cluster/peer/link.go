@@ -346,6 +346,8 @@ func (l *link) read() error {
 		case kindNone:
 		case kindHealth:
 			err = l.heard(payload)
+		case kindProofs:
+			err = l.receiveProofs(payload)
 		case kindAnswer, kindFailed, kindTurned:
 			l.settle(h, payload)
 		default:

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm/types"
+	"github.com/pawlhq/pawl/keyring"
 	"github.com/pawlhq/pawl/syncx"
 )
 
@@ -43,6 +44,11 @@ type Config struct {
 	Identity Identity
 	Book     *Book
 	Log      *slog.Logger
+
+	// Keys holds the cluster keys that this node proves to its peers. It is nil for a node without one.
+	Keys *keyring.Source
+	// KeyRequired makes the node refuse every peer that does not prove one of Keys.
+	KeyRequired bool
 
 	// Addr is where to listen, as Listen understands it.
 	Addr string
@@ -112,6 +118,9 @@ type Net struct {
 	onDead   []func(types.NodeID)
 	doubted  doubt
 
+	keyRequired atomic.Bool
+	mismatches  mismatches
+
 	idMu sync.RWMutex
 	id   Identity
 	cert *tls.Certificate
@@ -129,7 +138,7 @@ func New(cfg Config) (*Net, error) {
 	if cfg.Book == nil || cfg.Log == nil {
 		return nil, errors.New("new peer network: an address book and a logger are required")
 	}
-	cert, err := certificate(cfg.Identity)
+	cert, err := cfg.certificate(cfg.Identity)
 	if err != nil {
 		return nil, fmt.Errorf("new peer network: %w", err)
 	}
@@ -140,6 +149,7 @@ func New(cfg Config) (*Net, error) {
 		conns: make(map[*conn]struct{}), streams: make(map[Class]*Stream),
 	}
 	n.calls.New = newCall
+	n.keyRequired.Store(cfg.KeyRequired)
 	n.tls = tlsConfig(classes, n.certificate)
 	n.peers.Store(&map[types.NodeID]*peer{})
 	n.base, n.stop = context.WithCancel(context.Background())
@@ -177,6 +187,15 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
+// certificate returns the node's certificate. With a cluster key it omits the cluster id, because
+// peers receive the certificate before they prove the key.
+func (c Config) certificate(id Identity) (*tls.Certificate, error) {
+	if c.Keys != nil {
+		id.ClusterID = ""
+	}
+	return certificate(id)
+}
+
 // Addr is where the Net listens.
 func (n *Net) Addr() net.Addr { return n.listener.Addr() }
 
@@ -210,6 +229,7 @@ func (n *Net) Run(ctx context.Context) error {
 		n.runPeerLocked(p)
 	}
 	n.mu.Unlock()
+	n.wg.Go(n.watchKeys)
 	err := n.accept()
 	n.close()
 	n.wg.Wait()
@@ -261,7 +281,7 @@ func (n *Net) Hold(ids ...types.NodeID) error {
 func (n *Net) Admit(clusterID string, genesis [16]byte, incarnation uint8) error {
 	id := n.identity()
 	id.ClusterID, id.Genesis, id.Incarnation = clusterID, genesis, incarnation
-	cert, err := certificate(id)
+	cert, err := n.cfg.certificate(id)
 	if err != nil {
 		return fmt.Errorf("admit: %w", err)
 	}

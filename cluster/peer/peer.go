@@ -213,6 +213,7 @@ func (n *Net) start(p *peer, c *conn, dialed bool) {
 		c.Close()
 		return
 	}
+	l.sendProofs() // the ring may have changed since the handshake
 	n.wg.Go(func() {
 		err := l.run()
 		n.log.Debug("peer connection closed", "peer", p.id, "dialed", dialed, "err", err)

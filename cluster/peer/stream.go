@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -27,6 +28,9 @@ type conn struct {
 	dialed bool
 	hello  Hello       // of the other side
 	key    Fingerprint // that the other side proved in the handshake
+
+	exporter []byte                 // the TLS exporter value, which binds proofs to this connection
+	proofs   atomic.Pointer[[]byte] // the other side's latest proofs of its cluster keys
 }
 
 // authorized reports whether the other side may use the connection now.
@@ -191,6 +195,9 @@ func (n *Net) keep(c *conn) error {
 	defer n.mu.Unlock()
 	if n.closed {
 		return errClosed
+	}
+	if n.lacksProof(c) { // the requirement or the ring changed during the handshake
+		return errors.New(RefusedClusterKey.String())
 	}
 	with := 0
 	for other := range n.conns {

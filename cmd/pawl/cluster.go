@@ -2,8 +2,8 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -36,11 +36,7 @@ func newClusterStatus(g *globals) *cobra.Command {
 					return printJSON(cmd, res)
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "cluster %s, term %d, applied %d, committed %d\n\n", res.ClusterId, res.Term, res.Applied, res.Committed)
-				t := newTable(cmd.OutOrStdout(), "NODE", "ROLE", "ALIVE", "CLIENT", "PEER", "APPLIED", "DISK FREE")
-				for _, m := range res.Members {
-					t.row(m.NodeId, role(m), yesNo(m.Alive), m.ClientAddress, m.PeerAddress, strconv.FormatUint(m.Applied, 10), room(m))
-				}
-				if err := t.flush(); err != nil {
+				if err := errors.Join(printMembers(cmd, res.Members), printClusterKeys(cmd, res)); err != nil {
 					return err
 				}
 				if h := res.History; h != nil && h.Executions > 0 {

@@ -64,7 +64,8 @@ func TestPageOfSettingsHasEverySetting(t *testing.T) {
 
 // withoutFlag describes the settings that have no flag, because every user of the machine could read a flag.
 var withoutFlag = map[string]string{
-	"secret_key": "the keys for secrets themselves, comma separated; in place of `secret_key_file`",
+	"cluster_key": "the cluster keys themselves, comma separated; in place of the file `cluster.key`",
+	"secret_key":  "the keys for secrets themselves, comma separated; in place of `secret_key_file`",
 }
 
 func byDefault(f *pflag.Flag) string {

@@ -46,6 +46,7 @@ func Cluster(ctx context.Context, addrs []string, discovery bool) *Report {
 		r.members(best, nodes, discovery)
 		r.versions(best)
 		r.upgrade(best, nodes)
+		r.clusterKeys(best, nodes)
 		r.waiting(ctx, best)
 		r.definitions(ctx, best)
 	}

@@ -16,7 +16,6 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/charset"
 	"github.com/pawlhq/pawl/transport"
@@ -58,6 +57,8 @@ type Config struct {
 	// ClusterKey holds the cluster keys, comma separated, instead of the file in KeyDirectory. It has no
 	// flag, because other users of the machine can read command lines.
 	ClusterKey string `yaml:"cluster_key"`
+	// ClusterKeyCommand is a shell command that prints the cluster keys, instead of the file in KeyDirectory.
+	ClusterKeyCommand string `yaml:"cluster_key_command"`
 	// SecretKeyFile names a file with the keys that seal and open secrets, 32 bytes of
 	// base64 each: the first seals, all open. All nodes have the same.
 	SecretKeyFile string `yaml:"secret_key_file"`
@@ -288,6 +289,9 @@ func (c *Config) Check() error {
 	if _, _, err := net.SplitHostPort(c.PeerAdvertise); c.PeerAdvertise != "" && err != nil {
 		return bad("peer_advertise", fmt.Sprintf("%q is not HOST:PORT", c.PeerAdvertise))
 	}
+	if c.ClusterKey != "" && c.ClusterKeyCommand != "" {
+		return bad("cluster_key", "and cluster_key_command cannot both be given")
+	}
 	if c.SecretKey != "" && c.SecretKeyFile != "" {
 		return bad("secret_key", "and secret_key_file cannot both be given")
 	}
@@ -324,27 +328,6 @@ func (c *Config) Check() error {
 // Hosts are the names that clients may call the node by.
 func (c *Config) Hosts() (transport.Hosts, error) {
 	return transport.ParseHosts(c.AllowHosts, c.Listen, c.Advertise)
-}
-
-// Keys reads the keys for secrets; nil when there are none.
-func (c *Config) Keys() (*builtin.Keys, error) {
-	setting, text := "secret_key", c.SecretKey
-	if c.SecretKeyFile != "" {
-		setting = "secret_key_file"
-		b, err := readText(c.SecretKeyFile)
-		if err != nil {
-			return nil, c.bad(setting, err.Error())
-		}
-		text = string(b)
-	}
-	keys, err := builtin.ParseKeys(text)
-	if err == nil && keys == nil && setting == "secret_key_file" {
-		err = errors.New("contains no key")
-	}
-	if err != nil {
-		return nil, c.bad(setting, err.Error())
-	}
-	return keys, nil
 }
 
 // bad is what is wrong with a setting, whatever it comes from.

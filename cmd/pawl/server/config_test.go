@@ -150,7 +150,7 @@ func TestFilesAreReadHoweverTheyWereSaved(t *testing.T) {
 			t.Errorf("settings %s: got %v, %+v", how, err, c)
 		}
 		c.SecretKeyFile = file(t, save(key+"\n"))
-		if keys, err := c.Keys(); err != nil || keys == nil {
+		if keys, err := c.SecretKeys(); err != nil || keys == nil {
 			t.Errorf("keys %s: %v", how, err)
 		}
 	}

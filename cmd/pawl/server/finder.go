@@ -10,13 +10,15 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/gossip"
 	"github.com/pawlhq/pawl/cluster/peer"
+	"github.com/pawlhq/pawl/keyring"
 )
 
 // finder suggests addresses of peers that gossip has heard of. A node that cannot
 // gossip goes on with the addresses that it was given.
 type finder struct {
-	log *slog.Logger
-	cfg Config
+	log  *slog.Logger
+	cfg  Config
+	keys *keyring.Source // nil without a cluster key
 
 	mu     sync.Mutex
 	gossip *gossip.Gossip
@@ -42,7 +44,7 @@ func (f *finder) connected(n *peer.Net, self peer.Identity) {
 	g, err := gossip.Start(gossip.Config{
 		Bind: host, Port: number, Advertise: packets, Label: self.ClusterID, Seeds: f.cfg.Seeds(), Log: f.log,
 		Meta:    gossip.Meta{Node: self.Node, Incarnation: self.Incarnation, Peer: advertised(f.cfg.PeerAdvertise, n.Addr().String())},
-		Streams: n.Stream(peer.ClassGossip),
+		Streams: n.Stream(peer.ClassGossip), Keys: f.keys, KeyRequired: n.KeyRequired,
 		OnPeer: func(m gossip.Meta) {
 			n.Book().Suggest(m.Node, m.Peer)
 			f.heard(m.Peer)

@@ -112,6 +112,8 @@ type Node struct {
 	debug    string // where profiles are served, empty for nowhere
 	// clusterKeys is nil for a node without a cluster key.
 	clusterKeys *keyring.Source
+	keyReloader *keyReloader // nil if the keys cannot change
+	reencryptor *builtin.Reencryptor
 }
 
 // The proof that the parts fit.
@@ -186,13 +188,11 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 	}
 	n := &Node{killed: make(chan struct{}), log: opts.Log, ln: ln, debug: cfg.DebugListen, version: opts.Version}
 	n.finder = &finder{log: opts.Log, cfg: cfg}
-	keys, err := cfg.Keys()
+	secretKeys, err := n.readKeys(cfg)
 	if err != nil {
 		return nil, err
 	}
-	if n.clusterKeys, err = cfg.ClusterKeys(); err != nil {
-		return nil, err
-	}
+	defer n.keyReloader.start(ctx)() // a node may wait for its cluster for a long time
 	n.parts, err = cluster.Open(ctx, clusterConfig(cfg, opts, ln, n.clusterKeys), cluster.Deps{
 		Log: opts.Log, Now: opts.Now, Wall: opts.Wall, Exit: opts.Exit, Kill: opts.Kill, Version: opts.Version,
 		Connected: n.finder.connected, Suggest: n.finder.suggest, Waiting: waiting,
@@ -218,6 +218,7 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 		n.finder.stop()
 		return nil, errors.Join(err, cluster.Close(ctx, n.parts))
 	}
+	keys := n.openSecrets(secretKeys)
 	views := desk{n.parts.Reads, keys}
 	recaller := archive.NewProposer(n.parts.Archive)
 	checker := builtin.NewSchemaChecker(n.pool, recaller, views, opts.Log)
@@ -403,6 +404,8 @@ func (n *Node) Run(ctx context.Context) error {
 		}
 	})
 	running.Go(func() { n.duties.Run(inner); n.taken.Wait(); n.told.Wait() })
+	running.Go(func() { n.reencryptor.Run(inner) })
+	defer n.keyReloader.start(inner)()
 	running.Go(func() { logProgress(inner, n.log, n.unready) })
 	saved := n.save(inner)
 	if n.debug != "" {
@@ -499,12 +502,14 @@ type members cluster.Parts
 func (m *members) Status() transport.ClusterStatus {
 	st := m.Members.Status()
 	out := transport.ClusterStatus{ClusterID: st.ClusterID, Leader: st.Leader, Term: st.Term, Committed: st.Committed}
+	out.KeyRequired, out.Keys = (*cluster.Parts)(m).KeyRequired(), keyUsage(st.Members, m.Replica.View)
 	for _, x := range st.Members {
 		out.Members = append(out.Members, transport.Member{
 			ID: x.ID, ClientAddr: x.ClientAddr, PeerAddr: x.PeerAddr, Version: x.Version, Voter: x.Voter,
 			Leader: x.Leader, Self: x.Self, Alive: x.Alive, Applied: x.Applied,
 			DiskFree: x.Room.Free, DiskTotal: x.Room.Total, Warnings: x.Room.Warnings(), Role: x.Role, Waits: x.Waits,
 			Name: nameOf(x.ID), History: historyStatus(x.History), SnapshotIndex: x.Snapshot.Index, SnapshotTime: x.Snapshot.Written, NewestVersion: x.NewestVersion,
+			KeyIDs: keyIDStrings(x.KeyIDs),
 		})
 	}
 	return out

@@ -186,7 +186,8 @@ export type MemberRole = 'MEMBER_ROLE_UNSPECIFIED' | 'MEMBER_ROLE_VOTER' | 'MEMB
 export interface Member { nodeId?: string; name?: string; voter?: boolean; leader?: boolean; self?: boolean; clientAddress?: string; peerAddress?: string; alive?: boolean; applied?: string; version?: string; diskFree?: string; diskTotal?: string; warnings?: string[]; role?: MemberRole; waits?: string; snapshotIndex?: string; snapshotTime?: string; newestVersion?: number; history?: HistoryStatus; keyIds?: string[]; }
 export interface HistoryStatus { state?: string; entries?: string; executions?: string; exact?: boolean; extent?: string; }
 export interface ClusterStatusRequest { }
-export interface ClusterStatusResponse { clusterId?: string; leaderId?: string; term?: string; members?: Member[]; applied?: string; committed?: string; position?: string; digest?: string; stateVersion?: number; newestVersion?: number; history?: History; keyRequired?: boolean; accessMode?: string; restricted?: boolean; accessWarnings?: string[]; }
+export interface ClusterStatusResponse { clusterId?: string; leaderId?: string; term?: string; members?: Member[]; applied?: string; committed?: string; position?: string; digest?: string; stateVersion?: number; newestVersion?: number; history?: History; keyRequired?: boolean; accessMode?: string; restricted?: boolean; accessWarnings?: string[]; clusterKeys?: ClusterKey[]; }
+export interface ClusterKey { id?: string; inUse?: string[]; }
 export interface History { executions?: string; bytes?: string; oldest?: string; missing?: string; damages?: string; }
 export interface ActivityRequest { }
 export interface ActivityResponse { samples?: ActivitySample[]; failing?: FailingDefinition[]; position?: string; failingQuery?: string; failingPartial?: boolean; }

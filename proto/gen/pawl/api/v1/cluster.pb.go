@@ -439,8 +439,10 @@ type ClusterStatusResponse struct {
 	Restricted bool `protobuf:"varint,25,opt,name=restricted,proto3" json:"restricted,omitempty"`
 	// Warnings about tokens and certificates that expire soon.
 	AccessWarnings []string `protobuf:"bytes,26,rep,name=access_warnings,json=accessWarnings,proto3" json:"access_warnings,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The cluster keys of all members, and the keys of stored secrets. Empty if this node has no cluster key.
+	ClusterKeys   []*ClusterKey `protobuf:"bytes,40,rep,name=cluster_keys,json=clusterKeys,proto3" json:"cluster_keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ClusterStatusResponse) Reset() {
@@ -578,6 +580,68 @@ func (x *ClusterStatusResponse) GetAccessWarnings() []string {
 	return nil
 }
 
+func (x *ClusterStatusResponse) GetClusterKeys() []*ClusterKey {
+	if x != nil {
+		return x.ClusterKeys
+	}
+	return nil
+}
+
+// ClusterKey says whether a key can be retired.
+type ClusterKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 8 hexadecimal digits.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The reasons not to retire the key. Empty if the running cluster no longer needs it; backups may.
+	InUse         []string `protobuf:"bytes,2,rep,name=in_use,json=inUse,proto3" json:"in_use,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClusterKey) Reset() {
+	*x = ClusterKey{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClusterKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClusterKey) ProtoMessage() {}
+
+func (x *ClusterKey) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClusterKey.ProtoReflect.Descriptor instead.
+func (*ClusterKey) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ClusterKey) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ClusterKey) GetInUse() []string {
+	if x != nil {
+		return x.InUse
+	}
+	return nil
+}
+
 // History describes the archived executions on one node's disk.
 type History struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -596,7 +660,7 @@ type History struct {
 
 func (x *History) Reset() {
 	*x = History{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -608,7 +672,7 @@ func (x *History) String() string {
 func (*History) ProtoMessage() {}
 
 func (x *History) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -621,7 +685,7 @@ func (x *History) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use History.ProtoReflect.Descriptor instead.
 func (*History) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *History) GetExecutions() uint64 {
@@ -667,7 +731,7 @@ type ActivityRequest struct {
 
 func (x *ActivityRequest) Reset() {
 	*x = ActivityRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +743,7 @@ func (x *ActivityRequest) String() string {
 func (*ActivityRequest) ProtoMessage() {}
 
 func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +756,7 @@ func (x *ActivityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityRequest.ProtoReflect.Descriptor instead.
 func (*ActivityRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 type ActivityResponse struct {
@@ -714,7 +778,7 @@ type ActivityResponse struct {
 
 func (x *ActivityResponse) Reset() {
 	*x = ActivityResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -726,7 +790,7 @@ func (x *ActivityResponse) String() string {
 func (*ActivityResponse) ProtoMessage() {}
 
 func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -739,7 +803,7 @@ func (x *ActivityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivityResponse.ProtoReflect.Descriptor instead.
 func (*ActivityResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ActivityResponse) GetSamples() []*ActivitySample {
@@ -801,7 +865,7 @@ type ActivitySample struct {
 
 func (x *ActivitySample) Reset() {
 	*x = ActivitySample{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -813,7 +877,7 @@ func (x *ActivitySample) String() string {
 func (*ActivitySample) ProtoMessage() {}
 
 func (x *ActivitySample) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -826,7 +890,7 @@ func (x *ActivitySample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivitySample.ProtoReflect.Descriptor instead.
 func (*ActivitySample) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ActivitySample) GetTime() *timestamppb.Timestamp {
@@ -905,7 +969,7 @@ type FailingDefinition struct {
 
 func (x *FailingDefinition) Reset() {
 	*x = FailingDefinition{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +981,7 @@ func (x *FailingDefinition) String() string {
 func (*FailingDefinition) ProtoMessage() {}
 
 func (x *FailingDefinition) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +994,7 @@ func (x *FailingDefinition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailingDefinition.ProtoReflect.Descriptor instead.
 func (*FailingDefinition) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *FailingDefinition) GetName() string {
@@ -964,7 +1028,7 @@ type TransferLeadershipRequest struct {
 
 func (x *TransferLeadershipRequest) Reset() {
 	*x = TransferLeadershipRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1040,7 @@ func (x *TransferLeadershipRequest) String() string {
 func (*TransferLeadershipRequest) ProtoMessage() {}
 
 func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1053,7 @@ func (x *TransferLeadershipRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TransferLeadershipRequest) GetTo() string {
@@ -1008,7 +1072,7 @@ type TransferLeadershipResponse struct {
 
 func (x *TransferLeadershipResponse) Reset() {
 	*x = TransferLeadershipResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1020,7 +1084,7 @@ func (x *TransferLeadershipResponse) String() string {
 func (*TransferLeadershipResponse) ProtoMessage() {}
 
 func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1033,7 +1097,7 @@ func (x *TransferLeadershipResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeadershipResponse.ProtoReflect.Descriptor instead.
 func (*TransferLeadershipResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TransferLeadershipResponse) GetLeaderId() string {
@@ -1053,7 +1117,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1065,7 +1129,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1078,7 +1142,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CreateTokenRequest) GetTtlSeconds() int64 {
@@ -1097,7 +1161,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1109,7 +1173,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1122,7 +1186,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CreateTokenResponse) GetToken() string {
@@ -1148,7 +1212,7 @@ type ChangeMemberRequest struct {
 
 func (x *ChangeMemberRequest) Reset() {
 	*x = ChangeMemberRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1160,7 +1224,7 @@ func (x *ChangeMemberRequest) String() string {
 func (*ChangeMemberRequest) ProtoMessage() {}
 
 func (x *ChangeMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1173,7 +1237,7 @@ func (x *ChangeMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMemberRequest.ProtoReflect.Descriptor instead.
 func (*ChangeMemberRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ChangeMemberRequest) GetNode() string {
@@ -1216,7 +1280,7 @@ type ChangeMemberResponse struct {
 
 func (x *ChangeMemberResponse) Reset() {
 	*x = ChangeMemberResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1292,7 @@ func (x *ChangeMemberResponse) String() string {
 func (*ChangeMemberResponse) ProtoMessage() {}
 
 func (x *ChangeMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1305,7 @@ func (x *ChangeMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeMemberResponse.ProtoReflect.Descriptor instead.
 func (*ChangeMemberResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ChangeMemberResponse) GetSteps() []string {
@@ -1270,7 +1334,7 @@ type AcceptHistoryLossRequest struct {
 
 func (x *AcceptHistoryLossRequest) Reset() {
 	*x = AcceptHistoryLossRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1282,7 +1346,7 @@ func (x *AcceptHistoryLossRequest) String() string {
 func (*AcceptHistoryLossRequest) ProtoMessage() {}
 
 func (x *AcceptHistoryLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1295,7 +1359,7 @@ func (x *AcceptHistoryLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptHistoryLossRequest.ProtoReflect.Descriptor instead.
 func (*AcceptHistoryLossRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AcceptHistoryLossRequest) GetForce() bool {
@@ -1321,7 +1385,7 @@ type AcceptHistoryLossResponse struct {
 
 func (x *AcceptHistoryLossResponse) Reset() {
 	*x = AcceptHistoryLossResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1333,7 +1397,7 @@ func (x *AcceptHistoryLossResponse) String() string {
 func (*AcceptHistoryLossResponse) ProtoMessage() {}
 
 func (x *AcceptHistoryLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1346,7 +1410,7 @@ func (x *AcceptHistoryLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptHistoryLossResponse.ProtoReflect.Descriptor instead.
 func (*AcceptHistoryLossResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AcceptHistoryLossResponse) GetLost() *HistoryStatus {
@@ -1365,7 +1429,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1377,7 +1441,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1390,7 +1454,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BackupRequest) GetRead() *Read {
@@ -1410,7 +1474,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1422,7 +1486,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1435,7 +1499,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -1481,7 +1545,7 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"executions\x12\x14\n" +
 	"\x05exact\x18\x04 \x01(\bR\x05exact\x12\x16\n" +
 	"\x06extent\x18\x05 \x01(\tR\x06extent\"\x16\n" +
-	"\x14ClusterStatusRequest\"\x8b\x04\n" +
+	"\x14ClusterStatusRequest\"\xc7\x04\n" +
 	"\x15ClusterStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -1501,7 +1565,12 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\n" +
 	"restricted\x18\x19 \x01(\bR\n" +
 	"restricted\x12'\n" +
-	"\x0faccess_warnings\x18\x1a \x03(\tR\x0eaccessWarnings\"\xa7\x01\n" +
+	"\x0faccess_warnings\x18\x1a \x03(\tR\x0eaccessWarnings\x12:\n" +
+	"\fcluster_keys\x18( \x03(\v2\x17.pawl.api.v1.ClusterKeyR\vclusterKeys\"3\n" +
+	"\n" +
+	"ClusterKey\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
+	"\x06in_use\x18\x02 \x03(\tR\x05inUse\"\xa7\x01\n" +
 	"\aHistory\x12\x1e\n" +
 	"\n" +
 	"executions\x18\x01 \x01(\x04R\n" +
@@ -1585,63 +1654,65 @@ func file_pawl_api_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pawl_api_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_pawl_api_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_pawl_api_v1_cluster_proto_goTypes = []any{
 	(MemberRole)(0),                    // 0: pawl.api.v1.MemberRole
 	(*Member)(nil),                     // 1: pawl.api.v1.Member
 	(*HistoryStatus)(nil),              // 2: pawl.api.v1.HistoryStatus
 	(*ClusterStatusRequest)(nil),       // 3: pawl.api.v1.ClusterStatusRequest
 	(*ClusterStatusResponse)(nil),      // 4: pawl.api.v1.ClusterStatusResponse
-	(*History)(nil),                    // 5: pawl.api.v1.History
-	(*ActivityRequest)(nil),            // 6: pawl.api.v1.ActivityRequest
-	(*ActivityResponse)(nil),           // 7: pawl.api.v1.ActivityResponse
-	(*ActivitySample)(nil),             // 8: pawl.api.v1.ActivitySample
-	(*FailingDefinition)(nil),          // 9: pawl.api.v1.FailingDefinition
-	(*TransferLeadershipRequest)(nil),  // 10: pawl.api.v1.TransferLeadershipRequest
-	(*TransferLeadershipResponse)(nil), // 11: pawl.api.v1.TransferLeadershipResponse
-	(*CreateTokenRequest)(nil),         // 12: pawl.api.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),        // 13: pawl.api.v1.CreateTokenResponse
-	(*ChangeMemberRequest)(nil),        // 14: pawl.api.v1.ChangeMemberRequest
-	(*ChangeMemberResponse)(nil),       // 15: pawl.api.v1.ChangeMemberResponse
-	(*AcceptHistoryLossRequest)(nil),   // 16: pawl.api.v1.AcceptHistoryLossRequest
-	(*AcceptHistoryLossResponse)(nil),  // 17: pawl.api.v1.AcceptHistoryLossResponse
-	(*BackupRequest)(nil),              // 18: pawl.api.v1.BackupRequest
-	(*BackupResponse)(nil),             // 19: pawl.api.v1.BackupResponse
-	(*timestamppb.Timestamp)(nil),      // 20: google.protobuf.Timestamp
-	(*Read)(nil),                       // 21: pawl.api.v1.Read
+	(*ClusterKey)(nil),                 // 5: pawl.api.v1.ClusterKey
+	(*History)(nil),                    // 6: pawl.api.v1.History
+	(*ActivityRequest)(nil),            // 7: pawl.api.v1.ActivityRequest
+	(*ActivityResponse)(nil),           // 8: pawl.api.v1.ActivityResponse
+	(*ActivitySample)(nil),             // 9: pawl.api.v1.ActivitySample
+	(*FailingDefinition)(nil),          // 10: pawl.api.v1.FailingDefinition
+	(*TransferLeadershipRequest)(nil),  // 11: pawl.api.v1.TransferLeadershipRequest
+	(*TransferLeadershipResponse)(nil), // 12: pawl.api.v1.TransferLeadershipResponse
+	(*CreateTokenRequest)(nil),         // 13: pawl.api.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),        // 14: pawl.api.v1.CreateTokenResponse
+	(*ChangeMemberRequest)(nil),        // 15: pawl.api.v1.ChangeMemberRequest
+	(*ChangeMemberResponse)(nil),       // 16: pawl.api.v1.ChangeMemberResponse
+	(*AcceptHistoryLossRequest)(nil),   // 17: pawl.api.v1.AcceptHistoryLossRequest
+	(*AcceptHistoryLossResponse)(nil),  // 18: pawl.api.v1.AcceptHistoryLossResponse
+	(*BackupRequest)(nil),              // 19: pawl.api.v1.BackupRequest
+	(*BackupResponse)(nil),             // 20: pawl.api.v1.BackupResponse
+	(*timestamppb.Timestamp)(nil),      // 21: google.protobuf.Timestamp
+	(*Read)(nil),                       // 22: pawl.api.v1.Read
 }
 var file_pawl_api_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Member.role:type_name -> pawl.api.v1.MemberRole
-	20, // 1: pawl.api.v1.Member.snapshot_time:type_name -> google.protobuf.Timestamp
+	21, // 1: pawl.api.v1.Member.snapshot_time:type_name -> google.protobuf.Timestamp
 	2,  // 2: pawl.api.v1.Member.history:type_name -> pawl.api.v1.HistoryStatus
 	1,  // 3: pawl.api.v1.ClusterStatusResponse.members:type_name -> pawl.api.v1.Member
-	5,  // 4: pawl.api.v1.ClusterStatusResponse.history:type_name -> pawl.api.v1.History
-	20, // 5: pawl.api.v1.History.oldest:type_name -> google.protobuf.Timestamp
-	8,  // 6: pawl.api.v1.ActivityResponse.samples:type_name -> pawl.api.v1.ActivitySample
-	9,  // 7: pawl.api.v1.ActivityResponse.failing:type_name -> pawl.api.v1.FailingDefinition
-	20, // 8: pawl.api.v1.ActivitySample.time:type_name -> google.protobuf.Timestamp
-	0,  // 9: pawl.api.v1.ChangeMemberRequest.role:type_name -> pawl.api.v1.MemberRole
-	2,  // 10: pawl.api.v1.AcceptHistoryLossResponse.lost:type_name -> pawl.api.v1.HistoryStatus
-	21, // 11: pawl.api.v1.BackupRequest.read:type_name -> pawl.api.v1.Read
-	3,  // 12: pawl.api.v1.ClusterService.Status:input_type -> pawl.api.v1.ClusterStatusRequest
-	6,  // 13: pawl.api.v1.ClusterService.Activity:input_type -> pawl.api.v1.ActivityRequest
-	10, // 14: pawl.api.v1.ClusterService.Transfer:input_type -> pawl.api.v1.TransferLeadershipRequest
-	12, // 15: pawl.api.v1.ClusterService.CreateToken:input_type -> pawl.api.v1.CreateTokenRequest
-	14, // 16: pawl.api.v1.ClusterService.ChangeMember:input_type -> pawl.api.v1.ChangeMemberRequest
-	16, // 17: pawl.api.v1.ClusterService.AcceptHistoryLoss:input_type -> pawl.api.v1.AcceptHistoryLossRequest
-	18, // 18: pawl.api.v1.ClusterService.Backup:input_type -> pawl.api.v1.BackupRequest
-	4,  // 19: pawl.api.v1.ClusterService.Status:output_type -> pawl.api.v1.ClusterStatusResponse
-	7,  // 20: pawl.api.v1.ClusterService.Activity:output_type -> pawl.api.v1.ActivityResponse
-	11, // 21: pawl.api.v1.ClusterService.Transfer:output_type -> pawl.api.v1.TransferLeadershipResponse
-	13, // 22: pawl.api.v1.ClusterService.CreateToken:output_type -> pawl.api.v1.CreateTokenResponse
-	15, // 23: pawl.api.v1.ClusterService.ChangeMember:output_type -> pawl.api.v1.ChangeMemberResponse
-	17, // 24: pawl.api.v1.ClusterService.AcceptHistoryLoss:output_type -> pawl.api.v1.AcceptHistoryLossResponse
-	19, // 25: pawl.api.v1.ClusterService.Backup:output_type -> pawl.api.v1.BackupResponse
-	19, // [19:26] is the sub-list for method output_type
-	12, // [12:19] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	6,  // 4: pawl.api.v1.ClusterStatusResponse.history:type_name -> pawl.api.v1.History
+	5,  // 5: pawl.api.v1.ClusterStatusResponse.cluster_keys:type_name -> pawl.api.v1.ClusterKey
+	21, // 6: pawl.api.v1.History.oldest:type_name -> google.protobuf.Timestamp
+	9,  // 7: pawl.api.v1.ActivityResponse.samples:type_name -> pawl.api.v1.ActivitySample
+	10, // 8: pawl.api.v1.ActivityResponse.failing:type_name -> pawl.api.v1.FailingDefinition
+	21, // 9: pawl.api.v1.ActivitySample.time:type_name -> google.protobuf.Timestamp
+	0,  // 10: pawl.api.v1.ChangeMemberRequest.role:type_name -> pawl.api.v1.MemberRole
+	2,  // 11: pawl.api.v1.AcceptHistoryLossResponse.lost:type_name -> pawl.api.v1.HistoryStatus
+	22, // 12: pawl.api.v1.BackupRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 13: pawl.api.v1.ClusterService.Status:input_type -> pawl.api.v1.ClusterStatusRequest
+	7,  // 14: pawl.api.v1.ClusterService.Activity:input_type -> pawl.api.v1.ActivityRequest
+	11, // 15: pawl.api.v1.ClusterService.Transfer:input_type -> pawl.api.v1.TransferLeadershipRequest
+	13, // 16: pawl.api.v1.ClusterService.CreateToken:input_type -> pawl.api.v1.CreateTokenRequest
+	15, // 17: pawl.api.v1.ClusterService.ChangeMember:input_type -> pawl.api.v1.ChangeMemberRequest
+	17, // 18: pawl.api.v1.ClusterService.AcceptHistoryLoss:input_type -> pawl.api.v1.AcceptHistoryLossRequest
+	19, // 19: pawl.api.v1.ClusterService.Backup:input_type -> pawl.api.v1.BackupRequest
+	4,  // 20: pawl.api.v1.ClusterService.Status:output_type -> pawl.api.v1.ClusterStatusResponse
+	8,  // 21: pawl.api.v1.ClusterService.Activity:output_type -> pawl.api.v1.ActivityResponse
+	12, // 22: pawl.api.v1.ClusterService.Transfer:output_type -> pawl.api.v1.TransferLeadershipResponse
+	14, // 23: pawl.api.v1.ClusterService.CreateToken:output_type -> pawl.api.v1.CreateTokenResponse
+	16, // 24: pawl.api.v1.ClusterService.ChangeMember:output_type -> pawl.api.v1.ChangeMemberResponse
+	18, // 25: pawl.api.v1.ClusterService.AcceptHistoryLoss:output_type -> pawl.api.v1.AcceptHistoryLossResponse
+	20, // 26: pawl.api.v1.ClusterService.Backup:output_type -> pawl.api.v1.BackupResponse
+	20, // [20:27] is the sub-list for method output_type
+	13, // [13:20] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_cluster_proto_init() }
@@ -1656,7 +1727,7 @@ func file_pawl_api_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_cluster_proto_rawDesc), len(file_pawl_api_v1_cluster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
