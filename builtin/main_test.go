@@ -11,6 +11,9 @@ func TestMain(m *testing.M) {
 	if IsChild() {
 		os.Exit(ServeChild(os.Stdin, os.Stdout))
 	}
+	for _, name := range []string{"HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy"} {
+		os.Unsetenv(name) // Tests configure the transport of a client without a proxy.
+	}
 	time.Local = time.UTC // as in a child
 	os.Exit(m.Run())
 }

@@ -33,16 +33,16 @@ const (
 
 // Client makes a client that calls what p allows. It has no time limit of its own: the
 // context of a request has to end. Its errors may hold the whole URL of a request;
-// Cause gives what can be shown.
+// Cause gives what can be shown. The client uses the proxy variables that are set at this call.
 func Client(p Policy) *http.Client {
 	dialer := Dialer(p)
 	return &http.Client{
 		CheckRedirect: redirect,
-		Transport: &http.Transport{
+		Transport: withProxy(p, &http.Transport{
 			DialContext: dialer.DialContext, ForceAttemptHTTP2: true, TLSHandshakeTimeout: ConnectTimeout,
 			MaxResponseHeaderBytes: maxHeader, MaxConnsPerHost: MaxConnections,
 			MaxIdleConns: maxIdle, MaxIdleConnsPerHost: maxIdle, IdleConnTimeout: idleTime,
-		},
+		}),
 	}
 }
 

@@ -139,15 +139,6 @@ func TestRedirectsCarryNothingToAnotherOrigin(t *testing.T) {
 	_ = answer.Body.Close()
 }
 
-func TestNoProxyOfTheEnvironmentIsAsked(t *testing.T) {
-	proxy := serve(t, "127.0.0.1", func(http.ResponseWriter, *http.Request) { t.Error("the proxy was asked") })
-	t.Setenv("HTTP_PROXY", proxy.URL)
-	t.Setenv("http_proxy", proxy.URL)
-	if _, err := guarded(t, "127.0.0.1").Get("http://10.0.0.1/"); !errors.As(err, new(*RefusedError)) {
-		t.Errorf("got %v, want a refusal", err)
-	}
-}
-
 func TestHeadersOfAnAnswerAreBounded(t *testing.T) {
 	s := serve(t, "127.0.0.1", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("X-Much", strings.Repeat("x", 2*maxHeader))

@@ -197,10 +197,8 @@ func (r *Request) sparing(c *http.Client) *http.Client {
 		}
 		return c.CheckRedirect(next, via)
 	}
-	if t, ok := c.Transport.(*http.Transport); ok && !slices.Contains(repeatable, r.Method) {
-		fresh := t.Clone()
-		fresh.DisableKeepAlives = true
-		one.Transport = fresh
+	if !slices.Contains(repeatable, r.Method) {
+		one.Transport = withoutKeepAlives(c.Transport)
 	}
 	return &one
 }

@@ -4,11 +4,15 @@
 // client of this package refuses every address that is no host of the public internet,
 // unless its Policy opens it. The address judged is the one that is dialled, after the
 // name was resolved, and so it is on each redirect. Redirects carry nothing that the
-// caller sent to another origin, and no proxy of the environment is asked.
+// caller sent to another origin.
+//
+// The clients honour HTTP_PROXY, HTTPS_PROXY and NO_PROXY. They check the target of a proxied request
+// before they send it, but only the proxy knows the address that it finally connects to.
 package web
 
 import (
 	"fmt"
+	"net"
 	"net/netip"
 	"strings"
 )
@@ -18,6 +22,8 @@ import (
 type Policy struct {
 	// Allowed are ranges that are open besides.
 	Allowed []netip.Prefix
+
+	resolver *net.Resolver // nil for the default resolver
 }
 
 // ParsePolicy reads a comma list of ranges such as 10.0.0.0/8 and single addresses.
