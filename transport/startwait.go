@@ -29,6 +29,9 @@ func (x *executions) StartAndWait(ctx context.Context, req *apiv1.StartAndWaitRe
 	if err != nil {
 		return nil, changeError(err)
 	}
+	if err := x.s.parsed(ctx, body.Definition, true); err != nil {
+		return nil, changeError(err)
+	}
 	out, err := x.s.change(ctx, req.RequestId, body)
 	if err != nil {
 		return nil, err
@@ -40,6 +43,7 @@ func (x *executions) StartAndWait(ctx context.Context, req *apiv1.StartAndWaitRe
 	return &apiv1.StartAndWaitResponse{
 		ExecutionId: out.Result.Exec.String(), Existing: out.Result.Repeated,
 		Ended: resp.Ended, Execution: resp.Execution, Reached: resp.Reached, Position: resp.Position,
+		Warnings: wireProblems(x.s.definitionWarnings(body.Definition)),
 	}, nil
 }
 

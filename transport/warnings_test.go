@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -74,7 +75,8 @@ func TestEveryEntryPointWarnsOfADefinition(t *testing.T) {
 	applied, _ := c.definitions.Apply(ctx, &apiv1.ApplyDefinitionRequest{Source: source})
 	validated, _ := c.definitions.Validate(ctx, &apiv1.ValidateDefinitionRequest{Source: source})
 	started, _ := c.executions.Start(ctx, &apiv1.StartExecutionRequest{Definition: source})
-	got := map[string]string{"Apply": applied.String(), "Validate": validated.String(), "Start": started.String()}
+	waited, _ := c.executions.StartAndWait(ctx, &apiv1.StartAndWaitRequest{Start: &apiv1.StartExecutionRequest{Definition: source}, TimeoutMillis: 1})
+	got := map[string]string{"Apply": applied.String(), "Validate": validated.String(), "Start": started.String(), "StartAndWait": fmt.Sprint(waited.GetWarnings())}
 	for path, body := range map[string]string{
 		"/metadata/workflow?overwrite=true": source, "/metadata/workflow/validate": source, "/workflow": `{"name":"w","workflowDef":` + source + `}`,
 	} {
@@ -107,6 +109,10 @@ func TestUnusableNamesAndExpressionsAreRefused(t *testing.T) {
 			[2]string{"/metadata/workflow", `{"name":"w","tasks":[{"name":"` + name + `","taskReferenceName":"a"}]}`},
 			[2]string{"/metadata/taskdefs", `[{"name":"` + name + `"}]`},
 			[2]string{"/scheduler/schedules", `{"name":"` + name + `","cronExpression":"0 0 0 * * *","startWorkflowRequest":{"name":"w"}}`})
+	}
+	inline := &apiv1.StartAndWaitRequest{Start: &apiv1.StartExecutionRequest{Definition: misspelled}, TimeoutMillis: 1}
+	if _, err := s.clients(s.h2).executions.StartAndWait(t.Context(), inline); err == nil {
+		t.Error("StartAndWait accepted a misspelt expression")
 	}
 	for _, r := range requests {
 		if status, _ := s.restWarnings(t, r[0], r[1]); status != http.StatusBadRequest {
