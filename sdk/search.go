@@ -2,6 +2,7 @@ package pawl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 
@@ -19,6 +20,36 @@ type Search struct {
 	Sort string
 	// Limit is the maximum total number of results; 0 for no limit.
 	Limit int
+	// Search is the text of a search box, and narrows the other fields. The server reads it as conditions
+	// if it begins with a field and an operator. Otherwise it looks up an idempotency key, a correlation
+	// id, a full or short id, or words.
+	Search string
+	// TimeZone applies to dates and times that have no zone: an IANA name such as Asia/Tokyo, or an offset
+	// such as +09:00. The default is UTC, which releases up to 0.2.0 always use.
+	TimeZone string
+	// Mode, if it is not nil, receives the server's interpretation of Search before the first result.
+	Mode *SearchMode
+}
+
+// SearchMode is the server's interpretation of Search.Search. It is empty if that field is empty.
+type SearchMode string
+
+// The search modes.
+const (
+	SearchConditions SearchMode = "conditions"
+	SearchLookup     SearchMode = "lookup"
+)
+
+// recordMode stores the mode of a response. It fails if an older node has ignored the search text,
+// because the response then contains results that do not match.
+func (s Search) recordMode(mode string) error {
+	if s.Search != "" && mode == "" {
+		return errors.New("the node is too old to support Search.Search; upgrade it, or use Query and Text")
+	}
+	if s.Mode != nil {
+		*s.Mode = SearchMode(mode)
+	}
+	return nil
 }
 
 // pageLimit is how many are asked for at a time.
@@ -30,8 +61,11 @@ const pageLimit = 1000
 func (c *Client) Search(ctx context.Context, s Search) iter.Seq2[*apiv1.Execution, error] {
 	return pages(s.Limit, func(cursor string, limit int32) ([]*apiv1.Execution, string, error) {
 		resp, err := c.executions.List(ctx, &apiv1.ListExecutionsRequest{
-			Query: s.Query, Text: s.Text, Sort: s.Sort, Cursor: cursor, Limit: limit,
+			Query: s.Query, Text: s.Text, Sort: s.Sort, Search: s.Search, TimeZone: s.TimeZone, Cursor: cursor, Limit: limit,
 		})
+		if err == nil {
+			err = s.recordMode(resp.SearchMode)
+		}
 		if err != nil {
 			return nil, "", fmt.Errorf("search executions: %w", err)
 		}
@@ -43,8 +77,11 @@ func (c *Client) Search(ctx context.Context, s Search) iter.Seq2[*apiv1.Executio
 func (c *Client) SearchTasks(ctx context.Context, s Search) iter.Seq2[*apiv1.FoundTask, error] {
 	return pages(s.Limit, func(cursor string, limit int32) ([]*apiv1.FoundTask, string, error) {
 		resp, err := c.tasks.List(ctx, &apiv1.ListTasksRequest{
-			Query: s.Query, Text: s.Text, Sort: s.Sort, Cursor: cursor, Limit: limit,
+			Query: s.Query, Text: s.Text, Sort: s.Sort, Search: s.Search, TimeZone: s.TimeZone, Cursor: cursor, Limit: limit,
 		})
+		if err == nil {
+			err = s.recordMode(resp.SearchMode)
+		}
 		if err != nil {
 			return nil, "", fmt.Errorf("search tasks: %w", err)
 		}

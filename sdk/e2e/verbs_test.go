@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -121,6 +122,18 @@ func TestBulkAndSearch(t *testing.T) {
 	if two, err := find(pawl.Search{Query: "correlationId = batch", Limit: 2}); err != nil || len(two) != 2 {
 		t.Errorf("at most two: %v, %v", two, err)
 	}
+	var mode pawl.SearchMode
+	for text, want := range map[string]pawl.SearchMode{found[0]: pawl.SearchLookup, "id = " + found[0]: pawl.SearchConditions} {
+		if one, err := find(pawl.Search{Search: text, Mode: &mode}); err != nil || len(one) != 1 || mode != want {
+			t.Errorf("%s: got %v, %q, %v, want one execution and the mode %q", text, one, mode, err, want)
+		}
+	}
+	inTwoHours := "startTime > '" + time.Now().UTC().Add(2*time.Hour).Format("2006-01-02 15:04") + "'"
+	for zone, want := range map[string]int{"": 0, "+09:00": 3} {
+		if got, err := find(pawl.Search{Query: inTwoHours, TimeZone: zone}); err != nil || len(got) != want {
+			t.Errorf("time zone %q: got %v, %v, want %d executions", zone, got, err, want)
+		}
+	}
 	nobody := "00000000-0000-8000-8000-000000000000"
 	results, err := c.Client.Bulk(ctx, pawl.TerminateVerb, append(found, nobody), pawl.WithReason("enough"))
 	if err != nil || len(results) != 4 {
@@ -132,9 +145,9 @@ func TestBulkAndSearch(t *testing.T) {
 		}
 	}
 	tasks := 0
-	for k, err := range c.Client.SearchTasks(ctx, pawl.Search{Query: "status = CANCELED AND workflowType = house"}) {
-		if err != nil {
-			t.Fatal(err)
+	for k, err := range c.Client.SearchTasks(ctx, pawl.Search{Query: "status = CANCELED AND workflowType = house", Search: "batch", Mode: &mode}) {
+		if err != nil || mode != pawl.SearchLookup {
+			t.Fatal(err, mode)
 		}
 		if tasks++; k.Correlation != "batch" || k.Task.Ref != "a" {
 			t.Errorf("found %v", k)
