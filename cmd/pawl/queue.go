@@ -3,7 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
-	"strconv"
+	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -28,16 +29,29 @@ func newQueueList(g *globals) *cobra.Command {
 				if g.json() {
 					return printJSON(cmd, res)
 				}
-				t := newTable(cmd.OutOrStdout(), "QUEUE", "READY", "DELAYED", "LEASED", "PAUSED", "OLDEST", "CONCURRENCY", "RATE", "PERMITS")
-				for _, q := range res.Queues {
-					t.row(q.Name, strconv.Itoa(int(q.Ready)), strconv.Itoa(int(q.Delayed)), strconv.Itoa(int(q.Leased)), yesNo(q.Paused), when(q.Oldest),
-						limited(q.Concurrency > 0, strconv.Itoa(int(q.Concurrency))),
-						limited(q.Rate > 0, fmt.Sprintf("%d per %ds", q.Rate, q.RateSeconds)), limited(q.Permits >= 0, strconv.Itoa(int(q.Permits))))
-				}
-				return t.flush()
+				return printQueues(cmd.OutOrStdout(), res.Queues, time.Now())
 			})
 		},
 	}
+}
+
+// printQueues prints the backlog of each queue. Limits get a second table, so that both fit into 80 columns.
+func printQueues(out io.Writer, queues []*apiv1.Queue, now time.Time) error {
+	backlog := newTable(out, "QUEUE", "READY", "DELAYED", "LEASED", "PAUSED", "OLDEST")
+	limits, anyLimit := newTable(out, "LIMITED QUEUE", "CONCURRENCY", "RATE", "PERMITS"), false
+	for _, q := range queues {
+		backlog.row(q.Name, fmt.Sprint(q.Ready), fmt.Sprint(q.Delayed), fmt.Sprint(q.Leased), yesNo(q.Paused), elapsed(q.Oldest, now))
+		if q.Concurrency > 0 || q.Rate > 0 {
+			anyLimit = true
+			limits.row(q.Name, limited(q.Concurrency > 0, fmt.Sprint(q.Concurrency)),
+				limited(q.Rate > 0, fmt.Sprintf("%d per %ds", q.Rate, q.RateSeconds)), limited(q.Permits >= 0, fmt.Sprint(q.Permits)))
+		}
+	}
+	if err := backlog.flush(); err != nil || !anyLimit {
+		return err
+	}
+	fmt.Fprintln(out)
+	return limits.flush()
 }
 
 // limited shows what a queue is limited to, when it is.

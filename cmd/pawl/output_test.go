@@ -1,0 +1,50 @@
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+func TestRowsWithEmptyLastCellsKeepTheColumnsAligned(t *testing.T) {
+	got := tableLines(func(table *table) {
+		table.row("a", "short", "")
+		table.row("b", "", "")
+		table.row("c", "a longer cell", "x")
+	}, "ID", "NAME", "NOTE")
+	if column := strings.Index(got[0], "NOTE"); strings.Index(got[3], "x") != column || got[2] != "b" {
+		t.Errorf("got misaligned columns or trailing spaces:\n%s", strings.Join(got, "\n"))
+	}
+}
+
+// wantNarrow checks that text fits into 80 columns and contains some words.
+func wantNarrow(t *testing.T, text string, words ...string) {
+	t.Helper()
+	for line := range strings.Lines(text) {
+		if width := len(line) - 1; width > 80 {
+			t.Errorf("got a line of %d columns: %s", width, line)
+		}
+	}
+	for _, word := range words {
+		if !strings.Contains(text, word) {
+			t.Errorf("got\n%swant it to contain %q", text, word)
+		}
+	}
+}
+
+func TestQueueListFitsInto80Columns(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	var out strings.Builder
+	err := printQueues(&out, []*apiv1.Queue{
+		{Name: "europe:send_order_confirmation", Ready: 1_000_000, Oldest: timestamppb.New(now.Add(-26 * time.Hour)), Concurrency: 50, Rate: 1000, RateSeconds: 3600},
+		{Name: "charge_card", Paused: true, Permits: -1},
+	}, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantNarrow(t, out.String(), "26h0m0s", "1000 per 3600s", "charge_card", "yes")
+}
