@@ -166,10 +166,17 @@ sim: ## a simulated cluster from new seeds, for a minute or SIM_SECONDS
 bench: ## the figures in docs/performance.md: three fsyncing nodes, driver and worker on this machine
 	$(GO) run ./cmd/pawl bench
 
-fuzz: ## each fuzz target for a minute
-	@for p in $$($(GO) list ./...); do \
-	  for f in $$($(GO) test -list '^Fuzz' $$p | grep '^Fuzz'); do \
-	    $(GO) test -run '^$$' -fuzz "^$$f\$$" -fuzztime 60s $$p || exit 1; done; done
+FUZZ_TIME ?= 60s
+
+fuzz: ## each fuzz target for a minute or FUZZ_TIME; FUZZ=Cursor selects targets by name
+	@$(MAKE) -s fuzz-list | while read -r dir target; do \
+	  echo "$$dir $$target"; \
+	  $(GO) -C $$dir test -vet=off -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZ_TIME) . </dev/null || exit 1; done
+
+# The list comes from the sources, so a package that does not compile fails the run instead of being skipped.
+.PHONY: fuzz-list
+fuzz-list:
+	@git grep --untracked -E '^func Fuzz[A-Za-z0-9]*$(FUZZ)' -- '*_test.go' | sed -E 's|^|./|; s|/[^/]*:func (Fuzz[A-Za-z0-9_]*).*| \1|'
 
 # Debian installs nginx outside the PATH of ordinary users.
 NGINX ?= $(or $(shell command -v nginx),/usr/sbin/nginx)

@@ -127,11 +127,12 @@ func (s *Server) admits(v fsm.View, h *def.Webhook, header http.Header, body []b
 		s.deps.Log.Warn("failed to decrypt a webhook's secret", "webhook", h.Name, "err", err)
 		return false
 	}
-	if secret == "" {
-		return false
-	}
-	shown := header.Get(h.Header)
-	if h.Verifier == def.ByHeader {
+	return secret != "" && validSignature(h.Verifier, secret, header.Get(h.Header), body)
+}
+
+// validSignature reports whether the header value of a delivery proves knowledge of the secret.
+func validSignature(verifier def.Verifier, secret, shown string, body []byte) bool {
+	if verifier == def.ByHeader {
 		return subtle.ConstantTimeCompare([]byte(shown), []byte(secret)) == 1
 	}
 	shown = strings.TrimPrefix(shown, "sha256=")

@@ -45,7 +45,7 @@ func (f filter) add(term uint64) {
 }
 
 func (f filter) has(term uint64) bool {
-	if len(f) == 0 {
+	if len(f) < filterLine { // A filter from a peer or a backup can have any length.
 		return true
 	}
 	line, bit := f.spots(term)
