@@ -15,7 +15,7 @@ func urgency(b Body) (urgent, listed bool) {
 		*PutDefinition, *DeleteDefinition, *PutTaskType, *DeleteTaskType, *PutSchema, *DeleteSchema,
 		*PutSecret, *DeleteSecret, *PutVariable, *DeleteVariable, *PutSchedule, *DeleteSchedule,
 		*PutHandler, *DeleteHandler, *PutWebhook, *DeleteWebhook, *PutIntegration, *DeleteIntegration,
-		*PutListener, *DeleteListener:
+		*PutListener, *DeleteListener, *RecordDenials:
 		return false, true
 	// Commands that advance running work.
 	case *CompleteTask, *FailTask, *ProgressTask, *UpdateTask, *ExtendLeases, *ReturnLease, *AppendLogs, *FinishJob,
@@ -26,7 +26,10 @@ func urgency(b Body) (urgent, listed bool) {
 		*AssignTask, *EscalateTask, *PauseQueue, *ResumeQueue, *PauseSchedule, *ResumeSchedule, *HoldSchedules,
 		*SetStay, *SetRetention, *CutRetention,
 		// Cluster management.
-		*BeginTerm, *RaiseIncarnation, *RaiseVersion, *PutToken, *AdmitMember, *ChangeMember, *AcceptLoss:
+		*BeginTerm, *RaiseIncarnation, *RaiseVersion, *PutToken, *AdmitMember, *ChangeMember, *AcceptLoss,
+		// Access control. A revocation must not wait for the load that the token causes.
+		*RequireKey, *SetAccessMode, *PutAccount, *DeleteAccount, *IssueToken, *RevokeTokens, *SetTokenStatus, *PutRole, *DeleteRole,
+		*PutBinding, *DeleteBinding, *PutProvider, *DeleteProvider, *ReencryptSecret, *RecordOperation, *SetAuditSink, *AcknowledgeAudit:
 		return true, true
 	}
 	return true, false
