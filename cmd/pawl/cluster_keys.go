@@ -31,7 +31,7 @@ func printClusterKeys(cmd *cobra.Command, st *apiv1.ClusterStatusResponse) error
 	}
 	out := cmd.OutOrStdout()
 	if !st.KeyRequired {
-		fmt.Fprintln(out, "\ncluster key: not required yet, because not every node is running with the same --keys")
+		fmt.Fprintln(out, "\ncluster key: not required until every node is up and has the same --keys")
 		return nil
 	}
 	fmt.Fprint(out, "\ncluster key: required\n\n")
