@@ -46,9 +46,8 @@ type targetKey struct{}
 
 // router sends each request to the node that its context names.
 type router struct {
-	client *http.Client
-	http1  *http.Client
-	nodes  *nodes
+	credentials *credentials
+	nodes       *nodes
 }
 
 // Do sends the request.
@@ -172,8 +171,9 @@ func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		ctx, cancel := context.WithTimeout(ctx, maxCallTime)
 		defer cancel()
 		pause := backoff{first: pauseFirst, most: pauseMost}
-		unknown, began := false, time.Now()
+		unknown, renewed, began := false, false, time.Now()
 		for tries := 0; ; tries++ {
+			credentials := c.client.credentials.get()
 			resp, e := c.try(ctx, t.limitOf(tries, req), &t, next, req)
 			if e == nil {
 				return resp, nil
@@ -182,8 +182,12 @@ func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			if ctx.Err() != nil {
 				return nil, gaveUp(ctx, e, unknown)
 			}
-			if e.Code == codeWrongCluster { // that node cannot know the outcome of earlier tries
+			if e.Code == codeWrongCluster || e.Code == codeTLSRequired || isDenial(e) { // that node cannot know the outcome of earlier tries
 				e.Definite = !unknown
+			}
+			if e.Code == codeUnauthenticated && !renewed && c.client.credentials.renewed(credentials) {
+				renewed = true
+				continue
 			}
 			if !e.passes() || !e.Definite && !t.repeatable {
 				return nil, e
@@ -258,7 +262,14 @@ func (c *caller) note(n *node, err error, own bool) *Error {
 	if noted := (*Error)(nil); errors.As(err, &noted) { // by the router
 		return noted
 	}
+	if advice := explainTLS(err); advice != "" {
+		return c.nodes.noteTLSFailure(n, advice, err)
+	}
 	e := fault(err)
+	if e.Code == codeTLSRequired && !n.given { // A given address may still serve plain text, on loopback.
+		c.nodes.failed(n)
+		return &Error{Code: codeUnreachable, Message: n.host + ": " + e.Message, Definite: true, cause: err}
+	}
 	leader := ""
 	var ce *connect.Error
 	answered := errors.As(err, &ce) && connect.IsWireError(err)

@@ -36,11 +36,10 @@ const (
 // Client is a connection to a cluster. Create one per process with Dial. It is safe for concurrent
 // use.
 type Client struct {
-	nodes     *nodes
-	transport *http.Transport
-	http1     *http.Transport // for addresses without HTTP/2
-	log       *slog.Logger
-	outage    *outageLog
+	nodes       *nodes
+	credentials *credentials
+	log         *slog.Logger
+	outage      *outageLog
 
 	definitions  apiv1connect.DefinitionServiceClient
 	executions   apiv1connect.ExecutionServiceClient
@@ -56,6 +55,9 @@ type Client struct {
 	humans       apiv1connect.HumanServiceClient
 	integrations apiv1connect.IntegrationServiceClient
 	cluster      apiv1connect.ClusterServiceClient
+	access       apiv1connect.AccessServiceClient
+	providers    apiv1connect.ProviderServiceClient
+	audit        apiv1connect.AuditServiceClient
 }
 
 // Option configures a Client.
@@ -68,6 +70,12 @@ type options struct {
 	dial  dialer
 	proxy func(*http.Request) (*url.URL, error)
 	log   *slog.Logger
+
+	token     func() (string, error) // nil without a token
+	renewable bool                   // the token can change
+
+	caFile, certFile, keyFile string
+	caSet, certSet            bool // by an option, so that the environment does not apply
 }
 
 // dialer makes a connection.
@@ -76,6 +84,9 @@ type dialer func(ctx context.Context, network, addr string) (net.Conn, error)
 // WithAddresses sets the addresses of nodes, as host:port, http://host:port or https://host:port.
 // One reachable node is enough to find the leader. The default is the comma-separated list in
 // PAWL_ADDR, or else 127.0.0.1:8080.
+//
+// An address without a scheme uses TLS if the client has a CA file or a client certificate, or if it
+// would otherwise send a token in plain text to another machine.
 func WithAddresses(addrs ...string) Option {
 	return func(o *options) { o.addrs = addrs }
 }
@@ -84,9 +95,6 @@ func WithAddresses(addrs ...string) Option {
 // default unless PAWL_DISCOVERY is false. Turn it off behind a proxy or a tunnel: the client then
 // connects only to the addresses that it was given.
 func WithDiscovery(on bool) Option { return func(o *options) { o.fixed = !on } }
-
-// WithTLS sets the TLS configuration for https:// addresses.
-func WithTLS(c *tls.Config) Option { return func(o *options) { o.tls = c } }
 
 // WithDialer sets the function that opens connections. The client then ignores HTTPS_PROXY.
 func WithDialer(dial func(ctx context.Context, network, addr string) (net.Conn, error)) Option {
@@ -99,7 +107,9 @@ func WithDialer(dial func(ctx context.Context, network, addr string) (net.Conn, 
 func WithLogger(l *slog.Logger) Option { return func(o *options) { o.log = l } }
 
 // Dial returns a client as soon as one node responds. It retries until ctx ends, and logs a
-// warning after one second. ctx does not limit the lifetime of the client.
+// warning after one second. ctx does not limit the lifetime of the client. Dial fails without a
+// retry if the cluster refuses the credential (ErrUnauthenticated), or if the TLS settings of the
+// client and the nodes do not match (ErrTLS).
 //
 // The client stays with the cluster that responded first. If its addresses later lead only to
 // another cluster, calls fail with ErrWrongCluster.
@@ -124,32 +134,37 @@ func newClient(opts []Option) (*Client, error) {
 		}
 		o.fixed = !on
 	}
+	tokenFromEnvironment()(&o)
 	for _, opt := range opts {
 		opt(&o)
 	}
+	o.tlsFromEnvironment()
 	if len(o.addrs) == 0 {
 		o.addrs = strings.Split(os.Getenv("PAWL_ADDR"), ",")
 		if o.addrs[0] == "" && len(o.addrs) == 1 {
 			o.addrs = []string{defaultAddr}
 		}
 	}
-	ns, err := newNodes(o.addrs)
+	ns, err := newNodes(o.addrs, security{token: o.token != nil, tlsFiles: o.caFile != "" || o.certFile != ""})
 	if err != nil {
 		return nil, err
 	}
 	ns.fixed = o.fixed
-	c := &Client{nodes: ns, log: o.log, outage: &outageLog{log: o.log, nodes: ns}, transport: newTransport(ns, &o), http1: newHTTP1Transport(&o)}
+	c := &Client{nodes: ns, log: o.log, outage: &outageLog{log: o.log, nodes: ns}}
+	if c.credentials, err = newCredentials(ns, &o); err != nil {
+		return nil, err
+	}
 	c.connect()
 	return c, nil
 }
 
-func newTransport(ns *nodes, o *options) *http.Transport {
+func newTransport(ns *nodes, o *options, config *tls.Config) *http.Transport {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	return &http.Transport{
 		Protocols:       protocols,
-		TLSClientConfig: o.tls,
+		TLSClientConfig: config.Clone(),
 		Proxy:           o.proxy,
 		IdleConnTimeout: idleTime,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -166,7 +181,7 @@ func newTransport(ns *nodes, o *options) *http.Transport {
 
 func (c *Client) connect() {
 	const base = "http://pawl" // the router puts the node's address in its place
-	via := &router{client: &http.Client{Transport: c.transport}, http1: &http.Client{Transport: c.http1}, nodes: c.nodes}
+	via := &router{credentials: c.credentials, nodes: c.nodes}
 	look := apiv1connect.NewClusterServiceClient(via, base)
 	opts := connect.WithClientOptions(
 		connect.WithInterceptors(&caller{client: c, nodes: c.nodes, look: look, outage: c.outage}),
@@ -186,6 +201,9 @@ func (c *Client) connect() {
 	c.humans = apiv1connect.NewHumanServiceClient(via, base, opts)
 	c.integrations = apiv1connect.NewIntegrationServiceClient(via, base, opts)
 	c.cluster = apiv1connect.NewClusterServiceClient(via, base, opts)
+	c.access = apiv1connect.NewAccessServiceClient(via, base, opts)
+	c.providers = apiv1connect.NewProviderServiceClient(via, base, opts)
+	c.audit = apiv1connect.NewAuditServiceClient(via, base, opts)
 }
 
 // locate waits until a node answers; its answer names the leader if there is one.
@@ -195,10 +213,7 @@ func (c *Client) locate(ctx context.Context) error {
 }
 
 // Close closes idle connections. Calls in flight continue.
-func (c *Client) Close() {
-	c.transport.CloseIdleConnections()
-	c.http1.CloseIdleConnections()
-}
+func (c *Client) Close() { c.credentials.current.Load().transports.closeIdle() }
 
 // Definitions returns the raw DefinitionService client. Like all calls of this package, the raw
 // clients follow the leader, retry when that is safe, and fail with *Error. They set a missing
@@ -243,6 +258,15 @@ func (c *Client) Integrations() apiv1connect.IntegrationServiceClient { return c
 
 // Cluster returns the raw ClusterService client; see Definitions.
 func (c *Client) Cluster() apiv1connect.ClusterServiceClient { return c.cluster }
+
+// Access returns the raw client for accounts, tokens, roles and bindings; see Definitions.
+func (c *Client) Access() apiv1connect.AccessServiceClient { return c.access }
+
+// Providers returns the raw client for identity providers; see Definitions.
+func (c *Client) Providers() apiv1connect.ProviderServiceClient { return c.providers }
+
+// Audit returns the raw client for the audit log; see Definitions.
+func (c *Client) Audit() apiv1connect.AuditServiceClient { return c.audit }
 
 // Apply registers a JSON or YAML document, or a list of documents, like "pawl definition apply". A
 // document is a workflow definition, a task type, a schema, an integration, an event handler or a

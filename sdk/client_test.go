@@ -225,7 +225,7 @@ func TestInputIsAnObject(t *testing.T) {
 	if _, err := object([]int{1}); err == nil {
 		t.Error("an array was taken")
 	}
-	if _, err := newNodes([]string{"http://a/b"}); err == nil {
+	if _, err := newNodes([]string{"http://a/b"}, security{}); err == nil {
 		t.Error("an address with a path was taken")
 	}
 }

@@ -120,7 +120,7 @@ func TestLongWaitsAreNotTakenForSilence(t *testing.T) {
 func TestNodeBehindASlowLinkIsGivenTheTimeThatItNeeds(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		slow, other := net.Pipe()
-		ns, err := newNodes([]string{"a:1"})
+		ns, err := newNodes([]string{"a:1"}, security{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -159,7 +159,7 @@ func TestNodeBehindASlowLinkIsGivenTheTimeThatItNeeds(t *testing.T) {
 }
 
 func TestNodeThatFailsIsAskedBeforeOneThatIsSilent(t *testing.T) {
-	ns, err := newNodes([]string{"a:1", "b:1", "c:1"})
+	ns, err := newNodes([]string{"a:1", "b:1", "c:1"}, security{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,7 +174,7 @@ func TestNodeThatFailsIsAskedBeforeOneThatIsSilent(t *testing.T) {
 
 func TestWorkerLeavesANodeThatAnswersAndHasNoLeader(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		ns, err := newNodes([]string{"alone:1", "b:1", "c:1"})
+		ns, err := newNodes([]string{"alone:1", "b:1", "c:1"}, security{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -198,7 +198,7 @@ func TestWorkerLeavesANodeThatAnswersAndHasNoLeader(t *testing.T) {
 func TestNodeThatWasSlowOnceIsNotGivenMoreTimeForEver(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		near, far := net.Pipe()
-		ns, err := newNodes([]string{"a:1"})
+		ns, err := newNodes([]string{"a:1"}, security{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -32,6 +32,13 @@ var (
 	// ErrWrongCluster: the client's addresses now lead to another cluster, for example after a restore
 	// from a backup. A client never switches clusters: call Dial again to use the new one.
 	ErrWrongCluster = errors.New("wrong cluster")
+	// ErrUnauthenticated: the call has no credential, or its token is invalid, expired or revoked.
+	ErrUnauthenticated = errors.New("unauthenticated")
+	// ErrPermissionDenied: the caller lacks a permission, which the message names.
+	ErrPermissionDenied = errors.New("permission denied")
+	// ErrTLS: the TLS settings of the client and the nodes do not match. The message names the setting
+	// to change. Once a node has responded, a failed handshake is retried and counts as ErrUnavailable.
+	ErrTLS = errors.New("TLS configuration error")
 )
 
 // Error codes that this package produces itself. All others come from the cluster.
@@ -39,6 +46,14 @@ const (
 	codeUnreachable  = "unreachable"   // no answer from the node
 	codeMalformed    = "malformed"     // does not fit into a message
 	codeWrongCluster = "wrong_cluster" // nodes use it too
+	codeTLS          = "tls"           // the handshake failed
+)
+
+// Error codes of the cluster that change how the client retries.
+const (
+	codeUnauthenticated  = "unauthenticated"
+	codePermissionDenied = "permission_denied"
+	codeTLSRequired      = "tls_required"
 )
 
 // Error is the error type of all calls in this package, including those of the raw clients.
@@ -92,7 +107,8 @@ func (e *Error) Is(target error) bool {
 	switch target {
 	case ErrUnknownOutcome:
 		return !e.Definite
-	case ErrNotFound, ErrAlreadyExists, ErrConflict, ErrOverloaded, ErrUnavailable, ErrLeaseLost, ErrWrongCluster:
+	case ErrNotFound, ErrAlreadyExists, ErrConflict, ErrOverloaded, ErrUnavailable, ErrLeaseLost, ErrWrongCluster,
+		ErrUnauthenticated, ErrPermissionDenied, ErrTLS:
 		return kinds[e.Code] == target
 	}
 	return false
@@ -116,6 +132,11 @@ var kinds = map[string]error{
 	"unavailable":       ErrUnavailable,
 	codeUnreachable:     ErrUnavailable,
 	codeWrongCluster:    ErrWrongCluster,
+
+	codeUnauthenticated:  ErrUnauthenticated,
+	codePermissionDenied: ErrPermissionDenied,
+	codeTLS:              ErrTLS,
+	codeTLSRequired:      ErrTLS,
 }
 
 // passes reports whether the cause of e goes away by itself, so that the same call may
@@ -183,6 +204,9 @@ func fault(err error) *Error {
 	}
 	if ce.Code() == connect.CodeUnimplemented { // HTTP 404: nothing was done, and another node may have the call
 		return &Error{Code: codeUnreachable, Message: ce.Message() + notImplemented, Definite: true, cause: err}
+	}
+	if ce.Code() == connect.CodeUnauthenticated { // HTTP 401 from a proxy
+		return &Error{Code: codeUnauthenticated, Message: ce.Message(), Definite: true, cause: err}
 	}
 	var dial *dialError
 	return &Error{Code: codeUnreachable, Message: ce.Message(), Definite: errors.As(err, &dial), cause: err}

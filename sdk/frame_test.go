@@ -3,6 +3,7 @@ package pawl
 import (
 	"context"
 	"net"
+	"net/http"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -24,9 +25,10 @@ func TestTaskTakesItsWorkerOneWrite(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		b := newBench(t, WithConcurrency(maxLeases))
 		var writes atomic.Int32
-		dial := b.w.client.transport.DialContext
-		b.w.client.transport.CloseIdleConnections()
-		b.w.client.transport.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		transport := b.w.client.credentials.get().transports.http2.Transport.(*http.Transport)
+		dial := transport.DialContext
+		transport.CloseIdleConnections()
+		transport.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := dial(ctx, network, addr)
 			return countedConn{conn, &writes}, err
 		}

@@ -73,7 +73,7 @@ func (l *lane) add(h *handler, domain string) {
 func (l *lane) run(ctx context.Context) error {
 	err := l.keep(ctx)
 	l.leave()
-	if errors.Is(err, ErrWrongCluster) { // nobody can accept the results
+	if errors.Is(err, ErrWrongCluster) || isDenial(err) { // nobody can accept the results
 		l.cancelJobs(ErrLeaseLost)
 		return err
 	}
@@ -122,16 +122,21 @@ func (l *lane) idle() bool {
 // keep connects again and again until ctx ends or the lane is idle.
 func (l *lane) keep(ctx context.Context) error {
 	pause := backoff{first: reconnectFirst, most: reconnectMost}
+	denied := denials{client: l.worker.client}
 	for ctx.Err() == nil && !l.idle() {
 		began := time.Now()
 		err := l.serve(ctx)
 		if ctx.Err() != nil || l.idle() {
 			break
 		}
-		if refused(err) {
-			return err
+		if time.Since(began) > acceptedAfter {
+			denied.count = 0
 		}
-		if err != nil {
+		switch {
+		case isDenial(err) && denied.tolerate(err):
+		case refused(err):
+			return err
+		case err != nil:
 			l.worker.client.log.Warn("worker stream failed; reconnecting", "err", err)
 		}
 		if time.Since(began) > reconnectMost {
@@ -150,7 +155,7 @@ func refused(err error) bool {
 	}
 	switch e.Code {
 	case "malformed", codeWrongCluster, connect.CodeUnimplemented.String(), connect.CodeInvalidArgument.String(),
-		connect.CodeUnauthenticated.String(), connect.CodePermissionDenied.String():
+		codeUnauthenticated, codePermissionDenied, codeTLSRequired:
 		return true
 	}
 	return false
@@ -358,7 +363,7 @@ func (l *lane) answered(res *apiv1.ReportResult) (c Completion, tell bool) {
 		switch {
 		case errors.Is(e, ErrLeaseLost), errors.Is(e, ErrNotFound):
 			outcome = Stale
-		case e.passes(), !e.Definite:
+		case e.passes(), !e.Definite, e.Code == codeUnauthenticated: // The next stream may have a new token.
 			l.laterLocked(r, e.RetryAfter)
 			return Completion{}, false
 		default:
@@ -373,7 +378,7 @@ func (l *lane) answered(res *apiv1.ReportResult) (c Completion, tell bool) {
 		}
 		return Completion{}, false
 	}
-	if _, completes := r.body.What.(*apiv1.Report_Complete); completes && outcome == Refused {
+	if _, completes := r.body.What.(*apiv1.Report_Complete); completes && outcome == Refused && res.Error.Code != codePermissionDenied {
 		// Without a verdict that can be taken, the task would come again and again.
 		l.queueLocked(l.reportLocked(r.job, &apiv1.Report{
 			TaskId: r.body.TaskId, Lease: r.body.Lease,

@@ -46,8 +46,8 @@ type node struct {
 
 // nodes knows the addresses of the cluster and which of them to ask.
 type nodes struct {
-	scheme string // of addresses that the cluster names
-	fixed  bool   // only the given addresses are used
+	security security
+	fixed    bool // only the given addresses are used
 
 	mu     sync.Mutex
 	all    []*node
@@ -58,22 +58,19 @@ type nodes struct {
 	cluster string // id of the cluster that answered first
 }
 
-func newNodes(addrs []string) (*nodes, error) {
-	ns := &nodes{byHost: make(map[string]*node)}
+func newNodes(addrs []string, s security) (*nodes, error) {
+	ns := &nodes{security: s, byHost: make(map[string]*node)}
 	for _, a := range addrs {
 		if a = strings.TrimSpace(a); a == "" {
 			continue
 		}
 		scheme, host, given := strings.Cut(a, "://")
 		if !given {
-			scheme, host = "http", a
+			scheme, host = s.givenScheme(strings.TrimSuffix(a, "/")), a
 		}
 		host = strings.TrimSuffix(host, "/")
 		if scheme != "http" && scheme != "https" || host == "" || strings.Contains(host, "/") {
 			return nil, fmt.Errorf("address %q: want host:port, http://host:port or https://host:port", a)
-		}
-		if ns.scheme == "" {
-			ns.scheme = scheme
 		}
 		if n := ns.addLocked(scheme, host); n != nil {
 			n.given = true
@@ -94,6 +91,14 @@ func (ns *nodes) String() string {
 		hosts = append(hosts, n.host)
 	}
 	return strings.Join(hosts, ", ")
+}
+
+// discoverLocked returns the node at an address that the cluster has advertised, or nil if it must not be used.
+func (ns *nodes) discoverLocked(host string) *node {
+	if n := ns.byHost[host]; n != nil {
+		return n
+	}
+	return ns.addLocked(ns.discoveredScheme(host), host)
 }
 
 func (ns *nodes) addLocked(scheme, host string) *node {
@@ -172,7 +177,7 @@ func (ns *nodes) told(n *node, leader string, members []*apiv1.Member) {
 	defer ns.mu.Unlock()
 	for _, m := range members {
 		if reachable(m.ClientAddress) {
-			ns.addLocked(ns.scheme, m.ClientAddress)
+			ns.discoverLocked(m.ClientAddress)
 		}
 	}
 	if slices.ContainsFunc(members, func(m *apiv1.Member) bool { return m.Leader }) {
@@ -202,7 +207,7 @@ func (ns *nodes) learnLocked(leader string) {
 	if !reachable(leader) {
 		return
 	}
-	if l := ns.addLocked(ns.scheme, leader); l != nil {
+	if l := ns.discoverLocked(leader); l != nil {
 		ns.leader = l
 	}
 }

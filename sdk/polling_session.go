@@ -19,7 +19,7 @@ func (p *pollingSession) handle(request any) {
 	for _, start := range req.Starts {
 		resp, err := p.executions.Start(s.ctx, proto.CloneOf(start.Start))
 		s.respond(&apiv1.SessionResponse{Started: []*apiv1.SessionStarted{{
-			Call: start.Call, ExecutionId: resp.GetExecutionId(), Position: resp.GetPosition(), Existing: resp.GetExisting(), Error: toDetail(err),
+			Call: start.Call, ExecutionId: resp.GetExecutionId(), Position: resp.GetPosition(), Existing: resp.GetExisting(), Error: s.detail(err),
 		}}})
 		if err == nil && start.Wait {
 			s.calls.Go(func() { p.wait(start.Call, resp.ExecutionId, resp.Position) })
@@ -43,6 +43,6 @@ func (p *pollingSession) wait(call uint64, id, position string) {
 	}
 	e := resp.GetExecution()
 	s.respond(&apiv1.SessionResponse{Ended: []*apiv1.SessionEnded{{
-		Call: call, ExecutionId: id, Status: e.GetStatus(), Output: e.GetOutput(), Reason: e.GetReason(), Position: resp.GetPosition(), Error: toDetail(err),
+		Call: call, ExecutionId: id, Status: e.GetStatus(), Output: e.GetOutput(), Reason: e.GetReason(), Position: resp.GetPosition(), Error: s.detail(err),
 	}}})
 }

@@ -67,7 +67,7 @@ func (w *pollingWorker) report(r *apiv1.Report) {
 	s.calls.Go(func() {
 		s.limited(func() {
 			position, err := w.send(r)
-			s.respond(&apiv1.WorkResponse{Results: []*apiv1.ReportResult{{Call: r.Call, Position: position, Error: toDetail(err)}}})
+			s.respond(&apiv1.WorkResponse{Results: []*apiv1.ReportResult{{Call: r.Call, Position: position, Error: s.detail(err)}}})
 		})
 	})
 }

@@ -2,6 +2,7 @@ package pawl
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"net/http"
@@ -20,7 +21,7 @@ const protocolHeader = "Pawl-Protocol"
 
 // newHTTP1Transport returns the transport for addresses without HTTP/2. HTTP/1.1 has no pings, so
 // only the timeout of a call detects an unresponsive node.
-func newHTTP1Transport(o *options) *http.Transport {
+func newHTTP1Transport(o *options, config *tls.Config) *http.Transport {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	t := &http.Transport{
@@ -36,10 +37,8 @@ func newHTTP1Transport(o *options) *http.Transport {
 			return conn, nil
 		},
 	}
-	if o.tls != nil {
-		t.TLSClientConfig = o.tls.Clone()
-		t.TLSClientConfig.NextProtos = nil
-	}
+	t.TLSClientConfig = config.Clone()
+	t.TLSClientConfig.NextProtos = nil
 	return t
 }
 
@@ -53,14 +52,17 @@ func httpsProxy(req *http.Request) (*url.URL, error) {
 
 // send sends a request with the HTTP version that n supports.
 func (r *router) send(req *http.Request, n *node) (resp *http.Response, err error) {
+	credentials := r.credentials.get()
+	credentials.authorize(req)
+	t := credentials.transports
 	if n.http1.Load() {
-		resp, err = r.http1.Do(req)
+		resp, err = t.http1.Do(req)
 	} else {
-		resp, err = r.client.Do(req)
+		resp, err = t.http2.Do(req)
 	}
 	if req.URL.Path == apiv1connect.ClusterServiceStatusProcedure {
 		if err != nil && !n.http1.Load() {
-			resp, err = r.tryHTTP1(req, err)
+			resp, err = t.tryHTTP1(req, err)
 		}
 		if err == nil && resp.StatusCode == http.StatusOK {
 			n.http1.Store(resp.ProtoMajor == 1)
@@ -76,16 +78,19 @@ func (r *router) send(req *http.Request, n *node) (resp *http.Response, err erro
 }
 
 // tryHTTP1 repeats a status call that failed over HTTP/2 with cause.
-func (r *router) tryHTTP1(req *http.Request, cause error) (*http.Response, error) {
+func (t *transports) tryHTTP1(req *http.Request, cause error) (*http.Response, error) {
 	if req.Context().Err() != nil || errors.As(cause, new(*dialError)) || errors.As(cause, new(*silentError)) {
 		return nil, cause
 	}
-	resp, err := resend(r.http1, req)
+	resp, err := resend(t.http1, req)
+	if explainTLS(err) != "" { // HTTP/2 may report a refused client certificate as a closed connection.
+		return nil, err
+	}
 	if err != nil {
 		return nil, cause
 	}
 	// A node that has just restarted also fails once. It must not be downgraded.
-	if again, err := resend(r.client, req); err == nil {
+	if again, err := resend(t.http2, req); err == nil {
 		_ = resp.Body.Close() // superseded
 		return again, nil
 	}

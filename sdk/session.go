@@ -208,15 +208,17 @@ func (s *Session) run(ctx context.Context) {
 	defer s.fail(ctx)
 	pause := backoff{first: reconnectFirst, most: reconnectMost}
 	for ctx.Err() == nil && !s.finished() {
-		if err := s.client.locate(ctx); errors.Is(err, ErrWrongCluster) {
+		if err := s.client.locate(ctx); errors.Is(err, ErrWrongCluster) || isDenial(err) {
 			stop(err)
 		} else if err == nil {
-			began := time.Now()
+			began, credentials := time.Now(), s.client.credentials.get()
 			err := s.serve(ctx)
 			if time.Since(began) > reconnectMost {
 				pause.reset()
 			}
-			if err != nil && ctx.Err() == nil {
+			if errors.Is(err, ErrPermissionDenied) || errors.Is(err, ErrUnauthenticated) && !s.client.credentials.renewed(credentials) {
+				stop(err)
+			} else if err != nil && ctx.Err() == nil {
 				s.client.log.Warn("session stream failed; reconnecting", "err", err)
 			}
 		}
@@ -420,7 +422,7 @@ func (s *Session) endedLocked(m *apiv1.SessionEnded) {
 
 // refusedLocked tries again later what may pass, and settles the rest.
 func (s *Session) refusedLocked(p *Pending, e *Error) {
-	if !e.passes() {
+	if !e.passes() && e.Code != codeUnauthenticated { // The stream ends too, and the next one may have a new token.
 		s.settleLocked(p, e)
 		return
 	}

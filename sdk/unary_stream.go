@@ -2,6 +2,7 @@ package pawl
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"sync"
@@ -123,6 +124,14 @@ func (s *unaryStream) limited(call func()) {
 	s.slots <- struct{}{}
 	defer func() { <-s.slots }()
 	call()
+}
+
+// detail returns toDetail(err). Like a real stream, s ends when its credential is no longer valid.
+func (s *unaryStream) detail(err error) *apiv1.ErrorDetail {
+	if errors.Is(err, ErrUnauthenticated) {
+		s.cancel(err)
+	}
+	return toDetail(err)
 }
 
 // toDetail converts the error of a unary call to the form that streams use; nil stays nil.

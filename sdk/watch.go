@@ -38,11 +38,16 @@ func (e *Execution[Out]) Watch(ctx context.Context) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		w := &watching{client: e.client, id: e.ID, at: e.At, tasks: make(map[string]apiv1.Task_Status), yield: yield}
 		pause := backoff{first: reconnectFirst, most: reconnectMost}
-		lost := time.Now()
+		lost, renewed := time.Now(), false
 		for {
+			credentials := e.client.credentials.get()
 			heard, err := w.follow(ctx)
 			if w.over {
 				return
+			}
+			if errors.Is(err, ErrUnauthenticated) && (heard || !renewed) && e.client.credentials.renewed(credentials) {
+				renewed = true
+				continue
 			}
 			if heard {
 				pause.reset()

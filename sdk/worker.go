@@ -230,6 +230,11 @@ func (w *Worker) add(h *handler) {
 // Run returns nil after a graceful shutdown. It returns an error if the cluster rejects the
 // worker, if the client's addresses now lead to another cluster (ErrWrongCluster), or if handlers
 // outlive the drain timeout. Their tasks are dispatched again when their leases expire.
+//
+// If the cluster refuses the worker's credential, Run cancels the handlers and returns
+// ErrUnauthenticated or ErrPermissionDenied. With a token file, a token function or a client
+// certificate, Run first logs the error and retries for five minutes, so that it recovers when the
+// credential is replaced.
 func (w *Worker) Run(ctx context.Context) error {
 	lanes, err := w.lanes()
 	if err != nil {
