@@ -53,6 +53,8 @@ var (
 	Connections = figure(Gauge, "pawl_connections", "Open client connections, worker streams, long polls, execution watches and peer connections.", "kind")
 	Slots       = figure(Gauge, "pawl_worker_slots", "Worker slots: open on this node, leased to this node's workers, being returned, and known to and offered by the leader.", "kind")
 	Builtin     = figure(Durations, "pawl_builtin_seconds", "Duration of built-in tasks that this node ran, such as HTTP calls and scripts, by kind and outcome.", "kind", "outcome")
+
+	CertificateExpiry = figure(Gauge, "pawl_tls_expiry_timestamp_seconds", "When the TLS certificate of this node (`server`) and the built-in CA (`ca`) expire, in seconds since 1970.", "certificate")
 )
 
 // The metrics of consensus.

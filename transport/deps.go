@@ -10,6 +10,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/meter"
+	"github.com/pawlhq/pawl/transport/conductor"
 )
 
 // Proposer takes commands to the log. It is called by many goroutines at once.
@@ -257,6 +258,11 @@ type Deps struct {
 	Log     *slog.Logger
 	// Hosts are the names that clients know the server by.
 	Hosts Hosts
+	// TLS is optional.
+	TLS TLS
+	// PeerPolls returns the result of Server.Polls on the other nodes, and the client addresses of the nodes
+	// that did not answer. It is optional.
+	PeerPolls func(ctx context.Context) (found []conductor.PollData, unanswered []string)
 	// Version is that of the program.
 	Version string
 	// Evaluate does a job of the server's own, such as a script, for test calls. Without it

@@ -25,6 +25,7 @@ const (
 	CodeDraining       fsm.Code = "draining"
 	CodeForeign        fsm.Code = "foreign"
 	CodeWrongCluster   fsm.Code = "wrong_cluster"
+	CodeTLSRequired    fsm.Code = "tls_required"
 	CodeLateBody       fsm.Code = "late_body"
 	CodeInternal       fsm.Code = "internal"
 )
@@ -72,6 +73,7 @@ var table = map[fsm.Code]wire{
 	CodeDeadline:          {connect.CodeDeadlineExceeded, http.StatusGatewayTimeout, 0},
 	CodeCanceled:          {connect.CodeCanceled, 499, 0},
 	CodeDraining:          {connect.CodeUnavailable, http.StatusServiceUnavailable, retrySoon},
+	CodeTLSRequired:       {connect.CodeFailedPrecondition, http.StatusBadRequest, 0},
 	CodeLateBody:          {connect.CodeDeadlineExceeded, http.StatusRequestTimeout, 0},
 	CodeForeign:           {connect.CodePermissionDenied, http.StatusForbidden, 0},
 	CodeWrongCluster:      {connect.CodeFailedPrecondition, http.StatusConflict, 0},

@@ -19,7 +19,7 @@ func (s *Server) conductor() *conductor.API {
 	r := rest{s}
 	return conductor.New(conductor.Deps{
 		Changes: r, Views: r, Waits: r, Polls: r, Trials: r, Describe: restFault, Own: checkPage, Ready: r.ready,
-		Upcoming: s.deps.Upcoming, Node: r.node, Others: r.others, Version: s.deps.Version, Log: s.deps.Log,
+		Upcoming: s.deps.Upcoming, Node: r.node, PeerPolls: s.deps.PeerPolls, ClusterID: s.clusterID, Version: s.deps.Version, Log: s.deps.Log,
 		Calls: &s.calls, Refusals: &s.refusals, Figures: s.figures, Local: func() fsm.View { v, _ := s.deps.Views.Stale(); return s.present(v) },
 	})
 }
@@ -126,14 +126,8 @@ func (r rest) ready(ctx context.Context) error {
 	return nil
 }
 
-func (r rest) others() (cluster string, addresses []string) {
-	for _, m := range r.s.deps.Cluster.Status().Members {
-		if !m.Self && m.ClientAddr != "" {
-			addresses = append(addresses, m.ClientAddr)
-		}
-	}
-	return r.s.clusterID(), addresses
-}
+// Polls returns the recent REST polls of this node.
+func (s *Server) Polls() []conductor.PollData { return s.rest.Polls() }
 
 // node names this node in errors: by the address that clients know it by.
 func (r rest) node() string {

@@ -183,16 +183,16 @@ func (s *Server) isDraining() bool {
 }
 
 // Serve serves on ln until ctx ends; then it drains, waits for calls under way up to
-// drainTime and closes. It gives nil after a stop that was asked for. TLS is the
-// listener's business; HTTP/2 without TLS is spoken on any.
+// drainTime and closes. It gives nil after a stop that was asked for. It speaks
+// HTTP/1.1 and HTTP/2, with and without TLS.
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	calls, stopCalls := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopCalls()
-	server := newHTTP(calls, s.handling.count(s.handler), s.deps.Log)
+	server := newHTTP(calls, s.handling.count(s.requireTLS(s.handler)), s.deps.Log)
 	server.ConnState = s.connected
 	failed := make(chan error, 1)
 	var running sync.WaitGroup
-	running.Go(func() { failed <- server.Serve(ln) })
+	running.Go(func() { failed <- server.Serve(s.deps.TLS.listen(ln)) })
 	running.Go(func() { _ = s.Run(calls) }) // ends with calls and for no other reason
 
 	var cause error

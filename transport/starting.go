@@ -31,16 +31,17 @@ const handOver = 200 * time.Millisecond
 
 // AnswerStarting answers calls on ln until Close, which leaves ln open. waits tells what the
 // start waits for, and is called by any goroutine.
-func AnswerStarting(ln *net.TCPListener, version string, log *slog.Logger, waits func() string) *Starting {
+func AnswerStarting(ln *net.TCPListener, tls TLS, version string, log *slog.Logger, waits func() string) *Starting {
 	node := &Server{draining: make(chan struct{}), deps: Deps{
-		Cluster: alone(ln.Addr().String()), Version: version, Log: log,
+		Cluster: alone(ln.Addr().String()), Version: version, Log: log, TLS: tls,
 		Checks: []Check{{Name: "cluster", Run: func(context.Context) error { return errors.New(waits()) }}},
 	}}
+	node.rest = node.conductor()
 	s := &Starting{ln: &lent{ln}, served: make(chan struct{})}
-	s.server = newHTTP(context.Background(), node.starting(waits), log)
+	s.server = newHTTP(context.Background(), node.requireTLS(node.starting(waits)), log)
 	go func() {
 		defer close(s.served)
-		if err := s.server.Serve(s.ln); !errors.Is(err, http.ErrServerClosed) {
+		if err := s.server.Serve(tls.listen(s.ln)); !errors.Is(err, http.ErrServerClosed) {
 			log.Warn("failed to serve health probes during startup", "err", err)
 		}
 	}()
@@ -65,7 +66,7 @@ var stateless = map[string]bool{
 
 // starting serves what can be said without a state, and refuses all else.
 func (s *Server) starting(waits func() string) http.Handler {
-	api, calls := s.conductor(), connect.NewErrorWriter()
+	api, calls := s.rest, connect.NewErrorWriter()
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", s.livez)
 	mux.HandleFunc("GET /readyz", s.readyz)

@@ -27,7 +27,7 @@ func begin(t *testing.T) (*Starting, *net.TCPListener, *site) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
-	s := AnswerStarting(ln.(*net.TCPListener), "v1", slog.New(slog.DiscardHandler), func() string { return "1 of 3 nodes found" })
+	s := AnswerStarting(ln.(*net.TCPListener), TLS{}, "v1", slog.New(slog.DiscardHandler), func() string { return "1 of 3 nodes found" })
 	t.Cleanup(s.Close)
 	plain := new(http.Protocols)
 	plain.SetUnencryptedHTTP2(true)

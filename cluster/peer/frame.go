@@ -46,6 +46,9 @@ const (
 // Erase requests an erasure of deleted data from a member and returns its progress.
 const Erase Kind = 48
 
+// Polls requests the recent REST polls of a member.
+const Polls Kind = 55
+
 // What nodes say before they are members of one cluster.
 const (
 	Promise Kind = 64 + iota // asks for, or withdraws, the promise to one initiator

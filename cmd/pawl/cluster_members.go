@@ -42,10 +42,10 @@ func newClusterToken(g *globals) *cobra.Command {
 		Long: `Print a token that lets one node join the cluster before --ttl expires. On the
 new node, run this command with an empty data directory:
 
-  pawl server --data DIR --listen … --peer-listen … --join ADDR --token TOKEN
+  pawl server --data DIR --listen … --peer-listen … --join ADDR --join-token TOKEN
 
 Add --replaces NODE to replace a failed or retiring node. To keep the token out
-of the process list, set PAWL_TOKEN instead of --token.`,
+of the process list, set PAWL_JOIN_TOKEN instead of --join-token.`,
 		Example: "  pawl cluster token --ttl 10m", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if ttl <= 0 {

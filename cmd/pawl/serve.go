@@ -65,7 +65,8 @@ func serverFlags(f *pflag.FlagSet, d *server.Config) {
 	f.BoolVar(&d.Gossip, "gossip", d.Gossip, "discover peers by gossip (PAWL_GOSSIP)")
 	f.StringVar(&d.Join, "join", d.Join, "comma-separated peer addresses to join (PAWL_JOIN)")
 	f.IntVar(&d.Expect, "expect", d.Expect, "number of nodes that bootstrap the cluster: 1, 3 or 5 (PAWL_EXPECT)")
-	f.StringVar(&d.Token, "token", d.Token, "join token for a new node, from \"pawl cluster token\" (PAWL_TOKEN)")
+	f.StringVar(&d.JoinToken, "join-token", d.JoinToken, "join token for a new node, from \"pawl cluster token\" (PAWL_JOIN_TOKEN)")
+	f.StringVar(&d.Token, "token", d.Token, "older name of --join-token; a client token in the variable is ignored (PAWL_TOKEN)")
 	f.StringVar(&d.Replaces, "replaces", d.Replaces, "id or address of the node that this new node replaces (PAWL_REPLACES)")
 	f.BoolVar(&d.Standby, "standby", d.Standby, "join as a non-voting standby (PAWL_STANDBY)")
 	f.StringVar(&d.TakeOver, "take-over", d.TakeOver, "time after which a standby replaces an unreachable voter, such as 10m; empty means never (PAWL_TAKE_OVER)")
@@ -75,7 +76,10 @@ func serverFlags(f *pflag.FlagSet, d *server.Config) {
 	f.StringVar(&d.SecretKeyFile, "secret-key-file", d.SecretKeyFile, "file with the encryption keys for secrets, identical on all nodes (PAWL_SECRET_KEY_FILE, or the keys in PAWL_SECRET_KEY)")
 	f.StringVar(&d.DebugListen, "debug-listen", d.DebugListen, "loopback address for pprof profiles; empty disables them (PAWL_DEBUG_LISTEN)")
 	f.StringVar(&d.LogLevel, "log-level", d.LogLevel, "log level: debug, info, warn or error (PAWL_LOG_LEVEL)")
-	f.BoolVar(&d.WithoutTLS, "listen-without-tls", d.WithoutTLS, "allow listening on non-loopback addresses although traffic is not encrypted (PAWL_LISTEN_WITHOUT_TLS)")
+	f.StringVar(&d.TLSCertFile, "tls-cert-file", d.TLSCertFile, "PEM certificate chain for the client port, instead of the built-in CA; reloaded on change (PAWL_TLS_CERT_FILE)")
+	f.StringVar(&d.TLSKeyFile, "tls-key-file", d.TLSKeyFile, "PEM private key of --tls-cert-file (PAWL_TLS_KEY_FILE)")
+	f.StringVar(&d.TLSClientCAFile, "tls-client-ca-file", d.TLSClientCAFile, "PEM file with the CAs whose client certificates are accepted; reloaded on change (PAWL_TLS_CLIENT_CA_FILE)")
+	f.BoolVar(&d.WithoutTLS, "listen-without-tls", d.WithoutTLS, "serve plain text on non-loopback addresses, and allow such addresses without --keys (PAWL_LISTEN_WITHOUT_TLS)")
 	f.StringVar(&d.AllowAddresses, "allow-addresses", d.AllowAddresses, "comma-separated address ranges that tasks may call in addition to the public internet, such as 10.0.0.0/8 (PAWL_ALLOW_ADDRESSES)")
 	f.StringVar(&d.AllowHosts, "allow-hosts", d.AllowHosts, "comma-separated host names that clients may use in addition to localhost and IP addresses (PAWL_ALLOW_HOSTS)")
 	f.StringVar(&d.Backup, "backup", d.Backup, "backup store for continuous backups: a directory or s3://BUCKET/PREFIX (PAWL_BACKUP)")
@@ -110,6 +114,9 @@ func newLog(cmd *cobra.Command, level string) (*slog.Logger, error) {
 	return slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: l})), nil
 }
 
+const noKeysWarning = "no --keys: anyone who can reach this node has full access, and its data is not encrypted; " +
+	"run `pawl init DIR` and restart each node with `--keys DIR`"
+
 // serve runs a node until it is asked to end, and turns its errors into exit codes.
 func serve(ctx context.Context, cmd *cobra.Command, cfg server.Config) error {
 	log, err := newLog(cmd, cfg.LogLevel)
@@ -118,6 +125,9 @@ func serve(ctx context.Context, cmd *cobra.Command, cfg server.Config) error {
 	}
 	if cfg.Data == "" {
 		log.Warn("no --data: this node keeps all data in memory and loses it on exit; set a data directory to persist it")
+	}
+	if !cfg.HasClusterKey() {
+		log.Warn(noKeysWarning)
 	}
 	loaded := tuneMemory(ctx, log)
 	opts := server.Options{Log: log, Version: version, Site: mountSite, ChildMemory: childMemory(os.DirFS("/"), debug.SetMemoryLimit(-1))}

@@ -91,10 +91,12 @@ type Deps struct {
 	// Upcoming gives the next times of a schedule after one, at most n, ascending.
 	Upcoming func(v fsm.View, s *def.Schedule, after fsm.Millis, n int) ([]fsm.Occurrence, error)
 	Node     func() string // name of the node, for errors
-	// Others gives the cluster id and the client addresses of the other nodes, as far as they are known.
-	Others  func() (cluster string, addresses []string)
-	Version string // of the program
-	Log     *slog.Logger
+	// PeerPolls returns the result of API.Polls on the other nodes, and the client addresses of the nodes that
+	// did not answer. It may be nil.
+	PeerPolls func(ctx context.Context) (found []PollData, unanswered []string)
+	ClusterID func() string
+	Version   string // of the program
+	Log       *slog.Logger
 	// Figures gives what the node counts, and Local the state that it has: both are told while
 	// nobody leads, too.
 	Figures func() []meter.Sample

@@ -37,8 +37,8 @@ const askTime = time.Second
 
 // pollData joins what the nodes remember. Polls are no changes, so none is in the state.
 func (a *API) pollData(c *call) (any, error) {
-	all := a.polled.list()
-	if !c.flag("local") {
+	all := a.Polls()
+	if !c.flag("local") && a.deps.PeerPolls != nil {
 		all = append(all, a.polledElsewhere(c.ctx)...)
 	}
 	if name := c.texts["taskType"]; name != "" {
@@ -53,16 +53,20 @@ func (a *API) pollData(c *call) (any, error) {
 	})), nil
 }
 
-// polledElsewhere asks the other nodes, all at once.
-func (a *API) polledElsewhere(ctx context.Context) (all []PollData) {
+// Polls returns the recent polls of this node.
+func (a *API) Polls() []PollData { return a.polled.list() }
+
+// polledElsewhere asks the other nodes concurrently. A node of an older release answers only on its client
+// port. It has neither TLS nor tokens, so that request carries no credential.
+func (a *API) polledElsewhere(ctx context.Context) []PollData {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	var mu sync.Mutex
 	var asked sync.WaitGroup
-	cluster, addresses := a.deps.Others()
+	all, addresses := a.deps.PeerPolls(ctx)
 	for _, address := range addresses {
 		asked.Go(func() {
-			found, err := askPolled(ctx, address, cluster)
+			found, err := askPolled(ctx, address, a.deps.ClusterID())
 			if err != nil {
 				a.deps.Log.Debug("failed to get poll data from another node", "address", address, "err", err)
 				return

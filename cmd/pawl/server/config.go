@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -41,8 +42,10 @@ type Config struct {
 	// Expect is how many nodes found the cluster together: 1, 3 or 5. It means nothing
 	// once the node belongs to one.
 	Expect int `yaml:"expect"`
-	// Token lets a new node join the cluster of Join; `pawl cluster token` makes one.
+	// Token is the older name of JoinToken.
 	Token string `yaml:"token"`
+	// JoinToken lets a new node join the cluster of Join. `pawl cluster token` creates one.
+	JoinToken string `yaml:"join_token"`
 	// Replaces is the node whose place a new one takes, by its id or an address.
 	Replaces string `yaml:"replaces"`
 	// Standby lets a new node have no vote.
@@ -69,7 +72,12 @@ type Config struct {
 	DebugListen string `yaml:"debug_listen"`
 	// LogLevel is debug, info, warn or error.
 	LogLevel string `yaml:"log_level"`
-	// WithoutTLS allows addresses beyond loopback although nothing is encrypted yet.
+	// TLSCertFile and TLSKeyFile hold a certificate chain and its key, which replace the built-in CA.
+	TLSCertFile string `yaml:"tls_cert_file"`
+	TLSKeyFile  string `yaml:"tls_key_file"`
+	// TLSClientCAFile holds the CAs whose client certificates the node accepts.
+	TLSClientCAFile string `yaml:"tls_client_ca_file"`
+	// WithoutTLS serves plain text on non-loopback addresses, and allows such addresses without keys.
 	WithoutTLS bool `yaml:"listen_without_tls"`
 	// AllowAddresses lists ranges of addresses that tasks may call besides the public
 	// internet, comma separated.
@@ -201,7 +209,7 @@ func readText(path string) ([]byte, error) {
 func (c *Config) Environment(lookup func(string) (string, bool)) error {
 	for _, s := range settings(c) {
 		name := "PAWL_" + strings.ToUpper(s.name)
-		if v, ok := lookup(name); ok {
+		if v, ok := lookup(name); ok && (s.name != "token" || !IsClientToken(v)) {
 			if err := c.set(s.name, v, "environment "+name); err != nil {
 				return err
 			}
@@ -233,6 +241,9 @@ func (c *Config) set(name, value, origin string) error {
 				return &ConfigError{Setting: name, Origin: origin, Problem: fmt.Sprintf("%q is not true or false", value)}
 			}
 			s.value.SetBool(b)
+		}
+		if name == "token" && value != "" { // It overrides the other name from a source with lower precedence.
+			c.JoinToken = ""
 		}
 		if c.origins == nil {
 			c.origins = map[string]string{}
@@ -277,14 +288,8 @@ func EditDistance(a, b string) int {
 // Check says what is wrong with c as a whole.
 func (c *Config) Check() error {
 	bad := c.bad
-	for _, a := range []struct{ name, addr string }{{"listen", c.Listen}, {"peer_listen", c.PeerListen}} {
-		host, _, err := net.SplitHostPort(a.addr)
-		if err != nil {
-			return bad(a.name, fmt.Sprintf("%q is not HOST:PORT", a.addr))
-		}
-		if ip := net.ParseIP(host); !c.WithoutTLS && host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-			return bad(a.name, fmt.Sprintf("%q is not a loopback address, and traffic is not encrypted; set listen_without_tls to allow it", a.addr))
-		}
+	if err := cmp.Or(c.checkListeners(), c.checkJoinToken()); err != nil {
+		return err
 	}
 	if _, _, err := net.SplitHostPort(c.PeerAdvertise); c.PeerAdvertise != "" && err != nil {
 		return bad("peer_advertise", fmt.Sprintf("%q is not HOST:PORT", c.PeerAdvertise))

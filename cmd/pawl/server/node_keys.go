@@ -5,12 +5,9 @@ import (
 	"github.com/pawlhq/pawl/keyring"
 )
 
-// readKeys reads the cluster key, and returns the separate keys for secrets, which may be nil.
+// readKeys prepares the reloading of the cluster key, and returns the separate keys for secrets, which may be nil.
 func (n *Node) readKeys(cfg Config) (secretKeys *keyring.Ring, err error) {
 	if secretKeys, err = cfg.SecretKeys(); err != nil {
-		return nil, err
-	}
-	if n.clusterKeys, err = cfg.ClusterKeys(); err != nil {
 		return nil, err
 	}
 	n.finder.keys = n.clusterKeys

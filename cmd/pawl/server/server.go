@@ -26,6 +26,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/clock"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/journal"
+	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/keyring"
 	"github.com/pawlhq/pawl/scheduler"
@@ -102,6 +103,7 @@ type Node struct {
 	calls  *http.Client // of steps
 	api    *transport.Server
 	ln     net.Listener
+	tls    clientTLS
 	// started ends what answers on ln until Run serves there.
 	started  func()
 	finder   *finder
@@ -147,25 +149,33 @@ var (
 // the node belongs to a cluster; a node that founds one waits for the others it
 // expects, until ctx ends. An error with a method ExitCode says how the process is to end.
 func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
+	n := &Node{killed: make(chan struct{}), log: opts.Log, debug: cfg.DebugListen, version: opts.Version}
+	var err error
+	if n.clusterKeys, err = cfg.ClusterKeys(); err != nil {
+		return nil, err
+	}
+	if n.tls, err = cfg.loadTLS(n.clusterKeys, opts.Log); err != nil {
+		return nil, err
+	}
 	var waits atomic.Value
 	waits.Store("opening the data directory")
 	what := func() string { return waits.Load().(string) }
 	ln, started := opts.Listener, func() {}
 	if ln == nil {
-		var err error
 		if ln, err = net.Listen("tcp", cfg.Listen); err != nil {
 			return nil, fmt.Errorf("listen for clients: %w", err)
 		}
-		started = transport.AnswerStarting(ln.(*net.TCPListener), opts.Version, opts.Log, what).Close
+		started = transport.AnswerStarting(ln.(*net.TCPListener), n.tls.TLS, opts.Version, opts.Log, what).Close
 	}
 	telling, told := context.WithCancel(ctx)
 	defer told()
 	go logProgress(telling, opts.Log, what)
-	n, err := open(ctx, cfg, opts, ln, func(what string) { waits.Store(what) })
-	if err != nil {
+	n.ln = ln
+	if err := n.open(ctx, cfg, opts, func(what string) { waits.Store(what) }); err != nil {
 		started()
 		return nil, errors.Join(err, ln.Close())
 	}
+	n.parts.Net.Handle(peer.Polls, n.servePolls)
 	if opts.Site != nil {
 		opts.Site(n.api.Mount)
 	}
@@ -173,37 +183,36 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	return n, nil
 }
 
-func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waiting func(string)) (*Node, error) {
+func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(string)) error {
 	policy, err := web.ParsePolicy(cfg.AllowAddresses)
 	if err != nil {
-		return nil, fmt.Errorf("allow_addresses: %w", err)
+		return fmt.Errorf("allow_addresses: %w", err)
 	}
 	hosts, err := cfg.Hosts()
 	if err != nil {
-		return nil, fmt.Errorf("allow_hosts: %w", err)
+		return fmt.Errorf("allow_hosts: %w", err)
 	}
 	backupStore, err := cfg.backupStore(opts.BackupFS)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	n := &Node{killed: make(chan struct{}), log: opts.Log, ln: ln, debug: cfg.DebugListen, version: opts.Version}
 	n.finder = &finder{log: opts.Log, cfg: cfg}
 	secretKeys, err := n.readKeys(cfg)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer n.keyReloader.start(ctx)() // a node may wait for its cluster for a long time
-	n.parts, err = cluster.Open(ctx, clusterConfig(cfg, opts, ln, n.clusterKeys), cluster.Deps{
+	n.parts, err = cluster.Open(ctx, clusterConfig(cfg, opts, n.ln, n.clusterKeys), cluster.Deps{
 		Log: opts.Log, Now: opts.Now, Wall: opts.Wall, Exit: opts.Exit, Kill: opts.Kill, Version: opts.Version,
 		Connected: n.finder.connected, Suggest: n.finder.suggest, Waiting: waiting,
 	})
 	if err != nil {
 		n.finder.stop()
-		return nil, err
+		return err
 	}
 	if err := checkNeighbours(ctx, n.parts.Net, n.parts.Cluster, cfg.Seeds()); err != nil {
 		n.finder.stop()
-		return nil, errors.Join(err, cluster.Close(ctx, n.parts))
+		return errors.Join(err, cluster.Close(ctx, n.parts))
 	}
 	n.sched, err = scheduler.New(scheduler.Config{
 		Node: n.parts.Node, Boot: n.parts.Boot, Proposer: n.parts.Proposer, Deliverer: n.parts.Slots,
@@ -212,11 +221,11 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 	})
 	if err != nil {
 		n.finder.stop()
-		return nil, errors.Join(err, cluster.Close(ctx, n.parts))
+		return errors.Join(err, cluster.Close(ctx, n.parts))
 	}
 	if n.pool, err = builtin.NewPool(builtin.PoolConfig{Command: opts.Evaluator, Memory: opts.ChildMemory, Log: opts.Log}); err != nil {
 		n.finder.stop()
-		return nil, errors.Join(err, cluster.Close(ctx, n.parts))
+		return errors.Join(err, cluster.Close(ctx, n.parts))
 	}
 	keys := n.openSecrets(secretKeys)
 	views := desk{n.parts.Reads, keys}
@@ -241,9 +250,9 @@ func open(ctx context.Context, cfg Config, opts Options, ln net.Listener, waitin
 		Events:   func() (transport.Events, error) { return n.parts.Journal.Now(), nil },
 		Evaluate: n.pool.Answer, Upcoming: builtin.Upcoming, TimeZone: builtin.TimeZone, Now: n.parts.Clock.Present,
 		Figures: n.figures, Past: n.parts.Archive.Past, History: apiHistory{n.parts.Archive}, Backup: backups(n.parts, opts.Version),
-		Checks: n.checks(cfg, views), Eraser: eraser{n.parts.Eraser},
+		Checks: n.checks(cfg, views), Eraser: eraser{n.parts.Eraser}, TLS: n.tls.TLS, PeerPolls: n.peerPolls,
 	})
-	return n, nil
+	return nil
 }
 
 // checks are what /readyz tells.
@@ -258,7 +267,7 @@ func (n *Node) checks(cfg Config, views desk) []transport.Check {
 	if n.uploader != nil {
 		checks = append(checks, transport.Check{Name: "backup", Run: func(context.Context) error { return n.uploader.Check() }, Warns: true})
 	}
-	return checks
+	return append(checks, n.tls.checks()...)
 }
 
 // room tells of a disk or a memory that gets full.
@@ -317,7 +326,7 @@ func (n *Node) publish(ctx context.Context, sink string, x *fsm.Notice, notice c
 func clusterConfig(cfg Config, opts Options, ln net.Listener, keys *keyring.Source) cluster.Config {
 	c := cluster.Config{
 		Dir: cfg.Data, FS: opts.FS, Keys: keys, Profile: cluster.Profile(cfg.Profile), Expect: cfg.Expect, Join: cfg.Seeds(),
-		PeerListen: cfg.PeerListen, Token: cfg.Token, Replaces: cfg.Replaces, Standby: cfg.Standby, Backups: cfg.Backup != "",
+		PeerListen: cfg.PeerListen, Token: cfg.joinToken(), Replaces: cfg.Replaces, Standby: cfg.Standby, Backups: cfg.Backup != "",
 		ClientAddr: func() string { return advertised(cfg.Advertise, ln.Addr().String()) },
 	}
 	c.TakeOver, _ = cfg.patience() // checked before

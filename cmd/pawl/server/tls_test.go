@@ -1,0 +1,178 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/keyring/keydir"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// remoteListener makes its loopback clients look like clients on another machine.
+type remoteListener struct{ net.Listener }
+
+type remoteConn struct{ net.Conn }
+
+func (l remoteListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	return remoteConn{conn}, err
+}
+
+func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1} }
+
+// secureConfig returns the configuration of a node with new keys, and the options of its root client.
+func secureConfig(t *testing.T) (Config, []pawl.Option) {
+	cfg := Defaults()
+	cfg.Listen, cfg.PeerListen, cfg.Expect, cfg.Gossip, cfg.Profile = "127.0.0.1:0", "127.0.0.1:0", 1, false, "fast"
+	cfg.KeyDirectory = t.TempDir()
+	contents, err := keydir.Create(cfg.KeyDirectory, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return cfg, []pawl.Option{pawl.WithCAFile(filepath.Join(cfg.KeyDirectory, keyring.CAFile)), pawl.WithToken(contents.Ring.RootToken(time.Now()))}
+}
+
+func fetch(t *testing.T, base, path string, opts ...pawl.Option) (status int, body string) {
+	t.Helper()
+	client, err := pawl.NewHTTPClient(append(opts, pawl.WithAddresses(base))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.CloseIdleConnections()
+	res, err := client.Get(base + path)
+	if err != nil {
+		return 0, err.Error()
+	}
+	defer res.Body.Close()
+	text, _ := io.ReadAll(res.Body)
+	return res.StatusCode, string(text)
+}
+
+func TestPlainTextIsLimitedToLoopbackAndProbes(t *testing.T) {
+	for _, c := range []struct {
+		name                        string
+		remote, withoutTLS, refused bool
+	}{{"loopback", false, false, false}, {"remote", true, false, true}, {"remote with listen_without_tls", true, true, false}} {
+		t.Run(c.name, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+			defer cancel()
+			cfg, root := secureConfig(t)
+			cfg.WithoutTLS = c.withoutTLS
+			ln, err := net.Listen("tcp", cfg.Listen)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if c.remote {
+				ln = remoteListener{ln}
+			}
+			n, err := Open(ctx, cfg, Options{Log: slog.New(slog.DiscardHandler), Quick: true, Listener: ln})
+			if err != nil {
+				t.Fatal(err)
+			}
+			ended := make(chan error)
+			go func() { ended <- n.Run(ctx) }()
+			defer func() { cancel(); <-ended }()
+			if err := await(ctx, func() bool { return Ready(ctx, n.Addr()) }); err != nil {
+				t.Fatalf("/readyz in plain text: %v", err)
+			}
+			for _, path := range []string{"/api/metadata/workflow", "/readyz?verbose", "/metrics"} {
+				status, body := fetch(t, "http://"+n.Addr(), path, root...)
+				if refused := status == http.StatusBadRequest && strings.Contains(body, "https://"); refused != c.refused || !refused && status != http.StatusOK {
+					t.Errorf("%s in plain text: got %d %s, want refused = %v", path, status, body, c.refused)
+				}
+			}
+			if _, body := fetch(t, "https://"+n.Addr(), "/metrics", root...); strings.Count(body, "\npawl_tls_expiry_timestamp_seconds{") != 2 {
+				t.Errorf("got %s, want the expiry of the certificate and of the CA", body)
+			}
+			for scheme, refused := range map[string]bool{"https://": false, "http://": c.refused} {
+				client, err := pawl.Dial(ctx, append(root, pawl.WithAddresses(scheme+n.Addr()))...)
+				if err == nil {
+					client.Close()
+				}
+				if (err != nil) != refused || errors.Is(err, pawl.ErrTLS) != refused {
+					t.Errorf("dial %s: got %v, want refused = %v", scheme, err, refused)
+				}
+			}
+		})
+	}
+}
+
+func TestStartingNodeSpeaksTLS(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+	defer cancel()
+	addresses, err := ports.Free(2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg, root := secureConfig(t)
+	cfg.Listen, cfg.PeerListen, cfg.Join, cfg.Expect = addresses[0], addresses[1], addresses[1], 3
+	ended := make(chan error)
+	go func() {
+		_, err := Open(ctx, cfg, Options{Log: slog.New(slog.DiscardHandler), Quick: true})
+		ended <- err
+	}()
+	defer func() { cancel(); <-ended }()
+	var body string
+	if err := await(ctx, func() bool {
+		_, body = fetch(t, "https://"+cfg.Listen, "/api/metadata/workflow", root...)
+		return !strings.Contains(body, "refused")
+	}); err != nil || !strings.Contains(body, "the node is starting") {
+		t.Errorf("got %q, %v; want the response of a starting node", body, err)
+	}
+}
+
+func TestListenAddressesAndTLSSettings(t *testing.T) {
+	for yaml, want := range map[string]string{
+		"listen: 0.0.0.0:80\npeer_listen: ':81'\nkeys: k":       "",
+		"listen: 0.0.0.0:80\ntls_cert_file: c\ntls_key_file: k": "",
+		"peer_listen: ':81'\ncluster_key: k":                    "",
+		"listen: 0.0.0.0:80":                                    "pawl init",
+		"listen: 0.0.0.0:80\ncluster_key: k":                    "not encrypted",
+		"peer_listen: ':81'\ntls_cert_file: c\ntls_key_file: k": "pawl init",
+		"tls_cert_file: c":                                      "needs tls_key_file",
+		"tls_key_file: k":                                       "needs tls_cert_file",
+		"tls_client_ca_file: c":                                 "needs TLS",
+		"join_token: pawl_1_2":                                  "is a client token",
+	} {
+		cfg := Defaults()
+		err := errors.Join(cfg.File(file(t, "expect: 1\n"+yaml)), cfg.Check())
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", yaml, err, want)
+		}
+	}
+	cfg, _ := secureConfig(t)
+	cfg.TLSCertFile, cfg.TLSKeyFile = filepath.Join(cfg.KeyDirectory, "missing"), "k"
+	var bad *ConfigError
+	if _, err := Open(t.Context(), cfg, Options{}); !errors.As(err, &bad) || bad.Setting != "tls_cert_file" {
+		t.Errorf("got %v, want a ConfigError for tls_cert_file", err)
+	}
+}
+
+func TestServerIgnoresClientTokensInTheEnvironment(t *testing.T) {
+	for _, c := range []struct {
+		yaml string
+		env  map[string]string
+		want string
+	}{
+		{"", map[string]string{"PAWL_TOKEN": "pawl_1_2"}, ""},
+		{"token: FILE", map[string]string{"PAWL_TOKEN": "a.b.c"}, "FILE"},
+		{"join_token: FILE", map[string]string{"PAWL_TOKEN": "OLD"}, "OLD"},
+		{"token: FILE", map[string]string{"PAWL_TOKEN": "OLD", "PAWL_JOIN_TOKEN": "NEW"}, "NEW"},
+	} {
+		cfg := Defaults()
+		err := errors.Join(cfg.File(file(t, "expect: 1\n"+c.yaml)), cfg.Environment(lookup(c.env)), cfg.Check())
+		if err != nil || cfg.joinToken() != c.want {
+			t.Errorf("%q, %v: got %q, %v; want %q", c.yaml, c.env, cfg.joinToken(), err, c.want)
+		}
+	}
+}
