@@ -34,7 +34,14 @@ type Fleet struct {
 	Dir     string // the nodes' folders, logs and key
 	Program string // what commands run, and the nodes at first
 	Nodes   []*Node
+	// Keys is the key directory after Secure, and empty for an open fleet.
+	Keys string
+
+	http *http.Client
 }
+
+// secretKeyFile, in the directory of a fleet, holds the key for secrets.
+const secretKeyFile = "secret.key"
 
 // New reserves addresses for n nodes, whose folders will be in dir. Nothing runs yet.
 func New(dir string, n int, profile string) (*Fleet, error) {
@@ -45,19 +52,19 @@ func New(dir string, n int, profile string) (*Fleet, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &Fleet{Dir: dir, Program: program}
+	f := &Fleet{Dir: dir, Program: program, http: http.DefaultClient}
 	addrs, err := ports.Free(3 * n)
 	if err != nil {
 		return nil, err
 	}
-	keys := filepath.Join(dir, "secret.key")
+	keys := filepath.Join(dir, secretKeyFile)
 	if err := os.WriteFile(keys, []byte(builtin.RandomKey()+"\n"), 0o600); err != nil {
 		return nil, err
 	}
 	peers := strings.Join(addrs[n:2*n], ",")
 	for i := range n {
 		name := fmt.Sprintf("n%d", i+1)
-		p := &Node{Name: name, Client: addrs[i], Front: addrs[i], Peer: addrs[n+i], Debug: addrs[2*n+i], Dir: filepath.Join(dir, name), Program: program}
+		p := &Node{fleet: f, Name: name, Client: addrs[i], Front: addrs[i], Peer: addrs[n+i], Debug: addrs[2*n+i], Dir: filepath.Join(dir, name), Program: program}
 		p.Args = []string{"server", "--data", p.Dir, "--listen", p.Client, "--peer-listen", p.Peer, "--expect", fmt.Sprint(n),
 			"--join", peers, "--profile", profile, "--secret-key-file", keys, "--gossip=false", "--log-level", "warn", "--debug-listen", p.Debug,
 			"--allow-addresses", server.Loopback}
@@ -140,6 +147,10 @@ func (f *Fleet) Stop() {
 // terminal signals is for the caller alone.
 func (f *Fleet) Command(args ...string) *exec.Cmd {
 	c := exec.Command(f.Program, append(args, "--address", strings.Join(f.Addresses(), ","))...)
+	c.Env = f.Environment()
+	if f.Keys != "" {
+		c.Env = append(c.Env, "PAWL_KEYS="+f.Keys)
+	}
 	platform.OwnGroup(c)
 	return c
 }
@@ -185,12 +196,12 @@ func (p *Node) leads(ctx context.Context) bool {
 func (p *Node) status(ctx context.Context) (*apiv1.ClusterStatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
-	return apiv1connect.NewClusterServiceClient(http.DefaultClient, "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})
+	return apiv1connect.NewClusterServiceClient(p.fleet.http, "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})
 }
 
 // handOver has a node that leads give its leadership to another.
 func (p *Node) handOver(ctx context.Context) error {
-	c, err := pawl.Dial(ctx, pawl.WithAddresses(p.Client), quiet)
+	c, err := pawl.Dial(ctx, p.fleet.ClientOptions(pawl.WithAddresses(p.Client))...)
 	if err != nil {
 		return err
 	}

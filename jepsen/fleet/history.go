@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -112,7 +111,7 @@ func (f *Fleet) extra(name string) (*Node, error) {
 		return nil, err
 	}
 	first := f.Nodes[0]
-	p := &Node{Name: name, Client: addrs[0], Front: addrs[0], Peer: addrs[1], Dir: filepath.Join(f.Dir, name),
+	p := &Node{fleet: f, Name: name, Client: addrs[0], Front: addrs[0], Peer: addrs[1], Dir: filepath.Join(f.Dir, name),
 		Program: first.Program, Args: slices.Clone(first.Args)}
 	p.unset("--advertise", "--peer-advertise", "--debug-listen", "--token", "--replaces")
 	p.set("--data", p.Dir)
@@ -161,7 +160,7 @@ func (f *Fleet) CompactLogs(ctx context.Context) error {
 		start, err := p.logStart()
 		return p.Running() && (err != nil || start <= st.Committed)
 	}
-	client := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+leader.Client)
+	client := apiv1connect.NewExecutionServiceClient(f.http, "http://"+leader.Client)
 	filler := &apiv1.StartExecutionRequest{Name: "undefined", Input: `{"x":"` + strings.Repeat("x", fillerBytes) + `"}`}
 	for slices.ContainsFunc(f.Nodes, holdsOld) {
 		_, _ = client.Start(ctx, filler) // it is refused, so it leaves nothing in State

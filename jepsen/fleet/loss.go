@@ -87,7 +87,7 @@ func (f *Fleet) dialOthers(ctx context.Context, p *Node) (*pawl.Client, error) {
 			others = append(others, o.Client)
 		}
 	}
-	return pawl.Dial(ctx, pawl.WithAddresses(others...), quiet)
+	return pawl.Dial(ctx, f.ClientOptions(pawl.WithAddresses(others...))...)
 }
 
 // memberAt returns the id of the member at a node's address, or an empty string if there is none.

@@ -26,6 +26,8 @@ type Node struct {
 	Program string
 	Args    []string
 
+	fleet *Fleet
+
 	mu   sync.Mutex
 	cmd  *exec.Cmd
 	done chan struct{} // closed when cmd has ended
@@ -42,7 +44,7 @@ func (p *Node) Start() error {
 	}
 	defer log.Close()
 	cmd := exec.Command(p.Program, p.Args...)
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Env, cmd.Stdout, cmd.Stderr = p.fleet.Environment(), log, log
 	platform.OwnGroup(cmd) // ^C is for the parent alone
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start %s: %w", p.Name, err)

@@ -36,6 +36,7 @@ type Cluster struct {
 
 	t      testing.TB
 	label  string // of the goroutines of the nodes, for pprof
+	keys   string // the key directory; empty for an open cluster
 	clock  clock
 	log    *journal
 	wire   *wire
@@ -79,10 +80,15 @@ var clusters atomic.Int64
 // any others.
 func Start(t testing.TB, nodes int, defs ...string) *Cluster {
 	t.Helper()
+	return start(t, "", nodes, defs)
+}
+
+func start(t testing.TB, keys string, nodes int, defs []string) *Cluster {
+	t.Helper()
 	if nodes != 1 && nodes != 3 && nodes != 5 {
 		t.Fatalf("sdktest: %d nodes; want 1, 3 or 5", nodes)
 	}
-	c := &Cluster{t: t, label: fmt.Sprintf("%s/%d", t.Name(), clusters.Add(1)), log: new(journal)}
+	c := &Cluster{t: t, keys: keys, label: fmt.Sprintf("%s/%d", t.Name(), clusters.Add(1)), log: new(journal)}
 	c.wire = newWire(&c.losses)
 	c.losses.completions = c.completions
 	t.Cleanup(c.stop)
@@ -91,12 +97,8 @@ func Start(t testing.TB, nodes int, defs ...string) *Cluster {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	var addrs []string
-	for i := range c.nodes {
-		addrs = append(addrs, c.nodes[i].cfg.Listen)
-	}
 	var err error
-	if c.Client, err = pawl.Dial(ctx, pawl.WithAddresses(addrs...), pawl.WithDialer(c.wire.dial), pawl.WithLogger(c.log.logger("client"))); err != nil {
+	if c.Client, err = pawl.Dial(ctx, c.rootOptions()...); err != nil {
 		t.Fatalf("sdktest: %v", err)
 	}
 	for _, def := range defs {
@@ -174,7 +176,9 @@ func (c *Cluster) plan(nodes int) error {
 		cfg := server.Defaults()
 		cfg.Listen, cfg.PeerListen = addrs[i], peers[i]
 		cfg.Expect, cfg.Join, cfg.Gossip, cfg.Profile = nodes, strings.Join(peers, ","), false, "fast"
-		cfg.SecretKey = key
+		if cfg.KeyDirectory = c.keys; c.keys == "" {
+			cfg.SecretKey = key
+		}
 		cfg.AllowAddresses = server.Loopback
 		if err := cfg.Check(); err != nil {
 			return err

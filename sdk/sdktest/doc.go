@@ -3,7 +3,7 @@
 //
 // Start returns a Cluster of one, three or five nodes on loopback, each with its own in-memory
 // data directory. The nodes run the production code, including the Raft log, the state machine and
-// the network protocol.
+// the network protocol. StartSecure adds TLS, access control and encryption.
 //
 // Cluster time passes normally, and Advance skips ahead, so a retry after one hour takes
 // milliseconds. Timers that become due fire in order. Only the cluster's clock skips: workers,
