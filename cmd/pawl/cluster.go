@@ -30,7 +30,12 @@ func newClusterStatus(g *globals) *cobra.Command {
 					return err
 				}
 				if res.NewestVersion < uint32(fsm.Newest) { // the client follows the leader, which is upgraded last
-					res = doctor.NewestStatus(ctx, strings.Split(g.address, ","), res)
+					client, err := g.nodeClient()
+					if err != nil {
+						return err
+					}
+					defer client.CloseIdleConnections()
+					res = doctor.NewestStatus(ctx, client, strings.Split(g.address, ","), res)
 				}
 				if g.json() {
 					return printJSON(cmd, res)

@@ -34,7 +34,7 @@ func attachCompletion(g *globals, c *cobra.Command) {
 		attachCompletion(g, child)
 	}
 	register := func(f *pflag.Flag) {
-		if f.NoOptDefVal != "" || slices.Contains(fileFlags, f.Name) {
+		if f.NoOptDefVal != "" || slices.Contains(fileFlags, f.Name) || slices.Contains(credentialFileFlags, f.Name) || strings.HasSuffix(f.Name, "-file") {
 			return
 		}
 		// An error means that the flag already has one.

@@ -30,10 +30,13 @@ func fromCluster(ask func(context.Context, *pawl.Client, *completing) []string) 
 		if err != nil {
 			return nil
 		}
+		credentials, err := credentialsOf(q.cmd, d)
+		if err != nil {
+			return nil
+		}
 		ctx, cancel := context.WithTimeout(q.cmd.Context(), q.limit)
 		defer cancel()
-		addresses := strings.Split(d.Address, ",")
-		c, err := dialOnce(ctx, addresses)
+		c, err := dialOnce(ctx, d.Address, credentials)
 		if err != nil {
 			return nil
 		}
@@ -43,7 +46,11 @@ func fromCluster(ask func(context.Context, *pawl.Client, *completing) []string) 
 }
 
 // dialOnce fails as soon as every address has refused the connection. A normal client would wait for a node.
-func dialOnce(ctx context.Context, addresses []string) (*pawl.Client, error) {
+func dialOnce(ctx context.Context, addresses string, c credentials) (*pawl.Client, error) {
+	opts, err := c.options(addresses)
+	if err != nil {
+		return nil, err
+	}
 	ctx, giveUp := context.WithCancel(ctx)
 	defer giveUp()
 	var mu sync.Mutex
@@ -53,13 +60,13 @@ func dialOnce(ctx context.Context, addresses []string) (*pawl.Client, error) {
 		if err != nil {
 			mu.Lock()
 			defer mu.Unlock()
-			if refused[address] = true; len(refused) == len(addresses) {
+			if refused[address] = true; len(refused) > strings.Count(addresses, ",") {
 				giveUp()
 			}
 		}
 		return conn, err
 	}
-	return pawl.Dial(ctx, pawl.WithAddresses(addresses...), pawl.WithDialer(dial), quiet)
+	return pawl.Dial(ctx, append(opts, pawl.WithDialer(dial), quiet)...)
 }
 
 func registryOffers(noun string) offers {

@@ -15,6 +15,10 @@ type destination struct {
 	Context string `json:"context"`
 	Address string `json:"address"`
 	From    string `json:"from"`
+	// Credential describes the credential for "pawl context show".
+	Credential string `json:"credential,omitempty"`
+
+	saved clusterContext // zero unless the address comes from this context
 }
 
 // destinationOf selects the cluster. Flags override environment variables, which override the context
@@ -41,6 +45,9 @@ func destinationOf(cmd *cobra.Command) (destination, error) {
 		d.Context, d.From = cmp.Or(f.Current, defaultContext), "the current context"
 	}
 	d.Address, err = f.address(d.Context)
+	if d.Context != defaultContext {
+		d.saved = f.Contexts[d.Context]
+	}
 	return d, err
 }
 
@@ -53,7 +60,8 @@ these that is set: --address or --context, PAWL_ADDR, PAWL_CONTEXT, the current
 context. The context "default" always exists and points to ` + defaultAddress + `.
 
 Contexts are stored in pawl/contexts.yaml in your configuration directory, or in
-the file that PAWL_CONTEXT_FILE names.`
+the file that PAWL_CONTEXT_FILE names. A context can also hold a token, a CA file
+and a client certificate. Commands do not use them with --address or PAWL_ADDR.`
 	return c
 }
 
@@ -66,7 +74,10 @@ var (
 func newContextSet(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use: "set NAME ADDRESSES", Short: "Create or update a context without switching to it",
-		Example: "  pawl context set prod 10.0.0.1:8080,10.0.0.2:8080,10.0.0.3:8080", Args: wantArgs(2, 2),
+		Long: `The context also stores --token, --token-file, --ca-file, --client-cert-file and
+--client-key-file. An empty value removes one. If you add an address, pass the
+token or the client certificate again.`,
+		Example: "  pawl context set prod 10.0.0.1:8080,10.0.0.2:8080,10.0.0.3:8080\n  pawl context set prod 10.0.0.1:8080 --ca-file ca.pem --token-file token", Args: wantArgs(2, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !contextName.MatchString(args[0]) || args[0] == defaultContext {
 				return usagef("name: %q is not allowed; use up to 63 letters, digits, dots, dashes and underscores, and not %q", args[0], defaultContext)
@@ -83,7 +94,9 @@ func newContextSet(g *globals) *cobra.Command {
 			if f.Contexts == nil {
 				f.Contexts = map[string]clusterContext{}
 			}
-			f.Contexts[args[0]] = clusterContext{Address: args[1]}
+			if f.Contexts[args[0]], err = f.Contexts[args[0]].updated(cmd, args[1]); err != nil {
+				return err
+			}
 			return saveContexts(g, cmd, f, "set context "+args[0]+" to "+args[1])
 		},
 	}
@@ -185,7 +198,11 @@ func newContextShow(g *globals) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return done(g, cmd, d, strings.TrimSpace(d.Address+", from "+d.From+" "+d.Context))
+			line := strings.TrimSpace(d.Address + ", from " + d.From + " " + d.Context)
+			if d.Credential = g.credentials.String(); d.Credential != "" {
+				line += ", with " + d.Credential
+			}
+			return done(g, cmd, d, line)
 		},
 	}
 }

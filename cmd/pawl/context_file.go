@@ -30,6 +30,12 @@ type contextFile struct {
 // clusterContext holds the connection settings of one cluster.
 type clusterContext struct {
 	Address string `yaml:"address"`
+	// The credentials apply only while the context also provides the address.
+	Token          string `yaml:"token,omitempty"`
+	TokenFile      string `yaml:"token_file,omitempty"`
+	CAFile         string `yaml:"ca_file,omitempty"`
+	ClientCertFile string `yaml:"client_cert_file,omitempty"`
+	ClientKeyFile  string `yaml:"client_key_file,omitempty"`
 }
 
 // readContexts reads the context file. A missing file is treated as empty.
@@ -71,7 +77,8 @@ func (f *contextFile) address(name string) (string, error) {
 	return c.Address, nil
 }
 
-// save replaces the file atomically, so that other commands never read a partial file.
+// save replaces the file atomically, so that other commands never read a partial file. Only its owner
+// can read the new file, because it may hold tokens.
 func (f *contextFile) save() error {
 	if f.path == "" {
 		return usagef("contexts: there is no home directory; set PAWL_CONTEXT_FILE to a file name")

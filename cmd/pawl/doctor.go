@@ -2,11 +2,14 @@ package main
 
 import (
 	"fmt"
+	"net"
+	"net/http"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/cmd/pawl/doctor"
+	pawl "github.com/pawlhq/pawl/sdk"
 )
 
 // The exit codes of "pawl doctor".
@@ -34,11 +37,21 @@ The exit code is 0 if there are no problems, 10 if there are only warnings, and
 			if g.unaddressed != nil {
 				return g.unaddressed
 			}
-			return printDoctorReport(cmd, g, doctor.Cluster(cmd.Context(), strings.Split(g.address, ","), g.discovery))
+			client, err := g.nodeClient()
+			if err != nil {
+				return err
+			}
+			defer client.CloseIdleConnections()
+			return printDoctorReport(cmd, g, doctor.Cluster(cmd.Context(), client, strings.Split(g.address, ","), g.discovery))
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "data directory of a stopped node")
 	return c
+}
+
+// nodeClient returns a client that connects directly to the nodes, and ignores proxy settings in the environment.
+func (g *globals) nodeClient() (*http.Client, error) {
+	return g.credentials.httpClient(g.address, pawl.WithDialer(new(net.Dialer).DialContext))
 }
 
 // printDoctorReport prints a report, and returns an error that carries the matching exit code.

@@ -22,6 +22,9 @@ const (
 	exitUnreachable = 5
 	exitUnknown     = 6
 	exitExecution   = 7
+
+	exitUnauthenticated  = 12
+	exitPermissionDenied = 13
 )
 
 // errInterrupted ends a command without a message: who has interrupted it knows.
@@ -90,7 +93,11 @@ func remoteExit(e *pawl.Error) int {
 		return exitUnknown
 	case errors.Is(e, pawl.ErrNotFound):
 		return exitNotFound
-	case errors.Is(e, pawl.ErrUnavailable):
+	case errors.Is(e, pawl.ErrUnauthenticated):
+		return exitUnauthenticated
+	case errors.Is(e, pawl.ErrPermissionDenied):
+		return exitPermissionDenied
+	case errors.Is(e, pawl.ErrUnavailable), errors.Is(e, pawl.ErrTLS):
 		return exitUnreachable
 	}
 	switch e.Code {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,8 @@ type globals struct {
 	output    string
 	timeout   time.Duration
 	discovery bool
+	// credentials come from the flags, the environment and the context.
+	credentials credentials
 
 	// unaddressed is why there is no address. It stops only commands that need one.
 	unaddressed error
@@ -37,6 +40,7 @@ func (g *globals) flags(root *cobra.Command) {
 	g.timeout = defaultTimeout
 	f.DurationVar(&g.timeout, "timeout", g.timeout, "request timeout (PAWL_TIMEOUT)")
 	f.BoolVar(&g.discovery, "discovery", true, "also use the addresses that nodes advertise; set to false behind a proxy or tunnel (PAWL_DISCOVERY)")
+	credentialFlags(f)
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		if v := os.Getenv("PAWL_DISCOVERY"); v != "" && !cmd.Flags().Changed("discovery") {
 			if cmd.Root().PersistentFlags().Set("discovery", v) != nil {
@@ -63,7 +67,9 @@ func (g *globals) flags(root *cobra.Command) {
 			return err
 		}
 		d, err := destinationOf(cmd)
-		g.address, g.unaddressed = d.Address, err
+		var invalid error
+		g.credentials, invalid = credentialsOf(cmd, d)
+		g.address, g.unaddressed = d.Address, cmp.Or(err, invalid)
 		if s, ok := cmd.OutOrStdout().(*screen); ok {
 			s.colour = !g.json() && wantsColour(s)
 		}
@@ -116,6 +122,10 @@ func (g *globals) connect(ctx context.Context, log pawl.Option) (*pawl.Client, e
 	if g.unaddressed != nil {
 		return nil, g.unaddressed
 	}
+	opts, err := g.credentials.options(g.address)
+	if err != nil {
+		return nil, err
+	}
 	limit := min(g.timeout, connectLimit)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -125,13 +135,15 @@ func (g *globals) connect(ctx context.Context, log pawl.Option) (*pawl.Client, e
 		})
 		defer told.Stop()
 	}
-	c, err := pawl.Dial(ctx, pawl.WithAddresses(strings.Split(g.address, ",")...), pawl.WithDiscovery(g.discovery), log)
+	c, err := pawl.Dial(ctx, append(opts, pawl.WithDiscovery(g.discovery), log)...)
 	var silent *pawl.Error
 	switch {
 	case err == nil:
 		return c, nil
 	case !errors.As(err, &silent):
-		return nil, usagef("address: %w", err)
+		return nil, &usageError{errors.Unwrap(err)}
+	case errors.Is(err, pawl.ErrUnauthenticated), errors.Is(err, pawl.ErrPermissionDenied), errors.Is(err, pawl.ErrTLS):
+		return nil, silent
 	}
 	why := strings.ReplaceAll(": "+silent.Message, ": "+context.DeadlineExceeded.Error(), "")
 	if g.address == defaultAddress {

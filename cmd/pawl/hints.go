@@ -30,7 +30,7 @@ var plainWord = regexp.MustCompile(`^[\pL\pM\pN_./:,@+=-]+$`)
 // add suggests a command with arguments, for the same cluster as the command that just ran.
 func (h *hints) add(command string, args ...string) {
 	line := "pawl " + command
-	for _, name := range []string{"address", "context"} {
+	for _, name := range h.connectionFlags() {
 		if f := h.cmd.Flag(name); f != nil && f.Changed && !strings.HasSuffix(command, "--help") && command != "dev" {
 			line += " --" + name + " " + shellWord(f.Value.String())
 		}
@@ -44,6 +44,14 @@ func (h *hints) add(command string, args ...string) {
 	if len(h.lines) < maxHints && !slices.Contains(h.lines, line) {
 		h.lines = append(h.lines, line)
 	}
+}
+
+// connectionFlags lists the flags that a hint repeats. It never repeats --token.
+func (h *hints) connectionFlags() []string {
+	if pathOf(h.cmd) == "context set" { // The context stores the credential flags.
+		return []string{"address", "context"}
+	}
+	return append([]string{"address", "context"}, credentialFileFlags...)
 }
 
 func shellWord(s string) string {
@@ -67,11 +75,11 @@ func nextCommands(cmd *cobra.Command, answer any) []string {
 // forReal suggests the command of a dry run without that flag, unless the line may hold a secret.
 func (h *hints) forReal() {
 	line := pathOf(h.cmd)
-	if line == "secret put" || line == "import conductor" {
+	if line == "secret put" || line == "import conductor" || flagText(h.cmd, "token") != "" {
 		return
 	}
 	h.cmd.Flags().Visit(func(f *pflag.Flag) {
-		if f.Name == "dry-run" || f.Name == "address" || f.Name == "context" {
+		if f.Name == "dry-run" || slices.Contains(h.connectionFlags(), f.Name) {
 			return
 		}
 		if h.cmd.Annotations[lookupAnnotation] != "" && (f.Name == "key" || f.Name == "definition") { // the id replaces them
@@ -245,6 +253,13 @@ func nextAfterError(cmd *cobra.Command, err error, p problem) []string {
 	switch {
 	case errors.As(err, &with):
 		h.ofAnswer(with.answer)
+	case p.Exit == exitUnauthenticated:
+		h.add("context show")
+		h.add("login --help")
+	case p.Exit == exitPermissionDenied:
+		h.add("whoami")
+	case p.Code == "tls", p.Code == "tls_required":
+		h.add("context show")
 	case p.Exit == exitUnreachable:
 		if flagText(cmd, "address") == defaultAddress {
 			h.add("dev")

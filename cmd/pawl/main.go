@@ -48,6 +48,8 @@ Exit codes:
   9   pawl chaos: the run was inconclusive
   10  pawl doctor: warnings
   11  pawl doctor: something is broken
+  12  the credential is missing, invalid, expired or revoked
+  13  permission denied
 For the codes 64 to 74, see "pawl server --help".`,
 		Example:       "  pawl dev\n  pawl definition apply order.json\n  pawl execution start order --input '{\"id\":1}' --wait",
 		SilenceUsage:  true,
@@ -66,6 +68,7 @@ For the codes 64 to 74, see "pawl server --help".`,
 		newIntegration(g), newSchema(g), newSecret(g), newEnv(g), newImport(g), newCluster(g), newNode(g), newRetention(g), newBackup(g), newDoctor(g), newVersion(g), newEvalWorker(),
 	)
 	root.AddCommand(newContext(g))
+	root.AddCommand(newInit(g), newKeys(g))
 	attachLookups(g, root)
 	attachAliases(root)
 	attachCompletion(g, root)

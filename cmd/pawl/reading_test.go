@@ -144,13 +144,13 @@ func TestAnEmptyInputIsNotAnObject(t *testing.T) {
 func TestWorkersMayAnswerInUTF16(t *testing.T) {
 	for how, save := range saved {
 		file := write(t, "answer", save("{\"name\": \"Jörg\"}\n"))
-		got, err := runCommand(t.Context(), "cat "+file, &pawl.Task[json.RawMessage]{})
+		got, err := runCommand(t.Context(), "cat "+file, environmentWithoutCredentials(), &pawl.Task[json.RawMessage]{})
 		if err != nil || string(got) != `{"name": "Jörg"}` {
 			t.Errorf("an answer saved by %s: got %s, %v", how, got, err)
 		}
 	}
 	for answer, want := range map[string]string{"{\"name\": \"J\xF6rg\"}": "line 1: the byte 0xF6", "[1]": "must start with {", "{'a': 1}": "quotation mark", strings.Repeat(" ", maxPayload) + "{}": "has 10485762 bytes; at most 10485760 are allowed"} {
-		if _, err := runCommand(t.Context(), "cat "+write(t, "answer", answer), &pawl.Task[json.RawMessage]{}); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := runCommand(t.Context(), "cat "+write(t, "answer", answer), environmentWithoutCredentials(), &pawl.Task[json.RawMessage]{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.20q: got %v, want %s", answer, err, want)
 		}
 	}

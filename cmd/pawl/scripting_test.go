@@ -128,6 +128,7 @@ func (d *desk) dryRun(line string) {
 // tourOfCommands lists every command, in an order in which all succeed. A ! marks the commands that make a
 // change, and therefore need a dry run.
 const tourOfCommands = `version
+!init keys; keys list --keys keys; !keys add --keys keys; !keys promote --keys keys; !keys retire --keys keys
 !context set here $node; !context use here; context list; context show; !context delete here
 definition validate order.yaml; definition test order.yaml --mocks mocks.yaml; !definition apply order.yaml; definition get order; definition list
 !execution start waits --key k; execution get --key k; execution history $executionId; execution list; execution why $executionId

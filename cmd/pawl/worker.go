@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,6 +27,7 @@ type workerFlags struct {
 	command     string
 	concurrency int
 	name        string
+	inherit     bool
 }
 
 func newWorkerRun(g *globals) *cobra.Command {
@@ -36,7 +38,8 @@ func newWorkerRun(g *globals) *cobra.Command {
 standard input and writes its result as a JSON object to standard output. A
 non-zero exit code fails the attempt, with the end of standard error as the
 reason. PAWL_TASK_ID, PAWL_EXECUTION_ID, PAWL_LEASE and PAWL_ATTEMPT are set in
-the command's environment.
+the command's environment. PAWL_TOKEN and the other credential variables are
+removed from it, unless you pass --inherit-credentials.
 
 The task ends when the command exits, even if the command started background
 processes. If the task is canceled or its lease is lost, the command's process
@@ -57,6 +60,7 @@ worker gives running commands 10 seconds to finish.`,
 	c.Flags().StringVar(&f.command, "exec", "", "command to run with sh, or with cmd.exe on Windows")
 	c.Flags().IntVar(&f.concurrency, "concurrency", 1, "maximum number of concurrent tasks for each type")
 	c.Flags().StringVar(&f.name, "name", "", "worker name shown on tasks (default: host name and process id)")
+	c.Flags().BoolVar(&f.inherit, "inherit-credentials", false, "keep PAWL_TOKEN and the other credential variables in the command's environment")
 	return c
 }
 
@@ -73,10 +77,15 @@ func runWorker(cmd *cobra.Command, g *globals, f workerFlags) error {
 	if f.name != "" {
 		opts = append(opts, pawl.WithName(f.name))
 	}
+	// The command processes untrusted input, and its error output is stored in the cluster.
+	environment := environmentWithoutCredentials()
+	if f.inherit {
+		environment = os.Environ()
+	}
 	w := pawl.NewWorker(c, opts...)
 	for _, t := range f.types {
 		pawl.Handle(w, t, func(ctx context.Context, t *pawl.Task[json.RawMessage]) (json.RawMessage, error) {
-			return runCommand(ctx, f.command, t)
+			return runCommand(ctx, f.command, environment, t)
 		}, pawl.WithConcurrency(f.concurrency))
 	}
 	fmt.Fprintf(cmd.ErrOrStderr(), "working on %s for %s, up to %s per type at a time; press Ctrl-C to stop\n", strings.Join(f.types, ", "), g.address, count(f.concurrency, "task"))
@@ -86,10 +95,10 @@ func runWorker(cmd *cobra.Command, g *globals, f workerFlags) error {
 	return w.Run(cmd.Context())
 }
 
-func runCommand(ctx context.Context, line string, t *pawl.Task[json.RawMessage]) (json.RawMessage, error) {
+func runCommand(ctx context.Context, line string, environment []string, t *pawl.Task[json.RawMessage]) (json.RawMessage, error) {
 	c := taskProcess(ctx, line)
 	c.Stdin = bytes.NewReader(t.Input)
-	c.Env = append(os.Environ(), "PAWL_TASK_ID="+t.ID, "PAWL_EXECUTION_ID="+t.Execution,
+	c.Env = append(slices.Clip(environment), "PAWL_TASK_ID="+t.ID, "PAWL_EXECUTION_ID="+t.Execution,
 		fmt.Sprintf("PAWL_LEASE=%d", t.Lease), fmt.Sprintf("PAWL_ATTEMPT=%d", t.Attempt))
 	var out beginning
 	c.Stdout = &out

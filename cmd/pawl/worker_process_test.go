@@ -21,7 +21,7 @@ import (
 func TestTaskEndsWithItsCommandDespiteABackgroundProcess(t *testing.T) {
 	t.Parallel()
 	began := time.Now()
-	got, err := runCommand(t.Context(), `sleep 60 & echo "{\"pid\":$!}"`, &pawl.Task[json.RawMessage]{})
+	got, err := runCommand(t.Context(), `sleep 60 & echo "{\"pid\":$!}"`, os.Environ(), &pawl.Task[json.RawMessage]{})
 	var out struct{ Pid int }
 	if err != nil || json.Unmarshal(got, &out) != nil || out.Pid == 0 || time.Since(began) > 50*time.Second {
 		t.Fatalf("got %s, %v after %s, want the output at once", got, err, time.Since(began))
@@ -42,7 +42,7 @@ func TestCanceledTaskStopsItsWholeProcessGroup(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		// The grandchild ignores SIGTERM, and holds the FIFO open while it lives.
-		_, err := runCommand(ctx, `(trap '' TERM; exec sleep 60 >`+strconv.Quote(fifo)+`) & wait`, &pawl.Task[json.RawMessage]{})
+		_, err := runCommand(ctx, `(trap '' TERM; exec sleep 60 >`+strconv.Quote(fifo)+`) & wait`, os.Environ(), &pawl.Task[json.RawMessage]{})
 		ended <- err
 	}()
 	f, err := os.Open(fifo)
@@ -62,7 +62,7 @@ func TestCanceledTaskStopsItsWholeProcessGroup(t *testing.T) {
 
 func TestReasonEndsWithTheLastLineOfStandardError(t *testing.T) {
 	t.Parallel()
-	_, err := runCommand(t.Context(), `yes 'schön ööö' | head -n 800000 >&2; echo 'disk is full' >&2; exit 3`, &pawl.Task[json.RawMessage]{})
+	_, err := runCommand(t.Context(), `yes 'schön ööö' | head -n 800000 >&2; echo 'disk is full' >&2; exit 3`, os.Environ(), &pawl.Task[json.RawMessage]{})
 	if err == nil {
 		t.Fatal("got a success, want an error")
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -20,9 +21,9 @@ const (
 )
 
 // Cluster checks the nodes at these addresses. With discovery, it also checks all members that they report.
-func Cluster(ctx context.Context, addrs []string, discovery bool) *Report {
+func Cluster(ctx context.Context, client *http.Client, addrs []string, discovery bool) *Report {
 	r := &Report{}
-	nodes := askAll(ctx, addrs)
+	nodes := askAll(ctx, client, addrs)
 	var more []string
 	for _, n := range nodes {
 		for _, m := range n.status.GetMembers() {
@@ -33,7 +34,7 @@ func Cluster(ctx context.Context, addrs []string, discovery bool) *Report {
 	}
 	slices.Sort(more)
 	own := furthest(nodes)
-	for _, n := range askAll(ctx, more) {
+	for _, n := range askAll(ctx, client, more) {
 		if id := n.status.GetClusterId(); id != "" && id != own.status.ClusterId { // behind a tunnel, for example
 			n = &node{addr: n.addr, silent: fmt.Errorf("the address belongs to another cluster, %s", id)}
 		}
@@ -60,11 +61,11 @@ func Cluster(ctx context.Context, addrs []string, discovery bool) *Report {
 	return r
 }
 
-func askAll(ctx context.Context, addrs []string) []*node {
+func askAll(ctx context.Context, client *http.Client, addrs []string) []*node {
 	nodes := make([]*node, len(addrs))
 	var asking sync.WaitGroup
 	for i, a := range addrs {
-		asking.Go(func() { nodes[i] = askNode(ctx, strings.TrimSpace(a)) })
+		asking.Go(func() { nodes[i] = askNode(ctx, client, strings.TrimSpace(a)) })
 	}
 	asking.Wait()
 	return nodes

@@ -16,7 +16,7 @@ const definitionsWithin = 5 * requestTimeout
 func (r *Report) definitions(ctx context.Context, n *node) {
 	ctx, cancel := context.WithTimeout(ctx, definitionsWithin)
 	defer cancel()
-	service, stale := apiv1connect.NewDefinitionServiceClient(client, url(n.addr)), &apiv1.Read{Consistency: apiv1.Read_STALE}
+	service, stale := apiv1connect.NewDefinitionServiceClient(n.client, url(n.addr)), &apiv1.Read{Consistency: apiv1.Read_STALE}
 	list, err := service.List(ctx, &apiv1.ListDefinitionsRequest{Read: stale})
 	all := list.GetDefinitions() // by name and version
 	type version struct {

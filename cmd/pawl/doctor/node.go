@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -23,18 +24,28 @@ const (
 	requestTimeout = 5 * time.Second
 	// mostText limits the size of a response. The metrics of many queues and endpoints can be large.
 	mostText = 32 << 20
+	// maxReason limits the text of a refusal.
+	maxReason = 2 << 10
 )
-
-// client connects directly to the nodes, and ignores proxy settings in the environment.
-var client = &http.Client{Transport: &http.Transport{}}
 
 // node is the state that one node reports about itself.
 type node struct {
 	addr    string
+	client  *http.Client
+	refused *refusal                     // set if the node refuses this client
 	silent  error                        // set if the node does not respond at all
 	checks  []string                     // the failing checks of /readyz, verbatim
 	status  *apiv1.ClusterStatusResponse // nil if the node does not serve requests
 	metrics meter.Reading                // nil if the node does not serve requests
+}
+
+// refusal is a response that rejects the credential or the plain-text connection.
+type refusal struct{ status, reason string }
+
+func (r *refusal) Error() string {
+	var document struct{ Message string }
+	_ = json.Unmarshal([]byte(r.reason), &document) // Only the REST routes respond with JSON.
+	return cmp.Or(document.Message, r.reason, r.status)
 }
 
 // self returns the node's own member entry, or nil if the node reports none.
@@ -60,11 +71,14 @@ func url(addr string) string {
 	return "http://" + addr
 }
 
-func askNode(ctx context.Context, addr string) *node {
-	n := &node{addr: addr}
+func askNode(ctx context.Context, client *http.Client, addr string) *node {
+	n := &node{addr: addr, client: client}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	body, err := get(ctx, url(addr)+"/readyz?verbose")
+	body, err := n.get(ctx, "/readyz?verbose")
+	if errors.As(err, &n.refused) {
+		return n
+	}
 	if err != nil {
 		n.silent = err
 		return n
@@ -80,24 +94,31 @@ func askNode(ctx context.Context, addr string) *node {
 		return n // the checks contain the reason
 	}
 	n.status = status
-	if body, err := get(ctx, url(addr)+"/metrics"); err == nil {
+	if body, err := n.get(ctx, "/metrics"); err == nil {
 		defer body.Close()
 		n.metrics, _ = meter.Read(body) // a node without metrics has other findings
+	} else if errors.As(err, &n.refused) {
+		n.status = nil // Without cluster.read, the status has no health information.
 	}
 	return n
 }
 
-func get(ctx context.Context, url string) (io.ReadCloser, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+func (n *node) get(ctx context.Context, path string) (io.ReadCloser, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url(n.addr)+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	res, err := client.Do(req)
+	res, err := n.client.Do(req)
 	if err != nil {
 		if asked := (*neturl.Error)(nil); errors.As(err, &asked) {
 			err = asked.Err // the caller knows the address
 		}
 		return nil, err
+	}
+	if code := res.StatusCode; code == http.StatusUnauthorized || code == http.StatusForbidden || code == http.StatusBadRequest {
+		defer res.Body.Close()
+		reason, _ := io.ReadAll(io.LimitReader(res.Body, maxReason)) // The status alone is also useful.
+		return nil, &refusal{res.Status, strings.TrimSpace(string(reason))}
 	}
 	return struct {
 		io.Reader
@@ -113,6 +134,7 @@ var fixes = map[string]string{
 	"room":    "docs/operations.md#disk-and-memory-limits",
 	"backup":  "docs/backups.md#monitoring",
 	"history": "docs/history.md#missing-history",
+	"tls":     "docs/tls.md#monitoring",
 	"data":    "start the node with a data directory: --data DIR",
 }
 
@@ -128,6 +150,9 @@ const (
 
 // examine adds the findings for a node that responds.
 func (r *Report) examine(n *node) {
+	if n.refused != nil {
+		r.add(Broken, n.addr, "the node refuses this command: "+n.refused.Error(), "use an https:// address and a token with the role monitor, or pass --keys DIR")
+	}
 	for _, c := range n.checks {
 		level := Warning
 		if strings.HasPrefix(c, "[-]") {
@@ -172,7 +197,7 @@ func (r *Report) examine(n *node) {
 func queues(ctx context.Context, n *node) ([]*apiv1.Queue, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	res, err := apiv1connect.NewQueueServiceClient(client, url(n.addr)).List(ctx,
+	res, err := apiv1connect.NewQueueServiceClient(n.client, url(n.addr)).List(ctx,
 		&apiv1.ListQueuesRequest{Read: &apiv1.Read{Consistency: apiv1.Read_STALE}})
 	if err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -13,7 +14,7 @@ import (
 
 // NewestStatus asks the nodes at addrs directly, and returns the status from the one with the newest
 // binary, or st if none is newer. An older binary does not know that an upgrade is under way.
-func NewestStatus(ctx context.Context, addrs []string, st *apiv1.ClusterStatusResponse) *apiv1.ClusterStatusResponse {
+func NewestStatus(ctx context.Context, client *http.Client, addrs []string, st *apiv1.ClusterStatusResponse) *apiv1.ClusterStatusResponse {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout/5)
 	defer cancel()
 	all := make([]*apiv1.ClusterStatusResponse, len(addrs))

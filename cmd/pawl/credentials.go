@@ -1,0 +1,207 @@
+package main
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/keyring/keydir"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// credentials holds the settings with which a command authenticates itself and verifies the nodes.
+type credentials struct {
+	Token, TokenFile              string
+	Keys                          string // the key directory
+	CAFile                        string
+	ClientCertFile, ClientKeyFile string
+
+	root bool // the token is a root token from Keys
+}
+
+// credentialFileFlags are the credential flags that name a file or directory, and so hold no secret.
+var credentialFileFlags = []string{"token-file", "keys", "ca-file", "client-cert-file", "client-key-file"}
+
+// credentialFlags declares the flags. They take no defaults from the environment, because help prints defaults.
+func credentialFlags(f *pflag.FlagSet) {
+	f.String("token", "", "access token; other users can read a command line, so prefer the variable (PAWL_TOKEN)")
+	f.String("token-file", "", "file with an access token; reloaded on change (PAWL_TOKEN_FILE)")
+	f.String("keys", "", `key directory from "pawl init"; the command trusts its CA and runs as root (PAWL_KEYS)`)
+	f.String("ca-file", "", "PEM file with the CAs to trust, such as the cluster's ca.pem (PAWL_CA_FILE)")
+	f.String("client-cert-file", "", "PEM client certificate (PAWL_CLIENT_CERT_FILE)")
+	f.String("client-key-file", "", "PEM private key of the client certificate (PAWL_CLIENT_KEY_FILE)")
+}
+
+func credentialsFromFlags(cmd *cobra.Command) credentials {
+	c := credentials{
+		Token: flagText(cmd, "token"), TokenFile: flagText(cmd, "token-file"), Keys: flagText(cmd, "keys"), CAFile: flagText(cmd, "ca-file"),
+		ClientCertFile: flagText(cmd, "client-cert-file"), ClientKeyFile: flagText(cmd, "client-key-file"),
+	}
+	c.root = c.Keys != "" && c.Token == "" && c.TokenFile == ""
+	return c
+}
+
+func credentialsFromEnvironment() credentials {
+	c := credentials{
+		TokenFile: os.Getenv("PAWL_TOKEN_FILE"), CAFile: os.Getenv("PAWL_CA_FILE"),
+		ClientCertFile: os.Getenv("PAWL_CLIENT_CERT_FILE"), ClientKeyFile: os.Getenv("PAWL_CLIENT_KEY_FILE"),
+	}
+	if token := strings.TrimSpace(os.Getenv("PAWL_TOKEN")); server.IsClientToken(token) {
+		c.Token, c.TokenFile = token, ""
+	}
+	return c
+}
+
+// credentialsOf selects the credentials for a destination. Flags override the environment, which
+// overrides the context, unless --context selected it. PAWL_KEYS comes last, so that a command runs as
+// root only if it has no other credential.
+func credentialsOf(cmd *cobra.Command, d destination) (credentials, error) {
+	c := credentialsFromFlags(cmd)
+	if c.Token != "" && c.TokenFile != "" {
+		return c, usagef("token: cannot be combined with --token-file")
+	}
+	for _, name := range []string{"token", "token-file"} {
+		// An unset shell variable must not select another credential, which may have more permissions.
+		if f := cmd.Flag(name); f.Changed && f.Value.String() == "" {
+			return c, usagef("%s: is empty", name)
+		}
+	}
+	fallbacks := []credentials{credentialsFromEnvironment(), d.saved.credentials()}
+	if d.From == "--context" {
+		slices.Reverse(fallbacks)
+	}
+	for _, next := range fallbacks {
+		if !c.identifies() {
+			c.Token, c.TokenFile = next.Token, next.TokenFile
+			if c.ClientKeyFile == "" {
+				c.ClientCertFile, c.ClientKeyFile = next.ClientCertFile, next.ClientKeyFile
+			}
+		}
+		c.CAFile = cmp.Or(c.CAFile, next.CAFile)
+	}
+	c.Keys = cmp.Or(c.Keys, os.Getenv("PAWL_KEYS"))
+	c.root = c.root || c.Keys != "" && !c.identifies()
+	return c, nil
+}
+
+// identifies reports whether c names a caller.
+func (c credentials) identifies() bool {
+	return c.root || c.Token != "" || c.TokenFile != "" || c.ClientCertFile != ""
+}
+
+// String describes the credential without revealing a token.
+func (c credentials) String() string {
+	switch {
+	case c.root:
+		return "a root token from " + c.Keys
+	case c.Token != "":
+		return "a token"
+	case c.TokenFile != "":
+		return "the token in " + c.TokenFile
+	case c.ClientCertFile != "":
+		return "the client certificate in " + c.ClientCertFile
+	}
+	return ""
+}
+
+// ring reads the cluster key. PAWL_CLUSTER_KEY applies without a key directory, and if the directory
+// has no cluster.key. The result is nil if neither is set.
+func (c credentials) ring() (ring *keyring.Ring, err error) {
+	if c.Keys != "" {
+		ring, err = keyring.ReadDirectory(c.Keys)
+	}
+	if text := os.Getenv("PAWL_CLUSTER_KEY"); text != "" && (c.Keys == "" || errors.Is(err, fs.ErrNotExist)) {
+		ring, err = keyring.Parse(text)
+	}
+	if err != nil {
+		return nil, usagef("keys: %w", err)
+	}
+	return ring, nil
+}
+
+// options returns the SDK options for comma-separated addresses. They set every credential, so that
+// the SDK does not read the environment again.
+func (c credentials) options(addresses string) ([]pawl.Option, error) {
+	list := strings.Split(addresses, ",")
+	token, trust := pawl.WithToken(c.Token), []pawl.Option{pawl.WithCAFile(c.CAFile)}
+	switch {
+	case c.root:
+		if _, err := c.ring(); err != nil {
+			return nil, err
+		}
+		token = pawl.WithTokenFunc(keydir.RootTokens(c.ring))
+	case c.Token == "" && c.TokenFile != "":
+		token = pawl.WithTokenFile(c.TokenFile)
+	}
+	if c.root || c.Keys != "" && c.CAFile == "" {
+		pool, err := c.trustedWithKeys()
+		if err != nil {
+			return nil, err
+		}
+		trust = []pawl.Option{pawl.WithCAFile(""), pawl.WithTLS(&tls.Config{RootCAs: pool})}
+		for i, a := range list {
+			if a = strings.TrimSpace(a); a != "" && !strings.Contains(a, "://") {
+				list[i] = "https://" + a
+			}
+		}
+	}
+	return append(trust, token, pawl.WithClientCertificate(c.ClientCertFile, c.ClientKeyFile), pawl.WithAddresses(list...)), nil
+}
+
+// trustedWithKeys returns the built-in CA together with the CA file or the system's CAs, because the
+// nodes may serve the operator's certificate instead.
+func (c credentials) trustedWithKeys() (*x509.CertPool, error) {
+	pool := x509.NewCertPool()
+	if c.CAFile != "" {
+		text, err := os.ReadFile(c.CAFile)
+		if err != nil {
+			return nil, usagef("CA file: %w", err)
+		}
+		if !pool.AppendCertsFromPEM(text) {
+			return nil, usagef("CA file: %s contains no PEM certificate", c.CAFile)
+		}
+	} else if system, err := x509.SystemCertPool(); err == nil {
+		pool = system
+	}
+	text, err := os.ReadFile(filepath.Join(c.Keys, keyring.CAFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, usagef("keys: %w", err)
+	}
+	pool.AppendCertsFromPEM(text)
+	return pool, nil
+}
+
+// httpClient returns a client for requests to individual nodes. The caller closes its idle connections.
+func (c credentials) httpClient(addresses string, more ...pawl.Option) (*http.Client, error) {
+	opts, err := c.options(addresses)
+	if err != nil {
+		return nil, err
+	}
+	client, err := pawl.NewHTTPClient(slices.Concat(opts, []pawl.Option{quiet}, more)...)
+	if err != nil {
+		return nil, &usageError{errors.Unwrap(err)}
+	}
+	return client, nil
+}
+
+// environmentWithoutCredentials returns the environment of this process for a child that must not act
+// with its permissions. A join token in PAWL_TOKEN is kept.
+func environmentWithoutCredentials() []string {
+	names := []string{"PAWL_TOKEN_FILE", "PAWL_KEYS", "PAWL_CLUSTER_KEY", "PAWL_CLIENT_CERT_FILE", "PAWL_CLIENT_KEY_FILE"}
+	return slices.DeleteFunc(os.Environ(), func(variable string) bool {
+		name, value, _ := strings.Cut(variable, "=")
+		return slices.Contains(names, name) || name == "PAWL_TOKEN" && server.IsClientToken(strings.TrimSpace(value))
+	})
+}

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/keyring/keydir"
+)
+
+func newInit(g *globals) *cobra.Command {
+	var secretKeyFile string
+	c := &cobra.Command{
+		Use: "init DIR", Short: "Create the keys of a secure cluster",
+		Long: `Create a key directory with three files:
+
+  cluster.key  the cluster key, which admits peers and encrypts data
+  ca.key       the key of the built-in CA, encrypted with the cluster key
+  ca.pem       the certificate of the CA, which clients need; it is public
+
+Copy the directory to every node, and start each node with --keys DIR. The
+command never overwrites a file. If your cluster already has a secret_key_file,
+pass it with --secret-key-file, so that the stored secrets stay readable.`,
+		Example: "  pawl init ./keys\n  pawl init ./keys --secret-key-file /etc/pawl/secret.key", Args: wantArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error { return initKeys(cmd, g, args[0], secretKeyFile) },
+	}
+	c.Flags().StringVar(&secretKeyFile, "secret-key-file", "", "existing file with the keys for secrets, which become the cluster keys")
+	return withDryRun(c)
+}
+
+func initKeys(cmd *cobra.Command, g *globals, dir, secretKeyFile string) (err error) {
+	if dir == "" {
+		return usagef("DIR: is empty")
+	}
+	var ring *keyring.Ring
+	if cmd.Flags().Changed("secret-key-file") {
+		if ring, err = keyring.ReadFile(secretKeyFile); err != nil {
+			return usagef("secret-key-file: %w", err)
+		}
+	}
+	var contents *keydir.Contents
+	if isDryRun(cmd) {
+		err = keydir.CheckUnused(dir)
+	} else {
+		contents, err = keydir.Create(dir, ring)
+	}
+	switch {
+	case errors.Is(err, fs.ErrExist):
+		return fmt.Errorf(`%w; pawl init never overwrites keys. Choose another directory, or rotate the keys with "pawl keys"`, err)
+	case err != nil:
+		return err
+	case isDryRun(cmd):
+		return printDryRun(g, cmd, "create a cluster key and a CA in "+dir)
+	}
+	report := describeKeys(dir, contents)
+	return done(g, cmd, report, fmt.Sprintf(`created cluster key %s and CA %s in %s
+
+Keep a copy of this directory in a safe place. Without it, data directories and
+backups cannot be read. Anyone who has it has full access to the cluster.
+
+Next, copy the directory to each node, start the nodes, and log in:
+  pawl server --keys %s --data ./data --expect 1
+  pawl login https://%s --keys %[4]s
+Clients need only a token and %[6]s.`,
+		report.ClusterKeys[0].ID, report.CAs[0].ID, dir, shellWord(dir), defaultAddress, filepath.Join(dir, keyring.CAFile)))
+}

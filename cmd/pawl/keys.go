@@ -1,0 +1,179 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pawlhq/pawl/keyring/keydir"
+)
+
+func newKeys(g *globals) *cobra.Command {
+	c := group("keys", "List and rotate the cluster key and the built-in CA",
+		"  pawl keys list --keys ./keys\n  pawl keys add --keys ./keys\n  pawl keys add --ca --keys ./keys", nil,
+		newKeysList(g), newKeysAdd(g), newKeysPromote(g), newKeysRetire(g))
+	c.Long = `These commands edit the key directory in --keys or PAWL_KEYS, and do not contact
+the cluster. A rotation has three steps: add, promote and retire. After each
+step, copy the directory to every node. Nodes reload it without a restart.`
+	return c
+}
+
+// keysReport describes a key directory without its secrets.
+type keysReport struct {
+	Directory   string     `json:"directory"`
+	ClusterKeys []keyEntry `json:"clusterKeys"`
+	CAs         []keyEntry `json:"cas"`
+	Changed     string     `json:"changed,omitempty"` // the id that the command added, promoted or retired
+	Advice      string     `json:"advice,omitempty"`
+}
+
+type keyEntry struct {
+	ID      string `json:"id"`
+	Primary bool   `json:"primary"`
+	Expires string `json:"expires,omitempty"`
+}
+
+func describeKeys(dir string, c *keydir.Contents) keysReport {
+	r := keysReport{Directory: dir}
+	for i, id := range c.IDs(keydir.ClusterKey) {
+		r.ClusterKeys = append(r.ClusterKeys, keyEntry{ID: id, Primary: i == 0})
+	}
+	for i, a := range c.Authorities {
+		r.CAs = append(r.CAs, keyEntry{ID: a.ID(), Primary: i == 0, Expires: a.Certificate.NotAfter.UTC().Format(time.RFC3339)})
+	}
+	return r
+}
+
+// readKeyDirectory reads the directory that --keys or PAWL_KEYS names.
+func readKeyDirectory(g *globals) (*keydir.Contents, error) {
+	if g.credentials.Keys == "" {
+		return nil, usagef("keys: pass the key directory with --keys DIR, or set PAWL_KEYS")
+	}
+	contents, err := keydir.Read(g.credentials.Keys)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, usagef(`keys: %w; "pawl init DIR" creates a key directory`, err)
+	}
+	return contents, err
+}
+
+func newKeysList(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List the ids of the cluster keys and CAs", Aliases: []string{"ls"}, Example: "  pawl keys list --keys ./keys", Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			contents, err := readKeyDirectory(g)
+			if err != nil {
+				return err
+			}
+			r := describeKeys(g.credentials.Keys, contents)
+			if g.json() {
+				return printJSON(cmd, r)
+			}
+			t := newTable(cmd.OutOrStdout(), "KIND", "ID", "PRIMARY", "EXPIRES")
+			for _, k := range r.ClusterKeys {
+				t.row("cluster-key", k.ID, yesNo(k.Primary), "never")
+			}
+			for _, k := range r.CAs {
+				t.row("ca", k.ID, yesNo(k.Primary), k.Expires)
+			}
+			return t.flush()
+		},
+	}
+}
+
+// rotationStep is one of the three commands of a rotation.
+type rotationStep struct {
+	past   string // "added"
+	change func(c *keydir.Contents, kind keydir.Kind, id string) (string, error)
+	advice map[keydir.Kind]string
+}
+
+func newKeysAdd(g *globals) *cobra.Command {
+	return withRotationStep(g, &cobra.Command{
+		Use: "add", Short: "Add a cluster key or a CA without using it yet", Args: noArgs,
+		Example: "  pawl keys add --keys ./keys\n  pawl keys add --ca --keys ./keys",
+	}, rotationStep{
+		past:   "added",
+		change: func(c *keydir.Contents, kind keydir.Kind, _ string) (string, error) { return c.Add(kind) },
+		advice: map[keydir.Kind]string{
+			keydir.ClusterKey: "Copy the directory to every node. When \"pawl cluster status\" shows the new key\non all nodes, run \"pawl keys promote\".",
+			keydir.CA:         "Copy the new ca.pem to every client, and then run \"pawl keys promote --ca\".",
+		},
+	})
+}
+
+func newKeysPromote(g *globals) *cobra.Command {
+	return withRotationStep(g, &cobra.Command{
+		Use: "promote [KEY]", Short: "Make a cluster key or a CA the primary one", Args: wantArgs(0, 1),
+		Long: `The primary cluster key encrypts new data, and the primary CA signs the nodes'
+certificates. KEY is an id from "pawl keys list". It is optional if only one key
+is not primary.`,
+		Example: "  pawl keys promote --keys ./keys\n  pawl keys promote 1a2b3c4d --ca --keys ./keys",
+	}, rotationStep{
+		past: "promoted", change: (*keydir.Contents).Promote,
+		advice: map[keydir.Kind]string{
+			keydir.ClusterKey: "Copy the directory to every node. When \"pawl cluster status\" shows the key as\nprimary on all nodes, run \"pawl keys retire\".",
+			keydir.CA:         "Copy the directory to every node, and then run \"pawl keys retire --ca\".",
+		},
+	})
+}
+
+func newKeysRetire(g *globals) *cobra.Command {
+	return withRotationStep(g, &cobra.Command{
+		Use: "retire [KEY]", Short: "Remove a cluster key or a CA that is not primary", Args: wantArgs(0, 1),
+		Long: `Backups that were written while a cluster key was primary can be restored only
+with that key, so keep a copy of cluster.key before you retire it. KEY is an id
+from "pawl keys list". It is optional if only one key is not primary.`,
+		Example: "  pawl keys retire --keys ./keys\n  pawl keys retire 1a2b3c4d --ca --keys ./keys",
+	}, rotationStep{
+		past: "retired", change: (*keydir.Contents).Retire,
+		advice: map[keydir.Kind]string{
+			keydir.ClusterKey: `Warning: older backups, the secrets in them, and stopped nodes may still need
+this key. Save a node's current cluster.key, and keep it as long as those backups.
+Check that "pawl doctor" reports no problems, and then copy the directory to every
+node. If the key was leaked, also rotate the CA.`,
+			keydir.CA: "Copy the directory to every node, and the new ca.pem to every client.",
+		},
+	})
+}
+
+func withRotationStep(g *globals, c *cobra.Command, step rotationStep) *cobra.Command {
+	isCA := c.Flags().Bool("ca", false, "change the built-in CA instead of the cluster key")
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		kind, id := keydir.ClusterKey, cmd.Flags().Arg(0)
+		if *isCA {
+			kind = keydir.CA
+		}
+		if len(args) == 1 && id == "" {
+			return usagef("KEY: is empty")
+		}
+		change := func(contents *keydir.Contents) (err error) {
+			if id, err = step.change(contents, kind, id); err != nil {
+				return &codedError{exitRefused, err}
+			}
+			return nil
+		}
+		contents, err := readKeyDirectory(g)
+		if err != nil {
+			return err
+		}
+		if isDryRun(cmd) {
+			if err := change(contents); err != nil {
+				return err
+			}
+			if cmd.Name() == "add" {
+				return printDryRun(g, cmd, fmt.Sprintf("add a %s", kind))
+			}
+			return printDryRun(g, cmd, fmt.Sprintf("%s %s %s", cmd.Name(), kind, id))
+		}
+		if contents, err = keydir.Edit(g.credentials.Keys, change); err != nil {
+			return err
+		}
+		r := describeKeys(g.credentials.Keys, contents)
+		r.Changed, r.Advice = id, inLine(step.advice[kind])
+		return done(g, cmd, r, fmt.Sprintf("%s %s %s\n%s", step.past, kind, id, step.advice[kind]))
+	}
+	return withDryRun(c)
+}
