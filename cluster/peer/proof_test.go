@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"reflect"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -313,4 +314,21 @@ func FuzzFrames(f *testing.F) {
 			}
 		}
 	})
+}
+
+// A Hello is decoded before its sender has proven anything.
+func TestLengthsInAHelloDoNotCauseLargeAllocations(t *testing.T) {
+	const array32, bin32, str32, map32 = 0xdd, 0xc6, 0xdb, 0xdf
+	for _, field := range []string{"\xa6proofs", "\xa5hello", "\xa5hello\x81\xa1w", "\xa5hello\x81\xa1c", "\xa5hello\x81\xa1g", "\xa7unknown", ""} {
+		for _, kind := range []byte{array32, bin32, str32, map32} {
+			body := append([]byte("\x81"+field), kind, 0x7f, 0xff, 0xff, 0xff)
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			_, err := readHello(bytes.NewReader(append([]byte{0, 0, 0, byte(len(body))}, body...)))
+			runtime.ReadMemStats(&after)
+			if allocated := after.TotalAlloc - before.TotalAlloc; err == nil || allocated > 4<<20 {
+				t.Errorf("%q: got %v after %d allocated bytes, want an error and a small allocation", body, err, allocated)
+			}
+		}
+	}
 }
