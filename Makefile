@@ -122,7 +122,10 @@ soak: ## random tests with new seeds, up to the first failure, which says how to
 CHAOS = kill,restart,pause,lost,gutted,old-disk,dismissed cut,deaf,mute,link,flap,reset,slow,jitter,narrow away,zombie,storm
 CHAOS_DISKS = disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,clock-ahead,clock-behind,clock-drift
 
-CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists
+# The clusters are secure and rotate their keys, unless SECURE=0.
+CHAOS_SECURE = $(if $(filter 0,$(SECURE)),,--secure)
+COMMA = ,
+CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists$(if $(CHAOS_SECURE),$(COMMA)access)
 
 # Promises about time depend on the machine, so that no build fails for them: clients may wait for
 # long, and timers are left out.
@@ -131,7 +134,7 @@ CHAOS_FOR = 1m
 # The faults of archived history get a shorter run of their own. With this seed, each of them occurs in it.
 CHAOS_HISTORY = --duration 30s --nemesis snapshot,turnover,corrupt,unlink --workload history
 
-CHAOS_RUN = bin/pawl-faults chaos run --seed 1 --patience 15s --memory 1s --footprint 1024
+CHAOS_RUN = bin/pawl-faults chaos run $(CHAOS_SECURE) --seed 1 --patience 15s --memory 1s --footprint 1024
 
 chaos: ## real servers under five kinds of faults, four of them for CHAOS_FOR each; only a broken promise is a failure
 	$(GO) build -tags faults -ldflags='$(STAMP)' -o bin/pawl-faults ./cmd/pawl

@@ -17,6 +17,7 @@ type benchFlags struct {
 	nodes, seconds, kills, waiting, ended, timers, size int
 	soak                                                time.Duration
 	flood                                               bool
+	secure                                              bool
 	profile, profiles, only                             string
 }
 
@@ -47,6 +48,7 @@ an idle machine.`,
 	c.Flags().IntVar(&f.size, "size", 20_000, "fork width and backlog size; 0 skips these tests and those for reads and large payloads")
 	c.Flags().DurationVar(&f.soak, "soak", 0, "repeat the heaviest workload for this long, kill a node after each round, and finally purge under load")
 	c.Flags().BoolVar(&f.flood, "flood", true, "test overload by offering three times the maximum throughput")
+	c.Flags().BoolVar(&f.secure, "secure", false, "use TLS, tokens, a restricted worker and encryption at rest")
 	c.Flags().StringVar(&f.profile, "profile", "fast", "Raft timing profile: lan, fast or wan")
 	c.Flags().StringVar(&f.profiles, "profiles", "", "directory for the CPU profiles of the nodes")
 	c.AddCommand(newBenchWorker(g))
@@ -69,6 +71,9 @@ func runBench(cmd *cobra.Command, g *globals, f benchFlags) error {
 	}
 	defer os.RemoveAll(dir)
 	servers, err := fleet.New(dir, f.nodes, f.profile)
+	if err == nil && f.secure {
+		err = servers.Secure()
+	}
 	if err != nil {
 		return err
 	}

@@ -36,6 +36,7 @@ type chaosFlags struct {
 	workload    []string
 	footprint   uint32 // MiB
 	swarm       bool
+	secure      bool
 	definitions []string
 	input       string
 	worker      string
@@ -56,8 +57,13 @@ const ordersWorkload = "orders"
 
 func workloads() []string { return append([]string{ordersWorkload}, workload.Kinds()...) }
 
+// defaultWorkloads returns the workloads that apply to a secure or an open cluster.
+func defaultWorkloads(secure bool) []string {
+	return slices.DeleteFunc(workloads(), func(name string) bool { return name == workload.AccessKind && !secure })
+}
+
 func newChaosRun(g *globals) *cobra.Command {
-	f := chaosFlags{nodes: 3, duration: time.Minute, patience: servedWithin, nemesis: chaos.Kinds(canBreak), workload: workloads(), input: "{}"}
+	f := chaosFlags{nodes: 3, duration: time.Minute, patience: servedWithin, nemesis: chaos.Kinds(canBreak), workload: defaultWorkloads(false), input: "{}"}
 	var about strings.Builder
 	fmt.Fprintf(&about, "  %-10s process orders with a worker process that fails occasionally\n", ordersWorkload)
 	for name, does := range workload.About {
@@ -97,6 +103,7 @@ Exit codes: 0 if all guarantees held, 8 if one was violated, 9 if the run is inc
 	c.Flags().StringSliceVar(&f.nemesis, "nemesis", f.nemesis, "faults to inject, comma separated")
 	c.Flags().StringSliceVar(&f.workload, "workload", f.workload, "workloads to run, comma separated, or none")
 	c.Flags().Uint32Var(&f.footprint, "footprint", usualFootprint(), "memory limit per node in `MiB`; 0 means no limit")
+	c.Flags().BoolVar(&f.secure, "secure", false, "use TLS, tokens and encryption at rest, and rotate the cluster key and the CA throughout the run")
 	c.Flags().BoolVar(&f.swarm, "swarm", false, "use the seed to select a random subset of --nemesis and --workload")
 	c.Flags().StringSliceVar(&f.definitions, "definition", nil, "files with your own workflow and its task types")
 	c.Flags().StringVar(&f.input, "input", f.input, "input of that workflow: a JSON object, @FILE, or - for standard input")
@@ -120,8 +127,13 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 	if f.memory < 0 || f.memory > 24*time.Hour || f.memory%time.Second != 0 {
 		return nil, usagef("memory: %s is not a whole number of seconds between 0s and 24h", f.memory)
 	}
-	if slices.Equal(f.workload, []string{"none"}) {
+	switch {
+	case !cmd.Flags().Changed("workload"):
+		f.workload = defaultWorkloads(f.secure)
+	case slices.Equal(f.workload, []string{"none"}):
 		f.workload = nil
+	case !f.secure && slices.Contains(f.workload, workload.AccessKind):
+		return nil, usagef("workload: %s needs --secure", workload.AccessKind)
 	}
 	for i, name := range f.nemesis {
 		f.nemesis[i] = chaos.Canonical(name)
@@ -219,6 +231,9 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 		return err
 	}
 	servers, err := fleet.New(dir, f.nodes, "fast")
+	if err == nil && f.secure {
+		err = servers.Secure()
+	}
 	if err != nil {
 		return err
 	}
@@ -283,8 +298,11 @@ func (f *chaosFlags) command() string {
 	}
 	if len(f.workload) == 0 {
 		out += " --workload none"
-	} else if !slices.Equal(f.workload, workloads()) {
+	} else if !slices.Equal(f.workload, defaultWorkloads(f.secure)) {
 		out += " --workload " + strings.Join(f.workload, ",")
+	}
+	if f.secure {
+		out += " --secure"
 	}
 	if f.swarm {
 		out += " --swarm"

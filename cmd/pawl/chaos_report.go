@@ -113,6 +113,9 @@ func reportText(rep *chaos.Report) string {
 		promises.row(p.Promise, p.Workload, fmt.Sprint(p.Checked), held)
 	}
 	_ = promises.flush()
+	if rep.Secure {
+		fmt.Fprintf(&b, "\nrotations of the cluster key and the CA: %d", rep.Rotations)
+	}
 	found, told := rep.Sharp()
 	fmt.Fprintf(&b, "\nthe checkers detected %d of %d injected false results\n%s\n%s\n", found, told, rep.Line(), rep.Command)
 	return b.String()

@@ -88,11 +88,11 @@ func (r *releasedNode) awaitStatus(t *testing.T, ctx context.Context, goal strin
 // check compares the node with the ledger, before and after changes to archived executions.
 func (r *releasedNode) check(t *testing.T, ctx context.Context) {
 	t.Helper()
-	if err := r.ledger.Check(ctx, r.node.Client); err != nil {
+	if err := r.ledger.Check(ctx, http.DefaultClient, r.node.Client); err != nil {
 		t.Fatal(err)
 	}
 	r.checkRunning(t, ctx)
-	if err := errors.Join(r.ledger.Change(ctx, r.client, 2, 2), r.ledger.Add(ctx, r.client, 2), r.ledger.Check(ctx, r.node.Client)); err != nil {
+	if err := errors.Join(r.ledger.Change(ctx, r.client, 2, 2), r.ledger.Add(ctx, r.client, 2), r.ledger.Check(ctx, http.DefaultClient, r.node.Client)); err != nil {
 		t.Fatalf("after changes: %v", err)
 	}
 	for _, e := range slices.Concat(r.ledger.Deleted, r.ledger.Lost) {

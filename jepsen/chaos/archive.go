@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"slices"
 	"time"
@@ -80,7 +79,7 @@ func (r *Run) spoilHistory(p *fleet.Node, spoil func(path string) error) (heal f
 		if err := r.Fleet.Start(ctx, p); err != nil {
 			return err
 		}
-		node := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+p.Client)
+		node := apiv1connect.NewExecutionServiceClient(r.admin.HTTP, "http://"+p.Client)
 		for req := (&apiv1.ListExecutionsRequest{Limit: 5000}); ; {
 			res, err := node.List(ctx, req)
 			switch {
@@ -135,5 +134,5 @@ func (r *Run) listRestored(ctx context.Context) workload.Listing {
 		return workload.Listing{Source: source, Error: err.Error()}
 	}
 	defer p.Kill()
-	return workload.ListHistory(ctx, source, p.Client)
+	return r.Clients.ListHistory(ctx, source, p.Client)
 }

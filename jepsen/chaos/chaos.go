@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/workload"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	pawl "github.com/pawlhq/pawl/sdk"
 )
 
 const (
@@ -49,6 +49,10 @@ type Run struct {
 	Orders  *orders.Run
 	Clients *workload.Run // Orders or Clients may be nil
 	Worker  *Worker       // the user's worker, if any
+
+	admin *fleet.Account // of the clients
+	// diskImage is held while a copy of a data directory waits to be put back.
+	diskImage sync.Mutex
 
 	answers atomic.Int64 // responses to all storms
 	memory  int64        // see recordMemory
@@ -116,13 +120,13 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 		return nil, err
 	}
 	if r.Worker != nil {
-		defer r.Worker.keep(ctx, r.Fleet)()
+		defer r.Worker.keep(ctx, r.workerEnvironment())()
 	}
 	e := &Evidence{Seed: r.Seed, Patience: r.Patience, Nodes: len(r.Fleet.Nodes), Nemesis: r.Faults, Began: time.Now().UTC()}
 	load, stop := context.WithTimeout(ctx, r.Duration)
 	defer stop()
 	var parts sync.WaitGroup
-	failed := make(chan error, 3)
+	failed := make(chan error, 4)
 	part := func(do func() error) {
 		parts.Go(func() {
 			err := do()
@@ -141,6 +145,12 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 		defer close(healed)
 		return r.strike(ctx, load)
 	})
+	if e.Secure = r.Fleet.Keys != ""; e.Secure {
+		part(func() (err error) {
+			e.Rotations, err = r.rotateKeys(load)
+			return err
+		})
+	}
 	if r.Orders != nil {
 		part(func() (err error) {
 			_, err = r.Orders.Judge(ctx)
@@ -165,16 +175,39 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	if err != nil {
 		return nil, err
 	}
+	err = r.inspectNodes(ctx, e)
+	unseen()
+	watching.Wait()
+	e.Leaders, e.Faults, e.Seconds = r.leaders, r.struck, time.Since(e.Began).Seconds()
+	return e, err
+}
+
+// inspectNodes adds the final state of the nodes and of the backup to the evidence.
+func (r *Run) inspectNodes(ctx context.Context, e *Evidence) (err error) {
 	if r.checksHistory() {
 		e.History.Listings = append(e.History.Listings, r.listRestored(ctx))
 	}
 	r.recordMemory()
 	e.Memory, e.Footprint = r.memory, r.Footprint
 	e.Equal, err = equal(ctx, r.Fleet)
-	unseen()
-	watching.Wait()
-	e.Leaders, e.Faults, e.Seconds = r.leaders, r.struck, time.Since(e.Began).Seconds()
-	return e, err
+	return err
+}
+
+// createAccounts gives the clients their credentials, before any fault is injected.
+func (r *Run) createAccounts(ctx context.Context) (err error) {
+	if r.admin, err = r.Fleet.NewAccount(ctx, "chaos", "admin"); err != nil {
+		return err
+	}
+	if r.Clients != nil {
+		r.Clients.Options, r.Clients.HTTP = r.admin.Options, r.admin.HTTP
+		if r.Clients.Anonymous, err = pawl.NewHTTPClient(r.Fleet.ClientOptions(pawl.WithToken(""))...); err != nil {
+			return err
+		}
+	}
+	if r.Orders != nil {
+		return r.Orders.CreateAccounts(ctx)
+	}
+	return nil
 }
 
 // start connects the fleet through the fault-injecting network and starts it.
@@ -182,14 +215,17 @@ func (r *Run) start(ctx context.Context) error {
 	if err := errors.Join(r.prepare(r.Faults), r.Fleet.Wire(r.Net)); err != nil {
 		return err
 	}
-	if err := r.Fleet.Start(ctx); err != nil || r.Stay == 0 {
+	if err := r.Fleet.Start(ctx); err != nil {
+		return err
+	}
+	if err := r.createAccounts(ctx); err != nil || r.Stay == 0 {
 		return err
 	}
 	leader, err := r.Fleet.Leader(ctx)
 	if err != nil {
 		return err
 	}
-	retention := apiv1connect.NewRetentionServiceClient(http.DefaultClient, "http://"+leader.Client)
+	retention := apiv1connect.NewRetentionServiceClient(r.admin.HTTP, "http://"+leader.Client)
 	if _, err := retention.SetMemory(ctx, &apiv1.SetMemoryRequest{Seconds: int64(r.Stay / time.Second)}); err != nil {
 		return fmt.Errorf("set how long executions stay in memory: %w", err)
 	}

@@ -18,6 +18,8 @@ type Evidence struct {
 	Seed      uint64            `json:"seed"`
 	Patience  time.Duration     `json:"patience_ns"` // see Run.Patience
 	Nodes     int               `json:"nodes"`
+	Secure    bool              `json:"secure"`        // the cluster had keys, TLS and access control
+	Rotations int               `json:"key_rotations"` // of the cluster key and the CA together
 	Nemesis   []string          `json:"nemesis"`
 	Began     time.Time         `json:"began"`
 	Seconds   float64           `json:"seconds"`
@@ -218,6 +220,9 @@ func (r *Report) conclude() {
 		r.Why = append(r.Why, "the run ended before any fault was injected: increase --duration")
 	case unseat && len(r.Leaders) < 2:
 		r.Why = append(r.Why, "the leader never changed, although faults were injected into it")
+	}
+	if r.Secure && r.Rotations == 0 {
+		r.Why = append(r.Why, "the run ended before the keys were rotated: increase --duration")
 	}
 	if r.History != nil && r.History.Full {
 		r.Why = append(r.Why, "the run had more operations than can be recorded: reduce --duration")

@@ -38,7 +38,16 @@ func withRepairTimeout(f func(ctx context.Context) error) func() error {
 
 // oldDisk rolls the data directory of a node back to its content before the last start.
 func (r *Run) oldDisk(p *fleet.Node) (heal func() error, err error) {
-	heal = withRepairTimeout(func(ctx context.Context) error { return r.Fleet.Revive(ctx, p) })
+	r.diskImage.Lock()
+	heal = withRepairTimeout(func(ctx context.Context) error {
+		defer r.diskImage.Unlock()
+		return r.Fleet.Revive(ctx, p)
+	})
+	defer func() {
+		if err != nil { // the caller does not heal a fault that has failed
+			r.diskImage.Unlock()
+		}
+	}()
 	p.Kill()
 	image := p.Dir + ".image"
 	defer os.RemoveAll(image)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/pawlhq/pawl/jepsen/fleet"
@@ -101,7 +100,7 @@ func equal(ctx context.Context, f *fleet.Fleet) (bool, error) {
 		var first *apiv1.ClusterStatusResponse
 		same, together := true, true
 		for _, p := range f.Nodes {
-			st, err := apiv1connect.NewClusterServiceClient(http.DefaultClient, "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})
+			st, err := apiv1connect.NewClusterServiceClient(f.HTTPClient(), "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})
 			if err != nil {
 				return false, fmt.Errorf("ask %s for its state: %w", p.Name, err)
 			}

@@ -5,12 +5,12 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
 	"sync"
 	"time"
 
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/workload"
+	pawl "github.com/pawlhq/pawl/sdk"
 )
 
 const (
@@ -27,7 +27,12 @@ const (
 func (r *Run) storm(p *fleet.Node) (func() error, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	var all sync.WaitGroup
-	client := &http.Client{Timeout: stormCall, Transport: &http.Transport{MaxIdleConnsPerHost: stormClients}}
+	client, err := pawl.NewHTTPClient(r.admin.Options...)
+	if err != nil {
+		stop()
+		return nil, err
+	}
+	client.Timeout = stormCall
 	for n := range stormClients {
 		body := fmt.Sprintf(`{"name":"storm","workflowDef":{"name":"storm","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[
 			{"name":"n","taskReferenceName":"n","type":"SET_VARIABLE","inputParameters":{"n":1}}]},"idempotencyKey":"storm-%d","idempotencyStrategy":"RETURN_EXISTING"}`, n)

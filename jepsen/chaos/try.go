@@ -28,11 +28,14 @@ func (r *Run) Try(ctx context.Context, inside bool) (tried []Tried, err error) {
 	if err := r.Fleet.Start(ctx); err != nil {
 		return nil, err
 	}
+	if err := r.createAccounts(ctx); err != nil {
+		return nil, err
+	}
 	// Without load, a fault would have no traffic to affect.
 	load, stop := context.WithCancel(ctx)
 	used := make(chan error, 1)
 	go func() {
-		_, err := (&workload.Run{Addresses: r.Fleet.Addresses(), Kinds: []string{"verbs"}, Seed: 1}).Drive(ctx, load)
+		_, err := (&workload.Run{Addresses: r.Fleet.Addresses(), Options: r.admin.Options, HTTP: r.admin.HTTP, Kinds: []string{"verbs"}, Seed: 1}).Drive(ctx, load)
 		used <- err
 	}()
 	defer func() { stop(); err = errors.Join(err, <-used) }()

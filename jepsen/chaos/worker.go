@@ -3,13 +3,13 @@ package chaos
 import (
 	"context"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
+	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/workload"
 	"github.com/pawlhq/pawl/platform"
@@ -27,24 +27,34 @@ type Worker struct {
 // restartAfter is the delay before a worker that has exited is restarted.
 const restartAfter = time.Second
 
+// workerEnvironment returns the addresses and the credentials for a worker of either SDK.
+func (r *Run) workerEnvironment() []string {
+	f := r.Fleet
+	variables := append(r.admin.Environment(), "PAWL_ADDR="+strings.Join(f.Addresses(), ","), "CONDUCTOR_SERVER_URL="+f.URL(f.Nodes[0].Front)+"/api")
+	if id, secret, ok := access.SplitToken(r.admin.Token); ok {
+		variables = append(variables, "CONDUCTOR_AUTH_KEY="+id, "CONDUCTOR_AUTH_SECRET="+secret)
+	}
+	return variables
+}
+
 // keep runs the worker until stop is called. The stop function waits for the worker to exit.
-func (w *Worker) keep(ctx context.Context, f *fleet.Fleet) (stop func()) {
+func (w *Worker) keep(ctx context.Context, environment []string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	over := make(chan struct{})
 	go func() {
 		defer close(over)
 		for ctx.Err() == nil {
-			w.run(ctx, f)
+			w.run(ctx, environment)
 			_ = workload.Pause(ctx, restartAfter) // the loop sees that ctx has ended
 		}
 	}()
 	return func() { cancel(); <-over }
 }
 
-func (w *Worker) run(ctx context.Context, f *fleet.Fleet) {
+func (w *Worker) run(ctx context.Context, environment []string) {
 	c := platform.Shell(ctx, w.Command)
 	c.Stdout, c.Stderr = w.Talk, w.Talk
-	c.Env = append(os.Environ(), "PAWL_ADDR="+strings.Join(f.Addresses(), ","), "CONDUCTOR_SERVER_URL=http://"+f.Nodes[0].Front+"/api")
+	c.Env = environment
 	platform.OwnGroup(c)
 	c.Cancel = func() error { return platform.SignalGroup(c.Process.Pid, syscall.SIGKILL) }
 	if err := c.Start(); err != nil {

@@ -147,10 +147,7 @@ func (f *Fleet) Stop() {
 // terminal signals is for the caller alone.
 func (f *Fleet) Command(args ...string) *exec.Cmd {
 	c := exec.Command(f.Program, append(args, "--address", strings.Join(f.Addresses(), ","))...)
-	c.Env = f.Environment()
-	if f.Keys != "" {
-		c.Env = append(c.Env, "PAWL_KEYS="+f.Keys)
-	}
+	c.Env = f.rootEnvironment()
 	platform.OwnGroup(c)
 	return c
 }

@@ -87,7 +87,9 @@ func (f *Fleet) Restore(ctx context.Context) (*Node, error) {
 func (f *Fleet) run(ctx context.Context, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), faultLimit)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, f.Program, args...).Output()
+	c := exec.CommandContext(ctx, f.Program, args...)
+	c.Env = f.rootEnvironment()
+	out, err := c.Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		err = fmt.Errorf("pawl %s %s: %w: %s", args[0], args[1], err, strings.TrimSpace(string(exit.Stderr)))
 	}

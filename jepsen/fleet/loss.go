@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -142,8 +141,8 @@ func (f *Fleet) Revive(ctx context.Context, p *Node) error {
 	if err != nil || code != guard.ExitDamaged && code != guard.ExitIdentity || !strings.Contains(p.LastLog(), "pawl node rebuild") {
 		return fmt.Errorf("%s exited with %d and did not explain how to repair it: %s", p.Name, code, p.LastLog())
 	}
-	if out, err := exec.CommandContext(ctx, f.Program, "node", "rebuild", "--data", p.Dir).CombinedOutput(); err != nil {
-		return fmt.Errorf("rebuild %s: %w: %s", p.Name, err, out)
+	if _, err := f.run(ctx, "node", "rebuild", "--data", p.Dir); err != nil {
+		return fmt.Errorf("%s: %w", p.Name, err)
 	}
 	if err := p.Start(); err != nil {
 		return err

@@ -92,6 +92,14 @@ func (f *Fleet) Environment() []string {
 	return variables
 }
 
+// rootEnvironment is Environment with the key directory, for commands that run as root or read data files.
+func (f *Fleet) rootEnvironment() []string {
+	if f.Keys == "" {
+		return f.Environment()
+	}
+	return append(f.Environment(), "PAWL_KEYS="+f.Keys)
+}
+
 var securityVariables = []string{
 	"PAWL_TOKEN", "PAWL_TOKEN_FILE", "PAWL_CA_FILE", "PAWL_CLIENT_CERT_FILE", "PAWL_CLIENT_KEY_FILE", "PAWL_KEYS", "PAWL_CLUSTER_KEY",
 }

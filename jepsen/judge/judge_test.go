@@ -78,7 +78,7 @@ func (s *story) judge(t *testing.T) *Verdict {
 		mux.Handle(apiv1connect.NewExecutionServiceHandler(b))
 		node := httptest.NewServer(mux)
 		defer node.Close()
-		e.Seen = append(e.Seen, Read(t.Context(), []string{strings.TrimPrefix(node.URL, "http://")}, "", s.started)...)
+		e.Seen = append(e.Seen, Read(t.Context(), node.Client(), []string{strings.TrimPrefix(node.URL, "http://")}, "", s.started)...)
 	}
 	return e.Judge()
 }

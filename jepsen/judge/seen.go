@@ -57,18 +57,18 @@ const backWithin = 30 * time.Second
 
 // Read reads executions from each node directly, without following the leader. The position must be a cluster
 // position after the last acknowledgement.
-func Read(ctx context.Context, nodes []string, position string, executions []string) []Seen {
+func Read(ctx context.Context, client *http.Client, nodes []string, position string, executions []string) []Seen {
 	seen := make([][]Seen, len(nodes))
 	var reading sync.WaitGroup
 	for i, node := range nodes {
-		reading.Go(func() { seen[i] = readNode(ctx, node, position, executions) })
+		reading.Go(func() { seen[i] = readNode(ctx, client, node, position, executions) })
 	}
 	reading.Wait()
 	return slices.Concat(seen...)
 }
 
-func readNode(ctx context.Context, node, position string, executions []string) []Seen {
-	c := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+node)
+func readNode(ctx context.Context, client *http.Client, node, position string, executions []string) []Seen {
+	c := apiv1connect.NewExecutionServiceClient(client, "http://"+node)
 	out := make([]Seen, 0, len(executions))
 	late := time.Now().Add(backWithin)
 	for _, id := range executions {

@@ -6,6 +6,7 @@ package load
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -39,6 +40,9 @@ type Bench struct {
 	Profiles string        // folder for processor profiles of each node, none when empty
 	Talk     io.Writer     // is told what is measured
 
+	admin *fleet.Account
+	// tls configures the connections of REST callers. It is nil for an open fleet.
+	tls    *tls.Config
 	client *pawl.Client
 	worker *exec.Cmd
 }
@@ -77,7 +81,11 @@ func (b *Bench) Measure(ctx context.Context) (*Figures, error) {
 	if err := b.Fleet.Start(ctx); err != nil {
 		return nil, err
 	}
-	c, err := pawl.Dial(ctx, pawl.WithAddresses(b.Fleet.Addresses()...), quiet)
+	worker, err := b.createAccounts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c, err := pawl.Dial(ctx, b.admin.Options...)
 	if err != nil {
 		return nil, err
 	}
@@ -88,11 +96,11 @@ func (b *Bench) Measure(ctx context.Context) (*Figures, error) {
 			return nil, err
 		}
 	}
-	out := &Figures{Machine: machine}
+	out := &Figures{Machine: machine, Secure: b.tls != nil}
 	if info, err := os.Stat(b.Fleet.Program); err == nil {
 		out.BinaryBytes = info.Size()
 	}
-	b.worker = b.Fleet.Command(b.Worker...)
+	b.worker = worker.Command(b.Worker...)
 	b.worker.Stderr = b.Talk
 	if err := b.worker.Start(); err != nil {
 		return nil, err

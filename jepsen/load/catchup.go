@@ -41,7 +41,7 @@ func (b *Bench) catchUp(ctx context.Context, out *Figures) error {
 	if err := b.Fleet.Start(ctx, follower); err != nil {
 		return err
 	}
-	c := &caller{address: follower.Front}
+	c := b.newCaller(follower.Front)
 	defer c.close()
 	for ; ; wait(ctx, probeEvery) {
 		if _, err = c.call(ctx, http.MethodGet, "/api/metadata/workflow/bench", nil); err == nil || ctx.Err() != nil {

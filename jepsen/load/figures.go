@@ -11,6 +11,7 @@ type Figures struct {
 	Search  Search  `json:"search"`
 	Soak    []Round `json:"soak,omitempty"`
 	Purge   *Purge  `json:"purge,omitempty"`
+	Secure  bool    `json:"secure"` // the cluster had keys, TLS and access control
 	Loads   []Load  `json:"loads"`
 	REST    []Load  `json:"rest"`
 	// These five are nil when they were left out.

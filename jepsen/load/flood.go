@@ -89,7 +89,7 @@ func (b *Bench) floodREST(ctx context.Context, rate float64, o *Overload) error 
 	var wg sync.WaitGroup
 	for i := range floodCallers {
 		wg.Go(func() {
-			c := &caller{address: b.Fleet.Nodes[i%len(b.Fleet.Nodes)].Front}
+			c := b.newCaller(b.Fleet.Nodes[i%len(b.Fleet.Nodes)].Front)
 			defer c.close()
 			for range turns {
 				switch _, err := c.call(ctx, http.MethodPost, "/api/workflow/bench_heavy", nil); {

@@ -65,7 +65,7 @@ func (b *Bench) overloadREST(ctx context.Context, out *Figures) (err error) {
 	}
 	idle := make(chan *caller, fullLoad)
 	for i := range fullLoad {
-		c := &caller{address: b.Fleet.Nodes[i%len(b.Fleet.Nodes)].Front}
+		c := b.newCaller(b.Fleet.Nodes[i%len(b.Fleet.Nodes)].Front)
 		defer c.close()
 		idle <- c
 	}

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -64,10 +65,10 @@ func (b *Bench) doors(ctx context.Context, out *Figures) error {
 func (b *Bench) door(ctx context.Context, n *fleet.Node, inFlight int) (Load, error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	r := &rest{address: n.Front, ended: make(map[string]chan struct{}), errs: make(chan error, 1), fail: stop}
+	r := &rest{newCaller: func() *caller { return b.newCaller(n.Front) }, ended: make(map[string]chan struct{}), errs: make(chan error, 1), fail: stop}
 	idle := make(chan *caller, inFlight)
 	for range inFlight {
-		idle <- &caller{address: n.Front}
+		idle <- b.newCaller(n.Front)
 	}
 	var workers sync.WaitGroup
 	for _, kind := range restSteps {
@@ -90,9 +91,9 @@ func (b *Bench) door(ctx context.Context, n *fleet.Node, inFlight int) (Load, er
 
 // rest is the state that the starters and workers of one load share.
 type rest struct {
-	address string
-	errs    chan error // holds the first error
-	fail    func()     // ends the load
+	newCaller func() *caller
+	errs      chan error // holds the first error
+	fail      func()     // ends the load
 
 	mu    sync.Mutex
 	ended map[string]chan struct{} // by execution; created on first use
@@ -134,7 +135,7 @@ func (r *rest) work(ctx context.Context, kind string, hands int) {
 	for range hands {
 		free <- struct{}{}
 		wg.Go(func() {
-			c := &caller{address: r.address}
+			c := r.newCaller()
 			defer c.close()
 			for t := range tasks {
 				r.note(ctx, r.report(ctx, c, kind, t))
@@ -142,7 +143,7 @@ func (r *rest) work(ctx context.Context, kind string, hands int) {
 			}
 		})
 	}
-	c := &caller{address: r.address}
+	c := r.newCaller()
 	defer c.close()
 	for ctx.Err() == nil {
 		<-free // wait for at least one free slot
@@ -217,6 +218,8 @@ func textAfter(b []byte, key string) (text string, rest []byte, found bool) {
 // servers.
 type caller struct {
 	address string
+	tls     *tls.Config // nil for plain text
+	header  string      // the Authorization line, if any
 	conn    net.Conn
 	in      *bufio.Reader
 	out     []byte
@@ -237,10 +240,13 @@ func (c *caller) call(ctx context.Context, method, path string, body []byte) ([]
 		if err != nil {
 			return nil, err
 		}
+		if c.tls != nil {
+			conn = tls.Client(conn, c.tls)
+		}
 		c.conn, c.in = conn, bufio.NewReader(conn)
 	}
-	c.out = fmt.Appendf(c.out[:0], "%s %s HTTP/1.1\r\nHost: %s\r\nAccept: application/json\r\nAccept-Encoding: gzip\r\n"+
-		"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", method, path, c.address, len(body), body)
+	c.out = fmt.Appendf(c.out[:0], "%s %s HTTP/1.1\r\nHost: %s\r\n%sAccept: application/json\r\nAccept-Encoding: gzip\r\n"+
+		"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", method, path, c.address, c.header, len(body), body)
 	if _, err := c.conn.Write(c.out); err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func (b *Bench) scrape(ctx context.Context, tell func(figure.Reading)) error {
 		if err != nil {
 			return err
 		}
-		res, err := http.DefaultClient.Do(req)
+		res, err := b.admin.HTTP.Do(req)
 		if err != nil {
 			return err
 		}

@@ -38,6 +38,8 @@ type Run struct {
 
 	client *pawl.Client
 
+	customer, workerAccount *fleet.Account
+
 	mu      sync.Mutex
 	worker  int // process group, 0 when none runs
 	started []string
@@ -52,9 +54,23 @@ type Count struct{ Started, Ended, Killed int }
 // quiet keeps what clients tell of nodes that are down out of the log.
 var quiet = pawl.WithLogger(slog.New(slog.DiscardHandler))
 
+// CreateAccounts creates the accounts of the customer and of the worker, which may only work on tasks. Judge
+// calls it if the caller has not.
+func (r *Run) CreateAccounts(ctx context.Context) (err error) {
+	if r.workerAccount, err = r.Fleet.NewAccount(ctx, "order-worker", "worker"); err == nil {
+		r.customer, err = r.Fleet.NewAccount(ctx, "order-customer", "admin")
+	}
+	return err
+}
+
 // Judge carries all orders to their ends, and reads everything back.
 func (r *Run) Judge(ctx context.Context) (*judge.Verdict, error) {
-	c, err := pawl.Dial(ctx, pawl.WithAddresses(r.Fleet.Addresses()...), quiet)
+	if r.customer == nil {
+		if err := r.CreateAccounts(ctx); err != nil {
+			return nil, err
+		}
+	}
+	c, err := pawl.Dial(ctx, r.customer.Options...)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +102,7 @@ func (r *Run) judge(ctx context.Context) (*judge.Verdict, error) {
 		return nil, err
 	}
 	r.Evidence = &judge.Evidence{Wanted: r.Executions, Started: r.started, Acks: r.acks, Notes: notes}
-	r.Evidence.Seen = judge.Read(ctx, r.Fleet.Addresses(), st.Position, r.started)
+	r.Evidence.Seen = judge.Read(ctx, r.customer.HTTP, r.Fleet.Addresses(), st.Position, r.started)
 	v := r.Evidence.Judge()
 	v.LeaderKills = r.count.Killed
 	return v, nil

@@ -79,7 +79,7 @@ func (r *Run) superviseWorker(ctx context.Context) <-chan error {
 // runWorker runs one worker process to its end; with dies it is killed when half of
 // the executions are started.
 func (r *Run) runWorker(ctx context.Context, dies bool) error {
-	cmd := r.Fleet.Command(r.Worker...)
+	cmd := r.workerAccount.Command(r.Worker...)
 	cmd.Stderr = r.Talk
 	if err := cmd.Start(); err != nil {
 		return err

@@ -96,8 +96,8 @@ func (l *Ledger) Change(ctx context.Context, c *pawl.Client, deletions, restarts
 
 // Check compares the node at address with the ledger: by search, by id and by idempotency key. It
 // stops at the first call that fails, and wraps its error.
-func (l *Ledger) Check(ctx context.Context, address string) error {
-	node := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+address)
+func (l *Ledger) Check(ctx context.Context, client *http.Client, address string) error {
+	node := apiv1connect.NewExecutionServiceClient(client, "http://"+address)
 	page, err := node.List(ctx, &apiv1.ListExecutionsRequest{Definition: Definition, Limit: 5000, Count: true})
 	if err != nil {
 		return fmt.Errorf("search: %w", err)

@@ -3,7 +3,6 @@ package upgrade
 import (
 	"bytes"
 	"context"
-	"net/http"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -63,10 +62,10 @@ type process struct {
 }
 
 // start starts a program that runs until end is called.
-func start(t *testing.T, name, program string, args ...string) *process {
+func start(t *testing.T, name string, environment []string, program string, args ...string) *process {
 	t.Helper()
 	b := &process{name: name, cmd: exec.Command(program, args...)}
-	b.cmd.Stdout, b.cmd.Stderr = &b.says, &b.says
+	b.cmd.Env, b.cmd.Stdout, b.cmd.Stderr = environment, &b.says, &b.says
 	if err := b.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -85,24 +84,45 @@ func (b *process) end(t *testing.T) {
 
 // load runs the customers and workers of two versions against one cluster.
 type load struct {
-	fleet     *fleet.Fleet
-	books     []string // the customers' files of acknowledged starts
-	ledger    string   // the workers' ledger file
-	customers []*process
-	workers   []*process
+	fleet  *fleet.Fleet
+	books  []string // the customers' files of acknowledged starts
+	ledger string   // the workers' ledger file
+	// running has a customer and a worker for each of the last books.
+	running []client
 }
+
+type client struct{ customer, worker *process }
 
 func begin(t *testing.T, f *fleet.Fleet, programs map[string]program) *load {
 	t.Helper()
-	addresses := strings.Join(f.Addresses(), ",")
 	l := &load{fleet: f, ledger: filepath.Join(f.Dir, "workers")}
 	for name, p := range programs {
-		book := filepath.Join(f.Dir, "customer-"+name)
-		l.books = append(l.books, book)
-		l.customers = append(l.customers, start(t, name+" customer", p.customer, addresses, name, book))
-		l.workers = append(l.workers, start(t, name+" worker", p.pawl, "demo", "worker", "--ledger", l.ledger, "--address", addresses))
+		l.add(t, name, p, f.Environment(), f.Environment())
 	}
 	return l
+}
+
+// add starts a customer and a worker, each with its environment variables.
+func (l *load) add(t *testing.T, name string, p program, customer, worker []string) {
+	t.Helper()
+	addresses, book := strings.Join(l.fleet.Addresses(), ","), filepath.Join(l.fleet.Dir, "customer-"+name)
+	l.books = append(l.books, book)
+	l.running = append(l.running, client{
+		customer: start(t, name+" customer", customer, p.customer, addresses, name, book),
+		worker:   start(t, name+" worker", worker, p.pawl, "demo", "worker", "--ledger", l.ledger, "--address", addresses),
+	})
+}
+
+// stop ends the n oldest customers, and then their workers, which the customers need to finish their orders.
+func (l *load) stop(t *testing.T, n int) {
+	t.Helper()
+	for _, c := range l.running[:n] {
+		c.customer.end(t)
+	}
+	for _, c := range l.running[:n] {
+		c.worker.end(t)
+	}
+	l.running = l.running[n:]
 }
 
 // orders returns the acknowledged starts of each customer.
@@ -118,13 +138,13 @@ func (l *load) orders(t *testing.T) (all [][]judge.Note) {
 	return all
 }
 
-// more waits until each customer has started n more orders, which shows that the cluster serves both versions.
+// more waits until each running customer has started n more orders, which shows that the cluster serves both versions.
 func (l *load) more(t *testing.T, ctx context.Context, n int) {
 	t.Helper()
 	before := l.orders(t)
 	until(t, ctx, "orders are not taken any more", func() bool {
 		for i, now := range l.orders(t) {
-			if len(now) < len(before[i])+n {
+			if i >= len(l.books)-len(l.running) && len(now) < len(before[i])+n {
 				return false
 			}
 		}
@@ -136,10 +156,7 @@ func (l *load) more(t *testing.T, ctx context.Context, n int) {
 // longer than limit.
 func (l *load) judge(t *testing.T, ctx context.Context, limit time.Duration) {
 	t.Helper()
-	// Stop the customers first, because they wait for the workers to finish their orders.
-	for _, b := range slices.Concat(l.customers, l.workers) {
-		b.end(t)
-	}
+	l.stop(t, len(l.running))
 	notes, err := judge.ReadLedger(l.ledger)
 	if err != nil {
 		t.Fatal(err)
@@ -161,8 +178,8 @@ func (l *load) judge(t *testing.T, ctx context.Context, limit time.Duration) {
 		}
 	}
 	e.Wanted = len(e.Started)
-	position := status(t, ctx, l.fleet.Nodes[0]).Position
-	e.Seen = judge.Read(ctx, l.fleet.Addresses(), position, e.Started)
+	position := status(t, ctx, l.fleet, l.fleet.Nodes[0]).Position
+	e.Seen = judge.Read(ctx, l.fleet.HTTPClient(), l.fleet.Addresses(), position, e.Started)
 	v := e.Judge()
 	if !v.Good() || v.Completed == 0 {
 		t.Errorf("%d lost, %d done twice, %d completed:\n%s", v.Lost, v.CompletedTwice, v.Completed, strings.Join(v.Faults, "\n"))
@@ -171,9 +188,9 @@ func (l *load) judge(t *testing.T, ctx context.Context, limit time.Duration) {
 }
 
 // status returns the cluster status as one node reports it.
-func status(t *testing.T, ctx context.Context, p *fleet.Node) *apiv1.ClusterStatusResponse {
+func status(t *testing.T, ctx context.Context, f *fleet.Fleet, p *fleet.Node) *apiv1.ClusterStatusResponse {
 	t.Helper()
-	st, err := apiv1connect.NewClusterServiceClient(http.DefaultClient, "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})
+	st, err := apiv1connect.NewClusterServiceClient(f.HTTPClient(), "http://"+p.Client).Status(ctx, &apiv1.ClusterStatusRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,7 +46,7 @@ func (r *recorder) awaitArchived(n int) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.ctx, 2*patience)
 	defer cancel()
-	held := func() uint64 { return status(r.t, r.ctx, r.Nodes[0]).History.Executions }
+	held := func() uint64 { return status(r.t, r.ctx, r.Fleet, r.Nodes[0]).History.Executions }
 	if !holds(ctx, func() bool { return held() == uint64(n) }) {
 		r.t.Fatalf("the history holds %d executions, want %d", held(), n)
 	}
@@ -57,7 +57,7 @@ func (r *recorder) awaitBackup() {
 	restored, err := r.Restore(r.ctx)
 	must(r.t, err)
 	defer restored.Kill()
-	must(r.t, r.ledger.Check(r.ctx, restored.Client))
+	must(r.t, r.ledger.Check(r.ctx, r.HTTPClient(), restored.Client))
 }
 
 // startWaiting starts an execution that keeps running.
@@ -119,7 +119,7 @@ func TestRecordFixtures(t *testing.T) {
 		r.awaitArchived(12)
 		must(t, r.ledger.Change(r.ctx, r.client, 2, 0))
 		must(t, r.CompactLogs(r.ctx))
-		if status(t, r.ctx, r.Nodes[0]).History.Missing == 0 {
+		if status(t, r.ctx, r.Fleet, r.Nodes[0]).History.Missing == 0 {
 			t.Fatal("the history has no gap")
 		}
 		r.Nodes[0].Kill()

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"flag"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -72,7 +71,7 @@ func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*
 func (j *upgradeRun) version(t *testing.T, ctx context.Context, want fsm.Version) {
 	t.Helper()
 	for _, n := range j.Nodes {
-		until(t, ctx, n.Name+" does not get the newest version", func() bool { return status(t, ctx, n).StateVersion == uint32(want) })
+		until(t, ctx, n.Name+" does not get the newest version", func() bool { return status(t, ctx, j.Fleet, n).StateVersion == uint32(want) })
 	}
 }
 
@@ -106,7 +105,7 @@ func newFleet(t *testing.T, nodes int, p program) *fleet.Fleet {
 
 func dial(t *testing.T, ctx context.Context, f *fleet.Fleet) *pawl.Client {
 	t.Helper()
-	c, err := pawl.Dial(ctx, pawl.WithAddresses(f.Addresses()...), pawl.WithLogger(slog.New(slog.DiscardHandler)))
+	c, err := pawl.Dial(ctx, f.ClientOptions()...)
 	must(t, err)
 	t.Cleanup(c.Close)
 	return c
@@ -132,7 +131,7 @@ func (j *upgradeRun) changeHistory(t *testing.T, ctx context.Context) {
 	for _, n := range j.Nodes {
 		var err error
 		until(t, ctx, n.Name+" stays unavailable", func() bool { // as during an election
-			err = j.ledger.Check(ctx, n.Client)
+			err = j.ledger.Check(ctx, j.HTTPClient(), n.Client)
 			failed, ok := errors.AsType[*connect.Error](err)
 			return !ok || failed.Code() != connect.CodeUnavailable && failed.Code() != connect.CodeUnknown
 		})
@@ -154,7 +153,7 @@ func (j *upgradeRun) restore(t *testing.T, ctx context.Context, now program) {
 	restored, err := j.Restore(ctx)
 	must(t, err)
 	defer restored.Kill()
-	if err := j.ledger.Check(ctx, restored.Client); err != nil {
+	if err := j.ledger.Check(ctx, j.HTTPClient(), restored.Client); err != nil {
 		t.Errorf("the restored cluster: %v", err)
 	}
 }
@@ -173,7 +172,7 @@ func TestNodesAreUpgradedOneByOneAndGoBack(t *testing.T) {
 	}
 }
 
-// upgradeFrom upgrades a cluster, downgrades it and upgrades it again. archives states whether the old
+// upgradeFrom upgrades a cluster, downgrades it, upgrades it again and secures it. archives states whether the old
 // program has archived history and backups.
 func upgradeFrom(t *testing.T, old, now program, archives bool) {
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
@@ -214,6 +213,8 @@ func upgradeFrom(t *testing.T, old, now program, archives bool) {
 	for range 2 { // an operator may try again
 		j.refused(t, ctx, old)
 	}
+	j.changeHistory(t, ctx)
+	j.secure(t, ctx, now)
 	j.changeHistory(t, ctx)
 	j.load.judge(t, ctx, longestWait)
 	j.restore(t, ctx, now)

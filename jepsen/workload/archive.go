@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -292,7 +291,7 @@ func (w *keyOwner) callNode(ctx context.Context, o Op, call func(context.Context
 			ctx, cancel := context.WithTimeout(ctx, readWithin)
 			defer cancel()
 			o.Node = w.run.Addresses[w.node]
-			return call(ctx, apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+o.Node), o)
+			return call(ctx, apiv1connect.NewExecutionServiceClient(w.run.HTTP, "http://"+o.Node), o)
 		})
 		if err == nil {
 			return true

@@ -23,7 +23,7 @@ type Op struct {
 	// Stale is set if a read accepted stale data: at position AtLeast or later, or at any position.
 	Stale   bool   `json:"stale,omitempty"`
 	AtLeast string `json:"at_least,omitempty"`
-	// Node is the address that was called and Code the code of the error, in the history workload.
+	// Node is the address that was called and Code the code of the error, in the workloads history and access.
 	Node string `json:"node,omitempty"`
 	Code string `json:"code,omitempty"`
 }
@@ -207,11 +207,14 @@ func (o *Op) Patient() bool {
 	if o.Kind == HistoryKind {
 		return o.Do != doTerminate // the others need archived history, or call a single node
 	}
+	if o.Kind == AccessKind {
+		return o.Do != doGrant // a revocation waits for the nodes that are down, and a probe calls a single node
+	}
 	return slices.Contains([]string{doEnd, doRead, doAppend, doClose, doGet, doFind}, o.Do)
 }
 
 // Call reports whether the operation was a request to the cluster as a whole. The other operations are records for a
 // checker, and reads that a node serves locally.
 func (o *Op) Call() bool {
-	return !o.Stale && !slices.Contains([]string{doEffect, doFound, doWait, doExpect, doKeyed, doAbandon}, o.Do)
+	return !o.Stale && (o.Kind != AccessKind || o.Do == doGrant || o.Do == doRevoke) && !slices.Contains([]string{doEffect, doFound, doWait, doExpect, doKeyed, doAbandon}, o.Do)
 }

@@ -57,7 +57,7 @@ func listEveryNode(ctx context.Context, c *client) error {
 	c.run.listings = make([]Listing, len(c.run.Addresses))
 	var all sync.WaitGroup
 	for i, address := range c.run.Addresses {
-		all.Go(func() { c.run.listings[i] = ListHistory(ctx, "node "+address, address) })
+		all.Go(func() { c.run.listings[i] = c.run.ListHistory(ctx, "node "+address, address) })
 	}
 	all.Wait()
 	return ctx.Err()
@@ -65,11 +65,11 @@ func listEveryNode(ctx context.Context, c *client) error {
 
 // ListHistory lists the executions of the history workload on the node at address, once the node
 // has its complete history. It waits up to settleWithin for that, and reports errors in the Listing.
-func ListHistory(ctx context.Context, source, address string) Listing {
+func (r *Run) ListHistory(ctx context.Context, source, address string) Listing {
 	deadline := time.Now().Add(settleWithin)
 	for {
 		l := Listing{Source: source}
-		err := l.read(ctx, address)
+		err := l.read(ctx, r.HTTP, address)
 		if err == nil {
 			return l
 		}
@@ -80,10 +80,10 @@ func ListHistory(ctx context.Context, source, address string) Listing {
 	}
 }
 
-func (l *Listing) read(ctx context.Context, address string) error {
+func (l *Listing) read(ctx context.Context, client *http.Client, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, settleWithin)
 	defer cancel()
-	node := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+address)
+	node := apiv1connect.NewExecutionServiceClient(client, "http://"+address)
 	for _, definition := range []string{keyedDefinition, expiringDefinition, handledDefinition} {
 		found, total, err := listAll(ctx, node, &apiv1.ListExecutionsRequest{Definition: definition, Count: true})
 		if err != nil {
@@ -91,7 +91,7 @@ func (l *Listing) read(ctx context.Context, address string) error {
 		}
 		l.Executions, l.Total = append(l.Executions, found...), l.Total+total
 	}
-	st, err := apiv1connect.NewClusterServiceClient(http.DefaultClient, "http://"+address).Status(ctx, &apiv1.ClusterStatusRequest{})
+	st, err := apiv1connect.NewClusterServiceClient(client, "http://"+address).Status(ctx, &apiv1.ClusterStatusRequest{})
 	if missing := st.GetHistory().GetMissing(); missing > 0 {
 		return fmt.Errorf("its history still lacks %d log entries", missing)
 	}

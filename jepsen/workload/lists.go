@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"strings"
 	"sync"
 	"time"
@@ -85,7 +84,7 @@ func (h *hand) use(ctx context.Context, closes bool) {
 func (h *hand) ask(ctx context.Context, o *Op) error {
 	ctx, cancel := context.WithTimeout(ctx, readWithin)
 	defer cancel()
-	node := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+h.run.Addresses[h.dice.IntN(len(h.run.Addresses))])
+	node := apiv1connect.NewExecutionServiceClient(h.run.HTTP, "http://"+h.run.Addresses[h.dice.IntN(len(h.run.Addresses))])
 	switch o.Do {
 	case doAppend:
 		o.Value = fmt.Sprint(h.number())

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -163,7 +162,7 @@ func (c *client) touch(ctx context.Context, e *pawl.Execution[any], random *rand
 		} else {
 			node := c.run.Addresses[random.IntN(len(c.run.Addresses))]
 			_ = c.op(Op{Do: doRead, Of: e.ID}, func(o *Op) (err error) { // a failed read proves nothing
-				o.Value, err = readRegister(ctx, node, e.ID)
+				o.Value, err = c.readRegister(ctx, node, e.ID)
 				return err
 			})
 		}
@@ -175,10 +174,10 @@ func (c *client) touch(ctx context.Context, e *pawl.Execution[any], random *rand
 }
 
 // readRegister reads the register from one node with the default consistency.
-func readRegister(ctx context.Context, node, id string) (string, error) {
+func (c *client) readRegister(ctx context.Context, node, id string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, readWithin)
 	defer cancel()
-	res, err := apiv1connect.NewExecutionServiceClient(http.DefaultClient, "http://"+node).Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
+	res, err := apiv1connect.NewExecutionServiceClient(c.run.HTTP, "http://"+node).Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
 	if err != nil {
 		return "", err
 	}

@@ -111,7 +111,7 @@ func (c *client) call(ctx context.Context, method, path string, body any) ([]byt
 		}
 	}
 	for at := c.random.IntN(len(c.run.Addresses)); ; at++ {
-		b, again, err := send(ctx, method, "http://"+c.run.Addresses[at%len(c.run.Addresses)]+path, sent)
+		b, again, err := c.send(ctx, method, "http://"+c.run.Addresses[at%len(c.run.Addresses)]+path, sent)
 		if !again {
 			return b, err
 		}
@@ -122,7 +122,7 @@ func (c *client) call(ctx context.Context, method, path string, body any) ([]byt
 }
 
 // send makes one call. It sets again if the node is unreachable, is overloaded or has no leader.
-func send(ctx context.Context, method, url string, body []byte) (answer []byte, again bool, err error) {
+func (c *client) send(ctx context.Context, method, url string, body []byte) (answer []byte, again bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, restWithin)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
@@ -130,7 +130,7 @@ func send(ctx context.Context, method, url string, body []byte) (answer []byte, 
 		return nil, false, err
 	}
 	req.Header.Set("Content-Type", "application/json")
-	res, err := http.DefaultClient.Do(req)
+	res, err := c.run.HTTP.Do(req)
 	if err != nil {
 		return nil, true, err
 	}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -54,7 +55,7 @@ type check struct {
 }
 
 // kinds lists all workloads in display order.
-var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists, archived}
+var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists, archived, accessControl}
 
 // Kinds returns the names of all workloads.
 func Kinds() []string {
@@ -77,9 +78,13 @@ func About(yield func(name, about string) bool) {
 // Run applies workloads to a cluster. Set its fields before calling Drive.
 type Run struct {
 	Addresses []string // client addresses of all nodes
-	Kinds     []string // workloads to run; see Kinds
-	Own       *Own     // the user's workflow, if any
-	Seed      uint64
+	// Options configure the SDK's client, and HTTP sends the calls to single nodes. On a secure cluster, both
+	// act as an administrator, and Anonymous sends calls without a credential.
+	Options         []pawl.Option
+	HTTP, Anonymous *http.Client
+	Kinds           []string // workloads to run; see Kinds
+	Own             *Own     // the user's workflow, if any
+	Seed            uint64
 	// Healed is closed when the last fault is over. If it is not nil, the final listings wait for it.
 	Healed <-chan struct{}
 
@@ -111,7 +116,7 @@ var quiet = pawl.WithLogger(slog.New(slog.DiscardHandler))
 // returns an error if a workload cannot use the cluster as intended.
 func (r *Run) Drive(ctx, load context.Context) (*History, error) {
 	r.began = time.Now()
-	c, err := pawl.Dial(ctx, pawl.WithAddresses(r.Addresses...), quiet)
+	c, err := pawl.Dial(ctx, append(slices.Clip(r.Options), pawl.WithAddresses(r.Addresses...), quiet)...)
 	if err != nil {
 		return nil, err
 	}
@@ -313,7 +318,7 @@ func (r *Run) readBack(ctx context.Context, c *pawl.Client, h *History) error {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
-	h.Seen = judge.Read(ctx, r.Addresses, st.Position, ids)
+	h.Seen = judge.Read(ctx, r.HTTP, r.Addresses, st.Position, ids)
 	return ctx.Err()
 }
 

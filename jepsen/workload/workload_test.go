@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net/http"
 	"slices"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -20,11 +20,12 @@ import (
 // case, find no violation, and detect its injected false result.
 func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 	seed.SkipIfShort(t)
-	c := sdktest.Start(t, 3)
+	c := sdktest.StartSecure(t, 3)
 	r := &Run{Addresses: []string{c.Address(0), c.Address(1), c.Address(2)}, Kinds: Kinds(), Seed: 1,
+		Options: []pawl.Option{pawl.WithCAFile(c.CAFile()), pawl.WithToken(c.RootToken())}, HTTP: c.HTTPClient(c.RootToken()), Anonymous: c.HTTPClient(""),
 		Own: &Own{Name: "mine", Clients: 1, Input: json.RawMessage(`{"n":1}`), Documents: []string{
 			`{"name":"mine","version":1,"ownerEmail":"me@example.com","schemaVersion":2,"tasks":[{"name":"n","taskReferenceName":"n","type":"SET_VARIABLE","inputParameters":{"n":"${workflow.input.n}"}}]}`}}}
-	retention := apiv1connect.NewRetentionServiceClient(http.DefaultClient, "http://"+c.Address(c.Leader()))
+	retention := apiv1connect.NewRetentionServiceClient(r.HTTP, "http://"+c.Address(c.Leader()))
 	if _, err := retention.SetMemory(t.Context(), &apiv1.SetMemoryRequest{Seconds: int64(ArchiveAfter / time.Second)}); err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +55,7 @@ func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := len(kinds) + len(archiveChecks); len(found) != want {
+	if want := len(kinds) + len(archiveChecks) + len(accessControl.checks) - 1; len(found) != want {
 		t.Errorf("%d promises were judged, want %d", len(found), want)
 	}
 	for _, f := range found {

@@ -1,0 +1,31 @@
+package chaos
+
+import (
+	"context"
+
+	"github.com/pawlhq/pawl/keyring"
+)
+
+// rotateKeys rotates the cluster key and the CA of a secure fleet repeatedly until the load ends, and
+// returns the number of complete rotations.
+func (r *Run) rotateKeys(load context.Context) (rotations int, err error) {
+	// A run with a backup keeps its old cluster keys, so the size of a ring limits its rotations.
+	for !r.checksHistory() || rotations < keyring.MaxKeys-1 {
+		for _, step := range []func(context.Context) error{r.Fleet.AddKeys, r.Fleet.PromoteKeys, r.retireKeys} {
+			if err := step(load); load.Err() != nil {
+				return rotations, nil
+			} else if err != nil {
+				return rotations, err
+			}
+		}
+		rotations++
+	}
+	return rotations, nil
+}
+
+// retireKeys waits until no disk image exists, because the old key may be the only one that can decrypt it.
+func (r *Run) retireKeys(ctx context.Context) error {
+	r.diskImage.Lock()
+	defer r.diskImage.Unlock()
+	return r.Fleet.RetireKeys(ctx)
+}
