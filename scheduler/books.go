@@ -20,7 +20,7 @@ type books struct {
 	term      uint64 // 0 while this node does not lead
 	from      uint64 // entries at or below it are in the View that the books began with
 	nodes     map[nodeBoot]*nodeBook
-	newest    map[string]*group // stream of each worker that numbers them
+	newest    map[workerKey]*group // stream of each worker that numbers them
 	queues    map[fsm.Queue]*queue
 	kinds     map[string]*kind
 	matchable []*kind
@@ -35,6 +35,9 @@ type books struct {
 	starts starts
 	early  early
 }
+
+// workerKey identifies a worker. A worker chooses its own name, so names are compared only within one owner.
+type workerKey struct{ owner, name string }
 
 // early keeps sets for the newest term that this node does not lead yet.
 type early struct {
@@ -71,7 +74,7 @@ func newBooks(clock Clock) *books {
 func (b *books) clearLocked() {
 	b.term, b.from = 0, 0
 	b.nodes = map[nodeBoot]*nodeBook{}
-	b.newest = map[string]*group{}
+	b.newest = map[workerKey]*group{}
 	b.queues = map[fsm.Queue]*queue{}
 	b.kinds = map[string]*kind{}
 	b.matchable, b.notes, b.polled = nil, nil, nil
@@ -383,7 +386,7 @@ func (b *books) addLocked(nb *nodeBook, sg *fsm.SlotGroup) bool {
 
 func (b *books) groupLocked(nb *nodeBook, sg *fsm.SlotGroup) *group {
 	queues := sg.Queues[:min(len(sg.Queues), fsm.MaxQueuesPerWorker)]
-	g := &group{node: nb, id: sg.Stream, worker: sg.Worker, number: sg.Number, once: sg.Once, members: make([]member, len(queues))}
+	g := &group{node: nb, id: sg.Stream, worker: sg.Worker, owner: sg.Owner, number: sg.Number, once: sg.Once, members: make([]member, len(queues))}
 	for i, name := range queues {
 		q := b.queueLocked(name)
 		q.refs++
@@ -401,10 +404,11 @@ func (b *books) compareLocked(g *group) {
 	if g.number == 0 {
 		return
 	}
-	left := b.newest[g.worker]
+	key := workerKey{g.owner, g.worker}
+	left := b.newest[key]
 	switch {
 	case left == nil || left.number < g.number:
-		b.newest[g.worker] = g
+		b.newest[key] = g
 	case left.number > g.number:
 		left = g
 	default:

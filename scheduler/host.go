@@ -47,6 +47,7 @@ type host struct {
 type stream struct {
 	id     fsm.StreamID
 	worker string
+	owner  string
 	number uint64 // see fsm.SlotSpec
 	queues []fsm.Queue
 	once   bool
@@ -135,7 +136,7 @@ func (h *host) park(ctx context.Context, sp fsm.SlotSpec) (*stream, error) {
 	}
 	h.lastStream++
 	st := &stream{
-		id: h.lastStream, worker: sp.Worker, number: sp.Number, queues: append([]fsm.Queue(nil), sp.Queues...), once: sp.Once,
+		id: h.lastStream, worker: sp.Worker, owner: sp.Owner, number: sp.Number, queues: append([]fsm.Queue(nil), sp.Queues...), once: sp.Once,
 		open: map[uint64]struct{}{}, leases: map[fsm.TaskID]*holding{},
 	}
 	if sp.Once {

@@ -17,7 +17,7 @@ type held struct {
 	tasks map[fsm.TaskID]*holding
 	execs map[fsm.ExecID]*holding // first of each execution's
 	// orphans are leases whose stream has gone, by worker.
-	orphans map[string]map[fsm.TaskID]*holding
+	orphans map[workerKey]map[fsm.TaskID]*holding
 	pending map[fsm.TaskID]fsm.Lease // extensions to be proposed
 }
 
@@ -25,7 +25,7 @@ type held struct {
 type holding struct {
 	task     fsm.TaskID
 	lease    fsm.Lease
-	worker   string
+	worker   workerKey
 	stream   *stream // nil when it has gone, or was a poll
 	response fsm.Millis
 	// clock and mono are when it was granted or last extended: cluster time may
@@ -42,7 +42,7 @@ func newHeld() held {
 	return held{
 		tasks:   map[fsm.TaskID]*holding{},
 		execs:   map[fsm.ExecID]*holding{},
-		orphans: map[string]map[fsm.TaskID]*holding{},
+		orphans: map[workerKey]map[fsm.TaskID]*holding{},
 		pending: map[fsm.TaskID]fsm.Lease{},
 	}
 }
@@ -57,7 +57,7 @@ func (h *held) add(st *stream, l fsm.Leased, now fsm.Millis) {
 	if len(h.tasks) >= maxHeld {
 		return
 	}
-	o := &holding{task: l.Task, lease: l.Lease, worker: st.worker, response: l.ResponseMillis,
+	o := &holding{task: l.Task, lease: l.Lease, worker: workerKey{st.owner, st.worker}, response: l.ResponseMillis,
 		clock: now, mono: time.Now()}
 	if !st.once {
 		o.stream = st
@@ -265,41 +265,64 @@ func (h *host) unextended(items []fsm.Extension) {
 // holds compares what workers say they hold with what earlier streams of theirs were given, by
 // this node and by others.
 func (h *host) holds(streams map[fsm.StreamID][]fsm.Lease, v fsm.View) {
-	held := make(map[string]map[fsm.Lease]struct{}, len(streams)) // by worker
+	claims := make(map[string][]claim, len(streams)) // by worker name
 	for _, id := range slices.Sorted(maps.Keys(streams)) {
 		listed := make(map[fsm.Lease]struct{}, len(streams[id]))
 		for _, l := range streams[id] {
 			listed[l] = struct{}{}
 		}
-		if worker, ok := h.adopt(id, listed); ok {
-			held[worker] = listed
+		if st := h.adopt(id, listed); st != nil { // a later stream of an owner replaces its earlier claim
+			others := slices.DeleteFunc(claims[st.worker], func(c claim) bool { return c.stream.owner == st.owner })
+			claims[st.worker] = append(others, claim{st, listed})
 		}
 	}
-	if len(held) == 0 {
+	if len(claims) == 0 {
 		return
 	}
 	for l := range v.HeldElsewhere(h.node, h.boot) { // a walk over all leases: not under the lock
-		if listed, ok := held[l.Worker]; ok {
-			if _, ok := listed[l.Lease]; !ok {
-				h.giveBack(l)
-			}
+		if isAbandoned(v, l, claims[l.Worker]) {
+			h.giveBack(l)
 		}
 	}
 }
 
+// claim is a new stream with the leases that its worker still holds.
+type claim struct {
+	stream *stream
+	listed map[fsm.Lease]struct{}
+}
+
+// isAbandoned reports whether a lease from another node belongs to one of the claims' workers, which does not
+// hold it. State does not record the owner of a lease, so an authenticated worker speaks only for the queues
+// that its stream is authorised for.
+func isAbandoned(v fsm.View, l fsm.Leased, claims []claim) (abandoned bool) {
+	for _, c := range claims {
+		if _, held := c.listed[l.Lease]; held {
+			return false
+		}
+		if c.stream.owner == "" {
+			abandoned = true
+		} else if t, ok := v.Task(l.Task); ok && slices.Contains(c.stream.queues, t.Queue) {
+			abandoned = true
+		}
+	}
+	return abandoned
+}
+
 // adopt gives a stream the listed ones of the leases that this node gave to earlier streams
-// of its worker, and the others back. It says whose stream it is, if that is still there.
-func (h *host) adopt(id fsm.StreamID, listed map[fsm.Lease]struct{}) (worker string, ok bool) {
+// of its worker, and the others back. It returns the stream, or nil if the stream has ended.
+func (h *host) adopt(id fsm.StreamID, listed map[fsm.Lease]struct{}) *stream {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	st := h.streams[id]
 	if st == nil || st.once || st.done {
-		return "", false
+		return nil
 	}
-	for _, t := range slices.SortedFunc(maps.Keys(h.held.orphans[st.worker]), fsm.TaskID.Compare) {
-		o := h.held.orphans[st.worker][t]
+	worker := workerKey{st.owner, st.worker}
+	for _, t := range slices.SortedFunc(maps.Keys(h.held.orphans[worker]), fsm.TaskID.Compare) {
+		o := h.held.orphans[worker][t]
 		if _, ok := listed[o.lease]; ok {
-			delete(h.held.orphans[st.worker], t)
+			delete(h.held.orphans[worker], t)
 			o.stream = st
 			st.leases[t] = o
 			continue
@@ -307,10 +330,10 @@ func (h *host) adopt(id fsm.StreamID, listed map[fsm.Lease]struct{}) (worker str
 		h.held.drop(o)
 		h.returnLocked(fsm.Leased{Task: o.task, Lease: o.lease})
 	}
-	if len(h.held.orphans[st.worker]) == 0 {
-		delete(h.held.orphans, st.worker)
+	if len(h.held.orphans[worker]) == 0 {
+		delete(h.held.orphans, worker)
 	}
-	return st.worker, true
+	return st
 }
 
 // errand is a lease to be given back.

@@ -30,6 +30,7 @@ type group struct {
 	node    *nodeBook
 	id      fsm.StreamID
 	worker  string
+	owner   string
 	number  uint64 // see fsm.SlotSpec
 	members []member
 	once    bool
@@ -355,8 +356,8 @@ func (b *books) resolveLocked(g *group) {
 		return
 	}
 	delete(g.node.groups, g.id)
-	if b.newest[g.worker] == g {
-		delete(b.newest, g.worker)
+	if key := (workerKey{g.owner, g.worker}); b.newest[key] == g {
+		delete(b.newest, key)
 	}
 	for n := range g.used {
 		delete(g.node.slots, n)

@@ -61,7 +61,7 @@ func (c *cluster) failing(ctx context.Context) (*apiv1.ActivityResponse, error) 
 func (c *cluster) countFailing(ctx context.Context) *apiv1.ActivityResponse {
 	ctx, cancel := context.WithTimeout(ctx, countWithin)
 	defer cancel()
-	v, _ := c.s.deps.Views.Stale()
+	v, _ := c.s.gate.Stale()
 	v = c.s.present(v)
 	since := time.UnixMilli(int64(v.Time())).Add(-failingFor).Truncate(time.Minute)
 	query := "status IN (FAILED, TIMED_OUT) AND endTime >= " + since.UTC().Format(time.RFC3339)

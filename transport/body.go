@@ -8,20 +8,18 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
 	"connectrpc.com/connect"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	"github.com/pawlhq/pawl/transport/document"
 )
 
 // bodies bounds what clients send, whatever service it is for: each body in time, and all
 // together in what is held of them. What is packed counts as it is unpacked.
-func (s *Server) bodies(next http.Handler, streams map[string]bool) http.Handler {
+func (s *Server) bodies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Body == nil || r.Body == http.NoBody {
 			next.ServeHTTP(w, r)
@@ -32,12 +30,13 @@ func (s *Server) bodies(next http.Handler, streams map[string]bool) http.Handler
 		from.share = s.uploads.begin(func() { _ = control.SetReadDeadline(time.Unix(1, 0)) })
 		defer from.share.end()
 		bounded := r.WithContext(context.WithValue(r.Context(), shareKey{}, from.share))
-		stream := streams[r.URL.Path]
+		op := requestOf(r.Context()).op
+		stream := op.duplex
 		if !stream {
 			from.start()
 		}
 		if stream || inFrames(r) {
-			bounded.Body = &framedBody{from: from, stream: stream, most: mostOf(r.URL.Path, stream)}
+			bounded.Body = &framedBody{from: from, stream: stream, most: op.maxBytes}
 			next.ServeHTTP(w, bounded)
 			return
 		}
@@ -50,20 +49,6 @@ func (s *Server) bodies(next http.Handler, streams map[string]bool) http.Handler
 		}
 		next.ServeHTTP(&answer{ResponseWriter: w, from: from, waits: r.Header.Get("Expect") != ""}, bounded)
 	})
-}
-
-// largeCalls are those that carry an input or an output of up to fsm.MaxPayload.
-var largeCalls = []string{
-	apiv1connect.ExecutionServiceStartProcedure, apiv1connect.ExecutionServiceStartAndWaitProcedure,
-	apiv1connect.TaskServiceCompleteProcedure, apiv1connect.TaskServiceFailProcedure, apiv1connect.TaskServiceUpdateProcedure,
-}
-
-// mostOf bounds a message to a path.
-func mostOf(path string, stream bool) int {
-	if stream || slices.Contains(largeCalls, path) {
-		return MaxMessageBytes
-	}
-	return MaxRequestBytes
 }
 
 // shareKey is where the context of a request has the share of its body.
@@ -188,7 +173,7 @@ func (s *Server) limitBody(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 			return
 		}
-		most := mostOf(r.URL.Path, false)
+		most := requestOf(r.Context()).op.maxBytes
 		if r.ContentLength > int64(most) {
 			s.refuse(w, r, bodyError(&document.TooLargeError{Size: r.ContentLength, Most: most}))
 			return
@@ -220,6 +205,9 @@ func bodyError(err error) error {
 
 // refuse answers a request that no service has seen, in the words of the one that it is for.
 func (s *Server) refuse(w http.ResponseWriter, r *http.Request, err error) {
+	if isUnauthenticated(err) {
+		w.Header().Set("WWW-Authenticate", `Bearer realm="pawl"`)
+	}
 	if isREST(r.URL.Path) {
 		s.rest.Refuse(w, err)
 		return

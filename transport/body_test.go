@@ -36,7 +36,7 @@ func (p pipes) Addr() net.Addr { return &net.TCPAddr{} }
 func ask(t *testing.T, h http.HandlerFunc, text string) (status int, after time.Duration) {
 	t.Helper()
 	l := make(pipes)
-	server := &http.Server{Handler: (&Server{uploads: newBudget()}).bodies(h, nil), ReadHeaderTimeout: headerTime}
+	server := &http.Server{Handler: (&Server{uploads: newBudget()}).bodies(h), ReadHeaderTimeout: headerTime}
 	go func() { _ = server.Serve(l) }() // it ends with the listener
 	defer server.Close()
 	client, theirs := net.Pipe()

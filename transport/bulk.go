@@ -20,6 +20,9 @@ func (x *executions) Bulk(ctx context.Context, req *apiv1.BulkExecutionsRequest)
 	if err != nil {
 		return nil, changeError(err)
 	}
+	if err := x.s.gate.authorize(ctx, body); err != nil { // before the warnings read the executions
+		return nil, changeError(err)
+	}
 	warnings, err := x.s.compensationWarnings(ctx, byConnect, body)
 	if err != nil {
 		return nil, readError(x.s.noted(err))
@@ -29,7 +32,7 @@ func (x *executions) Bulk(ctx context.Context, req *apiv1.BulkExecutionsRequest)
 		if out, err = x.s.dryRun(ctx, body); err != nil {
 			return nil, err
 		}
-	} else if out, err = x.s.propose(ctx, byConnect, &fsm.Command{RequestID: id, Body: body}); err != nil {
+	} else if out, err = x.s.propose(ctx, byConnect, proposal{id: id, body: body}); err != nil {
 		err = x.s.noted(clientFields(err))
 		if len(out.Result.Items) == 0 {
 			return nil, changeError(err)
@@ -94,7 +97,7 @@ func (x *executions) bulkResult(item fsm.BulkItem, ended error) *apiv1.BulkResul
 func (s *Server) partly(ctx context.Context, c *fsm.Command) func() (fsm.Outcome, error) {
 	var known fsm.Outcome
 	return func() (fsm.Outcome, error) {
-		out, err := s.deps.Proposer.Propose(ctx, c)
+		out, err := s.gate.propose(ctx, c)
 		known.Result.Rejection = out.Result.Rejection
 		if err != nil || out.Result.Rejection != nil {
 			return known, err
@@ -114,7 +117,9 @@ func (s *Server) partly(ctx context.Context, c *fsm.Command) func() (fsm.Outcome
 				rest.IDs = append(rest.IDs, item.Exec)
 			}
 		}
-		c = &fsm.Command{RequestID: nextID(c.RequestID), Body: &rest}
+		next := *c // keeps the stamp, which also covers a part of the same request
+		next.RequestID, next.Body = nextID(c.RequestID), &rest
+		c = &next
 		return known, nil
 	}
 }

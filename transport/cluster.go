@@ -9,6 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -16,10 +17,14 @@ import (
 type cluster struct{ s *Server }
 
 // Status gives what this node knows.
-func (c *cluster) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv1.ClusterStatusResponse, error) {
+func (c *cluster) Status(ctx context.Context, _ *apiv1.ClusterStatusRequest) (*apiv1.ClusterStatusResponse, error) {
 	st := c.s.deps.Cluster.Status()
-	v, _ := c.s.deps.Views.Stale()
+	if !c.s.gate.allows(ctx, access.ClusterRead, "") {
+		return restrictedStatus(&st, c.accessMode()), nil
+	}
+	v, _ := c.s.gate.Stale()
 	resp := &apiv1.ClusterStatusResponse{
+		AccessMode:    c.accessMode(),
 		ClusterId:     st.ClusterID,
 		Term:          st.Term,
 		Applied:       v.Index(),
@@ -70,6 +75,25 @@ func (c *cluster) Status(context.Context, *apiv1.ClusterStatusRequest) (*apiv1.C
 	return resp, nil
 }
 
+func (c *cluster) accessMode() string {
+	if c.s.gate.current().policy.Enforced {
+		return "enforced"
+	}
+	return "open"
+}
+
+// restrictedStatus returns only the fields that a client needs to find the nodes and the leader.
+func restrictedStatus(st *ClusterStatus, mode string) *apiv1.ClusterStatusResponse {
+	resp := &apiv1.ClusterStatusResponse{ClusterId: st.ClusterID, AccessMode: mode, Restricted: true}
+	if !st.Leader.IsZero() {
+		resp.LeaderId = st.Leader.String()
+	}
+	for _, m := range st.Members {
+		resp.Members = append(resp.Members, &apiv1.Member{NodeId: m.ID.String(), Name: m.Name, Leader: m.Leader, Self: m.Self, ClientAddress: m.ClientAddr})
+	}
+	return resp
+}
+
 // Transfer hands leadership over.
 func (c *cluster) Transfer(ctx context.Context, req *apiv1.TransferLeadershipRequest) (*apiv1.TransferLeadershipResponse, error) {
 	var to fsm.NodeID
@@ -79,6 +103,9 @@ func (c *cluster) Transfer(ctx context.Context, req *apiv1.TransferLeadershipReq
 	}
 	if err != nil {
 		return nil, changeError(err)
+	}
+	if err := c.s.audit(ctx, "cluster.transfer_leader", truncate(req.To, fsm.MaxName)); err != nil {
+		return nil, err
 	}
 	leader, err := c.s.deps.Cluster.Transfer(ctx, to)
 	if err != nil {
@@ -96,6 +123,9 @@ func (c *cluster) CreateToken(ctx context.Context, req *apiv1.CreateTokenRequest
 	if req.TtlSeconds != 0 {
 		life = seconds(req.TtlSeconds)
 	}
+	if err := c.s.audit(ctx, "cluster.create_join_token", "valid for "+life.String()); err != nil {
+		return nil, err
+	}
 	token, err := c.s.deps.Cluster.Token(ctx, life)
 	if err != nil {
 		return nil, changeError(c.s.noted(err))
@@ -111,6 +141,11 @@ func (c *cluster) ChangeMember(ctx context.Context, req *apiv1.ChangeMemberReque
 	}
 	role := fsm.Role(max(0, min(req.Role, math.MaxUint8))) // which the machine knows or not
 	change := &fsm.ChangeMember{ID: id, Role: role, TakeOver: fsm.Millis(seconds(req.TakeOverSeconds).Milliseconds())}
+	if !req.DryRun {
+		if err := c.s.audit(ctx, "cluster.change_member", id.String()+" to "+req.Role.String()); err != nil {
+			return nil, err
+		}
+	}
 	steps, waits, err := c.s.deps.Cluster.Change(ctx, change, req.DryRun)
 	if err != nil {
 		return nil, changeError(c.s.noted(err))
@@ -122,6 +157,11 @@ func (c *cluster) ChangeMember(ctx context.Context, req *apiv1.ChangeMemberReque
 func (c *cluster) AcceptHistoryLoss(ctx context.Context, req *apiv1.AcceptHistoryLossRequest) (*apiv1.AcceptHistoryLossResponse, error) {
 	if _, err := c.s.view(ctx, nil); err != nil { // a node that is behind would see gaps that are none
 		return nil, err
+	}
+	if !req.DryRun {
+		if err := c.s.audit(ctx, "cluster.accept_history_loss", ""); err != nil {
+			return nil, err
+		}
 	}
 	lost, err := c.s.deps.History.AcceptLoss(ctx, req.Force, req.DryRun)
 	if err != nil {
@@ -164,6 +204,9 @@ func (p pieces) Write(b []byte) (int, error) {
 
 // Backup gives all that is stored. A View stands still meanwhile, and nobody waits for it.
 func (c *cluster) Backup(ctx context.Context, req *apiv1.BackupRequest, conn *connect.ServerStream[apiv1.BackupResponse]) error {
+	if err := c.s.audit(ctx, "cluster.backup", ""); err != nil {
+		return err
+	}
 	v, err := c.s.appliedView(ctx, req.Read)
 	if err != nil {
 		return err

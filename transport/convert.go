@@ -122,6 +122,7 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		Priority:     x.Priority,
 		Key:          x.Key,
 		CreatedBy:    x.CreatedBy,
+		StartedBy:    x.StartedBy,
 		ParentTaskId: taskIDText(x.Parent),
 		FailedRefs:   x.FailedRefs,
 		FailedTaskId: taskIDText(x.FailedTask),

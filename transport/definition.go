@@ -105,7 +105,7 @@ func (d *definitions) Validate(ctx context.Context, req *apiv1.ValidateDefinitio
 
 // judge finds everything that is wrong with a definition, and the version that it has.
 func (d *definitions) judge(ctx context.Context, source []byte, o *outline) (version int32, problems []def.Problem, err error) {
-	v, _ := d.s.deps.Views.Stale()
+	v, _ := d.s.gate.Stale()
 	plan, problems := v.Compile(source, false)
 	version = o.version()
 	if plan != nil {

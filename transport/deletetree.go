@@ -109,7 +109,7 @@ func (d treeDeletion) run(ctx context.Context, requestID fsm.RequestID) (t *tree
 	if !t.rootExists && len(t.levels) > 1 {
 		return t, at, nil
 	}
-	out, err := d.s.propose(ctx, d.by, &fsm.Command{RequestID: requestID, Body: &fsm.DeleteExecution{Exec: d.root, Force: d.force}})
+	out, err := d.s.propose(ctx, d.by, proposal{id: requestID, body: &fsm.DeleteExecution{Exec: d.root, Force: d.force}})
 	return t, out.Position, err
 }
 
@@ -139,7 +139,7 @@ func (d treeDeletion) each(ctx context.Context, ids []fsm.ExecID, command func(f
 		outcomes, errs := make([]fsm.Outcome, len(batch)), make([]error, len(batch))
 		var wg sync.WaitGroup
 		for i, id := range batch {
-			wg.Go(func() { outcomes[i], errs[i] = d.s.propose(ctx, d.by, &fsm.Command{Body: command(id)}) })
+			wg.Go(func() { outcomes[i], errs[i] = d.s.propose(ctx, d.by, proposal{body: command(id)}) })
 		}
 		wg.Wait()
 		for i, err := range errs {
@@ -162,7 +162,7 @@ func (d treeDeletion) each(ctx context.Context, ids []fsm.ExecID, command func(f
 func (d treeDeletion) find(ctx context.Context) (*tree, error) {
 	var v fsm.View
 	_, err := d.s.repeat(ctx, d.by, func() (_ fsm.Outcome, err error) {
-		v, err = d.s.deps.Views.Linearizable(ctx)
+		v, err = d.s.gate.Linearizable(ctx)
 		return fsm.Outcome{}, err
 	})
 	if err != nil {

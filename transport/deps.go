@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/keyring"
 	"github.com/pawlhq/pawl/meter"
 	"github.com/pawlhq/pawl/transport/conductor"
 )
@@ -224,7 +226,7 @@ type Check struct {
 }
 
 // Deps holds the dependencies of a Server. Checks, Figures, After, Now, TimeZone,
-// Evaluate, Past, History, Hosts and Version are optional. All other fields are required.
+// Evaluate, Past, History, Hosts, Version and the fields for access control are optional. All other fields are required.
 type Deps struct {
 	Proposer Proposer
 	Views    Views
@@ -273,4 +275,18 @@ type Deps struct {
 	// After is time.After, or what a test has in its place: changes that the machine is
 	// busy for wait by it.
 	After func(time.Duration) <-chan time.Time
+
+	// ClusterKeys is nil for a node without a cluster key. Such a node admits every caller.
+	ClusterKeys *keyring.Source
+	// Access returns the node's policy and State version, and a channel that is closed when either changes. It must
+	// be cheap, and must include every entry that a View or an outcome has shown. ClusterKeys requires it.
+	Access func() (*access.Policy, fsm.Version, <-chan struct{})
+	// KeyRequired reports whether the node requires the cluster key, which it knows before State does.
+	KeyRequired func() bool
+	// VerifyJWT returns the caller of a JWT. An error for which fsm.Definite is true means that the issuer is unreachable.
+	VerifyJWT func(ctx context.Context, p *access.Policy, token string) (*access.Caller, error)
+	// PeerFindings returns Server.AccessFindings of every other node by node name, and the names of those that did not respond.
+	PeerFindings func(ctx context.Context) (findings map[string][]byte, unreached []string)
+	// RateLimits limits the callers of this node.
+	RateLimits RateLimits
 }

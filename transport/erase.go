@@ -87,6 +87,9 @@ func (x *retention) erasePosition(ctx context.Context, req *apiv1.EraseRequest) 
 	if err != nil || req.DryRun {
 		return fsm.Position{}, err
 	}
+	if err := x.s.audit(ctx, "execution.erase", ""); err != nil {
+		return fsm.Position{}, err
+	}
 	index, err := x.s.deps.Eraser.Start(ctx)
 	if err != nil {
 		return fsm.Position{}, changeError(x.s.noted(err))

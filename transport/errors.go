@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -28,6 +29,9 @@ const (
 	CodeTLSRequired    fsm.Code = "tls_required"
 	CodeLateBody       fsm.Code = "late_body"
 	CodeInternal       fsm.Code = "internal"
+
+	CodeUnauthenticated  fsm.Code = "unauthenticated"
+	CodePermissionDenied fsm.Code = "permission_denied"
 )
 
 // retrySoon is what clients are told to wait when the cause passes by itself: an
@@ -78,6 +82,11 @@ var table = map[fsm.Code]wire{
 	CodeForeign:           {connect.CodePermissionDenied, http.StatusForbidden, 0},
 	CodeWrongCluster:      {connect.CodeFailedPrecondition, http.StatusConflict, 0},
 	CodeInternal:          {connect.CodeInternal, http.StatusInternalServerError, 0},
+	CodeUnauthenticated:   {connect.CodeUnauthenticated, http.StatusUnauthorized, 0},
+	CodePermissionDenied:  {connect.CodePermissionDenied, http.StatusForbidden, 0},
+	// The gate handles these two, so they do not reach clients.
+	fsm.Reconsider: {connect.CodeUnavailable, http.StatusServiceUnavailable, retrySoon},
+	fsm.Forbidden:  {connect.CodePermissionDenied, http.StatusForbidden, 0},
 }
 
 // errDraining refuses what is new on a node that is about to stop.
@@ -99,6 +108,8 @@ type Fault struct {
 	// Definite says that the change has not happened and will not.
 	Definite  bool
 	Rejection *fsm.Rejection // set when the machine refused
+	// ConductorName is the name by which Conductor's SDKs recognise a 401 or a 403, and otherwise empty.
+	ConductorName string
 }
 
 // Describe says how err is shown. A context error is taken as that of a change whose
@@ -109,8 +120,16 @@ func Describe(err error) Fault {
 	var notLeader *fsm.NotLeaderError
 	var overloaded *fsm.OverloadedError
 	var panicked *panicError
+	var unauthenticated *unauthenticatedError
 	retry := fsm.Millis(0)
 	switch {
+	case errors.As(err, &unauthenticated):
+		f.Code, f.Definite, f.ConductorName = CodeUnauthenticated, true, "INVALID_TOKEN"
+		if unauthenticated.expired() {
+			f.ConductorName = "EXPIRED_TOKEN"
+		}
+	case errors.As(err, new(*access.DeniedError)):
+		f.Code, f.Definite, f.ConductorName = CodePermissionDenied, true, "ACCESS_DENIED"
 	case errors.As(err, &f.Rejection):
 		f.Code, f.Message = f.Rejection.Code, f.Rejection.Error()
 	case errors.As(err, &notLeader):

@@ -47,7 +47,7 @@ func (x *executions) Start(ctx context.Context, req *apiv1.StartExecutionRequest
 	if err != nil {
 		return nil, changeError(err)
 	}
-	if err := x.s.parsed(ctx, body.Definition, true); err != nil {
+	if err := x.s.checkInline(ctx, body); err != nil {
 		return nil, changeError(err)
 	}
 	out, err := x.s.change(ctx, req.RequestId, body)

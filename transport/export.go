@@ -16,6 +16,9 @@ func (x *executions) Export(ctx context.Context, req *apiv1.ExportExecutionsRequ
 	if err != nil {
 		return readError(badField("behind", "must be the value of next from an earlier response"))
 	}
+	if err := x.s.audit(ctx, "execution.export", req.Behind); err != nil {
+		return err
+	}
 	v, err := x.s.view(ctx, nil)
 	if err == nil && req.Behind != "" {
 		v, err = x.s.view(ctx, &apiv1.Read{AtLeast: req.Behind})

@@ -164,7 +164,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 			err = checkPage(r) // of GETs, those that change something are marked in the table of routes
 		}
 		if err != nil {
-			s.refuse(w, r, err)
+			s.refuseAndDrain(w, r, err)
 			return
 		}
 		next.ServeHTTP(w, r)

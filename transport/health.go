@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -63,9 +64,12 @@ func (s *Server) livez(w http.ResponseWriter, r *http.Request) {
 	report(w, r, "livez", true, []verdict{{name: "ping"}})
 }
 
-// readyz says whether the node should be sent clients.
+// readyz says whether the node should be sent clients. Only a caller with access.ClusterRead sees the single checks.
 func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	ok, all := s.ready(r.Context())
+	if !s.gate.allows(r.Context(), access.ClusterRead, "") {
+		all = nil
+	}
 	report(w, r, "readyz", ok, all)
 }
 

@@ -103,9 +103,9 @@ func TestOtherOriginsMayNotChangeAnything(t *testing.T) {
 func TestMountedPathsStandBehindTheSameLimits(t *testing.T) {
 	m := newMachine()
 	server := New(Deps{Proposer: m, Views: m, Parking: m, Cluster: m, Events: m.open})
-	server.Mount("POST /hook/", http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
+	server.Mount(killLeader, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
 	for size, want := range map[int]int{10: http.StatusNoContent, MaxRequestBytes + 1: http.StatusRequestEntityTooLarge} {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "/hook/x", strings.NewReader(strings.Repeat("x", size)))
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "/dev/kill-leader", strings.NewReader(strings.Repeat("x", size)))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -69,7 +69,7 @@ func (x *humans) Escalate(ctx context.Context, req *apiv1.EscalateHumanTaskReque
 	}
 	resp := &apiv1.EscalateHumanTaskResponse{Position: out.Position.String()}
 	// The change is applied, so errors are ignored.
-	if v, err := x.s.deps.Views.AtLeast(ctx, out.Position); err == nil {
+	if v, err := x.s.gate.AtLeast(ctx, out.Position); err == nil {
 		h, _ := v.HumanTask(id, x.s.present(v).Time())
 		resp.Assignee = validText(h.Assignee)
 	}

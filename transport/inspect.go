@@ -39,7 +39,7 @@ func (x *executions) Inspect(ctx context.Context, req *apiv1.InspectExecutionReq
 	}
 	for _, i := range in.Interventions {
 		resp.Interventions = append(resp.Interventions, &apiv1.Intervention{
-			Verb: i.Verb, Reason: validText(i.Reason), Time: instant(i.At), Ref: validText(i.Ref), Assignee: i.Assignee,
+			Verb: i.Verb, Reason: validText(i.Reason), Time: instant(i.At), Ref: validText(i.Ref), Assignee: i.Assignee, By: i.By,
 		})
 	}
 	return resp, nil

@@ -31,11 +31,9 @@ const leaderHeader = "Pawl-Leader"
 
 // edge is the interceptor around every call.
 type edge struct {
+	gate    *gate
 	cluster Cluster
 	log     *slog.Logger
-	// patient lists procedures that wait for up to maxWait by design and bound it by a
-	// field of their own.
-	patient map[string]bool
 	calls   *meter.Calls
 	// refusals counts by the codes of errors.go.
 	refusals *meter.Reasons
@@ -58,8 +56,8 @@ func (e *edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if err := decodeFault(req.Any()); err != nil {
 			return nil, changeError(err)
 		}
-		limit := defaultDeadline
-		if _, given := ctx.Deadline(); given || e.patient[req.Spec().Procedure] {
+		limit := requestOf(ctx).op.timeout
+		if _, given := ctx.Deadline(); given {
 			limit = maxWait + waitSlack
 		}
 		ctx, cancel := context.WithTimeout(ctx, limit)
@@ -85,7 +83,8 @@ func (e *edge) WrapStreamingClient(next connect.StreamingClientFunc) connect.Str
 	return next
 }
 
-// WrapStreamingHandler turns a panic into an error and names the leader.
+// WrapStreamingHandler turns a panic into an error, names the leader, and ends the stream when its caller loses
+// its credential or its permission.
 func (e *edge) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) (err error) {
 		begun := time.Now()
@@ -99,7 +98,15 @@ func (e *edge) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.S
 			conn.ResponseHeader().Set(leaderHeader, addr)
 		}
 		conn.ResponseHeader().Set("X-Accel-Buffering", "no") // nginx would hold back the messages
-		return next(ctx, checkedConn{conn})
+		ctx, stop := e.gate.follow(ctx)
+		defer stop()
+		req := requestOf(ctx)
+		if err = next(ctx, checkedConn{conn, e.gate, req}); err != nil && req.revocation() != nil {
+			f := Describe(req.revocation())
+			f.Definite = !req.op.duplex // earlier messages of the client may have taken effect
+			return f.connectError()
+		}
+		return err
 	}
 }
 
@@ -111,8 +118,22 @@ func (e *edge) recovered(procedure string, v any) error {
 	return changeError(&panicError{v})
 }
 
-// checkedConn refuses messages that did not decode.
-type checkedConn struct{ connect.StreamingHandlerConn }
+// checkedConn refuses messages that did not decode, and checks the caller before each message.
+type checkedConn struct {
+	connect.StreamingHandlerConn
+	gate *gate
+	req  *request
+}
+
+func (c checkedConn) recheck() error { return c.gate.recheckAt(c.req, c.req, c.gate.current().policy) }
+
+// Send sends a message, unless the caller may no longer receive it.
+func (c checkedConn) Send(message any) error {
+	if err := c.recheck(); err != nil {
+		return err
+	}
+	return c.StreamingHandlerConn.Send(message)
+}
 
 // Receive gives the next message of the client.
 func (c checkedConn) Receive(message any) error {
@@ -122,5 +143,5 @@ func (c checkedConn) Receive(message any) error {
 	if err := decodeFault(message); err != nil {
 		return changeError(err)
 	}
-	return nil
+	return c.recheck()
 }

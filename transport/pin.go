@@ -31,9 +31,9 @@ func (s *Server) pinned(next http.Handler) http.Handler {
 		case want == "" || want == own:
 			next.ServeHTTP(w, r)
 		case own == "": // the node could still join any cluster
-			s.refuse(w, r, fsm.ErrNoLeader)
+			s.refuseAndDrain(w, r, fsm.ErrNoLeader)
 		default:
-			s.refuse(w, r, &fsm.Rejection{Code: CodeWrongCluster,
+			s.refuseAndDrain(w, r, &fsm.Rejection{Code: CodeWrongCluster,
 				Message: "this node belongs to cluster " + own + ", but the request is for cluster " + strconv.Quote(want[:min(len(want), maxShownID)])})
 		}
 	})

@@ -16,6 +16,14 @@ func (s *Server) change(ctx context.Context, requestID string, body fsm.Body) (f
 	return s.changeFor(ctx, requestID, "", body)
 }
 
+// audit commits the audit record of an operation before the operation starts. Its error is ready for the client.
+func (s *Server) audit(ctx context.Context, action, target string) error {
+	if err := s.gate.record(ctx, action, target); err != nil {
+		return readError(s.noted(err))
+	}
+	return nil
+}
+
 // reasoned is the request of a verb that leaves an intervention.
 type reasoned interface {
 	GetRequestId() string
@@ -40,7 +48,7 @@ func (s *Server) intervene(ctx context.Context, req reasoned, body fsm.Body) (fs
 
 // knows reports whether State has reached a version. Its errors are ready for the client.
 func (s *Server) knows(ctx context.Context, version fsm.Version) (bool, error) {
-	if v, _ := s.deps.Views.Stale(); v.Index() > 0 && v.Version() >= version {
+	if v, _ := s.gate.Stale(); v.Index() > 0 && v.Version() >= version {
 		return true, nil
 	}
 	v, err := s.view(ctx, nil)
@@ -49,7 +57,10 @@ func (s *Server) knows(ctx context.Context, version fsm.Version) (bool, error) {
 
 // dryRun is change that changes nothing, for what fsm.DryRun takes.
 func (s *Server) dryRun(ctx context.Context, body fsm.Body) (fsm.Outcome, error) {
-	if err := fsm.Validate(&fsm.Command{Body: body}); err != nil {
+	if err := s.gate.authorize(ctx, body); err != nil {
+		return fsm.Outcome{}, readError(s.noted(err))
+	}
+	if err := fsm.Validate(proposal{body: body}.unstamped()); err != nil {
 		return fsm.Outcome{}, changeError(clientFields(err))
 	}
 	v, err := s.view(ctx, nil)
@@ -69,26 +80,27 @@ func (s *Server) changeFor(ctx context.Context, requestID, reason string, body f
 	if err != nil {
 		return fsm.Outcome{}, changeError(err)
 	}
-	out, err := s.propose(ctx, byConnect, &fsm.Command{RequestID: id, Body: body, Reason: reason})
+	out, err := s.propose(ctx, byConnect, proposal{id: id, body: body, reason: reason})
 	if err != nil {
 		return out, changeError(s.noted(clientFields(err)))
 	}
 	return out, nil
 }
 
-// propose gives the machine's answer to c, after as many tries as retryPolicy allows. A rejection
+// propose gives the machine's answer to p, after as many tries as retryPolicy allows. A rejection
 // is an error. With one of a Bulk come the answers that are known: it is of those that are busy.
-func (s *Server) propose(ctx context.Context, by caller, c *fsm.Command) (fsm.Outcome, error) {
-	if err := s.redactReport(ctx, c.Body); err != nil {
+func (s *Server) propose(ctx context.Context, by caller, p proposal) (fsm.Outcome, error) {
+	if err := s.redactReport(ctx, p.body); err != nil {
 		return fsm.Outcome{}, err
 	}
-	if err := fsm.Validate(c); err != nil {
+	c, err := s.gate.command(ctx, p)
+	if err != nil {
 		return fsm.Outcome{}, err
 	}
 	if err := s.checkDocument(c.Body); err != nil {
 		return fsm.Outcome{}, err
 	}
-	try := func() (fsm.Outcome, error) { return s.deps.Proposer.Propose(ctx, c) }
+	try := func() (fsm.Outcome, error) { return s.gate.propose(ctx, c) }
 	if _, bulk := c.Body.(*fsm.Bulk); bulk {
 		try = s.partly(ctx, c)
 	}
@@ -136,28 +148,21 @@ func clientFields(err error) error {
 	return &named
 }
 
-// async proposes c without waiting and calls done exactly once, perhaps before it
-// returns. A rejection comes as an error.
-func (s *Server) async(c *fsm.Command, done func(fsm.Outcome, error)) {
-	if err := fsm.Validate(c); err != nil {
-		done(fsm.Outcome{}, clientFields(err))
-		return
-	}
+// async proposes p without waiting for the log, and calls done exactly once, perhaps before it
+// returns. A rejection comes as an error. The proposal continues when ctx ends.
+func (s *Server) async(ctx context.Context, p proposal, done func(fsm.Outcome, error)) {
 	answer := func(out fsm.Outcome, err error) {
 		if out, err = refused(out, err); err != nil {
 			err = s.noted(clientFields(err))
 		}
 		done(out, err)
 	}
-	if s.proposeAsync != nil {
-		s.proposeAsync.ProposeAsync(c, answer)
+	c, err := s.gate.command(ctx, p)
+	if err != nil {
+		answer(fsm.Outcome{}, err)
 		return
 	}
-	s.background.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), defaultDeadline)
-		defer cancel()
-		answer(s.deps.Proposer.Propose(ctx, c))
-	})
+	s.gate.proposeAsync(ctx, c, answer)
 }
 
 // noted logs err when its text will not be shown to the client.
@@ -183,12 +188,15 @@ func (s *Server) appliedView(ctx context.Context, r *apiv1.Read) (fsm.View, erro
 	case stale && r.GetAtLeast() != "":
 		return fsm.View{}, readError(badField("read.atLeast", "cannot be combined with STALE"))
 	case stale:
-		v, _ := s.deps.Views.Stale()
+		v, err := s.gate.recent(ctx)
+		if err != nil {
+			return v, readError(err)
+		}
 		return v, nil
 	case r.GetAtLeast() != "":
 		return s.viewAt(ctx, "read.atLeast", r.GetAtLeast())
 	}
-	v, err := s.deps.Views.Linearizable(ctx)
+	v, err := s.gate.Linearizable(ctx)
 	if err != nil {
 		return v, readError(s.noted(err))
 	}
@@ -231,7 +239,7 @@ func (s *Server) viewAt(ctx context.Context, field, pos string) (fsm.View, error
 	if err != nil {
 		return fsm.View{}, readError(badField(field, "not a position that this API returned"))
 	}
-	v, err := s.deps.Views.AtLeast(ctx, p)
+	v, err := s.gate.AtLeast(ctx, p)
 	if err != nil {
 		return v, readError(s.noted(err))
 	}
@@ -243,7 +251,8 @@ func (s *Server) viewAt(ctx context.Context, field, pos string) (fsm.View, error
 func (s *Server) handBack(ls []fsm.Leased) {
 	for i := range ls {
 		l := &ls[i]
-		s.async(&fsm.Command{Body: &fsm.ReturnLease{Task: l.Task, Lease: l.Lease}}, func(_ fsm.Outcome, err error) {
+		back := proposal{body: &fsm.ReturnLease{Task: l.Task, Lease: l.Lease}, internal: true}
+		s.async(context.Background(), back, func(_ fsm.Outcome, err error) {
 			if err != nil {
 				s.deps.Log.Debug("failed to return a lease", "task", l.Task.String(), "err", err)
 			}

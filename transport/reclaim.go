@@ -21,8 +21,9 @@ const (
 // happens when a node dies or the worker cannot reach it: the node's streams receive leases until the
 // failure is detected. Each scan visits all leases once, for all newly connected workers together.
 type reclaimer struct {
-	deps *Deps
-	wake chan struct{} // capacity 1
+	gate  *gate
+	after func(time.Duration) <-chan time.Time
+	wake  chan struct{} // capacity 1
 
 	mu      sync.Mutex
 	streams map[fsm.StreamID]*recentStream
@@ -34,8 +35,8 @@ type recentStream struct {
 	pauses int         // pauses since the stream started
 }
 
-func newReclaimer(d *Deps) *reclaimer {
-	return &reclaimer{deps: d, wake: make(chan struct{}, 1), streams: make(map[fsm.StreamID]*recentStream)}
+func newReclaimer(g *gate, after func(time.Duration) <-chan time.Time) *reclaimer {
+	return &reclaimer{gate: g, after: after, wake: make(chan struct{}, 1), streams: make(map[fsm.StreamID]*recentStream)}
 }
 
 // add starts to track a stream. held lists the worker's leases when the stream started.
@@ -87,11 +88,11 @@ func (r *reclaimer) look(ctx context.Context) bool {
 	if len(due) == 0 {
 		return true
 	}
-	v, err := r.deps.Views.Linearizable(ctx)
+	v, err := r.gate.Linearizable(ctx)
 	if err != nil {
 		return false
 	}
-	r.deps.Parking.Held(due, v)
+	r.gate.Held(due, v)
 	return true
 }
 
@@ -106,7 +107,7 @@ func (r *reclaimer) run(ctx context.Context) {
 		for busy := true; busy; {
 			looked := r.look(ctx)
 			select {
-			case <-r.deps.After(reclaimPause):
+			case <-r.after(reclaimPause):
 			case <-ctx.Done():
 				return
 			}

@@ -48,7 +48,7 @@ func redactReason(m redact.Mask, reason string) string {
 // maskOf returns the mask for the secrets of a task. An id without a serial names only the execution,
 // and ref then selects the task.
 func (s *Server) maskOf(ctx context.Context, id fsm.TaskID, ref string) (redact.Mask, error) {
-	v, _ := s.deps.Views.Stale()
+	v, _ := s.gate.Stale()
 	if v.Index() == 0 || !v.HasSecrets() {
 		return redact.Mask{}, nil
 	}
@@ -59,7 +59,7 @@ func (s *Server) maskOf(ctx context.Context, id fsm.TaskID, ref string) (redact.
 	// Another node may have dispatched the task, and this one may lag.
 	ctx, cancel := context.WithTimeout(ctx, defaultDeadline)
 	defer cancel()
-	v, err := s.deps.Views.Linearizable(ctx)
+	v, err := s.gate.Linearizable(ctx)
 	if err == nil {
 		m, _ = s.maskAt(v, id, ref) // the state machine rejects a report on an unknown task
 	}

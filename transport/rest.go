@@ -2,7 +2,6 @@ package transport
 
 import (
 	"context"
-	"net/http"
 	"strings"
 	"time"
 
@@ -18,29 +17,14 @@ type rest struct{ s *Server }
 func (s *Server) conductor() *conductor.API {
 	r := rest{s}
 	return conductor.New(conductor.Deps{
-		Changes: r, Views: r, Waits: r, Polls: r, Trials: r, Describe: restFault, Own: checkPage, Ready: r.ready,
+		Changes: r, Views: r, Waits: r, Polls: r, Trials: r, Gate: restGate{s.gate}, Describe: restFault, Own: checkPage, Ready: r.ready,
 		Upcoming: s.deps.Upcoming, Node: r.node, PeerPolls: s.deps.PeerPolls, ClusterID: s.clusterID, Version: s.deps.Version, Log: s.deps.Log,
-		Calls: &s.calls, Refusals: &s.refusals, Figures: s.figures, Local: func() fsm.View { v, _ := s.deps.Views.Stale(); return s.present(v) },
+		Calls: &s.calls, Refusals: &s.refusals, Figures: s.figures, Local: func() fsm.View { v, _ := s.gate.Stale(); return s.present(v) },
 	})
 }
 
-// restPaths gives Conductor's paths to its API before the mux sees them: the mux would
-// redirect a doubled slash, and clients do not follow that.
-func restPaths(api, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if isREST(r.URL.Path) {
-			api.ServeHTTP(w, r)
-			return
-		}
-		// An answer of Conductor's API on the same connection has left its bound there.
-		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{})
-		slow := pace(w)
-		defer slow.late.Stop()
-		next.ServeHTTP(slow, r)
-	})
-}
-
-// isREST reports whether a path is one of Conductor's API.
+// isREST reports whether a path belongs to Conductor's API. Such paths bypass http.ServeMux, which would redirect
+// a doubled slash, and clients do not follow redirects.
 func isREST(path string) bool {
 	return strings.HasPrefix(path, "/api/") && !isDelivery(path) || path == "/health" || path == "/metrics" || path == "/api-docs" ||
 		strings.HasPrefix(path, "/actuator/") || strings.HasPrefix(path, "/swagger-ui")
@@ -54,20 +38,18 @@ func isDelivery(path string) bool {
 func restFault(err error) conductor.Fault {
 	f := Describe(err)
 	return conductor.Fault{
-		Code: string(f.Code), Status: f.HTTP, Message: f.Message, RetryAfter: f.RetryAfter, Rejection: f.Rejection,
+		Code: string(f.Code), Name: f.ConductorName, Status: f.HTTP, Message: f.Message, RetryAfter: f.RetryAfter, Rejection: f.Rejection,
 	}
 }
 
-// Change proposes c and gives the machine's answer; a rejection is an error.
-func (r rest) Change(ctx context.Context, c *fsm.Command) (fsm.Outcome, error) {
-	if secret, ok := c.Body.(*fsm.PutSecret); ok {
-		body, err := r.s.sealed(secret.Name, secret.Value)
-		if err != nil {
+// Change proposes body and gives the machine's answer; a rejection is an error.
+func (r rest) Change(ctx context.Context, id fsm.RequestID, body fsm.Body) (_ fsm.Outcome, err error) {
+	if secret, ok := body.(*fsm.PutSecret); ok {
+		if body, err = r.s.sealed(secret.Name, secret.Value); err != nil {
 			return fsm.Outcome{}, err
 		}
-		c = &fsm.Command{RequestID: c.RequestID, Body: body}
 	}
-	return r.s.propose(ctx, byREST, c)
+	return r.s.propose(ctx, byREST, proposal{id: id, body: body})
 }
 
 // Parsed refuses a definition with scripts that no engine can parse.
@@ -83,7 +65,7 @@ func (r rest) Faults(ctx context.Context, programs []def.Program) ([]def.Problem
 // Linearizable gives a view with everything that was acknowledged before.
 func (r rest) Linearizable(ctx context.Context) (v fsm.View, err error) {
 	_, err = r.s.repeat(ctx, byREST, func() (fsm.Outcome, error) {
-		v, err = r.s.deps.Views.Linearizable(ctx)
+		v, err = r.s.gate.Linearizable(ctx)
 		return fsm.Outcome{}, err
 	})
 	return r.s.present(v), err

@@ -42,8 +42,8 @@ const (
 	wholeCall time.Duration = math.MaxInt64
 )
 
-// limits holds the total retry time for each caller. 0 returns the error immediately.
-type limits [2]time.Duration
+// retryTimes holds the total retry time for each caller. 0 returns the error immediately.
+type retryTimes [2]time.Duration
 
 // retryPolicy holds, for each obstacle, the total retry time and the first and longest delay between
 // attempts. The delay doubles each time. An attempt that meets no obstacle is final.
@@ -52,14 +52,14 @@ type limits [2]time.Duration
 // s, plus the time that the route waits by design. An attempt also ends with its call. The cluster holds
 // an attempt for up to 2 s while there is no leader.
 var retryPolicy = [...]struct {
-	within      limits
+	within      retryTimes
 	first, most time.Duration
 }{
-	busy:       {limits{byConnect: busyTime, byREST: busyTime}, 20 * time.Millisecond, 500 * time.Millisecond},
-	partlyBusy: {limits{byConnect: busyTime, byREST: wholeCall}, 20 * time.Millisecond, 500 * time.Millisecond},
-	leaderless: {limits{byREST: wholeCall}, 100 * time.Millisecond, 100 * time.Millisecond},
-	adrift:     {limits{byREST: 1500 * time.Millisecond}, 100 * time.Millisecond, 100 * time.Millisecond},
-	unknown:    {limits{byREST: wholeCall}, 100 * time.Millisecond, 100 * time.Millisecond},
+	busy:       {retryTimes{byConnect: busyTime, byREST: busyTime}, 20 * time.Millisecond, 500 * time.Millisecond},
+	partlyBusy: {retryTimes{byConnect: busyTime, byREST: wholeCall}, 20 * time.Millisecond, 500 * time.Millisecond},
+	leaderless: {retryTimes{byREST: wholeCall}, 100 * time.Millisecond, 100 * time.Millisecond},
+	adrift:     {retryTimes{byREST: 1500 * time.Millisecond}, 100 * time.Millisecond, 100 * time.Millisecond},
+	unknown:    {retryTimes{byREST: wholeCall}, 100 * time.Millisecond, 100 * time.Millisecond},
 }
 
 // repeat calls try, and retries for as long as retryPolicy allows.
@@ -86,7 +86,7 @@ func (s *Server) repeat(ctx context.Context, by caller, try func() (fsm.Outcome,
 			case <-stop:
 			}
 		}
-		if err != nil && why != none {
+		if err != nil && (why != none || isUnauthenticated(err) || isDenied(err)) {
 			return out, cmp.Or(lost, err)
 		}
 		out.Result.Rejection = lasting(out.Result.Rejection, waited[why])

@@ -32,17 +32,17 @@ func TestEachCallerWaitsAsLongAsAnObstacleIsWorth(t *testing.T) {
 		name   string
 		result fsm.Result
 		err    error
-		told   limits // the time until the error is returned, by caller
+		told   retryTimes // the time until the error is returned, by caller
 	}{
-		{"done", fsm.Result{}, nil, limits{0, 0}},
-		{"refused", refused(fsm.Conflict), nil, limits{0, 0}},
-		{"overloaded", fsm.Result{}, &fsm.OverloadedError{}, limits{0, 0}},
-		{"busy", refused(fsm.Busy), nil, limits{busyTime, busyTime}},
-		{"busy with one of a Bulk", fsm.Result{Items: []fsm.BulkItem{{}, {Rejection: refused(fsm.Busy).Rejection}}}, nil, limits{busyTime, callTime}},
-		{"no leader", fsm.Result{}, fsm.ErrNoLeader, limits{0, callTime}},
-		{"another node leads", fsm.Result{}, &fsm.NotLeaderError{}, limits{0, callTime}},
-		{"adrift", fsm.Result{}, fsm.ErrAdrift, limits{0, 1500 * time.Millisecond}},
-		{"outcome unknown", fsm.Result{}, fsm.ErrUnknown, limits{0, callTime}},
+		{"done", fsm.Result{}, nil, retryTimes{0, 0}},
+		{"refused", refused(fsm.Conflict), nil, retryTimes{0, 0}},
+		{"overloaded", fsm.Result{}, &fsm.OverloadedError{}, retryTimes{0, 0}},
+		{"busy", refused(fsm.Busy), nil, retryTimes{busyTime, busyTime}},
+		{"busy with one of a Bulk", fsm.Result{Items: []fsm.BulkItem{{}, {Rejection: refused(fsm.Busy).Rejection}}}, nil, retryTimes{busyTime, callTime}},
+		{"no leader", fsm.Result{}, fsm.ErrNoLeader, retryTimes{0, callTime}},
+		{"another node leads", fsm.Result{}, &fsm.NotLeaderError{}, retryTimes{0, callTime}},
+		{"adrift", fsm.Result{}, fsm.ErrAdrift, retryTimes{0, 1500 * time.Millisecond}},
+		{"outcome unknown", fsm.Result{}, fsm.ErrUnknown, retryTimes{0, callTime}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

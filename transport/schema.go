@@ -103,7 +103,7 @@ func (s *Server) matches(ctx context.Context, l *fsm.Leased) (bool, error) {
 		return err == nil, err
 	}
 	fail := &fsm.FailTask{Task: l.Task, Lease: l.Lease, Terminal: true, Worker: l.Worker, Reason: fsm.Mismatch("input", l.Schema, list)}
-	s.async(&fsm.Command{Body: fail}, func(_ fsm.Outcome, err error) {
+	s.async(ctx, proposal{body: fail, internal: true}, func(_ fsm.Outcome, err error) {
 		if err != nil {
 			s.deps.Log.Debug("failed to report an invalid task input", "task", fail.Task.String(), "err", err)
 		}

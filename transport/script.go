@@ -35,13 +35,24 @@ func (s *Server) parsed(ctx context.Context, source []byte, mayBeEmpty bool) err
 	if len(source) == 0 {
 		return nil
 	}
-	v, _ := s.deps.Views.Stale()
+	v, _ := s.gate.Stale()
 	found, err := s.unusable(ctx, v, source)
 	if err != nil || len(found) == 0 {
 		return err
 	}
 	_, problems := v.Compile(source, mayBeEmpty)
 	return fsm.Invalid(append(problems, found...))
+}
+
+// checkInline refuses a start whose inline definition the caller may not send, or that cannot work.
+func (s *Server) checkInline(ctx context.Context, start *fsm.StartExecution) error {
+	if len(start.Definition) == 0 {
+		return nil
+	}
+	if err := s.gate.authorize(ctx, start); err != nil {
+		return err
+	}
+	return s.parsed(ctx, start.Definition, true)
 }
 
 // unusable lists what keeps a definition from working that the machine would take.
@@ -79,7 +90,7 @@ func (s *Server) checkDocument(body fsm.Body) error {
 	case *fsm.PutSchedule:
 		source = c.Source
 		if x, _ := def.ParseSchedule(source); x != nil && x.Start.Plan != nil {
-			v, _ := s.deps.Views.Stale()
+			v, _ := s.gate.Stale()
 			for _, p := range slips(v, x.Start.Plan.Source) {
 				problems = append(problems, def.Problem{Path: "startWorkflowRequest.workflowDef." + p.Path, Message: p.Message})
 			}

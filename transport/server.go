@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -53,12 +52,12 @@ const (
 
 // Server serves the public API. Its methods are safe for concurrent use.
 type Server struct {
-	deps         Deps
-	proposeAsync AsyncProposer // nil when the Proposer offers none
-	waiters      *waiters
-	mux          *http.ServeMux
-	rest         *conductor.API
-	handler      http.Handler
+	deps    Deps
+	gate    *gate
+	waiters *waiters
+	router  *router
+	rest    *conductor.API
+	handler http.Handler
 
 	drainOnce sync.Once
 	draining  chan struct{} // closed when the node is about to stop
@@ -80,80 +79,60 @@ type Server struct {
 
 // New gives a server that is ready to serve. It starts nothing.
 func New(d Deps) *Server {
-	s := &Server{deps: d, mux: http.NewServeMux(), draining: make(chan struct{}),
+	s := &Server{deps: d, draining: make(chan struct{}),
 		trials: make(chan struct{}, maxTrials), uploads: newBudget()}
-	s.waiters = newWaiters(d.Views, s.past)
-	s.proposeAsync, _ = d.Proposer.(AsyncProposer)
 	if d.After == nil {
 		s.deps.After = time.After
 	}
+	s.gate = newGate(&s.deps)
+	s.waiters = newWaiters(s.gate, s.past)
 	s.reads = newReadBudget(s.deps.After)
-	s.reclaimer = newReclaimer(&s.deps)
+	s.reclaimer = newReclaimer(s.gate, s.deps.After)
 	s.failures = &failures{turn: make(chan struct{}, 1)}
-	streams := map[string]bool{
-		apiv1connect.WorkerServiceWorkProcedure:       true,
-		apiv1connect.ExecutionServiceSessionProcedure: true,
-	}
-	s.routes()
 	s.rest = s.conductor()
-	s.handler = s.bodies(s.guard(s.pinned(s.reads.metered(restPaths(s.rest, s.limitBody(s.mux))))), streams)
+	s.router = newRouter(operationTable(), s.rest)
+	s.routes()
+	s.handler = s.resolved(s.guard(s.pinned(s.admitted(s.bodies(s.reads.metered(s.dispatch()))))))
 	return s
 }
 
-func (s *Server) routes() {
-	common := append(jsonCodecs(), connect.WithInterceptors(&edge{
-		cluster: s.deps.Cluster,
-		log:     s.deps.Log,
-		calls:   &s.calls, refusals: &s.refusals,
-		patient: map[string]bool{
-			apiv1connect.ExecutionServiceWaitProcedure:         true,
-			apiv1connect.ExecutionServiceStartAndWaitProcedure: true,
-			apiv1connect.ExecutionServiceDeleteTreeProcedure:   true,
-			apiv1connect.RetentionServiceEraseProcedure:        true,
-			apiv1connect.TaskServicePollProcedure:              true,
-		},
-	}))
-	unary := connect.WithHandlerOptions(slices.Concat(common, []connect.HandlerOption{
-		connect.WithReadMaxBytes(MaxRequestBytes), connect.WithCompressMinBytes(compressFrom)})...)
-	stream := connect.WithHandlerOptions(slices.Concat(common, []connect.HandlerOption{
-		connect.WithReadMaxBytes(MaxMessageBytes), connect.WithCompressMinBytes(neverCompress)})...)
-
-	s.mux.Handle(apiv1connect.NewDefinitionServiceHandler(&definitions{s}, unary))
-	path, executionHandler := apiv1connect.NewExecutionServiceHandler(&executions{s}, unary)
-	s.mux.Handle(path, executionHandler)
-	_, streamHandler := apiv1connect.NewExecutionServiceHandler(&executions{s}, stream)
-	s.mux.Handle(apiv1connect.ExecutionServiceSessionProcedure, streamHandler)
-	s.mux.Handle(apiv1connect.ExecutionServiceWatchProcedure, streamHandler)
-	s.mux.Handle(apiv1connect.ExecutionServiceExportProcedure, streamHandler)
-	s.mux.Handle(apiv1connect.NewTaskServiceHandler(&tasks{s}, unary))
-	large := http.NewServeMux()
-	large.Handle(apiv1connect.NewTaskServiceHandler(&tasks{s}, unary, connect.WithReadMaxBytes(MaxMessageBytes)))
-	large.Handle(apiv1connect.NewExecutionServiceHandler(&executions{s}, unary, connect.WithReadMaxBytes(MaxMessageBytes)))
-	for _, call := range largeCalls {
-		s.mux.Handle(call, large)
+// services lists the Connect services. Each of their RPCs needs a row in operation_table.go.
+func (s *Server) services() []service {
+	return []service{
+		serviceOf(apiv1connect.NewDefinitionServiceHandler)(&definitions{s}),
+		serviceOf(apiv1connect.NewExecutionServiceHandler)(&executions{s}),
+		serviceOf(apiv1connect.NewTaskServiceHandler)(&tasks{s}),
+		serviceOf(apiv1connect.NewWorkerServiceHandler)(&workers{s}),
+		serviceOf(apiv1connect.NewQueueServiceHandler)(&queues{s}),
+		serviceOf(apiv1connect.NewClusterServiceHandler)(&cluster{s}),
+		serviceOf(apiv1connect.NewSettingServiceHandler)(&settings{s}),
+		serviceOf(apiv1connect.NewEventServiceHandler)(&handlers{s}),
+		serviceOf(apiv1connect.NewListenerServiceHandler)(&listeners{s}),
+		serviceOf(apiv1connect.NewSchemaServiceHandler)(&schemas{s}),
+		serviceOf(apiv1connect.NewScheduleServiceHandler)(&schedules{s}),
+		serviceOf(apiv1connect.NewIntegrationServiceHandler)(&integrations{s}),
+		serviceOf(apiv1connect.NewHumanServiceHandler)(&humans{s}),
+		serviceOf(apiv1connect.NewRetentionServiceHandler)(&retention{s}),
 	}
-	s.mux.Handle(apiv1connect.NewWorkerServiceHandler(&workers{s}, stream))
-	s.mux.Handle(apiv1connect.NewQueueServiceHandler(&queues{s}, unary))
-	s.mux.Handle(apiv1connect.NewClusterServiceHandler(&cluster{s}, unary))
-	s.mux.Handle(apiv1connect.NewSettingServiceHandler(&settings{s}, unary))
-	s.mux.Handle(apiv1connect.NewEventServiceHandler(&handlers{s}, unary))
-	s.mux.Handle(apiv1connect.NewListenerServiceHandler(&listeners{s}, unary))
-	s.mux.Handle(apiv1connect.NewSchemaServiceHandler(&schemas{s}, unary))
-	s.mux.Handle(apiv1connect.NewScheduleServiceHandler(&schedules{s}, unary))
-	s.mux.Handle(apiv1connect.NewIntegrationServiceHandler(&integrations{s}, unary))
-	s.mux.Handle(apiv1connect.NewHumanServiceHandler(&humans{s}, unary))
-	s.mux.Handle(apiv1connect.NewRetentionServiceHandler(&retention{s}, unary))
-	s.mux.Handle(grpchealth.NewHandler(health{s}))
-	for _, path := range []string{"/webhooks/{name}", "/webhook/{name}", "/api/webhook/{name}"} { // ours, and Conductor's
-		s.mux.HandleFunc("POST "+path, s.deliver)
-	}
-	s.mux.HandleFunc("GET /livez", s.livez)
-	s.mux.HandleFunc("GET /readyz", s.readyz)
 }
 
-// Mount serves further paths, as http.ServeMux.Handle. It is called before serving
-// begins. What is mounted stands behind the same limits as the API.
-func (s *Server) Mount(pattern string, h http.Handler) { s.mux.Handle(pattern, h) }
+func (s *Server) routes() {
+	interceptor := &edge{gate: s.gate, cluster: s.deps.Cluster, log: s.deps.Log, calls: &s.calls, refusals: &s.refusals}
+	s.router.addProcedures(s.services(), append(jsonCodecs(), connect.WithInterceptors(interceptor)))
+	prefix, healthHandler := grpchealth.NewHandler(health{s})
+	s.Mount(prefix+"Check", healthHandler)
+	s.Mount(prefix+"Watch", healthHandler)
+	for _, path := range []string{"/webhooks/{name}", "/webhook/{name}", "/api/webhook/{name}"} { // ours, and Conductor's
+		s.Mount("POST "+path, http.HandlerFunc(s.deliver))
+	}
+	s.Mount("GET /livez", http.HandlerFunc(s.livez))
+	s.Mount("GET /readyz", http.HandlerFunc(s.readyz))
+}
+
+// Mount serves another path, with a pattern as for http.ServeMux.Handle. It must be called before the server
+// serves. The pattern's row in operation_table.go sets its permission and limits. Mount panics if there is no
+// such row, unless h is a ConsoleFile.
+func (s *Server) Mount(pattern string, h http.Handler) { s.router.mount(pattern, h) }
 
 // Handler serves the API without a listener, for tests and for servers of others. Run
 // has to be running for waits to be woken.
@@ -165,6 +144,7 @@ func (s *Server) Run(ctx context.Context) error {
 	var looking sync.WaitGroup
 	defer looking.Wait()
 	looking.Go(func() { s.reclaimer.run(ctx) })
+	looking.Go(func() { s.gate.run(ctx) })
 	return s.waiters.run(ctx, s.deps.Events, s.deps.Log)
 }
 
@@ -211,6 +191,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	running.Wait()
 	s.handling.wait() // they begin what is in the background
 	s.background.Wait()
+	s.gate.jobs.wait()
 	if cause != nil && !errors.Is(cause, http.ErrServerClosed) {
 		return fmt.Errorf("serve clients on %s: %w", ln.Addr(), cause)
 	}
@@ -251,17 +232,34 @@ type handling struct {
 
 func (h *handling) count(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h.mu.Lock()
-		if h.ended {
-			h.mu.Unlock()
+		if !h.enter() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
-		h.calls.Add(1)
-		h.mu.Unlock()
 		defer h.calls.Done()
 		next.ServeHTTP(w, r)
 	})
+}
+
+// start runs f in a goroutine that wait waits for. It returns false, and does not run f, after wait was called.
+func (h *handling) start(f func()) bool {
+	if !h.enter() {
+		return false
+	}
+	go func() {
+		defer h.calls.Done()
+		f()
+	}()
+	return true
+}
+
+func (h *handling) enter() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.ended {
+		h.calls.Add(1)
+	}
+	return !h.ended
 }
 
 func (h *handling) wait() {

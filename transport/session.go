@@ -17,6 +17,8 @@ type session struct {
 	s    *Server
 	conn *sessionConn
 	box  *outbox[sessionAnswer]
+	// lookups counts the goroutines that check the permission for a wait.
+	lookups sync.WaitGroup
 
 	mu      sync.Mutex
 	waiting map[*waiter]struct{} // to be taken out when the stream ends
@@ -42,6 +44,8 @@ type sessionAnswer struct {
 	// wait asks the writer to watch the execution that was started.
 	wait     bool
 	existing bool
+	// definition is the argument of gate.requireResult for the end of the execution.
+	definition string
 }
 
 // Session takes starts and waits until either side ends the stream.
@@ -63,6 +67,7 @@ func (x *executions) Session(ctx context.Context, conn *sessionConn) error {
 		cancel()
 	}
 	writer.Wait()
+	ss.lookups.Wait()
 	ss.forget()
 	return err
 }
@@ -99,9 +104,27 @@ func (ss *session) read(ctx context.Context) error {
 				ss.box.put(sessionAnswer{call: w.Call, err: err, isEnd: true}, true)
 				continue
 			}
-			ss.watch(ctx, w.Call, id, 0)
+			ss.wait(ctx, w.Call, id)
 		}
 	}
+}
+
+// wait watches an execution that an earlier call has started, if the caller may see its result.
+func (ss *session) wait(ctx context.Context, call uint64, id fsm.ExecID) {
+	if !ss.s.gate.dependsOnDefinition(ctx) {
+		ss.watch(ctx, call, id, 0, "")
+		return
+	}
+	ss.lookups.Go(func() { // the lookup may need the leader or the archive
+		lookup, cancel := context.WithTimeout(ctx, defaultDeadline)
+		defer cancel()
+		definition, err := ss.s.admitWait(lookup, id)
+		if err != nil {
+			ss.box.put(sessionAnswer{call: call, exec: id, err: err, isEnd: true}, true)
+			return
+		}
+		ss.watch(ctx, call, id, 0, definition)
+	})
 }
 
 // start proposes a start. Its errors are answers.
@@ -123,13 +146,14 @@ func (ss *session) start(ctx context.Context, st *apiv1.SessionStart) {
 		return
 	}
 	propose := func() {
-		ss.s.async(&fsm.Command{RequestID: id, Body: body}, func(out fsm.Outcome, err error) {
+		ss.s.async(ctx, proposal{id: id, body: body}, func(out fsm.Outcome, err error) {
 			if err != nil {
 				refuse(err)
 				return
 			}
 			ss.box.put(sessionAnswer{
 				call: call, exec: out.Result.Exec, at: out.Position, existing: out.Result.Repeated, wait: wait,
+				definition: startedDefinition(body),
 			}, !wait)
 		})
 	}
@@ -138,7 +162,7 @@ func (ss *session) start(ctx context.Context, st *apiv1.SessionStart) {
 		return
 	}
 	ss.s.background.Go(func() { // parsing takes another process
-		if err := ss.s.parsed(ctx, body.Definition, true); err != nil {
+		if err := ss.s.checkInline(ctx, body); err != nil {
 			refuse(err)
 			return
 		}
@@ -148,13 +172,13 @@ func (ss *session) start(ctx context.Context, st *apiv1.SessionStart) {
 
 // watch answers call when the execution has ended.
 // The execution ran at index since; 0 when that is not known.
-func (ss *session) watch(ctx context.Context, call uint64, id fsm.ExecID, since uint64) {
+func (ss *session) watch(ctx context.Context, call uint64, id fsm.ExecID, since uint64, definition string) {
 	w := &waiter{exec: id, brief: true}
 	w.ended = func(x *fsm.ExecutionInfo, at fsm.Position) {
 		ss.mu.Lock()
 		delete(ss.waiting, w)
 		ss.mu.Unlock()
-		ss.box.put(sessionAnswer{call: call, exec: id, at: at, x: x, isEnd: true}, true)
+		ss.box.put(sessionAnswer{call: call, exec: id, at: at, x: x, isEnd: true, definition: definition}, true)
 	}
 	ss.mu.Lock()
 	ss.waiting[w] = struct{}{}
@@ -231,6 +255,9 @@ func (ss *session) fill(ctx context.Context, goElsewhere bool) (done bool) {
 	for i := range ss.answers {
 		a := &ss.answers[i]
 		if a.isEnd {
+			if a.err == nil {
+				a.err = ss.s.gate.requireResult(ctx, a.definition)
+			}
 			ss.fillEnded(ended[0], a)
 			ended = ended[1:]
 			continue
@@ -242,7 +269,7 @@ func (ss *session) fill(ctx context.Context, goElsewhere bool) (done bool) {
 			if a.existing {
 				since = 0
 			}
-			ss.watch(ctx, a.call, a.exec, since)
+			ss.watch(ctx, a.call, a.exec, since, a.definition)
 		}
 	}
 	ss.msg.GoElsewhere = nil

@@ -119,12 +119,12 @@ func (s *Server) handBackLate(l fsm.Leased) {
 }
 
 func (s *Server) fillIn(ctx context.Context, l fsm.Leased) (fsm.Leased, error) {
-	v, _ := s.deps.Views.Stale()
+	v, _ := s.gate.Stale()
 	if v.Index() < l.Index {
 		ctx, cancel := context.WithTimeout(ctx, settleTime)
 		defer cancel()
 		var err error
-		if v, err = s.deps.Views.AtLeast(ctx, fsm.Position{Incarnation: v.Incarnation(), Index: l.Index}); err != nil {
+		if v, err = s.gate.AtLeast(ctx, fsm.Position{Incarnation: v.Incarnation(), Index: l.Index}); err != nil {
 			return l, err
 		}
 	}

@@ -36,6 +36,7 @@ func AnswerStarting(ln *net.TCPListener, tls TLS, version string, log *slog.Logg
 		Cluster: alone(ln.Addr().String()), Version: version, Log: log, TLS: tls,
 		Checks: []Check{{Name: "cluster", Run: func(context.Context) error { return errors.New(waits()) }}},
 	}}
+	node.gate = newGate(&node.deps)
 	node.rest = node.conductor()
 	s := &Starting{ln: &lent{ln}, served: make(chan struct{})}
 	s.server = newHTTP(context.Background(), node.requireTLS(node.starting(waits)), log)

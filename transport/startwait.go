@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -29,14 +30,17 @@ func (x *executions) StartAndWait(ctx context.Context, req *apiv1.StartAndWaitRe
 	if err != nil {
 		return nil, changeError(err)
 	}
-	if err := x.s.parsed(ctx, body.Definition, true); err != nil {
+	if err := x.s.checkInline(ctx, body); err != nil {
+		return nil, changeError(err)
+	}
+	if err := x.s.admitTaskWait(ctx, refs); err != nil {
 		return nil, changeError(err)
 	}
 	out, err := x.s.change(ctx, req.RequestId, body)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := x.wait(ctx, out.Result.Exec, wait.TimeoutMillis, refs)
+	resp, err := x.wait(ctx, out.Result.Exec, startedDefinition(body), wait.TimeoutMillis, refs)
 	if err != nil { // the start is done: say so, whatever keeps the end from being seen
 		resp = &apiv1.WaitExecutionResponse{Position: out.Position.String()}
 	}
@@ -81,14 +85,32 @@ func (x *executions) Wait(ctx context.Context, req *apiv1.WaitExecutionRequest) 
 			return nil, err
 		}
 	}
-	resp, err := x.wait(ctx, id, req.TimeoutMillis, refs)
+	if err := x.s.admitTaskWait(ctx, refs); err != nil {
+		return nil, readError(err)
+	}
+	definition, err := x.s.admitWait(ctx, id)
+	if err != nil {
+		return nil, readError(x.s.noted(err))
+	}
+	resp, err := x.wait(ctx, id, definition, req.TimeoutMillis, refs)
 	if err != nil {
 		return nil, readError(x.s.noted(err))
 	}
 	return resp, nil
 }
 
-func (x *executions) wait(ctx context.Context, id fsm.ExecID, millis int32, refs []string) (*apiv1.WaitExecutionResponse, error) {
+// wait waits for as long as the caller may, and returns the part of the result that the caller may see.
+func (x *executions) wait(ctx context.Context, id fsm.ExecID, definition string, millis int32, refs []string) (*apiv1.WaitExecutionResponse, error) {
+	waiting, stop := x.s.gate.follow(ctx)
+	defer stop()
+	resp, err := x.awaitResult(waiting, id, millis, refs)
+	if err != nil {
+		return nil, cmp.Or(requestOf(ctx).revocation(), err)
+	}
+	return x.s.visibleResult(ctx, definition, resp)
+}
+
+func (x *executions) awaitResult(ctx context.Context, id fsm.ExecID, millis int32, refs []string) (*apiv1.WaitExecutionResponse, error) {
 	letGo(ctx)
 	if millis == 0 {
 		millis = defaultWaitMillis

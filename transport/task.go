@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -33,6 +34,9 @@ func (t *tasks) Get(ctx context.Context, req *apiv1.GetTaskRequest) (*apiv1.GetT
 	if err != nil {
 		return nil, err
 	}
+	if err := t.s.gate.requireTask(ctx, v, id); err != nil {
+		return nil, readError(err)
+	}
 	if err := reserve(ctx, v.TaskSize(id)); err != nil {
 		return nil, readError(err)
 	}
@@ -52,6 +56,9 @@ func (t *tasks) Logs(ctx context.Context, req *apiv1.TaskLogsRequest) (*apiv1.Ta
 	v, err := t.s.viewOf(ctx, req.Read, id.Exec)
 	if err != nil {
 		return nil, err
+	}
+	if err := t.s.gate.requireTask(ctx, v, id); err != nil {
+		return nil, readError(err)
 	}
 	if _, ok := v.Step(id); !ok {
 		return nil, readError(notFound("task", req.TaskId))
@@ -88,7 +95,7 @@ func (t *tasks) report(ctx context.Context, requestID string, body fsm.Body) (fs
 	if err != nil {
 		return fsm.Outcome{}, changeError(err)
 	}
-	out, err := t.s.propose(ctx, byConnect, &fsm.Command{RequestID: id, Body: body})
+	out, err := t.s.propose(ctx, byConnect, proposal{id: id, body: body})
 	if fail, told := unkept(body, err); fail != nil {
 		if _, late := t.s.change(ctx, requestID, fail); late != nil {
 			return fsm.Outcome{}, late
@@ -210,9 +217,11 @@ func (s *Server) poll(ctx context.Context, spec fsm.SlotSpec, wait time.Duration
 	if s.isAdrift() {
 		return nil, fsm.ErrAdrift
 	}
+	ctx, stop := s.gate.follow(ctx)
+	defer stop()
 	parked, cancel := context.WithTimeout(ctx, max(wait, shortPoll))
 	defer cancel()
-	_, leases, err := s.deps.Parking.Park(parked, spec)
+	_, leases, err := s.gate.Park(parked, spec)
 	if err != nil {
 		return nil, err
 	}
@@ -232,9 +241,9 @@ func (s *Server) poll(ctx context.Context, spec fsm.SlotSpec, wait time.Duration
 	for l := range leases {
 		got = append(got, l)
 	}
-	if ctx.Err() != nil {
+	if err := cmp.Or(s.gate.recheck(ctx), ctx.Err()); err != nil {
 		s.handBack(got)
-		return nil, ctx.Err()
+		return nil, err
 	}
 	if len(got) == 0 && s.isAdrift() {
 		return nil, fsm.ErrAdrift

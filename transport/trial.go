@@ -102,9 +102,9 @@ func mocks(m *apiv1.TestMocks, depth int) (*trial.Mocks, error) {
 			if mock.Wait < 0 || mock.Work < 0 {
 				return nil, badField("mocks", ref+": durations must not be negative")
 			}
-			check := &fsm.Command{Body: &fsm.UpdateTask{Task: fsm.TaskID{Exec: fsm.ExecID{Hi: 1 << 16, Lo: 1 << 63}, Serial: 1},
+			check := proposal{body: &fsm.UpdateTask{Task: fsm.TaskID{Exec: fsm.ExecID{Hi: 1 << 16, Lo: 1 << 63}, Serial: 1},
 				Status: fsm.TaskStatusCompleted, Output: mock.Output, Reason: mock.Reason}}
-			if err := fsm.Validate(check); err != nil {
+			if err := fsm.Validate(check.unstamped()); err != nil {
 				return nil, badField("mocks", ref+": "+err.Error())
 			}
 			out.Tasks[ref] = append(out.Tasks[ref], mock)

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -22,6 +23,13 @@ type follower struct {
 // fsm.Rejection (NotFound).
 func (s *Server) until(ctx context.Context, id fsm.ExecID, from uint64, look func(fsm.View) ([]fsm.ExecID, bool)) (fsm.View, error) {
 	letGo(ctx)
+	waiting, stop := s.gate.follow(ctx)
+	defer stop()
+	v, err := s.lookUntil(waiting, id, from, look)
+	return v, cmp.Or(requestOf(ctx).revocation(), err)
+}
+
+func (s *Server) lookUntil(ctx context.Context, id fsm.ExecID, from uint64, look func(fsm.View) ([]fsm.ExecID, bool)) (fsm.View, error) {
 	first, v, err := s.watch(ctx, id)
 	if err != nil {
 		return v, err

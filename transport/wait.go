@@ -26,8 +26,8 @@ const (
 // waiters knows who waits for the end of which execution. It is woken by the entries
 // that this node applies; an entry costs only the ends in it that are waited for.
 type waiters struct {
-	views Views
-	past  func(ctx context.Context, v fsm.View) fsm.Past
+	gate *gate
+	past func(ctx context.Context, v fsm.View) fsm.Past
 
 	mu   sync.Mutex
 	by   map[fsm.ExecID][]*waiter
@@ -87,8 +87,8 @@ type waiter struct {
 	ended func(x *fsm.ExecutionInfo, at fsm.Position)
 }
 
-func newWaiters(v Views, past func(context.Context, fsm.View) fsm.Past) *waiters {
-	return &waiters{views: v, past: past, by: make(map[fsm.ExecID][]*waiter)}
+func newWaiters(g *gate, past func(context.Context, fsm.View) fsm.Past) *waiters {
+	return &waiters{gate: g, past: past, by: make(map[fsm.ExecID][]*waiter)}
 }
 
 // watch registers w, and tells it at once when the execution has ended already. It
@@ -120,11 +120,11 @@ func (ws *waiters) add(w *waiter, since uint64) (seen uint64, runs bool, err err
 
 // viewAt gives what the node has, waiting for index if an entry is known before its view.
 func (ws *waiters) viewAt(ctx context.Context, index uint64) (fsm.View, error) {
-	v, _ := ws.views.Stale()
-	if v.Index() >= index {
-		return v, nil
+	v, err := ws.gate.recent(ctx)
+	if err != nil || v.Index() >= index {
+		return v, err
 	}
-	v, err := ws.views.AtLeast(ctx, fsm.Position{Incarnation: v.Incarnation(), Index: index})
+	v, err = ws.gate.AtLeast(ctx, fsm.Position{Incarnation: v.Incarnation(), Index: index})
 	if err != nil {
 		return v, fmt.Errorf("view of entry %d: %w", index, err)
 	}
@@ -169,7 +169,7 @@ func (ws *waiters) settle(w *waiter, v fsm.View) bool {
 // mustExist asks the leader for an execution that this node does not know, and then what has left
 // State.
 func (ws *waiters) mustExist(ctx context.Context, w *waiter) error {
-	v, err := ws.views.Linearizable(ctx)
+	v, err := ws.gate.Linearizable(ctx)
 	if err == nil {
 		v, err = v.With(w.exec, ws.past(ctx, v))
 	}
@@ -205,7 +205,7 @@ func (ws *waiters) follow(ctx context.Context, open func() (Events, error)) erro
 	if err != nil {
 		return err
 	}
-	v, _ := ws.views.Stale()
+	v, _ := ws.gate.Stale()
 	ws.recheck(ctx, v)
 	ws.watchers.lap(v.Index())
 	for {
@@ -344,7 +344,7 @@ func (s *Server) Ended(ctx context.Context, id fsm.ExecID) (fsm.ExecutionInfo, f
 	case <-ctx.Done():
 	case <-s.draining:
 	}
-	v, _ := s.deps.Views.Stale()
+	v, _ := s.gate.Stale()
 	if v, err = v.With(id, s.past(context.WithoutCancel(ctx), v)); err != nil { // it ended, and has left, while this node was behind
 		return fsm.ExecutionInfo{}, fsm.Position{}, err
 	}

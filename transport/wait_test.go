@@ -122,7 +122,7 @@ func TestRecentEndsForgetTheOldest(t *testing.T) {
 }
 
 func TestTooManyWaitersAreRefused(t *testing.T) {
-	ws := newWaiters(newMachine(), newMachine().past)
+	ws := newWaiters(newGate(&Deps{Views: newMachine()}), newMachine().past)
 	ws.size = maxWaiters
 	_, err := ws.watch(t.Context(), &waiter{}, 0)
 	if f := Describe(err); f.Code != CodeOverloaded {
@@ -132,7 +132,7 @@ func TestTooManyWaitersAreRefused(t *testing.T) {
 
 func TestOnlyWhoNeedsMoreThanAnEntryTellsWaitsForAView(t *testing.T) {
 	m := newMachine()
-	ws := newWaiters(m, m.past)
+	ws := newWaiters(newGate(&Deps{Views: m}), m.past)
 	told := map[string]string{}
 	var ids []fsm.ExecID
 	a := &fsm.Applied{}

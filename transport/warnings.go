@@ -56,7 +56,7 @@ func (s *Server) compensationWarnings(ctx context.Context, by caller, body fsm.B
 		return nil, nil
 	}
 	_, err = s.repeat(ctx, by, func() (fsm.Outcome, error) {
-		v, err := s.deps.Views.Linearizable(ctx)
+		v, err := s.gate.Linearizable(ctx)
 		if err == nil {
 			v = s.present(v)
 			texts, err = fsm.CompensationWarnings(v, s.meteredPast(ctx, v), ids)
@@ -81,7 +81,7 @@ func (s *Server) definitionWarnings(source []byte) []def.Problem {
 	if len(source) == 0 {
 		return nil
 	}
-	v, _ := s.deps.Views.Stale()
+	v, _ := s.gate.Stale()
 	return append(def.Idle(source), def.Unregistered(source, func(shape def.Shape, name string, version int32) (ok bool) {
 		if shape == def.ShapeSchema {
 			_, ok = v.Schema(name, version)
@@ -98,7 +98,7 @@ func (s *Server) scheduleWarnings(source []byte) (found []def.Problem) {
 	if x == nil {
 		return nil
 	}
-	v, _ := s.deps.Views.Stale()
+	v, _ := s.gate.Stale()
 	if v.StaysPaused(x) {
 		found = append(found, def.Problem{Path: "paused", Message: "schedule " + strconv.Quote(x.Name) + " stays paused; resume it with `pawl schedule resume`"})
 	}

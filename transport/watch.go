@@ -237,7 +237,7 @@ func (s *Server) watch(ctx context.Context, id fsm.ExecID) (*watcher, fsm.View, 
 	}
 	v, err := s.waiters.viewAt(ctx, seen)
 	if _, ok := v.Execution(id); err == nil && !ok { // the leader may have it
-		if v, err = s.deps.Views.Linearizable(ctx); err == nil {
+		if v, err = s.gate.Linearizable(ctx); err == nil {
 			v, err = v.With(id, s.past(ctx, v))
 		}
 		if _, ok := v.Execution(id); err == nil && !ok {

@@ -62,9 +62,8 @@ func (s *Server) deliver(w http.ResponseWriter, r *http.Request) {
 		s.refuse(w, r, bodyError(err))
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), defaultDeadline)
-	defer cancel()
-	v, err := s.deps.Views.Linearizable(ctx)
+	ctx := r.Context()
+	v, err := s.gate.Linearizable(ctx)
 	if err == nil {
 		h, ok := v.Webhook(r.PathValue("name"))
 		if !ok || !s.admits(v, h.Webhook, r.Header, body) {
@@ -115,7 +114,8 @@ func (s *Server) publish(ctx context.Context, h *def.Webhook, id string, body []
 	if id == "" {
 		id = rand.Text()
 	}
-	_, err := s.propose(ctx, byConnect, &fsm.Command{Body: &fsm.PublishEvent{Event: "webhook:" + h.Name, ID: id, Payload: body}})
+	// The sender has no subject: the webhook's secret has authorised the delivery.
+	_, err := s.propose(ctx, byConnect, proposal{body: &fsm.PublishEvent{Event: "webhook:" + h.Name, ID: id, Payload: body}, internal: true})
 	return err
 }
 

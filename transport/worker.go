@@ -77,7 +77,7 @@ func (w *workers) Work(ctx context.Context, conn *workConn) error {
 	parked, leave := context.WithCancel(ctx)
 	defer leave()
 	ws := &workStream{s: w.s, conn: conn, box: newOutbox[reportAnswer](), worker: spec.Worker, leave: leave}
-	if ws.id, ws.leases, err = w.s.deps.Parking.Park(parked, spec); err != nil {
+	if ws.id, ws.leases, err = w.s.gate.Park(parked, spec); err != nil {
 		return changeError(w.s.noted(err))
 	}
 	ws.credit.Store(int64(spec.Credit))
@@ -164,7 +164,7 @@ func (ws *workStream) addCredit(n int32) error {
 	if n < 0 || ws.credit.Add(int64(n)) > maxCredit {
 		return changeError(badField("credit", "must not be negative, and at most 4096 may be outstanding"))
 	}
-	ws.s.deps.Parking.Credit(ws.id, int(n))
+	ws.s.gate.Credit(ws.id, int(n))
 	return nil
 }
 
@@ -192,13 +192,15 @@ func (ws *workStream) report(ctx context.Context, reports []*apiv1.Report) error
 		answer := func(out fsm.Outcome, err error) {
 			ws.box.put(reportAnswer{call: call, at: out.Position, err: err}, true)
 		}
-		ws.s.async(&fsm.Command{Body: body}, func(out fsm.Outcome, err error) {
+		ws.s.async(ctx, proposal{body: body}, func(out fsm.Outcome, err error) {
 			fail, told := unkept(body, err)
 			if fail == nil {
 				answer(out, err)
 				return
 			}
-			ws.s.async(&fsm.Command{Body: fail}, func(out fsm.Outcome, late error) { answer(out, cmp.Or(late, told)) })
+			ws.s.gate.detach(ctx, answer, func(ctx context.Context) { // this callback must not block
+				ws.s.async(ctx, proposal{body: fail}, func(out fsm.Outcome, late error) { answer(out, cmp.Or(late, told)) })
+			})
 		})
 	}
 	return nil
@@ -322,7 +324,7 @@ func (ws *workStream) fill(ctx context.Context, goElsewhere *apiv1.GoElsewhere) 
 	had := len(ws.batch)
 	ws.batch = ws.s.completed(ctx, ws.batch)
 	if back := had - len(ws.batch); back > 0 { // the worker still has room for them
-		ws.s.deps.Parking.Credit(ws.id, back)
+		ws.s.gate.Credit(ws.id, back)
 	}
 	ws.credit.Add(-int64(len(ws.batch)))
 	ws.msg.Tasks = ws.tasks.get(len(ws.batch))

@@ -48,7 +48,7 @@ func (w *workers) List(ctx context.Context, _ *apiv1.ListWorkersRequest) (*apiv1
 
 // leases counts the leases in State by worker. A lease outlives its stream and the node that granted it.
 func (w *workers) leases() map[string]int32 {
-	v, _ := w.s.deps.Views.Stale()
+	v, _ := w.s.gate.Stale()
 	held, n := map[string]int32{}, 0
 	for l := range v.HeldElsewhere(fsm.NodeID{}, 0) {
 		if n++; n > maxLeasesCounted {

@@ -49,6 +49,9 @@ const Erase Kind = 48
 // Polls requests the recent REST polls of a member.
 const Polls Kind = 55
 
+// AccessFindings requests a member's part of the access report.
+const AccessFindings Kind = 56
+
 // What nodes say before they are members of one cluster.
 const (
 	Promise Kind = 64 + iota // asks for, or withdraws, the promise to one initiator

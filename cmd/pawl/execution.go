@@ -187,7 +187,7 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 	}
 	printFields(out, [][2]string{
 		{"reason", reason}, {"created", when(e.Created)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
-		{"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
+		{"started by", e.StartedBy}, {"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
 		{"messages", unread}, {"input", shownPayload(cmd, e.Input)}, {"output", shownPayload(cmd, e.Output)},
 	})
 	return nil

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +18,7 @@ type traced struct {
 	Time     string `json:"time"`
 	Ref      string `json:"ref"`
 	Assignee string `json:"assignee"`
+	By       string `json:"by,omitempty"`
 }
 
 func newExecutionTrace(g *globals) *cobra.Command {
@@ -32,7 +34,7 @@ func newExecutionTrace(g *globals) *cobra.Command {
 				}
 				list := []traced{}
 				for _, i := range res.Interventions {
-					list = append(list, traced{Verb: i.Verb, Reason: i.Reason, Time: when(i.Time), Ref: i.Ref, Assignee: i.Assignee})
+					list = append(list, traced{Verb: i.Verb, Reason: i.Reason, Time: when(i.Time), Ref: i.Ref, Assignee: i.Assignee, By: i.By})
 				}
 				if g.json() {
 					return printJSON(cmd, map[string]any{"interventions": list, "position": res.Position})
@@ -48,12 +50,20 @@ func printTrace(cmd *cobra.Command, list []traced) error {
 		_, err := fmt.Fprintln(cmd.ErrOrStderr(), "the execution has no interventions")
 		return err
 	}
-	t := newTable(cmd.OutOrStdout(), "TIME", "OPERATION", "REF", "REASON")
+	// A cluster without a key records no callers, so its table has no column for them.
+	withCaller := slices.ContainsFunc(list, func(i traced) bool { return i.By != "" })
+	row := func(time, operation, by, ref, reason string) []string {
+		if withCaller {
+			return []string{time, operation, by, ref, reason}
+		}
+		return []string{time, operation, ref, reason}
+	}
+	t := newTable(cmd.OutOrStdout(), row("TIME", "OPERATION", "BY", "REF", "REASON")...)
 	for _, i := range list {
 		if i.Assignee != "" {
 			i.Verb += " to " + i.Assignee
 		}
-		t.wide(i.Time, i.Verb, i.Ref, i.Reason)
+		t.wide(row(i.Time, i.Verb, i.By, i.Ref, i.Reason)...)
 	}
 	return t.flush()
 }

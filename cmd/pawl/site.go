@@ -5,11 +5,12 @@ import (
 
 	"github.com/pawlhq/pawl/docs"
 	"github.com/pawlhq/pawl/docs/manual"
+	"github.com/pawlhq/pawl/transport"
 	"github.com/pawlhq/pawl/web"
 )
 
 // mountSite registers a node's handlers for browsers: the console and the manual.
 func mountSite(handle func(pattern string, h http.Handler)) {
-	web.Mount(handle)
+	web.Mount(func(pattern string, h http.Handler) { handle(pattern, transport.ConsoleFile{Handler: h}) })
 	handle("GET /docs/", manual.New(docs.Files))
 }

@@ -62,7 +62,7 @@ func absentRoutes() []route {
 	}
 	var routes []route
 	for _, m := range singles {
-		routes = append(routes, route{method: m.method, path: m.path, about: "Not implemented. " + m.instead,
+		routes = append(routes, route{method: m.method, path: m.path, about: "Not implemented. " + m.instead, absent: true,
 			does: does(func(*API, *call) (any, error) { return nil, absent(m.instead) })})
 	}
 	return routes

@@ -2,6 +2,7 @@ package conductor
 
 import (
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 )
 
 // Health says whether the node should be sent clients.
@@ -49,7 +50,11 @@ type unhealthy struct{ body any }
 
 func (a *API) health(c *call) (any, error) {
 	if err := a.deps.Ready(c.ctx); err != nil {
-		return unhealthy{Health{Results: []string{err.Error()}, Suppressed: []string{}}}, nil
+		reason := "not ready"
+		if a.deps.Gate.Allows(c.ctx, access.ClusterRead, "") {
+			reason = err.Error()
+		}
+		return unhealthy{Health{Results: []string{reason}, Suppressed: []string{}}}, nil
 	}
 	return Health{Healthy: true, Results: []string{}, Suppressed: []string{}}, nil
 }

@@ -16,9 +16,13 @@ import (
 )
 
 const (
-	// callTime bounds a call that does not wait by design, once its body is there. Java's
+	// CallTimeout bounds a call that does not wait by design, once its body is there. Java's
 	// client gives up after ten seconds.
-	callTime = 9 * time.Second
+	CallTimeout = 9 * time.Second
+	// WaitTimeout bounds a call that waits by design.
+	WaitTimeout = CallTimeout + maxWait
+	// MaxBodyBytes is the largest body that any route may accept.
+	MaxBodyBytes = maxBody
 	// writeTime bounds how long a client may take to read its answer.
 	writeTime = 30 * time.Second
 )
@@ -44,17 +48,17 @@ func New(d Deps) *API {
 
 // call is one request under way.
 type call struct {
-	w    http.ResponseWriter
-	r    *http.Request
-	ctx  context.Context //nolint:containedctx // it lives as long as the request
-	time time.Duration   // that the call has, once its body is there
-	path map[string]string
+	w      http.ResponseWriter
+	r      *http.Request
+	ctx    context.Context //nolint:containedctx // it lives as long as the request
+	limits Limits
+	path   map[string]string
 	values
 }
 
 // begin gives the call its time, until end is called.
 func (c *call) begin() (end context.CancelFunc) {
-	c.ctx, end = context.WithTimeout(c.r.Context(), c.time)
+	c.ctx, end = context.WithTimeout(c.r.Context(), c.limits.Timeout)
 	return end
 }
 
@@ -81,8 +85,57 @@ type figures string
 // empty is an answer without a body.
 type empty struct{}
 
-// ServeHTTP answers what is below /api.
+// Limits bounds one call.
+type Limits struct {
+	MaxBytes int           // of the decompressed body
+	Timeout  time.Duration // starts when the body has arrived
+}
+
+// Match is the route of a request, or the reason why it has none.
+type Match struct {
+	route *route
+	path  []string
+	err   error
+}
+
+// Operation returns the name of the route, as listed by Operations. It is empty if Serve will only
+// respond with an error.
+func (m Match) Operation() string {
+	if m.route == nil || m.route.absent {
+		return ""
+	}
+	return m.route.name
+}
+
+// Match finds the route of a request, without reading its body.
+func (a *API) Match(r *http.Request) Match {
+	path, err := unescaped(r.URL)
+	if err != nil {
+		return Match{err: err}
+	}
+	found, allowed := a.tree.find(methodOf(r), path)
+	switch {
+	case found != nil:
+		return Match{route: found, path: path}
+	case len(allowed) > 0:
+		slices.Sort(allowed)
+		err = &refusal{status: http.StatusMethodNotAllowed, message: "Request method '" + r.Method + "' is not supported",
+			allow: strings.Join(slices.Compact(allowed), ", ")}
+	case len(path) > 0 && missing[path[0]] != "":
+		err = absent(missing[path[0]])
+	default:
+		err = notFound("No such endpoint: " + r.Method + " " + r.URL.Path)
+	}
+	return Match{err: err}
+}
+
+// ServeHTTP serves a request with the default limits. Like Serve, it does not authenticate the caller.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	a.Serve(w, r, a.Match(r), Limits{MaxBytes: MaxBodyBytes, Timeout: CallTimeout})
+}
+
+// Serve serves a request with the route of its Match, so the route that was authorised is the one that runs.
+func (a *API) Serve(w http.ResponseWriter, r *http.Request, m Match, limits Limits) {
 	begun, name, code := time.Now(), "unknown", http.StatusOK
 	defer func() { a.deps.Calls.Observe(name, strconv.Itoa(code), time.Since(begun)) }()
 	defer func() {
@@ -94,7 +147,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			code = a.fail(w, fmt.Errorf("panic: %v", v))
 		}
 	}()
-	route, answer, err := a.serve(w, r)
+	route, answer, err := a.serve(w, r, m, limits)
 	if route != nil {
 		name = route.method + " " + route.path
 	}
@@ -111,29 +164,17 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // Refuse answers a call that is not looked at.
 func (a *API) Refuse(w http.ResponseWriter, err error) { _ = a.fail(w, err) }
 
-func (a *API) serve(w http.ResponseWriter, r *http.Request) (*route, any, error) {
-	path, err := unescaped(r.URL)
-	if err != nil {
-		return nil, nil, err
-	}
-	found, allowed := a.tree.find(methodOf(r), path)
-	switch {
-	case found != nil:
-	case len(allowed) > 0:
-		slices.Sort(allowed)
-		return nil, nil, &refusal{status: http.StatusMethodNotAllowed, message: "Request method '" + r.Method + "' is not supported",
-			allow: strings.Join(slices.Compact(allowed), ", ")}
-	case len(path) > 0 && missing[path[0]] != "":
-		return nil, nil, absent(missing[path[0]])
-	default:
-		return nil, nil, notFound("No such endpoint: " + r.Method + " " + r.URL.Path)
+func (a *API) serve(w http.ResponseWriter, r *http.Request, m Match, limits Limits) (*route, any, error) {
+	found := m.route
+	if found == nil {
+		return nil, nil, m.err
 	}
 	if found.changes {
 		if err := a.deps.Own(r); err != nil {
 			return nil, nil, err
 		}
 	}
-	c := &call{w: w, r: r, time: callTime + found.patience, path: found.bind(path)}
+	c := &call{w: w, r: r, limits: limits, path: found.bind(m.path)}
 	asked, err := queryOf(r.URL)
 	if err != nil {
 		return found, nil, err

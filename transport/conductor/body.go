@@ -37,10 +37,11 @@ func (c *call) body() ([]byte, error) {
 	if err := c.unpacked(); err != nil {
 		return nil, err
 	}
-	if c.r.ContentLength > maxBody {
-		return nil, readFailure(&document.TooLargeError{Size: c.r.ContentLength, Most: maxBody})
+	most := c.limits.MaxBytes
+	if c.r.ContentLength > int64(most) {
+		return nil, readFailure(&document.TooLargeError{Size: c.r.ContentLength, Most: most})
 	}
-	raw, err := document.Read(c.r.Body, maxBody)
+	raw, err := document.Read(c.r.Body, most)
 	if err != nil {
 		return nil, readFailure(err)
 	}

@@ -15,7 +15,7 @@ func (a *API) change(c *call, body fsm.Body) (fsm.Outcome, error) {
 	if err != nil {
 		return fsm.Outcome{}, err
 	}
-	out, err := a.deps.Changes.Change(c.ctx, &fsm.Command{RequestID: newRequestID(), Body: body})
+	out, err := a.deps.Changes.Change(c.ctx, newRequestID(), body)
 	if err == nil {
 		c.warn(warnings)
 	}
@@ -43,7 +43,7 @@ func newRequestID() (id fsm.RequestID) {
 
 // report is change for what does no harm when it is done twice.
 func (a *API) report(c *call, body fsm.Body) (fsm.Outcome, error) {
-	return a.deps.Changes.Change(c.ctx, &fsm.Command{Body: body})
+	return a.deps.Changes.Change(c.ctx, fsm.RequestID{}, body)
 }
 
 // view gives the state with everything that was acknowledged before the call.

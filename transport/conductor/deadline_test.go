@@ -39,7 +39,7 @@ func TestEachAnswerHasTimeOfItsOwn(t *testing.T) {
 
 func TestABodyThatDoesNotComeIsWaitedForWithinBounds(t *testing.T) {
 	late := io.MultiReader(strings.NewReader("{"), iotest.ErrReader(os.ErrDeadlineExceeded))
-	c := &call{w: httptest.NewRecorder(), r: httptest.NewRequest("POST", "/api/workflow", late)}
+	c := &call{w: httptest.NewRecorder(), r: httptest.NewRequest("POST", "/api/workflow", late), limits: Limits{MaxBytes: MaxBodyBytes}}
 	var told *refusal
 	if _, err := c.body(); !errors.As(err, &told) || told.status != http.StatusRequestTimeout {
 		t.Errorf("got %v, want a refusal with status 408", err)
@@ -50,7 +50,7 @@ func TestABodyThatDoesNotComeIsWaitedForWithinBounds(t *testing.T) {
 type slow struct{ io.Reader }
 
 func (s slow) Read(p []byte) (int, error) {
-	time.Sleep(2 * callTime)
+	time.Sleep(2 * CallTimeout)
 	return s.Reader.Read(p)
 }
 
@@ -60,9 +60,10 @@ func TestACallHasItsTimeOnceItsBodyIsThere(t *testing.T) {
 			until, _ := c.ctx.Deadline()
 			return time.Until(until), c.ctx.Err()
 		})}})}
-		_, left, err := a.serve(httptest.NewRecorder(), httptest.NewRequest("POST", "/x", slow{strings.NewReader("x")}))
-		if left != callTime || err != nil {
-			t.Errorf("%v are left and %v, want %v", left, err, callTime)
+		r := httptest.NewRequest("POST", "/x", slow{strings.NewReader("x")})
+		_, left, err := a.serve(httptest.NewRecorder(), r, a.Match(r), Limits{MaxBytes: MaxBodyBytes, Timeout: CallTimeout})
+		if left != CallTimeout || err != nil {
+			t.Errorf("%v are left and %v, want %v", left, err, CallTimeout)
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/meter"
 	"github.com/pawlhq/pawl/transport/trial"
@@ -16,8 +17,8 @@ import (
 type Changes interface {
 	// Change gives the machine's answer. A refusal is an error, and Describe knows every
 	// error. While the machine is busy, nobody leads or the outcome is not known, it asks
-	// again by itself: c has a request id, or does no harm when it is done twice.
-	Change(ctx context.Context, c *fsm.Command) (fsm.Outcome, error)
+	// again by itself: the id is set, or body does no harm when it is done twice.
+	Change(ctx context.Context, id fsm.RequestID, body fsm.Body) (fsm.Outcome, error)
 	// DeleteTree deletes an execution with all of its descendants. With force it first terminates
 	// those that are running.
 	DeleteTree(ctx context.Context, requestID fsm.RequestID, root fsm.ExecID, force bool) error
@@ -67,10 +68,35 @@ type Trials interface {
 	Try(ctx context.Context, t *trial.Trial) (trial.Outcome, error)
 }
 
+// Gate makes the access decisions that depend on the content of a call. The route's own permission has been
+// checked before its handler runs, and Changes, Views and Polls authorise their calls themselves. All methods
+// take the context of the call, and Describe knows their errors.
+type Gate interface {
+	// HasKey reports whether the node has a cluster key.
+	HasKey() bool
+	// Caller returns the caller, which is anonymous without a credential and on a public route.
+	Caller(ctx context.Context) *access.Caller
+	// Authenticate verifies a token from the body of a request.
+	Authenticate(ctx context.Context, token string) (*access.Caller, error)
+	// Policy returns a policy that includes every change that was acknowledged before the call.
+	Policy(ctx context.Context) (*access.Policy, error)
+	// Allows reports whether the caller has a permission in the current mode. An empty name means any name.
+	Allows(ctx context.Context, p access.Permission, name string) bool
+	// Require refuses a caller for which Allows is false, and records the refusal.
+	Require(ctx context.Context, p access.Permission, name string) error
+	// RequireResult refuses a caller that may not see the status and output of a definition's executions.
+	RequireResult(ctx context.Context, definition string) error
+	// RequireTask refuses a caller that may not read a task.
+	RequireTask(ctx context.Context, v fsm.View, id fsm.TaskID) error
+	// Authorize refuses a command that the caller may not propose.
+	Authorize(ctx context.Context, body fsm.Body) error
+}
+
 // Fault is an error as every API of the server shows it.
 type Fault struct {
 	Code       string
-	Status     int // of HTTP
+	Name       string // for ErrorBody.Error
+	Status     int    // of HTTP
 	Message    string
 	RetryAfter fsm.Millis     // 0 when waiting does not help
 	Rejection  *fsm.Rejection // set when the machine refused
@@ -83,6 +109,7 @@ type Deps struct {
 	Waits    Waits
 	Polls    Polls
 	Trials   Trials
+	Gate     Gate
 	Describe func(error) Fault
 	// Own refuses a request that a web page of another site makes.
 	Own func(r *http.Request) error

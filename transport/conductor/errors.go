@@ -12,6 +12,7 @@ import (
 type ErrorBody struct {
 	Status           int               `json:"status"`
 	Code             string            `json:"code,omitempty"`
+	Error            string            `json:"error,omitempty"` // INVALID_TOKEN, EXPIRED_TOKEN or ACCESS_DENIED
 	Message          string            `json:"message"`
 	Instance         string            `json:"instance"`
 	Retryable        bool              `json:"retryable"`
@@ -64,6 +65,9 @@ func within(element, of int, found []def.Problem) []def.Problem {
 	return found
 }
 
+// isAccessRefusal reports whether an error refuses the caller's credential or permission.
+func (a *API) isAccessRefusal(err error) bool { return err != nil && a.deps.Describe(err).Name != "" }
+
 // failure gives the answer to a request that failed, and the headers that go with it.
 func (a *API) failure(err error) (ErrorBody, http.Header) {
 	body, header := ErrorBody{Instance: a.deps.Node()}, http.Header{}
@@ -76,6 +80,7 @@ func (a *API) failure(err error) (ErrorBody, http.Header) {
 	}
 	f := a.deps.Describe(err)
 	body.Status, body.Code, body.Message, body.Retryable = f.Status, f.Code, f.Message, f.RetryAfter > 0
+	body.Error = f.Name
 	if f.RetryAfter > 0 {
 		header.Set("Retry-After", strconv.FormatInt(int64(f.RetryAfter+999)/1000, 10))
 	}

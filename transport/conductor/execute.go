@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 )
 
 const (
@@ -70,17 +71,17 @@ func executeRoutes() []route {
 	strategy.absent = targetWorkflow
 	return []route{
 		{method: "POST", path: "/workflow/execute/{name}/{version}", about: "Start a workflow and wait for its end, or for a task",
-			query: append([]param{strategy, text("consistency")}, waiting...), does: reads((*API).execute), tells: SignalResponse{}, patience: maxWait},
+			query: append([]param{strategy, text("consistency")}, waiting...), does: reads((*API).execute), tells: SignalResponse{}},
 		{method: "POST", path: "/workflow/execute/{name}", about: "Start a workflow with the body as its input, and get its output; status 206 means that it is still running",
-			query: []param{text("version")}, does: reads((*API).executeForOutput), tells: Payload{}, partly: true, patience: maxWait},
+			query: []param{text("version")}, does: reads((*API).executeForOutput), tells: Payload{}, partly: true},
 		{method: "GET", changes: true, path: "/workflow/execute/{name}", about: "Start a workflow without input, and get its output; status 206 means that it is still running",
-			query: []param{text("version")}, does: does(func(a *API, c *call) (any, error) { return a.executeForOutput(c, nil) }), tells: Payload{}, partly: true, patience: maxWait},
+			query: []param{text("version")}, does: does(func(a *API, c *call) (any, error) { return a.executeForOutput(c, nil) }), tells: Payload{}, partly: true},
 		{method: "POST", path: "/workflow/{workflowId}/state", about: "Set variables, update a task, and wait", query: waiting,
-			does: reads((*API).updateState), tells: SignalResponse{}, patience: maxWait},
+			does: reads((*API).updateState), tells: SignalResponse{}},
 		{method: "POST", path: "/tasks/{workflowId}/{status}/signal", about: "Signal the task that a workflow is waiting for", does: reads((*API).signal)},
 		{method: "POST", path: "/tasks/{workflowId}/{status}/signal/sync", about: "Signal the task that a workflow is waiting for, and wait",
 			query: []param{strategy, number("timeoutMillis", 5000, 0, 1<<31-1)}, does: reads((*API).signalAndWait),
-			tells: SignalResponse{}, patience: maxWait},
+			tells: SignalResponse{}},
 		{method: "POST", path: "/tasks/{workflowId}/{taskRefName}/{status}/sync", about: "Update an open task by its reference name, and get the workflow",
 			query: []param{text("workerid")}, does: reads((*API).updateByRefSync), tells: Workflow{}},
 	}
@@ -114,6 +115,11 @@ func (a *API) execute(c *call, r StartWorkflowRequest) (any, error) {
 	strategy, err := returnStrategy(c.text("returnStrategy"))
 	if err != nil {
 		return nil, err
+	}
+	if strategy != targetWorkflow { // the other strategies show a task or a sub-workflow
+		if err := a.deps.Gate.Require(c.ctx, access.ExecutionRead, ""); err != nil {
+			return nil, err
+		}
 	}
 	out, err := a.launch(c, &r)
 	if err != nil {
@@ -177,6 +183,9 @@ func (a *API) await(c *call, id fsm.ExecID, from uint64, wait time.Duration, str
 	if err != nil {
 		return nil, err
 	}
+	if !a.deps.Gate.Allows(c.ctx, access.ExecutionRead, "") {
+		return tellResult(v, id, c, !reached)
+	}
 	if len(c.awaited()) > 0 {
 		if v, err = a.withChildren(c, v, id); err != nil {
 			return nil, err
@@ -221,6 +230,9 @@ func (a *API) follow(c *call, id fsm.ExecID, from uint64, wait time.Duration) (v
 		reached = !ok || e.Status.Terminal() || !blocked.IsZero() || !ended(v, id, refs).IsZero()
 		return below, reached
 	})
+	if e, ok := v.Execution(id); ok && err == nil {
+		err = a.deps.Gate.RequireResult(c.ctx, e.Definition)
+	}
 	return v, reached, err
 }
 
@@ -282,6 +294,19 @@ func tellRun(v fsm.View, target fsm.ExecID, strategy string, c *call, late bool)
 	}
 	s.workflow(v, &e)
 	return s, nil
+}
+
+// tellResult returns only the status and the output of a workflow, for a caller that may start but not read it.
+func tellResult(v fsm.View, id fsm.ExecID, c *call, late bool) (any, error) {
+	e, ok := v.Execution(id)
+	if !ok {
+		return nil, notFound("No such workflow found by id: " + id.String())
+	}
+	return SignalResponse{
+		ResponseType: targetWorkflow, TargetWorkflowID: id.String(), TargetWorkflowStatus: e.Status.String(), RequestID: c.texts["requestId"],
+		SignalTimeout: late, WorkflowID: id.String(), Status: e.Status.String(), ReasonForIncompletion: e.Reason,
+		Input: payload(nil), Output: payload(e.Output), Variables: payload(nil), Tasks: []Task{}, CreateTime: int64(e.Created), UpdateTime: int64(e.Updated),
+	}, nil
 }
 
 func (s *SignalResponse) workflow(v fsm.View, e *fsm.ExecutionInfo) {

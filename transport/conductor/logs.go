@@ -59,6 +59,9 @@ func (a *API) getLogs(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := a.deps.Gate.RequireTask(c.ctx, v, id); err != nil {
+		return nil, err
+	}
 	logs := []TaskLog{}
 	for l := range v.Logs(id) {
 		logs = append(logs, TaskLog{Log: Remark(l.Text), TaskID: Text(id.String()), CreatedTime: Whole(l.At)})

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 )
 
 // maxBatch bounds the tasks of one poll; a worker with more room asks again.
@@ -22,11 +23,11 @@ func (a *API) pollBatch(c *call) (any, error) {
 		idle(c, wait)
 		return []Task{}, nil
 	}
-	tasks := a.lease(c, spec, wait)
+	tasks, err := a.lease(c, spec, wait)
 	if tasks == nil {
 		tasks = []Task{} // not null, which workers take badly
 	}
-	return tasks, nil
+	return tasks, err
 }
 
 func (a *API) pollOne(c *call) (any, error) {
@@ -34,10 +35,11 @@ func (a *API) pollOne(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if tasks := a.lease(c, spec, singlePoll); len(tasks) > 0 {
+	tasks, err := a.lease(c, spec, singlePoll)
+	if len(tasks) > 0 {
 		return tasks[0], nil
 	}
-	return empty{}, nil
+	return empty{}, err
 }
 
 // slots says what a poll asks for.
@@ -56,17 +58,23 @@ func (c *call) slots(count int) (fsm.SlotSpec, error) {
 }
 
 // lease gives tasks to a worker. A poll that nobody can serve now has no tasks: an error
-// would keep Python's workers from asking for two minutes.
-func (a *API) lease(c *call, spec fsm.SlotSpec, wait time.Duration) []Task {
+// would keep Python's workers from asking for two minutes. The only error is a refusal of the caller.
+func (a *API) lease(c *call, spec fsm.SlotSpec, wait time.Duration) ([]Task, error) {
+	if err := a.deps.Gate.Require(c.ctx, access.TaskWork, string(spec.Queues[0])); err != nil {
+		return nil, err
+	}
 	a.polled.note(spec.Queues[0], spec.Worker, time.Now())
 	begun := time.Now()
 	leased, err := a.deps.Polls.Poll(c.ctx, spec, wait, nil)
+	if a.isAccessRefusal(err) {
+		return nil, err
+	}
 	if err != nil {
 		a.deps.Log.Debug("poll failed", "queue", string(spec.Queues[0]), "err", err)
 		idle(c, wait-time.Since(begun))
-		return nil
+		return nil, nil
 	}
-	return a.tell(c, leased)
+	return a.tell(c, leased), nil
 }
 
 // tell gives leased tasks as their worker is told of them.

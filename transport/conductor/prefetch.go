@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 )
 
 // prefetch polls for a worker's next task while its report on the previous task is in flight, so that one
@@ -27,14 +28,14 @@ func (a *API) pollAhead(c *call, r *TaskResult) *prefetch {
 		return nil
 	}
 	queue, ready := a.deps.Local().Behind(id)
-	if ready == 0 {
+	if ready == 0 || !a.deps.Gate.Allows(c.ctx, access.TaskWork, string(queue)) {
 		return nil
 	}
 	a.polled.note(queue, string(r.WorkerID), time.Now())
 	ctx, cancel := context.WithCancel(c.ctx)
 	h := &prefetch{got: make(chan []fsm.Leased), enough: make(chan struct{}), gone: ctx.Done(), cancel: cancel}
 	go func() { // ends with the call
-		leased, err := a.deps.Polls.Poll(ctx, nextOf(r, queue), callTime, h.enough)
+		leased, err := a.deps.Polls.Poll(ctx, nextOf(r, queue), CallTimeout, h.enough)
 		if err != nil {
 			a.deps.Log.Debug("poll failed", "queue", string(queue), "err", err)
 		}

@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 )
 
 // route is one endpoint.
@@ -25,8 +24,10 @@ type route struct {
 	// make any browser send one.
 	changes bool
 	partly  bool // it may also answer with status 206, of what has not ended
-	// patience is how long it may wait by design, besides the time that each call has.
-	patience time.Duration
+	// absent marks an endpoint that only responds with status 501. It needs no row in the operation table.
+	absent bool
+	// name is "METHOD /api/path", which newTree sets.
+	name string
 }
 
 // action is what an endpoint does with the body that it reads.
@@ -63,6 +64,18 @@ func table() []route {
 		settingRoutes(), adminRoutes(), metricRoutes(), pageRoutes(), absentRoutes())
 }
 
+// Operations returns the names of all implemented routes, in the form "METHOD /api/path".
+func Operations() (names []string) {
+	routes := table()
+	newTree(routes)
+	for i := range routes {
+		if !routes[i].absent {
+			names = append(names, routes[i].name)
+		}
+	}
+	return names
+}
+
 // tree finds the route of a path. A segment that is written out comes before one that is
 // a parameter, wherever it stands, and that before one that takes the rest.
 type tree struct {
@@ -75,6 +88,7 @@ type tree struct {
 func newTree(routes []route) *tree {
 	root := &tree{}
 	for i := range routes {
+		routes[i].name = routes[i].method + " /api" + routes[i].path
 		at := root
 		for _, segment := range segments(routes[i].path) {
 			at = at.child(segment)

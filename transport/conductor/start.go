@@ -70,6 +70,9 @@ func (a *API) launch(c *call, r *StartWorkflowRequest) (fsm.Outcome, error) {
 		return fsm.Outcome{}, err
 	}
 	if len(body.Definition) > 0 {
+		if err := a.deps.Gate.Authorize(c.ctx, body); err != nil {
+			return fsm.Outcome{}, err
+		}
 		if err := a.deps.Changes.Parsed(c.ctx, body.Definition, true); err != nil {
 			return fsm.Outcome{}, err
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
 )
 
 func taskRoutes() []route {
@@ -51,7 +52,7 @@ func (a *API) result(c *call, r *TaskResult) (out fsm.Outcome, ended bool, err e
 		return out, false, err
 	}
 	// Before the report: what it makes known is whole.
-	if err := a.keepLogs(c, id, r.Logs); err != nil && !a.removed(c, id) {
+	if err := a.keepLogs(c, id, r.Logs); err != nil && (a.isAccessRefusal(err) || !a.removed(c, id)) {
 		return out, false, err
 	}
 	out, err = a.report(c, body)
@@ -225,6 +226,9 @@ func (a *API) getTask(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := a.deps.Gate.RequireTask(c.ctx, v, id); err != nil {
+		return nil, err
+	}
 	if err := a.deps.Views.Reserve(c.ctx, v.ExecutionSize(id.Exec, false)+v.TaskSize(id)); err != nil {
 		return nil, err
 	}
@@ -257,8 +261,8 @@ func (a *API) updateAndPoll(c *call, r TaskResult) (any, error) {
 	switch {
 	case ahead != nil:
 		tasks = a.tell(c, ahead.take(ready > 0))
-	case ready > 0:
-		tasks = a.lease(c, nextOf(&r, queue), nextWait)
+	case ready > 0 && a.deps.Gate.Allows(c.ctx, access.TaskWork, string(queue)):
+		tasks, _ = a.lease(c, nextOf(&r, queue), nextWait) // the report is done, and the next poll gets the refusal
 	}
 	if len(tasks) == 0 {
 		return empty{}, nil

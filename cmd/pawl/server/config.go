@@ -70,6 +70,12 @@ type Config struct {
 	SecretKey string `yaml:"secret_key"`
 	// DebugListen is a loopback address for profiles; off when empty.
 	DebugListen string `yaml:"debug_listen"`
+	// MetricsListen is an address that serves only /metrics, without TLS or credentials; off when empty.
+	MetricsListen string `yaml:"metrics_listen"`
+	// RequestRateLimit, StartRateLimit and AuthFailureLimit are the fields of transport.RateLimits.
+	RequestRateLimit int `yaml:"request_rate_limit"`
+	StartRateLimit   int `yaml:"start_rate_limit"`
+	AuthFailureLimit int `yaml:"auth_failure_limit"`
 	// LogLevel is debug, info, warn or error.
 	LogLevel string `yaml:"log_level"`
 	// TLSCertFile and TLSKeyFile hold a certificate chain and its key, which replace the built-in CA.
@@ -102,7 +108,7 @@ const Loopback = "127.0.0.0/8,::1"
 func Defaults() Config {
 	return Config{
 		Listen: "127.0.0.1:8080", PeerListen: "127.0.0.1:7401", Gossip: true, Profile: "lan", LogLevel: "info",
-		BackupKeepDays: 7,
+		BackupKeepDays: 7, AuthFailureLimit: defaultAuthFailureLimit,
 	}
 }
 
@@ -327,7 +333,7 @@ func (c *Config) Check() error {
 	if c.Expect == 0 && c.Join == "" && c.Data == "" {
 		return bad("expect", "a node without data needs either expect or addresses to join")
 	}
-	return nil
+	return c.checkAccessSettings()
 }
 
 // Hosts are the names that clients may call the node by.

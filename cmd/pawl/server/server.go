@@ -112,6 +112,8 @@ type Node struct {
 	once     sync.Once        // of Kill
 	version  string
 	debug    string // where profiles are served, empty for nowhere
+	// metricsAddr is the address of metrics_listen, or empty.
+	metricsAddr string
 	// clusterKeys is nil for a node without a cluster key.
 	clusterKeys *keyring.Source
 	keyReloader *keyReloader // nil if the keys cannot change
@@ -165,7 +167,7 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 		if ln, err = net.Listen("tcp", cfg.Listen); err != nil {
 			return nil, fmt.Errorf("listen for clients: %w", err)
 		}
-		started = transport.AnswerStarting(ln.(*net.TCPListener), n.tls.TLS, opts.Version, opts.Log, what).Close
+		started = transport.AnswerStarting(ln.(*net.TCPListener), n.tls.TLS, opts.Version, opts.Log, n.publicProgress(what)).Close
 	}
 	telling, told := context.WithCancel(ctx)
 	defer told()
@@ -244,7 +246,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 		checker.SchemaChecks(), builtin.Planner(n.parts.Proposer), builtin.Corrector(n.parts.Proposer, n.parts.Reads), builtin.Judge(n.pool, n.parts.Proposer), n.taken.Duty(),
 		n.told.Duty(), builtin.KeyLookups(recaller, n.parts.Proposer))
 	n.uploader = newUploader(n.parts, backupStore, cfg, opts, n.log)
-	n.api = transport.New(transport.Deps{
+	n.api = n.newAPI(cfg, transport.Deps{
 		Proposer: checker, Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
 		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.broker, Log: opts.Log, Version: opts.Version, Hosts: hosts,
 		Events:   func() (transport.Events, error) { return n.parts.Journal.Now(), nil },
@@ -401,7 +403,7 @@ const stopWithin = 20 * time.Second
 func (n *Node) Run(ctx context.Context) error {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	failed := make(chan error, 2)
+	failed := make(chan error, 3)
 	var running sync.WaitGroup
 	running.Go(func() {
 		failed <- cluster.Run(inner, n.parts, cluster.Host{
@@ -416,6 +418,7 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.reencryptor.Run(inner) })
 	defer n.keyReloader.start(inner)()
 	running.Go(func() { logProgress(inner, n.log, n.unready) })
+	running.Go(func() { n.serveMetrics(inner, failed) })
 	saved := n.save(inner)
 	if n.debug != "" {
 		running.Go(func() {

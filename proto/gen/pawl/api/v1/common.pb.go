@@ -161,7 +161,11 @@ type ErrorDetail struct {
 	// The request did not complete; check definite: unknown_outcome, deadline, canceled, internal.
 	//
 	// An HTTP-level check failed: foreign (a cross-site request, or a host name that is not allowed),
-	// wrong_cluster (the request is for another cluster), late_body (the request body timed out).
+	// wrong_cluster (the request is for another cluster), late_body (the request body timed out),
+	// tls_required (the request was sent in plain text).
+	//
+	// The caller was refused: unauthenticated, permission_denied. The codes reconsider and forbidden are
+	// internal, and do not reach clients.
 	//
 	// The manual explains each code at /docs/codes. Later versions may add codes; handle an unknown
 	// code according to the status of the error.

@@ -1,0 +1,211 @@
+package transport
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/keyring"
+)
+
+const (
+	// maxStaleness is how long a node without contact to a leader serves data in the enforced mode. Such a
+	// node cannot learn of a revocation.
+	maxStaleness = time.Minute
+	// clockResolution is how long the gate reuses a reading of cluster time, because each reading takes a lock.
+	clockResolution = time.Millisecond
+)
+
+// gate is the only path from a handler to the log, to State and to task leases. It authenticates callers,
+// authorises operations and commands, and ends calls whose caller loses a permission. Only the files
+// gate*.go use its proposer, views and parking, which a test verifies.
+//
+// Its methods are safe for concurrent use. Their errors are not yet converted for a protocol.
+type gate struct {
+	proposer      Proposer
+	asyncProposer AsyncProposer // nil if the proposer has no asynchronous method
+	views         Views
+	parking       Parking
+
+	keys        *keyring.Source // nil without a cluster key
+	published   func() (*access.Policy, fsm.Version, <-chan struct{})
+	keyRequired func() bool
+	verifyJWT   func(context.Context, *access.Policy, string) (*access.Caller, error)
+	log         *slog.Logger
+
+	clock    cachedClock
+	rounds   readRounds
+	limiters rateLimiters
+	denials  denials
+	findings findings
+	jobs     handling // goroutines that outlive the call that started them
+}
+
+// accessState is a policy with the State version at which the node published it.
+type accessState struct {
+	policy  *access.Policy
+	version fsm.Version
+	changed <-chan struct{} // closed when a newer policy is published
+}
+
+// keylessPolicy is the policy of a node without a cluster key.
+var keylessPolicy = access.NewPolicy(access.Contents{Settings: access.Settings{Revision: 1}})
+
+func newGate(d *Deps) *gate {
+	g := &gate{
+		proposer: d.Proposer, views: d.Views, parking: d.Parking,
+		keys: d.ClusterKeys, published: d.Access, keyRequired: d.KeyRequired, verifyJWT: d.VerifyJWT, log: d.Log,
+		clock: cachedClock{read: d.Now, started: time.Now()}, limiters: newRateLimiters(d.RateLimits),
+	}
+	g.asyncProposer, _ = d.Proposer.(AsyncProposer)
+	return g
+}
+
+// run catches up with the leader once, and writes the summaries of refused calls, until ctx ends.
+func (g *gate) run(ctx context.Context) {
+	if !g.hasKey() {
+		return
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { g.catchUpAtStart(ctx) })
+	g.auditDenials(ctx)
+}
+
+func (g *gate) hasKey() bool { return g.keys != nil }
+
+// current returns the node's policy with one atomic load.
+func (g *gate) current() accessState {
+	if !g.hasKey() {
+		return accessState{policy: keylessPolicy}
+	}
+	policy, version, changed := g.published()
+	return accessState{policy, version, changed}
+}
+
+// now returns cluster time in Unix milliseconds.
+func (g *gate) now() int64 { return g.clock.now() }
+
+// admit authenticates the caller of a request and checks the requirement of its operation. It does not
+// read the body.
+func (g *gate) admit(req *request, r *http.Request) error {
+	if req.op.public && !req.op.identifies {
+		return nil
+	}
+	if err := g.identifyRequest(req, r); err != nil && !req.op.public {
+		return g.refused(req, err)
+	}
+	if req.op.public {
+		return nil
+	}
+	state, err := g.decide(req, req, func(p *access.Policy) error { return g.checkCall(req, p) })
+	if err != nil {
+		return err
+	}
+	req.admitted = true
+	req.checked.Store(state.policy)
+	g.noteCall(req, state.policy, r.TLS == nil)
+	if req.op.unmetered {
+		return nil
+	}
+	return g.limit(req, g.limiters.requests, "requests")
+}
+
+// Linearizable implements Views. It checks the call again if the policy has changed since its admission.
+func (g *gate) Linearizable(ctx context.Context) (fsm.View, error) {
+	v, err := g.views.Linearizable(ctx)
+	if err != nil {
+		return v, err
+	}
+	return g.released(ctx, v)
+}
+
+// AtLeast implements Views, with the checks of recent.
+func (g *gate) AtLeast(ctx context.Context, p fsm.Position) (fsm.View, error) {
+	v, err := g.views.AtLeast(ctx, p)
+	if err == nil && g.current().policy.Enforced {
+		_, err = g.recent(ctx)
+	}
+	if err != nil {
+		return fsm.View{}, err
+	}
+	return g.released(ctx, v)
+}
+
+// Stale implements Views without any check. It is for the node's own decisions and for cluster status,
+// which must work without a leader. Data for a caller must come from another method.
+func (g *gate) Stale() (fsm.View, time.Duration) { return g.views.Stale() }
+
+// recent returns the node's own View for a read of data. It fails if the call may no longer continue, or if
+// the node may have missed revocations for more than maxStaleness.
+func (g *gate) recent(ctx context.Context) (fsm.View, error) {
+	v, age := g.views.Stale()
+	if age > maxStaleness && g.current().policy.Enforced {
+		if req := requestOf(ctx); req.admitted && !req.isRoot() {
+			return fsm.View{}, fmt.Errorf("%w: this node has had no contact with a leader for more than %v, so its permissions may be outdated", fsm.ErrNoLeader, maxStaleness)
+		}
+	}
+	return g.released(ctx, v)
+}
+
+// released returns v if the call may still continue. A node publishes a policy before any View that
+// includes its entry, so the check covers all of v.
+func (g *gate) released(ctx context.Context, v fsm.View) (fsm.View, error) {
+	if err := g.recheck(ctx); err != nil {
+		return fsm.View{}, err
+	}
+	return v, nil
+}
+
+// Park implements Parking. The caller needs access.TaskWork for every queue, for as long as the call lasts.
+func (g *gate) Park(ctx context.Context, spec fsm.SlotSpec) (fsm.StreamID, <-chan fsm.Leased, error) {
+	if g.hasKey() {
+		req, queues := requestOf(ctx), spec.Queues
+		if _, err := g.decide(ctx, req, func(p *access.Policy) error { return g.checkQueues(req, p, queues) }); err != nil {
+			return 0, nil, err
+		}
+		// The policy may have changed in between, and a concurrent check would not have seen the queues.
+		req.queues.Store(&queues)
+		if err := g.revalidate(ctx, req, g.current().policy); err != nil {
+			return 0, nil, err
+		}
+		if !req.isAnonymous() {
+			spec.Owner = string(req.caller.Subject)
+		}
+	}
+	return g.parking.Park(ctx, spec)
+}
+
+// Credit implements Parking.
+func (g *gate) Credit(stream fsm.StreamID, n int) { g.parking.Credit(stream, n) }
+
+// Held implements Parking.
+func (g *gate) Held(streams map[fsm.StreamID][]fsm.Lease, v fsm.View) { g.parking.Held(streams, v) }
+
+// cachedClock returns cluster time without taking a lock on every call.
+type cachedClock struct {
+	read    func() fsm.Millis // nil for the local clock
+	started time.Time
+	value   atomic.Int64
+	until   atomic.Int64 // the time since started at which value expires
+}
+
+func (c *cachedClock) now() int64 {
+	if c.read == nil {
+		return time.Now().UnixMilli()
+	}
+	elapsed := time.Since(c.started)
+	if int64(elapsed) < c.until.Load() {
+		return c.value.Load()
+	}
+	value := int64(c.read())
+	c.value.Store(value)
+	c.until.Store(int64(elapsed + clockResolution))
+	return value
+}

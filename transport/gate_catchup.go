@@ -1,0 +1,155 @@
+package transport
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/syncx"
+)
+
+const (
+	// catchUpTimeout bounds a read round, and the wait for a usable policy. It is longer than an election,
+	// and short enough for a client to fail over within its deadline.
+	catchUpTimeout = 2 * time.Second
+	// roundInterval is the minimum time between the starts of two read rounds. It bounds the load that invalid
+	// tokens can put on the leader.
+	roundInterval = 5 * time.Millisecond
+	// startRetry is the delay between the attempts of a starting node to catch up.
+	startRetry = 100 * time.Millisecond
+)
+
+// errPolicyUnknown is retryable, so clients fail over to another node.
+var errPolicyUnknown = fmt.Errorf("%w: this node cannot check credentials until it has caught up with a leader", fsm.ErrNoLeader)
+
+// readRounds lets concurrent callers share linearizable reads that bring the node's policy up to date.
+type readRounds struct {
+	// succeeded is set by the first successful round. Until then, State may be empty or old, and look open.
+	succeeded atomic.Bool
+
+	mu      sync.Mutex
+	next    *readRound // the round that has not started yet, or nil
+	running bool       // a goroutine runs the rounds
+
+	lastStart time.Time // owned by that goroutine
+}
+
+type readRound struct {
+	done chan struct{}
+	ok   bool
+}
+
+// catchUp returns nil once the node's policy includes every change that was acknowledged before the call.
+func (g *gate) catchUp(ctx context.Context) error {
+	r := &g.rounds
+	r.mu.Lock()
+	if r.next == nil {
+		r.next = &readRound{done: make(chan struct{})}
+	}
+	round, start := r.next, !r.running
+	r.running = true
+	r.mu.Unlock()
+	if start && !g.jobs.start(g.runRounds) {
+		return errDraining
+	}
+	timeout := time.NewTimer(catchUpTimeout)
+	defer timeout.Stop()
+	select {
+	case <-round.done:
+		if round.ok {
+			return nil
+		}
+	case <-timeout.C:
+	case <-ctx.Done():
+	}
+	return errPolicyUnknown
+}
+
+// runRounds runs one round at a time until no caller waits.
+func (g *gate) runRounds() {
+	r := &g.rounds
+	for {
+		time.Sleep(roundInterval - time.Since(r.lastStart))
+		r.mu.Lock()
+		round := r.next
+		r.next, r.running = nil, round != nil
+		r.mu.Unlock()
+		if round == nil {
+			return
+		}
+		r.lastStart = time.Now()
+		ctx, cancel := context.WithTimeout(context.Background(), catchUpTimeout)
+		_, err := g.views.Linearizable(ctx)
+		cancel()
+		if round.ok = err == nil; round.ok {
+			r.succeeded.Store(true)
+		}
+		close(round.done)
+	}
+}
+
+// catchUpAtStart catches up without waiting for a call, so that the node can serve its status after a later
+// loss of the quorum.
+func (g *gate) catchUpAtStart(ctx context.Context) {
+	for ctx.Err() == nil && !g.rounds.succeeded.Load() {
+		if _, err := g.views.Linearizable(ctx); err == nil {
+			g.rounds.succeeded.Store(true)
+			return
+		}
+		syncx.Sleep(ctx, startRetry)
+	}
+}
+
+// isUsable reports whether the node may decide calls with a policy. A new cluster's policy is open until its
+// leader has committed fsm.RequireKey, although the nodes require the key from the start.
+func (g *gate) isUsable(p *access.Policy) bool {
+	return !g.hasKey() || g.rounds.succeeded.Load() && (p.KeyRequired || g.keyRequired == nil || !g.keyRequired())
+}
+
+// awaitPolicy waits briefly until the node's policy is usable. Every policy that is loaded afterwards is usable.
+func (g *gate) awaitPolicy(ctx context.Context) error {
+	if g.isUsable(g.current().policy) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
+	defer cancel()
+	if err := g.catchUp(ctx); err != nil {
+		return err
+	}
+	for {
+		state := g.current()
+		if g.isUsable(state.policy) {
+			return nil
+		}
+		select {
+		case <-state.changed:
+		case <-ctx.Done():
+			return errPolicyUnknown
+		}
+	}
+}
+
+// policy returns a policy that includes every change that was acknowledged before the call.
+func (g *gate) policy(ctx context.Context) (*access.Policy, error) {
+	if g.hasKey() {
+		if err := g.catchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return g.localPolicy(ctx)
+}
+
+// localPolicy returns the node's own policy. It needs no leader once the node has caught up, and never
+// fails for the key holder.
+func (g *gate) localPolicy(ctx context.Context) (*access.Policy, error) {
+	req := requestOf(ctx)
+	if err := g.awaitPolicy(ctx); err != nil && !req.isRoot() {
+		return nil, err
+	}
+	p := g.current().policy
+	return p, g.recheckAt(ctx, req, p)
+}

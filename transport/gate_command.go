@@ -1,0 +1,330 @@
+package transport
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
+)
+
+const (
+	// maxReconsiderations bounds how often one proposal is decided again. Each time needs another change of
+	// the policy between the decision and the commit.
+	maxReconsiderations = 8
+	// recordTimeout bounds the attempt to audit an operation that may continue without its record.
+	recordTimeout = 3 * time.Second
+)
+
+// errPolicyUnsettled is retried like any other busy rejection.
+var errPolicyUnsettled = &fsm.Rejection{Code: fsm.Busy, Message: "the permissions keep changing; try again shortly"}
+
+// proposal is a change that a handler asks for.
+type proposal struct {
+	id     fsm.RequestID
+	reason string // for the intervention, if the body has no reason of its own
+	body   fsm.Body
+	// internal marks a change on the cluster's own authority, such as the return of an undelivered lease. It is
+	// neither authorised nor stamped.
+	internal bool
+}
+
+// unstamped is the only constructor of commands in the transport packages.
+func (p proposal) unstamped() *fsm.Command {
+	return &fsm.Command{RequestID: p.id, Reason: p.reason, Body: p.body}
+}
+
+// command authorises a proposal for the caller, and returns its stamped and validated command.
+func (g *gate) command(ctx context.Context, p proposal) (*fsm.Command, error) {
+	c := p.unstamped()
+	if !p.internal {
+		req := requestOf(ctx)
+		if err := g.stamp(ctx, req, c); err != nil {
+			return nil, err
+		}
+		if _, start := p.body.(*fsm.StartExecution); start {
+			if err := g.limit(req, g.limiters.starts, "starts"); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return c, fsm.Validate(c)
+}
+
+// authorize refuses a command that the caller may not propose. It is for dry runs, and for checks that must
+// precede expensive work.
+func (g *gate) authorize(ctx context.Context, body fsm.Body) error {
+	req := requestOf(ctx)
+	_, err := g.decide(ctx, req, func(p *access.Policy) error { return g.checkCommand(req, p, body) })
+	return err
+}
+
+// stamp authorises a command, and records the decision in it for the state machine to verify.
+func (g *gate) stamp(ctx context.Context, req *request, c *fsm.Command) error {
+	if err := g.awaitPolicy(ctx); err != nil { // the key holder is admitted earlier
+		return err
+	}
+	state, err := g.decide(ctx, req, func(p *access.Policy) error { return g.checkCommand(req, p, c.Body) })
+	if err == nil {
+		g.applyStamp(req, state, c)
+	}
+	return err
+}
+
+func (g *gate) applyStamp(req *request, state accessState, c *fsm.Command) {
+	if !g.hasKey() || state.version < fsm.AccessControl {
+		return
+	}
+	c.Stamp = fsm.AccessStamp{PolicyAt: state.policy.Revision, Credential: req.caller.Token}
+	if state.policy.Enforced && isTaskCommand(c.Body) {
+		c.Stamp.Queues = req.taskPatterns(state.policy)
+	}
+	if fsm.NeedsPrincipal(c.Body) {
+		c.Principal, c.Stamp.Operation, c.Stamp.Source = truncate(string(req.caller.Subject), fsm.MaxName), req.op.name, req.source()
+	}
+}
+
+// taskScope holds the value of Stamp.Queues for one caller under one policy.
+type taskScope struct {
+	policy   *access.Policy
+	patterns []string
+}
+
+// taskPatterns returns the patterns of the tasks that the caller may update, or nil for all tasks. The caller
+// has passed the requirement updateTask, so a restricted list is never empty.
+func (r *request) taskPatterns(p *access.Policy) []string {
+	if scope := r.taskScope.Load(); scope != nil && scope.policy == p {
+		return scope.patterns
+	}
+	scope := &taskScope{policy: p}
+	if !p.Allows(r.caller, access.ExecutionOperate) {
+		scope.patterns = p.Patterns(r.caller, access.TaskWork)
+		if p.Allows(r.caller, access.ExecutionSignal) {
+			scope.patterns = append(scope.patterns, fsm.WaitingTasks)
+		}
+	}
+	r.taskScope.Store(scope)
+	return scope.patterns
+}
+
+// propose proposes a command from the method command. If the policy changes before the commit, it decides
+// the command again, so callers never see fsm.Reconsider.
+func (g *gate) propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error) {
+	out, err := g.proposer.Propose(ctx, c)
+	return g.settle(ctx, c, out, err)
+}
+
+// proposeAsync is propose without waiting. It calls done exactly once, possibly before it returns.
+func (g *gate) proposeAsync(ctx context.Context, c *fsm.Command, done func(fsm.Outcome, error)) {
+	if g.asyncProposer == nil {
+		g.detach(ctx, done, func(ctx context.Context) { done(g.propose(ctx, c)) })
+		return
+	}
+	if c.Stamp.PolicyAt == 0 {
+		g.asyncProposer.ProposeAsync(c, done)
+		return
+	}
+	g.asyncProposer.ProposeAsync(c, func(out fsm.Outcome, err error) {
+		if err != nil || !rejectsStamp(out.Result.Rejection) {
+			done(out, err)
+			return
+		}
+		g.detach(ctx, done, func(ctx context.Context) { done(g.settle(ctx, c, out, nil)) })
+	})
+}
+
+// detach runs work in a goroutine that may outlive the call. On a stopped server it calls fail instead.
+func (g *gate) detach(ctx context.Context, fail func(fsm.Outcome, error), work func(context.Context)) {
+	started := g.jobs.start(func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), defaultDeadline)
+		defer cancel()
+		work(ctx)
+	})
+	if !started {
+		fail(fsm.Outcome{}, errDraining)
+	}
+}
+
+func rejectsStamp(r *fsm.Rejection) bool {
+	return r != nil && (r.Code == fsm.Reconsider || r.Code == fsm.Forbidden)
+}
+
+// settle handles the rejections of a stamp, and returns every other outcome unchanged.
+func (g *gate) settle(ctx context.Context, c *fsm.Command, out fsm.Outcome, err error) (fsm.Outcome, error) {
+	for attempt := 0; err == nil && rejectsStamp(out.Result.Rejection); attempt++ {
+		req := requestOf(ctx)
+		if out.Result.Rejection.Code == fsm.Forbidden {
+			return fsm.Outcome{}, g.refused(req, forbiddenTask(g.current().policy, req.caller, out.Result.Rejection.Task))
+		}
+		if attempt == maxReconsiderations {
+			out.Result.Rejection = errPolicyUnsettled
+			break
+		}
+		if _, err := g.views.AtLeast(ctx, out.Position); err != nil {
+			return fsm.Outcome{}, errPolicyUnknown
+		}
+		again := *c // a proposed command is immutable
+		if err := g.stamp(ctx, req, &again); err != nil {
+			return fsm.Outcome{}, err
+		}
+		out, err = g.proposer.Propose(ctx, &again)
+	}
+	return out, err
+}
+
+// forbiddenTask explains why a caller may not update a task. It does not name the task's queue.
+func forbiddenTask(p *access.Policy, c *access.Caller, id fsm.TaskID) error {
+	permission := access.TaskWork
+	if p.AllowsAll(c, access.TaskWork) { // the task is not for workers
+		permission = access.ExecutionSignal
+		if p.Allows(c, access.ExecutionSignal) {
+			permission = access.ExecutionOperate
+		}
+	}
+	return fmt.Errorf("cannot update task %s: %w", id, p.Deny(c, permission, ""))
+}
+
+// record commits the audit record of an operation that has no command of its own. The commit also proves
+// that the caller's permission is current.
+//
+// The record needs a quorum. If it fails for that or a similar reason, the key holder may continue, and so
+// may anybody in the open mode, because a backup of a broken cluster must remain possible.
+func (g *gate) record(ctx context.Context, action, target string) error {
+	req := requestOf(ctx)
+	if state := g.current(); !g.hasKey() || g.isUsable(state.policy) && !state.policy.KeyRequired {
+		return nil // the cluster has no audit log yet
+	}
+	attempt, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	c, err := g.command(attempt, proposal{body: &fsm.RecordOperation{Action: action, Target: target}})
+	if err == nil {
+		_, err = refused(g.propose(attempt, c))
+	}
+	switch {
+	case err == nil || isDenied(err) || isUnauthenticated(err):
+		return err
+	case !req.isRoot() && g.current().policy.Enforced:
+		return fmt.Errorf("%w: cannot write the audit record of this operation (%s); without a quorum, use the cluster key (--keys)",
+			fsm.ErrNoLeader, Describe(err).Message)
+	}
+	g.log.Warn("continuing without an audit record", "action", action, "subject", req.caller.Subject, "source", req.source(), "err", err)
+	return nil
+}
+
+// loginCommand proposes the token of a login for a caller that an identity provider has authenticated. A
+// rejection is returned as the error.
+func (g *gate) loginCommand(ctx context.Context, caller *access.Caller, r *http.Request, body fsm.Body) (fsm.Outcome, error) {
+	issue, ok := body.(*fsm.IssueToken)
+	switch {
+	case !g.hasKey():
+		return fsm.Outcome{}, errNoClusterKey
+	case !ok || !issue.Token.IsLogin() || issue.Token.Subject != caller.Subject:
+		return fsm.Outcome{}, fmt.Errorf("a login may not propose this %T", body)
+	}
+	req := &request{Context: ctx, op: requestOf(r.Context()).op, remoteAddr: r.RemoteAddr, caller: caller, isLogin: true}
+	c, err := g.command(req, proposal{body: body})
+	if err != nil {
+		return fsm.Outcome{}, err
+	}
+	return refused(g.propose(req, c))
+}
+
+// The requirements of commands.
+var (
+	startExecution   = needs(access.ExecutionStart)
+	publishEvent     = needs(access.EventPublish)
+	updateTask       = needs(access.TaskWork, access.ExecutionSignal, access.ExecutionOperate)
+	signalExecution  = needs(access.ExecutionSignal)
+	operateExecution = needs(access.ExecutionOperate)
+	stopExecution    = needs(access.ExecutionOperate, access.ExecutionDelete) // deleting a running execution terminates it first
+	deleteExecution  = needs(access.ExecutionDelete)
+	writeDefinition  = needs(access.DefinitionWrite)
+	writeSecret      = needs(access.SecretWrite)
+	manageCluster    = needs(access.ClusterAdmin)
+	manageAccounts   = managing(access.AccessManage)
+	managePolicy     = managing(access.ClusterAdmin)
+)
+
+func isTaskCommand(body fsm.Body) bool {
+	q, _ := commandRequirement(body)
+	return q == &updateTask
+}
+
+// commandRequirement is the table of commands. It returns nil for a command that no caller may propose. name
+// is the value that the caller's patterns must match.
+func commandRequirement(body fsm.Body) (q *requirement, name string) {
+	switch c := body.(type) {
+	case *fsm.CompleteTask, *fsm.FailTask, *fsm.ProgressTask, *fsm.UpdateTask, *fsm.ExtendLeases, *fsm.ReturnLease, *fsm.AppendLogs:
+		return &updateTask, "" // the state machine checks the queue against the stamp
+	case *fsm.StartExecution:
+		return &startExecution, startedDefinition(c)
+	case *fsm.PublishEvent:
+		return &publishEvent, c.Event
+	case *fsm.Signal, *fsm.PushMessage:
+		return &signalExecution, ""
+	case *fsm.PauseExecution, *fsm.ResumeExecution, *fsm.RestartExecution, *fsm.RetryExecution, *fsm.RerunExecution, *fsm.SkipTask,
+		*fsm.JumpTo, *fsm.UpgradeExecution, *fsm.SetVariables, *fsm.ResetCallbacks, *fsm.Decide, *fsm.AssignTask, *fsm.EscalateTask,
+		*fsm.PauseQueue, *fsm.ResumeQueue, *fsm.PauseSchedule, *fsm.ResumeSchedule, *fsm.RunSchedule, *fsm.HoldSchedules:
+		return &operateExecution, ""
+	case *fsm.TerminateExecution:
+		return &stopExecution, ""
+	case *fsm.Bulk:
+		if c.Verb == fsm.BulkDelete || c.Verb == fsm.BulkTerminateDelete {
+			return &deleteExecution, ""
+		}
+		return &operateExecution, ""
+	case *fsm.DeleteExecution, *fsm.SetRetention, *fsm.CutRetention:
+		return &deleteExecution, ""
+	case *fsm.PutDefinition, *fsm.DeleteDefinition, *fsm.PutTaskType, *fsm.DeleteTaskType, *fsm.PutSchema, *fsm.DeleteSchema,
+		*fsm.PutSchedule, *fsm.DeleteSchedule, *fsm.PutHandler, *fsm.DeleteHandler, *fsm.PutWebhook, *fsm.DeleteWebhook,
+		*fsm.PutIntegration, *fsm.DeleteIntegration, *fsm.PutListener, *fsm.DeleteListener, *fsm.ForgetNotices:
+		return &writeDefinition, ""
+	case *fsm.PutSecret, *fsm.DeleteSecret, *fsm.PutVariable, *fsm.DeleteVariable:
+		return &writeSecret, ""
+	case *fsm.SetStay:
+		return &manageCluster, ""
+	case *fsm.PutAccount, *fsm.DeleteAccount, *fsm.IssueToken, *fsm.RevokeTokens, *fsm.SetTokenStatus, *fsm.PutBinding, *fsm.DeleteBinding:
+		return &manageAccounts, ""
+	case *fsm.PutRole, *fsm.DeleteRole, *fsm.PutProvider, *fsm.DeleteProvider, *fsm.SetAccessMode, *fsm.SetAuditSink:
+		return &managePolicy, ""
+	case *fsm.RecordOperation:
+		return &anyCredential, "" // the operation's own row decides
+	}
+	return nil, ""
+}
+
+// startedDefinition returns the name of the definition that a start runs.
+func startedDefinition(c *fsm.StartExecution) string {
+	if len(c.Definition) > 0 {
+		return cmp.Or(fsm.DefinitionName(c.Definition), c.Name)
+	}
+	return c.Name
+}
+
+// checkCommand checks the type and the fields of a command.
+func (g *gate) checkCommand(req *request, p *access.Policy, body fsm.Body) error {
+	switch c := body.(type) {
+	case *fsm.StartExecution:
+		if len(c.Definition) > 0 {
+			if err := g.evaluate(req, p, &writeDefinition, ""); err != nil {
+				return fmt.Errorf("%w. A start with an inline definition needs it: register the definition, and start it by name", err)
+			}
+		}
+	case *fsm.IssueToken:
+		if req.isLogin {
+			return nil
+		}
+	case *fsm.RevokeTokens:
+		if c.ID != 0 && *c == (fsm.RevokeTokens{ID: req.caller.Token}) { // a logout
+			return nil
+		}
+	}
+	q, name := commandRequirement(body)
+	if q == nil {
+		return fmt.Errorf("the command %T has no requirement in gate_command.go", body)
+	}
+	return g.evaluate(req, p, q, name)
+}

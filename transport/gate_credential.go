@@ -1,0 +1,247 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/keyring"
+)
+
+// sessionCookie holds the console's token.
+const sessionCookie = "__Host-pawl"
+
+var (
+	errNoCredential   = errors.New("this call needs a credential; run `pawl login`, or set PAWL_TOKEN")
+	errMalformedToken = errors.New("the token is malformed; a token has the form pawl_ID_SECRET")
+)
+
+// unauthenticatedError refuses a call without a valid credential. It never contains a secret.
+type unauthenticatedError struct {
+	cause error
+	token access.TokenID // 0 if the credential has no id
+}
+
+func (e *unauthenticatedError) Error() string {
+	if e.token != 0 {
+		return "token " + e.token.String() + ": " + e.cause.Error()
+	}
+	return e.cause.Error()
+}
+
+func (e *unauthenticatedError) Unwrap() error { return e.cause }
+
+func (e *unauthenticatedError) expired() bool {
+	return errors.Is(e.cause, access.ErrExpiredToken) || errors.Is(e.cause, keyring.ErrRootTokenExpired)
+}
+
+// identifyRequest sets the caller of a request. A token takes precedence over a client certificate.
+func (g *gate) identifyRequest(req *request, r *http.Request) error {
+	if !g.hasKey() {
+		return nil
+	}
+	token, fromCookie := credentialOf(r, req.op)
+	certified := certificateCaller(r.TLS)
+	if req.op.public && token == "" && certified == nil {
+		return nil // a probe must not wait for the policy
+	}
+	if certified != nil && !isIssued(token) && !isJWT(token) {
+		token = ""
+	}
+	caller, err := g.identify(req, req, token)
+	switch {
+	case err != nil:
+		if fromCookie && isUnauthenticated(err) { // otherwise the cookie would block the console in the open mode
+			http.SetCookie(req.writer, &http.Cookie{Name: sessionCookie, Path: "/", MaxAge: -1, Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode})
+		}
+		return err
+	case caller == anonymous && certified != nil:
+		caller = certified
+	case caller != anonymous && !isIssued(token):
+		req.jwt = token
+	}
+	req.caller = caller
+	return nil
+}
+
+// credentialOf returns the token of a request, or "". It prefers a token that Pawl has issued, because a
+// proxy may add a credential of its own.
+//
+// The cookie counts only on POST requests of the console. Server.guard has already refused such requests
+// from other origins.
+func credentialOf(r *http.Request, op *operation) (token string, fromCookie bool) {
+	bearer, _ := cutBearer(r.Header.Get("Authorization"))
+	if isIssued(bearer) {
+		return bearer, false
+	}
+	bare := r.Header.Get("X-Authorization")
+	if value, ok := cutBearer(bare); ok {
+		bare = value
+	}
+	if isIssued(bare) {
+		return bare, false
+	}
+	if r.Method == http.MethodPost && (op.rpc || op.name == killLeader) && len(r.Header["Cookie"]) > 0 {
+		if cookie, err := r.Cookie(sessionCookie); err == nil && cookie.Value != "" {
+			return cookie.Value, true
+		}
+	}
+	if bearer == "" || isJWT(bare) {
+		return bare, false
+	}
+	return bearer, false
+}
+
+// cutBearer returns the token of an Authorization header with the scheme Bearer.
+func cutBearer(header string) (token string, ok bool) {
+	const scheme = "Bearer "
+	if len(header) < len(scheme) || !strings.EqualFold(header[:len(scheme)], scheme) {
+		return "", false
+	}
+	return strings.TrimSpace(header[len(scheme):]), true
+}
+
+func isIssued(token string) bool { return strings.HasPrefix(token, access.TokenPrefix) }
+
+func isJWT(token string) bool { return strings.Count(token, ".") == 2 }
+
+// certificateCaller returns the caller of a verified client certificate with a URI or DNS name, or nil.
+func certificateCaller(state *tls.ConnectionState) *access.Caller {
+	if state == nil || len(state.VerifiedChains) == 0 {
+		return nil
+	}
+	leaf, name := state.VerifiedChains[0][0], ""
+	switch {
+	case len(leaf.URIs) > 0:
+		name = leaf.URIs[0].String()
+	case len(leaf.DNSNames) > 0:
+		name = leaf.DNSNames[0]
+	default:
+		return nil
+	}
+	return &access.Caller{Subject: access.CertificateSubject(name), Expires: leaf.NotAfter.UnixMilli()}
+}
+
+// authenticate verifies a token that a public operation has received in its body, and records a refusal. It
+// returns the anonymous caller for a value that the current mode ignores.
+func (g *gate) authenticate(ctx context.Context, token string) (*access.Caller, error) {
+	if !g.hasKey() {
+		return anonymous, nil
+	}
+	req := requestOf(ctx)
+	caller, err := g.identify(ctx, req, token)
+	if err == nil && token == "" && g.current().policy.Enforced {
+		err = &unauthenticatedError{cause: errNoCredential}
+	}
+	if err != nil {
+		return nil, g.refused(req, err)
+	}
+	return caller, nil
+}
+
+// identify returns the caller of a token, or the anonymous caller for an empty token.
+func (g *gate) identify(ctx context.Context, req *request, token string) (*access.Caller, error) {
+	if strings.HasPrefix(token, keyring.RootTokenPrefix) {
+		expires, err := g.keys.Ring().VerifyRootToken(token, time.Now())
+		if err != nil {
+			return nil, g.failed(req, token, &unauthenticatedError{cause: err})
+		}
+		return &access.Caller{Subject: access.Root, Expires: expires.UnixMilli()}, nil
+	}
+	if err := g.awaitPolicy(ctx); err != nil {
+		return nil, err
+	}
+	if isIssued(token) {
+		return g.identifyIssued(ctx, req, token)
+	}
+	p, err := g.current().policy, error(nil)
+	if isJWT(token) && g.verifyJWT != nil {
+		var caller *access.Caller
+		if caller, err = g.identifyJWT(ctx, p, token); err == nil {
+			return caller, nil
+		}
+	}
+	switch {
+	case token == "" || !p.Enforced: // released SDKs send the token "open", and proxies send their own
+		return anonymous, nil
+	case err == nil:
+		err = &unauthenticatedError{cause: errMalformedToken}
+	case !isUnauthenticated(err):
+		return nil, err
+	}
+	return nil, g.failed(req, token, err)
+}
+
+// identifyIssued verifies the token of an account or a login. It refuses a token that this node does not
+// know only after a read round, because another node may have issued or enabled it a moment ago.
+func (g *gate) identifyIssued(ctx context.Context, req *request, token string) (*access.Caller, error) {
+	credential, ok := access.ParseToken(token)
+	if !ok {
+		return nil, g.failed(req, token, &unauthenticatedError{cause: errMalformedToken})
+	}
+	caller, err := g.current().policy.Authenticate(credential, g.now())
+	if err == nil {
+		return caller, nil
+	}
+	if limited := g.failed(req, token, nil); limited != nil {
+		return nil, limited
+	}
+	if !errors.Is(err, access.ErrExpiredToken) {
+		if err := g.catchUp(ctx); err != nil {
+			return nil, err
+		}
+		if caller, err = g.current().policy.Authenticate(credential, g.now()); err == nil {
+			return caller, nil
+		}
+	}
+	return nil, &unauthenticatedError{cause: err, token: credential.ID}
+}
+
+// identifyJWT verifies a JWT. An error other than *unauthenticatedError means that the issuer is unreachable.
+func (g *gate) identifyJWT(ctx context.Context, p *access.Policy, token string) (*access.Caller, error) {
+	caller, err := g.verifyJWT(ctx, p, token)
+	if err == nil || fsm.Definite(err) || ctx.Err() != nil {
+		return caller, err
+	}
+	return nil, &unauthenticatedError{cause: err}
+}
+
+// checkCredential returns an error if the credential of an authenticated caller is no longer valid.
+func (g *gate) checkCredential(req *request, p *access.Policy) error {
+	c := req.caller
+	if c.Token == 0 && c.Expires == 0 || req.outlivesExpiry() {
+		return nil
+	}
+	if err := p.Check(c, g.timeOf(req)); err != nil {
+		return &unauthenticatedError{cause: err, token: c.Token}
+	}
+	return nil
+}
+
+// outlivesExpiry reports whether a call may continue after its credential has expired. A backup or an export
+// by the key holder may take longer than a root token lasts.
+func (r *request) outlivesExpiry() bool { return r.isRoot() && r.op.stream && !r.op.duplex }
+
+// timeOf returns the time by which a caller's credential expires. Issued tokens use cluster time. All other
+// credentials come from outside the cluster, and use the wall clock.
+func (g *gate) timeOf(req *request) int64 {
+	if req.caller.Token != 0 {
+		return g.now()
+	}
+	return time.Now().UnixMilli()
+}
+
+func isUnauthenticated(err error) bool {
+	_, ok := errors.AsType[*unauthenticatedError](err)
+	return ok
+}
+
+func isDenied(err error) bool {
+	_, ok := errors.AsType[*access.DeniedError](err)
+	return ok
+}

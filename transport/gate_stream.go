@@ -1,0 +1,69 @@
+package transport
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+// revalidateEvery is the longest time between two checks of an open call. It bounds the effect of a jump of
+// cluster time on an expiry, and keeps an open stream in the access report.
+const revalidateEvery = 5 * time.Second
+
+// follow returns a context that is canceled when the caller of a stream, a poll or a wait loses its
+// credential or its permission. The gate's recheck then returns the reason. The caller must call stop
+// before its handler returns.
+func (g *gate) follow(ctx context.Context) (_ context.Context, stop func()) {
+	req := requestOf(ctx)
+	if !g.hasKey() || !req.admitted {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if !g.awaitRevocation(ctx, req) {
+			return
+		}
+		cancel()
+		if req.op.duplex { // a canceled context does not interrupt a read of the request stream
+			_ = http.NewResponseController(req.writer).SetReadDeadline(time.Unix(1, 0)) // fails only for a test's writer
+		}
+	}()
+	return ctx, func() {
+		cancel()
+		<-done
+	}
+}
+
+// awaitRevocation returns true when a call may no longer continue, and false when ctx ends first.
+func (g *gate) awaitRevocation(ctx context.Context, req *request) bool {
+	timer := time.NewTimer(g.untilNextCheck(req))
+	defer timer.Stop()
+	for {
+		state := g.current()
+		if g.recheckAt(ctx, req, state.policy) != nil {
+			return req.revocation() != nil
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-state.changed:
+		case <-timer.C:
+			p := g.current().policy
+			if g.revalidate(ctx, req, p) != nil {
+				return req.revocation() != nil
+			}
+			g.noteCall(req, p, req.hasReported(noTLS))
+			timer.Reset(g.untilNextCheck(req))
+		}
+	}
+}
+
+func (g *gate) untilNextCheck(req *request) time.Duration {
+	if req.caller.Expires == 0 || req.outlivesExpiry() {
+		return revalidateEvery
+	}
+	left := min(req.caller.Expires-g.timeOf(req), revalidateEvery.Milliseconds())
+	return max(time.Duration(left)*time.Millisecond, clockResolution)
+}

@@ -1,0 +1,90 @@
+package transport
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"sync/atomic"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/transport/conductor"
+)
+
+// request is the context of one call: its operation, its caller, and the gate's latest decision. It
+// implements context.Context, so attaching it costs a single allocation. The fields that are not atomic do
+// not change after admission.
+type request struct {
+	context.Context //nolint:containedctx // this type is the context
+	op              *operation
+	isREST          bool
+	route           conductor.Match // if isREST
+	writer          http.ResponseWriter
+	remoteAddr      string
+	userAgent       string
+	caller          *access.Caller
+	// jwt is the caller's JWT, which is verified again when the policy changes.
+	jwt string
+	// isLogin marks a caller that an identity provider has just authenticated. It may be issued its token.
+	isLogin bool
+	// admitted is set once the caller has passed the requirement of an operation that is not public.
+	admitted bool
+
+	// checked is the latest policy under which the call may continue.
+	checked atomic.Pointer[access.Policy]
+	// revoked holds the reason why the call may not continue. It is set once.
+	revoked atomic.Pointer[error]
+	// queues are the queues on which the call is parked.
+	queues atomic.Pointer[[]fsm.Queue]
+	// taskScope caches the patterns for the stamps of task commands.
+	taskScope atomic.Pointer[taskScope]
+	// caughtUp is set once the call has used its one read round before a refusal.
+	caughtUp atomic.Bool
+	// reported has a bit for each kind of finding that the access report has counted for this call.
+	reported atomic.Uint32
+}
+
+type requestKey struct{}
+
+// anonymous is the caller of a request without a credential.
+var anonymous = &access.Caller{Subject: access.Anonymous}
+
+// Value implements context.Context.
+func (r *request) Value(key any) any {
+	if _, ok := key.(requestKey); ok {
+		return r
+	}
+	return r.Context.Value(key)
+}
+
+// requestOf returns the request of a context. The node's own background work has none, and gets an
+// anonymous request that is not admitted: it can read, but proposes only as an anonymous caller would.
+func requestOf(ctx context.Context) *request {
+	if req, ok := ctx.Value(requestKey{}).(*request); ok {
+		return req
+	}
+	return &request{Context: ctx, op: &unrouted, caller: anonymous}
+}
+
+// callerOf returns the caller of a request, which is never nil.
+func callerOf(ctx context.Context) *access.Caller { return requestOf(ctx).caller }
+
+// source returns the IP address of the caller.
+func (r *request) source() string {
+	if host, _, err := net.SplitHostPort(r.remoteAddr); err == nil {
+		return host
+	}
+	return r.remoteAddr
+}
+
+func (r *request) isAnonymous() bool { return r.caller.Subject == access.Anonymous }
+
+func (r *request) isRoot() bool { return r.caller.Subject == access.Root }
+
+// revocation returns the reason why an admitted call may not continue, or nil.
+func (r *request) revocation() error {
+	if err := r.revoked.Load(); err != nil {
+		return *err
+	}
+	return nil
+}

@@ -1,0 +1,57 @@
+package transport
+
+import (
+	"context"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// A caller that may start a definition may also wait for the results of its executions. Without
+// access.ExecutionRead it receives only their status and output.
+
+// admitWait refuses a caller that may not wait for an execution. It returns the definition to pass to
+// gate.requireResult when the wait ends, which is empty if the decision does not depend on it.
+func (s *Server) admitWait(ctx context.Context, id fsm.ExecID) (definition string, err error) {
+	if !s.gate.dependsOnDefinition(ctx) {
+		return "", nil
+	}
+	v, _ := s.gate.Stale()
+	x, ok := v.Execution(id)
+	if !ok { // this node may lag, or the execution may be archived
+		if v, err = s.gate.Linearizable(ctx); err == nil {
+			v, err = v.With(id, s.past(ctx, v))
+		}
+		if err != nil {
+			return "", err
+		}
+		if x, ok = v.Execution(id); !ok {
+			return "", notFound("execution", id.String())
+		}
+	}
+	return x.Definition, s.gate.requireResult(ctx, x.Definition)
+}
+
+// admitTaskWait refuses a wait for tasks by a caller that may not read tasks.
+func (s *Server) admitTaskWait(ctx context.Context, refs []string) error {
+	if len(refs) == 0 {
+		return nil
+	}
+	return s.gate.require(ctx, access.ExecutionRead, "")
+}
+
+// visibleResult returns as much of the response to a wait as the caller may see now.
+func (s *Server) visibleResult(ctx context.Context, definition string, resp *apiv1.WaitExecutionResponse) (*apiv1.WaitExecutionResponse, error) {
+	if err := s.gate.requireResult(ctx, definition); err != nil {
+		return nil, err
+	}
+	if !s.gate.allows(ctx, access.ExecutionRead, "") {
+		x := resp.Execution
+		resp.Reached, resp.Execution = nil, &apiv1.Execution{
+			Id: x.Id, Definition: x.Definition, Version: x.Version, Status: x.Status, Reason: x.Reason,
+			Created: x.Created, Updated: x.Updated, Ended: x.Ended, Output: x.Output,
+		}
+	}
+	return resp, nil
+}
