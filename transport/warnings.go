@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/def/exposure"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -82,14 +83,14 @@ func (s *Server) definitionWarnings(source []byte) []def.Problem {
 		return nil
 	}
 	v, _ := s.gate.Stale()
-	return append(def.Idle(source), def.Unregistered(source, func(shape def.Shape, name string, version int32) (ok bool) {
+	return slices.Concat(def.Idle(source), exposure.Warnings(source), def.Unregistered(source, func(shape def.Shape, name string, version int32) (ok bool) {
 		if shape == def.ShapeSchema {
 			_, ok = v.Schema(name, version)
 		} else {
 			_, ok = v.Definition(name, version)
 		}
 		return ok
-	})...)
+	}))
 }
 
 // scheduleWarnings says why a schedule will not start anything once it is registered.

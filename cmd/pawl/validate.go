@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/def/exposure"
 )
 
 // scriptsWithin bounds how long the scripts of all files are parsed: most take less
@@ -79,13 +80,13 @@ The exit code is 1 if any file is invalid.`,
 	}
 }
 
-// warnOfSettings tells what definitions say without effect.
+// warnOfSettings warns of settings that have no effect, and of steps that can expose a secret.
 func warnOfSettings(cmd *cobra.Command, docs []doc) {
 	for _, d := range docs {
 		if d.shape != def.ShapeWorkflow {
 			continue
 		}
-		for _, p := range def.Idle(d.source) {
+		for _, p := range append(def.Idle(d.source), exposure.Warnings(d.source)...) {
 			f := d.finding(p)
 			f.File = d.file
 			fmt.Fprintln(cmd.ErrOrStderr(), "warning: "+f.text())
