@@ -128,6 +128,14 @@ var (
 	BackupHealthy = figure(Gauge, "pawl_backup_healthy", "1 while backups are written and the newest one is complete, otherwise 0. `/readyz?verbose` gives the reason.")
 )
 
+// The metrics of tokens and the audit log.
+var (
+	_ = part("Tokens and the audit log", "Each node reports them once the cluster requires its key. They describe the replicated state, so use `max` over all nodes.")
+
+	TokensExpiring = figure(Gauge, "pawl_tokens_expiring", "Tokens of accounts that expire within 30 days. Tokens with a lifetime of at most one day are not counted.")
+	AuditBacklog   = figure(Gauge, "pawl_audit_backlog_records", "Audit records that the sink has not acknowledged; 0 without a sink.", "chain")
+)
+
 // Build reports the version of the binary.
 var (
 	_ = part("The process", "Nodes also export the standard metrics of the Prometheus Go client: "+

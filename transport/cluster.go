@@ -34,6 +34,7 @@ func (c *cluster) Status(ctx context.Context, _ *apiv1.ClusterStatusRequest) (*a
 		NewestVersion: uint32(fsm.Newest),
 		KeyRequired:   st.KeyRequired,
 	}
+	resp.AccessWarnings = expiryWarnings(c.s.gate.current().policy, c.s.gate.now())
 	for _, k := range st.Keys {
 		resp.ClusterKeys = append(resp.ClusterKeys, &apiv1.ClusterKey{Id: k.ID, InUse: k.InUse})
 	}

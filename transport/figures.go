@@ -19,6 +19,7 @@ func (s *Server) figures() []meter.Sample {
 	all = append(all,
 		meter.Connections.Is(float64(s.clients.Load()), "client"),
 		meter.Connections.Is(float64(s.waiters.watchers.count()), "watch"))
+	all = append(all, s.accessMetrics()...)
 	if s.deps.Figures != nil {
 		all = append(all, s.deps.Figures()...)
 	}

@@ -113,6 +113,8 @@ func (s *Server) services() []service {
 		serviceOf(apiv1connect.NewIntegrationServiceHandler)(&integrations{s}),
 		serviceOf(apiv1connect.NewHumanServiceHandler)(&humans{s}),
 		serviceOf(apiv1connect.NewRetentionServiceHandler)(&retention{s}),
+		serviceOf(apiv1connect.NewAccessServiceHandler)(&accessService{s}),
+		serviceOf(apiv1connect.NewAuditServiceHandler)(&auditService{s}),
 	}
 }
 

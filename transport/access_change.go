@@ -1,0 +1,53 @@
+package transport
+
+import (
+	"context"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+const (
+	// propagationTimeout is how long a change that reduces permissions waits for the other members.
+	propagationTimeout = 2 * time.Second
+	// propagationPoll is a fraction of the 100 ms in which members report their applied index.
+	propagationPoll = 20 * time.Millisecond
+)
+
+// reduceAccess proposes a change that can reduce permissions, and waits for all members to apply it. Its
+// errors are ready for the client.
+func (s *Server) reduceAccess(ctx context.Context, requestID string, body fsm.Body) (*apiv1.AccessChangeResponse, error) {
+	out, err := s.change(ctx, requestID, body)
+	if err != nil {
+		return nil, err
+	}
+	return &apiv1.AccessChangeResponse{Position: out.Position.String(), PendingNodes: s.awaitMembers(ctx, out.Position.Index)}, nil
+}
+
+// awaitMembers waits until the other members have applied a log index, and returns the names of those that
+// have not. It does not wait for a member that is already known to be down.
+func (s *Server) awaitMembers(ctx context.Context, index uint64) []string {
+	// The change is committed, so the response must reach the client before the client's deadline.
+	ctx, cancel := context.WithTimeout(ctx, within(ctx, int32(propagationTimeout.Milliseconds())))
+	defer cancel()
+	poll := time.NewTicker(propagationPoll)
+	defer poll.Stop()
+	for {
+		var pending []string
+		anyAlive := false
+		for _, m := range s.deps.Cluster.Status().Members {
+			if !m.Self && m.Applied < index {
+				pending, anyAlive = append(pending, m.Name), anyAlive || m.Alive
+			}
+		}
+		if !anyAlive {
+			return pending
+		}
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			return pending
+		}
+	}
+}
