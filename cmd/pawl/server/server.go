@@ -244,7 +244,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	n.work = builtin.NewWorkers("$builtin@"+n.parts.Node.String(), n.sched, checker, opts.Log, kinds...)
 	n.duties = builtin.NewDuties(n.parts.Reads, func() (builtin.Events, error) { return n.parts.Journal.Now(), nil }, opts.Log,
 		checker.SchemaChecks(), builtin.Planner(n.parts.Proposer), builtin.Corrector(n.parts.Proposer, n.parts.Reads), builtin.Judge(n.pool, n.parts.Proposer), n.taken.Duty(),
-		n.told.Duty(), builtin.KeyLookups(recaller, n.parts.Proposer))
+		n.told.Duty(), builtin.KeyLookups(recaller, n.parts.Proposer), n.auditSink())
 	n.uploader = newUploader(n.parts, backupStore, cfg, opts, n.log)
 	n.api = n.newAPI(cfg, transport.Deps{
 		Proposer: checker, Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
