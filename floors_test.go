@@ -97,7 +97,7 @@ var floors = map[string][]string{
 	"cmd/pawl/shop":   {"sdk", "proto/gen"},
 	"cmd/pawl/ports":  nil,
 	"cmd/pawl/server": {"cluster/journal", "keyring", "fsm/access", "cluster/archive", "cluster/clock", "charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
-	"cmd/pawl/doctor": {"backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
+	"cmd/pawl/doctor": {"fsm/access", "backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
 	"cmd/pawl":        {"keyring", "fsm/access", "backup", "backup/store", "charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "fsm/search", "cluster/guard", "transport/document"},
 }
 

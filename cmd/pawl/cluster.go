@@ -25,7 +25,7 @@ func newClusterStatus(g *globals) *cobra.Command {
 		Use: "status", Short: "Show the leader, the members and their disk space", Example: "  pawl cluster status -o json", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
+				res, err := fullStatus(ctx, c)
 				if err != nil {
 					return err
 				}
@@ -54,6 +54,7 @@ func newClusterStatus(g *globals) *cobra.Command {
 					}
 					fmt.Fprintln(cmd.OutOrStdout())
 				}
+				printAccessStatus(cmd, res)
 				printMissingHistory(cmd, res.Members)
 				if res.StateVersion < res.NewestVersion {
 					fmt.Fprintf(cmd.OutOrStdout(), "\nnew features are disabled until all nodes are upgraded: the state version is %d, and the newest is %d\n", res.StateVersion, res.NewestVersion)

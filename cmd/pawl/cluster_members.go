@@ -18,7 +18,7 @@ func newClusterMembers(g *globals) *cobra.Command {
 		Use: "members", Short: "List the members with their roles, replication lag and pending changes", Example: "  pawl cluster members", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
+				res, err := fullStatus(ctx, c)
 				if err != nil {
 					return err
 				}

@@ -93,8 +93,12 @@ func argumentOffers(cmd *cobra.Command, word string) offers {
 		return fromCluster(refOffers)
 	case "NODE":
 		return fromCluster(nodeOffers)
-	case "QUEUE", "EVENT", "SINK":
+	case "QUEUE", "EVENT", "SINK", "ACCOUNT", "ROLE", "TOKEN":
 		return registryOffers(strings.ToLower(word))
+	case "SUBJECT":
+		return fromCluster(subjectOffers)
+	case "PERMISSION":
+		return fixedOffers(permissionNames()...)
 	case "NAME":
 		switch noun := nounOf(cmd); {
 		case noun == "context":
@@ -147,8 +151,12 @@ func flagOffers(cmd *cobra.Command, name string) offers {
 		return fixedOffers("debug", "info", "warn", "error")
 	case "nodes", "expect":
 		return fixedOffers("1", "3", "5")
-	case "definition", "queue", "event":
+	case "definition", "queue", "event", "role":
 		return registryOffers(name)
+	case "subject", "as":
+		return fromCluster(subjectOffers)
+	case "chain":
+		return fixedOffers("access", "work", "denied")
 	case "type":
 		return fromCluster(typeOffers)
 	case "execution":

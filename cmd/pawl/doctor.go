@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -28,7 +29,7 @@ problem comes with a command or a manual page that explains the fix. With
 nothing.
 
 The exit code is 0 if there are no problems, 10 if there are only warnings, and
-11 if something is broken.`,
+11 if something is broken. Advice does not affect the exit code.`,
 		Example: "  pawl doctor --address 10.0.0.1:8080\n  pawl doctor --data /var/lib/pawl", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if data != "" {
@@ -64,7 +65,7 @@ func printDoctorReport(cmd *cobra.Command, g *globals, r *doctor.Report) error {
 		out := cmd.OutOrStdout()
 		indent, width := len("warning  "), terminalWidth(out)
 		fmt.Fprintln(out, inLine(r.Of))
-		for _, f := range r.Findings {
+		for _, f := range slices.Concat(r.Findings, r.Advice) {
 			where := ""
 			if f.Node != "" {
 				where = f.Node + ": "
@@ -79,7 +80,7 @@ func printDoctorReport(cmd *cobra.Command, g *globals, r *doctor.Report) error {
 		return &codedError{exitWarnings, fmt.Errorf("found %s", count(len(r.Findings), "warning"))}
 	}
 	if !g.json() {
-		fmt.Fprintln(cmd.OutOrStdout(), "no problems found")
+		fmt.Fprintln(cmd.OutOrStdout(), limited(len(r.Advice) > 0, "\n")+"no problems found")
 	}
 	return nil
 }

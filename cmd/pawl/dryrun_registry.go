@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -80,7 +79,7 @@ func effectOfDeletion(ctx context.Context, c *pawl.Client, req proto.Message) (s
 		res, err := c.Listeners().Get(ctx, &apiv1.GetListenerRequest{Name: r.Name})
 		return "delete listener " + r.Name + " and " + count(int(res.GetListener().GetWaiting()), "undelivered notification"), err
 	}
-	return "", fmt.Errorf("%s has no dry run", proto.MessageName(req))
+	return effectOnAccess(ctx, c, req)
 }
 
 // inSentence converts a kind of registeredNames to the noun that messages use.

@@ -155,7 +155,7 @@ func wouldDrop(ctx context.Context, c *pawl.Client, sink string) (string, error)
 }
 
 func wouldTransfer(ctx context.Context, c *pawl.Client, to string) (string, error) {
-	res, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
+	res, err := fullStatus(ctx, c)
 	if err != nil {
 		return "", err
 	}

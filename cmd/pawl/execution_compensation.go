@@ -30,7 +30,7 @@ func (v verb) confirmCompensated(g *globals, cmd *cobra.Command, ids []string, s
 	var results []*apiv1.BulkResult
 	err := g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 		st, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
-		if err != nil || st.StateVersion < uint32(fsm.InterventionsRecorded) { // an older node would ignore dry_run
+		if err != nil || !st.Restricted && st.StateVersion < uint32(fsm.InterventionsRecorded) { // an older node would ignore dry_run
 			return err
 		}
 		if s.query != "" {

@@ -50,7 +50,8 @@ func dryRunOnOlderNodes(ctx context.Context, g *globals, cmd *cobra.Command, c *
 	}
 	const serverDryRun = uint32(fsm.Version4)
 	st, err := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
-	if err != nil || st.StateVersion >= serverDryRun || len(st.Members) == 1 && st.NewestVersion >= serverDryRun {
+	// A restricted status omits the versions, but only an upgraded cluster restricts it.
+	if err != nil || st.Restricted || st.StateVersion >= serverDryRun || len(st.Members) == 1 && st.NewestVersion >= serverDryRun {
 		return false, err
 	}
 	if cmd.Flags().NArg() > 0 {

@@ -132,7 +132,7 @@ func converse(t *testing.T, enter func(line string) (out string, ok bool), text 
 }
 
 // varying is what differs from run to run: ids, times and positions.
-var varying = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\dT[0-9:.]+Z|[0-9a-f]{22}`)
+var varying = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|\d{4}-\d\d-\d\dT[0-9:.]+Z|[0-9a-f]{16,}`)
 
 func settled(text string) string { return varying.ReplaceAllString(text, "~") }
 

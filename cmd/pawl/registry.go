@@ -50,6 +50,15 @@ func registeredNames(ctx context.Context, c *pawl.Client, noun string) ([]string
 		return distinct(res.GetVariables(), (*apiv1.Setting).GetName), err
 	case "schedule":
 		return scheduleNames(ctx, c)
+	case "account":
+		res, err := c.Access().ListAccounts(ctx, &apiv1.ListAccountsRequest{})
+		return distinct(res.GetAccounts(), (*apiv1.Account).GetName), err
+	case "role":
+		res, err := c.Access().ListRoles(ctx, &apiv1.ListRolesRequest{})
+		return distinct(res.GetRoles(), (*apiv1.Role).GetName), err
+	case "token":
+		res, err := c.Access().ListTokens(ctx, &apiv1.ListTokensRequest{})
+		return distinct(res.GetTokens(), (*apiv1.Token).GetId), err
 	}
 	return nil, fmt.Errorf("cannot list the kind %s", noun)
 }

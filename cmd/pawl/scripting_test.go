@@ -158,6 +158,14 @@ backup create b.pawl; backup verify b.pawl; !backup restore b.pawl --data restor
 !import conductor --from http://$node/api --yes; !chaos clean
 !definition delete waits --version 1; !definition delete charge --task-type`
 
+// tourOfAccessCommands continues tourOfCommands with the commands that need a cluster key.
+const tourOfAccessCommands = `whoami; access status; access report; !access open; !access enforce
+!account create mailer --role worker --only email; account list; account get mailer; !account disable mailer; !account enable mailer
+!token create mailer --ttl never; token list; !token revoke --subject mailer
+!role put auditor audit.read; role list; role get auditor; !grant auditor mailer; grant list; can audit.read --as mailer
+!ungrant auditor mailer; !role delete auditor; !account delete mailer
+audit list; audit verify; audit status; !audit sink --remove`
+
 // besideTheTour maps each command that tourOfCommands omits to the reason.
 var besideTheTour = map[string]string{
 	"server": "prints its log alone", "sandbox": "prints what its command does", "execution watch": "is a stream",
@@ -183,14 +191,18 @@ func TestEveryCommandPrintsOneDocumentAndChangesHaveADryRun(t *testing.T) {
 	d, root, seen := newDesk(t), newRoot(), map[*cobra.Command]bool{}
 	d.vars["place"] = t.TempDir()
 	t.Setenv("TMPDIR", t.TempDir()) // the directory that chaos clean searches
-	for _, line := range regexp.MustCompile("; |\n").Split(tourOfCommands, -1) {
-		line, changes := strings.CutPrefix(line, "!")
-		c, _, _ := root.Find(d.words(line))
-		if seen[c] = true; changes || c.Flag("dry-run") != nil {
-			d.dryRun(line)
+	tour := func(d *desk, lines string) {
+		for _, line := range regexp.MustCompile("; |\n").Split(lines, -1) {
+			line, changes := strings.CutPrefix(line, "!")
+			c, _, _ := root.Find(d.words(line))
+			if seen[c] = true; changes || c.Flag("dry-run") != nil {
+				d.dryRun(line)
+			}
+			d.document(line)
 		}
-		d.document(line)
 	}
+	tour(d, tourOfCommands)
+	t.Run("secure", func(t *testing.T) { tour(newSecureDesk(t), tourOfAccessCommands) })
 	eachCommand(root, func(c *cobra.Command) {
 		if c.HasAvailableSubCommands() {
 			d.document(strings.TrimPrefix(c.CommandPath(), "pawl"))

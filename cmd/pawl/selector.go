@@ -13,6 +13,7 @@ import (
 var selectorFlags = []string{
 	"assignee", "cluster", "correlation", "definition", "event", "execution", "from", "id", "key", "name",
 	"only", "query", "ref", "status", "text", "time", "type",
+	"action", "as", "chain", "head", "subject", "target",
 }
 
 // valueFlags lists the commands in which one of those names sets a value instead of selecting.

@@ -64,7 +64,7 @@ document with the fields cluster, activity, queues and workers.`,
 
 // takeFrame requests only data that a node can return without a leader.
 func takeFrame(ctx context.Context, c *pawl.Client) (f topFrame, err error) {
-	if f.cluster, err = c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{}); err != nil {
+	if f.cluster, err = fullStatus(ctx, c); err != nil {
 		return f, err
 	}
 	if f.activity, err = c.Cluster().Activity(ctx, &apiv1.ActivityRequest{}); err != nil {

@@ -50,6 +50,7 @@ func Cluster(ctx context.Context, client *http.Client, addrs []string, discovery
 		r.clusterKeys(best, nodes)
 		r.waiting(ctx, best)
 		r.definitions(ctx, best)
+		r.access(best)
 	}
 	for _, n := range nodes {
 		if n.silent != nil && (best == nil || member(best, n.addr) == nil) {

@@ -14,6 +14,7 @@ type Level string
 const (
 	Broken  Level = "broken"  // something does not work, or is about to
 	Warning Level = "warning" // the system works, but an operator should investigate
+	Advice  Level = "advice"  // the setup may be intended, so it does not affect the exit code
 )
 
 // Finding is one problem to fix.
@@ -28,6 +29,8 @@ type Finding struct {
 type Report struct {
 	Of       string    `json:"of"`
 	Findings []Finding `json:"findings"`
+	// Advice is separate from Findings, which is empty for a healthy cluster.
+	Advice []Finding `json:"advice,omitempty"`
 }
 
 // Worst returns the level of the most severe finding, or "" if there are no findings.
