@@ -73,6 +73,9 @@ func printDoctorReport(cmd *cobra.Command, g *globals, r *doctor.Report) error {
 			fmt.Fprintf(out, "\n%s  %s\n         %s\n", padded(f.Level), wrap(inLine(where+f.What), indent, width), wrap("fix: "+inLine(f.Fix), indent, width))
 		}
 	}
+	if !g.json() && len(r.Advice) > 0 {
+		fmt.Fprintln(cmd.OutOrStdout())
+	}
 	switch r.Worst() {
 	case doctor.Broken:
 		return &codedError{exitBroken, fmt.Errorf("found %s", count(len(r.Findings), "problem"))}
@@ -80,7 +83,7 @@ func printDoctorReport(cmd *cobra.Command, g *globals, r *doctor.Report) error {
 		return &codedError{exitWarnings, fmt.Errorf("found %s", count(len(r.Findings), "warning"))}
 	}
 	if !g.json() {
-		fmt.Fprintln(cmd.OutOrStdout(), limited(len(r.Advice) > 0, "\n")+"no problems found")
+		fmt.Fprintln(cmd.OutOrStdout(), "no problems found")
 	}
 	return nil
 }
