@@ -18,5 +18,8 @@
 // the earlier handler is still running. Task.Lease is a fencing token: store it with side effects
 // to reject writes from the earlier handler.
 //
-// Payloads are JSON objects. Definition and Handle map them to Go types.
+// Payloads are JSON objects. Definition and Handle map them to Go types. A field of type Sealed is
+// encrypted with keys that the cluster never receives.
+//
+// On a secure cluster, set PAWL_TOKEN and PAWL_CA_FILE, or use WithToken and WithCAFile.
 package pawl

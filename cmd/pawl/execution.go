@@ -229,6 +229,7 @@ const (
 
 // shownPayload returns a payload for text output, shortened unless it is small or --full is set.
 func shownPayload(cmd *cobra.Command, payload string) string {
+	payload = decrypted(cmd, payload)
 	if len(payload) <= maxShownPayload || flagText(cmd, "full") == "true" {
 		return upright(payload)
 	}

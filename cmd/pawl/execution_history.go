@@ -27,7 +27,7 @@ func newExecutionHistory(g *globals) *cobra.Command {
 				}
 				rows := [][]string{{"SCHEDULED", "REF", "ATTEMPT", "STATUS", "WAITED", "RAN", "RESULT"}}
 				for _, k := range res.Tasks {
-					result := cmp.Or(ownReason(k), k.Output, "-")
+					result := cmp.Or(ownReason(k), decrypted(cmd, k.Output), "-")
 					if k.Status == apiv1.Task_SCHEDULED {
 						result = "-"
 					}

@@ -37,7 +37,7 @@ func printJSON(cmd *cobra.Command, v any) error {
 		list, _ := plainJSON(next) // texts have no faults
 		line = appendMember(line, "nextCommands", list)
 	}
-	_, err = fmt.Fprintln(cmd.OutOrStdout(), string(line))
+	_, err = fmt.Fprintln(cmd.OutOrStdout(), decrypted(cmd, string(line)))
 	return err
 }
 

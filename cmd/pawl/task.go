@@ -72,7 +72,7 @@ func newTaskPoll(g *globals) *cobra.Command {
 				}
 				t := newTable(cmd.OutOrStdout(), "TASK", "LEASE", "TYPE", "REF", "ATTEMPT", "INPUT")
 				for _, k := range res.Tasks {
-					t.row(k.TaskId, strconv.FormatUint(k.Lease, 10), k.Type, k.Ref, attemptNumber(k.Retry), k.Input)
+					t.row(k.TaskId, strconv.FormatUint(k.Lease, 10), k.Type, k.Ref, attemptNumber(k.Retry), decrypted(cmd, k.Input))
 				}
 				return t.flush()
 			})
