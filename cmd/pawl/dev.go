@@ -25,7 +25,9 @@ import (
 type devFlags struct {
 	listen, data, profile, logLevel, allow, hosts string
 	nodes                                         int
-	example                                       bool
+	example, secure                               bool
+
+	keys string // the key directory, with --secure
 }
 
 func newDev(g *globals) *cobra.Command {
@@ -44,13 +46,18 @@ approval. If the output is redirected or JSON, the shop runs only with
 
 To try a failover, kill the leader in the console or with POST /dev/kill-leader.
 The node restarts with its data after 5 seconds, and the first address stays
-available.`,
-		Example: "  pawl dev\n  pawl dev --example=false\n  pawl dev --data ./pawl-data --nodes 1", Args: noArgs,
+available.
+
+With --secure, the cluster uses TLS, requires a token and encrypts its data. The
+command prints PAWL_ADDR, PAWL_TOKEN and PAWL_CA_FILE, which are all that a
+client needs. With --data, the keys and the token are kept in that directory.`,
+		Example: "  pawl dev\n  pawl dev --example=false\n  pawl dev --data ./pawl-data --nodes 1\n  pawl dev --secure", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return dev(cmd, g, f) },
 	}
 	c.Flags().StringVar(&f.listen, "listen", env("PAWL_LISTEN", defaultAddress), "client address of the first node (PAWL_LISTEN)")
 	c.Flags().StringVar(&f.data, "data", os.Getenv("PAWL_DATA"), "data directory; if empty, data is kept in memory (PAWL_DATA)")
 	c.Flags().BoolVar(&f.example, "example", false, "run the example shop (default true in a terminal, unless the output is JSON)")
+	c.Flags().BoolVar(&f.secure, "secure", false, "enable TLS, access control and encryption at rest, and print an administrator's token")
 	c.Flags().IntVar(&f.nodes, "nodes", 3, "number of nodes: 1, 3 or 5")
 	c.Flags().StringVar(&f.profile, "profile", env("PAWL_PROFILE", "fast"), "Raft timing profile, which sets the leader election timeout: lan, fast or wan (PAWL_PROFILE)")
 	c.Flags().StringVar(&f.logLevel, "log-level", env("PAWL_LOG_LEVEL", devLogLevel), "log level: debug, info, warn or error (PAWL_LOG_LEVEL)")
@@ -87,6 +94,12 @@ func dev(cmd *cobra.Command, g *globals, f devFlags) error {
 	if err != nil {
 		return &usageError{err}
 	}
+	var removeKeys func()
+	f.keys, removeKeys, err = devKeyDirectory(f)
+	defer removeKeys()
+	if err != nil {
+		return err
+	}
 	cfgs, err := devConfigs(f)
 	if err != nil {
 		return err
@@ -114,7 +127,7 @@ func dev(cmd *cobra.Command, g *globals, f devFlags) error {
 	if nodes.Ready(ctx) {
 		ready.Store(true)
 		took := time.Since(began)
-		err = useDev(ctx, f, nodes.Addresses(), func() { tellDev(cmd, g, f, nodes.Addresses(), took) })
+		err = useDev(ctx, f, nodes.Addresses(), func(admin credentials) { tellDev(cmd, g, f, nodes.Addresses(), admin, took) })
 	}
 	if ctx.Err() != nil {
 		err = nil // it was cut short, which is no fault of the example
@@ -125,17 +138,25 @@ func dev(cmd *cobra.Command, g *globals, f devFlags) error {
 }
 
 // useDev has the example at work, if it is wanted, until ctx ends. It calls tell once all is there.
-func useDev(ctx context.Context, f devFlags, addrs []string, tell func()) error {
+func useDev(ctx context.Context, f devFlags, addrs []string, tell func(credentials)) error {
+	admin, err := devCredentials(ctx, f, strings.Join(addrs, ","))
+	if err != nil {
+		return err
+	}
 	if !f.example {
-		tell()
+		tell(admin)
 		<-ctx.Done()
 		return nil
 	}
-	s, err := shop.Open(ctx, addrs)
+	opts, err := admin.options(strings.Join(addrs, ","))
+	if err != nil {
+		return err
+	}
+	s, err := shop.Open(ctx, addrs[0], opts...)
 	if err != nil {
 		return fmt.Errorf("%w; pass --example=false to start without the example", err)
 	}
-	tell()
+	tell(admin)
 	return s.Run(ctx)
 }
 
@@ -168,7 +189,7 @@ func devConfigs(f devFlags) ([]server.Config, error) {
 	var out []server.Config
 	for i := range f.nodes {
 		c := server.Defaults()
-		c.SecretKey = key
+		c.SecretKey, c.KeyDirectory = key, f.keys
 		c.Listen, c.PeerListen = net.JoinHostPort(host, fmt.Sprint(first+i)), peers[i]
 		if first == 0 {
 			c.Listen = net.JoinHostPort(host, "0")
@@ -224,12 +245,18 @@ func devKey(f devFlags) (string, error) {
 		return key, nil
 	}
 	key := builtin.RandomKey()
+	if f.secure { // The cluster key encrypts new secrets. An existing file still decrypts the older ones.
+		key = ""
+	}
 	if f.data == "" {
 		return key, nil
 	}
 	name := filepath.Join(f.data, "secret.key")
 	if b, err := os.ReadFile(name); err == nil {
 		return string(b), nil
+	}
+	if f.secure {
+		return "", nil
 	}
 	return key, os.WriteFile(name, []byte(key+"\n"), 0o600)
 }
@@ -242,6 +269,10 @@ Find out why and retry one, in the console or in another terminal:
   pawl execution retry ID
   pawl top
 `
+	secureDevAdvice = `Export the three variables for each client. To use the console, accept the
+browser's certificate warning and paste the token.
+
+`
 	nextAlone = `Next, in another terminal:
   pawl definition apply FILE
   pawl execution start NAME
@@ -249,11 +280,20 @@ Find out why and retry one, in the console or in another terminal:
 `
 )
 
-func tellDev(cmd *cobra.Command, g *globals, f devFlags, addrs []string, took time.Duration) {
+func tellDev(cmd *cobra.Command, g *globals, f devFlags, addrs []string, admin credentials, took time.Duration) {
 	console := "http://" + addrs[0] + "/"
+	if f.secure {
+		for i := range addrs {
+			addrs[i] = "https://" + addrs[i]
+		}
+		console = addrs[0] + "/"
+	}
 	if g.json() {
-		_ = printJSON(cmd, map[string]any{ // a closed pipe ends nothing
-			"addresses": addrs, "ready_ms": took.Milliseconds(), "console": console, "manual": console + "docs", "example": f.example})
+		report := map[string]any{"addresses": addrs, "ready_ms": took.Milliseconds(), "console": console, "manual": console + "docs", "example": f.example}
+		if f.secure {
+			report["token"], report["ca_file"], report["keys"] = admin.Token, admin.CAFile, f.keys
+		}
+		_ = printJSON(cmd, report) // a closed pipe ends nothing
 		return
 	}
 	where, end, next := "memory", "Ctrl-C stops the cluster and discards its data. Use --data DIR to keep it.", nextAlone
@@ -265,9 +305,13 @@ func tellDev(cmd *cobra.Command, g *globals, f devFlags, addrs []string, took ti
 	} else if !cmd.Flags().Changed("example") {
 		next += "Pass --example to run an example shop with sample executions.\n"
 	}
-	if !strings.HasPrefix(g.address+",", addrs[0]+",") { // by themselves commands would look elsewhere
+	variables := "PAWL_ADDR=" + strings.Join(addrs, ",")
+	if f.secure {
+		variables += "\n  PAWL_TOKEN=" + admin.Token + "\n  PAWL_CA_FILE=" + shellWord(admin.CAFile)
+		next = secureDevAdvice + next
+	} else if !strings.HasPrefix(g.address+",", addrs[0]+",") { // by themselves commands would look elsewhere
 		next = strings.ReplaceAll(next, "  pawl ", "  pawl --address "+addrs[0]+" ")
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s ready in %s, data in %s\n  PAWL_ADDR=%s\n  console  %s\n  manual   %sdocs\n\n%s\n%s\n",
-		count(len(addrs), "node"), took.Round(time.Millisecond), where, strings.Join(addrs, ","), console, console, next, end)
+	fmt.Fprintf(cmd.OutOrStdout(), "%s ready in %s, data in %s\n  %s\n  console  %s\n  manual   %sdocs\n\n%s\n%s\n",
+		count(len(addrs), "node"), took.Round(time.Millisecond), where, variables, console, console, next, end)
 }

@@ -16,9 +16,9 @@ import (
 )
 
 func newSandbox() *cobra.Command {
-	nodes := 3
+	nodes, secure := 3, false
 	c := &cobra.Command{
-		Use: "sandbox [--nodes N] -- COMMAND [ARGUMENT…]", Short: "Run a command against a temporary cluster with fault injection",
+		Use: "sandbox [--nodes N] [--secure] -- COMMAND [ARGUMENT…]", Short: "Run a command against a temporary cluster with fault injection",
 		Long: `Start server processes on loopback with data in a temporary directory, run
 COMMAND, and exit with its exit code. The servers are then stopped and the
 directory is deleted. If COMMAND fails or a server crashes, the directory and
@@ -33,7 +33,16 @@ COMMAND gets these environment variables:
     POST /start?node=NAME|all        starts stopped nodes and waits until ready
 
 If the node at CONDUCTOR_SERVER_URL is the leader, it transfers leadership
-before the leader is killed.`,
+before the leader is killed.
+
+With --secure, the cluster uses TLS, requires a token and encrypts its data.
+CONDUCTOR_SERVER_URL is then an https:// URL, and COMMAND also gets:
+  PAWL_TOKEN, CONDUCTOR_AUTH_KEY, CONDUCTOR_AUTH_SECRET
+      the token of an account with the role admin
+  PAWL_CA_FILE, SSL_CERT_FILE, REQUESTS_CA_BUNDLE, CURL_CA_BUNDLE,
+  NODE_EXTRA_CA_CERTS
+      the cluster's CA. Some tools then trust no other CA, so download
+      dependencies before you start the sandbox.`,
 		Example: "  pawl sandbox -- go test ./workers\n  pawl sandbox -- sh -c 'make load & sleep 5; curl -X POST \"$PAWL_FAULTS/kill?node=leader\"; wait'",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,23 +55,27 @@ before the leader is killed.`,
 			if _, err := exec.LookPath(args[0]); err != nil {
 				return &usageError{err}
 			}
-			return runSandbox(cmd, nodes, args)
+			return runSandbox(cmd, nodes, secure, args)
 		},
 	}
 	c.Flags().SetInterspersed(false) // what follows the command is the command's
 	c.Flags().IntVar(&nodes, "nodes", nodes, "number of nodes: 1, 3 or 5")
+	c.Flags().BoolVar(&secure, "secure", false, "enable TLS, access control and encryption at rest")
 	return c
 }
 
 // sandboxStart bounds the time until all nodes of a sandbox serve.
 const sandboxStart = time.Minute
 
-func runSandbox(cmd *cobra.Command, nodes int, args []string) error {
+func runSandbox(cmd *cobra.Command, nodes int, secure bool, args []string) error {
 	dir, err := os.MkdirTemp("", "pawl-sandbox-")
 	if err != nil {
 		return err
 	}
 	f, err := fleet.New(dir, nodes, "fast")
+	if err == nil && secure {
+		err = f.Secure()
+	}
 	if err != nil {
 		return err
 	}
@@ -93,11 +106,15 @@ func lend(cmd *cobra.Command, f *fleet.Fleet, args []string) error {
 		return err
 	}
 	defer faults.Close()
+	login, err := sandboxCredentials(ctx, f)
+	if err != nil {
+		return err
+	}
 
 	c := exec.CommandContext(cmd.Context(), args[0], args[1:]...)
 	c.Stdin, c.Stdout, c.Stderr = cmd.InOrStdin(), bare(cmd.OutOrStdout()), bare(cmd.ErrOrStderr())
-	c.Env = append(os.Environ(), "PAWL_ADDR="+strings.Join(f.Addresses(), ","),
-		"CONDUCTOR_SERVER_URL=http://"+faults.Entry.Client+"/api", "PAWL_FAULTS=http://"+faults.Addr)
+	c.Env = append(append(f.Environment(), login...), "PAWL_ADDR="+strings.Join(f.Addresses(), ","),
+		"CONDUCTOR_SERVER_URL="+f.URL(faults.Entry.Client)+"/api", "PAWL_FAULTS=http://"+faults.Addr)
 	c.Cancel = func() error { return c.Process.Signal(syscall.SIGTERM) }
 	c.WaitDelay = fleet.StopWithin
 	return endOf(args[0], c.Run())

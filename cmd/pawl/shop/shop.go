@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"slices"
 	"sync"
 
@@ -31,16 +32,23 @@ const kept = 2_500
 // Shop is the example on one cluster.
 type Shop struct {
 	client *pawl.Client
+	http   *http.Client
 	rest   string // address of the REST API, which receives task logs
 }
 
 // Open registers the example. If the cluster already has the example, Open preserves it, including any user changes.
-func Open(ctx context.Context, addresses []string) (*Shop, error) {
-	c, err := pawl.Dial(ctx, pawl.WithAddresses(addresses...), pawl.WithLogger(slog.New(slog.DiscardHandler)))
+// The options select the cluster and the credentials, and restAddress is the node that receives task logs.
+func Open(ctx context.Context, restAddress string, opts ...pawl.Option) (*Shop, error) {
+	opts = append(slices.Clip(opts), pawl.WithLogger(slog.New(slog.DiscardHandler)))
+	restClient, err := pawl.NewHTTPClient(opts...)
 	if err != nil {
 		return nil, err
 	}
-	s := &Shop{client: c, rest: "http://" + addresses[0] + "/api"}
+	c, err := pawl.Dial(ctx, opts...)
+	if err != nil {
+		return nil, err
+	}
+	s := &Shop{client: c, http: restClient, rest: "http://" + restAddress + "/api"}
 	if _, err = c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: orders.Name}); errors.Is(err, pawl.ErrNotFound) {
 		err = s.register(ctx)
 	}

@@ -124,7 +124,7 @@ func (s *Shop) log(ctx context.Context, t *task, format string, args ...any) {
 		return
 	}
 	req.Close = true // an idle connection that was never used would delay its node's shutdown
-	if res, err := http.DefaultClient.Do(req); err == nil {
+	if res, err := s.http.Do(req); err == nil {
 		_ = res.Body.Close() // the body is empty
 	}
 }

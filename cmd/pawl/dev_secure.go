@@ -1,0 +1,129 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/keyring/keydir"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/syncx"
+)
+
+const (
+	// devAccount is the administrator's account of "pawl dev --secure".
+	devAccount = "dev-admin"
+	// devTokenFile, in the data directory, keeps the account's token the same across restarts.
+	devTokenFile = "admin.token"
+	// devSecureTimeout limits the wait until the nodes of an existing data directory require their new key.
+	devSecureTimeout = time.Minute
+	devSecurePoll    = 20 * time.Millisecond
+)
+
+// devKeyDirectory returns the absolute path of the key directory, or "" without --secure. It creates the
+// directory in the data directory, or else in a temporary directory, which remove deletes.
+func devKeyDirectory(f devFlags) (dir string, remove func(), err error) {
+	remove = func() {}
+	if f.data == "" {
+		if !f.secure {
+			return "", remove, nil
+		}
+		if dir, err = os.MkdirTemp("", "pawl-dev-keys-"); err != nil {
+			return "", remove, err
+		}
+		remove = func() { _ = os.RemoveAll(dir) } // The keys protect nothing after the exit.
+	} else {
+		if dir, err = filepath.Abs(filepath.Join(f.data, "keys")); err != nil {
+			return "", remove, err
+		}
+		switch exists := errors.Is(keydir.CheckUnused(dir), fs.ErrExist); {
+		case exists && !f.secure:
+			return "", remove, usagef("data: %s belongs to a secure cluster; pass --secure", f.data)
+		case exists:
+			return dir, remove, nil
+		case !f.secure:
+			return "", remove, nil
+		}
+	}
+	_, err = keydir.Create(dir, nil)
+	return dir, remove, err
+}
+
+// devCredentials enforces access control on a secure development cluster, and returns the credentials of
+// its administrator. The result is zero for an open cluster.
+func devCredentials(ctx context.Context, f devFlags, addresses string) (credentials, error) {
+	if f.keys == "" {
+		return credentials{}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, devSecureTimeout)
+	defer cancel()
+	admin := credentials{CAFile: filepath.Join(f.keys, keyring.CAFile)}
+	root, err := credentials{Keys: f.keys, CAFile: admin.CAFile, root: true}.dial(ctx, addresses)
+	if err != nil {
+		return admin, err
+	}
+	defer root.Close()
+	if err := enforceAccess(ctx, root); err != nil {
+		return admin, fmt.Errorf("enforce access control: %w", err)
+	}
+	saved := filepath.Join(f.data, devTokenFile)
+	if text, err := os.ReadFile(saved); err == nil && f.data != "" {
+		admin.Token = strings.TrimSpace(string(text))
+		if c, err := admin.dial(ctx, addresses); err == nil {
+			c.Close()
+			return admin, nil
+		}
+	}
+	issued, err := issueAdminToken(ctx, root, devAccount)
+	if admin.Token = issued.GetSecret(); err != nil || f.data == "" {
+		return admin, err
+	}
+	return admin, os.WriteFile(saved, []byte(admin.Token+"\n"), 0o600)
+}
+
+func (c credentials) dial(ctx context.Context, addresses string) (*pawl.Client, error) {
+	opts, err := c.options(addresses)
+	if err != nil {
+		return nil, err
+	}
+	return pawl.Dial(ctx, append(opts, quiet)...)
+}
+
+// enforceAccess waits until the cluster requires its key. A cluster that ran without a key before is
+// then still open, so enforceAccess also changes its mode.
+func enforceAccess(ctx context.Context, root *pawl.Client) error {
+	for {
+		state, err := root.Access().GetLoginOptions(ctx, &apiv1.GetLoginOptionsRequest{})
+		if err != nil {
+			return err
+		}
+		if state.KeyRequired {
+			if state.Mode != apiv1.AccessMode_ACCESS_MODE_ENFORCED {
+				_, err = root.Access().SetMode(ctx, &apiv1.SetModeRequest{Mode: apiv1.AccessMode_ACCESS_MODE_ENFORCED, Force: true})
+			}
+			return err
+		}
+		if !syncx.Sleep(ctx, devSecurePoll) {
+			return ctx.Err()
+		}
+	}
+}
+
+// issueAdminToken creates or updates an account with the role admin, and issues a token for it.
+func issueAdminToken(ctx context.Context, root *pawl.Client, account string) (*apiv1.IssueTokenResponse, error) {
+	if _, err := root.Access().PutAccount(ctx, &apiv1.PutAccountRequest{Name: account, Roles: []string{"admin"}}); err != nil {
+		return nil, fmt.Errorf("create the account %s: %w", account, err)
+	}
+	issued, err := root.Access().IssueToken(ctx, &apiv1.IssueTokenRequest{Account: account})
+	if err != nil {
+		return nil, fmt.Errorf("issue a token for %s: %w", account, err)
+	}
+	return issued, nil
+}
