@@ -65,6 +65,8 @@ type fakeNode struct {
 	members []*apiv1.Member
 	// cluster is the id in its status. Like a server of release 0.2.0, it ignores the id in requests.
 	cluster string
+	// authorize returns the error for a request that the node refuses.
+	authorize func(*http.Request) error
 
 	mu     sync.Mutex
 	leader string
@@ -95,6 +97,12 @@ func (n *network) node(t *testing.T, addr string, script func(*fakeNode)) *fakeN
 	f.server = &http.Server{Protocols: protocols, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if l := f.leading(); l != "" {
 			w.Header().Set(leaderHeader, l)
+		}
+		if f.authorize != nil {
+			if err := f.authorize(r); err != nil {
+				_ = connect.NewErrorWriter().Write(w, r, err)
+				return
+			}
 		}
 		mux.ServeHTTP(w, r)
 	})}

@@ -114,7 +114,7 @@ is not primary.`,
 	}, rotationStep{
 		past: "promoted", change: (*keydir.Contents).Promote,
 		advice: map[keydir.Kind]string{
-			keydir.ClusterKey: "Copy the directory to every node. When \"pawl cluster status\" shows the key as\nprimary on all nodes, run \"pawl keys retire\".",
+			keydir.ClusterKey: "Copy the directory to every node. When \"pawl cluster status\" shows that the old\nkey is safe to retire, run \"pawl keys retire\".",
 			keydir.CA:         "Copy the directory to every node, and then run \"pawl keys retire --ca\".",
 		},
 	})
@@ -130,10 +130,10 @@ from "pawl keys list". It is optional if only one key is not primary.`,
 	}, rotationStep{
 		past: "retired", change: (*keydir.Contents).Retire,
 		advice: map[keydir.Kind]string{
-			keydir.ClusterKey: `Warning: older backups, the secrets in them, and stopped nodes may still need
-this key. Save a node's current cluster.key, and keep it as long as those backups.
-Check that "pawl doctor" reports no problems, and then copy the directory to every
-node. If the key was leaked, also rotate the CA.`,
+			keydir.ClusterKey: `Warning: older backups, secrets and stopped nodes may still need this key.
+"pawl backup list STORE" shows the keys that backups need.
+When "pawl cluster status" shows that the key is safe to retire, copy the
+directory to every node. If the key was leaked, also rotate the CA.`,
 			keydir.CA: "Copy the directory to every node, and the new ca.pem to every client.",
 		},
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/keyring"
 	"github.com/pawlhq/pawl/keyring/keydir"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -46,6 +47,22 @@ func (c *Cluster) RootToken() string {
 		c.t.Fatalf("sdktest: %v", err)
 	}
 	return ring.RootToken(time.Now())
+}
+
+// Token creates an account with a role, and returns a token for it. Patterns restrict the role to some
+// queues, definitions or events. Use it to test a program with the permissions that it has in production.
+func (c *Cluster) Token(account, role string, patterns ...string) string {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	if _, err := c.Client.Access().PutAccount(ctx, &apiv1.PutAccountRequest{Name: account, Roles: []string{role}, Patterns: patterns}); err != nil {
+		c.t.Fatalf("sdktest: create the account %s: %v", account, err)
+	}
+	issued, err := c.Client.Access().IssueToken(ctx, &apiv1.IssueTokenRequest{Account: account, NoExpiry: true}) // Advance may skip years.
+	if err != nil {
+		c.t.Fatalf("sdktest: issue a token for %s: %v", account, err)
+	}
+	return issued.Secret
 }
 
 // URL returns the base URL of a node: https://host:port for a secure cluster, and http://host:port otherwise.
