@@ -49,7 +49,7 @@ var floors = map[string][]string{
 	"builtin/web":     {"charset"},
 	"builtin/broker":  {"fsm/def", "builtin/web"},
 	"builtin":         {"keyring", "fsm/access", "redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
-	"transport":       {"keyring", "fsm/access", "redact", "charset", "meter", "transport/document", "transport/conductor", "transport/trial", "fsm", "fsm/def", "proto/gen"},
+	"transport":       {"keyring", "fsm/access", "redact", "charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "proto/gen"},
 
 	"cluster/journal":     {"fsm"},
 	"cluster/wire":        {"fsm"},
@@ -98,7 +98,7 @@ var floors = map[string][]string{
 	"cmd/pawl/ports":  nil,
 	"cmd/pawl/server": {"cluster/journal", "keyring", "fsm/access", "cluster/archive", "cluster/clock", "charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"fsm/access", "backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
-	"cmd/pawl":        {"keyring", "fsm/access", "backup", "backup/store", "charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "fsm/search", "cluster/guard", "transport/document"},
+	"cmd/pawl":        {"keyring", "fsm/access", "backup", "backup/store", "charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
 }
 
 // testOnly lists what test files may import besides.

@@ -284,6 +284,7 @@ type Deps struct {
 	// KeyRequired reports whether the node requires the cluster key, which it knows before State does.
 	KeyRequired func() bool
 	// VerifyJWT returns the caller of a JWT. An error for which fsm.Definite is true means that the issuer is unreachable.
+	// If it is nil, the server verifies JWTs with package oidc.
 	VerifyJWT func(ctx context.Context, p *access.Policy, token string) (*access.Caller, error)
 	// PeerFindings returns Server.AccessFindings of every other node by node name, and the names of those that did not respond.
 	PeerFindings func(ctx context.Context) (findings map[string][]byte, unreached []string)

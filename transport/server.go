@@ -17,6 +17,7 @@ import (
 	"github.com/pawlhq/pawl/meter"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	"github.com/pawlhq/pawl/transport/conductor"
+	"github.com/pawlhq/pawl/transport/oidc"
 )
 
 const (
@@ -54,6 +55,7 @@ const (
 type Server struct {
 	deps    Deps
 	gate    *gate
+	issuers *oidc.Issuers
 	waiters *waiters
 	router  *router
 	rest    *conductor.API
@@ -83,6 +85,10 @@ func New(d Deps) *Server {
 		trials: make(chan struct{}, maxTrials), uploads: newBudget()}
 	if d.After == nil {
 		s.deps.After = time.After
+	}
+	s.issuers = oidc.NewIssuers(time.Now, d.Log)
+	if d.VerifyJWT == nil {
+		s.deps.VerifyJWT = s.verifyJWT
 	}
 	s.gate = newGate(&s.deps)
 	s.waiters = newWaiters(s.gate, s.past)
@@ -115,6 +121,7 @@ func (s *Server) services() []service {
 		serviceOf(apiv1connect.NewRetentionServiceHandler)(&retention{s}),
 		serviceOf(apiv1connect.NewAccessServiceHandler)(&accessService{s}),
 		serviceOf(apiv1connect.NewAuditServiceHandler)(&auditService{s}),
+		serviceOf(apiv1connect.NewProviderServiceHandler)(&providers{s}),
 	}
 }
 
@@ -127,6 +134,7 @@ func (s *Server) routes() {
 	for _, path := range []string{"/webhooks/{name}", "/webhook/{name}", "/api/webhook/{name}"} { // ours, and Conductor's
 		s.Mount("POST "+path, http.HandlerFunc(s.deliver))
 	}
+	s.mountLogins()
 	s.Mount("GET /livez", http.HandlerFunc(s.livez))
 	s.Mount("GET /readyz", http.HandlerFunc(s.readyz))
 }

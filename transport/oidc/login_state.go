@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// loginTimeout is the time that a person has to sign in at the provider.
-	loginTimeout = 10 * time.Minute
+	// LoginTimeout is the time that a person has to sign in at the provider.
+	LoginTimeout = 10 * time.Minute
 	// codeTimeout is the time that the CLI has to exchange its code.
 	codeTimeout = time.Minute
 	// maxReturnBytes keeps the login cookie below the 4,096 bytes that browsers store.

@@ -38,6 +38,8 @@ type Logins struct {
 	Policy func(ctx context.Context) (*access.Policy, error)
 	// Decrypt returns the plain text of a client secret.
 	Decrypt func(name, encrypted string) (string, error)
+	// Authenticate returns nil if a well-formed token is valid.
+	Authenticate func(ctx context.Context, token string) error
 	// Issue stores a token for LoginLifetime, on behalf of the person whom the request has authenticated.
 	Issue func(r *http.Request, token access.Token) error
 	// MaxGroups is the number of groups that a stored token can have.
@@ -78,10 +80,10 @@ func (l *Logins) start(w http.ResponseWriter, r *http.Request, to destination) (
 	}
 	s := &loginState{
 		Provider: i.config.Name, Issuer: i.fingerprint(), State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(),
-		RedirectURL: callback.String(), Expires: l.Issuers.now().Add(loginTimeout).UnixMilli(), destination: to,
+		RedirectURL: callback.String(), Expires: l.Issuers.now().Add(LoginTimeout).UnixMilli(), destination: to,
 	}
 	if next, err = i.authorizationURL(r.Context(), s); err == nil {
-		setCookie(w, loginCookie, s.encrypt(l.Keys.Ring(), cookiePurpose), loginTimeout)
+		setCookie(w, loginCookie, s.encrypt(l.Keys.Ring(), cookiePurpose), LoginTimeout)
 	}
 	return next, err
 }

@@ -45,6 +45,11 @@ func newCluster(t *testing.T, p access.Provider) *cluster {
 			Issuers: NewIssuers(c.now, slog.New(slog.DiscardHandler)), Keys: keyring.NewSource(c.ring), MaxGroups: 64,
 			Policy:  func(context.Context) (*access.Policy, error) { return c.policy(), nil },
 			Decrypt: func(name, encrypted string) (string, error) { return strings.TrimPrefix(encrypted, name+":"), nil },
+			Authenticate: func(_ context.Context, token string) error {
+				credential, _ := access.ParseToken(token)
+				_, err := c.policy().Authenticate(credential, c.now().UnixMilli())
+				return err
+			},
 			Issue: func(_ *http.Request, token access.Token) error {
 				c.change(func(x *access.Contents) { x.Tokens = append(x.Tokens, token) })
 				return nil
@@ -237,7 +242,7 @@ func TestTamperedLoginIsRefused(t *testing.T) {
 		{"wrong state", "has expired", func(p *pendingLogin) { p.setParameter("state", "other") }},
 		{"no cookie", "has expired", func(p *pendingLogin) { p.cookie = "" }},
 		{"cookie of another login", "has expired", func(p *pendingLogin) { p.cookie = p.c.signIn("bob", "").cookie }},
-		{"late", "has expired", func(p *pendingLogin) { p.c.advance(loginTimeout) }},
+		{"late", "has expired", func(p *pendingLogin) { p.c.advance(LoginTimeout) }},
 		{"wrong nonce", "nonce does not match", func(p *pendingLogin) { p.editState(func(s *loginState) { s.Nonce = "other" }) }},
 		{"wrong verifier", "refused the code", func(p *pendingLogin) { p.editState(func(s *loginState) { s.Verifier = oauth2.GenerateVerifier() }) }},
 		{"code of another login", "refused the code", func(p *pendingLogin) { p.setParameter("code", p.c.signIn("bob", "").callback.Query().Get("code")) }},

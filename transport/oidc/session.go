@@ -27,15 +27,10 @@ func (l *Logins) session(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	token := strings.TrimSpace(request.Token)
-	credential, ok := access.ParseToken(token)
-	if !ok {
+	if _, ok := access.ParseToken(token); !ok {
 		return errors.New(`the token is malformed; a token has the form pawl_ID_SECRET, and "pawl token create" prints one`)
 	}
-	policy, err := l.Policy(r.Context())
-	if err != nil {
-		return err
-	}
-	if _, err := policy.Authenticate(credential, l.Issuers.now().UnixMilli()); err != nil {
+	if err := l.Authenticate(r.Context(), token); err != nil {
 		return err
 	}
 	setCookie(w, SessionCookie, token, LoginLifetime)
