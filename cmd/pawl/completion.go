@@ -151,7 +151,7 @@ func flagOffers(cmd *cobra.Command, name string) offers {
 		return fixedOffers("debug", "info", "warn", "error")
 	case "nodes", "expect":
 		return fixedOffers("1", "3", "5")
-	case "definition", "queue", "event", "role":
+	case "definition", "queue", "event", "role", "provider":
 		return registryOffers(name)
 	case "subject", "as":
 		return fromCluster(subjectOffers)

@@ -15,7 +15,7 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// effectOnAccess is effectOfRequest for accounts, tokens, roles and bindings.
+// effectOnAccess is effectOfRequest for accounts, tokens, roles, providers and bindings.
 func effectOnAccess(ctx context.Context, c *pawl.Client, req proto.Message) (string, error) {
 	switch r := req.(type) {
 	case *apiv1.PutAccountRequest:
@@ -41,6 +41,10 @@ func effectOnAccess(ctx context.Context, c *pawl.Client, req proto.Message) (str
 		res, err := c.Access().ListBindings(ctx, &apiv1.ListBindingsRequest{})
 		bound := slices.DeleteFunc(res.GetBindings(), func(b *apiv1.Binding) bool { return b.Role != r.Name })
 		return "delete role " + r.Name + " and " + count(len(bound), "binding"), cmp.Or(wellFormed(&fsm.DeleteRole{Name: r.Name}), missing, err)
+	case *apiv1.PutProviderRequest:
+		return wouldPutProvider(ctx, c, r.Source)
+	case *apiv1.DeleteProviderRequest:
+		return wouldDeleteProvider(ctx, c, r.Name)
 	case *apiv1.PutBindingRequest:
 		return wouldGrant(ctx, c, r.Binding)
 	case *apiv1.DeleteBindingRequest:

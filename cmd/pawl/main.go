@@ -70,6 +70,7 @@ For the codes 64 to 74, see "pawl server --help".`,
 	root.AddCommand(newContext(g))
 	root.AddCommand(newInit(g), newKeys(g))
 	root.AddCommand(newWhoAmI(g), newCan(g), newAccount(g), newToken(g), newRole(g), newGrant(g), newUngrant(g), newAccess(g), newAudit(g))
+	root.AddCommand(newLogin(g), newLogout(g), newProvider(g))
 	attachLookups(g, root)
 	attachPayloadKeys(root)
 	attachAliases(root)

@@ -53,6 +53,9 @@ func registeredNames(ctx context.Context, c *pawl.Client, noun string) ([]string
 	case "account":
 		res, err := c.Access().ListAccounts(ctx, &apiv1.ListAccountsRequest{})
 		return distinct(res.GetAccounts(), (*apiv1.Account).GetName), err
+	case "provider":
+		res, err := c.Providers().List(ctx, &apiv1.ListProvidersRequest{})
+		return distinct(res.GetProviders(), (*apiv1.Provider).GetName), err
 	case "role":
 		res, err := c.Access().ListRoles(ctx, &apiv1.ListRolesRequest{})
 		return distinct(res.GetRoles(), (*apiv1.Role).GetName), err

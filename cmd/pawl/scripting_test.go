@@ -164,6 +164,8 @@ const tourOfAccessCommands = `whoami; access status; access report; !access open
 !token create mailer --ttl never; token list; !token revoke --subject mailer
 !role put auditor audit.read; role list; role get auditor; !grant auditor mailer; grant list; can audit.read --as mailer
 !ungrant auditor mailer; !role delete auditor; !account delete mailer
+!provider put $provider; provider get sso; provider list; !provider delete sso
+!login $url --keys $keys --context tour; !logout --context tour
 audit list; audit verify; audit status; !audit sink --remove`
 
 // besideTheTour maps each command that tourOfCommands omits to the reason.
@@ -202,7 +204,12 @@ func TestEveryCommandPrintsOneDocumentAndChangesHaveADryRun(t *testing.T) {
 		}
 	}
 	tour(d, tourOfCommands)
-	t.Run("secure", func(t *testing.T) { tour(newSecureDesk(t), tourOfAccessCommands) })
+	t.Run("secure", func(t *testing.T) {
+		d := newSecureDesk(t)
+		d.vars["url"], d.vars["keys"] = d.cluster.URL(0), d.cluster.KeyDirectory()
+		d.vars["provider"] = write(t, "sso.yaml", "name: sso\nclient_id: pawl\nissuer: "+d.cluster.URL(0))
+		tour(d, tourOfAccessCommands)
+	})
 	eachCommand(root, func(c *cobra.Command) {
 		if c.HasAvailableSubCommands() {
 			d.document(strings.TrimPrefix(c.CommandPath(), "pawl"))
