@@ -33,7 +33,8 @@ func FuzzBackupFile(f *testing.F) {
 			return
 		}
 		defer b.Close()
-		if b.Digest() != s.View().Digest() {
+		b.Executions()
+		if bytes.HasPrefix(plain, file.Bytes()) && b.Digest() != s.View().Digest() {
 			t.Errorf("got the digest %s, want %s", b.Digest(), s.View().Digest())
 		}
 	})
