@@ -52,6 +52,11 @@ func (r rest) Change(ctx context.Context, id fsm.RequestID, body fsm.Body) (_ fs
 	return r.s.propose(ctx, byREST, proposal{id: id, body: body})
 }
 
+// AwaitMembers implements conductor.Changes.
+func (r rest) AwaitMembers(ctx context.Context, index uint64) []string {
+	return r.s.awaitMembers(ctx, index)
+}
+
 // Parsed refuses a definition with scripts that no engine can parse.
 func (r rest) Parsed(ctx context.Context, source []byte, mayBeEmpty bool) error {
 	return r.s.parsed(ctx, source, mayBeEmpty)

@@ -181,6 +181,28 @@ that the tests of Conductor and of its clients require. Each row that is marked 
 description of Conductor, not from Pawl's code. This page is generated from them; do not edit it.
 `
 
+// accessControl is the last section of the page. A raw string cannot contain a backtick, so ´ stands for it.
+const accessControl = `
+## Access control
+
+[Coming from Conductor](from-conductor.md#authentication) maps applications, roles and grants to Pawl's accounts. The tests in
+´transport/conductor´ and the four SDK suites verify these routes.
+
+| Request | Result |
+|---|---|
+| ´POST /api/token´ | Returns the key and the secret joined into one token, which is valid as long as the key. The status is 401 only if the pair is known to be wrong, and 200 while there is no leader. |
+| ´GET /api/token/userInfo´ | Returns the caller, with Pawl's role names. |
+| Any route without a valid token | 401, with the ´error´ ´INVALID_TOKEN´ or ´EXPIRED_TOKEN´ |
+| Any route without its permission | 403, with the ´error´ ´ACCESS_DENIED´ |
+| ´/api/applications´, with access keys, roles and tags | Supported. A cluster without a cluster key returns 409. |
+| Tags of an unknown application | 200 with a ´Warning´ header, because the tests of the Go SDK require success. Nothing is stored. |
+| ´USER´, ´APPLICATION_MANAGER´ and other roles without an equivalent | 400 |
+| A grant whose target id contains ´*´ or a colon | 400, so that a name never becomes a pattern |
+| A grant of ´READ´, ´CREATE´, ´UPDATE´ or ´DELETE´, for another target type, or to a person, group or role | 501. Nothing is stored, even if the request also lists ´EXECUTE´. |
+| Removing a grant that another role or pattern also provides | 200 with a ´Warning´ header |
+| ´/api/users´, ´/api/groups´, ´/api/roles´ | 501 |
+`
+
 // render writes the page.
 func render(all map[int]*shown, more []shown) (string, error) {
 	var b strings.Builder
@@ -217,7 +239,7 @@ func render(all map[int]*shown, more []shown) (string, error) {
 	for _, s := range more {
 		fmt.Fprintf(&b, "| %s | %s | `%s` |\n", sentence(s.given), s.verdict(), s.test)
 	}
-	return b.String(), nil
+	return b.String() + strings.ReplaceAll(accessControl, "´", "`"), nil
 }
 
 func row(n int, s *shown) (string, error) {

@@ -4,11 +4,9 @@ package conductor
 // behind, and what to use instead.
 var missing = map[string]string{
 	"human":         "Forms and assignments are served by pawl.api.v1.HumanService: a HUMAN task ends by POST /api/tasks/{workflowId}/{taskRefName}/{status}",
-	"users":         noAccess,
-	"groups":        noAccess,
-	"applications":  noAccess,
-	"roles":         noAccess,
-	"auth":          noAccess,
+	"users":         noPeople,
+	"groups":        noPeople,
+	"roles":         "Roles are managed with pawl role, and granted with pawl grant",
 	"gateway":       "There is no gateway: call POST /api/workflow/execute/{name}/{version}",
 	"global_schema": "There is one set of schemas: /api/schema",
 	"prompts":       "There is no store for prompts: write them into the input of a task",
@@ -22,7 +20,7 @@ var missing = map[string]string{
 	"limits":        "There are no account limits",
 }
 
-const noAccess = "There is no access control: every caller may do everything"
+const noPeople = "Users and groups come from an identity provider: grant them roles with pawl grant"
 
 const (
 	noAgents      = "There are no agent endpoints: an agent is a workflow, which you start with POST /api/workflow/{name}"

@@ -12,20 +12,6 @@ type Health struct {
 	Suppressed []string `json:"suppressedHealthResults"`
 }
 
-// Token is what clients send with their calls. Here it opens nothing and closes nothing.
-type Token struct {
-	Token string `json:"token"`
-}
-
-// User is who a token stands for.
-type User struct {
-	ID              string   `json:"id"`
-	Name            string   `json:"name"`
-	Roles           []string `json:"roles"`
-	Groups          []string `json:"groups"`
-	ApplicationUser bool     `json:"applicationUser"`
-}
-
 func adminRoutes() []route {
 	repair := "Return true if the workflow exists; workflows never need repair"
 	return []route{
@@ -34,9 +20,6 @@ func adminRoutes() []route {
 		{method: "GET", path: "/actuator/info", about: "Get the server's name and version, in the format of Spring Boot Actuator", does: does((*API).springInfo), tells: SpringInfo{}},
 		{method: "GET", path: "/version", about: "Get the server version", does: does((*API).version), tells: plain("")},
 		{method: "GET", path: "/api-docs", about: "Get this OpenAPI document", does: does((*API).apiDocs), tells: Object{}},
-		{method: "POST", path: "/token", about: "Get a token: any credentials are accepted, because there is no access control",
-			does: does((*API).token), tells: Token{}},
-		{method: "GET", path: "/token/userInfo", about: "Get the current user", does: does((*API).userInfo), tells: User{}},
 		{method: "GET", path: "/admin/config", about: "Get the node's version, address and counters", does: does((*API).config), tells: map[string]any{}},
 		{method: "GET", path: "/admin/task/{taskType}", about: "List open tasks of a type",
 			query: []param{number("start", 0, 0, fsm.MaxStart), number("count", 100, 1, fsm.MaxSearch)}, does: does((*API).openTasks), tells: []Task{}},
@@ -89,15 +72,6 @@ func (a *API) springInfo(*call) (any, error) {
 func (a *API) version(*call) (any, error) { return plain(a.deps.Version), nil }
 
 func (a *API) apiDocs(*call) (any, error) { return Payload(a.document), nil }
-
-// openToken is the one token there is. Nodes that never met take it from each other.
-const openToken = "open"
-
-func (a *API) token(*call) (any, error) { return Token{Token: openToken}, nil }
-
-func (a *API) userInfo(*call) (any, error) {
-	return User{ID: "anonymous", Name: "anonymous", Roles: []string{}, Groups: []string{}}, nil
-}
 
 func (a *API) config(*call) (any, error) {
 	return map[string]any{"version": a.deps.Version, "node": a.deps.Node(), "lateTaskUpdates": a.late.Load()}, nil

@@ -22,6 +22,9 @@ type Changes interface {
 	// DeleteTree deletes an execution with all of its descendants. With force it first terminates
 	// those that are running.
 	DeleteTree(ctx context.Context, requestID fsm.RequestID, root fsm.ExecID, force bool) error
+	// AwaitMembers waits briefly until the other nodes have applied a log index, and returns the names of
+	// those that have not.
+	AwaitMembers(ctx context.Context, index uint64) []string
 	// Parsed refuses a workflow definition with scripts that no engine can parse.
 	Parsed(ctx context.Context, source []byte, mayBeEmpty bool) error
 	// Warnings lists the probable mistakes in a command that is about to be proposed.
@@ -80,6 +83,8 @@ type Gate interface {
 	Authenticate(ctx context.Context, token string) (*access.Caller, error)
 	// Policy returns a policy that includes every change that was acknowledged before the call.
 	Policy(ctx context.Context) (*access.Policy, error)
+	// LocalPolicy returns the node's policy, which includes every change that this node has acknowledged.
+	LocalPolicy() *access.Policy
 	// Allows reports whether the caller has a permission in the current mode. An empty name means any name.
 	Allows(ctx context.Context, p access.Permission, name string) bool
 	// Require refuses a caller for which Allows is false, and records the refusal.

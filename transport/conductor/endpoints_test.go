@@ -49,7 +49,7 @@ const refused = `
 GET /tasks/externalstoragelocation /tasks/external-storage-location /workflow/externalstoragelocation /workflow/external-storage-location
 GET /secrets/clearLocalCache /event/queue/config /admin/redisUsage /workflow/{}/size
 POST /workflow/test/sync /workflow/document-store/upload /metadata/workflow-importer/import-bpm /event/queue/connectivity
-GET /human/tasks/{} /users /groups /applications /roles /auth/authorization/{}/{} /gateway/config/auth /prompts /registry/service /integrations /limits
+GET /human/tasks/{} /users /groups /roles /gateway/config/auth /prompts /registry/service /integrations /limits
 GET /agent/executions /skills /providers/status /global_schema /external/postgres/{}
 POST /files
 `

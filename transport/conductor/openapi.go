@@ -33,10 +33,13 @@ func openAPI(routes []route, version string) []byte {
 		paths["/api"+r.path][strings.ToLower(r.method)] = d.operation(&r)
 	}
 	raw, err := json.Marshal(jsonObject{
-		"openapi":    "3.0.3",
-		"info":       jsonObject{"title": "Conductor's REST API, served by Pawl", "version": version},
-		"paths":      paths,
-		"components": jsonObject{"schemas": d.schemas},
+		"openapi": "3.0.3",
+		"info":    jsonObject{"title": "Conductor's REST API, served by Pawl", "version": version},
+		"paths":   paths,
+		"components": jsonObject{"schemas": d.schemas, "securitySchemes": jsonObject{"token": jsonObject{
+			"type": "apiKey", "in": "header", "name": "X-Authorization", "description": "The token from POST /api/token",
+		}}},
+		"security": []jsonObject{{"token": []string{}}, {}}, // An open cluster and the public routes need no token.
 	})
 	if err != nil {
 		panic("conductor: " + err.Error())

@@ -61,6 +61,7 @@ func table() []route {
 	return slices.Concat(taskRoutes(), logRoutes(), queueRoutes(), pollDataRoutes(),
 		workflowRoutes(), correlatedRoutes(), startRoutes(), verbRoutes(), executeRoutes(), bulkRoutes(), searchRoutes(), trialRoutes(),
 		metadataRoutes(), tagRoutes(), scheduleRoutes(), eventRoutes(), schemaRoutes(), webhookRoutes(),
+		tokenRoutes(), applicationRoutes(), accessKeyRoutes(), grantRoutes(),
 		settingRoutes(), adminRoutes(), metricRoutes(), pageRoutes(), absentRoutes())
 }
 
