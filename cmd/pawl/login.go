@@ -117,7 +117,7 @@ func (o *loginOptions) obtainToken(g *globals, cmd *cobra.Command) (token string
 	}
 	g.credentials.Keys, g.credentials.root = o.keys, true
 	err = g.call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
-		token, err = issueAdminToken(ctx, c, func(line string) { explain(g, cmd, line) })
+		token, err = issueLoginToken(ctx, c, func(line string) { explain(g, cmd, line) })
 		return err
 	})
 	return token, err

@@ -24,9 +24,9 @@ const (
 	keyPollInterval = 50 * time.Millisecond
 )
 
-// issueAdminToken creates or repairs the admin account, and returns a new token for it. The client must
+// issueLoginToken creates or repairs the admin account, and returns a new token for it. The client must
 // have a root token. notify receives messages for the person.
-func issueAdminToken(ctx context.Context, c *pawl.Client, notify func(string)) (string, error) {
+func issueLoginToken(ctx context.Context, c *pawl.Client, notify func(string)) (string, error) {
 	if err := awaitRequiredKey(ctx, c); err != nil {
 		return "", err
 	}
