@@ -8,9 +8,11 @@ import (
 	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/cluster/archive"
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/keyring"
 )
 
 // Backup is a loaded backup: State in memory, and the history in temporary files. It is not safe for
@@ -19,10 +21,13 @@ type Backup struct {
 	Info
 	// Missing lists the ranges of the log whose archived executions State requires and the backup lacks.
 	Missing []history.Range
+	// Encrypted reports whether the backup file, or the full backup in the store, was encrypted.
+	Encrypted bool
 
 	state          *fsm.State
 	history        *history.Store // nil if only State is wanted
 	minIncarnation uint8          // of a cluster that is restored from it
+	encryption     string         // the label of the file that SaveVerified has written
 }
 
 // returnsPerEntry bounds the leases that one entry returns.
@@ -30,7 +35,7 @@ const returnsPerEntry = 256
 
 // newBackup returns a backup whose history is still empty.
 func newBackup(info Info, state *fsm.State) (*Backup, error) {
-	h, err := history.Open(history.Options{})
+	h, err := history.Open(history.Options{Keys: datakey.Ephemeral()})
 	if err != nil {
 		return nil, err
 	}
@@ -112,8 +117,9 @@ func CheckDataDir(dir string) error { return cluster.CheckUnused(dir) }
 
 // Restore writes the backup into an unused data directory. Nodes that start in such directories
 // bootstrap a new cluster, whose ids and leases differ from those of the old one. Restore accepts an
-// incomplete history, and the new cluster then reports the gap.
-func (b *Backup) Restore(dir string) error {
+// incomplete history, and the new cluster then reports the gap. The directory is encrypted unless keys
+// is nil.
+func (b *Backup) Restore(dir string, keys *keyring.Source) error {
 	if err := CheckDataDir(dir); err != nil {
 		return err
 	}
@@ -124,18 +130,22 @@ func (b *Backup) Restore(dir string) error {
 	if err := b.detach(); err != nil {
 		return err
 	}
-	if err := b.restoreHistory(cluster.HistoryDir(dir)); err != nil {
+	dataKeys, err := datakey.Load(fsys, keys, nil)
+	if err != nil {
 		return err
 	}
-	return cluster.WriteSeed(fsys, b.state.View()) // last: a server refuses a history without a seed
+	if err := b.restoreHistory(cluster.HistoryDir(dir), dataKeys); err != nil {
+		return err
+	}
+	return cluster.WriteSeed(fsys, b.state.View(), dataKeys) // last: a server refuses a history without a seed
 }
 
-func (b *Backup) restoreHistory(dir string) error {
+func (b *Backup) restoreHistory(dir string, keys *datakey.Keys) error {
 	v := b.state.View()
 	if v.LastLeft() == 0 {
 		return nil
 	}
-	h, err := history.Open(history.Options{Dir: dir})
+	h, err := history.Open(history.Options{Dir: dir, Keys: keys})
 	if err != nil {
 		return err
 	}

@@ -21,14 +21,14 @@ func FuzzBackupFile(f *testing.F) {
 	s := fsm.New(0)
 	s.Apply(1, &fsm.Entry{Time: 1, Commands: []*fsm.Command{{Body: &fsm.PutTaskType{Source: []byte(`{"name":"a"}`)}}}})
 	var file bytes.Buffer
-	if err := write(&file, Info{Cluster: "c"}, s.View(), nil); err != nil {
+	if err := write(&file, firstLine{Info: Info{Cluster: "c"}}, s.View(), nil); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(file.Bytes())
 	f.Add(append(bytes.Clone(file.Bytes()), "\xff\xff\xff\xff\x7fpart"...))
 	f.Add([]byte(`{"pawl_backup":2}` + "\n"))
 	f.Fuzz(func(t *testing.T, plain []byte) {
-		b, err := Read(gzipSeed(plain))
+		b, err := Read(gzipSeed(plain), Keys{})
 		if err != nil {
 			return
 		}

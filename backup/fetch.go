@@ -46,21 +46,30 @@ func (r *recordingReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// fetch passes an object to read. An error of read becomes a *damagedError, unless the store or this
-// machine caused it.
-func fetch(ctx context.Context, src store.Store, name string, read func(io.Reader) error) error {
+// fetch passes the plaintext of an object to read. An error of read becomes a *damagedError, unless the
+// store, this machine or a missing key caused it.
+func (l *loader) fetch(ctx context.Context, name string, read func(io.Reader) error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	body, err := src.Get(ctx, name)
+	body, err := l.src.Get(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer body.Close()
 	r := &recordingReader{r: body}
-	switch err = read(r); {
+	plaintext, encrypted, err := l.keys.decrypt(r)
+	if err == nil && !encrypted && (store.Object{Name: name}).Encryption() != "" {
+		err = errors.New("it has no encryption header")
+	}
+	if err == nil {
+		err = read(plaintext)
+	}
+	switch {
 	case err == nil, errors.As(err, new(*localError)):
 		return err
+	case IsMissingKey(err):
+		return fmt.Errorf("%s: %w", name, err)
 	case r.err != nil:
 		return fmt.Errorf("read %s: %w", name, r.err)
 	}

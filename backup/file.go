@@ -23,6 +23,7 @@ import (
 
 // A backup file is a gzip stream of one line of JSON (Info), State in the format of a snapshot, and
 // history parts, each preceded by its length. The full backups of an Uploader have no history parts.
+// An encrypted file wraps this format; see Encryptor.
 const (
 	fileFormat = 1
 	// maxInfoBytes bounds the first line of a file that may not be a backup.
@@ -41,14 +42,15 @@ type Info struct {
 }
 
 // Write writes an uncompressed backup of v, with the executions of h that are neither deleted nor
-// expired. If h is incomplete, the error wraps an *IncompleteError.
-func Write(w io.Writer, info Info, v fsm.View, h *history.Store) error {
+// expired. If h is incomplete, the error wraps an *IncompleteError. The stream is the input of Save, which
+// encrypts it with e unless that is nil.
+func Write(w io.Writer, info Info, e *Encryptor, v fsm.View, h *history.Store) error {
 	defer h.Hold(fullTimeout)()
 	manifest := v.Manifest()
 	if err := incomplete(findMissing(h, manifest)); err != nil {
 		return fmt.Errorf("this node cannot write a complete backup: %w; \"pawl cluster members\" shows whether they are being copied", err)
 	}
-	if err := write(w, info, v, h); err != nil {
+	if err := write(w, firstLine{info, e}, v, h); err != nil {
 		return err
 	}
 	if err := incomplete(findMissing(h, manifest)); err != nil { // a block was damaged or erased
@@ -58,7 +60,7 @@ func Write(w io.Writer, info Info, v fsm.View, h *history.Store) error {
 }
 
 // write leaves the history out if h is nil.
-func write(w io.Writer, info Info, v fsm.View, h *history.Store) error {
+func write(w io.Writer, info firstLine, v fsm.View, h *history.Store) error {
 	info.Format, info.Index = fileFormat, v.Index()
 	if err := json.NewEncoder(w).Encode(info); err != nil {
 		return err
@@ -77,11 +79,16 @@ func write(w io.Writer, info Info, v fsm.View, h *history.Store) error {
 
 // Read loads a backup file. A corrupt or truncated file is an error. An incomplete history is not:
 // see Backup.Missing.
-func Read(r io.Reader) (*Backup, error) {
-	b, err := readFile(r)
+func Read(r io.Reader, keys Keys) (*Backup, error) {
+	plaintext, encrypted, err := keys.decrypt(r)
 	if err != nil {
 		return nil, err
 	}
+	b, err := readFile(plaintext)
+	if err != nil {
+		return nil, err
+	}
+	b.Encrypted = encrypted
 	if err := b.checkHistory(); err != nil {
 		return nil, errors.Join(err, b.Close())
 	}
@@ -90,8 +97,11 @@ func Read(r io.Reader) (*Backup, error) {
 
 func readFile(compressed io.Reader) (*Backup, error) {
 	z, err := gzip.NewReader(compressed)
-	if err != nil {
+	if errors.Is(err, gzip.ErrHeader) || errors.Is(err, io.EOF) {
 		return nil, fmt.Errorf("this is not a backup: %w", err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the backup is damaged: %w", err)
 	}
 	r := bufio.NewReaderSize(z, cluster.StateBuffer)
 	line, err := r.ReadSlice('\n')
@@ -145,11 +155,11 @@ func (b *Backup) readHistory(r *bufio.Reader) error {
 	}
 }
 
-// Upload adds a backup file to the timeline of its cluster. b is the result of reading the file.
+// Upload adds a backup file to the timeline of its cluster. b is the result of SaveVerified for the file.
 func Upload(ctx context.Context, dst store.Store, b *Backup, file io.Reader) error {
 	v := b.state.View()
 	timeline := store.Timeline{Cluster: b.Cluster, Incarnation: v.Incarnation()}
-	return dst.Put(ctx, timeline.NewPart(0, b.Index, toTime(v.Time())).Name, file)
+	return dst.Put(ctx, store.EncryptedName(timeline.NewPart(0, b.Index, toTime(v.Time())).Name, b.encryption), file)
 }
 
 // CreateFile creates or replaces a file with the output of write, atomically and durably.

@@ -48,6 +48,12 @@ func (s *session) fullIsDue(ctx context.Context, v fsm.View) bool {
 			return true
 		}
 	}
+	if label := s.encryptor().label(); label != "" && last.Encryption() != label {
+		if v.Index() > last.To {
+			return true
+		}
+		_ = s.node.Proposer.Tick(ctx) // a full backup needs an index of its own; the next step tries again
+	}
 	today := toTime(s.node.Clock.Present()).Truncate(s.day)
 	switch {
 	case s.repairable, s.timeline.LogBytesAfter(last) >= max(minLogBytes, last.Size):
@@ -106,16 +112,18 @@ func (s *session) startFull(ctx context.Context) {
 	v := s.node.Replica.View()
 	last, _ := s.timeline.NewestFull()
 	f := &fullUpload{part: s.timeline.NewPart(0, v.Index(), toTime(v.Time())), done: make(chan struct{})}
+	e := s.encryptor() // one key for all objects of the full backup
+	f.part.Name = store.EncryptedName(f.part.Name, e.label())
 	stored, daily := s.timeline.HistoryAsOf(v.Index()), last.Time.Before(f.part.Time.Truncate(s.day))
 	names := store.Timeline{Cluster: s.timeline.Cluster, Incarnation: s.timeline.Incarnation}
 	ctx, f.cancel = context.WithTimeout(ctx, fullTimeout)
 	s.full = f
 	go func() {
 		defer close(f.done)
-		f.err = s.uploadHistory(ctx, names, v, stored, daily) // first, so that no full backup exists without it
+		f.err = s.uploadHistory(ctx, e, names, v, stored, daily) // first, so that no full backup exists without it
 		release()
 		if f.err == nil && last.To != v.Index() { // a repair on an idle cluster needs only the history
-			f.err = s.uploadState(ctx, f.part.Name, v)
+			f.err = s.uploadState(ctx, e, f.part.Name, v)
 		}
 	}()
 }
@@ -149,12 +157,12 @@ func (s *session) finishFull() {
 
 // uploadHistory uploads the history up to v that is not stored yet, and new versions of outdated parts.
 // It skips the ranges that the node lacks, so that their stored versions stay in use.
-func (u *Uploader) uploadHistory(ctx context.Context, names store.Timeline, v fsm.View, stored []store.HistoryPart, daily bool) error {
+func (u *Uploader) uploadHistory(ctx context.Context, e *Encryptor, names store.Timeline, v fsm.View, stored []store.HistoryPart, daily bool) error {
 	if v.LastLeft() == 0 {
 		return nil
 	}
 	h := u.node.Archive.Store()
-	skip := reusable(h, v, stored, daily)
+	skip := reusable(h, v, stored, daily, e.label())
 	for _, r := range u.unavailable(v, skip.Gaps(0, v.Index())) {
 		skip.Add(r.From, r.To)
 	}
@@ -162,7 +170,7 @@ func (u *Uploader) uploadHistory(ctx context.Context, names store.Timeline, v fs
 	for _, r := range ranges {
 		err := exportLive(h, history.Range(r), v, func(p history.Part) error {
 			o := names.NameHistory(store.HistoryPart{From: p.Range.From, To: p.Range.To, AsOf: v.Index(), Count: uint64(p.Executions())})
-			return u.dst.Put(ctx, o.Name, bytes.NewReader(p.Data))
+			return u.put(ctx, e, store.EncryptedName(o.Name, e.label()), bytes.NewReader(p.Data))
 		})
 		if err != nil {
 			return err
@@ -177,8 +185,9 @@ func (u *Uploader) uploadHistory(ctx context.Context, names store.Timeline, v fs
 }
 
 // reusable returns the ranges of the stored parts that need no new version. A past range of the log can
-// only lose executions, so a part is outdated if its count has changed.
-func reusable(h *history.Store, v fsm.View, stored []store.HistoryPart, daily bool) (keep store.Coverage) {
+// only lose executions, so a part is outdated if its count has changed. A part with another encryption than
+// label is always replaced, so that the new full backup needs only the current key.
+func reusable(h *history.Store, v fsm.View, stored []store.HistoryPart, daily bool, label string) (keep store.Coverage) {
 	var ranges []history.Range
 	for _, p := range stored {
 		ranges = append(ranges, history.Range{From: p.From, To: p.To})
@@ -188,7 +197,8 @@ func reusable(h *history.Store, v fsm.View, stored []store.HistoryPart, daily bo
 	for i, p := range stored {
 		// Rewriting an empty part merges it with its neighbours.
 		outdated := p.AsOf == 0 || counts[i] != int(p.Count) || p.Count == 0 && p.Size < smallLogBytes
-		if outdated && p.AsOf < v.Index() && (daily || p.Size <= budget) {
+		rekey := label != "" && p.Encryption() != label
+		if p.AsOf < v.Index() && (rekey || outdated && (daily || p.Size <= budget)) {
 			budget -= p.Size
 		} else {
 			keep.Add(p.From, p.To)
@@ -197,15 +207,15 @@ func reusable(h *history.Store, v fsm.View, stored []store.HistoryPart, daily bo
 	return keep
 }
 
-func (u *Uploader) uploadState(ctx context.Context, name string, v fsm.View) error {
+func (u *Uploader) uploadState(ctx context.Context, e *Encryptor, name string, v fsm.View) error {
 	r, w := io.Pipe()
 	var writing sync.WaitGroup
 	writing.Go(func() { // it ends at the latest when r is closed
 		z := newCompressor(w)
 		info := Info{Cluster: u.node.Cluster, Made: time.Now().UTC(), Version: u.version}
-		w.CloseWithError(errors.Join(write(z, info, v, nil), z.Close()))
+		w.CloseWithError(errors.Join(write(z, firstLine{Info: info}, v, nil), z.Close()))
 	})
 	defer writing.Wait()
 	defer r.Close()
-	return u.dst.Put(ctx, name, r)
+	return u.put(ctx, e, name, r)
 }

@@ -88,6 +88,9 @@ type harness struct {
 	store     *faultyStore
 	uploaders map[*node]*Uploader
 	stops     map[*node]func()
+
+	keys       Keys // for load and verify
+	recipients []string
 }
 
 // withHarness runs a test in virtual time. The uploaders are not running yet.
@@ -98,7 +101,8 @@ func withHarness(t *testing.T, nodes int, test func(*testing.T, *harness), optio
 		if err != nil {
 			t.Fatal(err)
 		}
-		h := &harness{newCluster(t, nodes, options...), &faultyStore{Store: dir, fs: fsys}, map[*node]*Uploader{}, map[*node]func(){}}
+		h := &harness{testCluster: newCluster(t, nodes, options...), store: &faultyStore{Store: dir, fs: fsys}, uploaders: map[*node]*Uploader{}, stops: map[*node]func(){}}
+		h.keys.Cluster = h.nodes[0].cfg.Keys
 		defer h.stopAll()
 		defer h.stopUploaders()
 		test(t, h)
@@ -110,6 +114,7 @@ func (h *harness) startUploaders() {
 		if n.cfg.Backups && n.done != nil && h.stops[n] == nil {
 			u := NewUploader(n.p, h.store, testKeepDays*testDay, "test", quiet)
 			u.day = testDay
+			u.SetEncryption(n.cfg.Keys, h.recipients)
 			ctx, cancel := context.WithCancel(context.Background())
 			done := make(chan struct{})
 			go func() { u.Run(ctx); close(done) }()
@@ -192,7 +197,7 @@ func (h *harness) corrupt(name string) (undo func()) {
 
 // load returns the backup at a target, and the problems that were reported.
 func (h *harness) load(t store.Target) (b *Backup, problems []string, err error) {
-	b, err = Load(context.Background(), h.store, t, func(p error) { problems = append(problems, p.Error()) })
+	b, err = Load(context.Background(), h.store, h.keys, t, func(p error) { problems = append(problems, p.Error()) })
 	h.t.Cleanup(func() { b.Close() })
 	return b, problems, err
 }
@@ -219,7 +224,7 @@ func (h *harness) checkRestore(v fsm.View, want []fsm.ExecID) {
 // verify returns the problems of the store, one on each line, and the number of finished executions.
 func (h *harness) verify() (problems string, ended int) {
 	h.t.Helper()
-	b, err := Verify(context.Background(), h.store, h.timeline(), func(p error) { problems += p.Error() + "\n" })
+	b, err := Verify(context.Background(), h.store, h.keys, h.timeline(), func(p error) { problems += p.Error() + "\n" })
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -266,7 +271,7 @@ func (h *harness) metrics(u *Uploader) (age, healthy float64) {
 func restoreDir(t *testing.T, b *Backup) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
-	if err := errors.Join(b.Restore(dir), b.Close()); err != nil {
+	if err := errors.Join(b.Restore(dir, nil), b.Close()); err != nil {
 		t.Fatal(err)
 	}
 	return dir
@@ -298,7 +303,7 @@ func (c *testCluster) backupFile(v fsm.View) []byte {
 	p := c.leader().p
 	var file bytes.Buffer
 	z := gzip.NewWriter(&file)
-	if err := errors.Join(Write(z, Info{Cluster: p.Cluster}, v, p.Archive.Store()), z.Close()); err != nil {
+	if err := errors.Join(Write(z, Info{Cluster: p.Cluster}, nil, v, p.Archive.Store()), z.Close()); err != nil {
 		c.t.Fatal(err)
 	}
 	return file.Bytes()
@@ -306,7 +311,7 @@ func (c *testCluster) backupFile(v fsm.View) []byte {
 
 func mustRead(t *testing.T, file []byte) *Backup {
 	t.Helper()
-	b, err := Read(bytes.NewReader(file))
+	b, err := Read(bytes.NewReader(file), Keys{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -136,7 +136,7 @@ func TestDeletionDuringAFullBackupDoesNotSpoilIt(t *testing.T) {
 			}
 			return z.Write(p)
 		})
-		if err := errors.Join(Write(slow, Info{}, v, h.leader().p.Archive.Store()), z.Close()); err != nil {
+		if err := errors.Join(Write(slow, Info{}, nil, v, h.leader().p.Archive.Store()), z.Close()); err != nil {
 			t.Fatal(err)
 		}
 		checkRestoredHistory(t, mustRead(t, file.Bytes()), v, ids)
@@ -186,7 +186,7 @@ func TestLeaderWithAGapKeepsBackingUp(t *testing.T) {
 		v := h.saved()
 		h.awaitCheck(h.uploader(), "this node lacks them too")
 		h.checkVerify("the history is incomplete")
-		if err := Write(io.Discard, Info{}, v, h.leader().p.Archive.Store()); !errors.As(err, new(*IncompleteError)) {
+		if err := Write(io.Discard, Info{}, nil, v, h.leader().p.Archive.Store()); !errors.As(err, new(*IncompleteError)) {
 			t.Errorf("a backup file: got %v", err)
 		}
 		h.write("later")
@@ -334,7 +334,7 @@ func TestBackupFileHasOnlyLiveHistory(t *testing.T) {
 			}
 		}
 		checkRestoredHistory(t, mustRead(t, file), v, ids[1:])
-		if _, err := Read(bytes.NewReader(file[:len(file)-100])); err == nil {
+		if _, err := Read(bytes.NewReader(file[:len(file)-100]), Keys{}); err == nil {
 			t.Error("a truncated backup was accepted")
 		}
 	})

@@ -12,9 +12,11 @@ import (
 
 	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/cluster"
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/types"
+	"github.com/pawlhq/pawl/keyring"
 )
 
 // Recovered is the data of a stopped node, as a backup.
@@ -27,9 +29,9 @@ type Recovered struct {
 
 // Recover loads the data directory of a stopped node without changing it. It applies all entries of
 // the log, because only a quorum could tell which of them were committed. An incomplete history is
-// not an error: see Backup.Missing.
-func Recover(dir, version string, log *slog.Logger) (*Recovered, error) {
-	node, err := cluster.OpenStopped(dir, log)
+// not an error: see Backup.Missing. keys may be nil unless the directory is encrypted.
+func Recover(dir, version string, keys *keyring.Source, log *slog.Logger) (*Recovered, error) {
+	node, err := cluster.OpenStopped(dir, keys, log)
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +41,7 @@ func Recover(dir, version string, log *slog.Logger) (*Recovered, error) {
 	if r.Backup, err = newBackup(info, node.State); err != nil {
 		return nil, err
 	}
-	if err = r.copyHistory(cluster.HistoryDir(dir), log); err == nil {
+	if err = r.copyHistory(cluster.HistoryDir(dir), node.DataKeys, log); err == nil {
 		err = node.Replay(func(e cluster.LogEntry) error {
 			r.Last, r.Term = e.Index, e.Term
 			return r.apply([]cluster.LogEntry{e}, store.Target{})
@@ -55,8 +57,8 @@ func Recover(dir, version string, log *slog.Logger) (*Recovered, error) {
 }
 
 // copyHistory copies the history up to the snapshot. Replaying the log produces the rest.
-func (r *Recovered) copyHistory(dir string, log *slog.Logger) error {
-	h, err := openReadOnly(dir, log)
+func (r *Recovered) copyHistory(dir string, keys *datakey.Keys, log *slog.Logger) error {
+	h, err := openReadOnly(dir, keys, log)
 	if err != nil {
 		return err
 	}
@@ -64,32 +66,34 @@ func (r *Recovered) copyHistory(dir string, log *slog.Logger) error {
 	return errors.Join(exportLive(h, history.Range{To: v.LastLeft()}, v, r.history.Import), h.Close())
 }
 
-// Save writes a backup file, without deleted and expired executions.
-func (r *Recovered) Save(w io.Writer) error {
+// Save writes a backup file, without deleted and expired executions. It is encrypted unless e is nil.
+func (r *Recovered) Save(w io.Writer, e *Encryptor) error {
 	info := r.Info
 	info.Made = time.Now().UTC()
-	z := gzip.NewWriter(w)
-	return errors.Join(write(z, info, r.state.View(), r.history), z.Close())
+	return e.encryptTo(w, func(w io.Writer) error {
+		z := gzip.NewWriter(w)
+		return errors.Join(write(z, firstLine{Info: info}, r.state.View(), r.history), z.Close())
+	})
 }
 
 // openReadOnly treats a missing history directory as an empty one.
-func openReadOnly(dir string, log *slog.Logger) (*history.Store, error) {
+func openReadOnly(dir string, keys *datakey.Keys, log *slog.Logger) (*history.Store, error) {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return history.Open(history.Options{})
 	}
-	return history.Open(history.Options{Dir: dir, Log: log, ReadOnly: true})
+	return history.Open(history.Options{Dir: dir, Log: log, ReadOnly: true, Keys: keys})
 }
 
 // CheckStopped reads the whole history of a stopped node, and returns an *IncompleteError if the node
 // would lack some of it after a start. Unlike Recover it needs no temporary disk space.
-func CheckStopped(dir string) error {
+func CheckStopped(dir string, keys *keyring.Source) error {
 	log := slog.New(slog.DiscardHandler)
-	node, err := cluster.OpenStopped(dir, log)
+	node, err := cluster.OpenStopped(dir, keys, log)
 	if err != nil {
 		return err
 	}
 	defer node.Close() // it was only read
-	h, err := openReadOnly(cluster.HistoryDir(dir), log)
+	h, err := openReadOnly(cluster.HistoryDir(dir), node.DataKeys, log)
 	if err != nil {
 		return err
 	}

@@ -14,12 +14,12 @@ import (
 // recoverFile returns the backup file of a stopped node.
 func recoverFile(t *testing.T, dir string) (*Recovered, []byte) {
 	t.Helper()
-	r, err := Recover(dir, "test", quiet)
+	r, err := Recover(dir, "test", nil, quiet)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var file bytes.Buffer
-	if err := errors.Join(r.Save(&file), r.Close()); err != nil {
+	if err := errors.Join(r.Save(&file, nil), r.Close()); err != nil {
 		t.Fatal(err)
 	}
 	return r, file.Bytes()
@@ -41,7 +41,7 @@ func TestStoppedNodeBecomesABackup(t *testing.T) {
 		if r.Node != n.p.Node || r.Members != 3 || r.Last < v.Index() || len(r.Missing) > 0 || contains(file, deletedWord) {
 			t.Errorf("got %+v, with deleted data: %t", r, contains(file, deletedWord))
 		}
-		if err := CheckStopped(n.cfg.Dir); err != nil {
+		if err := CheckStopped(n.cfg.Dir, nil); err != nil {
 			t.Error(err)
 		}
 		checkRestoredHistory(t, mustRead(t, file), v, ids[1:])
@@ -69,7 +69,7 @@ func TestIncompleteHistoryOfAStoppedNodeIsReported(t *testing.T) {
 						t.Fatalf("cannot change %s: %v", file, err)
 					}
 				}
-				if err := CheckStopped(n.cfg.Dir); !errors.As(err, new(*IncompleteError)) {
+				if err := CheckStopped(n.cfg.Dir, nil); !errors.As(err, new(*IncompleteError)) {
 					t.Errorf("check: got %v", err)
 				}
 				if r, file := recoverFile(t, n.cfg.Dir); r.Incomplete() == nil || mustRead(t, file).Incomplete() == nil {

@@ -20,7 +20,7 @@ const maxRelists = 100
 // Load loads a store's backup up to a target. It passes each damaged or lost object to report, and
 // works around it if other objects lead to the same result. An incomplete history is not an error:
 // see Backup.Missing.
-func Load(ctx context.Context, src store.Store, t store.Target, report func(problem error)) (*Backup, error) {
+func Load(ctx context.Context, src store.Store, keys Keys, t store.Target, report func(problem error)) (*Backup, error) {
 	all, err := store.Timelines(ctx, src)
 	if err != nil {
 		return nil, err
@@ -32,7 +32,7 @@ func Load(ctx context.Context, src store.Store, t store.Target, report func(prob
 	if t.Index == 0 && t.Time.IsZero() {
 		t.Index = timeline.Newest().To // a damaged last object must not lower the target
 	}
-	l := &loader{src: src, timeline: timeline, report: report, imported: map[string]bool{}}
+	l := &loader{src: src, keys: keys, timeline: timeline, report: report, imported: map[string]bool{}}
 	b, err := l.loadComplete(ctx, t)
 	if err != nil {
 		return nil, err
@@ -44,6 +44,7 @@ func Load(ctx context.Context, src store.Store, t store.Target, report func(prob
 // loader reads one timeline, which a leader may be changing at the same time.
 type loader struct {
 	src      store.Store
+	keys     Keys
 	timeline *store.Timeline
 	report   func(problem error)
 	relists  int
@@ -67,7 +68,7 @@ func (l *loader) loadComplete(ctx context.Context, t store.Target) (*Backup, err
 	}
 	replayed, err := l.load(ctx, store.Target{Index: b.Index})
 	switch {
-	case errors.As(err, new(unreachableError)):
+	case errors.As(err, new(unreachableError)), IsMissingKey(err):
 		return b, nil
 	case err != nil:
 		return nil, errors.Join(err, b.Close())
@@ -101,6 +102,7 @@ func (l *loader) loadPath(ctx context.Context, path []store.Part, t store.Target
 	if err != nil {
 		return b, err
 	}
+	b.Encrypted = path[0].Encryption() != ""
 	if err := l.readHistory(ctx, b, store.Coverage{{To: b.Index}}); err != nil {
 		return b, err
 	}
@@ -131,7 +133,7 @@ func (l *loader) handle(ctx context.Context, err error) error {
 
 // readFull may return a backup along with an error.
 func (l *loader) readFull(ctx context.Context, full store.Part) (b *Backup, err error) {
-	err = fetch(ctx, l.src, full.Name, func(r io.Reader) (err error) {
+	err = l.fetch(ctx, full.Name, func(r io.Reader) (err error) {
 		if b, err = readFile(r); err == nil && (b.Index != full.To || b.Cluster != l.timeline.Cluster) {
 			err = fmt.Errorf("it is a backup of cluster %s at index %d", b.Cluster, b.Index)
 		}
@@ -149,7 +151,7 @@ func (l *loader) readHistory(ctx context.Context, b *Backup, wanted store.Covera
 		if !wanted.Overlaps(h.From, h.To) || !holes.Overlaps(h.From, h.To) || h.AsOf > b.Index && !canSubstitute(h, holes, manifest) {
 			continue
 		}
-		err := fetch(ctx, l.src, h.Name, func(r io.Reader) error { return b.importObject(h, r) })
+		err := l.fetch(ctx, h.Name, func(r io.Reader) error { return b.importObject(h, r) })
 		l.imported[h.Name] = err == nil
 		if errors.As(err, new(*damagedError)) {
 			err = l.handle(ctx, err) // another version may fill the hole
@@ -197,7 +199,7 @@ func (b *Backup) importObject(h store.HistoryPart, r io.Reader) error {
 func (l *loader) replay(ctx context.Context, b *Backup, t store.Target) (reached uint64, err error) {
 	reached = b.Index
 	for parts := l.timeline.LogAfter(reached, t); len(parts) > 0; {
-		err := fetch(ctx, l.src, parts[0].Name, func(r io.Reader) error { return b.replayPart(parts[0], r, t) })
+		err := l.fetch(ctx, parts[0].Name, func(r io.Reader) error { return b.replayPart(parts[0], r, t) })
 		switch {
 		case err == nil:
 			reached, parts = parts[0].To, parts[1:]

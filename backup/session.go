@@ -197,9 +197,10 @@ func (s *session) uploadRange(ctx context.Context, r store.Range, full uint64, v
 			return err
 		}
 		p := s.timeline.NewPart(extended.From+1, l.to, toTime(l.time))
-		p.Size = int64(len(l.data))
+		e := s.encryptor()
+		p.Name, p.Size = store.EncryptedName(p.Name, e.label()), int64(len(l.data))
 		call, cancel := context.WithTimeout(ctx, callTimeout)
-		err = s.dst.Put(call, p.Name, bytes.NewReader(l.data))
+		err = s.put(call, e, p.Name, bytes.NewReader(l.data))
 		cancel()
 		if err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
 	"sync"
@@ -12,6 +13,7 @@ import (
 	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/keyring"
 	"github.com/pawlhq/pawl/meter"
 )
 
@@ -38,6 +40,9 @@ type Uploader struct {
 	version string
 	log     *slog.Logger
 
+	keys       *keyring.Source // nil if the objects are not encrypted
+	recipients []string
+
 	mu     sync.Mutex
 	status status
 }
@@ -58,6 +63,23 @@ func NewUploader(node *cluster.Parts, dst store.Store, keep time.Duration, versi
 
 // SetFullInterval replaces the day between two full backups, for tests. It must be called before Run.
 func (u *Uploader) SetFullInterval(d time.Duration) { u.day = d }
+
+// SetEncryption makes the Uploader encrypt objects with the primary cluster key, and for the result of
+// ParseRecipients. It must be called before Run.
+func (u *Uploader) SetEncryption(keys *keyring.Source, recipients []string) {
+	u.keys, u.recipients = keys, recipients
+}
+
+func (u *Uploader) encryptor() *Encryptor { return NewEncryptor(u.keys, u.recipients) }
+
+// put encrypts and stores an object.
+func (u *Uploader) put(ctx context.Context, e *Encryptor, name string, r io.Reader) error {
+	r, err := e.encrypt(r)
+	if err != nil {
+		return err
+	}
+	return u.dst.Put(ctx, name, r)
+}
 
 // Run works until ctx ends.
 func (u *Uploader) Run(ctx context.Context) {

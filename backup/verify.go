@@ -11,26 +11,30 @@ import (
 )
 
 // Verify checks that a timeline can be restored, with its history, to every index that its full
-// backups and their logs reach, and to its newest entry. It passes each problem to report. The
-// result is the backup at the newest entry, or nil if that cannot be restored. An error means that
+// backups and their logs reach, and to its newest entry. It passes each problem to report, including
+// each range that needs a missing key. The result is the backup at the newest entry, or nil if that cannot be restored. An error means that
 // the check could not be finished.
-func Verify(ctx context.Context, src store.Store, timeline store.Timeline, report func(problem error)) (*Backup, error) {
+func Verify(ctx context.Context, src store.Store, keys Keys, timeline store.Timeline, report func(problem error)) (*Backup, error) {
 	if len(timeline.Fulls) == 0 {
 		report(timeline.NoFullBackup(false))
 		return nil, nil
 	}
-	v := &verifier{loader: loader{src: src, timeline: &timeline, report: report, imported: map[string]bool{}}}
+	v := &verifier{loader: loader{src: src, keys: keys, timeline: &timeline, report: report, imported: map[string]bool{}}}
 	fulls, newest := timeline.Fulls, timeline.Newest()
 	for i, full := range fulls {
 		next := fulls[min(i+1, len(fulls)-1)]
-		if err := v.verifyRange(ctx, full, next.To); err != nil {
+		switch err := v.verifyRange(ctx, full, next.To); {
+		case IsMissingKey(err):
+			report(err)
+			v.replayed, v.checked = nil, nil
+		case err != nil:
 			return nil, err
 		}
 	}
 	v.replayed, v.relists = nil, 0
 	b, err := v.load(ctx, store.Target{Index: newest.To})
 	switch {
-	case errors.As(err, new(unreachableError)):
+	case errors.As(err, new(unreachableError)), IsMissingKey(err):
 		report(fmt.Errorf("the newest entry, %d, cannot be restored: %w", newest.To, err))
 		return nil, nil
 	case err == nil && !v.incomplete && len(b.Missing) > 0:

@@ -16,7 +16,7 @@ const historyFolder = "history"
 
 // openArchive opens the history of a node whose State is at a View and whose log ends at an index.
 func (p *Parts) openArchive(v fsm.View, last uint64) (err error) {
-	o := history.Options{Dir: p.cfg.history, FS: p.cfg.FS, Log: p.deps.Log, Guard: p.Guard, Before: last + 1}
+	o := history.Options{Dir: p.cfg.history, FS: p.cfg.FS, Log: p.deps.Log, Guard: p.Guard, Before: last + 1, Keys: p.cfg.dataKeys}
 	if p.cfg.Dir != "" {
 		o.Dir = filepath.Join(p.cfg.Dir, historyFolder)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/archive"
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
@@ -49,6 +50,8 @@ type Config struct {
 	FS disk.FS
 	// Keys holds the cluster key. It is nil for a node without one.
 	Keys *keyring.Source
+	// dataKeys encrypt the node's files. They are nil for a node without a cluster key.
+	dataKeys *datakey.Keys
 	// history is the directory of archived executions when Dir is empty.
 	history string
 	// planted says that the node begins with a snapshot, and has no log yet.

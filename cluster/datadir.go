@@ -9,13 +9,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/spill"
 )
 
 // nodeEntries are the files and directories that a node creates at the top of its data directory,
 // apart from LOCK. Everything else there belongs to the operator or the file system.
-var nodeEntries = []string{identityFile, membersFile, witnessFile, newestFile, formerFile, seedFile, reserveFile, erasureFile, "raft", historyFolder, spill.Folder}
+var nodeEntries = []string{identityFile, membersFile, witnessFile, newestFile, formerFile, seedFile, reserveFile, erasureFile, datakey.File, "raft", historyFolder, spill.Folder}
 
 // isNodeEntry reports whether a name at the top of a data directory is in nodeEntries, or is the
 // temporary file of such an entry.

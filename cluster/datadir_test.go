@@ -63,10 +63,10 @@ func TestCommandsAcceptTheDataDirectoriesThatAServerAccepts(t *testing.T) {
 		if err := os.Chmod(lostFound, 0); err != nil {
 			t.Fatal(err)
 		}
-		if f, err := Inspect(dir); err != nil || f.Size < 1<<20 {
+		if f, err := Inspect(dir, nil); err != nil || f.Size < 1<<20 {
 			t.Errorf("inspect: got %d bytes, %v", f.Size, err)
 		}
-		if s, err := OpenStopped(dir, slog.New(slog.DiscardHandler)); err != nil || s.Close() != nil {
+		if s, err := OpenStopped(dir, nil, slog.New(slog.DiscardHandler)); err != nil || s.Close() != nil {
 			t.Errorf("recover: %v", err)
 		}
 		if _, err := RebuildNode(dir, time.Now()); errors.Join(err, os.Chmod(lostFound, 0o700)) != nil {

@@ -211,6 +211,9 @@ func (e *Eraser) finish(ctx context.Context, r *erasureRound) error {
 	if err = errors.Join(filesErr, err); err != nil {
 		return err
 	}
+	if err := e.p.pruneDataKeys(); err != nil {
+		return err
+	}
 	_, requested := e.progress()
 	record := erasureRecord{Index: r.index, Requested: min(requested, r.index), Started: r.started.UnixMilli()}
 	if err := e.save(record); err != nil {

@@ -12,7 +12,7 @@ import (
 
 // Figures gives what an operator watches of a node: consensus, log, snapshots and room.
 func Figures(p *Parts) []meter.Sample {
-	return slices.Concat(p.raftFigures(), p.Proposer.figures(), p.storeFigures(), p.Eraser.metrics(), p.Archive.Metrics(), p.Space.figures())
+	return slices.Concat(p.raftFigures(), p.Proposer.figures(), p.storeFigures(), p.Eraser.metrics(), p.Archive.Metrics(), p.Space.figures(), p.encryptionMetrics())
 }
 
 func (p *Parts) raftFigures() []meter.Sample {

@@ -8,9 +8,11 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/keyring"
 	"github.com/pawlhq/pawl/platform"
 )
 
@@ -29,6 +31,9 @@ type Folder struct {
 	Free      uint64
 	Total     uint64 // of the disk
 	LeastFree uint64 // the free disk space that a start requires
+
+	Encrypted   bool  // the node encrypts new files
+	Unencrypted int64 // if so, the size of the older log, snapshot and history files that are not encrypted
 }
 
 // errSeen aborts the opening of the stores before anything is changed.
@@ -36,8 +41,8 @@ var errSeen = errors.New("inspection is complete")
 
 // Inspect reads the data directory of a stopped node as a start would, but changes nothing. It returns the error
 // that would prevent the start, together with the data that it has read until then. The error wraps disk.ErrLocked
-// while the node runs.
-func Inspect(dir string) (f Folder, err error) {
+// while the node runs. keys may be nil unless the directory is encrypted.
+func Inspect(dir string, keys *keyring.Source) (f Folder, err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return f, err
 	}
@@ -55,13 +60,18 @@ func Inspect(dir string) (f Folder, err error) {
 	if f.Size, err = sizeOf(dir); err != nil {
 		return f, err
 	}
-	if err := f.read(dir, fsys); err != nil {
+	if err := f.read(dir, fsys, keys); err != nil {
 		return f, errors.Join(unlocked(dir), err) // the node may have started meanwhile
 	}
 	return f, nil
 }
 
-func (f *Folder) read(dir string, fsys disk.FS) error {
+func (f *Folder) read(dir string, fsys disk.FS, keys *keyring.Source) error {
+	dataKeys, err := datakey.Load(fsys, keys, nil)
+	if err != nil {
+		return err
+	}
+	f.Encrypted = dataKeys.Len() > 0
 	ids, err := readIdentity(fsys)
 	if err != nil {
 		return err
@@ -78,7 +88,7 @@ func (f *Folder) read(dir string, fsys disk.FS) error {
 	if f.Members, err = ids.loadMembers(); err != nil {
 		return err
 	}
-	cfg, err := Config{Dir: dir, FS: fsys}.check()
+	cfg, err := Config{Dir: dir, FS: fsys, dataKeys: dataKeys}.check()
 	if err != nil {
 		return err
 	}
@@ -88,27 +98,30 @@ func (f *Folder) read(dir string, fsys disk.FS) error {
 		for _, d := range h.damaged {
 			f.Damaged = append(f.Damaged, d)
 		}
+		f.Unencrypted = h.log.Unencrypted
 		wrong = w.check(ids.id, h)
 		return errSeen
 	})
 	if errors.Is(err, errSeen) {
 		err = wrong
+		f.Unencrypted += stores.snaps.UnencryptedBytes()
 	}
 	if stores.stable != nil {
 		err = errors.Join(err, stores.stable.Close())
 	}
-	return errors.Join(err, f.readHistory(filepath.Join(dir, historyFolder)))
+	return errors.Join(err, f.readHistory(filepath.Join(dir, historyFolder), dataKeys))
 }
 
-func (f *Folder) readHistory(dir string) error {
+func (f *Folder) readHistory(dir string, keys *datakey.Keys) error {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil // a start creates it
 	}
-	s, err := history.Open(history.Options{Dir: dir, ReadOnly: true})
+	s, err := history.Open(history.Options{Dir: dir, ReadOnly: true, Keys: keys})
 	if err != nil {
 		return err
 	}
 	f.Spoilt = s.Usage().Damages
+	f.Unencrypted += s.UnencryptedBytes()
 	return s.Close()
 }
 

@@ -325,7 +325,7 @@ func TestClusterRestoredWithAKeyIsEnforced(t *testing.T) {
 			}
 			source.stopAll()
 			source = newCluster(t, 1, withRing(keyring.Generate()), func(_ int, n *node) {
-				if err := WriteSeed(n.fs, v); err != nil {
+				if err := WriteSeed(n.fs, v, nil); err != nil {
 					t.Fatal(err)
 				}
 				if v.AccessSettings().KeyRequired {

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/clock"
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/journal"
@@ -95,7 +97,7 @@ func Open(ctx context.Context, cfg Config, deps Deps) (_ *Parts, err error) {
 			return nil, fmt.Errorf("open %s: %w", cfg.Dir, err)
 		}
 	}
-	if err = checkKeyPresent(cfg); err != nil {
+	if err = cmp.Or(checkClusterKey(cfg), checkKeyPresent(cfg)); err != nil {
 		return nil, err
 	}
 	p := &Parts{cfg: cfg, deps: deps, closing: make(chan struct{}), ended: make(chan struct{}), keyRequired: make(latch)}
@@ -118,7 +120,10 @@ func Open(ctx context.Context, cfg Config, deps Deps) (_ *Parts, err error) {
 	}
 	ids, err := readIdentity(cfg.FS)
 	if err == nil {
-		p.seed, p.planted, err = readSeed(cfg.FS)
+		p.cfg.dataKeys, err = datakey.Load(cfg.FS, cfg.Keys, p.Guard)
+	}
+	if err == nil {
+		p.seed, p.planted, err = readSeed(p.cfg)
 	}
 	if err == nil {
 		p.former, err = readFormer(cfg.FS)
@@ -201,7 +206,7 @@ func (p *Parts) grow(ids *identities) error {
 	// A start that was broken off may have begun the log.
 	logs, err := p.cfg.FS.ReadDir("raft/wal")
 	p.cfg.planted = err != nil || len(logs) == 0
-	return snapshotSeed(p.cfg.FS, p.planted, ids.id, members, p.Guard, p.deps)
+	return snapshotSeed(p.cfg, p.planted, ids.id, members, p.Guard, p.deps)
 }
 
 // tell lets the others hear what the stores hold.
@@ -374,6 +379,9 @@ func (p *Parts) build(ids *identities) error {
 	p.Replica = newReplica(state, at.Index, p.Journal, p.Clock, log, p.deps.Exit)
 	p.Replica.spill = p.stores.spill
 	if err := p.openArchive(state.View(), max(last, at.Index)); err != nil {
+		return err
+	}
+	if err := p.renewDataKeys(ids); err != nil {
 		return err
 	}
 	p.Proposer = newProposer(id.Node, id.Boot, p.cfg, nil, p.Clock, log)

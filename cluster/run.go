@@ -66,6 +66,7 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	var wg sync.WaitGroup
 	for _, run := range []func(context.Context) error{
 		p.Proposer.Run, p.Reads.Run, p.Leadership.Run, p.Members.Run, p.Space.Run, p.Digests.Run, p.Snapshots.Run, p.stores.log.Run, p.witness.Run,
+		p.cfg.dataKeys.Run,
 	} {
 		wg.Go(func() {
 			if err := run(ctx); err != nil {

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"bufio"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/fsm"
@@ -17,14 +20,21 @@ import (
 // seedFile holds the initial State of a restored cluster, in the format of a snapshot.
 const seedFile = "seed"
 
+// An encrypted seed is encryptedSeedMagic, the id of a data key, and a datakey stream.
+const (
+	encryptedSeedMagic  = "PAWLSE01"
+	encryptedSeedHeader = len(encryptedSeedMagic) + 4
+)
+
 // WriteSeed stores v in an unused data directory. Nodes that start with equal seeds bootstrap a
-// cluster whose initial State is v. The seed is durable when WriteSeed returns.
-func WriteSeed(fsys disk.FS, v fsm.View) error {
+// cluster whose initial State is v. The seed is durable when WriteSeed returns. It is encrypted unless
+// keys is nil.
+func WriteSeed(fsys disk.FS, v fsm.View, keys *datakey.Keys) error {
 	f, err := fsys.Open(seedFile+".new", os.O_RDWR|os.O_CREATE|os.O_TRUNC, disk.FilePerm)
 	if err != nil {
 		return err
 	}
-	err = WriteState(io.NewOffsetWriter(f, 0), v)
+	err = encodeSeed(io.NewOffsetWriter(f, 0), v, keys)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -34,6 +44,40 @@ func WriteSeed(fsys disk.FS, v fsm.View) error {
 	return errors.Join(fsys.Rename(seedFile+".new", seedFile), fsys.SyncDir("."))
 }
 
+func encodeSeed(w io.Writer, v fsm.View, keys *datakey.Keys) error {
+	key, err := keys.Current()
+	if err != nil {
+		return err
+	}
+	if key == nil {
+		return WriteState(w, v)
+	}
+	if _, err := w.Write(binary.BigEndian.AppendUint32([]byte(encryptedSeedMagic), uint32(key.ID()))); err != nil {
+		return err
+	}
+	encrypted := key.NewWriter(w)
+	return errors.Join(WriteState(encrypted, v), encrypted.Close())
+}
+
+// decryptSeed returns the plaintext of a seed file, which may be encrypted or not.
+func decryptSeed(file io.Reader, keys *datakey.Keys) (io.Reader, error) {
+	r := bufio.NewReader(file)
+	b, err := r.Peek(encryptedSeedHeader + datakey.Overhead)
+	if err != nil || string(b[:len(encryptedSeedMagic)]) != encryptedSeedMagic {
+		return r, nil // readState reports an invalid file
+	}
+	id := datakey.ID(binary.BigEndian.Uint32(b[len(encryptedSeedMagic):]))
+	if id != datakey.IDOf(b[encryptedSeedHeader:]) { // the first envelope repeats the id
+		return nil, &guard.Damaged{File: seedFile, Offset: 0, What: "it has an invalid header"}
+	}
+	key, err := keys.Find(id)
+	if err != nil {
+		return nil, err
+	}
+	_, err = r.Discard(encryptedSeedHeader)
+	return key.NewReader(r), err
+}
+
 // seedID identifies a seed.
 type seedID struct {
 	Digest      fsm.Digest // zero if there is no seed
@@ -41,8 +85,8 @@ type seedID struct {
 }
 
 // readSeed reads the seed of a data directory, if it has one.
-func readSeed(fsys disk.FS) (seedID, *fsm.State, error) {
-	f, err := fsys.Open(seedFile, os.O_RDONLY, 0)
+func readSeed(cfg Config) (seedID, *fsm.State, error) {
+	f, err := cfg.FS.Open(seedFile, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return seedID{}, nil, nil
 	}
@@ -54,7 +98,11 @@ func readSeed(fsys disk.FS) (seedID, *fsm.State, error) {
 	if err != nil {
 		return seedID{}, nil, fmt.Errorf("read %s: %w", seedFile, err)
 	}
-	s, _, err := readState(io.NewSectionReader(f, 0, size), nil)
+	r, err := decryptSeed(io.NewSectionReader(f, 0, size), cfg.dataKeys)
+	if err != nil {
+		return seedID{}, nil, err
+	}
+	s, _, err := readState(r, nil)
 	if err != nil {
 		return seedID{}, nil, &guard.Damaged{File: seedFile, Offset: -1, What: err.Error()}
 	}
@@ -67,8 +115,8 @@ const seedTerm = 1
 
 // snapshotSeed writes the seed as the first snapshot of a new cluster. Repeating it after a crash has the same
 // result.
-func snapshotSeed(fsys disk.FS, s *fsm.State, id Identity, members []Member, g *guard.Guard, deps Deps) error {
-	snaps, err := openSnaps(Config{FS: fsys}, id, g, deps.Log)
+func snapshotSeed(cfg Config, s *fsm.State, id Identity, members []Member, g *guard.Guard, deps Deps) error {
+	snaps, err := openSnaps(Config{FS: cfg.FS, dataKeys: cfg.dataKeys}, id, g, deps.Log)
 	if err == nil {
 		err = snaps.Tidy() // creates the snapshot directory
 	}

@@ -9,10 +9,12 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/wal"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/keyring"
 	"github.com/pawlhq/pawl/platform"
 )
 
@@ -25,14 +27,17 @@ type Stopped struct {
 	// the last entry in that snapshot.
 	State       *fsm.State
 	Index, Term uint64
+	// DataKeys decrypt the node's history. They may be nil.
+	DataKeys *datakey.Keys
 
 	lock io.Closer
 	log  *wal.Log
 }
 
 // OpenStopped loads the newest snapshot of a stopped node and opens its log. It writes nothing, so the
-// directory may be read-only. The error wraps disk.ErrLocked while the node is running.
-func OpenStopped(dir string, log *slog.Logger) (*Stopped, error) {
+// directory may be read-only. The error wraps disk.ErrLocked while the node is running. keys may be nil
+// unless the directory is encrypted.
+func OpenStopped(dir string, keys *keyring.Source, log *slog.Logger) (*Stopped, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, err
 	}
@@ -44,7 +49,7 @@ func OpenStopped(dir string, log *slog.Logger) (*Stopped, error) {
 	if s.lock, err = lockShared(dir); err != nil {
 		return nil, err
 	}
-	if err := s.open(fsys, log); err != nil {
+	if err := s.open(fsys, keys, log); err != nil {
 		return nil, errors.Join(err, s.lock.Close())
 	}
 	return s, nil
@@ -68,7 +73,10 @@ func lockShared(dir string) (io.Closer, error) {
 	return f, nil
 }
 
-func (s *Stopped) open(fsys disk.FS, log *slog.Logger) error {
+func (s *Stopped) open(fsys disk.FS, keys *keyring.Source, log *slog.Logger) (err error) {
+	if s.DataKeys, err = datakey.Load(fsys, keys, nil); err != nil {
+		return err
+	}
 	ids, err := readIdentity(fsys)
 	if err != nil {
 		return err
@@ -81,7 +89,7 @@ func (s *Stopped) open(fsys disk.FS, log *slog.Logger) error {
 		return err
 	}
 	g := guard.New(guard.Options{Log: log})
-	snaps, err := openSnaps(Config{FS: fsys}, ids.id, g, log)
+	snaps, err := openSnaps(Config{FS: fsys, dataKeys: s.DataKeys}, ids.id, g, log)
 	if err != nil {
 		return err
 	}
@@ -91,7 +99,7 @@ func (s *Stopped) open(fsys disk.FS, log *slog.Logger) error {
 	}
 	s.Node, s.Cluster, s.Members = ids.id.Node, ids.id.ClusterID(), len(members)
 	s.State, s.Index, s.Term = state, at.Index, at.Term
-	s.log, _, err = wal.Open(fsys, wal.Options{ClusterID: ids.id.Cluster, NodeID: ids.id.Node, SnapshotIndex: at.Index, ReadOnly: true}, g)
+	s.log, _, err = wal.Open(fsys, wal.Options{ClusterID: ids.id.Cluster, NodeID: ids.id.Node, SnapshotIndex: at.Index, ReadOnly: true, Keys: s.DataKeys}, g)
 	return err
 }
 

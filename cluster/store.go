@@ -49,7 +49,7 @@ func openStores(cfg Config, id Identity, g *guard.Guard, deps Deps, accept func(
 	if s.snaps, err = openSnaps(cfg, id, g, deps.Log); err != nil {
 		return s, err
 	}
-	if s.spill, err = spill.Open(cfg.FS, g, deps.Log); err != nil {
+	if s.spill, err = spill.Open(cfg.FS, cfg.dataKeys != nil, g, deps.Log); err != nil {
 		return s, err
 	}
 	if s.state, s.at, err = loadNewest(s.snaps, s.spill.Now, id.Incarnation, deps.Log); err != nil {
@@ -63,7 +63,7 @@ func openStores(cfg Config, id Identity, g *guard.Guard, deps Deps, accept func(
 	var report wal.Report
 	s.log, report, err = wal.Open(cfg.FS, wal.Options{
 		ClusterID: id.Cluster, NodeID: id.Node, SegmentBytes: cfg.WALSegment, CacheBytes: cfg.WALCache,
-		KeepBytes: cfg.WALKeep, SnapshotIndex: covered, Boot: id.Boot,
+		KeepBytes: cfg.WALKeep, SnapshotIndex: covered, Boot: id.Boot, Keys: cfg.dataKeys,
 		Accept: func(found wal.Found) error {
 			h.log = found
 			if err := accept(h); err != nil {
@@ -83,7 +83,7 @@ func openStores(cfg Config, id Identity, g *guard.Guard, deps Deps, accept func(
 func openSnaps(cfg Config, id Identity, g *guard.Guard, log *slog.Logger) (*snap.Store, error) {
 	return snap.Open(cfg.FS, snap.Options{
 		ClusterID: id.Cluster, Genesis: id.Genesis, Incarnation: uint64(id.Incarnation),
-		BytesPerSecond: cfg.SnapshotRate, Log: log, Newest: uint16(fsm.Newest), Version: versionOf,
+		BytesPerSecond: cfg.SnapshotRate, Log: log, Newest: uint16(fsm.Newest), Version: versionOf, Keys: cfg.dataKeys,
 	}, g)
 }
 

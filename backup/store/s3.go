@@ -74,8 +74,12 @@ func (b *bucket) Put(ctx context.Context, name string, r io.Reader) error {
 	default:
 		r, size = io.MultiReader(&head, r), -1
 	}
+	contentType := "application/gzip"
+	if _, label := splitName(name); label != "" {
+		contentType = "application/octet-stream"
+	}
 	_, err = b.client.PutObject(ctx, b.name, b.prefix+name, r, size, minio.PutObjectOptions{
-		PartSize: uploadPartBytes, ContentType: "application/gzip", DisableContentSha256: b.unsignedPayload,
+		PartSize: uploadPartBytes, ContentType: contentType, DisableContentSha256: b.unsignedPayload,
 		SendContentMd5: true, // buckets with Object Lock require a checksum
 	})
 	return b.wrap(name, err)

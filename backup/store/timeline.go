@@ -100,7 +100,7 @@ func (l *Timeline) Load(ctx context.Context, s Store) error {
 
 // addObject adds an object under the prefix of the timeline, unless its name is foreign.
 func (l *Timeline) addObject(o Object) {
-	file := o.Name[len(l.Prefix()):]
+	file, _ := splitName(o.Name[len(l.Prefix()):])
 	if h, ok := parseHistoryName(file); ok {
 		h.Object = o
 		l.History = append(l.History, h)

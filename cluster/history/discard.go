@@ -58,7 +58,7 @@ func (s *Store) discardFrom(b *block, r Range) error {
 			// The row among the damaged ones has Erase rewrite the file, whose free pages still hold the block.
 			err := errors.Join(tx.Bucket(blockRows).Delete(k), tx.Bucket(termRows).Delete(k), tx.Bucket(headRows).Delete(k), tx.Bucket(damagedRows).Put(k, nil))
 			for i := range rows {
-				err = errors.Join(err, rows[i].put(tx))
+				err = errors.Join(err, rows[i].put(b.file, tx))
 			}
 			return err
 		})

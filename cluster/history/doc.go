@@ -17,4 +17,7 @@
 // The other buckets hold tombstones (back), files that are replaced (gone), and blocks that could not be
 // read (damaged). Every value ends with a checksum of itself and its key. A file that cannot be opened is
 // put aside, and its range becomes a hole.
+//
+// A store with data keys creates encrypted files, in which each row of a block is a datakey envelope. The
+// other rows hold only ids, log indexes and file names. Parts for other nodes and for backups are plaintext.
 package history

@@ -12,7 +12,8 @@ import (
 )
 
 // Erase rewrites every file that holds bytes of a deleted or expired execution, however few. Unlike Trim
-// it does all the work in one call, at the same limited rate.
+// it does all the work in one call, at the same limited rate. A store with keys also rewrites the files that
+// are not encrypted or that depend on a surplus key.
 func (s *Store) Erase(ctx context.Context, keep Retention) error {
 	s.upkeep.Lock()
 	defer s.upkeep.Unlock()
@@ -25,7 +26,7 @@ func (s *Store) Erase(ctx context.Context, keep Retention) error {
 	}
 	var dirty []*file
 	for f, blocks := range s.blocksByFile() {
-		if f.hasDamagedRows() || slices.ContainsFunc(blocks, c.touches) {
+		if f.needsRewrite() || f.hasDamagedRows() || slices.ContainsFunc(blocks, c.touches) {
 			dirty = append(dirty, f)
 		}
 	}

@@ -53,6 +53,7 @@ type file struct {
 	first uint64 // no block of the file begins before this index
 	guard *guard.Guard
 	dir   *disk.Direct // nil for a temporary or read-only file
+	fileKeys
 
 	// Guarded by Store.mu:
 	number int          // of executions written to it
@@ -72,7 +73,7 @@ func key(index uint64) []byte { return binary.BigEndian.AppendUint64(nil, index)
 
 // openFile opens or creates a file in the directory of the store.
 func (s *Store) openFile(path string, first uint64) (*file, error) {
-	return openBy(os.OpenFile, path, first, s.direct, s.guard)
+	return s.openBy(os.OpenFile, path, first, s.direct)
 }
 
 // createFile creates a file and makes its name durable. A disk error or a hang stops the node.
@@ -97,12 +98,12 @@ func (s *Store) createFile(first uint64) (f *file, err error) {
 }
 
 // openBy opens or creates a file. A file without a directory is temporary and is never synced.
-func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, first uint64, dir *disk.Direct, g *guard.Guard) (f *file, err error) {
+func (s *Store) openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, first uint64, dir *disk.Direct) (f *file, err error) {
 	mapped := 0
 	if info, err := os.Stat(path); platform.MapsBeyondEnd && (err != nil || info.Size() == 0) {
 		mapped = fileMapped
 	}
-	f = &file{path: path, first: first, guard: g, dir: dir}
+	f = &file{path: path, first: first, guard: s.guard, dir: dir, fileKeys: fileKeys{keys: s.keys}}
 	defer f.recoverDamage(&err, debug.SetPanicOnFault(true))
 	f.db, err = bbolt.Open(path, disk.FilePerm, &bbolt.Options{
 		Timeout: lockWait, FreelistType: bbolt.FreelistMapType, OpenFile: open, InitialMmapSize: mapped, NoSync: dir == nil, NoGrowSync: dir == nil,
@@ -116,6 +117,11 @@ func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, 
 		return f, nil
 	}
 	err = f.change(func(tx *bbolt.Tx) error {
+		if f.encrypted = s.keys != nil && tx.Bucket(headRows) == nil; f.encrypted {
+			if _, err := tx.CreateBucketIfNotExists(keyRows); err != nil {
+				return err
+			}
+		}
 		for _, name := range [][]byte{headRows, termRows, blockRows, tombstoneRows, replacedRows, damagedRows} {
 			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 				return err
@@ -131,14 +137,14 @@ func openBy(open func(string, int, fs.FileMode) (*os.File, error), path string, 
 
 // openReadOnly opens a file without changing it.
 func (s *Store) openReadOnly(path string, first uint64) (f *file, err error) {
-	f = &file{path: path, first: first, guard: s.guard}
+	f = &file{path: path, first: first, guard: s.guard, fileKeys: fileKeys{keys: s.keys}}
 	defer f.recoverDamage(&err, debug.SetPanicOnFault(true))
 	f.db, err = bbolt.Open(path, disk.FilePerm, &bbolt.Options{Timeout: lockWait, ReadOnly: true})
 	return f, f.damage(err)
 }
 
 // openTemporary creates a file that is deleted when the process exits.
-func openTemporary(first uint64, g *guard.Guard) (*file, error) {
+func (s *Store) openTemporary(first uint64) (*file, error) {
 	temp, err := os.CreateTemp("", "pawl-*"+suffix)
 	if err != nil {
 		return nil, err
@@ -146,7 +152,7 @@ func openTemporary(first uint64, g *guard.Guard) (*file, error) {
 	if err := temp.Close(); err != nil {
 		return nil, errors.Join(err, os.Remove(temp.Name()))
 	}
-	return openBy(platform.OpenTemporary, temp.Name(), first, nil, g)
+	return s.openBy(platform.OpenTemporary, temp.Name(), first, nil)
 }
 
 // recoverDamage converts a panic into a damage error. bbolt maps the file and trusts its pages, so a corrupt page
@@ -212,18 +218,17 @@ func (f *file) change(do func(*bbolt.Tx) error) (err error) {
 // sync makes the transactions durable that were committed with NoSync.
 func (f *file) sync() error { return f.dir.Write(f.path, true, f.db.Sync) }
 
-// put writes a block within a transaction.
-func (r *row) put(tx *bbolt.Tx) error {
-	k := key(r.from)
+// put writes a block within a transaction of a file.
+func (r *row) put(f *file, tx *bbolt.Tx) error {
 	if len(r.block) > 0 {
-		if err := tx.Bucket(termRows).Put(k, r.terms); err != nil {
+		if err := f.putRow(tx, termRows, r.from, r.terms); err != nil {
 			return err
 		}
-		if err := tx.Bucket(blockRows).Put(k, r.block); err != nil {
+		if err := f.putRow(tx, blockRows, r.from, r.block); err != nil {
 			return err
 		}
 	}
-	return tx.Bucket(headRows).Put(k, r.head)
+	return f.putRow(tx, headRows, r.from, r.head)
 }
 
 // tombstone records that the entry at an index deleted an execution or restored it to State. It hides the

@@ -28,9 +28,14 @@ func newFilter(terms int) filter {
 
 // spots returns the line of a term and its bit positions in that line, packed into nine bits each.
 func (f filter) spots(term uint64) (line filter, bit uint64) {
-	at, _ := bits.Mul64(term*golden, uint64(len(f)/filterLine))
 	mixed := (term ^ term>>31) * 0xd6e8feb86659fd93
-	return f[at*filterLine:][:filterLine], mixed >> (64 - 9*filterProbes)
+	return f[lineOffset(term, len(f)):][:filterLine], mixed >> (64 - 9*filterProbes)
+}
+
+// lineOffset returns the offset of a term's line in a filter of a size.
+func lineOffset(term uint64, size int) int {
+	at, _ := bits.Mul64(term*golden, uint64(size/filterLine))
+	return int(at) * filterLine
 }
 
 func (f filter) add(term uint64) {

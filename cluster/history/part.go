@@ -152,7 +152,11 @@ func (s *Store) rowsOf(b *block, span Range, keep func(*record) bool) (r row, h 
 		})
 	}
 	if err == nil && len(r.block) > 0 {
-		err = s.readRow(b, termRows, func(value []byte) error { r.terms = slices.Clone(value); return nil })
+		err = s.readStoredRow(b, termRows, func(f *file, stored []byte) error {
+			terms, _ := f.plaintext(termRows, r.from, stored) // narrowed replaces a damaged filter
+			r.terms = slices.Clone(terms)
+			return nil
+		})
 	}
 	if err != nil {
 		return row{}, head{}, err
@@ -254,11 +258,11 @@ func (s *Store) backfill(blocks []*block, wanted []row, tombstones []tombstone) 
 	}
 	err = f.update(func(tx *bbolt.Tx) error {
 		for i := range wanted {
-			if err := wanted[i].put(tx); err != nil {
+			if err := wanted[i].put(f, tx); err != nil {
 				return err
 			}
 		}
-		return putCovered(tx, nil, tombstones)
+		return putCovered(f, tx, nil, tombstones)
 	})
 	if err != nil {
 		return err

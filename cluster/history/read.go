@@ -131,24 +131,38 @@ func (s *Store) mayMatch(b *block, any [][]uint64) (may bool, err error) {
 	if len(any) == 0 || b.number == 0 {
 		return b.number > 0, nil
 	}
-	err = s.readRow(b, termRows, func(value []byte) error {
-		f := filter(value[:max(len(value), sumBytes)-sumBytes])
-		b.sound.Do(func() { _, ok := stripChecksum(value, b.span.From); b.maybe = !ok })
-		may = b.maybe || meets(any, f.has)
+	err = s.readStoredRow(b, termRows, func(f *file, stored []byte) error {
+		b.sound.Do(func() {
+			value, _ := f.plaintext(termRows, b.span.From, stored) // nil after an error, which fails the check
+			_, ok := stripChecksum(value, b.span.From)
+			b.maybe = !ok
+		})
+		may = b.maybe || meets(any, f.termFilter(stored))
 		return nil
 	})
 	return may, err
 }
 
-// readRow passes a row of a block to show, and follows the block if its file was compacted. It does not call show
-// if the block has expired meanwhile.
+// readRow is readStoredRow for the plaintext of a row.
 func (s *Store) readRow(b *block, rows []byte, show func(value []byte) error) error {
+	return s.readStoredRow(b, rows, func(f *file, stored []byte) error {
+		value, err := f.plaintext(rows, b.span.From, stored)
+		if err != nil {
+			return fmt.Errorf("the block after log index %d: %w", b.span.From, err)
+		}
+		return show(value)
+	})
+}
+
+// readStoredRow passes a row of a block to show, and follows the block if its file was compacted. It does not call show
+// if the block has expired meanwhile.
+func (s *Store) readStoredRow(b *block, rows []byte, show func(f *file, stored []byte) error) error {
 	f := b.file
 	for f != nil {
 		var bad error
 		err := f.view(func(tx *bbolt.Tx) error {
 			if value := tx.Bucket(rows).Get(key(b.span.From)); value != nil {
-				bad = show(value)
+				bad = show(f, value)
 			} else if f == b.file {
 				bad = errors.New("it does not exist")
 			}

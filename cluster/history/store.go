@@ -15,6 +15,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/fsm/types"
@@ -38,6 +39,8 @@ type Options struct {
 	Before uint64
 	// ReadOnly opens the directory without changing it. Such a store accepts no writes.
 	ReadOnly bool
+	// Keys encrypt new files, and must include the keys of the existing ones. Nil writes plaintext.
+	Keys *datakey.Keys
 
 	blockMost, fileMost int // executions per block and file, for tests; 0 selects the default
 	groupMost           int // blocks per group, for tests
@@ -53,6 +56,7 @@ type Store struct {
 	log      *slog.Logger
 	guard    *guard.Guard
 	readOnly bool
+	keys     *datakey.Keys
 	cache    cache
 	groups   grouping
 
@@ -95,7 +99,7 @@ type block struct {
 // Open opens or creates a store. It moves unreadable files aside and logs them.
 func Open(o Options) (*Store, error) {
 	s := &Store{
-		dir: o.Dir, parent: o.FS, before: cmp.Or(o.Before, math.MaxUint64), log: o.Log, guard: o.Guard, readOnly: o.ReadOnly, blockMost: cmp.Or(o.blockMost, blockExecutions), fileMost: cmp.Or(o.fileMost, fileExecutions),
+		dir: o.Dir, parent: o.FS, before: cmp.Or(o.Before, math.MaxUint64), log: o.Log, guard: o.Guard, readOnly: o.ReadOnly, keys: o.Keys, blockMost: cmp.Or(o.blockMost, blockExecutions), fileMost: cmp.Or(o.fileMost, fileExecutions),
 		tombstones: map[types.ExecID][]*activeTombstone{}, names: map[string]string{}, committed: func() {},
 		wrote: make(chan struct{}), wake: make(chan struct{}, 1), closing: make(chan struct{}), ended: make(chan struct{}),
 	}
@@ -193,6 +197,9 @@ func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file
 	var blocks []*block
 	var tombstones []tombstone
 	err = f.view(func(tx *bbolt.Tx) error {
+		if err := f.loadKeys(tx); err != nil {
+			return err
+		}
 		_ = tx.Bucket(replacedRows).ForEach(func(k, _ []byte) error { gone[string(k)] = true; return nil })
 		err := tx.Bucket(tombstoneRows).ForEach(func(k, _ []byte) error {
 			b, ok := parseTombstone(k)
@@ -207,8 +214,10 @@ func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file
 		}
 		return tx.Bucket(headRows).ForEach(func(k, v []byte) error {
 			c := &cursor{rest: k}
-			h, ok := decodeHead(c.fixed(), v, s.intern)
-			if !ok || c.bad {
+			from := c.fixed()
+			v, err := f.plaintext(headRows, from, v)
+			h, ok := decodeHead(from, v, s.intern)
+			if err != nil || !ok || c.bad {
 				return f.damaged("a block header cannot be read")
 			}
 			if h.span.To >= s.before {

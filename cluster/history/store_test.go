@@ -202,7 +202,9 @@ func (m *model) checkScans(t testing.TB, s *Store, at uint64, order []*types.Kep
 	}
 }
 
-func small(dir string) Options { return Options{Dir: dir, blockMost: 8, fileMost: 60, groupMost: 3} }
+func small(dir string) Options {
+	return Options{Dir: dir, blockMost: 8, fileMost: 60, groupMost: 3, Keys: newKeys(dir)}
+}
 
 func open(t testing.TB, o Options) *Store {
 	t.Helper()

@@ -205,7 +205,7 @@ func (s *Store) drop(f *file, blocks []*block, c *cull) (freed int, err error) {
 		return 0, err
 	}
 	err = heir.update(func(tx *bbolt.Tx) error {
-		if err := putCovered(tx, left, needed); err != nil {
+		if err := putCovered(heir, tx, left, needed); err != nil {
 			return err
 		}
 		return tx.Bucket(replacedRows).Put([]byte(filepath.Base(f.path)), nil)
@@ -221,10 +221,10 @@ func (s *Store) drop(f *file, blocks []*block, c *cull) (freed int, err error) {
 	return freed, err
 }
 
-func putCovered(tx *bbolt.Tx, blocks []*block, tombstones []tombstone) error {
+func putCovered(f *file, tx *bbolt.Tx, blocks []*block, tombstones []tombstone) error {
 	for _, b := range blocks {
 		r := row{from: b.span.From, head: b.encode()}
-		if err := r.put(tx); err != nil {
+		if err := r.put(f, tx); err != nil {
 			return err
 		}
 	}
@@ -275,7 +275,7 @@ func (s *Store) compactFile(f *file, blocks []*block, c *cull) (freed int, err e
 		return 0, err
 	}
 	covered := slices.DeleteFunc(slices.Clone(left), func(b *block) bool { return b.number > 0 })
-	err = next.update(func(tx *bbolt.Tx) error { return putCovered(tx, covered, needed) })
+	err = next.update(func(tx *bbolt.Tx) error { return putCovered(next, tx, covered, needed) })
 	if err != nil {
 		return 0, err
 	}
@@ -316,7 +316,7 @@ func (s *Store) compactSome(next *file, blocks, left []*block, c *cull) (freed i
 	}
 	err = next.update(func(tx *bbolt.Tx) error {
 		for i := range rows {
-			if err := rows[i].put(tx); err != nil {
+			if err := rows[i].put(next, tx); err != nil {
 				return err
 			}
 		}
@@ -343,7 +343,7 @@ func (s *Store) pause() error {
 // draft creates the replacement for a file.
 func (s *Store) draft(f *file) (*file, error) {
 	if s.dir == "" {
-		return openTemporary(f.first, s.guard)
+		return s.openTemporary(f.first)
 	}
 	path := f.path + unfinished
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {

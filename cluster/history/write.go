@@ -212,7 +212,7 @@ func (s *Store) useCurrent(p *batchWrite) bool {
 }
 
 func (f *file) full(left types.Micros, most int) bool {
-	return f.number >= most || f.bytes >= fileBytes || f.began > 0 && left >= f.began+fileSpan
+	return f.needsEncryption() || f.number >= most || f.bytes >= fileBytes || f.began > 0 && left >= f.began+fileSpan
 }
 
 // wrote adds written executions to the counters of the file.
@@ -228,7 +228,7 @@ func (f *file) wrote(number int, bytes int64, left types.Micros) {
 // file.
 func (s *Store) makeFile(first uint64, b *batch) (f *file, err error) {
 	if s.dir == "" {
-		f, err = openTemporary(first, s.guard)
+		f, err = s.openTemporary(first)
 	} else {
 		f, err = s.createFile(first)
 	}
@@ -250,7 +250,7 @@ func (s *Store) save(f *file, writes []batchWrite) error {
 	err := f.update(func(tx *bbolt.Tx) error {
 		for i := range writes {
 			p := &writes[i]
-			if err := p.row.put(tx); err != nil {
+			if err := p.row.put(f, tx); err != nil {
 				return err
 			}
 			for _, b := range p.tombstones[p.of.stored.tombstones:] {

@@ -6,6 +6,8 @@ import (
 	"hash/crc32"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pawlhq/pawl/cluster/datakey"
 )
 
 // The layout of a file; numbers are little endian.
@@ -22,18 +24,23 @@ import (
 //	        sha256 of all before the footer · crc u32 of the footer
 //
 // Table, first and records are for streams that are cut by table; a stream
-// that is opaque has zeros there. Codec 0 is raw, and the only one.
+// that is opaque has zeros there. Codec 0 is raw. In an encrypted file the
+// version has encryptedBit, the notes are the id of the data key, and every chunk
+// has codec 1: its bytes are a datakey envelope.
 const (
 	fileMagic   = "PWALSNP1"
 	fileVersion = 1 // the lowest
+	// encryptedBit makes binaries without encryption refuse the file as a newer version.
+	encryptedBit = 1 << 15
 
 	headerFixed = 16 + 32 + 8 + 4 + 24 + 4 + 4 + 4
 	maxHeader   = 4 << 20 // a configuration of thousands of servers is far below
 
-	chunkMagic  = 0x4b4e4843
-	chunkHeader = 28
-	maxChunk    = 1 << 20 // what a reader holds and checks at a time
-	codecRaw    = 0
+	chunkMagic     = 0x4b4e4843
+	chunkHeader    = 28
+	maxChunk       = 1 << 20 // what a reader holds and checks at a time
+	codecRaw       = 0
+	codecEncrypted = 1
 
 	footerMagic = 0x52544f46
 	footerSize  = 16 + 32 + 4
@@ -51,15 +58,19 @@ type header struct {
 	index, term   uint64
 	configIndex   uint64
 	configuration []byte
-	notes         []byte // unused; the field is part of the file format
+	key           datakey.ID // 0 if the file is not encrypted
 }
 
 func (h *header) encode() []byte {
 	le := binary.LittleEndian
 	b := append([]byte(nil), fileMagic...)
-	b = le.AppendUint16(b, h.version)
+	version, notes := h.version, []byte(nil)
+	if h.key != 0 {
+		version, notes = version|encryptedBit, le.AppendUint32(nil, uint32(h.key))
+	}
+	b = le.AppendUint16(b, version)
 	b = le.AppendUint16(b, 0)
-	b = le.AppendUint32(b, uint32(headerFixed+len(h.configuration)+len(h.notes)))
+	b = le.AppendUint32(b, uint32(headerFixed+len(h.configuration)+len(notes)))
 	b = append(append(b, h.cluster[:]...), h.genesis[:]...)
 	b = le.AppendUint64(b, h.incarnation)
 	b = le.AppendUint32(b, h.group)
@@ -67,7 +78,7 @@ func (h *header) encode() []byte {
 	b = le.AppendUint64(b, h.term)
 	b = le.AppendUint64(b, h.configIndex)
 	b = append(le.AppendUint32(b, uint32(len(h.configuration))), h.configuration...)
-	b = append(le.AppendUint32(b, uint32(len(h.notes))), h.notes...)
+	b = append(le.AppendUint32(b, uint32(len(notes))), notes...)
 	return le.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
@@ -79,12 +90,19 @@ func decodeHeader(b []byte) (h header, err error) {
 	h.incarnation, h.group = le.Uint64(b[48:]), le.Uint32(b[56:])
 	h.index, h.term, h.configIndex = le.Uint64(b[60:]), le.Uint64(b[68:]), le.Uint64(b[76:])
 	rest := b[84 : len(b)-4]
-	for _, field := range []*[]byte{&h.configuration, &h.notes} {
+	var notes []byte
+	for _, field := range []*[]byte{&h.configuration, &notes} {
 		if len(rest) < 4 || uint64(len(rest)-4) < uint64(le.Uint32(rest)) {
 			return h, fmt.Errorf("header ends within a field")
 		}
 		n := le.Uint32(rest)
 		*field, rest = rest[4:4+n], rest[4+n:]
+	}
+	if le.Uint16(b[8:])&encryptedBit != 0 {
+		if len(notes) != 4 || le.Uint32(notes) == 0 {
+			return h, fmt.Errorf("its header names no data key")
+		}
+		h.key = datakey.ID(le.Uint32(notes))
 	}
 	return h, nil
 }
@@ -105,18 +123,33 @@ func (h *header) meta(size int64) *raft.SnapshotMeta {
 
 func snapshotID(term, index uint64) string { return fmt.Sprintf("%d-%d", term, index) }
 
-// appendChunk encodes a chunk.
-func appendChunk(b []byte, number uint32, data []byte) []byte {
+// chunkLayout returns the codec of the file's chunks, and the bytes that it adds to each.
+func (h *header) chunkLayout() (codec byte, overhead uint32) {
+	if h.key != 0 {
+		return codecEncrypted, datakey.Overhead
+	}
+	return codecRaw, 0
+}
+
+// appendChunk encodes a chunk. The key is nil unless the file is encrypted.
+func (h *header) appendChunk(b []byte, number uint32, data []byte, key *datakey.Key) []byte {
+	codec, overhead := h.chunkLayout()
 	le := binary.LittleEndian
 	at := len(b)
 	b = le.AppendUint32(b, chunkMagic)
-	b = append(b, 0, 0, 0, codecRaw)
+	b = append(b, 0, 0, 0, codec)
 	b = le.AppendUint32(b, 0)
 	b = le.AppendUint32(b, number)
 	b = le.AppendUint32(b, uint32(len(data)))
-	b = le.AppendUint32(b, uint32(len(data)))
-	b = le.AppendUint32(b, chunkCRC(b[at:], data))
-	return append(b, data...)
+	b = le.AppendUint32(b, uint32(len(data))+overhead)
+	b = le.AppendUint32(b, 0)
+	if key != nil {
+		b = key.Encrypt(b, data, h.position(number))
+	} else {
+		b = append(b, data...)
+	}
+	le.PutUint32(b[at+chunkHeader-4:], chunkCRC(b[at:], b[at+chunkHeader:]))
+	return b
 }
 
 func chunkCRC(head, data []byte) uint32 {

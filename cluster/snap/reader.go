@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"io"
 
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 )
@@ -20,6 +21,9 @@ type reader struct {
 	file   disk.File
 	name   string // for errors
 	header header
+
+	key       *datakey.Key // nil if the file is not encrypted
+	plaintext []byte       // of the last encrypted chunk
 
 	at     int64 // of the next byte to read
 	sum    hash.Hash
@@ -84,7 +88,7 @@ func (r *reader) readHeader() error {
 	if le.Uint32(b[n-4:]) != crc32.Checksum(b[:n-4], castagnoli) {
 		return r.damaged("the checksum of its header does not match")
 	}
-	if v, known := le.Uint16(b[8:]), r.store.opts.Newest; v > known {
+	if v, known := le.Uint16(b[8:])&^encryptedBit, r.store.opts.Newest; v > known {
 		return &guard.Newer{File: r.name, Version: v, Known: known}
 	}
 	if r.header, err = decodeHeader(bytes.Clone(b)); err != nil {
@@ -92,7 +96,10 @@ func (r *reader) readHeader() error {
 	}
 	r.at += n
 	r.sum.Write(b)
-	return nil
+	if r.header.key != 0 {
+		r.key, err = r.store.opts.Keys.Find(r.header.key)
+	}
+	return err
 }
 
 // next reads one chunk. After the footer it answers io.EOF.
@@ -113,20 +120,27 @@ func (r *reader) next() ([]byte, error) {
 		return nil, err
 	}
 	size, stored := le.Uint32(b[16:]), le.Uint32(b[20:])
-	if size > maxChunk || stored != size || b[7] != codecRaw || le.Uint32(b[12:]) != r.chunks {
+	codec, overhead := r.header.chunkLayout()
+	if size > maxChunk || stored != size+overhead || b[7] != codec || le.Uint32(b[12:]) != r.chunks {
 		return nil, r.damaged("a chunk header is invalid")
 	}
-	if b, err = r.fill(chunkHeader + int(size)); err != nil {
+	if b, err = r.fill(chunkHeader + int(stored)); err != nil {
 		return nil, err
 	}
 	if le.Uint32(b[24:]) != chunkCRC(b, b[chunkHeader:]) {
 		return nil, r.damaged(fmt.Sprintf("the checksum of chunk %d does not match", r.chunks))
 	}
+	data := b[chunkHeader:]
+	if r.key != nil {
+		if data, err = r.decrypt(data); err != nil {
+			return nil, err
+		}
+	}
 	r.sum.Write(b)
 	r.at += int64(len(b))
 	r.chunks++
 	r.raw += uint64(size)
-	return b[chunkHeader:], nil
+	return data, nil
 }
 
 func (r *reader) footer() error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 )
 
@@ -21,6 +22,7 @@ const syncStep = 2 << 20
 type Sink struct {
 	store  *Store
 	header header
+	key    *datakey.Key // nil if the file is not encrypted
 	temp   string
 	file   disk.File
 	start  time.Time
@@ -56,11 +58,15 @@ func (s *Store) Create(version raft.SnapshotVersion, index, term uint64, configu
 		store: s, header: h, start: s.opts.Now(), sum: sha256.New(),
 		temp: tempPrefix + strconv.FormatUint(s.serial.Add(1), 16),
 	}
+	if err := s.addSink(k); err != nil {
+		return nil, fmt.Errorf("create snapshot: %w", err)
+	}
 	err := s.do(func() (err error) {
 		k.file, err = s.fsys.Open(s.path(k.temp), createNew, disk.FilePerm)
 		return err
 	})
 	if err != nil {
+		s.removeSink(k)
 		return nil, fmt.Errorf("create snapshot: %w", err)
 	}
 	return k, nil
@@ -100,7 +106,7 @@ func (k *Sink) flush() error {
 		k.out = k.header.encode()
 	}
 	if len(k.buf) > 0 {
-		k.out = appendChunk(k.out, k.chunks, k.buf)
+		k.out = k.header.appendChunk(k.out, k.chunks, k.buf, k.key)
 		k.chunks++
 		k.raw += uint64(len(k.buf))
 		k.buf = k.buf[:0]
@@ -148,7 +154,8 @@ func (k *Sink) Close() error {
 		return fmt.Errorf("close snapshot: %w", errors.Join(err, k.Cancel()))
 	}
 	k.done = true
-	f := &file{term: k.header.term, index: k.header.index, state: good, meta: k.header.meta(int64(k.raw))}
+	defer k.store.removeSink(k)
+	f := &file{term: k.header.term, index: k.header.index, size: k.at, key: k.header.key, state: good, meta: k.header.meta(int64(k.raw))}
 	if err := k.store.publish(f); err != nil {
 		return fmt.Errorf("remove old snapshots: %w", err)
 	}
@@ -197,6 +204,7 @@ func (k *Sink) Cancel() error {
 		return nil
 	}
 	k.done = true
+	k.store.removeSink(k)
 	err := k.store.do(func() error {
 		return errors.Join(k.file.Close(), k.store.fsys.Remove(k.store.path(k.temp)))
 	})

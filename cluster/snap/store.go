@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 )
@@ -46,6 +47,9 @@ type Options struct {
 	Incarnation uint64   // files of a higher one are refused
 	Group       uint32   // raft group
 
+	// Keys encrypt new snapshots, and must include the keys of the stored ones. Nil writes plaintext.
+	Keys *datakey.Keys
+
 	// Version gives the version of a stream from how it begins; nil gives 1 to each. Files above
 	// Newest, which is 1 at least, are refused as written by a newer program.
 	Version func(begin []byte) uint16
@@ -71,12 +75,15 @@ type Store struct {
 	incarnation uint64
 	files       []*file // newest first
 	damaged     []*guard.Damaged
+	sinks       map[*Sink]struct{} // unfinished and encrypted
 }
 
 // file is one snapshot.
 type file struct {
 	term, index uint64
 	state       state
+	size        int64
+	key         datakey.ID         // 0 if it is not encrypted
 	written     time.Time          // zero when the file system does not tell
 	meta        *raft.SnapshotMeta // once it is good
 }
@@ -116,7 +123,7 @@ func Open(fsys disk.FS, o Options, g *guard.Guard) (*Store, error) {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	s := &Store{fsys: fsys, opts: o, guard: g, genesis: o.Genesis, incarnation: o.Incarnation}
+	s := &Store{fsys: fsys, opts: o, guard: g, genesis: o.Genesis, incarnation: o.Incarnation, sinks: map[*Sink]struct{}{}}
 	if err := s.scan(); err != nil {
 		return nil, fmt.Errorf("open snapshots: %w", err)
 	}
@@ -134,13 +141,16 @@ func (s *Store) scan() error {
 	for _, e := range entries {
 		if f, ok := parseName(e.Name()); ok {
 			if info, err := e.Info(); err == nil {
-				f.written = info.ModTime()
+				f.written, f.size = info.ModTime(), info.Size()
 			}
 			s.files = append(s.files, f)
 		}
 	}
 	s.sortLocked()
-	return nil
+	if s.opts.Keys == nil {
+		return nil
+	}
+	return s.readKeyIDs()
 }
 
 // Tidy makes the folder if it is not there and removes what unfinished sinks have left.

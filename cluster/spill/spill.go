@@ -19,6 +19,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/fsm"
@@ -35,6 +36,7 @@ type Store struct {
 	fs    disk.FS
 	guard *guard.Guard
 	log   *slog.Logger
+	keys  *datakey.Keys // nil if the files are not encrypted
 
 	last, bytes atomic.Int64
 	failing     atomic.Bool
@@ -58,6 +60,7 @@ type blob struct {
 	held  atomic.Pointer[[]byte] // the data until it is written; writing sets file and sum
 	file  file
 	sum   uint64
+	key   *datakey.Key  // nil if the file is not encrypted
 	used  atomic.Uint64 // the latest Mark when the blob was last read or created
 	// fileMu keeps the file from being erased while it is read.
 	fileMu sync.RWMutex
@@ -65,8 +68,9 @@ type blob struct {
 	cached atomic.Pointer[weak.Pointer[[]byte]]
 }
 
-// Open returns an empty Store. It deletes the files of earlier runs.
-func Open(fsys disk.FS, g *guard.Guard, log *slog.Logger) (*Store, error) {
+// Open returns an empty Store. It deletes the files of earlier runs. If encrypt is set, it encrypts the files with
+// a key that exists only in the memory of this process.
+func Open(fsys disk.FS, encrypt bool, g *guard.Guard, log *slog.Logger) (*Store, error) {
 	old, err := fsys.ReadDir(Folder)
 	for _, f := range old {
 		if err == nil && f.Type().IsRegular() {
@@ -76,7 +80,11 @@ func Open(fsys disk.FS, g *guard.Guard, log *slog.Logger) (*Store, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("empty %s: %w", Folder, err)
 	}
-	return &Store{fs: fsys, guard: g, log: log, files: map[file]weak.Pointer[blob]{}}, nil
+	s := &Store{fs: fsys, guard: g, log: log, files: map[file]weak.Pointer[blob]{}}
+	if encrypt {
+		s.keys = datakey.Ephemeral()
+	}
+	return s, nil
 }
 
 // Later is an fsm.Spill that does not wait for the disk. The data stays in memory until a Flush writes it.
@@ -161,7 +169,7 @@ func (s *Store) removeUnused() (failed error) {
 	return failed
 }
 
-func (b *blob) write() error {
+func (b *blob) write() (err error) {
 	s, data := b.store, *b.held.Load()
 	if room, err := s.fs.Space(); err == nil && room.Free < min(room.Total/sparedPart, mostSpared)+uint64(len(data)) {
 		return errors.New("the disk is nearly full")
@@ -169,7 +177,13 @@ func (b *blob) write() error {
 	if err := s.fs.MkdirAll(Folder, disk.FolderPerm); err != nil {
 		return err
 	}
-	b.file, b.sum = file{s.last.Add(1), int64(len(data))}, xxh3.Hash(data)
+	if b.key, err = s.keys.Current(); err != nil {
+		return err
+	}
+	if b.file.number = s.last.Add(1); b.key != nil {
+		data = b.key.Encrypt(nil, data, []byte(b.file.name()))
+	}
+	b.file.size, b.sum = int64(len(data)), xxh3.Hash(data)
 	f, err := s.fs.Open(b.file.name(), os.O_CREATE|os.O_EXCL|os.O_WRONLY, disk.FilePerm)
 	if err != nil {
 		return err
@@ -218,6 +232,9 @@ func (b *blob) readFile() (data []byte, err error) {
 	err = b.store.guard.Do(guard.OpBlob, func() (err error) {
 		if data, err = disk.ReadFile(b.store.fs, b.file.name()); err == nil && xxh3.Hash(data) != b.sum {
 			err = errors.New("its checksum does not match")
+		}
+		if err == nil && b.key != nil {
+			data, err = b.key.Decrypt(nil, data, []byte(b.file.name()))
 		}
 		if err != nil {
 			return fmt.Errorf("read %s, which the next start recreates: %w", b.file.name(), err)

@@ -1,6 +1,7 @@
 package spill
 
 import (
+	"bytes"
 	"io"
 	"log/slog"
 	"runtime"
@@ -14,7 +15,7 @@ import (
 
 func open(t *testing.T, fsys disk.FS, g *guard.Guard) *Store {
 	t.Helper()
-	s, err := Open(fsys, g, slog.New(slog.DiscardHandler))
+	s, err := Open(fsys, false, g, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,5 +75,17 @@ func TestFileThatReadsOtherwiseEndsTheNode(t *testing.T) {
 			}()
 			read()
 		})
+	}
+}
+
+func TestEncryptedFileHoldsNoPlaintext(t *testing.T) {
+	fsys := disk.Mem()
+	s, err := Open(fsys, true, nil, slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	read := s.Now([]byte("payload"))
+	if data, err := disk.ReadFile(fsys, file{number: 1}.name()); err != nil || bytes.Contains(data, []byte("payload")) || string(read()) != "payload" {
+		t.Errorf("got the file %q, %v and the data %q", data, err, read())
 	}
 }

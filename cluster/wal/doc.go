@@ -28,6 +28,9 @@
 // that was durable before that record was written: each is damage. Damage at or below the newest good snapshot costs nothing:
 // the log then begins behind it.
 //
+// A log with data keys writes encrypted segments. The payload of each entry in such a segment is a
+// datakey envelope, and the checksums cover the ciphertext, so recovery needs no key to find a torn tail.
+//
 // A log that lost its last segments whole, or came back as it was before, looks
 // like any other. Who opens it knows how far it had come: Options.Accept is asked
 // before anything is changed.

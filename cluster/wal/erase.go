@@ -43,6 +43,10 @@ func (l *Log) deleteSpares() error {
 	l.rmu.Lock()
 	defer l.rmu.Unlock()
 	l.recycleFrom.Store(math.MaxUint64)
+	return l.discardSpares()
+}
+
+func (l *Log) discardSpares() error {
 	return l.guard.Do(guard.OpPrepare, func() error {
 		for _, name := range l.spares.takeAll() {
 			if err := disk.Discard(l.fsys, l.opts.path(name)); err != nil {

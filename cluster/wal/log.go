@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 )
@@ -45,6 +46,9 @@ type Options struct {
 	SegmentBytes int64    // size of a segment file; 64 MiB if 0
 	CacheBytes   int64    // newest entries kept in memory; 8 MiB if 0
 	KeepBytes    int64    // of the log that a prefix delete leaves alone
+
+	// Keys encrypt new entries, and must include the keys of all stored ones. Nil writes plaintext.
+	Keys *datakey.Keys
 
 	// SnapshotIndex is the index of the newest snapshot that verifies: damage
 	// at or below it costs nothing. 0 for none.
@@ -194,6 +198,10 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 	}
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
+	key, err := l.opts.Keys.Current()
+	if err != nil {
+		return fmt.Errorf("store entries: %w", err)
+	}
 	first := logs[0].Index
 	records := make([]record, 0, len(logs)+1)
 	if first != l.w.next {
@@ -207,6 +215,7 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 			return fmt.Errorf("store entry %d of type %d after %d: the index is not consecutive", e.Index, e.Type, first+uint64(i)-1)
 		}
 		records = append(records, entryRecord(e))
+		records[len(records)-1].key = key
 	}
 	restarted := len(records) > len(logs)
 	if err := l.appendLocked(records); err != nil {
@@ -257,7 +266,7 @@ func (l *Log) appendToSegment(records []record) (int, error) {
 		locs = append(locs, loc{
 			segment: uint32(w.segment.number),
 			offset:  uint32(w.offset),
-			length:  uint32(len(records[n].data) + len(records[n].ext)),
+			length:  uint32(records[n].length()),
 		})
 		buf = w.add(buf, &records[n], start)
 		n++
@@ -300,6 +309,9 @@ func (l *Log) show(records []record, locs []loc, w writer, following *segment) {
 	for i := range records {
 		l.index.apply(&records[i], locs[i])
 		l.cache.apply(&records[i])
+		if key := records[i].key; key != nil {
+			w.segment.noteKey(key.ID())
+		}
 	}
 	w.segment.used = w.offset
 	if following != nil {
@@ -323,13 +335,15 @@ type Stats struct {
 	Bytes    int64  // of records, those of deleted entries in files in use included
 	Unready  uint64 // segments made while an append waited, since there was no spare
 	Ready    int64  // bytes that can still be written to files that are there
+
+	Unencrypted int64 // size of the files in use that are not encrypted
 }
 
 // Stats counts what the log takes.
 func (l *Log) Stats() Stats {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	s := Stats{Segments: len(l.segments), Spares: l.spares.count(), Unready: l.spares.missed.Load()}
+	s := Stats{Segments: len(l.segments), Spares: l.spares.count(), Unready: l.spares.missed.Load(), Unencrypted: unencryptedBytes(l.segments)}
 	for _, seg := range l.segments {
 		s.Bytes += seg.used - segmentHeader
 		s.Ready = seg.size - seg.used // of the newest, which is written to

@@ -36,6 +36,8 @@ type Found struct {
 	LastTerm uint64 // of the newest record that has one, 0 if there is none
 	Boot     uint32 // Options.Boot of who opened it last, 0 if that is not known
 	Missing  bool   // there is no log
+
+	Unencrypted int64 // size of the segment files that are not encrypted; 0 without Options.Keys
 }
 
 // End is a place behind which a log goes on. Of two ends of one log the later has the
@@ -184,6 +186,11 @@ func (l *Log) recover(segments []*segment) (Report, error) {
 	l.adopt(s)
 	l.wmu.Lock()
 	defer l.wmu.Unlock()
+	if l.needsEncryption(l.w.segment) {
+		if err := l.startEncryption(); err != nil {
+			return s.report, err
+		}
+	}
 	if err := l.appendLocked([]record{{kind: typeOpened, index: l.w.next, term: uint64(l.opts.Boot)}}); err != nil {
 		return s.report, err
 	}

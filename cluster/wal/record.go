@@ -3,9 +3,12 @@ package wal
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/pawlhq/pawl/cluster/datakey"
 )
 
 // The layout of a record header. All numbers are little endian.
@@ -46,6 +49,7 @@ type record struct {
 	appended int64
 	data     []byte
 	ext      []byte
+	key      *datakey.Key // encrypts the payload when the record is written; nil for plaintext
 }
 
 func entryRecord(e *raft.Log) record {
@@ -59,7 +63,15 @@ func entryRecord(e *raft.Log) record {
 func (r *record) isEntry() bool { return r.kind <= maxEntry }
 
 // size is what the record takes in a file.
-func (r *record) size() int64 { return recordSize(len(r.data) + len(r.ext)) }
+func (r *record) size() int64 { return recordSize(r.length()) }
+
+// length is the size of the stored payload.
+func (r *record) length() int {
+	if r.key != nil {
+		return len(r.data) + len(r.ext) + datakey.Overhead
+	}
+	return len(r.data) + len(r.ext)
+}
 
 func recordSize(payload int) int64 { return (recordHeader + int64(payload) + 7) &^ 7 }
 
@@ -81,14 +93,12 @@ type place struct {
 // append encodes the record behind buf and returns its header crc.
 func (r *record) append(buf []byte, salt uint64, p place) ([]byte, uint32) {
 	at := len(buf)
+	buf = slices.Grow(buf, int(r.size())) // so that h stays valid
 	buf = append(buf, make([]byte, recordHeader)...)
-	buf = append(buf, r.data...)
-	buf = append(buf, r.ext...)
-	payload := buf[at+recordHeader:]
 	h := buf[at : at+recordHeader]
 	le := binary.LittleEndian
 	le.PutUint32(h[0:], saltMagic(salt))
-	le.PutUint32(h[8:], uint32(len(payload)))
+	le.PutUint32(h[8:], uint32(r.length()))
 	h[12] = r.kind
 	le.PutUint16(h[14:], recordVersion)
 	le.PutUint64(h[16:], r.index)
@@ -96,9 +106,14 @@ func (r *record) append(buf []byte, salt uint64, p place) ([]byte, uint32) {
 	le.PutUint64(h[32:], p.epoch)
 	le.PutUint64(h[40:], uint64(r.appended))
 	le.PutUint32(h[48:], p.previous)
-	le.PutUint32(h[52:], crc32.Checksum(payload, castagnoli))
 	le.PutUint32(h[56:], p.synced)
 	le.PutUint32(h[60:], uint32(len(r.ext)))
+	if r.key != nil {
+		buf = r.appendEncrypted(buf)
+	} else {
+		buf = append(append(buf, r.data...), r.ext...)
+	}
+	le.PutUint32(h[52:], crc32.Checksum(buf[at+recordHeader:], castagnoli))
 	crc := headerCRC(salt, h)
 	le.PutUint32(h[4:], crc)
 	for len(buf)%8 != at%8 {
@@ -145,7 +160,7 @@ func (h *header) size() int64 { return recordSize(int(h.length)) }
 
 // record takes over a payload that was verified.
 func (h *header) record(payload []byte) record {
-	split := h.length - h.ext
+	split := len(payload) - int(h.ext)
 	return record{kind: h.kind, index: h.index, term: h.term, appended: h.appended, data: payload[:split:split], ext: payload[split:]}
 }
 

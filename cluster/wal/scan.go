@@ -24,6 +24,8 @@ type scanner struct {
 	buf      []byte
 	report   Report
 
+	plaintext []byte // of the last encrypted entry
+
 	index     index
 	cache     cache
 	next      uint64     // index of the next entry
@@ -130,6 +132,11 @@ func (s *scanner) segment(i int) (sealed, end bool, err error) {
 			}
 			s.bad[h.index] = damage
 			s.tell(damage)
+		}
+		if what == "" && seg.encrypted && h.kind <= maxEntry {
+			if payload, err = s.decrypt(seg, data, at, h); err != nil {
+				return false, false, err
+			}
 		}
 		r := h.record(payload)
 		s.take(&r, h, loc{segment: uint32(seg.number), offset: uint32(at), length: h.length}, what == "")
@@ -275,6 +282,9 @@ func (s *scanner) found() Found {
 	f := Found{Begin: s.next, End: End{Syncs: s.lastEpoch, Next: s.next}, LastTerm: s.lastTerm, Boot: s.boot}
 	if len(s.index.locs) > 0 {
 		f.Begin = s.index.first
+	}
+	if s.log.opts.Keys != nil {
+		f.Unencrypted = unencryptedBytes(s.segments)
 	}
 	return f
 }

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 )
@@ -24,8 +25,11 @@ import (
 //	4092 crc u32 of all before
 const (
 	segmentHeader  = 4096
-	segmentVersion = 1
+	segmentVersion = encryptedVersion // the highest
 	segmentMagic   = "PWALSEG1"
+
+	// Binaries without encryption refuse an encrypted segment because of its version.
+	plainVersion, encryptedVersion = 1, 2
 
 	tempPrefix  = "tmp-"
 	sparePrefix = "spare-"
@@ -43,6 +47,9 @@ type segment struct {
 	previous uint32 // header crc of the record before its first
 	used     int64  // end of its records; owned by the log's writer, and its mu
 	proven   int64  // what its last record, when it was read, said to be durable
+
+	encrypted bool         // its entries are encrypted, and its file has never held plaintext
+	keys      []datakey.ID // of its entries; guarded like used
 }
 
 func segmentName(first, number uint64) string {
@@ -65,7 +72,10 @@ func (s *segment) header(o *Options) []byte {
 	b := make([]byte, segmentHeader)
 	le := binary.LittleEndian
 	copy(b, segmentMagic)
-	le.PutUint16(b[8:], segmentVersion)
+	le.PutUint16(b[8:], plainVersion)
+	if s.encrypted {
+		le.PutUint16(b[8:], encryptedVersion)
+	}
 	le.PutUint32(b[12:], o.Group)
 	copy(b[16:], o.ClusterID[:])
 	copy(b[32:], o.NodeID[:])
@@ -108,7 +118,8 @@ func (s *segment) readHeader(o *Options) error {
 		return s.damaged(o, 0, "its header does not match its name")
 	}
 	s.salt, s.previous = le.Uint64(b[64:]), le.Uint32(b[72:])
-	return nil
+	s.encrypted = le.Uint16(b[8:]) == encryptedVersion
+	return s.checkEncrypted(o)
 }
 
 func (s *segment) damaged(o *Options, offset int64, what string) *guard.Damaged {
@@ -128,6 +139,12 @@ func (s *segment) readRecord(o *Options, index uint64, at loc) (record, error) {
 		return record{}, s.damaged(o, int64(at.offset), fmt.Sprintf("the header of entry %d cannot be read", index))
 	case crc32.Checksum(payload, castagnoli) != h.payloadCRC:
 		return record{}, s.damaged(o, int64(at.offset), fmt.Sprintf("the checksum of entry %d does not match", index))
+	}
+	if s.encrypted {
+		var err error
+		if payload, err = s.decrypt(o, nil, b, int64(at.offset)); err != nil {
+			return record{}, err
+		}
 	}
 	return h.record(payload), nil
 }
@@ -188,7 +205,7 @@ func (l *Log) begin(first, number uint64, previous uint32, need int64) (*segment
 	}
 	s := &segment{
 		name: segmentName(first, number), file: f, size: size, number: number, first: first,
-		salt: binary.LittleEndian.Uint64(salt[:]), previous: previous, used: segmentHeader,
+		salt: binary.LittleEndian.Uint64(salt[:]), previous: previous, used: segmentHeader, encrypted: l.opts.Keys != nil,
 	}
 	if _, err = f.WriteAt(s.header(&l.opts), 0); err == nil {
 		err = f.Sync()

@@ -138,7 +138,7 @@ func (l *Log) retire(s *segment) error {
 
 func (l *Log) retireFile(s *segment) error {
 	name := s.name
-	if s.size != l.opts.SegmentBytes || l.spares.count() >= maxSpares || s.number < l.recycleFrom.Load() {
+	if s.size != l.opts.SegmentBytes || l.spares.count() >= maxSpares || s.number < l.recycleFrom.Load() || l.needsEncryption(s) {
 		if err := disk.Discard(l.fsys, l.opts.path(name)); err != nil {
 			return fmt.Errorf("remove segment: %w", err)
 		}

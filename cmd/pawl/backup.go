@@ -1,13 +1,13 @@
 package main
 
 import (
-	"compress/gzip"
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -30,8 +30,11 @@ func newBackupCreate(g *globals) *cobra.Command {
 		Long: `Write a full backup to a file, to standard output (-), or to a backup store: an
 existing directory or s3://BUCKET/PREFIX. It contains every acknowledged change,
 but no deleted or expired executions. The cluster keeps working meanwhile.
-Secrets stay encrypted, so a restored cluster needs the same secret key file.
 Except on standard output, the backup is verified before it gets its name.
+
+If the cluster has a cluster key, the backup is encrypted for that key and for
+the node's backup_recipient. This command needs neither key. Secrets always stay
+encrypted, so a restored cluster needs the same cluster key or secret key file.
 
 Nodes that run with --backup keep a store up to date by themselves.`,
 		Example: "  pawl backup create /backups/$(date +%F).pawl\n  pawl backup create s3://backups/pawl", Args: wantArgs(1, 1),
@@ -88,46 +91,48 @@ func createInStore(ctx context.Context, g *globals, c *pawl.Client, location str
 // downloadVerified writes a backup to w, and loads it at the same time. It may return a backup along
 // with an error.
 func downloadVerified(ctx context.Context, c *pawl.Client, w io.Writer) (*backup.Backup, error) {
-	r, tee := io.Pipe()
-	downloaded := make(chan error, 1)
-	go func() {
-		err := downloadBackup(ctx, c, io.MultiWriter(w, tee))
-		tee.CloseWithError(err)
-		downloaded <- err
-	}()
-	b, err := backup.Read(r)
-	r.Close()
-	if failed := <-downloaded; failed != nil && !errors.Is(failed, io.ErrClosedPipe) {
-		return b, failed
-	}
+	stream, err := c.Cluster().Backup(ctx, &apiv1.BackupRequest{})
 	if err != nil {
 		return nil, err
 	}
-	return b, b.Incomplete()
+	defer stream.Close()
+	return backup.SaveVerified(w, &backupReader{stream: stream})
 }
 
-// downloadBackup compresses the backup that a node sends. After an error the gzip stream stays
-// unfinished, so that nobody mistakes it for a backup.
+// downloadBackup writes a backup to w.
 func downloadBackup(ctx context.Context, c *pawl.Client, w io.Writer) error {
 	stream, err := c.Cluster().Backup(ctx, &apiv1.BackupRequest{})
 	if err != nil {
 		return err
 	}
 	defer stream.Close()
-	z := gzip.NewWriter(w)
-	for stream.Receive() {
-		if _, err := z.Write(stream.Msg().Data); err != nil {
-			return err
+	return backup.Save(w, &backupReader{stream: stream})
+}
+
+// backupReader reads the data that a node sends in response to Backup.
+type backupReader struct {
+	stream interface {
+		Receive() bool
+		Msg() *apiv1.BackupResponse
+		Err() error
+	}
+	unread []byte
+}
+
+func (r *backupReader) Read(p []byte) (int, error) {
+	for len(r.unread) == 0 {
+		if !r.stream.Receive() {
+			return 0, cmp.Or(r.stream.Err(), io.EOF)
 		}
+		r.unread = r.stream.Msg().Data
 	}
-	if err := stream.Err(); err != nil {
-		return err
-	}
-	return z.Close()
+	n := copy(p, r.unread)
+	r.unread = r.unread[n:]
+	return n, nil
 }
 
 // readBackup loads a backup file, or standard input.
-func readBackup(cmd *cobra.Command, name string) (*backup.Backup, error) {
+func readBackup(cmd *cobra.Command, name string, keys backup.Keys) (*backup.Backup, error) {
 	r := cmd.InOrStdin()
 	if name != standardInput {
 		f, err := os.Open(name)
@@ -137,7 +142,7 @@ func readBackup(cmd *cobra.Command, name string) (*backup.Backup, error) {
 		defer f.Close()
 		r = f
 	}
-	b, err := backup.Read(r)
+	b, err := backup.Read(r, keys)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -169,15 +174,24 @@ func listStore(ctx context.Context, g *globals, location string) (store.Store, [
 type problemLog struct {
 	cmd   *cobra.Command
 	count int
+	// missingKey is the first problem that is a missing key. Such problems are not counted.
+	missingKey error
 }
 
 func (p *problemLog) report(problem error) {
-	p.count++
+	if !backup.IsMissingKey(problem) {
+		p.count++
+	} else if p.missingKey == nil {
+		p.missingKey = problem
+	}
 	fmt.Fprintln(p.cmd.ErrOrStderr(), "pawl:", problem)
 }
 
 // err returns an error if any problem was reported.
 func (p *problemLog) err(name string) error {
+	if p.count == 0 && p.missingKey != nil {
+		return &codedError{exitCode(p.missingKey), fmt.Errorf("%s: some backups could not be checked, because their keys are missing", name)}
+	}
 	if p.count == 0 {
 		return nil
 	}
@@ -230,27 +244,49 @@ type backupRange struct {
 	ToIndex uint64    `json:"toIndex"`
 	ToTime  time.Time `json:"toTime"`
 	Bytes   int64     `json:"bytes"`
+	// KeyIDs are the cluster keys that a restore needs, up to the next full backup.
+	KeyIDs []string `json:"keyIds,omitempty"`
+	// PartlyEncrypted is set if such a restore also reads unencrypted objects.
+	PartlyEncrypted bool `json:"partlyEncrypted,omitempty"`
+}
+
+// backupRanges returns a range for each full backup, and reports whether any of them needs a key.
+func backupRanges(timelines []store.Timeline) (ranges []backupRange, encrypted bool) {
+	for _, l := range timelines {
+		for _, full := range l.Fulls {
+			end := l.Reach(full)
+			ids, unencrypted := l.Keys(full)
+			ranges = append(ranges, backupRange{l.Cluster, full.To, full.Time, end.To, end.Time, full.Size, ids, unencrypted && len(ids) > 0})
+			encrypted = encrypted || len(ids) > 0
+		}
+	}
+	return ranges, encrypted
+}
+
+// keys describes the keys that a restore needs.
+func (r backupRange) keys() string {
+	text := cmp.Or(strings.Join(r.KeyIDs, ","), "none (not encrypted)")
+	if r.PartlyEncrypted {
+		text += " (partly encrypted)"
+	}
+	return text
 }
 
 func newBackupList(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use: "list STORE", Short: "List the indexes and times to which a store can be restored",
 		Long: `List the full backups in a store, those of the newest cluster first. Each line
-is a range: a restore can go to any index or time in it. The command reads only
-object names; "pawl backup verify" checks the contents.`,
+is a range: a restore can go to any index or time in it. For encrypted
+backups, KEYS lists the cluster keys that a restore needs, up to the next full
+backup. The command reads only object names and needs no key; "pawl backup
+verify" checks the contents.`,
 		Example: "  pawl backup list s3://backups/pawl", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			s, timelines, err := listStore(cmd.Context(), g, args[0])
 			if err != nil {
 				return err
 			}
-			var ranges []backupRange
-			for _, l := range timelines {
-				for _, full := range l.Fulls {
-					end := l.Reach(full)
-					ranges = append(ranges, backupRange{l.Cluster, full.To, full.Time, end.To, end.Time, full.Size})
-				}
-			}
+			ranges, encrypted := backupRanges(timelines)
 			if len(ranges) == 0 {
 				return fmt.Errorf("%s: %w", s, timelines[0].NoFullBackup(false))
 			}
@@ -259,10 +295,15 @@ object names; "pawl backup verify" checks the contents.`,
 					Backups []backupRange `json:"backups"`
 				}{ranges})
 			}
-			t := newTable(cmd.OutOrStdout(), "CLUSTER", "INDEX", "TIME", "TO INDEX", "TO TIME", "BYTES")
+			columns := []string{"CLUSTER", "INDEX", "TIME", "TO INDEX", "TO TIME", "BYTES"}
+			if encrypted {
+				columns = append(columns, "KEYS")
+			}
+			t := newTable(cmd.OutOrStdout(), columns...)
 			number := func(n uint64) string { return strconv.FormatUint(n, 10) }
 			for _, r := range ranges {
-				t.row(r.Cluster, number(r.Index), r.Time.Format(time.RFC3339), number(r.ToIndex), r.ToTime.Format(time.RFC3339), number(uint64(r.Bytes)))
+				cells := []string{r.Cluster, number(r.Index), r.Time.Format(time.RFC3339), number(r.ToIndex), r.ToTime.Format(time.RFC3339), number(uint64(r.Bytes)), r.keys()}
+				t.row(cells[:len(columns)]...)
 			}
 			return t.flush()
 		},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/backup/store"
+	"github.com/pawlhq/pawl/keyring"
 )
 
 // restoreFlags are the flags of "backup restore".
@@ -18,6 +19,7 @@ type restoreFlags struct {
 	allowIncomplete bool
 	time            string
 	target          store.Target
+	keys            backup.Keys
 }
 
 func newBackupRestore(g *globals) *cobra.Command {
@@ -32,7 +34,12 @@ again, and workers of the old cluster are refused.
 
 A store can be restored to any index or time that "pawl backup list" shows. The
 default is the newest entry. A backup with an incomplete history is refused
-without --allow-incomplete-history.`,
+without --allow-incomplete-history.
+
+An encrypted backup needs its cluster key (--keys) or the private key of a backup
+recipient (--identity). With --keys, the restored data directory is encrypted.
+An identity does not decrypt secrets: without the old cluster key, set each
+secret again after the restore.`,
 		Example: "  pawl backup restore today.pawl --data /var/lib/pawl\n  pawl backup restore s3://backups/pawl --time 2026-12-01T11:59:00Z --data /var/lib/pawl\n  pawl backup restore s3://backups/pawl --check",
 		Args:    wantArgs(1, 1),
 		RunE:    func(cmd *cobra.Command, args []string) error { return r.run(cmd, g, args[0]) },
@@ -43,7 +50,7 @@ without --allow-incomplete-history.`,
 	c.Flags().Uint64Var(&r.target.Index, "index", 0, "restore up to this log index")
 	c.Flags().StringVar(&r.time, "time", "", "restore up to this time, such as 2026-12-01T11:59:00Z")
 	c.Flags().StringVar(&r.target.Cluster, "cluster", "", "id of the cluster, if the store has several; by default the most recently restored one")
-	return withDryRun(c)
+	return withDryRun(withBackupKeys(c))
 }
 
 func (r *restoreFlags) run(cmd *cobra.Command, g *globals, name string) error {
@@ -82,9 +89,13 @@ func (r *restoreFlags) run(cmd *cobra.Command, g *globals, name string) error {
 		}
 		defer os.RemoveAll(dir)
 		r.data = []string{dir}
+		r.keys.Cluster = keyring.NewSource(keyring.Generate()) // no plaintext reaches the temporary directory
+	}
+	if b.Encrypted && r.keys.Cluster == nil {
+		fmt.Fprintln(cmd.ErrOrStderr(), "pawl: warning: without --keys the restored data directory is not encrypted, and secrets stay unreadable without the old cluster key")
 	}
 	for _, dir := range r.data {
-		if err := b.Restore(dir); err != nil {
+		if err := b.Restore(dir, r.keys.Cluster); err != nil {
 			return err
 		}
 	}
@@ -111,7 +122,10 @@ func (r *restoreFlags) checkHistory(cmd *cobra.Command, g *globals, b *backup.Ba
 	return fmt.Errorf("%s: %w; --allow-incomplete-history restores the rest", summary.File, missing)
 }
 
-func (r *restoreFlags) load(cmd *cobra.Command, g *globals, name string, report func(error)) (*backup.Backup, error) {
+func (r *restoreFlags) load(cmd *cobra.Command, g *globals, name string, report func(error)) (_ *backup.Backup, err error) {
+	if r.keys, err = backupKeys(cmd); err != nil {
+		return nil, err
+	}
 	if r.time != "" {
 		at, err := time.Parse(time.RFC3339, r.time)
 		if err != nil || r.target.Index > 0 {
@@ -123,11 +137,11 @@ func (r *restoreFlags) load(cmd *cobra.Command, g *globals, name string, report 
 		if r.target != (store.Target{}) {
 			return nil, usagef("index, time, cluster: these flags need a backup store, but %s is a file", name)
 		}
-		return readBackup(cmd, name)
+		return readBackup(cmd, name, r.keys)
 	}
 	src, err := openStore(g, name)
 	if err != nil {
 		return nil, err
 	}
-	return backup.Load(cmd.Context(), src, r.target, report)
+	return backup.Load(cmd.Context(), src, r.keys, r.target, report)
 }

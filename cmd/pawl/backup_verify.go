@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -11,19 +12,26 @@ import (
 )
 
 func newBackupVerify(g *globals) *cobra.Command {
-	return &cobra.Command{
+	return withBackupKeys(&cobra.Command{
 		Use: "verify FILE|STORE", Short: "Check that a backup can be restored",
 		Long: `Check that a backup file (- is standard input) or a store can be restored with
 its complete history. For a store, that covers every range that "pawl backup
 list" shows, and the newest entry. The command names each damaged or missing
-object and then exits with 1.`,
+object and then exits with 1.
+
+Encrypted backups need --keys or --identity. If a key is missing and nothing is
+damaged, the command names the key and exits with 64.`,
 		Example: "  pawl backup verify today.pawl\n  pawl backup verify s3://backups/pawl", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			name := args[0]
-			if name != standardInput && store.IsStore(name) {
-				return verifyStore(cmd, g, name)
+			keys, err := backupKeys(cmd)
+			if err != nil {
+				return err
 			}
-			b, err := readBackup(cmd, name)
+			if name != standardInput && store.IsStore(name) {
+				return verifyStore(cmd, g, name, keys)
+			}
+			b, err := readBackup(cmd, name, keys)
 			if err != nil {
 				return err
 			}
@@ -33,10 +41,10 @@ object and then exits with 1.`,
 			}
 			return fmt.Errorf("%s: %w", name, b.Incomplete())
 		},
-	}
+	})
 }
 
-func verifyStore(cmd *cobra.Command, g *globals, location string) error {
+func verifyStore(cmd *cobra.Command, g *globals, location string, keys backup.Keys) error {
 	src, timelines, err := listStore(cmd.Context(), g, location)
 	if err != nil {
 		return err
@@ -49,7 +57,7 @@ func verifyStore(cmd *cobra.Command, g *globals, location string) error {
 				fmt.Fprintf(cmd.ErrOrStderr(), "pawl: note: the log of cluster %s has a gap, so no restore can stop at the entries %d to %d\n", l.Cluster, end+1, l.Fulls[i].To-1)
 			}
 		}
-		b, err := backup.Verify(cmd.Context(), src, l, problems.report)
+		b, err := backup.Verify(cmd.Context(), src, keys, l, problems.report)
 		if b != nil {
 			summaries = append(summaries, summarize(location, b))
 		}
@@ -57,20 +65,30 @@ func verifyStore(cmd *cobra.Command, g *globals, location string) error {
 			return err
 		}
 	}
-	if err := printSummaries(cmd, g, summaries); err != nil {
+	ranges, encrypted := backupRanges(timelines)
+	if !encrypted {
+		ranges = nil
+	}
+	if err := printSummaries(cmd, g, summaries, ranges); err != nil {
 		return err
 	}
 	return problems.err(location)
 }
 
 // printSummaries prints the clusters of a store. The JSON document is that of the newest cluster, with a
-// list of the others.
-func printSummaries(cmd *cobra.Command, g *globals, all []backupSummary) error {
+// list of the others. ranges is nil unless the store has encrypted backups.
+func printSummaries(cmd *cobra.Command, g *globals, all []backupSummary, ranges []backupRange) error {
 	if g.json() && len(all) > 0 {
 		return printJSON(cmd, struct {
 			backupSummary
 			Earlier []backupSummary `json:"earlier"`
-		}{all[0], all[1:]})
+			Backups []backupRange   `json:"backups,omitempty"`
+		}{all[0], all[1:], ranges})
+	}
+	for _, r := range ranges {
+		if !g.json() {
+			fmt.Fprintf(cmd.OutOrStdout(), "cluster %s from index %d (%s): keys %s\n", r.Cluster, r.Index, r.Time.Format(time.RFC3339), r.keys())
+		}
 	}
 	for _, s := range all {
 		if err := s.print(cmd, g); err != nil {

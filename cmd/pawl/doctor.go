@@ -25,15 +25,19 @@ func newDoctor(g *globals) *cobra.Command {
 		Use: "doctor", Short: "Diagnose a cluster or the data directory of a stopped node",
 		Long: `Check the health of every node and list the problems, most severe first. Each
 problem comes with a command or a manual page that explains the fix. With
---data, check the data directory of a stopped node instead. The command changes
-nothing.
+--data, check the data directory of a stopped node instead; an encrypted one
+needs --keys. The command changes nothing.
 
 The exit code is 0 if there are no problems, 10 if there are only warnings, and
 11 if something is broken. Advice does not affect the exit code.`,
 		Example: "  pawl doctor --address 10.0.0.1:8080\n  pawl doctor --data /var/lib/pawl", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if data != "" {
-				return printDoctorReport(cmd, g, doctor.Folder(data))
+				keys, err := offlineKeys(cmd)
+				if err != nil {
+					return err
+				}
+				return printDoctorReport(cmd, g, doctor.Folder(data, keys))
 			}
 			if g.unaddressed != nil {
 				return g.unaddressed
@@ -47,7 +51,7 @@ The exit code is 0 if there are no problems, 10 if there are only warnings, and
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "data directory of a stopped node")
-	return c
+	return withServerConfig(c)
 }
 
 // nodeClient returns a client that connects directly to the nodes, and ignores proxy settings in the environment.

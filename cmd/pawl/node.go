@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"path/filepath"
 	"strings"
 	"time"
@@ -26,7 +27,8 @@ node, copies all data from the other nodes, and replaces its old identity. The
 old contents are moved to a subdirectory, which you can delete later. Files that
 do not belong to the node stay in place.
 
-No join token is needed if the directory still contains the node's key.`,
+No join token is needed if the directory still contains the node's key. The
+command needs no cluster key, because it decrypts nothing.`,
 		Example: "  pawl node rebuild --data /var/lib/pawl", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if data == "" {
@@ -76,7 +78,9 @@ single survivor may lack the newest ones. It may also contain writes that were
 never acknowledged.
 
 If the node's history is incomplete, the command still writes FILE, lists the
-gaps, and exits with 1.`,
+gaps, and exits with 1.
+
+An encrypted data directory needs --keys. FILE is then encrypted as well.`,
 		Example: "  pawl node recover --data /var/lib/pawl\n  pawl node recover --data /var/lib/pawl survivor.pawl", Args: wantArgs(0, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if data == "" {
@@ -86,7 +90,11 @@ gaps, and exits with 1.`,
 			if err != nil {
 				return err
 			}
-			x, err := backup.Recover(data, version, log)
+			keys, encryptor, err := recoveryKeys(cmd)
+			if err != nil {
+				return err
+			}
+			x, err := backup.Recover(data, version, keys, log)
 			if err != nil {
 				return err
 			}
@@ -94,7 +102,7 @@ gaps, and exits with 1.`,
 			name := data
 			if len(args) == 1 {
 				name = args[0]
-				if err := backup.CreateFile(name, x.Save); err != nil {
+				if err := backup.CreateFile(name, func(w io.Writer) error { return x.Save(w, encryptor) }); err != nil {
 					return err
 				}
 			}
@@ -108,5 +116,5 @@ gaps, and exits with 1.`,
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "data directory of the node")
-	return c
+	return withServerConfig(c)
 }

@@ -88,6 +88,7 @@ func serverFlags(f *pflag.FlagSet, d *server.Config) {
 	f.StringVar(&d.AllowHosts, "allow-hosts", d.AllowHosts, "comma-separated host names that clients may use in addition to localhost and IP addresses (PAWL_ALLOW_HOSTS)")
 	f.StringVar(&d.Backup, "backup", d.Backup, "backup store for continuous backups: a directory or s3://BUCKET/PREFIX (PAWL_BACKUP)")
 	f.IntVar(&d.BackupKeepDays, "backup-keep-days", d.BackupKeepDays, "number of days for which point-in-time restore is possible (PAWL_BACKUP_KEEP_DAYS)")
+	f.StringVar(&d.BackupRecipient, "backup-recipient", d.BackupRecipient, "comma-separated age public keys that can decrypt backups in addition to the cluster key (PAWL_BACKUP_RECIPIENT)")
 }
 
 func loadConfig(flags *pflag.FlagSet, file string) (server.Config, error) {

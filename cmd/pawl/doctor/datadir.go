@@ -9,11 +9,12 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/keyring"
 )
 
-// Folder checks the data directory of a stopped node.
-func Folder(dir string) *Report {
-	f, err := server.Inspect(dir)
+// Folder checks the data directory of a stopped node. keys may be nil unless the directory is encrypted.
+func Folder(dir string, keys *keyring.Source) *Report {
+	f, err := server.Inspect(dir, keys)
 	r := &Report{Of: "data directory " + dir}
 	if !f.Node.IsZero() {
 		r.Of = fmt.Sprintf("data directory %s of node %s, %s", dir, f.Node, size(uint64(f.Size)))
@@ -30,11 +31,16 @@ func Folder(dir string) *Report {
 	case errors.Is(err, disk.ErrLocked):
 		r.add(Warning, "", "a running node is using this directory: "+err.Error(), "check the running node with pawl doctor --address ADDRESS")
 		return r
+	case errors.As(err, new(*keyring.MissingKeyError)):
+		r.add(Broken, "", err.Error(), "this is not a sign of damage; see docs/encryption.md#missing-keys-and-damaged-files")
 	case err != nil:
 		r.add(Broken, "", err.Error(), ways[guard.StartCode(err)])
 	}
 	if err == nil && f.Cluster != "" {
-		r.storedHistory(dir, len(f.Members))
+		r.storedHistory(dir, keys, len(f.Members))
+	}
+	if f.Encrypted {
+		r.unencrypted("", uint64(f.Unencrypted))
 	}
 	for _, d := range f.Damaged {
 		r.add(Warning, "", d.Error(), "check the disk; the node starts from another snapshot, and the next snapshot replaces this one")
@@ -57,8 +63,8 @@ func Folder(dir string) *Report {
 }
 
 // storedHistory adds a finding if the history in a data directory is incomplete.
-func (r *Report) storedHistory(dir string, members int) {
-	switch err := backup.CheckStopped(dir); {
+func (r *Report) storedHistory(dir string, keys *keyring.Source, members int) {
+	switch err := backup.CheckStopped(dir, keys); {
 	case err == nil:
 	case !errors.As(err, new(*backup.IncompleteError)):
 		r.add(Warning, "", "the history could not be checked: "+err.Error(), "start the node, and run pawl doctor --address ADDRESS")
@@ -66,6 +72,14 @@ func (r *Report) storedHistory(dir string, members int) {
 		r.add(Warning, "", err.Error(), "start the node: it copies them from another node that has them")
 	default:
 		r.add(Broken, "", err.Error(), "no other node has them: restore a backup (docs/backups.md), or start the node and run pawl cluster accept-loss")
+	}
+}
+
+// unencrypted adds a finding if a node that encrypts its files still has some from before it had a key.
+func (r *Report) unencrypted(node string, bytes uint64) {
+	if bytes > 0 {
+		r.add(Warning, node, "files from before the node had a cluster key are not encrypted yet: "+size(max(bytes, 1<<20)),
+			"the running node replaces them within 24 hours; pawl retention erase does it now")
 	}
 }
 

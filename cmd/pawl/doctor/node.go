@@ -188,6 +188,9 @@ func (r *Report) examine(n *node) {
 	if damages := f.Value(meter.HistoryDamages); damages > 0 {
 		r.add(Warning, n.addr, fmt.Sprintf("%.0f files or blocks of archived executions could not be read", damages), "check the node's disk; the node copies the data from the other nodes")
 	}
+	if f.Value(meter.DataKeys) > 0 {
+		r.unencrypted(n.addr, uint64(f.Value(meter.Unencrypted, "log")+f.Value(meter.Unencrypted, "snapshots")+f.Value(meter.Unencrypted, "history")))
+	}
 	if failed := f.Value(meter.SnapshotFailures); failed > 0 {
 		r.add(Warning, n.addr, fmt.Sprintf("%.0f snapshots failed, so the Raft log keeps growing", failed), "the node's log gives the cause; see docs/operations.md#disk-and-memory-limits")
 	}

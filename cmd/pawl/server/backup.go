@@ -4,22 +4,33 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/backup/store"
-	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/keyring"
 )
 
-// backups returns a function that writes a backup of the cluster.
-func backups(p *cluster.Parts, version string) func(w io.Writer, v fsm.View) error {
-	return func(w io.Writer, v fsm.View) error {
-		return backup.Write(w, backup.Info{Cluster: p.Cluster, Made: time.Now().UTC(), Version: version}, v, p.Archive.Store())
+// writeBackup writes a backup of the cluster.
+func (n *Node) writeBackup(w io.Writer, v fsm.View) error {
+	info := backup.Info{Cluster: n.parts.Cluster, Made: time.Now().UTC(), Version: n.version}
+	return backup.Write(w, info, backup.NewEncryptor(n.clusterKeys, n.backupRecipients), v, n.parts.Archive.Store())
+}
+
+// BackupRecipients returns the public keys that can decrypt backups besides the cluster key. keys is the
+// result of ClusterKeys.
+func (c *Config) BackupRecipients(keys *keyring.Source) ([]string, error) {
+	recipients, err := backup.ParseRecipients(c.BackupRecipient)
+	if err != nil {
+		return nil, c.bad("backup_recipient", err.Error())
 	}
+	if len(recipients) > 0 && keys == nil {
+		return nil, c.bad("backup_recipient", "backups are encrypted only on a node with a cluster key; set keys as well")
+	}
+	return recipients, nil
 }
 
 // backupStore returns the configured store, or nil. fsys is nil unless faults are injected.
@@ -37,15 +48,16 @@ func (c *Config) backupStore(fsys disk.FS) (store.Store, error) {
 	return p, nil
 }
 
-func newUploader(p *cluster.Parts, dst store.Store, cfg Config, opts Options, log *slog.Logger) *backup.Uploader {
+func (n *Node) newUploader(dst store.Store, cfg Config, opts Options) *backup.Uploader {
 	if dst == nil {
 		return nil
 	}
-	u := backup.NewUploader(p, dst, time.Duration(cfg.BackupKeepDays)*24*time.Hour, opts.Version, log)
+	u := backup.NewUploader(n.parts, dst, time.Duration(cfg.BackupKeepDays)*24*time.Hour, opts.Version, n.log)
+	u.SetEncryption(n.clusterKeys, n.backupRecipients)
 	if opts.FastMaintenance {
 		u.SetFullInterval(fastFullBackup)
 	}
-	p.Eraser.WaitForBackup(u.Saved)
+	n.parts.Eraser.WaitForBackup(u.Saved)
 	return u
 }
 

@@ -96,6 +96,8 @@ type Config struct {
 	Backup string `yaml:"backup"`
 	// BackupKeepDays is how far back a restore from there can go.
 	BackupKeepDays int `yaml:"backup_keep_days"`
+	// BackupRecipient lists age public keys, comma separated, that can decrypt backups besides the cluster key.
+	BackupRecipient string `yaml:"backup_recipient"`
 
 	// origins says where settings that are no defaults came from.
 	origins map[string]string

@@ -10,6 +10,9 @@ func (n *Node) readKeys(cfg Config) (secretKeys *keyring.Ring, err error) {
 	if secretKeys, err = cfg.SecretKeys(); err != nil {
 		return nil, err
 	}
+	if n.backupRecipients, err = cfg.BackupRecipients(n.clusterKeys); err != nil {
+		return nil, err
+	}
 	n.finder.keys = n.clusterKeys
 	n.keyReloader = newKeyReloader(cfg, n.clusterKeys, n.log)
 	return secretKeys, nil

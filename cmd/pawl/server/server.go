@@ -118,6 +118,8 @@ type Node struct {
 	clusterKeys *keyring.Source
 	keyReloader *keyReloader // nil if the keys cannot change
 	reencryptor *builtin.Reencryptor
+	// backupRecipients can decrypt backups besides the cluster key.
+	backupRecipients []string
 }
 
 // The proof that the parts fit.
@@ -245,13 +247,13 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	n.duties = builtin.NewDuties(n.parts.Reads, func() (builtin.Events, error) { return n.parts.Journal.Now(), nil }, opts.Log,
 		checker.SchemaChecks(), builtin.Planner(n.parts.Proposer), builtin.Corrector(n.parts.Proposer, n.parts.Reads), builtin.Judge(n.pool, n.parts.Proposer), n.taken.Duty(),
 		n.told.Duty(), builtin.KeyLookups(recaller, n.parts.Proposer), n.auditSink())
-	n.uploader = newUploader(n.parts, backupStore, cfg, opts, n.log)
+	n.uploader = n.newUploader(backupStore, cfg, opts)
 	n.api = n.newAPI(cfg, transport.Deps{
 		Proposer: checker, Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
 		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.broker, Log: opts.Log, Version: opts.Version, Hosts: hosts,
 		Events:   func() (transport.Events, error) { return n.parts.Journal.Now(), nil },
 		Evaluate: n.pool.Answer, Upcoming: builtin.Upcoming, TimeZone: builtin.TimeZone, Now: n.parts.Clock.Present,
-		Figures: n.figures, Past: n.parts.Archive.Past, History: apiHistory{n.parts.Archive}, Backup: backups(n.parts, opts.Version),
+		Figures: n.figures, Past: n.parts.Archive.Past, History: apiHistory{n.parts.Archive}, Backup: n.writeBackup,
 		Checks: n.checks(cfg, views), Eraser: eraser{n.parts.Eraser}, TLS: n.tls.TLS, PeerPolls: n.peerPolls,
 	})
 	return nil
