@@ -14,6 +14,8 @@ import (
 	"strings"
 	"time"
 
+	"connectrpc.com/connect"
+
 	"github.com/pawlhq/pawl/meter"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
@@ -90,8 +92,13 @@ func askNode(ctx context.Context, client *http.Client, addr string) *node {
 		}
 	}
 	status, err := apiv1connect.NewClusterServiceClient(client, url(addr)).Status(ctx, &apiv1.ClusterStatusRequest{})
+	if denied := (*connect.Error)(nil); errors.As(err, &denied) && denied.Code() == connect.CodeUnauthenticated {
+		n.refused = &refusal{reason: denied.Message()}
+	} else if len(n.checks) == 0 { // Otherwise the checks contain the reason.
+		n.silent = err
+	}
 	if err != nil {
-		return n // the checks contain the reason
+		return n
 	}
 	n.status = status
 	if body, err := n.get(ctx, "/metrics"); err == nil {
