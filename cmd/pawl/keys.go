@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -124,16 +125,18 @@ func newKeysRetire(g *globals) *cobra.Command {
 	return withRotationStep(g, &cobra.Command{
 		Use: "retire [KEY]", Short: "Remove a cluster key or a CA that is not primary", Args: wantArgs(0, 1),
 		Long: `Backups that were written while a cluster key was primary can be restored only
-with that key, so keep a copy of cluster.key before you retire it. KEY is an id
-from "pawl keys list". It is optional if only one key is not primary.`,
+with that key. The command therefore saves it as retired-KEY.key in the key
+directory; nodes ignore that file. KEY is an id from "pawl keys list". It is
+optional if only one key is not primary.`,
 		Example: "  pawl keys retire --keys ./keys\n  pawl keys retire 1a2b3c4d --ca --keys ./keys",
 	}, rotationStep{
 		past: "retired", change: (*keydir.Contents).Retire,
 		advice: map[keydir.Kind]string{
-			keydir.ClusterKey: `Warning: older backups, secrets and stopped nodes may still need this key.
-"pawl backup list STORE" shows the keys that backups need.
-When "pawl cluster status" shows that the key is safe to retire, copy the
-directory to every node. If the key was leaked, also rotate the CA.`,
+			keydir.ClusterKey: `Warning: older backups, secrets and stopped nodes may still need this key, so it
+was saved as RETIRED_FILE. Move that file to a safe place, and keep it
+while "pawl backup list STORE" lists the key. When "pawl cluster status" shows
+that the key is safe to retire, copy the directory to every node. If the key was
+leaked, also rotate the CA.`,
 			keydir.CA: "Copy the directory to every node, and the new ca.pem to every client.",
 		},
 	})
@@ -172,8 +175,9 @@ func withRotationStep(g *globals, c *cobra.Command, step rotationStep) *cobra.Co
 			return err
 		}
 		r := describeKeys(g.credentials.Keys, contents)
-		r.Changed, r.Advice = id, inLine(step.advice[kind])
-		return done(g, cmd, r, fmt.Sprintf("%s %s %s\n%s", step.past, kind, id, step.advice[kind]))
+		advice := strings.ReplaceAll(step.advice[kind], "RETIRED_FILE", keydir.RetiredFile(r.Directory, id))
+		r.Changed, r.Advice = id, inLine(advice)
+		return done(g, cmd, r, fmt.Sprintf("%s %s %s\n%s", step.past, kind, id, advice))
 	}
 	return withDryRun(c)
 }

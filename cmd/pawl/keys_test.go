@@ -29,7 +29,10 @@ func TestInitTakesOverKeysAndKeysRotatesThem(t *testing.T) {
 	for _, flag := range []string{"", " --ca"} {
 		out += d.want(0, "keys add"+flag).out + d.want(0, "keys promote"+flag).out + d.want(0, "keys list -o json").out
 	}
-	d.want(0, "keys retire", "retired cluster key $id", "backups", "secrets")
+	d.want(0, "keys retire", "retired cluster key $id", "backups", "secrets", "retired-$id.key")
+	if saved, err := keyring.ReadFile("k/retired-" + d.vars["id"] + ".key"); err != nil || !saved.Equal(ring) {
+		t.Errorf("got %v, want a copy of the retired key", err)
+	}
 	d.want(0, "keys retire --ca", "every client")
 	if list := d.want(0, "keys list").out; strings.Count(list, "\n") != 3 || strings.Contains(list, d.vars["id"]) || strings.Contains(out, key) {
 		t.Errorf("got\n%s%swant one new key, one CA, and no secret", out, list)

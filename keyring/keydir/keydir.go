@@ -24,7 +24,12 @@ const lockFile = ".lock"
 type Contents struct {
 	Ring        *keyring.Ring
 	Authorities ca.Bundle
+
+	retired []keyring.Key // removed by Retire since the directory was read
 }
+
+// RetiredFile returns the path at which Edit saves a retired cluster key. Nodes ignore the file.
+func RetiredFile(dir, id string) string { return filepath.Join(dir, "retired-"+id+".key") }
 
 // Create creates a key directory with a new CA. It generates a cluster key if ring is nil. The error
 // matches fs.ErrExist if the directory already has one of the files.
@@ -111,8 +116,13 @@ func lock(dir string) (unlock func(), err error) {
 	return func() { _ = os.Remove(path) }, nil // The next command reports a leftover file.
 }
 
-// write replaces ca.pem first, so that it always lists the CA that signs.
+// write replaces ca.pem before ca.key, so that ca.pem always lists the CA that signs.
 func (c *Contents) write(dir string) error {
+	for _, k := range c.retired { // The directory may have the only copy, and backups may need it.
+		if err := replace(RetiredFile(dir, k.String()), []byte(k.Encode()+"\n"), 0o600); err != nil {
+			return err
+		}
+	}
 	caKey, err := c.Authorities.Encrypt(c.Ring)
 	if err != nil {
 		return err

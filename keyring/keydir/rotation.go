@@ -70,7 +70,7 @@ func (c *Contents) Promote(kind Kind, id string) (string, error) {
 }
 
 // Retire removes a cluster key or CA that is not primary, and returns its id. An empty id selects the
-// only one.
+// only one. Edit saves a retired cluster key in RetiredFile.
 func (c *Contents) Retire(kind Kind, id string) (string, error) {
 	i, err := c.findSecondary(kind, id, "is primary; promote another one first")
 	if err != nil {
@@ -81,6 +81,7 @@ func (c *Contents) Retire(kind Kind, id string) (string, error) {
 		c.Authorities = slices.Delete(c.Authorities, i, i+1)
 		return id, nil
 	}
+	c.retired = append(c.retired, c.Ring.Keys()[i])
 	return id, c.setKeys(slices.Delete(c.Ring.Keys(), i, i+1))
 }
 

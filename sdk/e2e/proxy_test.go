@@ -66,18 +66,32 @@ func TestClientWorksBehindAnHTTP1Proxy(t *testing.T) {
 	}
 }
 
+func TestTokenWorksBehindAnHTTP1Proxy(t *testing.T) {
+	t.Parallel()
+	cluster := sdktest.StartSecure(t, 1, leasedType, leasedWorkflow)
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: cluster.Address(0)})
+	forward.Transport, forward.ErrorLog = cluster.HTTPClient("").Transport, log.New(io.Discard, "", 0)
+	proxy := httptest.NewUnstartedServer(forward)
+	proxy.Config.ErrorLog = forward.ErrorLog
+	proxy.StartTLS()
+	defer proxy.Close()
+	roots := x509.NewCertPool() // It lacks the cluster's CA, so the discovered node is unusable.
+	roots.AddCert(proxy.Certificate())
+	checkClient(t, proxy.URL, roots, pawl.WithToken(cluster.Token("program", "admin")))
+}
+
 // checkClient uses every kind of call through a proxy, with address discovery on. Behind a plain
 // proxy, the node's own port is closed. Behind a TLS proxy it is open, but does not speak TLS.
-func checkClient(t *testing.T, address string, roots *x509.CertPool) {
+func checkClient(t *testing.T, address string, roots *x509.CertPool, opts ...pawl.Option) {
 	ctx, cancel := context.WithTimeout(t.Context(), 45*time.Second)
 	defer cancel()
-	c, err := pawl.Dial(ctx, pawl.WithAddresses(address), pawl.WithTLS(&tls.Config{RootCAs: roots}), pawl.WithLogger(slog.New(slog.DiscardHandler)),
+	c, err := pawl.Dial(ctx, append(opts, pawl.WithAddresses(address), pawl.WithTLS(&tls.Config{RootCAs: roots}), pawl.WithLogger(slog.New(slog.DiscardHandler)),
 		pawl.WithDialer(func(ctx context.Context, network, to string) (net.Conn, error) {
 			if strings.HasPrefix(address, "http://") && "http://"+to != address {
 				return nil, errors.New("closed by a firewall")
 			}
 			return new(net.Dialer).DialContext(ctx, network, to)
-		}))
+		}))...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -158,7 +158,11 @@ func (c *Certificates) state() *state {
 		c.opts.Log.Warn("failed to reload a TLS file; the previous version stays in use", "err", next.failure)
 	}
 	if leaf := next.certificate.Leaf; !leaf.Equal(s.certificate.Leaf) {
-		c.opts.Log.Info("replaced the TLS certificate", "issuer", leaf.Issuer.CommonName, "expires", leaf.NotAfter)
+		issuer := leaf.Issuer.CommonName
+		if next.issuer != nil {
+			issuer = next.issuer.ID() // as in "pawl keys list"
+		}
+		c.opts.Log.Info("replaced the TLS certificate", "issuer", issuer, "expires", leaf.NotAfter)
 	}
 	return next
 }

@@ -2,6 +2,11 @@ package server
 
 import (
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"io"
 	"log/slog"
@@ -15,6 +20,7 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/keyring"
 	"github.com/pawlhq/pawl/keyring/keydir"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -104,6 +110,39 @@ func TestPlainTextIsLimitedToLoopbackAndProbes(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestOperatorCertificateAndClientCertificateIdentifyBothSides(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+	defer cancel()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"mailer.example"}, IPAddresses: []net.IP{{127, 0, 0, 1}}}
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	private, keyErr := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil || keyErr != nil {
+		t.Fatal(err, keyErr)
+	}
+	// One self-signed pair serves as the server's certificate, the client's certificate and both CAs.
+	pair := file(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}))+
+		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
+	cfg, root := secureConfig(t)
+	cfg.TLSCertFile, cfg.TLSKeyFile, cfg.TLSClientCAFile = pair, pair, pair
+	r := startNode(t, ctx, nil, func(c *Config) { *c = cfg })
+	defer func() { r.stop(); <-r.ended }()
+	c, err := pawl.Dial(ctx, pawl.WithAddresses(r.node.Addr()), pawl.WithCAFile(pair), pawl.WithClientCertificate(pair, pair))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if me, err := c.Access().WhoAmI(ctx, &apiv1.WhoAmIRequest{}); err != nil || me.Subject != "cert:mailer.example" {
+		t.Errorf("got %v, %v; want the subject of the certificate", me, err)
+	}
+	if _, body := fetch(t, "https://"+r.node.Addr(), "/readyz?verbose", append(root, pawl.WithCAFile(pair))...); !strings.Contains(body, "[!] tls: the certificate in") {
+		t.Errorf("got %s, want a warning about the expiry", body)
 	}
 }
 
