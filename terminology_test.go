@@ -14,7 +14,7 @@ var (
 	checkedRow = regexp.MustCompile(`(?m)^\| ([^|]+) \| ([^|]+) \| ▣ \|$`)
 	termTable  = regexp.MustCompile(`(?m)^\| Avoid \|.*\n(\|.*\n)+`)
 	// notProse matches inline code and link targets, which may contain released names.
-	notProse = regexp.MustCompile("`[^`\n]+`" + `|\]\([^)\s]*\)`)
+	notProse = regexp.MustCompile("`[^`\n]+`" + `|\]\([^)\s]*\)|\bpawl\.[A-Z]\w*`)
 )
 
 // term is a row of the table: a pattern for the words to avoid, and their replacements.

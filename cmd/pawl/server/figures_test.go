@@ -39,7 +39,8 @@ func ask(t *testing.T, ctx context.Context, method, url, body string) string {
 // worked returns the metrics of a node with one finished execution, one waiting execution, an expired
 // lease and a rejected call.
 func worked(t *testing.T, ctx context.Context) string {
-	r := startNode(t, ctx, disk.Mem(), func(c *Config) { c.Backup = t.TempDir() })
+	pair := selfSignedPair(t)
+	r := startNode(t, ctx, disk.Mem(), func(c *Config) { c.Backup, c.TLSCertFile, c.TLSKeyFile = t.TempDir(), pair, pair })
 	for !Ready(ctx, r.node.Addr()) {
 		select {
 		case <-time.After(10 * time.Millisecond):

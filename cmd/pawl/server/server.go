@@ -218,12 +218,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 		n.finder.stop()
 		return errors.Join(err, cluster.Close(ctx, n.parts))
 	}
-	n.sched, err = scheduler.New(scheduler.Config{
-		Node: n.parts.Node, Boot: n.parts.Boot, Proposer: n.parts.Proposer, Deliverer: n.parts.Slots,
-		Registrar: n.parts.Slots, Clock: n.parts.Clock, View: n.parts.Replica.View, Log: opts.Log,
-		Open: func(index uint64) (scheduler.Events, error) { return n.parts.Journal.From(index + 1) },
-	})
-	if err != nil {
+	if n.sched, err = n.newScheduler(); err != nil {
 		n.finder.stop()
 		return errors.Join(err, cluster.Close(ctx, n.parts))
 	}
@@ -257,6 +252,14 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 		Checks: n.checks(cfg, views), Eraser: eraser{n.parts.Eraser}, TLS: n.tls.TLS, PeerPolls: n.peerPolls,
 	})
 	return nil
+}
+
+func (n *Node) newScheduler() (*scheduler.Scheduler, error) {
+	return scheduler.New(scheduler.Config{
+		Node: n.parts.Node, Boot: n.parts.Boot, Proposer: n.parts.Proposer, Deliverer: n.parts.Slots,
+		Registrar: n.parts.Slots, Clock: n.parts.Clock, View: n.parts.Replica.View, Log: n.log,
+		Open: func(index uint64) (scheduler.Events, error) { return n.parts.Journal.From(index + 1) },
+	})
 }
 
 // checks are what /readyz tells.

@@ -113,9 +113,8 @@ func TestPlainTextIsLimitedToLoopbackAndProbes(t *testing.T) {
 	}
 }
 
-func TestOperatorCertificateAndClientCertificateIdentifyBothSides(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
-	defer cancel()
+// selfSignedPair returns a file with a certificate that expires in an hour, and its key.
+func selfSignedPair(t *testing.T) string {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -126,9 +125,14 @@ func TestOperatorCertificateAndClientCertificateIdentifyBothSides(t *testing.T) 
 	if err != nil || keyErr != nil {
 		t.Fatal(err, keyErr)
 	}
-	// One self-signed pair serves as the server's certificate, the client's certificate and both CAs.
-	pair := file(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}))+
+	return file(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}))+
 		string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
+}
+
+func TestOperatorCertificateAndClientCertificateIdentifyBothSides(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+	defer cancel()
+	pair := selfSignedPair(t) // It is the certificate and the CA of both sides.
 	cfg, root := secureConfig(t)
 	cfg.TLSCertFile, cfg.TLSKeyFile, cfg.TLSClientCAFile = pair, pair, pair
 	r := startNode(t, ctx, nil, func(c *Config) { *c = cfg })
