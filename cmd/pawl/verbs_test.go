@@ -19,7 +19,9 @@ func TestEveryCommandSaysWhatItDoesAndShowsAnExample(t *testing.T) {
 	root := newRoot()
 	walk = func(c *cobra.Command) {
 		c.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-			if c != root && root.PersistentFlags().Lookup(f.Name) != nil {
+			// A server is not a client, so it has its own --keys and its released --token.
+			serverSetting := c.Name() == "server" && (f.Name == "keys" || f.Name == "token")
+			if c != root && !serverSetting && root.PersistentFlags().Lookup(f.Name) != nil {
 				t.Errorf("%s: its flag --%s hides that of every command", c.CommandPath(), f.Name)
 			}
 		})
