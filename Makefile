@@ -192,15 +192,17 @@ proxy-packages:
 	test -x '$(NGINX)' || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends nginx-light; } >/dev/null
 
 CLIENTS = transport/conductor/clients
+# The SDKs use TLS and access keys while the cluster rotates its keys, unless SECURE=0.
+SANDBOX = bin/pawl sandbox $(if $(filter 0,$(SECURE)),,--secure --rotate) --
 
 conductor-go: conductor-go-packages program ## Conductor's Go SDK against three nodes that are killed on the way; needs Go
-	bin/pawl sandbox -- $(GO) -C $(CLIENTS)/go test -count=1 -timeout 5m ./...
+	$(SANDBOX) $(GO) -C $(CLIENTS)/go test -count=1 -timeout 5m ./...
 
 conductor-go-packages:
 	$(GO) -C $(CLIENTS)/go mod download
 
 conductor-python: conductor-python-packages program ## the same with its Python SDK; needs Python 3.10 with venv
-	bin/pawl sandbox -- $(CLIENTS)/python/.venv/bin/python -m pytest $(CLIENTS)/python
+	$(SANDBOX) $(CLIENTS)/python/.venv/bin/python -m pytest $(CLIENTS)/python
 
 conductor-python-packages: $(CLIENTS)/python/.venv/ready
 $(CLIENTS)/python/.venv/ready: $(CLIENTS)/python/requirements.txt
@@ -209,7 +211,7 @@ $(CLIENTS)/python/.venv/ready: $(CLIENTS)/python/requirements.txt
 	touch $@
 
 conductor-js: conductor-js-packages program ## the same with its JavaScript SDK; needs Node 20 with npm
-	bin/pawl sandbox -- npm --prefix $(CLIENTS)/js test
+	$(SANDBOX) npm --prefix $(CLIENTS)/js test
 
 conductor-js-packages: $(CLIENTS)/js/node_modules/ready
 $(CLIENTS)/js/node_modules/ready: $(CLIENTS)/js/package-lock.json
@@ -225,7 +227,7 @@ javac-21:
 	@echo $(or $(JAVA_21:%=%/bin/javac),javac-21)
 
 conductor-java: conductor-java-packages program ## the same with its Java SDK; needs Maven and Java 21
-	JAVA_HOME=$(JAVA_21) bin/pawl sandbox -- mvn -B -ntp -f $(CLIENTS)/java test
+	JAVA_HOME=$(JAVA_21) $(SANDBOX) mvn -B -ntp -f $(CLIENTS)/java test
 
 conductor-java-packages: $(CLIENTS)/java/target/ready
 $(CLIENTS)/java/target/ready: $(CLIENTS)/java/pom.xml

@@ -16,9 +16,9 @@ import (
 )
 
 func newSandbox() *cobra.Command {
-	nodes, secure := 3, false
+	nodes, secure, rotate := 3, false, false
 	c := &cobra.Command{
-		Use: "sandbox [--nodes N] [--secure] -- COMMAND [ARGUMENT…]", Short: "Run a command against a temporary cluster with fault injection",
+		Use: "sandbox [--nodes N] [--secure [--rotate]] -- COMMAND [ARGUMENT…]", Short: "Run a command against a temporary cluster with fault injection",
 		Long: `Start server processes on loopback with data in a temporary directory, run
 COMMAND, and exit with its exit code. The servers are then stopped and the
 directory is deleted. If COMMAND fails or a server crashes, the directory and
@@ -42,7 +42,11 @@ CONDUCTOR_SERVER_URL is then an https:// URL, and COMMAND also gets:
   PAWL_CA_FILE, SSL_CERT_FILE, REQUESTS_CA_BUNDLE, CURL_CA_BUNDLE,
   NODE_EXTRA_CA_CERTS
       the cluster's CA. Some tools then trust no other CA, so download
-      dependencies before you start the sandbox.`,
+      dependencies before you start the sandbox.
+
+With --rotate, the CA rotates once and the cluster key rotates continuously
+while COMMAND runs. The CA file has both CAs when COMMAND starts. GET / of
+PAWL_FAULTS reports the number of completed rotations as "rotations".`,
 		Example: "  pawl sandbox -- go test ./workers\n  pawl sandbox -- sh -c 'make load & sleep 5; curl -X POST \"$PAWL_FAULTS/kill?node=leader\"; wait'",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -52,22 +56,26 @@ CONDUCTOR_SERVER_URL is then an https:// URL, and COMMAND also gets:
 			if nodes != 1 && nodes != 3 && nodes != 5 {
 				return usagef("nodes: %d is not 1, 3 or 5", nodes)
 			}
+			if rotate && !secure {
+				return usagef("rotate: needs --secure")
+			}
 			if _, err := exec.LookPath(args[0]); err != nil {
 				return &usageError{err}
 			}
-			return runSandbox(cmd, nodes, secure, args)
+			return runSandbox(cmd, nodes, secure, rotate, args)
 		},
 	}
 	c.Flags().SetInterspersed(false) // what follows the command is the command's
 	c.Flags().IntVar(&nodes, "nodes", nodes, "number of nodes: 1, 3 or 5")
 	c.Flags().BoolVar(&secure, "secure", false, "enable TLS, access control and encryption at rest")
+	c.Flags().BoolVar(&rotate, "rotate", false, "rotate the cluster key and the CA while the command runs")
 	return c
 }
 
 // sandboxStart bounds the time until all nodes of a sandbox serve.
 const sandboxStart = time.Minute
 
-func runSandbox(cmd *cobra.Command, nodes int, secure bool, args []string) error {
+func runSandbox(cmd *cobra.Command, nodes int, secure, rotate bool, args []string) error {
 	dir, err := os.MkdirTemp("", "pawl-sandbox-")
 	if err != nil {
 		return err
@@ -80,7 +88,7 @@ func runSandbox(cmd *cobra.Command, nodes int, secure bool, args []string) error
 		return err
 	}
 	defer f.Stop()
-	err = lend(cmd, f, args)
+	err = lend(cmd, f, rotate, args)
 	for _, p := range f.Nodes {
 		if p.Crashed() {
 			err = errors.Join(err, fmt.Errorf("%s exited unexpectedly: %s", p.Name, p.LastLog()))
@@ -95,7 +103,7 @@ func runSandbox(cmd *cobra.Command, nodes int, secure bool, args []string) error
 }
 
 // lend starts the nodes and runs a command against them.
-func lend(cmd *cobra.Command, f *fleet.Fleet, args []string) error {
+func lend(cmd *cobra.Command, f *fleet.Fleet, rotate bool, args []string) (err error) {
 	ctx, cancel := context.WithTimeout(cmd.Context(), sandboxStart)
 	defer cancel()
 	if err := f.Start(ctx); err != nil {
@@ -110,6 +118,13 @@ func lend(cmd *cobra.Command, f *fleet.Fleet, args []string) error {
 	if err != nil {
 		return err
 	}
+	if rotate {
+		if err := f.AddKeys(ctx); err != nil {
+			return err
+		}
+		stop := rotateInBackground(cmd, faults)
+		defer func() { err = errors.Join(err, stop()) }()
+	}
 
 	c := exec.CommandContext(cmd.Context(), args[0], args[1:]...)
 	c.Stdin, c.Stdout, c.Stderr = cmd.InOrStdin(), bare(cmd.OutOrStdout()), bare(cmd.ErrOrStderr())
@@ -118,6 +133,20 @@ func lend(cmd *cobra.Command, f *fleet.Fleet, args []string) error {
 	c.Cancel = func() error { return c.Process.Signal(syscall.SIGTERM) }
 	c.WaitDelay = fleet.StopWithin
 	return endOf(args[0], c.Run())
+}
+
+// rotateInBackground rotates the keys until stop is called. stop reports the number of rotations, and returns
+// the error of a failed one.
+func rotateInBackground(cmd *cobra.Command, faults *fleet.Faults) (stop func() error) {
+	ctx, cancel := context.WithCancel(cmd.Context())
+	result := make(chan error, 1)
+	go func() { result <- faults.RotateKeys(ctx) }()
+	return func() error {
+		cancel()
+		err := <-result
+		fmt.Fprintf(cmd.ErrOrStderr(), "pawl: completed %s\n", count(faults.Rotations(), "key rotation"))
+		return err
+	}
 }
 
 // endOf gives the error of a command that failed the exit code that a shell would.

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,6 +23,8 @@ type Faults struct {
 	fleet  *Fleet
 	server *http.Server
 	turn   chan struct{} // holds a value while nodes are killed or started
+
+	rotations atomic.Int32
 }
 
 // faultLimit bounds one call: for the leader to be known, or for nodes to be ready.
@@ -103,6 +106,8 @@ type State struct {
 	Leader string      `json:"leader"`
 	Entry  string      `json:"entry"`
 	Nodes  []NodeState `json:"nodes"`
+	// Rotations counts the completed key rotations.
+	Rotations int `json:"rotations"`
 }
 
 // NodeState is what it says of a node.
@@ -113,7 +118,7 @@ type NodeState struct {
 }
 
 func (s *Faults) state(ctx context.Context) State {
-	out := State{Entry: s.Entry.Name}
+	out := State{Entry: s.Entry.Name, Rotations: s.Rotations()}
 	for _, p := range s.fleet.Nodes {
 		out.Nodes = append(out.Nodes, NodeState{p.Name, p.Client, p.Running()})
 		if p.leads(ctx) {

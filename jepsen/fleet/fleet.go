@@ -38,6 +38,8 @@ type Fleet struct {
 	Keys string
 
 	http *http.Client
+
+	keepCA bool // limits rotations to the cluster key
 }
 
 // secretKeyFile, in the directory of a fleet, holds the key for secrets.

@@ -58,6 +58,9 @@ func (f *Fleet) RetireKeys(ctx context.Context) error {
 // rotate applies one step of a rotation to both kinds of keys. It waits for a node that is down.
 func (f *Fleet) rotate(ctx context.Context, step func(*keydir.Contents, keydir.Kind) error) error {
 	contents, err := keydir.Edit(f.Keys, func(c *keydir.Contents) error {
+		if f.keepCA {
+			return step(c, keydir.ClusterKey)
+		}
 		return errors.Join(step(c, keydir.ClusterKey), step(c, keydir.CA))
 	})
 	if err != nil {

@@ -93,7 +93,7 @@ describe('tasks that the server does', { concurrency: true }, () => {
   });
 
   test('an HTTP task calls and tells what it was answered', async () => {
-    const uri = `${process.env.CONDUCTOR_SERVER_URL}/version`;
+    const uri = process.env.PAWL_FAULTS;
     const name = await register('http', [httpTask('call', { uri, method: 'GET' })]);
     const { output } = await reached(await run(name), 'COMPLETED');
     assert.equal(output.response.statusCode, 200);

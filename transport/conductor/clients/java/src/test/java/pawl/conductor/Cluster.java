@@ -12,15 +12,19 @@ import com.netflix.conductor.common.run.Workflow;
 import com.netflix.conductor.common.run.Workflow.WorkflowStatus;
 import com.netflix.conductor.sdk.workflow.def.WorkflowBuilder;
 import com.netflix.conductor.sdk.workflow.executor.WorkflowExecutor;
+import io.orkes.conductor.client.ApiClient;
 import io.orkes.conductor.client.OrkesClients;
 import io.orkes.conductor.client.http.OrkesMetadataClient;
 import io.orkes.conductor.client.http.OrkesTaskClient;
 import io.orkes.conductor.client.http.OrkesWorkflowClient;
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse.BodyHandlers;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -34,7 +38,7 @@ import java.util.function.Supplier;
  * the SDK's clients and workers, faults, and waiting for what must come.
  */
 final class Cluster {
-    static final ConductorClient CLIENT = ConductorClient.builder().useEnvVariables(true).build();
+    static final ConductorClient CLIENT = builder().useEnvVariables(true).build();
     static final OrkesClients CLIENTS = new OrkesClients(CLIENT);
     static final OrkesWorkflowClient WORKFLOWS = CLIENTS.getWorkflowClient();
     static final OrkesTaskClient TASKS = CLIENTS.getTaskClient();
@@ -48,6 +52,16 @@ final class Cluster {
     private static final AtomicInteger MADE = new AtomicInteger();
 
     private Cluster() {}
+
+    /** Returns the builder of a client that trusts the CA of a secure sandbox. */
+    static ApiClient.ApiClientBuilder builder() {
+        String ca = System.getenv("PAWL_CA_FILE");
+        try {
+            return ca == null ? ApiClient.builder() : ApiClient.builder().sslCaCert(new ByteArrayInputStream(Files.readAllBytes(Path.of(ca))));
+        } catch (IOException e) {
+            throw new AssertionError(e);
+        }
+    }
 
     /** Makes a name that no other test and no earlier run has used. */
     static String named(String what) {
@@ -169,6 +183,11 @@ final class Cluster {
     static boolean leaderIsEntry() {
         String nodes = call(HttpRequest.newBuilder(URI.create(System.getenv("PAWL_FAULTS"))));
         return nodes.replaceAll(".*\"leader\":\"(\\w+)\".*", "$1").equals(nodes.replaceAll(".*\"entry\":\"(\\w+)\".*", "$1"));
+    }
+
+    /** Returns whether the sandbox has completed a rotation of the cluster key and the CA. */
+    static boolean hasRotated() {
+        return call(HttpRequest.newBuilder(URI.create(System.getenv("PAWL_FAULTS")))).matches(".*\"rotations\":[1-9].*");
     }
 
     private static String call(HttpRequest.Builder request) {

@@ -20,6 +20,7 @@ import io.orkes.conductor.client.model.TagObject;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.DisabledIfEnvironmentVariable;
 
 class DefinitionsTest {
     private static WorkflowDef orders(String name, int version, String description) {
@@ -110,7 +111,8 @@ class DefinitionsTest {
     }
 
     @Test
-    void aClientWithCredentialsGetsATokenAndDoesItsCallsWithIt() {
+    @DisabledIfEnvironmentVariable(named = "CONDUCTOR_AUTH_KEY", matches = ".+")
+    void aClusterWithoutAccessControlAcceptsAnyKey() {
         var credentials = new OrkesAuthentication("key", "secret");
         var client = ConductorClient.builder().useEnvVariables(true).addHeaderSupplier(credentials).build();
         assertFalse(credentials.getToken().isEmpty());

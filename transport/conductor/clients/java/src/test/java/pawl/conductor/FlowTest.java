@@ -2,7 +2,6 @@ package pawl.conductor;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static pawl.conductor.Cluster.CLIENT;
 import static pawl.conductor.Cluster.METADATA;
 import static pawl.conductor.Cluster.TASKS;
 import static pawl.conductor.Cluster.WORKFLOWS;
@@ -145,7 +144,7 @@ class FlowTest {
 
     @Test
     void anHttpTaskCallsAndTellsWhatItWasAnswered() {
-        String name = register(workflow("http").add(new Http("call").url(CLIENT.getBasePath() + "/version").method(Http.Input.HttpMethod.GET)));
+        String name = register(workflow("http").add(new Http("call").url(System.getenv("PAWL_FAULTS")).method(Http.Input.HttpMethod.GET)));
         Map<?, ?> response = (Map<?, ?>) reached(start(name), WorkflowStatus.COMPLETED).getOutput().get("response");
         assertEquals(200, response.get("statusCode"));
     }
