@@ -114,7 +114,15 @@ func (r *request) taskPatterns(p *access.Policy) []string {
 // the command again, so callers never see fsm.Reconsider.
 func (g *gate) propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error) {
 	out, err := g.proposer.Propose(ctx, c)
-	return g.settle(ctx, c, out, err)
+	out, err = g.settle(ctx, c, out, err)
+	if q, _ := commandRequirement(c.Body); err == nil && out.Result.Rejection == nil && q != nil && q.managesAccess {
+		// A follower can get the outcome from the leader before it has applied the entry. Its own policy must
+		// include an access change that it acknowledges.
+		applied, cancel := context.WithTimeout(ctx, catchUpTimeout)
+		defer cancel()
+		_, _ = g.views.AtLeast(applied, out.Position) // The change is committed even if the wait fails.
+	}
+	return out, err
 }
 
 // proposeAsync is propose without waiting. It calls done exactly once, possibly before it returns.

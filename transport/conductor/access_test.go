@@ -150,6 +150,19 @@ func TestTokenRouteSucceedsWithoutALeader(t *testing.T) {
 	root.as("").want(200, "POST /token", keyPair("0123456789abcdef", app.secret), "pawl_0123456789abcdef_")
 }
 
+func TestFollowerEnforcesTheChangesThatItAcknowledges(t *testing.T) {
+	t.Parallel()
+	cluster, root := serveSecure(t, 3)
+	root.url = cluster.URL((cluster.Leader() + 1) % 3)
+	app := root.newApplication("a")
+	for i := range 50 {
+		name := fmt.Sprintf(`"name":"version %d"`, i)
+		root.want(200, "PUT "+app.path, "{"+name+"}", name)
+	}
+	root.want(200, "DELETE "+app.path, "")
+	root.as(app.token).want(401, "GET /token/userInfo", "")
+}
+
 func TestApplicationsNeedAClusterKey(t *testing.T) {
 	_, c := serve(t, 1)
 	if status, body := c.send("GET", "/api/applications", nil); status != http.StatusConflict || !strings.Contains(body, "pawl init") {
