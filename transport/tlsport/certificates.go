@@ -97,8 +97,19 @@ func Load(opts Options) (*Certificates, error) {
 func (c *Certificates) Config() *tls.Config {
 	return &tls.Config{
 		MinVersion:         tls.VersionTLS13,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return c.state().config, nil },
+		GetConfigForClient: c.configForClient,
 	}
+}
+
+// configForClient honours a client's preference for HTTP/1.1, whereas crypto/tls would follow the server's order.
+// Conductor's Python SDK lists HTTP/1.1 first, and its threads corrupt a shared HTTP/2 connection.
+func (c *Certificates) configForClient(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	config := c.state().config
+	if offered := hello.SupportedProtos; len(offered) > 1 && offered[0] == "http/1.1" {
+		config = config.Clone()
+		config.NextProtos = []string{"http/1.1"}
+	}
+	return config, nil
 }
 
 // Expiry returns when the node's certificate and the built-in CA expire. The second result is zero

@@ -144,6 +144,18 @@ func TestCertificateIsRenewedBeforeItExpires(t *testing.T) {
 	f.wantWarning("pawl keys add --ca")
 }
 
+func TestClientChoosesTheHTTPVersion(t *testing.T) {
+	f := newFixture(t)
+	f.load()
+	for _, offered := range [][]string{{"h2"}, {"h2", "http/1.1"}, {"http/1.1", "h2"}, {"http/1.1"}} {
+		client := f.client(nil)
+		client.NextProtos = offered
+		if state, _, err := f.handshake(client); err != nil || state.NegotiatedProtocol != offered[0] {
+			t.Errorf("%v: got %q, %v", offered, state.NegotiatedProtocol, err)
+		}
+	}
+}
+
 func TestOnlyTLS13IsAccepted(t *testing.T) {
 	f := newFixture(t)
 	f.load()
