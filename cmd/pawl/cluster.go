@@ -41,7 +41,7 @@ func newClusterStatus(g *globals) *cobra.Command {
 					return printJSON(cmd, res)
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "cluster %s, term %d, applied %d, committed %d\n\n", res.ClusterId, res.Term, res.Applied, res.Committed)
-				if err := errors.Join(printMembers(cmd, res.Members), printClusterKeys(cmd, res)); err != nil {
+				if err := errors.Join(printMembers(cmd, res.Members), printClusterKeys(cmd, res), printKeysOfMembers(cmd, res.Members)); err != nil {
 					return err
 				}
 				if h := res.History; h != nil && h.Executions > 0 {

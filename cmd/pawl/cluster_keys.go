@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,16 +11,25 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// printMembers prints the member table of the cluster status. It has a column for keys if any member has one.
+// printMembers prints the member table of the cluster status within 80 columns. "pawl cluster members" shows
+// the full ids and the peer addresses.
 func printMembers(cmd *cobra.Command, members []*apiv1.Member) error {
-	header := []string{"NODE", "ROLE", "ALIVE", "CLIENT", "PEER", "APPLIED", "DISK FREE", "KEYS"}
-	if !anyHasKey(members) {
-		header = header[:len(header)-1]
-	}
-	t := newTable(cmd.OutOrStdout(), header...)
+	t := newTable(cmd.OutOrStdout(), "NODE", "ROLE", "ALIVE", "CLIENT", "APPLIED", "DISK FREE")
 	for _, m := range members {
-		row := []string{m.NodeId, role(m), yesNo(m.Alive), m.ClientAddress, m.PeerAddress, fmt.Sprint(m.Applied), room(m), strings.Join(m.KeyIds, ",")}
-		t.row(row[:len(header)]...)
+		t.row(cmp.Or(m.Name, m.NodeId), role(m), yesNo(m.Alive), m.ClientAddress, fmt.Sprint(m.Applied), room(m))
+	}
+	return t.flush()
+}
+
+// printKeysOfMembers lists the keys of each member, unless all have the same keys in the same order.
+func printKeysOfMembers(cmd *cobra.Command, members []*apiv1.Member) error {
+	if !slices.ContainsFunc(members, func(m *apiv1.Member) bool { return !slices.Equal(m.KeyIds, members[0].KeyIds) }) {
+		return nil
+	}
+	fmt.Fprintln(cmd.OutOrStdout())
+	t := newTable(cmd.OutOrStdout(), "NODE", "KEYS")
+	for _, m := range members {
+		t.row(cmp.Or(m.Name, m.NodeId), cmp.Or(strings.Join(m.KeyIds, ","), "-"))
 	}
 	return t.flush()
 }

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -47,4 +49,21 @@ func TestQueueListFitsInto80Columns(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantNarrow(t, out.String(), "26h0m0s", "1000 per 3600s", "charge_card", "yes")
+}
+
+func TestClusterStatusFitsInto80Columns(t *testing.T) {
+	members := []*apiv1.Member{
+		{Name: "31d101f0", NodeId: "31d101f03f47ebe2ef7c234954332387", Leader: true, KeyIds: []string{"945aed7d", "0badcafe"}},
+		{
+			Name: "61d2e528", NodeId: "61d2e52855352248e31aee159b309d8e", ClientAddress: "192.168.100.200:8080", PeerAddress: "192.168.100.200:7401",
+			Applied: 4_000_000_000, DiskFree: 200 << 30, DiskTotal: 252 << 30, KeyIds: []string{"945aed7d"},
+		},
+	}
+	var out strings.Builder
+	cmd := &cobra.Command{}
+	cmd.SetOut(&out)
+	if err := errors.Join(printMembers(cmd, members), printKeysOfMembers(cmd, members)); err != nil {
+		t.Fatal(err)
+	}
+	wantNarrow(t, out.String(), "61d2e528", "192.168.100.200:8080", "79% of 252.0 GiB", "945aed7d,0badcafe")
 }
