@@ -1,5 +1,6 @@
 // The cluster that `pawl sandbox` announces in the environment, as the tests see it: the
 // SDK's clients and workers, faults, and waiting for what must come.
+import { after } from 'node:test';
 import { setTimeout as pause } from 'node:timers/promises';
 import { OrkesClients, TaskHandler, noopLogger } from '@io-orkes/conductor-javascript';
 
@@ -32,6 +33,8 @@ export function named(what) {
 export const secure = Boolean(process.env.CONDUCTOR_AUTH_KEY);
 
 export const clients = await OrkesClients.from({ logger: noopLogger });
+// The timer that refreshes the token would keep the process alive.
+after(() => clients.getClient().stopBackgroundRefresh());
 export const executor = clients.getWorkflowClient();
 export const metadata = clients.getMetadataClient();
 export const tasks = clients.getTaskClient();
