@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -24,19 +25,27 @@ const (
 	denialLogInterval = time.Second
 )
 
-// The values of the label reason of meter.AccessDenials.
+// denialReason is an index of denialLabels.
+type denialReason uint8
+
 const (
-	deniedNoCredential = "no_credential"
-	deniedInvalid      = "invalid_credential"
-	deniedExpired      = "expired_credential"
-	deniedPermission   = "missing_permission"
-	deniedFailures     = "too_many_failures"
-	deniedRate         = "rate_limit"
+	deniedNoCredential denialReason = iota
+	deniedInvalid
+	deniedExpired
+	deniedPermission
+	deniedFailures
+	deniedRate
 )
+
+// denialLabels holds the values of the label reason of meter.AccessDenials.
+var denialLabels = [...]string{
+	deniedNoCredential: "no_credential", deniedInvalid: "invalid_credential", deniedExpired: "expired_credential",
+	deniedPermission: "missing_permission", deniedFailures: "too_many_failures", deniedRate: "rate_limit",
+}
 
 // denials counts the calls that the gate refuses. The zero value is ready to use.
 type denials struct {
-	byReason meter.Reasons
+	byReason [len(denialLabels)]atomic.Uint64
 
 	mu       sync.Mutex
 	pending  map[fsm.Denial]uint64 // the refusals since the last summary; Count is 0 in the keys
@@ -50,7 +59,7 @@ var otherDenials = fsm.Denial{Subject: "(various)", Operation: "(various)", Reas
 // refused counts, logs and audits a refusal for a credential or a permission, and returns err.
 func (g *gate) refused(req *request, err error) error {
 	d := fsm.Denial{Subject: req.caller.Subject, Token: req.caller.Token, Source: req.source(), Operation: req.op.name}
-	var reason string
+	var reason denialReason
 	if denied, ok := errors.AsType[*access.DeniedError](err); ok {
 		reason, d.Reason = deniedPermission, "missing permission "+string(denied.Permission)
 	} else if invalid, ok := errors.AsType[*unauthenticatedError](err); ok {
@@ -60,8 +69,8 @@ func (g *gate) refused(req *request, err error) error {
 	} else {
 		return err
 	}
-	d.Reason = cmp.Or(d.Reason, strings.ReplaceAll(reason, "_", " "))
-	g.denials.byReason.Add(reason)
+	d.Reason = cmp.Or(d.Reason, strings.ReplaceAll(denialLabels[reason], "_", " "))
+	g.denials.byReason[reason].Add(1)
 	if log, omitted := g.denials.add(d); log {
 		g.log.Warn("refused a call", "operation", d.Operation, "subject", d.Subject, "token", d.Token.String(), "source", d.Source,
 			"reason", d.Reason, "omitted", omitted)
@@ -69,7 +78,7 @@ func (g *gate) refused(req *request, err error) error {
 	return err
 }
 
-func (e *unauthenticatedError) reason() string {
+func (e *unauthenticatedError) reason() denialReason {
 	switch {
 	case errors.Is(e.cause, errNoCredential):
 		return deniedNoCredential
@@ -77,6 +86,14 @@ func (e *unauthenticatedError) reason() string {
 		return deniedExpired
 	}
 	return deniedInvalid
+}
+
+// samples returns all counters, including those that are 0, so that an alert sees the first refusal as an increase.
+func (ds *denials) samples() (all []meter.Sample) {
+	for reason, label := range denialLabels {
+		all = append(all, meter.AccessDenials.Is(float64(ds.byReason[reason].Load()), label))
+	}
+	return all
 }
 
 // add counts a refusal for the next summary. It returns whether to log it, and the number of refusals that

@@ -15,7 +15,7 @@ import (
 // figures gives what the node counts: what its other parts do, and the calls here.
 func (s *Server) figures() []meter.Sample {
 	all := append(s.calls.Samples(meter.CallTimes), s.refusals.Samples(meter.Refusals)...)
-	all = append(all, s.gate.denials.byReason.Samples(meter.AccessDenials)...)
+	all = append(all, s.gate.denials.samples()...)
 	all = append(all,
 		meter.Connections.Is(float64(s.clients.Load()), "client"),
 		meter.Connections.Is(float64(s.waiters.watchers.count()), "watch"))

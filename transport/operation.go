@@ -145,10 +145,11 @@ func (rt *router) addProcedures(services []service, common []connect.HandlerOpti
 		if op.uncompressed {
 			compressMin = neverCompress
 		}
-		if build := byPrefix[prefix]; build == nil {
-			built[key] = http.NotFoundHandler()
-		} else if built[key] == nil {
-			_, built[key] = build(append(slices.Clip(common), connect.WithReadMaxBytes(op.maxBytes), connect.WithCompressMinBytes(compressMin))...)
+		if byPrefix[prefix] == nil {
+			panic("transport: " + op.name + " has no service in Server.services")
+		}
+		if built[key] == nil {
+			_, built[key] = byPrefix[prefix](append(slices.Clip(common), connect.WithReadMaxBytes(op.maxBytes), connect.WithCompressMinBytes(compressMin))...)
 		}
 		op.handler = built[key]
 	}

@@ -58,7 +58,7 @@ func (g *gate) limit(req *request, table *bucketTable, events string) error {
 	if wait == 0 {
 		return nil
 	}
-	g.denials.byReason.Add(deniedRate)
+	g.denials.byReason[deniedRate].Add(1)
 	return &fsm.OverloadedError{
 		Reason:     key + " exceeds this node's rate limit of " + strconv.Itoa(table.burst) + " " + events + " per second",
 		RetryAfter: fsm.Millis(wait.Milliseconds() + 1),

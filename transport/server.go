@@ -76,6 +76,7 @@ type Server struct {
 	uploads    *budget
 	reads      *readBudget
 	reclaimer  *reclaimer
+	exports    auditedExports
 	failures   *failures
 }
 

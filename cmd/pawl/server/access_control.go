@@ -40,6 +40,9 @@ func (c *Config) checkAccessSettings() error {
 	return nil
 }
 
+// ConsoleFile marks a handler for Options.Site as a public page or asset of the console.
+func ConsoleFile(h http.Handler) http.Handler { return transport.ConsoleFile{Handler: h} }
+
 // publicProgress returns the progress of the start as unauthenticated callers may see it. The details name
 // other nodes, so a node with a cluster key only logs them.
 func (n *Node) publicProgress(progress func() string) func() string {
