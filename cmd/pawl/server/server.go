@@ -161,6 +161,8 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	if n.tls, err = cfg.loadTLS(n.clusterKeys, opts.Log); err != nil {
 		return nil, err
 	}
+	n.keyReloader = newKeyReloader(cfg, n.clusterKeys, opts.Log)
+	defer n.keyReloader.start(ctx)() // a node may wait for its cluster for a long time
 	var waits atomic.Value
 	waits.Store("opening the data directory")
 	what := func() string { return waits.Load().(string) }
@@ -200,12 +202,11 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	if err != nil {
 		return err
 	}
-	n.finder = &finder{log: opts.Log, cfg: cfg}
-	secretKeys, err := n.readKeys(cfg)
+	n.finder = &finder{log: opts.Log, cfg: cfg, keys: n.clusterKeys}
+	secretKeys, err := cfg.SecretKeys()
 	if err != nil {
 		return err
 	}
-	defer n.keyReloader.start(ctx)() // a node may wait for its cluster for a long time
 	n.parts, err = cluster.Open(ctx, clusterConfig(cfg, opts, n.ln, n.clusterKeys), cluster.Deps{
 		Log: opts.Log, Now: opts.Now, Wall: opts.Wall, Exit: opts.Exit, Kill: opts.Kill, Version: opts.Version,
 		Connected: n.finder.connected, Suggest: n.finder.suggest, Waiting: waiting,
