@@ -45,13 +45,13 @@ func (r *markedRun) call(line string, texts ...string) ran {
 	return r.want(0, line+r.secure+" --address "+strings.Join(r.fleet.Addresses(), ","), texts...)
 }
 
-func (r *markedRun) until(condition string, holds func() bool) {
+func (r *markedRun) untilFilesIn(dir string) {
 	r.t.Helper()
-	for !holds() {
+	for files, _ := os.ReadDir(dir); len(files) == 0; files, _ = os.ReadDir(dir) {
 		select {
 		case <-time.After(100 * time.Millisecond):
 		case <-r.ctx.Done():
-			r.t.Fatalf("timed out waiting until %s", condition)
+			r.t.Fatalf("timed out waiting for a file in %s", dir)
 		}
 	}
 }
@@ -89,20 +89,23 @@ func runWithMarks(t *testing.T, secure bool) *markedRun {
 	r.archived = start("archived", 0)
 	r.call("execution terminate " + r.archived)
 	for _, n := range f.Nodes {
-		r.until("the node has spill and history files", func() bool {
-			r.call("env put TICK 1") // an idle cluster delays archiving
-			spilled, _ := os.ReadDir(n.Dir + "/spill")
-			archived, _ := os.ReadDir(n.Dir + "/history")
-			return len(spilled) > 0 && len(archived) > 0
-		})
+		r.untilFilesIn(n.Dir + "/history")
 	}
 	r.call("backup create " + r.file)
 	r.call("retention erase") // writes snapshots, and waits for the continuous backup
 	r.call("backup create " + r.store)
-	start("last", 0) // in the log only
-	for _, n := range f.Nodes {
-		n.Kill()
+	kill := func() {
+		for _, n := range f.Nodes {
+			n.Kill()
+		}
 	}
+	kill() // a node spills the payloads of its snapshot at once, and those of a running execution only later
+	if err := f.Start(ctx); err != nil {
+		t.Fatal(err)
+	}
+	r.untilFilesIn(f.Nodes[0].Dir + "/spill")
+	start("last", 0) // in the log only
+	kill()
 	return r
 }
 
