@@ -25,6 +25,8 @@ type globals struct {
 	discovery bool
 	// credentials come from the flags, the environment and the context.
 	credentials credentials
+	// connectTimeout replaces connectLimit if it is not 0.
+	connectTimeout time.Duration
 
 	// unaddressed is why there is no address. It stops only commands that need one.
 	unaddressed error
@@ -126,7 +128,7 @@ func (g *globals) connect(ctx context.Context, log pawl.Option) (*pawl.Client, e
 	if err != nil {
 		return nil, err
 	}
-	limit := min(g.timeout, connectLimit)
+	limit := min(g.timeout, cmp.Or(g.connectTimeout, connectLimit))
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	if !g.json() && limit > silence {

@@ -116,6 +116,7 @@ func (o *loginOptions) obtainToken(g *globals, cmd *cobra.Command) (token string
 		return signInWithProvider(g, cmd, o)
 	}
 	g.credentials.Keys, g.credentials.root = o.keys, true
+	g.connectTimeout = g.timeout // the cluster may still be bootstrapping
 	err = g.call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
 		token, err = issueLoginToken(ctx, c, func(line string) { explain(g, cmd, line) })
 		return err

@@ -360,10 +360,7 @@ func TestClientCertificateLosesItsStreamWithItsBinding(t *testing.T) {
 	// The login starts together with the node, as in a script.
 	started := make(chan error, 1)
 	go func() { started <- f.Start(t.Context()) }()
-	login := ran{code: exitUnreachable}
-	for deadline := time.Now().Add(runLimit); login.code == exitUnreachable && time.Now().Before(deadline); {
-		login = inProcess(t.Context(), d.words("login $url --keys $keys")...)
-	}
+	login := inProcess(t.Context(), d.words("login $url --keys $keys")...)
 	if err := <-started; err != nil || login.code != 0 {
 		t.Fatalf("got %v and %+v, want a login", err, login)
 	}
