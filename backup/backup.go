@@ -23,6 +23,8 @@ type Backup struct {
 	Missing []history.Range
 	// Encrypted reports whether the backup file, or the full backup in the store, was encrypted.
 	Encrypted bool
+	// RevokeTokens makes Restore delete the tokens of accounts. It always deletes logins.
+	RevokeTokens bool
 
 	state          *fsm.State
 	history        *history.Store // nil if only State is wanted
@@ -155,13 +157,14 @@ func (b *Backup) restoreHistory(dir string, keys *datakey.Keys) error {
 	return errors.Join(err, h.Close())
 }
 
-// detach raises the incarnation and returns all leases, so that the new cluster refuses the workers of
-// the old one. A second call changes nothing.
+// detach raises the incarnation, deletes logins and returns all leases, so that the new cluster refuses the
+// workers of the old one. A second call changes nothing.
 func (b *Backup) detach() error {
 	if b.state.Index() > b.Index {
 		return nil
 	}
 	commands := []*fsm.Command{{Body: &fsm.RaiseIncarnation{To: max(b.minIncarnation, b.state.View().Incarnation()+1)}}}
+	commands = append(commands, b.revocation()...)
 	for l := range b.state.View().HeldElsewhere(fsm.NodeID{}, 0) {
 		commands = append(commands, &fsm.Command{Body: &fsm.ReturnLease{Task: l.Task, Lease: l.Lease}})
 	}

@@ -17,6 +17,7 @@ type restoreFlags struct {
 	data            []string
 	check           bool
 	allowIncomplete bool
+	revokeTokens    bool
 	time            string
 	target          store.Target
 	keys            backup.Keys
@@ -28,7 +29,7 @@ func newBackupRestore(g *globals) *cobra.Command {
 		Use: "restore FILE|STORE", Short: "Restore a backup into the data directories of a new cluster",
 		Long: `Restore a backup file (- is standard input) or a store into a data directory
 that no node has used. Do this for each node of the new cluster, with the same
-file, or with the same store and index. Then start the servers as for any new
+flags and file, or the same store and index. Then start the servers as for any new
 cluster, with --data, --expect and --join. Tasks that were leased are dispatched
 again, and workers of the old cluster are refused.
 
@@ -47,6 +48,7 @@ secret again after the restore.`,
 	c.Flags().StringSliceVar(&r.data, "data", nil, "data directory of a new node; several for nodes on one machine")
 	c.Flags().BoolVar(&r.check, "check", false, "restore into a temporary directory, and exit with 1 if anything is damaged or missing")
 	c.Flags().BoolVar(&r.allowIncomplete, "allow-incomplete-history", false, "restore even if archived executions are missing; the new cluster reports the gap")
+	c.Flags().BoolVar(&r.revokeTokens, "revoke-tokens", false, "delete the tokens of all accounts, so that none that was revoked after the backup is valid again")
 	c.Flags().Uint64Var(&r.target.Index, "index", 0, "restore up to this log index")
 	c.Flags().StringVar(&r.time, "time", "", "restore up to this time, such as 2026-12-01T11:59:00Z")
 	c.Flags().StringVar(&r.target.Cluster, "cluster", "", "id of the cluster, if the store has several; by default the most recently restored one")
@@ -74,6 +76,11 @@ func (r *restoreFlags) run(cmd *cobra.Command, g *globals, name string) error {
 	summary := summarize(name, b) // restoring changes the digest
 	if err := r.checkHistory(cmd, g, b, summary); err != nil {
 		return err
+	}
+	b.RevokeTokens = r.revokeTokens
+	if n := b.AccountTokens(); n > 0 && !r.revokeTokens && !r.check {
+		fmt.Fprintf(cmd.ErrOrStderr(), "pawl: warning: the backup has %s, and any that were revoked later are valid again; "+
+			"revoke them after the start, or restore with --revoke-tokens\n", plural(n, "account token"))
 	}
 	if isDryRun(cmd) {
 		var effects []string
