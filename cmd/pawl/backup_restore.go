@@ -80,7 +80,7 @@ func (r *restoreFlags) run(cmd *cobra.Command, g *globals, name string) error {
 	b.RevokeTokens = r.revokeTokens
 	if n := b.AccountTokens(); n > 0 && !r.revokeTokens && !r.check {
 		fmt.Fprintf(cmd.ErrOrStderr(), "pawl: warning: the backup has %s, and any that were revoked later are valid again; "+
-			"revoke them after the start, or restore with --revoke-tokens\n", plural(n, "account token"))
+			"revoke them after the start, or restore with --revoke-tokens\n", count(n, "account token"))
 	}
 	if isDryRun(cmd) {
 		var effects []string
