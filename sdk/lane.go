@@ -75,7 +75,9 @@ func (l *lane) run(ctx context.Context) error {
 	l.leave()
 	if errors.Is(err, ErrWrongCluster) || isDenial(err) { // nobody can accept the results
 		l.cancelJobs(ErrLeaseLost)
-		return err
+		refusal := *fault(err)
+		refusal.Definite = true // the error concerns the worker, not one of its reports
+		return &refusal
 	}
 	drainErr := l.drain(context.WithoutCancel(ctx))
 	return cmp.Or(err, drainErr)

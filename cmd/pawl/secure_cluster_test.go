@@ -58,6 +58,7 @@ func TestSecureClusterLeaksNoPayloadSecretOrToken(t *testing.T) {
 	if err := worker.Wait(); worker.ProcessState.ExitCode() != exitUnauthenticated {
 		t.Errorf("the worker ended with %v after the revocation, want exit code %d", err, exitUnauthenticated)
 	}
+	r.want(0, "backup create "+f.BackupDir())
 	saveDiagnostics(r, outputs)
 	f.Stop()
 	ring, err := keyring.ReadDirectory(f.Keys)
