@@ -167,7 +167,7 @@ func (s Sealed[T]) MarshalJSON() ([]byte, error) {
 func (s *Sealed[T]) UnmarshalJSON(data []byte) error {
 	var next Sealed[T]
 	if err := json.Unmarshal(data, &next.text); err != nil || next.KeyID() == "" && string(data) != "null" {
-		return errors.New("found an unencrypted value, want a string that starts with " + SealedPrefix)
+		return fmt.Errorf("found an unencrypted value, want a string that starts with %q", SealedPrefix)
 	}
 	*s = next
 	return nil
