@@ -59,7 +59,7 @@ func TestAccessDryRunIsRefusedAsTheCommandIs(t *testing.T) {
 	d.document("account create mailer --no-token")
 	for code, lines := range map[int][]string{
 		exitNotFound: {"account create a --role nope", "account disable nope", "account delete nope", "token create nope", "token revoke 12", "token revoke --subject mailer",
-			"role delete nope", "grant nope mailer", "grant viewer nope", "ungrant viewer mailer", "audit sink webhook:nope"},
+			"role delete nope", "grant nope mailer", "grant viewer nope", "grant viewer group:nope/a", "ungrant viewer mailer", "audit sink webhook:nope"},
 		exitRefused: {"account create mailer", "account create a/b", "account create a --only x", "account create a --role viewer --only x", "role put admin audit.read",
 			"role put r nope", "role delete admin", "grant viewer mailer --only x", "grant viewer nope:x", "audit sink sqs:x"},
 		exitUsage: {"account create a --ttl 0", "account create a --ttl 1h --no-token", "account create a --role worker --only ''", "token create mailer --ttl 101y",
