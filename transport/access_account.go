@@ -29,14 +29,17 @@ func (x *accessService) PutAccount(ctx context.Context, req *apiv1.PutAccountReq
 	if err != nil {
 		return nil, err
 	}
+	resp := &apiv1.PutAccountResponse{Position: out.Position.String()}
+	if replacesPatterns := !req.CreateOnly && len(req.Patterns) > 0; req.Disabled || replacesPatterns {
+		resp.PendingNodes = x.s.awaitMembers(ctx, out.Position.Index)
+	} else {
+		x.s.awaitOwnNode(ctx, out.Position.Index)
+	}
 	after := x.s.gate.current().policy
 	if stored, ok := after.Account(req.Name); ok { // another caller may already have deleted it
 		account = stored
 	}
-	resp := &apiv1.PutAccountResponse{Account: accountMessages(after, account)[0], Position: out.Position.String()}
-	if replacesPatterns := !req.CreateOnly && len(req.Patterns) > 0; req.Disabled || replacesPatterns {
-		resp.PendingNodes = x.s.awaitMembers(ctx, out.Position.Index)
-	}
+	resp.Account = accountMessages(after, account)[0]
 	return resp, nil
 }
 
@@ -99,9 +102,12 @@ func (x *accessService) IssueToken(ctx context.Context, req *apiv1.IssueTokenReq
 	if err != nil {
 		return nil, err
 	}
-	// A linearizable read could fail here, and the only copy of the secret would then be lost.
+	// The response has the only copy of the secret, so a node that lags estimates the times instead of failing.
+	x.s.awaitOwnNode(ctx, out.Position.Index)
 	if stored, ok := x.s.gate.current().policy.Token(token.ID); ok {
 		token = stored
+	} else if token.Created, token.CreatedBy = x.s.gate.now(), callerOf(ctx).Subject; lifetime != 0 {
+		token.Expires = token.Created + int64(lifetime)
 	}
 	_, secret, _ := access.SplitToken(text)
 	return &apiv1.IssueTokenResponse{Secret: text, ConductorSecret: secret, Token: tokenMessage(&token, token.Created), Position: out.Position.String()}, nil

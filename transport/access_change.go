@@ -25,19 +25,19 @@ func (s *Server) reduceAccess(ctx context.Context, requestID string, body fsm.Bo
 	return &apiv1.AccessChangeResponse{Position: out.Position.String(), PendingNodes: s.awaitMembers(ctx, out.Position.Index)}, nil
 }
 
-// awaitMembers waits until the other members have applied a log index, and returns the names of those that
+// awaitMembers waits until all members have applied a committed log index, and returns the names of those that
 // have not. It does not wait for a member that is already known to be down.
 func (s *Server) awaitMembers(ctx context.Context, index uint64) []string {
-	// The change is committed, so the response must reach the client before the client's deadline.
-	ctx, cancel := context.WithTimeout(ctx, within(ctx, int32(propagationTimeout.Milliseconds())))
+	ctx, cancel := withPropagationTimeout(ctx)
 	defer cancel()
+	appliedHere := s.awaitOwnNode(ctx, index)
 	poll := time.NewTicker(propagationPoll)
 	defer poll.Stop()
 	for {
 		var pending []string
 		anyAlive := false
 		for _, m := range s.deps.Cluster.Status().Members {
-			if !m.Self && m.Applied < index {
+			if m.Applied < index && !(m.Self && appliedHere) {
 				pending, anyAlive = append(pending, m.Name), anyAlive || m.Alive
 			}
 		}
@@ -50,4 +50,21 @@ func (s *Server) awaitMembers(ctx context.Context, index uint64) []string {
 			return pending
 		}
 	}
+}
+
+// awaitOwnNode reports whether this node has applied a committed log index in time. A follower can receive the
+// result of a command from the leader before it applies the entry.
+func (s *Server) awaitOwnNode(ctx context.Context, index uint64) bool {
+	ctx, cancel := withPropagationTimeout(ctx)
+	defer cancel()
+	v, _ := s.gate.Stale()
+	// The error is ignored, because it also occurs after a change that revokes the caller's own permission.
+	_, _ = s.gate.AtLeast(ctx, fsm.Position{Incarnation: v.Incarnation(), Index: index})
+	v, _ = s.gate.Stale()
+	return v.Index() >= index
+}
+
+// withPropagationTimeout leaves time for the response to reach the client before the client's deadline.
+func withPropagationTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, within(ctx, int32(propagationTimeout.Milliseconds())))
 }

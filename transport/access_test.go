@@ -218,11 +218,13 @@ func TestReductionWaitsForTheOtherMembers(t *testing.T) {
 		"down":           {false, time.Hour, time.Minute, 0, 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			cluster, start := &laggingCluster{alive: c.alive}, time.Now()
-			defer time.AfterFunc(c.appliesAfter, func() { cluster.applied.Store(7) }).Stop()
+			m, cluster, start := newMachine(), &laggingCluster{alive: c.alive}, time.Now()
+			out, _ := m.Propose(t.Context(), &fsm.Command{Body: &fsm.RequireKey{}})
+			defer time.AfterFunc(c.appliesAfter, func() { cluster.applied.Store(out.Position.Index) }).Stop()
 			ctx, cancel := context.WithTimeout(t.Context(), c.deadline)
 			defer cancel()
-			pending := (&Server{deps: Deps{Cluster: cluster}}).awaitMembers(ctx, 7)
+			deps := Deps{Cluster: cluster, Views: m}
+			pending := (&Server{deps: deps, gate: newGate(&deps)}).awaitMembers(ctx, out.Position.Index)
 			if took := time.Since(start); len(pending) != c.pending || took > c.max || took < c.max-propagationPoll {
 				t.Errorf("%s: got %v after %s, want %d pending nodes after %s", name, pending, took, c.pending, c.max)
 			}
