@@ -93,6 +93,7 @@ console: console-packages ## check the console's sources, and build web/dist fro
 	npm --prefix web run build
 
 console-test: console-packages program ## the console in a browser, against real nodes; needs Chromium too, or CHROMIUM=PATH
+	cp "$$($(GO) -C tools tool -n oidcprovider)" bin/oidcprovider
 	npm --prefix web test
 
 console-pictures: console-packages program ## the pictures in docs/images, and how fast pages come; needs the same

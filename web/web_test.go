@@ -101,6 +101,22 @@ func TestAddressesOfTheConsoleAreServedAndNoOthers(t *testing.T) {
 	}
 }
 
+func TestPagesHaveSecurityHeaders(t *testing.T) {
+	for _, path := range []string{"/", "/login", "/access/roles", "/assets/access.js"} {
+		h := get(path, nil).Header()
+		for _, directive := range []string{"default-src 'none';", "script-src 'self';", "connect-src 'self';", "frame-ancestors 'none';"} {
+			if got := h.Get("Content-Security-Policy"); !strings.Contains(got, directive) {
+				t.Errorf("%s: got the policy %q, want one with %q", path, got, directive)
+			}
+		}
+		for name, want := range map[string]string{"X-Content-Type-Options": "nosniff", "Referrer-Policy": "same-origin"} {
+			if got := h.Get(name); got != want {
+				t.Errorf("%s: got %s %q, want %q", path, name, got, want)
+			}
+		}
+	}
+}
+
 func TestEveryBuiltAssetIsServed(t *testing.T) {
 	assets, err := dist.ReadDir("dist/assets")
 	if err != nil {

@@ -40,6 +40,7 @@ export function followLinks(): void {
     if (
       !to?.startsWith('/') ||
       to.startsWith('/docs') ||
+      to.startsWith('/auth/') ||
       event.ctrlKey ||
       event.metaKey ||
       event.shiftKey ||

@@ -1,5 +1,6 @@
 import { go } from './address'
-import { menu } from './routes'
+import { session } from './api/session'
+import { menu, visibleMenu } from './routes'
 import { openDialog } from './ui/dialog'
 
 export function showKeys(): void {
@@ -8,7 +9,7 @@ export function showKeys(): void {
     ['j', 'Next row or step'],
     ['k', 'Previous row or step'],
     ['?', 'Show shortcuts'],
-    ...menu.map(({ key, name }) => [`g ${key}`, name]),
+    ...visibleMenu().map(({ key, name }) => [`g ${key}`, name]),
   ]
   openDialog(
     'Keyboard shortcuts',
@@ -28,7 +29,7 @@ export function listenToKeys(): void {
     const typing = (event.target as Element).closest(
       'input:not([type=checkbox]), textarea, select, .source, dialog[open]',
     )
-    if (typing || event.ctrlKey || event.metaKey || event.altKey) return
+    if (typing || session.value.signedOut || event.ctrlKey || event.metaKey || event.altKey) return
     const entry = previous === 'g' && menu.find(({ key }) => key === event.key)
     previous = event.key
     if (entry) go(`/${entry.sections[0]}`)

@@ -1,5 +1,6 @@
 import { render } from 'preact'
 import { followLinks } from './address'
+import { watchSession } from './api/session'
 import { listenToKeys } from './keys'
 import { Shell } from './shell'
 import { escapeRenderedText } from './ui/controls'
@@ -8,6 +9,7 @@ import './style/frame.css'
 import './style/parts.css'
 import './style/views.css'
 
+watchSession()
 escapeRenderedText()
 followLinks()
 listenToKeys()

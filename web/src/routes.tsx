@@ -1,6 +1,9 @@
 // Which page an address stands for. web.go lists the same sections.
 import type { ComponentChildren } from 'preact'
+import { AccessLoader } from './access/loader'
 import { href } from './address'
+import { denial, type Operation } from './api/access'
+import { session } from './api/session'
 import { EditorPage } from './definition/editor'
 import { DefinitionsPage } from './definition/list'
 import { DefinitionPage } from './definition/page'
@@ -26,6 +29,8 @@ interface MenuEntry {
   key: string
   /** The entry links to the first. */
   sections: string[]
+  /** The entry is shown only if the cluster has a key and the user may do this operation. */
+  requires?: Operation
 }
 
 export const menu: MenuEntry[] = [
@@ -39,9 +44,15 @@ export const menu: MenuEntry[] = [
   { name: 'Integrations', icon: 'plug', key: 'i', sections: ['integrations'] },
   { name: 'Secrets', icon: 'lock', key: 'x', sections: ['secrets'] },
   { name: 'Cluster', icon: 'servers', key: 'c', sections: ['cluster'] },
+  { name: 'Access', icon: 'shield', key: 'a', sections: ['access'], requires: 'Access.ListAccounts' },
+  { name: 'Audit log', icon: 'records', key: 'l', sections: ['audit'], requires: 'Audit.List' },
 ]
 
-export function pageAt([section, name]: string[]): ComponentChildren {
+export const visibleMenu = (): MenuEntry[] =>
+  menu.filter(({ requires }) => !requires || (session.value.options?.keyRequired && !denial(requires)))
+
+export function pageAt(path: string[]): ComponentChildren {
+  const [section, name] = path
   switch (section) {
     case 'executions':
       return name ? <ExecutionPage id={name} /> : <ExecutionsPage />
@@ -69,6 +80,11 @@ export function pageAt([section, name]: string[]): ComponentChildren {
       return <SecretsPage />
     case 'cluster':
       return <ClusterPage />
+    case 'access':
+    case 'audit':
+      return <AccessLoader path={path} />
+    case 'login':
+      return null // Shell shows the login page instead of the menu
     default:
       return <HomePage />
   }

@@ -2,10 +2,13 @@
 import { useEffect, useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks'
 import { address, go } from './address'
 import { readOnly } from './api/access'
+import { session } from './api/session'
 import { showKeys } from './keys'
-import { fromConductor, menu, pageAt } from './routes'
+import { fromConductor, menu, pageAt, visibleMenu } from './routes'
+import { Identity } from './session/identity'
+import { LoginPage } from './session/login'
 import { remembered, useStore } from './store'
-import { Dialog } from './ui/dialog'
+import { closeDialog, Dialog } from './ui/dialog'
 import { Icon } from './ui/icon'
 import { Failure } from './ui/status'
 
@@ -14,59 +17,73 @@ const chosenTheme = remembered('theme', themes[0])
 
 export function Shell() {
   const { pathname } = useStore(address)
+  const { ready, signedOut, caller } = useStore(session)
+  const theme = useStore(chosenTheme)
+  useLayoutEffect(() => void (document.documentElement.dataset.theme = theme), [theme])
+  // A dialog can show a token, which the next user must not see.
+  useLayoutEffect(closeDialog, [caller?.subject])
+  if (!ready) return null
+  const login = signedOut || pathname.split('/')[1] === 'login'
+  // After a session ends, its page and dialog stay mounted but hidden, so that they keep unsaved edits.
+  return (
+    <>
+      {login ? <LoginPage /> : <Menu pathname={pathname} />}
+      <main id="page" tabIndex={-1} hidden={login}>
+        {(caller || !signedOut) && <Boundary key={`${pathname} ${caller?.subject}`} pathname={pathname} />}
+      </main>
+      <Dialog suspended={login} />
+    </>
+  )
+}
+
+function Menu({ pathname }: { pathname: string }) {
   const theme = useStore(chosenTheme)
   const locked = useStore(readOnly)
-  useLayoutEffect(() => void (document.documentElement.dataset.theme = theme), [theme])
   const [menuOpen, setMenuOpen] = useState(false) // only narrow screens collapse the menu
   useLayoutEffect(() => address.watch(() => setMenuOpen(false)), [])
   const current = menu.find(({ sections }) => sections.includes(pathname.split('/')[1]))
   return (
-    <>
-      <nav class={`menu ${menuOpen ? 'open' : ''}`} aria-label="Console">
-        <a class="skip" href="#page">
-          Skip to content
+    <nav class={`menu ${menuOpen ? 'open' : ''}`} aria-label="Console">
+      <a class="skip" href="#page">
+        Skip to content
+      </a>
+      <span class="brand">
+        <img src="/icon.svg" alt="" width="26" height="26" />
+        Pawl
+      </span>
+      <button
+        class="toggle"
+        aria-label={`Menu: ${current?.name}`}
+        aria-expanded={menuOpen}
+        onClick={() => setMenuOpen(!menuOpen)}
+      >
+        {current?.name}
+        <Icon name={menuOpen ? 'close' : 'menu'} />
+      </button>
+      <Identity />
+      {visibleMenu().map(({ name, icon, sections }) => (
+        <a href={`/${sections[0]}`} aria-current={name === current?.name}>
+          <Icon name={icon} />
+          {name}
         </a>
-        <span class="brand">
-          <img src="/icon.svg" alt="" width="26" height="26" />
-          Pawl
-        </span>
-        <button
-          class="toggle"
-          aria-label={`Menu: ${current?.name}`}
-          aria-expanded={menuOpen}
-          onClick={() => setMenuOpen(!menuOpen)}
-        >
-          {current?.name}
-          <Icon name={menuOpen ? 'close' : 'menu'} />
-        </button>
-        {menu.map(({ name, icon, sections }) => (
-          <a href={`/${sections[0]}`} aria-current={name === current?.name}>
-            <Icon name={icon} />
-            {name}
-          </a>
-        ))}
-        <a class="apart" href="/docs/">
-          <Icon name="book" />
-          Manual
-        </a>
-        <button onClick={showKeys}>
-          <Icon name="keys" />
-          Shortcuts
-        </button>
-        <button onClick={() => chosenTheme.set(themes[(themes.indexOf(theme) + 1) % themes.length])}>
-          <Icon name="theme" />
-          Theme: {theme}
-        </button>
-        <label>
-          <input type="checkbox" checked={locked} onChange={() => readOnly.set(!locked)} />
-          Read-only
-        </label>
-      </nav>
-      <main id="page" tabIndex={-1}>
-        <Boundary key={pathname} pathname={pathname} />
-      </main>
-      <Dialog />
-    </>
+      ))}
+      <a class="apart" href="/docs/">
+        <Icon name="book" />
+        Manual
+      </a>
+      <button onClick={showKeys}>
+        <Icon name="keys" />
+        Shortcuts
+      </button>
+      <button onClick={() => chosenTheme.set(themes[(themes.indexOf(theme) + 1) % themes.length])}>
+        <Icon name="theme" />
+        Theme: {theme}
+      </button>
+      <label>
+        <input type="checkbox" checked={locked} onChange={() => readOnly.set(!locked)} />
+        Read-only
+      </label>
+    </nav>
   )
 }
 

@@ -1,31 +1,13 @@
-import axe from 'axe-core'
-import { act, badge, button, card, expect, link, row, test } from './rig'
+import { accessibilityProblems, act, badge, button, card, expect, link, row, test } from './rig'
 import { open, tour } from './tour'
 
 test.use({ flags: '--example' })
 
 test('every page meets WCAG AA, light on a desk and dark on a phone', async ({ page, pawl }) => {
   test.slow()
-  await page.addInitScript(axe.source)
   for (const [name, path] of Object.entries(await tour(pawl))) {
     await open(page, path)
-    for (const [colorScheme, width] of [
-      ['dark', 360],
-      ['light', 1360],
-    ] as const) {
-      await page.emulateMedia({ colorScheme })
-      await page.setViewportSize({ width, height: 860 })
-      const found = await page.evaluate(async () => {
-        const checker = (window as unknown as { axe: typeof axe }).axe
-        const { violations } = await checker.run(
-          { exclude: ['tr:nth-child(n + 6)'] },
-          { runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa'], preload: false, resultTypes: ['violations'] },
-        )
-        const found = violations.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`)
-        return document.documentElement.scrollWidth > innerWidth ? [...found, 'wider than the window'] : found
-      })
-      expect.soft(found, `${name}, ${colorScheme}`).toEqual([])
-    }
+    expect.soft(await accessibilityProblems(page), name).toEqual([])
   }
 })
 
@@ -95,4 +77,15 @@ test('the home page reports a killed leader consistently, and marks stale data',
   await context.setOffline(true)
   await expect(page.locator('.tile').first()).toContainText('Unknown')
   await expect(page.locator('.tile').last()).toHaveCSS('filter', 'grayscale(1)')
+})
+
+test('a cluster without a key says that it is not secured, and offers no accounts', async ({ page }) => {
+  await open(page, '/')
+  await expect(link(page, 'Not secured')).toHaveAttribute('href', '/docs/security')
+  await expect(page.getByRole('link', { name: /^(Access|Audit log|Sign in)$/ })).toHaveCount(0)
+  await page.goto('/access')
+  await expect(page.locator('main')).toContainText('require a cluster key')
+  await page.goto('/login?return=/queues')
+  await button(page, 'Continue without signing in').click()
+  await expect(page).toHaveURL('/queues')
 })

@@ -1,5 +1,6 @@
 // What needs no browser.
 import { expect, test } from '@playwright/test'
+import { matches } from '../src/api/pattern'
 import { toJson, toYaml } from '../src/definition/yaml'
 import { idleSpans, scaleOf } from '../src/execution/scale'
 import { cause, duration, shortId } from '../src/format'
@@ -8,6 +9,32 @@ import { flatten, stepsOf } from '../src/graph/steps'
 import { members, parse, pretty, stringify } from '../src/json'
 import { answerForm } from '../src/pages/answer'
 import { complete, executionFields } from '../src/search/complete'
+import { localPath } from '../src/session/path'
+
+test('a star in a pattern matches anything except a colon', () => {
+  const names = ['email', 'email_eu', 'email:charge', 'eu:email', 'e.ail', '']
+  const matching = (pattern: string) => names.filter((name) => matches(pattern, name))
+  expect(matching('*')).toEqual(names)
+  expect(matching('email*')).toEqual(['email', 'email_eu'])
+  expect(matching('*:email')).toEqual(['eu:email'])
+  expect(matching('e*l*u')).toEqual(['email_eu'])
+  expect(matching('e.ail')).toEqual(['e.ail'])
+  expect(matching('email*l')).toEqual([])
+})
+
+test('a return address leads only to a page of the console', () => {
+  expect(localPath('/executions?status=FAILED')).toBe('/executions?status=FAILED')
+  for (const address of [
+    undefined,
+    'queues',
+    '//127.0.0.2',
+    '/\\127.0.0.2',
+    '/\t/127.0.0.2',
+    'https://127.0.0.2',
+    '/login',
+  ])
+    expect(localPath(address)).toBe('/')
+})
 
 test('payloads are indented and taken apart without losing a digit', () => {
   const value = { a: [1, { 'b"{': 'x,]\\' }, []], c: {}, d: null }

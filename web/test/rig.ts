@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { delimiter, join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { test as base, expect, type Locator, type Page } from '@playwright/test'
+import axe from 'axe-core'
 import type { Calls } from '../src/api/types'
 
 export { expect }
@@ -11,12 +12,17 @@ export { expect }
 const bin = join(import.meta.dirname, '../../bin')
 
 export class Pawl {
-  constructor(readonly urls: string[]) {}
+  /** A secure cluster has HTTPS URLs and an administrator's token. */
+  constructor(
+    readonly urls: string[],
+    readonly token?: string,
+  ) {}
 
   async post(path: string, body: string) {
-    const response = await fetch(this.urls[0] + path, {
+    // Node's fetch cannot be given a CA, and nodes serve plain HTTP on loopback.
+    const response = await fetch(this.urls[0].replace('https:', 'http:') + path, {
       method: 'POST',
-      headers: { 'Content-Type': 'application/json' },
+      headers: { 'Content-Type': 'application/json', ...(this.token && { Authorization: `Bearer ${this.token}` }) },
       body,
     })
     if (!response.ok) throw new Error(`${path}: ${await response.text()}`)
@@ -85,7 +91,13 @@ export const test = base.extend<{ expected: RegExp[] }, { pawl: Pawl; flags: str
         { stdio: ['ignore', 'pipe', 'inherit'] },
       )
       const [line] = await once(createInterface(server.stdout), 'line')
-      await use(new Pawl(JSON.parse(line).addresses.map((address: string) => `http://${address}`)))
+      const { addresses, token } = JSON.parse(line) as { addresses: string[]; token?: string }
+      await use(
+        new Pawl(
+          addresses.map((address) => (address.includes('://') ? address : `http://${address}`)),
+          token,
+        ),
+      )
       server.kill()
       await once(server, 'exit')
     },
@@ -112,18 +124,52 @@ export const test = base.extend<{ expected: RegExp[] }, { pawl: Pawl; flags: str
   },
 })
 
+/** Returns the violations of WCAG 2.1 AA on a page, dark at phone width and light at desktop width. */
+export async function accessibilityProblems(page: Page): Promise<string[]> {
+  if (!(await page.evaluate(() => 'axe' in window))) await page.evaluate(axe.source)
+  const problems: string[] = []
+  for (const [colorScheme, width] of [
+    ['dark', 360],
+    ['light', 1360],
+  ] as const) {
+    await page.emulateMedia({ colorScheme })
+    await page.setViewportSize({ width, height: 860 })
+    const found = await page.evaluate(async () => {
+      const checker = (window as unknown as { axe: typeof axe }).axe
+      const { violations } = await checker.run(
+        { exclude: ['tr:nth-child(n + 6)'] },
+        { runOnly: ['wcag2a', 'wcag2aa', 'wcag21a', 'wcag21aa'], preload: false, resultTypes: ['violations'] },
+      )
+      const found = violations.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`)
+      return document.documentElement.scrollWidth > innerWidth ? [...found, 'wider than the window'] : found
+    })
+    problems.push(...found.map((problem) => `${colorScheme}: ${problem}`))
+  }
+  return problems
+}
+
 export const button = (within: Page | Locator, name: string) => within.getByRole('button', { name, exact: true })
 export const link = (within: Page | Locator, name: string) => within.getByRole('link', { name, exact: true }).first()
 export const card = (page: Page, name: string) => page.getByRole('region', { name, exact: true })
 export const row = (within: Page | Locator, text: string) => within.locator('[data-row]').filter({ hasText: text })
 export const badge = (page: Page) => page.locator('.page-head .badge')
 
+/** Fills text fields and selects options, by the start of their labels. */
+export async function fill(form: Locator, fields: Record<string, string>) {
+  for (const [label, value] of Object.entries(fields)) {
+    const field = form.getByLabel(new RegExp(`^${label}`))
+    await ((await field.evaluate((element) => element.tagName)) === 'SELECT'
+      ? field.selectOption(value)
+      : field.fill(value))
+  }
+}
+
 /** Clicks an action, fills its fields by their labels, and confirms it. */
 export async function act(within: Page | Locator, name: string, fields: Record<string, string> = {}, says = '') {
   const opener = button(within, name).first()
   await opener.click()
   const dialog = opener.page().getByRole('dialog')
-  for (const [label, value] of Object.entries(fields)) await dialog.getByLabel(new RegExp(`^${label}`)).fill(value)
+  await fill(dialog, fields)
   await expect(dialog).toContainText(says)
   await button(dialog, name).click()
   await expect(dialog).toBeHidden()

@@ -2,7 +2,9 @@
 // shown later is older than what was shown before.
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import { Store } from '../store'
-import { call, CallError } from './call'
+import { call } from './call'
+import { CallError, isDenied } from './request'
+import { session } from './session'
 import type { Calls } from './types'
 
 export interface Live<T> {
@@ -17,6 +19,7 @@ const changes = new Store(0)
 export const refresh = (): void => changes.set(changes.value + 1)
 
 document.addEventListener('visibilitychange', () => document.hidden || refresh())
+session.watch(refresh)
 
 /** For what is read only when its key changes. */
 export const once = Infinity
@@ -36,6 +39,7 @@ export function useLive<T>(load: () => Promise<T>, key: unknown, every = 1000): 
     let timer = 0
     let newest = 0
     let tookBefore = 0
+    let denied = false
     async function read() {
       clearTimeout(timer)
       const [turn, began] = [++newest, performance.now()]
@@ -56,11 +60,13 @@ export function useLive<T>(load: () => Promise<T>, key: unknown, every = 1000): 
       tookBefore = error ? 0 : took
       const passing = error instanceof CallError && !error.final
       setState((old) => ({ id, error, data: passing && old.id === id ? old.data : data }))
-      const rest = passing ? 1000 : Math.max(error ? 5000 : 0, every, restFactor * cost)
+      // A denied read is repeated only after a refresh, which follows each change of the user's roles.
+      denied = isDenied(error)
+      const rest = denied ? once : passing ? 1000 : Math.max(error ? 5000 : 0, every, restFactor * cost)
       if (rest !== once) timer = window.setTimeout(() => document.hidden || read(), rest)
     }
     read()
-    const unwatch = changes.watch(() => every === once || read())
+    const unwatch = changes.watch(() => (every === once && !denied) || read())
     return () => {
       newest++
       clearTimeout(timer)

@@ -28,7 +28,9 @@ const sample = JSON.stringify({
 /** What was typed and not registered, by the text that it began with. It outlasts a look at other pages. */
 const drafts = new Map<string, string>()
 
-addEventListener('beforeunload', (event) => drafts.size > 0 && event.preventDefault())
+export const hasDrafts = (): boolean => drafts.size > 0
+
+addEventListener('beforeunload', (event) => hasDrafts() && event.preventDefault())
 
 const parent: [string, string] = ['Definitions', '/definitions']
 

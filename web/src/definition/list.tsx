@@ -1,11 +1,13 @@
 import { useMemo } from 'preact/hooks'
 import { href } from '../address'
 import { once, useCall } from '../api/live'
+import { isDenied } from '../api/request'
 import type { Definition } from '../api/types'
 import { count, words } from '../format'
 import { asText, fieldsOf } from '../json'
 import { executionStatuses } from '../search/complete'
 import { query } from '../search/links'
+import { LinkButton } from '../ui/action'
 import { WhenVisible } from '../ui/lazy'
 import { Card, Empty, Page, Tabs } from '../ui/page'
 import { StatusIcon } from '../ui/status'
@@ -28,9 +30,9 @@ export function DefinitionsPage() {
       title="Definitions"
       live={live}
       actions={
-        <a class="button primary" href="/editor">
+        <LinkButton operation="Definition.Apply" look="primary" href="/editor">
           New workflow
-        </a>
+        </LinkButton>
       }
     >
       <DefinitionTabs current="Workflows" />
@@ -80,10 +82,15 @@ const countInterval = 15_000
 
 function Counts({ name }: { name?: string }) {
   const filter = query({ workflowType: name })
-  const { data } = useCall('Execution.List', { query: filter, limit: 1, tally: true }, countInterval)
+  const { data, error } = useCall('Execution.List', { query: filter, limit: 1, tally: true }, countInterval)
   const statuses = executionStatuses.filter((status) => Number(data?.statuses?.[status]))
   return (
     <div class="counts">
+      {isDenied(error) && (
+        <span class="muted" title={error?.message}>
+          No access
+        </span>
+      )}
       {data && !statuses.length && <span class="muted">None</span>}
       {statuses.map((status) => (
         <a href={href(['executions'], { query: filter, status })} title={words(status)}>

@@ -7,7 +7,7 @@ import { Graph } from '../graph/graph'
 import { flatten, stepsOf } from '../graph/steps'
 import { asList, asText, fieldsOf, members, objectOf, pretty, stringify } from '../json'
 import { executionsWhere } from '../search/links'
-import { type Action, ActionButton } from '../ui/action'
+import { type Action, ActionButton, LinkButton } from '../ui/action'
 import { Card, Page } from '../ui/page'
 import { Json } from '../ui/payload'
 import { deleteAction } from '../ui/registry'
@@ -47,9 +47,9 @@ export function DefinitionPage({ name }: { name: string }) {
         definition && (
           <>
             <ActionButton action={start(definition)} />
-            <a class="button" href={href(['editor'], { name, version })}>
+            <LinkButton operation="Definition.Apply" href={href(['editor'], { name, version })}>
               Edit
-            </a>
+            </LinkButton>
             <a class="button" href={executionsWhere({ workflowType: name, version })}>
               Executions
             </a>
@@ -116,6 +116,7 @@ function start({ name, version, source }: Definition): Action {
     subject: name,
     look: 'primary',
     operation: 'Execution.Start',
+    target: () => name,
     says: `Starts a new execution of version ${version}.`,
     fields: {
       input: { label: 'Input', kind: 'code', initial: blankInput(source) },

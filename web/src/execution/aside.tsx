@@ -119,13 +119,14 @@ export function Trace({ run: { interventions } }: { run: Inspected }) {
   return (
     <Card title="Trace">
       <ul>
-        {interventions.toReversed().map(({ verb, ref, assignee, reason, time }) => (
+        {interventions.toReversed().map(({ verb, ref, assignee, reason, time, by }) => (
           <li class="entry">
             <strong>
               {words(verb)} {ref}
               {assignee && ` to ${assignee}`}
             </strong>
             <span class="remark">{reason}</span>
+            {by && <span>by {by}</span>}
             <Time of={time} />
           </li>
         ))}

@@ -47,6 +47,7 @@ function Intervened({ what }: { what: Intervention }) {
       <Icon name="person" />
       <em>
         {words(what.verb)} {what.ref}
+        {what.by && ` by ${what.by}`}
       </em>
       <span class="remark">{what.reason}</span>
     </li>

@@ -1,7 +1,8 @@
 import { useMemo, useState } from 'preact/hooks'
 import { here, href, useParams } from '../address'
-import { call, CallError } from '../api/call'
+import { call } from '../api/call'
 import { refresh, useLive } from '../api/live'
+import { CallError } from '../api/request'
 import { cause, count, duration, millis, sum } from '../format'
 import { stepsOf } from '../graph/steps'
 import { executionsWhere, tasksWhere } from '../search/links'
@@ -131,6 +132,7 @@ function Summary({ run }: { run: Inspected }) {
             ),
             Definition: <a href={href(['definitions', definition], { version })}>version {version ?? 0}</a>,
             Started: <Time of={created} />,
+            'Started by': execution.startedBy,
             [ended ? 'Duration' : 'Elapsed']: duration(millis(ended ?? run.now) - millis(created)),
             'Idempotency key': execution.key,
             'Correlation ID': correlation && (

@@ -1,5 +1,6 @@
 // What people can do to one execution, and what each of it does.
 import { go } from '../address'
+import { waitingTask } from '../api/access'
 import { call } from '../api/call'
 import type { BulkExecutionsRequest, Execution, Task, TaskStatus } from '../api/types'
 import { plural, shortId } from '../format'
@@ -127,11 +128,12 @@ function sendMessage(executionId: string, subject: string): Action {
   }
 }
 
-function finish({ id: taskId, ref }: Task): Action {
+function finish({ id: taskId, ref, kind, queue }: Task): Action {
   return {
     label: 'Finish',
     subject: `${ref} manually`,
     operation: 'Task.Update',
+    target: () => (kind === 'HUMAN' ? waitingTask : queue),
     says: 'The task finishes with this status and output. If a worker is running it, the result of that worker will be rejected.',
     fields: resultFields,
     command: ({ status, output, reason }) => command('task update', [taskId], { status, result: output, reason }),

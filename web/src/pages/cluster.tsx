@@ -71,6 +71,9 @@ export function ClusterPage() {
           </Notice>
         )),
       )}
+      {cluster.accessWarnings?.map((text) => (
+        <Notice tone="warn">{text}</Notice>
+      ))}
       <Card title="Nodes">
         <Table
           rows={members}

@@ -1,3 +1,4 @@
+import { denial } from '../api/access'
 import { send } from '../api/call'
 import { type Live, once, useCall, useLive } from '../api/live'
 import type { ClusterStatusResponse, Member } from '../api/types'
@@ -22,7 +23,7 @@ export interface Cluster extends Live<ClusterStatusResponse> {
  * merged into the members. All parts of a page then agree.
  */
 export function useCluster(): Cluster {
-  const dev = (useLive(readState, null, once).data?.nodes.length ?? 0) > 1
+  const dev = (useLive(readState, null, once).data?.nodes.length ?? 0) > 1 && !denial('Cluster.Status')
   const nodes = useLive(async () => (dev ? (await readState()).nodes : []), dev, dev ? 500 : once).data ?? []
   const { data, error } = useCall('Cluster.Status')
   const members = data?.members?.map((member) =>

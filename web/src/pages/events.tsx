@@ -33,6 +33,7 @@ function publish(initial?: string): Action {
     label: 'Publish',
     subject: 'a message',
     operation: 'Event.Publish',
+    target: ({ event }) => event,
     says: 'Publishes the message to every active handler of the event.',
     fields: {
       event: { label: 'Event', initial, required: true },

@@ -1,68 +1,112 @@
 import { href } from '../address'
+import { denial } from '../api/access'
 import { type Live, useCall } from '../api/live'
+import { session } from '../api/session'
 import type { ActivityResponse, ActivitySample } from '../api/types'
-import { cause, count, duration, millis, sum, words } from '../format'
+import { cause, count, duration, millis, shellWord, sum, words } from '../format'
 import { literal } from '../search/complete'
+import { useStore } from '../store'
 import { Chart, type Series } from '../ui/chart'
 import { Card, Empty, Loaded, Page } from '../ui/page'
-import { StatusIcon, type Tone } from '../ui/status'
+import { Denied, StatusIcon, type Tone } from '../ui/status'
 import { Table } from '../ui/table'
+import { Time } from '../ui/text'
 import { Health } from './cluster'
-import { DevPanel, useCluster } from './dev'
+import { type Cluster, DevPanel, useCluster } from './dev'
 import { Oldest, QueueState, queueTasks, useQueues } from './queues'
 
+/** Shows the panels that the user's roles allow. */
 export function HomePage() {
+  const { caller } = useStore(session)
   const live = useCall('Execution.List', { limit: 1, tally: true })
   const cluster = useCluster()
-  const members = cluster.data?.members
   const activity = useCall('Cluster.Activity', {}, 2000)
   const statuses = live.data?.statuses ?? {}
+  const [readsExecutions, readsCluster, readsQueues] = (
+    ['Execution.List', 'Cluster.Status', 'Queue.List'] as const
+  ).map((operation) => !denial(operation))
+  if (!readsExecutions && !readsCluster && !readsQueues)
+    return (
+      <Page title="Home">
+        <Card>
+          <Empty command={`pawl grant viewer ${shellWord(caller?.subject ?? '')}`}>
+            {caller?.roles
+              ? 'Your roles do not allow you to view workflows or the cluster.'
+              : 'You are signed in, but you have no role yet.'}{' '}
+            An administrator can grant you read access with this command:
+          </Empty>
+        </Card>
+      </Page>
+    )
+  const hidden = [
+    !readsExecutions && 'executions (execution.read)',
+    !readsQueues && 'queues (definition.read)',
+    !readsCluster && 'cluster health and charts (cluster.read)',
+  ].filter(Boolean)
   return (
-    <Page title="Home" live={live}>
+    <Page title="Home" live={readsExecutions ? live : readsCluster ? cluster : undefined}>
       <div class="tiles">
-        <a class="card tile wide" href="/cluster">
-          <span>
-            Cluster <Health cluster={cluster} />
-          </span>
-          <strong>
-            {members ? `${members.filter((m) => m.alive).length} of ${members.length} up` : '–'}{' '}
-            <small>{members?.filter((m) => m.leader).map((m) => `Leader: ${m.name}`)}</small>
-          </strong>
-        </a>
-        {['RUNNING', 'COMPLETED', 'FAILED', 'TIMED_OUT'].map((status) => (
-          <a class="card tile" href={href(['executions'], { status })}>
-            <span>
-              <span aria-hidden="true">
-                <StatusIcon of={status} />
+        {readsCluster && <ClusterTile cluster={cluster} />}
+        {readsExecutions &&
+          ['RUNNING', 'COMPLETED', 'FAILED', 'TIMED_OUT'].map((status) => (
+            <a class="card tile" href={href(['executions'], { status })}>
+              <span>
+                <span aria-hidden="true">
+                  <StatusIcon of={status} />
+                </span>
+                {words(status)}
               </span>
-              {words(status)}
-            </span>
-            <strong>
-              {live.data?.statusesPartial && '≥ '}
-              {live.data ? count(statuses[status]) : '–'}
-            </strong>
-          </a>
-        ))}
+              <strong>
+                {live.data?.statusesPartial && '≥ '}
+                {live.data ? count(statuses[status]) : '–'}
+              </strong>
+            </a>
+          ))}
       </div>
       {live.data && !sum(Object.values(statuses)) && (
         <Card>
           <Empty>
-            No executions yet. <a href="/editor">Write a workflow</a> and test it here, or follow{' '}
-            <a href="/docs/first-hour">the tutorial</a>.
+            No executions yet.{' '}
+            {!denial('Definition.Apply') && (
+              <>
+                <a href="/editor">Write a workflow</a> and test it here, or follow{' '}
+                <a href="/docs/first-hour">the tutorial</a>.
+              </>
+            )}
           </Empty>
         </Card>
       )}
-      <div class="thirds">
-        <Rates samples={activity.data?.samples} />
-        <CommitLatency samples={activity.data?.samples} />
-        <QueueWait samples={activity.data?.samples} />
-      </div>
+      {readsCluster && (
+        <div class="thirds">
+          <Rates samples={activity.data?.samples} />
+          <CommitLatency samples={activity.data?.samples} />
+          <QueueWait samples={activity.data?.samples} />
+        </div>
+      )}
       <DevPanel cluster={cluster} />
-      <div class="halves">
-        <Failing activity={activity} />
-        <Backlog />
-      </div>
+      {(readsExecutions || readsQueues) && (
+        <div class="halves">
+          {readsExecutions && (readsCluster ? <Failing activity={activity} /> : <LatestFailures />)}
+          {readsQueues && <Backlog />}
+        </div>
+      )}
+      {hidden.length > 0 && <Denied>Your roles do not allow you to view {hidden.join(' or ')}.</Denied>}
     </Page>
+  )
+}
+
+function ClusterTile({ cluster }: { cluster: Cluster }) {
+  const members = cluster.data?.members
+  return (
+    <a class="card tile wide" href="/cluster">
+      <span>
+        Cluster <Health cluster={cluster} />
+      </span>
+      <strong>
+        {members ? `${members.filter((m) => m.alive).length} of ${members.length} up` : '–'}{' '}
+        <small>{members?.filter((m) => m.leader).map((m) => `Leader: ${m.name}`)}</small>
+      </strong>
+    </a>
   )
 }
 
@@ -164,6 +208,29 @@ function Failing({ activity }: { activity: Live<ActivityResponse> }) {
             />
           )
         }}
+      </Loaded>
+    </Card>
+  )
+}
+
+/** Replaces Failing for users without cluster.read, which Cluster.Activity requires. */
+function LatestFailures() {
+  const query = 'status IN (FAILED, TIMED_OUT) AND endTime > -1h'
+  return (
+    <Card title="Failed in the last hour" actions={<a href={href(['executions'], { query })}>View all</a>}>
+      <Loaded live={useCall('Execution.List', { query, limit: 5 }, 3000)}>
+        {({ executions }) => (
+          <Table
+            rows={executions}
+            id={(e) => e.id}
+            empty={<Empty>No executions have failed.</Empty>}
+            columns={[
+              ['Execution', (e) => <a href={href(['executions', e.id])}>{e.definition}</a>],
+              ['Failed', (e) => <Time of={e.ended} />, 'number'],
+              ['Reason', (e) => cause(e.reason).slice(0, 200), 'prose'],
+            ]}
+          />
+        )}
       </Loaded>
     </Card>
   )

@@ -1,5 +1,6 @@
 import { useMemo } from 'preact/hooks'
 import { go, here, useParams } from '../address'
+import { waitingTask } from '../api/access'
 import { call } from '../api/call'
 import { useCall } from '../api/live'
 import type { HumanTask } from '../api/types'
@@ -140,7 +141,7 @@ function Answer({ human }: { human: HumanTask }) {
         {inputs}
         <Failure error={error} />
         <div class="actions">
-          <Button operation="Task.Update" look="primary" disabled={busy}>
+          <Button operation="Task.Update" target={waitingTask} look="primary" disabled={busy}>
             Submit
           </Button>
           <ActionButton action={assign(human)} />

@@ -1,6 +1,7 @@
 import { useLayoutEffect, useState } from 'preact/hooks'
 import { here, href, useParams } from '../address'
 import { useCall } from '../api/live'
+import { isDenied } from '../api/request'
 import type { ExecutionStatus, ListExecutionsResponse } from '../api/types'
 import { cause, count, duration, millis, shortId, sum, words } from '../format'
 import { Card, Empty, Page, Tabs } from '../ui/page'
@@ -34,11 +35,13 @@ export function ExecutionsPage() {
   return (
     <Page title="Executions" live={live} actions={<SavedQueries />}>
       <SearchTabs current="Executions" />
-      <SearchBox
-        fields={executionFields}
-        samples={live.data && (() => sampleExecutions(live.data?.executions))}
-        example="order-17, or input.customer = bob AND startTime > -1h"
-      />
+      {!isDenied(live.error) && (
+        <SearchBox
+          fields={executionFields}
+          samples={live.data && (() => sampleExecutions(live.data?.executions))}
+          example="order-17, or input.customer = bob AND startTime > -1h"
+        />
+      )}
       {live.data && (
         <>
           <Counts list={live.data} current={status} />

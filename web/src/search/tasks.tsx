@@ -1,5 +1,6 @@
 import { useParams } from '../address'
 import { useCall } from '../api/live'
+import { isDenied } from '../api/request'
 import { readyAt, timesOf } from '../execution/rows'
 import { duration } from '../format'
 import { Card, Empty, Page } from '../ui/page'
@@ -25,11 +26,13 @@ export function TasksPage() {
   return (
     <Page title="Tasks" live={live} actions={<SavedQueries />}>
       <SearchTabs current="Tasks" />
-      <SearchBox
-        fields={taskFields}
-        samples={live.data && (() => sampleTasks(live.data?.tasks))}
-        example="taskType = charge_card AND status = FAILED"
-      />
+      {!isDenied(live.error) && (
+        <SearchBox
+          fields={taskFields}
+          samples={live.data && (() => sampleTasks(live.data?.tasks))}
+          example="taskType = charge_card AND status = FAILED"
+        />
+      )}
       {live.data && (
         <Card>
           <div onPointerMove={aim}>

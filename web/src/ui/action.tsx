@@ -1,14 +1,15 @@
 // Every change goes the same way: a button, a dialog that says what will happen, and then the call.
 import type { ComponentChildren } from 'preact'
 import { useState } from 'preact/hooks'
-import { type Operation, readOnly, refusal } from '../api/access'
+import { denial, type Operation, readOnly, refusal } from '../api/access'
 import { once, refresh, useLive, useSettled } from '../api/live'
+import { session } from '../api/session'
 import type { Problem } from '../api/types'
 import { useStore } from '../store'
 import { closeDialog, openDialog } from './dialog'
 import { type Field, Form, useFields, type Values } from './form'
 import { Loaded } from './page'
-import { Failure, Problems } from './status'
+import { Denied, Failure, Problems } from './status'
 import { Copy } from './text'
 
 export interface Action {
@@ -16,6 +17,8 @@ export interface Action {
   /** What is acted on; it follows the label in the title of the dialog. */
   subject?: string
   operation: Operation
+  /** Returns the definition, event or queue, for a permission that patterns can restrict. */
+  target?: (values: Partial<Values>) => string | undefined
   look?: 'primary' | 'danger'
   /** What will happen. */
   says: string
@@ -23,14 +26,21 @@ export interface Action {
   /** Asks the server what would happen. The action cannot be confirmed while this fails. */
   preview?: (values: Values) => Promise<ComponentChildren>
   command?: (values: Values) => string
-  /** If the result has a warnings field, the dialog stays open and shows them. */
+  /** The dialog closes afterwards, unless the result has a field of Outcome. */
   run: (values: Values, requestId: string) => Promise<unknown>
+}
+
+/** The content that a dialog shows after its action has succeeded. */
+export interface Outcome {
+  warnings?: Problem[]
+  view?: ComponentChildren
 }
 
 export const reasonField: Field = { label: 'Reason', hint: "Recorded in the execution's trace." }
 
 interface ButtonProps {
   operation: Operation
+  target?: string
   look?: string
   disabled?: boolean
   /** Without one the button submits its form. */
@@ -39,9 +49,10 @@ interface ButtonProps {
 }
 
 /** A button that works only while the page may do the operation. */
-export function Button({ operation, look, disabled, onClick, children }: ButtonProps) {
+export function Button({ operation, target, look, disabled, onClick, children }: ButtonProps) {
   useStore(readOnly)
-  const refused = refusal(operation)
+  useStore(session)
+  const refused = refusal(operation, target)
   return (
     <button
       type={onClick ? 'button' : 'submit'}
@@ -55,10 +66,27 @@ export function Button({ operation, look, disabled, onClick, children }: ButtonP
   )
 }
 
+/** A link to the page of an operation. It is a disabled button if the user's roles forbid the operation. */
+export function LinkButton({ href, ...button }: ButtonProps & { href: string }) {
+  useStore(session)
+  if (denial(button.operation)) return <Button {...button} />
+  return (
+    <a class={`button ${button.look ?? ''}`} href={href}>
+      {button.children}
+    </a>
+  )
+}
+
 export function ActionButton({ action, disabled }: { action: Action; disabled?: boolean }) {
   const ask = () => openDialog(`${action.label} ${action.subject ?? ''}`.trim(), <Confirmation action={action} />)
   return (
-    <Button operation={action.operation} look={action.look} disabled={disabled} onClick={ask}>
+    <Button
+      operation={action.operation}
+      target={action.target?.({})}
+      look={action.look}
+      disabled={disabled}
+      onClick={ask}
+    >
       {action.label}
     </Button>
   )
@@ -87,29 +115,33 @@ function Confirmation({ action }: { action: Action }) {
     action.preview ? { ...settled, reason: '' } : null,
     once,
   )
-  const { data: warnings, busy, error, attempt } = useAttempt<Problem[] | undefined>()
+  const { data: outcome, busy, error, attempt } = useAttempt<Outcome | undefined>()
   async function run() {
-    const result = (await action.run(values, requestId)) as { warnings?: Problem[] } | undefined
-    if (!result?.warnings) closeDialog()
-    return result?.warnings
+    const result = (await action.run(values, requestId)) as Outcome | undefined
+    if (!result?.warnings && !result?.view) closeDialog()
+    return result
   }
-  if (warnings)
+  const target = action.target?.(values)
+  const denied = denial(action.operation, target)
+  if (outcome?.view) return <>{outcome.view}</>
+  if (outcome?.warnings)
     return (
       <div class="stack">
         <p>The operation succeeded with warnings:</p>
-        <Problems of={warnings} tone="warn" />
+        <Problems of={outcome.warnings} tone="warn" />
       </div>
     )
   return (
     <Form onSubmit={() => attempt(run)}>
       <p>{action.says}</p>
       {inputs}
-      {action.preview && <Loaded live={preview}>{(outcome) => outcome}</Loaded>}
-      <Failure error={error} />
+      {action.preview && <Loaded live={preview}>{(effect) => effect}</Loaded>}
+      {denied ? <Denied>{denied}</Denied> : <Failure error={error} />}
       <footer>
         {action.command && <Copy named label="Copy as command" text={action.command(values)} />}
         <Button
           operation={action.operation}
+          target={target}
           look={`primary ${action.look ?? ''}`}
           disabled={busy || preview.data === undefined}
         >

@@ -12,14 +12,24 @@ export const openDialog = (title: string, content: ComponentChildren): void => o
 
 export const closeDialog = (): void => open.set(undefined)
 
+export const hasDialog = (): boolean => !!open.value
+
 address.watch(closeDialog)
 
-export function Dialog() {
+/** A suspended dialog is hidden, but keeps the state of its content. */
+export function Dialog({ suspended }: { suspended: boolean }) {
   const dialog = useStore(open)
   const element = useRef<HTMLDialogElement>(null)
-  useLayoutEffect(() => (dialog ? element.current?.showModal() : element.current?.close()), [dialog])
+  useLayoutEffect(
+    () => (dialog && !suspended ? element.current?.showModal() : element.current?.close()),
+    [dialog, suspended],
+  )
   return (
-    <dialog ref={element} aria-label={dialog?.title} onClose={() => element.current?.open || closeDialog()}>
+    <dialog
+      ref={element}
+      aria-label={dialog?.title}
+      onClose={() => suspended || element.current?.open || closeDialog()}
+    >
       {dialog && (
         <>
           <h2>{dialog.title}</h2>

@@ -4,8 +4,12 @@ import { newRequestId } from '../api/call'
 
 export interface Field {
   label: string
-  kind?: 'code' | 'checkbox' | 'password' | 'number'
+  kind?: 'code' | 'checkbox' | 'password' | 'number' | 'time'
   options?: string[]
+  /** The text of each option that differs from its value. */
+  labels?: Partial<Record<string, string>>
+  /** While this returns false, the field is hidden and its value is empty. */
+  when?: (values: Values) => boolean
   initial?: string
   hint?: string
   required?: boolean
@@ -33,23 +37,26 @@ const noFields: Record<string, Field> = {}
 /** The values of some fields, their inputs, and a request id that stays while the values do. */
 export function useFields(fields = noFields) {
   const [entered, setEntered] = useState<Values>({})
-  const values = useMemo(
-    () => ({
+  const values = useMemo(() => {
+    const all: Values = {
       ...Object.fromEntries(
         Object.entries(fields).map(([name, field]) => [name, field.initial ?? field.options?.[0] ?? '']),
       ),
       ...entered,
-    }),
-    [fields, entered],
-  )
-  const inputs = Object.entries(fields).map(([name, field]) => (
-    <Input
-      key={name}
-      field={field}
-      value={values[name]}
-      onChange={(value) => setEntered((old) => ({ ...old, [name]: value }))}
-    />
-  ))
+    }
+    for (const [name, { when }] of Object.entries(fields)) if (when && !when(all)) all[name] = ''
+    return all
+  }, [fields, entered])
+  const inputs = Object.entries(fields)
+    .filter(([, { when }]) => !when || when(values))
+    .map(([name, field]) => (
+      <Input
+        key={name}
+        field={field}
+        value={values[name]}
+        onChange={(value) => setEntered((old) => ({ ...old, [name]: value }))}
+      />
+    ))
   return { values, inputs, requestId: useMemo(newRequestId, [entered]) }
 }
 
@@ -66,7 +73,7 @@ function Input({ field, value, onChange }: { field: Field; value: string; onChan
       return (
         <select {...common}>
           {options.map((option) => (
-            <option value={option}>{option}</option>
+            <option value={option}>{field.labels?.[option] ?? option}</option>
           ))}
         </select>
       )
@@ -77,6 +84,8 @@ function Input({ field, value, onChange }: { field: Field; value: string; onChan
         return <textarea {...common} rows={Math.min(16, value.split('\n').length + 2)} spellcheck={false} />
       case 'number':
         return <input {...common} type="number" />
+      case 'time':
+        return <input {...common} type="datetime-local" />
       case 'password':
         return <input {...common} type="password" autocomplete="off" />
       default:

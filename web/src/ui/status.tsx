@@ -1,4 +1,5 @@
 import type { ComponentChildren } from 'preact'
+import { isDenied } from '../api/request'
 import type { Problem } from '../api/types'
 import { words } from '../format'
 import { Icon, type IconName } from './icon'
@@ -60,16 +61,26 @@ export function StatusIcon({ of }: { of?: string }) {
   )
 }
 
-export function Notice({ tone, children }: { tone: Tone; children: ComponentChildren }) {
+export function Notice({ tone, icon, children }: { tone: Tone; icon?: IconName; children: ComponentChildren }) {
   return (
     <div class={`notice ${tone}`} role={tone === 'bad' ? 'alert' : undefined}>
-      <Icon name={toneIcons[tone]} />
+      <Icon name={icon ?? toneIcons[tone]} />
       <div>{children}</div>
     </div>
   )
 }
 
-export const Failure = ({ error }: { error?: Error }) => (error ? <Notice tone="bad">{error.message}</Notice> : null)
+/** Explains a missing permission. It is not an error, so it is no alert. */
+export const Denied = ({ children }: { children: ComponentChildren }) => (
+  <Notice tone="quiet" icon="lock">
+    {children}
+  </Notice>
+)
+
+export function Failure({ error }: { error?: Error }) {
+  if (!error) return null
+  return isDenied(error) ? <Denied>{error.message}</Denied> : <Notice tone="bad">{error.message}</Notice>
+}
 
 /** What the server finds wrong with a document, or that it finds nothing. */
 export function Problems({ of, tone = 'bad' }: { of?: Problem[]; tone?: Tone }) {

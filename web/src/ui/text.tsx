@@ -20,6 +20,15 @@ export function ExecutionLink({ id }: { id?: string }) {
   ) : null
 }
 
+/** A list of short names, such as permissions or patterns. */
+export const Tags = ({ of = [] }: { of?: string[] }) => (
+  <span class="tags">
+    {of.map((name) => (
+      <code>{name}</code>
+    ))}
+  </span>
+)
+
 async function copy(text: string): Promise<void> {
   if (navigator.clipboard) return navigator.clipboard.writeText(text)
   // Without TLS, browsers have navigator.clipboard on loopback only.
@@ -59,7 +68,7 @@ export function command(
   args: (string | undefined)[] = [],
   flags: Record<string, string | boolean | undefined> = {},
 ): string {
-  const address = location.host !== '127.0.0.1:8080' && location.host
+  const address = location.protocol === 'https:' ? location.origin : location.host !== '127.0.0.1:8080' && location.host
   const options = Object.entries({ ...flags, address }).flatMap(([flag, value]: [string, unknown]) =>
     !value ? [] : value === true ? [`--${flag}`] : [`--${flag}`, String(value)],
   )

@@ -1,0 +1,90 @@
+// Tracks who is signed in. The token is in an HttpOnly cookie, so the console learns about it only from WhoAmI.
+import { Store } from '../store'
+import { CallError, procedureOf, request } from './request'
+import type { GetLoginOptionsResponse, WhoAmIResponse } from './types'
+
+export interface Session {
+  /** False until the first check has finished, or has taken too long. */
+  ready?: boolean
+  /** The node requires a credential, or refuses the cookie. */
+  signedOut?: boolean
+  /** The latest known caller. It is kept after the session ends, so that the open page keeps its unsaved edits. */
+  caller?: WhoAmIResponse
+  options?: GetLoginOptionsResponse
+}
+
+export const session = new Store<Session>({})
+
+export const isSignedIn = ({ caller, signedOut }: Session): boolean =>
+  !signedOut && !!caller && caller.subject !== 'anonymous'
+
+/** A new role takes effect in an open page within this time. */
+const checkInterval = 10_000
+/** Pages are shown after this time even if the caller is still unknown. */
+const firstCheckTimeout = 2000
+
+/** Notifies the other tabs of a sign-in or sign-out. The messages have no content. */
+const tabs = new BroadcastChannel('pawl.session')
+
+function update(change: Session): void {
+  const next = { ...session.value, ready: true, ...change }
+  // The comparison is reliable, because protobuf JSON sorts the keys of maps.
+  if (JSON.stringify(next) === JSON.stringify(session.value)) return
+  const signedIn = isSignedIn(next) && !isSignedIn(session.value)
+  session.set(next)
+  if (signedIn) tabs.postMessage(null)
+}
+
+async function check(): Promise<void> {
+  const [caller, options] = await Promise.allSettled([
+    request<WhoAmIResponse>(procedureOf('Access.WhoAmI'), {}),
+    request<GetLoginOptionsResponse>(procedureOf('Access.GetLoginOptions'), {}),
+  ])
+  // Any other failure, such as a node that is down, says nothing about the session.
+  const refused = caller.status === 'rejected' && caller.reason instanceof CallError && caller.reason.status === 401
+  update({
+    ...(caller.status === 'fulfilled' && { signedOut: false, caller: caller.value }),
+    ...(refused && { signedOut: true }),
+    ...(options.status === 'fulfilled' && { options: options.value }),
+  })
+}
+
+let running = Promise.resolve()
+let queued: Promise<void> | undefined
+
+/** Updates the session with a check that starts after this call. Concurrent callers share one check. */
+export function checkSession(): Promise<void> {
+  return (queued ??= running.then(() => {
+    queued = undefined
+    return (running = check())
+  }))
+}
+
+/** Checks the session now, periodically while it lasts, and whenever the user may have signed in elsewhere. */
+export function watchSession(): void {
+  checkSession()
+  setTimeout(() => update({}), firstCheckTimeout)
+  setInterval(
+    () => document.hidden || (session.value.signedOut && session.value.options) || checkSession(),
+    checkInterval,
+  )
+  document.addEventListener('visibilitychange', () => document.hidden || checkSession())
+  tabs.onmessage = checkSession
+}
+
+/** Exchanges a token for the session cookie. */
+export async function signIn(token: string): Promise<void> {
+  await request('/auth/session', { token })
+  await checkSession()
+  if (!isSignedIn(session.value))
+    throw new Error('The token is valid, but the session did not start. The browser must accept cookies over HTTPS.')
+}
+
+/** Deletes the session cookie, and loads the login page so that no data of the session stays in memory. */
+export async function signOut(): Promise<void> {
+  await request(procedureOf('Access.Logout'), {}).catch((error: CallError) => {
+    if (error.status !== 401) throw error
+  })
+  tabs.postMessage(null)
+  location.assign('/login')
+}
