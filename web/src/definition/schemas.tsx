@@ -1,7 +1,7 @@
 import { go, href, useParams } from '../address'
 import { call } from '../api/call'
 import { useCall } from '../api/live'
-import type { CheckSchemaResponse } from '../api/types'
+import type { CheckSchemaResponse, Schema } from '../api/types'
 import { ActionButton, Button, useAttempt } from '../ui/action'
 import { Form, useFields } from '../ui/form'
 import { Card, Empty, Page } from '../ui/page'
@@ -30,23 +30,25 @@ const create = put('New schema', {
 
 export function SchemasPage() {
   const live = useCall('Schema.List', {}, 3000)
+  const schemas = live.data?.schemas ?? []
+  const newest = new Map(schemas.map((schema) => [schema.name, schema]))
   return (
     <Page title="Schemas" live={live} actions={<ActionButton action={create} />}>
       <DefinitionTabs current="Schemas" />
       {live.data && (
         <Card>
           <Table
-            rows={live.data.schemas}
+            rows={[...newest.values()]}
             filterBy={(s) => s.name}
-            id={(s) => `${s.name} ${s.version}`}
+            id={(s) => s.name}
             empty={
               <Empty command="pawl schema put FILE">
                 No schemas are registered. Schemas validate payloads and define the forms of human tasks.
               </Empty>
             }
             columns={[
-              ['Name', (s) => <a href={href(['schemas', s.name], { version: s.version })}>{s.name}</a>],
-              ['Version', (s) => s.version],
+              ['Name', (s) => <a href={href(['schemas', s.name])}>{s.name}</a>],
+              ['Versions', (s) => <Versions of={schemas.filter(({ name }) => name === s.name)} />],
               ['Type', (s) => s.type],
               ['Updated', (s) => <Time of={s.updated ?? s.created} />],
             ]}
@@ -54,6 +56,18 @@ export function SchemasPage() {
         </Card>
       )}
     </Page>
+  )
+}
+
+function Versions({ of }: { of: Schema[] }) {
+  return (
+    <span class="tags">
+      {of.map(({ name, version }) => (
+        <a href={href(['schemas', name], { version })} aria-label={`${name} version ${version}`}>
+          <code>v{version}</code>
+        </a>
+      ))}
+    </span>
   )
 }
 
@@ -75,6 +89,7 @@ export function SchemaPage({ name }: { name: string }) {
     <Page
       title={name}
       parent={['Schemas', '/schemas']}
+      badge={source && <span class="muted">version {version}</span>}
       live={live}
       actions={
         source && (

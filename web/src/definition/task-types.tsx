@@ -1,12 +1,12 @@
 import { go, href } from '../address'
 import { call } from '../api/call'
 import { once, useCall } from '../api/live'
-import { duration } from '../format'
+import { duration, plural } from '../format'
 import { asText, fieldsOf } from '../json'
 import { tasksWhere } from '../search/links'
 import { ActionButton } from '../ui/action'
 import { WhenVisible } from '../ui/lazy'
-import { Card, Empty, Page } from '../ui/page'
+import { Card, Empty, Facts, Page } from '../ui/page'
 import { Json } from '../ui/payload'
 import { deleteAction, putAction } from '../ui/registry'
 import { Table } from '../ui/table'
@@ -68,13 +68,56 @@ const backoffs: Partial<Record<string, string>> = {
 
 function RetryPolicy({ name }: { name?: string }) {
   const source = useCall('Definition.GetTaskType', { name }, once).data?.taskType?.source
-  if (!source) return null
-  // The fallbacks are the server's defaults.
+  return <>{source && retryPolicy(source)}</>
+}
+
+// The fallbacks in this function and in Settings are the server's defaults.
+function retryPolicy(source: string): string {
   const { retryCount, retryDelaySeconds, retryLogic } = fieldsOf(source)
   const [retries, delay] = [Number(retryCount ?? 3), Number(retryDelaySeconds ?? 60)]
-  if (!retries) return <>No retries</>
+  if (!retries) return 'No retries'
   const timing = delay ? `${backoffs[asText(retryLogic)] ?? 'fixed delay of'} ${duration(delay * 1000)}` : 'no delay'
-  return <>{`${retries} ${retries === 1 ? 'retry' : 'retries'}, ${timing}`}</>
+  return `${retries} ${retries === 1 ? 'retry' : 'retries'}, ${timing}`
+}
+
+const timeoutPolicies: Partial<Record<string, string>> = {
+  RETRY: 'The task is retried',
+  ALERT_ONLY: 'The task continues',
+}
+
+/** Shows the settings that are in effect, including the defaults that the document omits. */
+function Settings({ source }: { source: string }) {
+  const fields = fieldsOf(source)
+  const number = (name: string, fallback = 0) => Number(fields[name] ?? fallback)
+  const seconds = (name: string, fallback?: number) => number(name, fallback) && duration(number(name, fallback) * 1000)
+  const [attempt, poll, total] = ['timeoutSeconds', 'pollTimeoutSeconds', 'totalTimeoutSeconds'].map((name) =>
+    seconds(name),
+  )
+  const [concurrency, rate] = [number('concurrentExecLimit'), number('rateLimitPerFrequency')]
+  return (
+    <Card title="Effective settings">
+      <div class="stack wide-labels">
+        <Facts
+          of={{
+            Description: asText(fields.description),
+            Owner: asText(fields.ownerEmail),
+            'Retry policy': retryPolicy(source),
+            'Response timeout': seconds('responseTimeoutSeconds', 3600) || 'None',
+            'Attempt timeout': attempt || 'None',
+            'Poll timeout': poll || 'None',
+            'Total timeout': total || 'None',
+            'Timeout policy':
+              (attempt || poll || total) &&
+              (timeoutPolicies[asText(fields.timeoutPolicy)] ?? 'The execution times out'),
+            'Concurrency limit': concurrency ? plural(concurrency, 'task') : 'None',
+            'Rate limit': rate
+              ? `${plural(rate, 'task')} per ${seconds('rateLimitFrequencyInSeconds') || '1 s'}`
+              : 'None',
+          }}
+        />
+      </div>
+    </Card>
+  )
 }
 
 export function TaskTypePage({ name }: { name: string }) {
@@ -97,6 +140,9 @@ export function TaskTypePage({ name }: { name: string }) {
             <a class="button" href={href(['queues', name])}>
               Queue
             </a>
+            <a class="button" href={tasksWhere({ taskDefName: name })}>
+              Tasks
+            </a>
             <ActionButton action={put('Edit', source)} />
             <ActionButton action={remove} />
           </>
@@ -104,11 +150,14 @@ export function TaskTypePage({ name }: { name: string }) {
       }
     >
       {source && (
-        <Card>
-          <div class="stack tall">
-            <Json title="Task type" text={source} />
-          </div>
-        </Card>
+        <div class="halves">
+          <Settings source={source} />
+          <Card>
+            <div class="stack tall">
+              <Json title="Task type" text={source} />
+            </div>
+          </Card>
+        </div>
       )}
     </Page>
   )

@@ -8,6 +8,7 @@ import { Json } from '../ui/payload'
 import { deleteAction, putAction } from '../ui/registry'
 import { Badge } from '../ui/status'
 import { Table } from '../ui/table'
+import { Time } from '../ui/text'
 
 const create = putAction(
   'New integration',
@@ -45,6 +46,7 @@ export function IntegrationsPage() {
               ['Name', (i) => i.name],
               ['Type', (i) => i.type],
               ['State', (i) => <Badge tone={i.enabled ? 'good' : 'quiet'}>{i.enabled ? 'Enabled' : 'Disabled'}</Badge>],
+              ['Updated', (i) => <Time of={i.updated ?? i.created} />],
               ['Connection', (i) => <Check name={i.name} />, 'prose'],
               [
                 'Actions',
@@ -84,8 +86,9 @@ function Check({ name }: { name?: string }) {
         disabled={busy}
         onClick={() => attempt(() => call('Integration.Check', { name }))}
       >
-        Check
+        Check connection
       </Button>
+      {busy && 'Connecting…'}
       {problem ? (
         <>
           <Badge tone="bad">Failed</Badge>

@@ -4,7 +4,7 @@ import { type Action, ActionButton } from '../ui/action'
 import { Card, Empty, Page } from '../ui/page'
 import { deleteAction } from '../ui/registry'
 import { Table } from '../ui/table'
-import { Time } from '../ui/text'
+import { Copy, Time } from '../ui/text'
 
 const put: Action = {
   label: 'Set a secret',
@@ -12,6 +12,25 @@ const put: Action = {
   says: 'Saves the secret, replacing any secret with the same name. Tasks that refer to it receive its value, which is never shown again.',
   fields: { name: { label: 'Name', required: true }, value: { label: 'Value', kind: 'password', required: true } },
   run: ({ name, value }, requestId) => call('Setting.PutSecret', { name, value, requestId }),
+}
+
+const replace = (name?: string): Action => ({
+  label: 'Replace',
+  subject: name,
+  operation: 'Setting.PutSecret',
+  says: 'Replaces the value of the secret. The value is never shown again.',
+  fields: { value: put.fields!.value },
+  run: ({ value }, requestId) => call('Setting.PutSecret', { name, value, requestId }),
+})
+
+function Reference({ name }: { name?: string }) {
+  const text = `\${workflow.secrets.${name}}`
+  return (
+    <>
+      <code>{text}</code>
+      <Copy text={text} label={`Copy the reference to ${name}`} />
+    </>
+  )
 }
 
 const remove = (name = '') =>
@@ -35,9 +54,17 @@ export function SecretsPage() {
             empty={<Empty command="pawl secret put NAME">No secrets are stored.</Empty>}
             columns={[
               ['Name', (s) => s.name],
-              ['Reference', (s) => <code>{`\${workflow.secrets.${s.name}}`}</code>],
+              ['Reference', (s) => <Reference name={s.name} />, 'prose'],
               ['Updated', (s) => <Time of={s.updated ?? s.created} />],
-              ['Actions', (s) => <ActionButton action={remove(s.name)} />, 'controls'],
+              [
+                'Actions',
+                (s) => (
+                  <>
+                    <ActionButton action={replace(s.name)} /> <ActionButton action={remove(s.name)} />
+                  </>
+                ),
+                'controls',
+              ],
             ]}
           />
         </Card>
