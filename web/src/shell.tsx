@@ -17,19 +17,18 @@ const chosenTheme = remembered('theme', themes[0])
 
 export function Shell() {
   const { pathname } = useStore(address)
-  const { ready, signedOut, caller } = useStore(session)
+  const { signedOut, caller, switches } = useStore(session)
   const theme = useStore(chosenTheme)
   useLayoutEffect(() => void (document.documentElement.dataset.theme = theme), [theme])
   // A dialog can show a token, which the next user must not see.
-  useLayoutEffect(closeDialog, [caller?.subject])
-  if (!ready) return null
+  useLayoutEffect(closeDialog, [switches])
   const login = signedOut || pathname.split('/')[1] === 'login'
   // After a session ends, its page and dialog stay mounted but hidden, so that they keep unsaved edits.
   return (
     <>
       {login ? <LoginPage /> : <Menu pathname={pathname} />}
       <main id="page" tabIndex={-1} hidden={login}>
-        {(caller || !signedOut) && <Boundary key={`${pathname} ${caller?.subject}`} pathname={pathname} />}
+        {(caller || !signedOut) && <Boundary key={`${pathname} ${switches}`} pathname={pathname} />}
       </main>
       <Dialog suspended={login} />
     </>

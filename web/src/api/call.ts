@@ -1,7 +1,7 @@
 // The client of the API. A unary call of the Connect protocol is one POST of JSON.
 import { type Operation, refusal } from './access'
 import { CallError, procedureOf, request } from './request'
-import { checkSession, session } from './session'
+import { checkSession, firstCheck, session } from './session'
 import type { Calls } from './types'
 
 export function call<C extends keyof Calls>(name: C, body: Calls[C][0] = {}): Promise<Calls[C][1]> {
@@ -10,6 +10,7 @@ export function call<C extends keyof Calls>(name: C, body: Calls[C][0] = {}): Pr
 
 /** Sends a request, unless the node would refuse it. Each refusal by the node is recorded in the audit log. */
 export async function send<T>(operation: Operation, path: string, body?: object): Promise<T> {
+  await firstCheck
   if (session.value.signedOut) throw new CallError('The session has ended.', 401)
   const refused = refusal(operation)
   if (refused) throw new CallError(refused, 403)

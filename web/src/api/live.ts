@@ -4,7 +4,7 @@ import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import { Store } from '../store'
 import { call } from './call'
 import { CallError, isDenied } from './request'
-import { session } from './session'
+import { firstCheck, session } from './session'
 import type { Calls } from './types'
 
 export interface Live<T> {
@@ -19,7 +19,7 @@ const changes = new Store(0)
 export const refresh = (): void => changes.set(changes.value + 1)
 
 document.addEventListener('visibilitychange', () => document.hidden || refresh())
-session.watch(refresh)
+firstCheck.then(() => session.watch(refresh))
 
 /** For what is read only when its key changes. */
 export const once = Infinity

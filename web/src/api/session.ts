@@ -4,8 +4,8 @@ import { CallError, procedureOf, request } from './request'
 import type { GetLoginOptionsResponse, WhoAmIResponse } from './types'
 
 export interface Session {
-  /** False until the first check has finished, or has taken too long. */
-  ready?: boolean
+  /** Counts how often a caller has been replaced by another one. */
+  switches: number
   /** The node requires a credential, or refuses the cookie. */
   signedOut?: boolean
   /** The latest known caller. It is kept after the session ends, so that the open page keeps its unsaved edits. */
@@ -13,21 +13,22 @@ export interface Session {
   options?: GetLoginOptionsResponse
 }
 
-export const session = new Store<Session>({})
+export const session = new Store<Session>({ switches: 0 })
 
 export const isSignedIn = ({ caller, signedOut }: Session): boolean =>
   !signedOut && !!caller && caller.subject !== 'anonymous'
 
 /** A new role takes effect in an open page within this time. */
 const checkInterval = 10_000
-/** Pages are shown after this time even if the caller is still unknown. */
+/** Requests are sent after this time even if the caller is still unknown. */
 const firstCheckTimeout = 2000
 
 /** Notifies the other tabs of a sign-in or sign-out. The messages have no content. */
 const tabs = new BroadcastChannel('pawl.session')
 
-function update(change: Session): void {
-  const next = { ...session.value, ready: true, ...change }
+function update(change: Partial<Session>): void {
+  const next = { ...session.value, ...change }
+  if (session.value.caller && session.value.caller.subject !== next.caller?.subject) next.switches++
   // The comparison is reliable, because protobuf JSON sorts the keys of maps.
   if (JSON.stringify(next) === JSON.stringify(session.value)) return
   const signedIn = isSignedIn(next) && !isSignedIn(session.value)
@@ -60,10 +61,14 @@ export function checkSession(): Promise<void> {
   }))
 }
 
-/** Checks the session now, periodically while it lasts, and whenever the user may have signed in elsewhere. */
+/** Requests wait for this, so that the console sends none that the node would refuse. */
+export const firstCheck = Promise.race([
+  checkSession(),
+  new Promise((resolve) => setTimeout(resolve, firstCheckTimeout)),
+])
+
+/** Checks the session periodically while it lasts, and whenever the user may have signed in elsewhere. */
 export function watchSession(): void {
-  checkSession()
-  setTimeout(() => update({}), firstCheckTimeout)
   setInterval(
     () => document.hidden || (session.value.signedOut && session.value.options) || checkSession(),
     checkInterval,

@@ -63,7 +63,7 @@ function Versions({ of }: { of: Schema[] }) {
   return (
     <span class="tags">
       {of.map(({ name, version }) => (
-        <a href={href(['schemas', name], { version })} aria-label={`${name} version ${version}`}>
+        <a href={href(['schemas', name], { version })}>
           <code>v{version}</code>
         </a>
       ))}
