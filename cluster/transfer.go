@@ -51,7 +51,7 @@ func (m *Members) Transfer(ctx context.Context, to fsm.NodeID) (fsm.NodeID, erro
 	}
 	targets := m.targets(to)
 	if len(targets) == 0 {
-		return fsm.NodeID{}, errors.New("transfer leadership: no other voter is reachable")
+		return fsm.NodeID{}, &fsm.Rejection{Code: fsm.Conflict, Message: "cannot transfer leadership: no other voter is reachable"}
 	}
 	m.proposer.pause(true)
 	defer m.proposer.pause(false)

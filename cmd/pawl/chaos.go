@@ -89,6 +89,9 @@ Exit codes: 0 if all guarantees held, 8 if one was violated, 9 if the run is inc
 		Example: "  pawl chaos run --duration 2m --report chaos\n  pawl chaos run --nodes 5 --nemesis kill,partition --seed 7 -o json\n" +
 			"  pawl chaos run --workload none --definition flow.json --input '{\"id\":1}' --worker 'go run ./worker'", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !cmd.Flags().Changed("workload") {
+				f.workload = defaultWorkloads(f.secure)
+			}
 			own, err := f.check(cmd)
 			if err != nil {
 				return err
@@ -128,8 +131,6 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 		return nil, usagef("memory: %s is not a whole number of seconds between 0s and 24h", f.memory)
 	}
 	switch {
-	case !cmd.Flags().Changed("workload"):
-		f.workload = defaultWorkloads(f.secure)
 	case slices.Equal(f.workload, []string{"none"}):
 		f.workload = nil
 	case !f.secure && slices.Contains(f.workload, workload.AccessKind):

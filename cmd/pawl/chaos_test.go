@@ -89,7 +89,7 @@ func TestChaosNamesWhatItKnows(t *testing.T) {
 
 func TestFaultAliasesResolveToTheReportedNames(t *testing.T) {
 	t.Parallel()
-	f := chaosFlags{nodes: 3, duration: time.Minute, patience: servedWithin, workload: workloads(), nemesis: []string{
+	f := chaosFlags{nodes: 3, duration: time.Minute, patience: servedWithin, workload: defaultWorkloads(false), nemesis: []string{
 		"log-loss", "remove-node", "partition", "partition-in", "partition-out", "partition-clients", "pause-workers", "overload", "cut", "kill",
 	}}
 	if _, err := f.check(nil); err != nil {
