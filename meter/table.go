@@ -132,7 +132,7 @@ var (
 
 // The metrics of tokens and the audit log.
 var (
-	_ = part("Tokens and the audit log", "Each node reports them once the cluster requires its key. They describe the replicated state, so use `max` over all nodes.")
+	_ = part("Tokens and the audit log", "They describe the replicated state, so use `max` over all nodes.")
 
 	TokensExpiring = figure(Gauge, "pawl_tokens_expiring", "Tokens of accounts that expire within 30 days. Tokens with a lifetime of at most one day are not counted.")
 	AuditBacklog   = figure(Gauge, "pawl_audit_backlog_records", "Audit records that the sink has not acknowledged; 0 without a sink.", "chain")

@@ -47,9 +47,6 @@ func expiryWarnings(p *access.Policy, now int64) (warnings []string) {
 // accessMetrics returns the number of tokens that expire soon, and the backlog of the audit sink.
 func (s *Server) accessMetrics() []meter.Sample {
 	p := s.gate.current().policy
-	if !p.KeyRequired {
-		return nil
-	}
 	samples := []meter.Sample{meter.TokensExpiring.Is(float64(len(expiringTokens(p, s.gate.now()))))}
 	v, _ := s.gate.Stale()
 	for _, chain := range access.Chains() {
