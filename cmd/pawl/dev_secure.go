@@ -14,7 +14,6 @@ import (
 	"github.com/pawlhq/pawl/keyring/keydir"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
-	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -24,7 +23,6 @@ const (
 	devTokenFile = "admin.token"
 	// devSecureTimeout limits the wait until the nodes of an existing data directory require their new key.
 	devSecureTimeout = time.Minute
-	devSecurePoll    = 20 * time.Millisecond
 )
 
 // devKeyDirectory returns the absolute path of the key directory, or "" without --secure. It creates the
@@ -81,7 +79,7 @@ func devCredentials(ctx context.Context, f devFlags, addresses string) (credenti
 			return admin, nil
 		}
 	}
-	issued, err := issueAdminToken(ctx, root, devAccount)
+	issued, err := administrator{name: devAccount, label: "pawl dev --secure"}.issueToken(ctx, root)
 	if admin.Token = issued.GetSecret(); err != nil || f.data == "" {
 		return admin, err
 	}
@@ -99,31 +97,9 @@ func (c credentials) dial(ctx context.Context, addresses string) (*pawl.Client, 
 // enforceAccess waits until the cluster requires its key. A cluster that ran without a key before is
 // then still open, so enforceAccess also changes its mode.
 func enforceAccess(ctx context.Context, root *pawl.Client) error {
-	for {
-		state, err := root.Access().GetLoginOptions(ctx, &apiv1.GetLoginOptionsRequest{})
-		if err != nil {
-			return err
-		}
-		if state.KeyRequired {
-			if state.Mode != apiv1.AccessMode_ACCESS_MODE_ENFORCED {
-				_, err = root.Access().SetMode(ctx, &apiv1.SetModeRequest{Mode: apiv1.AccessMode_ACCESS_MODE_ENFORCED, Force: true})
-			}
-			return err
-		}
-		if !syncx.Sleep(ctx, devSecurePoll) {
-			return ctx.Err()
-		}
+	mode, err := awaitRequiredKey(ctx, root)
+	if err == nil && mode != apiv1.AccessMode_ACCESS_MODE_ENFORCED {
+		_, err = root.Access().SetMode(ctx, &apiv1.SetModeRequest{Mode: apiv1.AccessMode_ACCESS_MODE_ENFORCED, Force: true})
 	}
-}
-
-// issueAdminToken creates or updates an account with the role admin, and issues a token for it.
-func issueAdminToken(ctx context.Context, root *pawl.Client, account string) (*apiv1.IssueTokenResponse, error) {
-	if _, err := root.Access().PutAccount(ctx, &apiv1.PutAccountRequest{Name: account, Roles: []string{"admin"}}); err != nil {
-		return nil, fmt.Errorf("create the account %s: %w", account, err)
-	}
-	issued, err := root.Access().IssueToken(ctx, &apiv1.IssueTokenRequest{Account: account})
-	if err != nil {
-		return nil, fmt.Errorf("issue a token for %s: %w", account, err)
-	}
-	return issued, nil
+	return err
 }

@@ -117,8 +117,10 @@ func (o *loginOptions) obtainToken(g *globals, cmd *cobra.Command) (token string
 	}
 	g.credentials.Keys, g.credentials.root = o.keys, true
 	g.connectTimeout = g.timeout // the cluster may still be bootstrapping
-	err = g.call(cmd, func(ctx context.Context, c *pawl.Client) (err error) {
-		token, err = issueLoginToken(ctx, c, func(line string) { explain(g, cmd, line) })
+	err = g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+		admin := administrator{name: adminAccount, label: adminTokenLabel, notify: func(line string) { explain(g, cmd, line) }}
+		issued, err := admin.issueToken(ctx, c)
+		token = issued.GetSecret()
 		return err
 	})
 	return token, err

@@ -24,57 +24,68 @@ const (
 	keyPollInterval = 50 * time.Millisecond
 )
 
-// issueLoginToken creates or repairs the admin account, and returns a new token for it. The client must
-// have a root token. notify receives messages for the person.
-func issueLoginToken(ctx context.Context, c *pawl.Client, notify func(string)) (string, error) {
-	if err := awaitRequiredKey(ctx, c); err != nil {
-		return "", err
+// administrator is an account with the role admin that a command maintains with a root token.
+type administrator struct {
+	name   string
+	label  string       // the command, for the descriptions of the account and its tokens
+	notify func(string) // receives messages for the person; may be nil
+}
+
+func (a administrator) report(message string) {
+	if a.notify != nil {
+		a.notify("account " + a.name + " " + message)
 	}
-	account, err := findAccount(ctx, c, adminAccount)
+}
+
+// issueToken creates or repairs the account, and returns a new token for it. The client must have a root token.
+func (a administrator) issueToken(ctx context.Context, c *pawl.Client) (*apiv1.IssueTokenResponse, error) {
+	if _, err := awaitRequiredKey(ctx, c); err != nil {
+		return nil, err
+	}
+	account, err := findAccount(ctx, c, a.name)
 	if err != nil && !errors.Is(err, pawl.ErrNotFound) {
-		return "", err
+		return nil, err
 	}
 	isAdmin := slices.ContainsFunc(account.GetBindings(), func(b *apiv1.Binding) bool { return b.Role == access.RoleAdmin })
 	if !isAdmin || account.GetDisabled() {
-		err = repairAdminAccount(ctx, c, account, notify)
+		err = a.repair(ctx, c, account)
 	} else if account.TokenCount >= fsm.MaxTokensPerSubject {
-		err = revokeOldestAdminToken(ctx, c, notify)
+		err = a.revokeOldestToken(ctx, c)
 	}
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	host, _ := os.Hostname() // the description is only a label
-	res, err := c.Access().IssueToken(ctx, &apiv1.IssueTokenRequest{Account: adminAccount, Description: adminTokenLabel + " on " + host})
-	return res.GetSecret(), err
+	return c.Access().IssueToken(ctx, &apiv1.IssueTokenRequest{Account: a.name, Description: a.label + " on " + host})
 }
 
 // awaitRequiredKey waits for the entry that enables access control. The leader of a new cluster appends it
-// shortly after its election.
-func awaitRequiredKey(ctx context.Context, c *pawl.Client) error {
+// shortly after its election. The result is the access mode at that time.
+func awaitRequiredKey(ctx context.Context, c *pawl.Client) (mode apiv1.AccessMode, err error) {
 	for responded := false; ; responded = true {
 		res, err := c.Access().GetLoginOptions(ctx, &apiv1.GetLoginOptionsRequest{})
 		switch {
 		case res.GetKeyRequired():
-			return nil
+			return res.Mode, nil
 		case err != nil && (!responded || ctx.Err() == nil):
-			return err
+			return mode, err
 		case ctx.Err() != nil:
-			return refusalf("conflict", `the cluster does not require its key yet; upgrade every node and start it with --keys, then check "pawl cluster status"`)
+			return mode, refusalf("conflict", `the cluster does not require its key yet; upgrade every node and start it with --keys, then check "pawl cluster status"`)
 		}
 		syncx.Sleep(ctx, keyPollInterval)
 	}
 }
 
-// repairAdminAccount enables the account and grants it the admin role. It first revokes the old tokens,
+// repair enables the account and grants it the admin role. It first revokes the old tokens,
 // because the account may have been locked after one of them leaked. The account is nil if it does not exist.
-func repairAdminAccount(ctx context.Context, c *pawl.Client, account *apiv1.Account, notify func(string)) error {
+func (a administrator) repair(ctx context.Context, c *pawl.Client, account *apiv1.Account) error {
 	if n := int(account.GetTokenCount()); n > 0 {
-		if _, err := c.Access().RevokeToken(ctx, &apiv1.RevokeTokenRequest{Subject: string(access.AccountSubject(adminAccount))}); err != nil {
+		if _, err := c.Access().RevokeToken(ctx, &apiv1.RevokeTokenRequest{Subject: string(access.AccountSubject(a.name))}); err != nil {
 			return err
 		}
-		notify("account " + adminAccount + " was disabled or lacked the admin role; revoked its " + count(n, "old token"))
+		a.report("was disabled or lacked the admin role; revoked its " + count(n, "old token"))
 	}
-	req := &apiv1.PutAccountRequest{Name: adminAccount, Description: "Created by " + adminTokenLabel, Roles: []string{access.RoleAdmin}}
+	req := &apiv1.PutAccountRequest{Name: a.name, Description: "Created by " + a.label, Roles: []string{access.RoleAdmin}}
 	if account != nil {
 		req.Description = account.Description
 	}
@@ -82,9 +93,9 @@ func repairAdminAccount(ctx context.Context, c *pawl.Client, account *apiv1.Acco
 	return err
 }
 
-// revokeOldestAdminToken frees capacity for a new token. It prefers a token of an earlier login.
-func revokeOldestAdminToken(ctx context.Context, c *pawl.Client, notify func(string)) error {
-	res, err := c.Access().ListTokens(ctx, &apiv1.ListTokensRequest{Subject: string(access.AccountSubject(adminAccount))})
+// revokeOldestToken frees capacity for a new token. It prefers a token of an earlier login.
+func (a administrator) revokeOldestToken(ctx context.Context, c *pawl.Client) error {
+	res, err := c.Access().ListTokens(ctx, &apiv1.ListTokensRequest{Subject: string(access.AccountSubject(a.name))})
 	if err != nil || len(res.Tokens) == 0 {
 		return err
 	}
@@ -93,7 +104,7 @@ func revokeOldestAdminToken(ctx context.Context, c *pawl.Client, notify func(str
 	if _, err := c.Access().RevokeToken(ctx, &apiv1.RevokeTokenRequest{Id: oldest.Id}); err != nil {
 		return err
 	}
-	notify("account " + adminAccount + " had the maximum number of tokens; revoked token " + oldest.Id)
+	a.report("had the maximum number of tokens; revoked token " + oldest.Id)
 	return nil
 }
 

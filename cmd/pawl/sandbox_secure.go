@@ -24,7 +24,7 @@ func sandboxCredentials(ctx context.Context, f *fleet.Fleet) ([]string, error) {
 		return nil, err
 	}
 	defer root.Close()
-	issued, err := issueAdminToken(ctx, root, sandboxAccount)
+	issued, err := administrator{name: sandboxAccount, label: "pawl sandbox --secure"}.issueToken(ctx, root)
 	if err != nil {
 		return nil, err
 	}
