@@ -3,6 +3,7 @@ package backup
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"time"
 
 	"github.com/pawlhq/pawl/backup/store"
@@ -59,6 +60,9 @@ func (b *Backup) Close() error {
 
 // Digest returns the digest of State. The cluster had the same one at the backup's index.
 func (b *Backup) Digest() fsm.Digest { return b.state.View().Digest() }
+
+// Secrets returns the names and the encrypted values of the secrets.
+func (b *Backup) Secrets() iter.Seq2[string, string] { return b.state.View().Sealed() }
 
 // Executions counts the running and the finished executions, including the archived ones.
 func (b *Backup) Executions() (running, ended int) {

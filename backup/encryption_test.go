@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -93,6 +94,30 @@ func TestStoreFollowsTheClusterKeyAndOldObjectsAgeOut(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestHistoryWithARetiredKeyDoesNotPreventARestore(t *testing.T) {
+	old, promoted := keyring.NewKey(), keyring.NewKey()
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		h.archive("a", 3)
+		h.saved()
+		h.stopUploaders()
+		h.write("later")
+		h.nextFull()
+		h.keys.Cluster.Replace(ringOf(t, promoted, old))
+		h.awaitKey(promoted)
+		h.stopUploaders()
+		h.keys.Cluster.Replace(ringOf(t, promoted))
+		for _, name := range h.names("history-") {
+			if strings.Contains(name, promoted.String()) {
+				h.replace(name, []byte("damaged"))
+			}
+		}
+		b, problems, err := h.load(store.Target{})
+		if err != nil || len(b.Missing) == 0 || !strings.Contains(fmt.Sprint(problems), "cluster key "+old.String()) {
+			t.Errorf("got %v and the problems %q, want a backup with an incomplete history, and the id of the old key", err, problems)
+		}
+	}, func(cfg *cluster.Config) { cfg.Keys = keyring.NewSource(ringOf(t, old)) })
 }
 
 func TestRecipientThatIsAddedLaterRestoresTheNewestBackup(t *testing.T) {

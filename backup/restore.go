@@ -153,8 +153,13 @@ func (l *loader) readHistory(ctx context.Context, b *Backup, wanted store.Covera
 		}
 		err := l.fetch(ctx, h.Name, func(r io.Reader) error { return b.importObject(h, r) })
 		l.imported[h.Name] = err == nil
-		if errors.As(err, new(*damagedError)) {
+		switch {
+		case errors.As(err, new(*damagedError)):
 			err = l.handle(ctx, err) // another version may fill the hole
+		case IsMissingKey(err): // an older version with a retired key must not prevent the restore of the rest
+			l.report(err)
+			l.timeline.Avoid(h.Name)
+			err = nil
 		}
 		if err != nil {
 			return err

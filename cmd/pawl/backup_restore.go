@@ -2,13 +2,16 @@ package main
 
 import (
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/backup/store"
+	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/keyring"
 )
 
@@ -82,6 +85,7 @@ func (r *restoreFlags) run(cmd *cobra.Command, g *globals, name string) error {
 		fmt.Fprintf(cmd.ErrOrStderr(), "pawl: warning: the backup has %s, and any that were revoked later are valid again; "+
 			"revoke them after the start, or restore with --revoke-tokens\n", count(n, "account token"))
 	}
+	warnAboutSecretKeys(cmd, b, r.keys.Cluster.Ring())
 	if isDryRun(cmd) {
 		var effects []string
 		for _, dir := range r.data {
@@ -110,6 +114,25 @@ func (r *restoreFlags) run(cmd *cobra.Command, g *globals, name string) error {
 		return err
 	}
 	return problems.err(name)
+}
+
+// warnAboutSecretKeys names the keys that encrypt secrets of a backup and are not in the ring, which may be nil.
+// Secrets keep their old key for a while after a promotion, so a backup can need a key that does not encrypt it.
+func warnAboutSecretKeys(cmd *cobra.Command, b *backup.Backup, ring *keyring.Ring) {
+	if ring == nil {
+		return
+	}
+	secrets := map[string]int{}
+	for _, encrypted := range b.Secrets() {
+		secrets[builtin.SecretKeyID(encrypted)]++
+	}
+	for _, id := range ring.IDs() {
+		delete(secrets, id.String())
+	}
+	for _, id := range slices.Sorted(maps.Keys(secrets)) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "pawl: warning: key %s encrypts %s of the backup, but is not among the cluster keys; "+
+			"start the nodes with it in %s or --secret-key-file, or set the secrets again\n", id, count(secrets[id], "secret"), keyring.RingFile)
+	}
 }
 
 // checkHistory refuses an incomplete history, or warns about it if the flags allow it.

@@ -153,6 +153,9 @@ func TestMarksAreFoundWithoutAClusterKey(t *testing.T) {
 			t.Errorf("%s: found %q, want at least %q", path, got, kinds)
 		}
 	}
+	keys := t.TempDir()
+	r.want(0, "init "+keys)
+	r.want(0, "backup restore --check "+r.file+" --keys "+keys, "encrypts 1 secret of the backup, but is not among the cluster keys")
 }
 
 func TestNoFileOfASecureClusterHasAMark(t *testing.T) {
@@ -164,7 +167,7 @@ func TestNoFileOfASecureClusterHasAMark(t *testing.T) {
 		t.Fatal(err)
 	}
 	id, dir, outputs := ring.Primary().String(), r.fleet.Nodes[0].Dir, t.TempDir()
-	if got := r.find(r.fleet.Dir); len(got) > 0 { // before doctor, which deletes the spill files
+	if got := r.find(r.fleet.Dir); len(got) > 0 {
 		t.Errorf("the data directories and logs contain %q", got)
 	}
 	r.want(0, "backup list "+r.store, "KEYS", id)
