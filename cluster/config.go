@@ -50,6 +50,11 @@ type Config struct {
 	FS disk.FS
 	// Keys holds the cluster key. It is nil for a node without one.
 	Keys *keyring.Source
+	// NeededKeys returns the cluster keys other than the primary key that files outside the data directory
+	// need. It may be nil.
+	NeededKeys func() []keyring.ID
+	// inspecting keeps openStores from deleting and writing spill files.
+	inspecting bool
 	// dataKeys encrypt the node's files. They are nil for a node without a cluster key.
 	dataKeys *datakey.Keys
 	// history is the directory of archived executions when Dir is empty.

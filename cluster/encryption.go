@@ -33,6 +33,9 @@ func (p *Parts) renewDataKeys(ids *identities) error {
 	if err := p.cfg.dataKeys.Rotate(); err != nil || p.planted != nil { // the seed still needs its key
 		return err
 	}
+	if len(p.Archive.Store().Holes(p.Replica.View().LastLeft())) > 0 {
+		return nil // the missing history files may return, for example when their volume is mounted
+	}
 	return p.pruneDataKeys()
 }
 

@@ -10,9 +10,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/cluster/spill"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/keyring"
 )
@@ -169,6 +171,75 @@ func TestStartWithoutTheRightKeysChangesNothing(t *testing.T) {
 		n.restartWithKeys(key)
 		if v, err := read(c.leader(), time.Minute); err != nil || !has(v, "kept") {
 			t.Errorf("with the right keys: got %v, want the data", err)
+		}
+	})
+}
+
+func TestHistoryThatIsAbsentDuringOneStartStaysReadable(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := archivingCluster(t, 1)
+		defer c.stopAll()
+		n, key := c.nodes[0], keyring.NewKey()
+		n.restartWithKeys(key)
+		ids := c.archiveSome("a", 5)
+		n.restartWithKeys(key)
+		if c.agree(); !c.erase(n)[n.name].Done { // only the history needs the first data key now
+			t.Fatal("the erasure failed")
+		}
+		n.stop()
+		volume := filepath.Join(t.TempDir(), "volume")
+		if err := os.Rename(n.cfg.history, volume); err != nil {
+			t.Fatal(err)
+		}
+		n.restart()
+		c.untilHistory(n, archive.Lost)
+		n.stop()
+		if err := errors.Join(os.RemoveAll(n.cfg.history), os.Rename(volume, n.cfg.history)); err != nil {
+			t.Fatal(err)
+		}
+		n.restart()
+		c.wantAlone(ids, n)
+	})
+}
+
+func TestOldClusterKeyIsNeededUntilTheDataKeysAreEncryptedAgain(t *testing.T) {
+	old, promoted := keyring.NewKey(), keyring.NewKey()
+	source := keyring.NewSource(diskRing(t, old))
+	dataKeys, err := datakey.Load(disk.Mem(), source, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &Members{cfg: Config{Keys: source, dataKeys: dataKeys}}
+	want := func(err error, ids ...keyring.ID) {
+		t.Helper()
+		if got := m.neededKeyIDs(); err != nil || !reflect.DeepEqual(got, ids) {
+			t.Fatalf("got the needed keys %v, %v, want %v", got, err, ids)
+		}
+	}
+	want(dataKeys.Rotate())
+	source.Replace(diskRing(t, promoted, old))
+	want(nil, old.ID())
+	want(dataKeys.Rotate())
+}
+
+func TestInspectLeavesSpillFilesUnchanged(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		dir := t.TempDir()
+		c := newCluster(t, 1, func(_ int, n *node) { n.cfg.Dir, n.cfg.FS = dir, nil })
+		defer c.stopAll()
+		c.mustPropose(c.leader(), "kept")
+		c.snapshots()
+		c.nodes[0].stop()
+		files := filepath.Join(dir, spill.Folder)
+		if err := errors.Join(os.MkdirAll(files, 0o700), os.WriteFile(filepath.Join(files, "1"), []byte("payload"), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		before := storedFiles(disk.Path(dir), ".", map[string]string{})
+		if _, err := Inspect(dir, nil); err != nil {
+			t.Fatal(err)
+		}
+		if !reflect.DeepEqual(storedFiles(disk.Path(dir), ".", map[string]string{}), before) {
+			t.Error("the data directory has changed")
 		}
 	})
 }

@@ -88,7 +88,7 @@ func (f *Folder) read(dir string, fsys disk.FS, keys *keyring.Source) error {
 	if f.Members, err = ids.loadMembers(); err != nil {
 		return err
 	}
-	cfg, err := Config{Dir: dir, FS: fsys, dataKeys: dataKeys}.check()
+	cfg, err := Config{Dir: dir, FS: fsys, dataKeys: dataKeys, inspecting: true}.check()
 	if err != nil {
 		return err
 	}

@@ -155,8 +155,11 @@ func (p *Parts) proposeKeyRequirement(ctx context.Context) (reason string) {
 		switch {
 		case !alive:
 			return fmt.Sprintf("node %s is not connected", p.Members.describe(id))
-		case len(common) == 0:
+		case len(common) == 0 && len(h.KeyIDs) == 0:
 			return fmt.Sprintf("node %s has no cluster key in common with the other nodes: restart it with --keys and a copy of the same key directory", p.Members.describe(id))
+		case len(common) == 0:
+			return fmt.Sprintf("node %s has no cluster key in common with the other nodes: add the common key to its keys, and keep key %s, "+
+				"which encrypts its data (docs/keys.md#nodes-with-different-keys)", p.Members.describe(id), h.KeyIDs[0])
 		case h.StateVersion < fsm.AccessControl: // it would still forward commands without a stamp
 			return fmt.Sprintf("node %s has not applied state version %d", p.Members.describe(id), fsm.AccessControl)
 		}

@@ -30,6 +30,17 @@ func (m *Members) keyIDs() []keyring.ID {
 	return nil
 }
 
+// neededKeyIDs returns the cluster keys other than the primary key without which this node could not start again.
+func (m *Members) neededKeyIDs() (ids []keyring.ID) {
+	if id, ok := m.cfg.dataKeys.ClusterKey(); ok && id != m.cfg.Keys.Ring().Primary().ID() {
+		ids = append(ids, id)
+	}
+	if m.cfg.NeededKeys != nil {
+		ids = append(ids, m.cfg.NeededKeys()...)
+	}
+	return ids
+}
+
 // recentHealth returns the last report of another member, and whether the member is connected and alive.
 func (m *Members) recentHealth(id fsm.NodeID) (h health, alive bool) {
 	m.mu.Lock()

@@ -79,6 +79,7 @@ type health struct {
 	// KeyIDs and StateVersion are empty in reports from versions without cluster keys.
 	KeyIDs       []keyring.ID // the primary key is the first
 	StateVersion fsm.Version  // of the State that the node has applied
+	NeededKeyIDs []keyring.ID // see Members.neededKeyIDs
 
 	at      time.Time
 	current bool // keepsUp, when it reported
@@ -127,6 +128,7 @@ type MemberStatus struct {
 
 	NewestVersion fsm.Version  // highest State version that it supports; 0 while it is not connected
 	KeyIDs        []keyring.ID // of its cluster keys as last reported, starting with the primary key
+	NeededKeyIDs  []keyring.ID // of the keys other than the primary key that its files still need
 }
 
 // servers is the latest configuration.
@@ -259,7 +261,7 @@ func (m *Members) tell(others ...fsm.NodeID) {
 		Wall: m.clock.Wall().UnixMilli(), Applied: m.replica.Applied(),
 		ClientAddr: m.ownClientAddr(), PeerAddr: m.peerAddr(), Version: m.version, Room: m.space.Room(), Met: m.met(),
 		Snapshot: m.snapshot(), History: m.archive.Coverage(m.replica.Applied()), NoBackups: !m.cfg.Backups,
-		KeyIDs: m.keyIDs(), StateVersion: fsm.Version(m.replica.version.Load()),
+		KeyIDs: m.keyIDs(), StateVersion: fsm.Version(m.replica.version.Load()), NeededKeyIDs: m.neededKeyIDs(),
 	})
 	if err != nil {
 		m.log.Error("failed to send health report", "err", err)
@@ -362,6 +364,7 @@ func (m *Members) keep() {
 
 // Status is what this node knows, without asking others.
 func (m *Members) Status() Status {
+	neededKeys := m.neededKeyIDs() // without the lock, because it may read a file
 	leader, _ := m.lead.Leader()
 	s := Status{
 		ClusterID: m.cluster, Leader: leader, Term: m.raft.CurrentTerm(), LastIndex: m.raft.LastIndex(),
@@ -385,10 +388,11 @@ func (m *Members) Status() Status {
 			Leader: id == leader, Self: id == m.self, Alive: !h.at.IsZero() && now.Sub(h.at) < aliveFor, Applied: h.Applied,
 			Room: h.Room, Snapshot: h.Snapshot, Role: wanted.Member(id).Role, Waits: wanted.Waits[id], NewestVersion: m.supported(id),
 		}
-		e.History, e.KeyIDs = holdings.Of(id), h.KeyIDs
+		e.History, e.KeyIDs, e.NeededKeyIDs = holdings.Of(id), h.KeyIDs, h.NeededKeyIDs
 		if e.Self {
 			e.ClientAddr, e.PeerAddr, e.Version = m.ownClientAddr(), m.peerAddr(), m.version
 			e.Alive, e.Applied, e.Room, e.Snapshot, e.KeyIDs = true, s.Applied, m.space.Room(), own, m.keyIDs()
+			e.NeededKeyIDs = neededKeys
 		}
 		if e.Applied < s.Committed {
 			e.Lag = s.Committed - e.Applied

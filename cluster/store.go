@@ -49,10 +49,14 @@ func openStores(cfg Config, id Identity, g *guard.Guard, deps Deps, accept func(
 	if s.snaps, err = openSnaps(cfg, id, g, deps.Log); err != nil {
 		return s, err
 	}
-	if s.spill, err = spill.Open(cfg.FS, cfg.dataKeys != nil, g, deps.Log); err != nil {
-		return s, err
+	var spillNow fsm.Spill
+	if !cfg.inspecting {
+		if s.spill, err = spill.Open(cfg.FS, cfg.dataKeys != nil, g, deps.Log); err != nil {
+			return s, err
+		}
+		spillNow = s.spill.Now
 	}
-	if s.state, s.at, err = loadNewest(s.snaps, s.spill.Now, id.Incarnation, deps.Log); err != nil {
+	if s.state, s.at, err = loadNewest(s.snaps, spillNow, id.Incarnation, deps.Log); err != nil {
 		return s, err
 	}
 	h.snapshot, h.damaged = s.at, s.snaps.Damaged()

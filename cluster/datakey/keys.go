@@ -37,6 +37,8 @@ type Keys struct {
 
 	all     atomic.Pointer[[]*Key] // oldest first; the slice is immutable
 	current atomic.Pointer[Key]    // nil until the first rotation of this process
+	// fileKey is the cluster key that encrypts the key file. It is nil until this process has written the file.
+	fileKey atomic.Pointer[keyring.ID]
 
 	mu      sync.Mutex // held while the keys change
 	primary keyring.ID // the primary cluster key at the last rotation
@@ -58,6 +60,15 @@ func (k *Keys) list() []*Key {
 
 // Len returns the number of keys.
 func (k *Keys) Len() int { return len(k.list()) }
+
+// ClusterKey returns the id of the cluster key that encrypts the key file. It lags behind a promotion until
+// the new file is durable. The result is false until this process has written the file.
+func (k *Keys) ClusterKey() (keyring.ID, bool) {
+	if k == nil || k.fileKey.Load() == nil {
+		return keyring.ID{}, false
+	}
+	return *k.fileKey.Load(), true
+}
 
 // Current returns the key for new data. It creates a key on first use, so no two processes encrypt with the
 // same key, and whenever the key has been used too often. Do not retain the key beyond one batch or file.
@@ -124,6 +135,8 @@ func (k *Keys) saveLocked(keys []*Key, ring *keyring.Ring) error {
 		if err != nil {
 			return fmt.Errorf("write %s: %w", File, err)
 		}
+		id := ring.Primary().ID()
+		k.fileKey.Store(&id)
 	}
 	k.all.Store(&keys)
 	return nil
@@ -151,7 +164,8 @@ func (k *Keys) Run(ctx context.Context) error {
 func (k *Keys) follow(primary keyring.ID) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.primary == primary {
+	fileKey, _ := k.ClusterKey() // Prune may have used a key that was primary only briefly
+	if k.primary == primary && fileKey == primary {
 		return nil
 	}
 	return k.rotateLocked()

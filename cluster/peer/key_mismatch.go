@@ -49,7 +49,8 @@ func (n *Net) keyMismatch(c *conn, peerHasKey bool) error {
 	case !peerHasKey:
 		err.text = who + " has no cluster key, and this node requires it: start every node with --keys and a copy of the same key directory"
 	default:
-		err.text = fmt.Sprintf("%s has a different cluster key than this node, which has %v: start every node with a copy of the same key directory", who, ring.IDs())
+		err.text = fmt.Sprintf("%s has a different cluster key than this node, which has %v: start every node with a copy of the same key directory, "+
+			"and save each key that you replace, because it may encrypt data", who, ring.IDs())
 	}
 	switch {
 	case !n.mismatches.record(entry, err.text, time.Now()):

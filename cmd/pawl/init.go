@@ -57,6 +57,10 @@ func initKeys(cmd *cobra.Command, g *globals, dir, secretKeyFile string) (err er
 		return printDryRun(g, cmd, "create a cluster key and a CA in "+dir)
 	}
 	report := describeKeys(dir, contents)
+	if len(report.ClusterKeys) > 1 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "pawl: warning: each of the %d keys in %s now gives full access to the cluster; "+
+			"retire the older ones when \"pawl cluster status\" shows that it is safe\n", len(report.ClusterKeys), secretKeyFile)
+	}
 	return done(g, cmd, report, fmt.Sprintf(`created cluster key %s and CA %s in %s
 
 Keep a copy of this directory in a safe place. Without it, data directories and

@@ -24,6 +24,7 @@ func TestInitTakesOverKeysAndKeysRotatesThem(t *testing.T) {
 	d.want(exitUsage, "init k --secret-key-file missing", "missing")
 	out := d.want(0, "init k --secret-key-file $old", "created cluster key $id", "pawl server --keys k").out
 	d.want(exitFailed, "init k", "never overwrites")
+	d.want(0, "init several --secret-key-file "+write(t, "several.key", key+"\n"+builtin.RandomKey()), "created cluster key $id", "each of the 2 keys")
 	t.Setenv("PAWL_KEYS", "k")
 	d.want(exitRefused, "keys retire $id", "is primary")
 	for _, flag := range []string{"", " --ca"} {

@@ -37,6 +37,17 @@ func Read(dir string, ring *keyring.Ring) (Bundle, error) {
 	return b, nil
 }
 
+// ReadKeyIDs returns the ids of the cluster keys that can decrypt the ca.key of a key directory.
+func ReadKeyIDs(dir string) (ids []keyring.ID, err error) {
+	text, err := os.ReadFile(filepath.Join(dir, keyring.CAKeyFile))
+	for block, rest := pem.Decode(text); block != nil && block.Type == envelopeType; block, rest = pem.Decode(rest) {
+		if id, ok := keyring.KeyOf(block.Bytes); ok {
+			ids = append(ids, id)
+		}
+	}
+	return ids, err
+}
+
 // Certificates returns the content of ca.pem.
 func (b Bundle) Certificates() (text []byte) {
 	for _, a := range b {

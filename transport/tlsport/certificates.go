@@ -77,6 +77,7 @@ type state struct {
 	issuer *ca.Authority
 	issued time.Time
 	names  []string
+	caKeys []keyring.ID // the cluster keys that can decrypt ca.key
 }
 
 // Load reads the files for the first time. Its error wraps a *SettingError.
@@ -122,13 +123,33 @@ func (c *Certificates) Expiry() (certificate, authority time.Time) {
 	return s.certificate.Leaf.NotAfter, authority
 }
 
-// Check returns an error if a file cannot be reloaded, or if the operator's certificate or the
-// built-in CA expires within 30 days.
+// NeededKeys returns the cluster keys that can decrypt ca.key, unless the primary key is one of them. The
+// node could not start again after their retirement. It reads files only while the result is not empty.
+func (c *Certificates) NeededKeys() []keyring.ID {
+	if c.neededKeys(c.current.Load()) == nil {
+		return nil
+	}
+	return c.neededKeys(c.state())
+}
+
+func (c *Certificates) neededKeys(s *state) []keyring.ID {
+	if len(s.caKeys) == 0 || slices.Contains(s.caKeys, c.opts.Keys.Ring().Primary().ID()) {
+		return nil
+	}
+	return s.caKeys
+}
+
+// Check returns an error if a file cannot be reloaded, if the primary cluster key cannot decrypt ca.key, or
+// if the operator's certificate or the built-in CA expires within 30 days.
 func (c *Certificates) Check() error {
 	s := c.state()
 	var problems []string
 	if s.failure != nil {
 		problems = append(problems, "the previous files stay in use, because the reload failed: "+s.failure.Error())
+	}
+	if ids := c.neededKeys(s); ids != nil {
+		problems = append(problems, fmt.Sprintf(`%s is encrypted with the cluster keys %v, but not with the primary key; `+
+			`copy the %[1]s that "pawl keys" wrote for the current keys to this node`, keyring.CAKeyFile, ids))
 	}
 	subject, expires, fix := "the certificate in "+c.opts.CertFile, s.certificate.Leaf.NotAfter, "replace the file"
 	if s.issuer != nil {
@@ -208,6 +229,9 @@ func (c *Certificates) renew(s *state) (failure error) {
 		failure = &SettingError{"keys", err}
 	} else if issuer == nil || !issuer.Certificate.Equal(bundle[0].Certificate) {
 		issuer = bundle[0]
+	}
+	if ids, err := ca.ReadKeyIDs(c.opts.KeyDirectory); err == nil && len(ids) > 0 {
+		s.caKeys = ids
 	}
 	names, now := c.opts.Names(), s.loaded.Round(0) // Certificates expire by the wall clock.
 	age := now.Sub(s.issued)

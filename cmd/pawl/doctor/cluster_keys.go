@@ -10,7 +10,7 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-const copyKeysFix = "copy the same key directory to every node: docs/keys.md"
+const copyKeysFix = "give every node the same keys, but keep each node's primary key, which encrypts its data: docs/keys.md#nodes-with-different-keys"
 
 // clusterKeys adds findings about nodes whose cluster keys differ.
 func (r *Report) clusterKeys(best *node, nodes []*node) {

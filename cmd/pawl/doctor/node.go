@@ -137,7 +137,7 @@ func (n *node) get(ctx context.Context, path string) (io.ReadCloser, error) {
 var fixes = map[string]string{
 	"serving": "the node is shutting down; restart it once it has stopped",
 	"cluster": "this may be temporary; otherwise read the node's log and docs/operations.md#startup-time-and-snapshots",
-	"secrets": "start the node with the same keys as the other nodes: --secret-key-file",
+	"secrets": "give the node the key that encrypted the secret, with --keys or --secret-key-file, or set the secret again",
 	"room":    "docs/operations.md#disk-and-memory-limits",
 	"backup":  "docs/backups.md#monitoring",
 	"history": "docs/history.md#missing-history",

@@ -20,6 +20,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/keyring/keydir"
 	"github.com/pawlhq/pawl/transport"
 )
 
@@ -73,6 +74,9 @@ func TestKeyFileIsReloadedAndBadContentsAreIgnored(t *testing.T) {
 			if got := strings.Count(log.String(), "level=WARN"); got != step.warnings {
 				t.Errorf("after %s: got %d warnings, want %d:\n%s", step.name, got, step.warnings, &log)
 			}
+		}
+		if want := "add key " + next.String() + " back before you restart"; !strings.Contains(log.String(), want) {
+			t.Errorf("the log lacks %q:\n%s", want, &log)
 		}
 		if strings.Contains(log.String(), old.Encode()[:12]) || strings.Contains(log.String(), next.Encode()[:12]) {
 			t.Errorf("the log contains a key:\n%s", &log)
@@ -171,4 +175,30 @@ func TestSecretsMoveFromTheSecretKeyToEachPrimaryClusterKey(t *testing.T) {
 			t.Errorf("%s with only the new key: got %q, %v", name, got, err)
 		}
 	}
+}
+
+func TestKeyIsInUseWhileOnlyItDecryptsTheCA(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+	defer cancel()
+	dir, next := t.TempDir(), keyring.NewKey()
+	contents, err := keydir.Create(dir, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	old := contents.Ring.Primary()
+	n := startNode(t, ctx, nil, func(c *Config) { c.KeyDirectory = dir }).node
+	awaitOldKey := func(inUse []string, warning bool) {
+		t.Helper()
+		status := (*members)(n.parts).Status
+		want := []transport.ClusterKey{{ID: next.String(), InUse: []string{"primary key of all nodes"}}, {ID: old.String(), InUse: inUse}}
+		if err := await(ctx, func() bool { return cmp.Equal(status().Keys, want) && (n.tls.certificates.Check() != nil) == warning }); err != nil {
+			t.Fatalf("got the keys %+v and the warning %v, want %+v", status().Keys, n.tls.certificates.Check(), want)
+		}
+	}
+	writeRing(t, dir, ringText(next, old)) // as a secret manager does, without ca.key
+	awaitOldKey([]string{"needed by ca.key or datakeys of node " + n.Name()}, true)
+	if _, err := keydir.Edit(dir, func(*keydir.Contents) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	awaitOldKey(nil, false)
 }

@@ -76,7 +76,8 @@ func (r *keyReloader) reload(ctx context.Context) {
 	}
 	current := r.keys.Ring()
 	if err == nil && !slices.ContainsFunc(ring.IDs(), func(id keyring.ID) bool { _, ok := current.Find(id); return ok }) {
-		err = fmt.Errorf("the new keys %v include none of the current keys: add a key before you retire the old one, or restart the node to replace all keys", ring.IDs())
+		err = fmt.Errorf("the new keys %v include none of the current keys: add key %s back before you restart the node, "+
+			"because it encrypts the node's data; a rotation removes it only after the new key is primary", ring.IDs(), current.Primary())
 	}
 	previous, previousProblem := r.previous, r.problem
 	if err != nil {

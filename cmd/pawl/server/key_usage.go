@@ -25,7 +25,7 @@ func keyUsage(members []cluster.MemberStatus, view func() fsm.View) (keys []tran
 	}
 	var ids []string
 	for _, m := range members {
-		ids = append(ids, keyIDStrings(m.KeyIDs)...)
+		ids = append(ids, keyIDStrings(slices.Concat(m.KeyIDs, m.NeededKeyIDs))...)
 	}
 	for _, id := range append(ids, slices.Sorted(maps.Keys(secrets))...) {
 		if !slices.ContainsFunc(keys, func(k transport.ClusterKey) bool { return k.ID == id }) {
@@ -37,13 +37,15 @@ func keyUsage(members []cluster.MemberStatus, view func() fsm.View) (keys []tran
 
 // keyUses returns the reasons not to retire a key.
 func keyUses(id string, members []cluster.MemberStatus, secrets int) (uses []string) {
-	var primary, down []string
+	var primary, down, files []string
 	for _, m := range members {
 		switch {
 		case len(m.KeyIDs) > 0 && m.KeyIDs[0].String() == id:
 			primary = append(primary, nameOf(m.ID))
 		case !m.Alive:
 			down = append(down, nameOf(m.ID))
+		case slices.Contains(keyIDStrings(m.NeededKeyIDs), id):
+			files = append(files, nameOf(m.ID))
 		}
 	}
 	switch {
@@ -54,6 +56,9 @@ func keyUses(id string, members []cluster.MemberStatus, secrets int) (uses []str
 	}
 	if len(down) > 0 {
 		uses = append(uses, "may be needed by unreachable "+nodeList(down))
+	}
+	if len(files) > 0 {
+		uses = append(uses, "needed by ca.key or datakeys of "+nodeList(files))
 	}
 	switch {
 	case secrets == 1:

@@ -207,7 +207,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	if err != nil {
 		return err
 	}
-	n.parts, err = cluster.Open(ctx, clusterConfig(cfg, opts, n.ln, n.clusterKeys), cluster.Deps{
+	n.parts, err = cluster.Open(ctx, n.clusterConfig(cfg, opts), cluster.Deps{
 		Log: opts.Log, Now: opts.Now, Wall: opts.Wall, Exit: opts.Exit, Kill: opts.Kill, Version: opts.Version,
 		Connected: n.finder.connected, Suggest: n.finder.suggest, Waiting: waiting,
 	})
@@ -331,11 +331,11 @@ func (n *Node) publish(ctx context.Context, sink string, x *fsm.Notice, notice c
 	return n.broker.Publish(ctx, sink, broker.Message{ID: x.ID.String(), Index: x.ID.Index, Made: int64(x.At), Key: x.Exec.String(), Body: body})
 }
 
-func clusterConfig(cfg Config, opts Options, ln net.Listener, keys *keyring.Source) cluster.Config {
+func (n *Node) clusterConfig(cfg Config, opts Options) cluster.Config {
 	c := cluster.Config{
-		Dir: cfg.Data, FS: opts.FS, Keys: keys, Profile: cluster.Profile(cfg.Profile), Expect: cfg.Expect, Join: cfg.Seeds(),
+		Dir: cfg.Data, FS: opts.FS, Keys: n.clusterKeys, NeededKeys: n.tls.neededKeys, Profile: cluster.Profile(cfg.Profile), Expect: cfg.Expect, Join: cfg.Seeds(),
 		PeerListen: cfg.PeerListen, Token: cfg.joinToken(), Replaces: cfg.Replaces, Standby: cfg.Standby, Backups: cfg.Backup != "",
-		ClientAddr: func() string { return advertised(cfg.Advertise, ln.Addr().String()) },
+		ClientAddr: func() string { return advertised(cfg.Advertise, n.ln.Addr().String()) },
 	}
 	c.TakeOver, _ = cfg.patience() // checked before
 	if cfg.PeerAdvertise != "" {

@@ -83,6 +83,14 @@ func (t clientTLS) checks() []transport.Check {
 	return []transport.Check{{Name: "tls", Run: func(context.Context) error { return t.certificates.Check() }, Warns: true}}
 }
 
+// neededKeys implements cluster.Config.NeededKeys.
+func (t clientTLS) neededKeys() []keyring.ID {
+	if t.certificates == nil {
+		return nil
+	}
+	return t.certificates.NeededKeys()
+}
+
 func (t clientTLS) metrics() []meter.Sample {
 	if t.certificates == nil {
 		return nil
