@@ -2,10 +2,12 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/meter"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 // maxAuditBacklog is more than a working sink lags behind, even after a bulk operation.
@@ -29,8 +31,11 @@ func (r *Report) access(n *node) {
 	switch {
 	case n.status.AccessMode == "": // the node's version has no access control
 	case !n.status.KeyRequired:
-		r.Advice = append(r.Advice, Finding{Level: Advice, What: "the cluster does not require a key, so anybody who can reach a node has full access",
-			Fix: "run `pawl init DIR`, and restart each node with --keys DIR: docs/keys.md"})
+		fix := "run `pawl init DIR`, and restart each node with --keys DIR: docs/keys.md"
+		if slices.ContainsFunc(n.status.Members, func(m *apiv1.Member) bool { return len(m.KeyIds) > 0 }) {
+			fix = "some nodes already have a key, so do not create another one; start all nodes with it: docs/keys.md#adding-a-key-to-a-running-cluster"
+		}
+		r.Advice = append(r.Advice, Finding{Level: Advice, What: "the cluster does not require a key, so anybody who can reach a node has full access", Fix: fix})
 	case n.status.AccessMode == "open":
 		r.Advice = append(r.Advice, Finding{Level: Advice, What: "the access mode is open, so calls need no token",
 			Fix: "run `pawl access report`, and then `pawl access enforce`: docs/access.md#access-modes"})

@@ -14,6 +14,8 @@ func TestUnprotectedClusterGetsAdviceButNoFinding(t *testing.T) {
 		{AccessMode: "open"}:                    "pawl init",
 		{AccessMode: "open", KeyRequired: true}: "pawl access enforce",
 		{AccessMode: "enforced", KeyRequired: true}: "",
+
+		{AccessMode: "open", Members: []*apiv1.Member{{}, {KeyIds: []string{"k1"}}}}: "do not create another one",
 	} {
 		r, got := &Report{}, ""
 		r.access(&node{status: status})
