@@ -1,6 +1,6 @@
 // Every change goes the same way: a button, a dialog that says what will happen, and then the call.
 import type { ComponentChildren } from 'preact'
-import { useState } from 'preact/hooks'
+import { useRef, useState } from 'preact/hooks'
 import { denial, type Operation, readOnly, refusal } from '../api/access'
 import { once, refresh, useLive, useSettled } from '../api/live'
 import { session } from '../api/session'
@@ -109,13 +109,16 @@ export function useAttempt<T>() {
 
 function Confirmation({ action }: { action: Action }) {
   const { values, inputs, requestId } = useFields(action.fields)
-  const settled = useSettled(values)
+  const { data: outcome, busy, error, attempt } = useAttempt<Outcome | undefined>()
+  // A dry run that starts after the operation would be rejected, because the operation has changed the state.
+  const [latest, previewed] = [useSettled(values), useRef(values)]
+  if (!busy && !outcome) previewed.current = latest
+  const settled = previewed.current
   const preview = useLive(
     async () => (await action.preview?.(settled)) ?? null,
     action.preview ? { ...settled, reason: '' } : null,
     once,
   )
-  const { data: outcome, busy, error, attempt } = useAttempt<Outcome | undefined>()
   async function run() {
     const result = (await action.run(values, requestId)) as Outcome | undefined
     if (!result?.warnings && !result?.view) closeDialog()
