@@ -3,6 +3,8 @@ package search
 import (
 	"errors"
 	"testing"
+
+	"github.com/pawlhq/pawl/fsm/query"
 )
 
 // FuzzCursor checks that an accepted cursor is encoded again as a cursor with the same meaning.
@@ -24,7 +26,7 @@ func FuzzCursor(f *testing.F) {
 	})
 }
 
-// FuzzSearchBox checks that any text is compiled or rejected with a field, and that a short id can be matched.
+// FuzzSearchBox checks that any text is compiled or rejected with a field, and that the index finds a short id.
 func FuzzSearchBox(f *testing.F) {
 	for _, seed := range []string{
 		"order-17", "3f-05c2…a71", "3f-05c2-a71", "05c2", "0a1b2c3f-05c2-80", `"two words" -not`, "status = FAILED", "input.items[0].sku = A1",
@@ -42,8 +44,9 @@ func FuzzSearchBox(f *testing.F) {
 			}
 		}
 		if id, ok := ParseShortID(text); ok {
-			id.term()
-			id.Matches("0a1b2c3f-05c2-8000-8aba-710000000000")
+			if term := id.term(); id.Matches("0a1b2c3f-05c2-8000-8aba-710000000000") && term != wordTerm(query.Fold("05c2")) {
+				t.Error("the short id matches an execution that lacks its search term")
+			}
 		}
 	})
 }
