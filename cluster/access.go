@@ -10,6 +10,7 @@ import (
 type publishedAccess struct {
 	policy  *access.Policy
 	version fsm.Version
+	index   uint64        // of the View that the policy was read from
 	changed chan struct{} // closed when a newer one is published
 }
 
@@ -23,7 +24,7 @@ func (r *Replica) Access() (policy *access.Policy, version fsm.Version, changed 
 
 // publishAccess runs on Raft's goroutine, before the applied index advances.
 func (r *Replica) publishAccess(v fsm.View) {
-	next := &publishedAccess{policy: v.Policy(), version: v.Version(), changed: make(chan struct{})}
+	next := &publishedAccess{policy: v.Policy(), version: v.Version(), index: v.Index(), changed: make(chan struct{})}
 	if old := r.access.Swap(next); old != nil {
 		close(old.changed)
 	}
@@ -31,12 +32,18 @@ func (r *Replica) publishAccess(v fsm.View) {
 
 // publishChangedAccess publishes a new policy if one of the applied entries has changed it. The caller holds
 // r.mu, so no View can show an entry before its policy is published.
-func (r *Replica) publishChangedAccess(done []landed) {
-	changed := r.access.Load().version != r.state.Version()
-	for i := range done {
-		changed = changed || done[i].applied != nil && done[i].applied.AccessChanged
-	}
-	if changed {
+func (r *Replica) publishChangedAccess() {
+	if r.accessChanged || r.access.Load().version != r.state.Version() {
+		r.accessChanged = false
 		r.publishAccess(r.state.View())
+	}
+}
+
+// noteAccess runs before an entry is added to the journal. Building a policy is expensive, so it normally waits
+// for the end of the batch. Leases and results cannot wait, because the journal's readers send them to callers at once.
+func (r *Replica) noteAccess(applied *fsm.Applied) {
+	r.accessChanged = r.accessChanged || applied.AccessChanged
+	if r.accessChanged && len(applied.Grants)+len(applied.Ends) > 0 {
+		r.publishChangedAccess()
 	}
 }

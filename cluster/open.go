@@ -395,7 +395,7 @@ func (p *Parts) build(ids *identities) error {
 		p.Members.known[m.ID] = m
 	}
 	p.Reads = &Reads{self: id.Node, links: p.Net, replica: p.Replica, lead: p.Leadership, members: p.Members, clock: p.Clock, log: log, wake: make(chan struct{}, 1)}
-	p.Slots = &Slots{self: id.Node, links: p.Net, lead: p.Leadership, log: log, wake: make(chan struct{}, 1), box: map[fsm.NodeID]*leases{}}
+	p.Slots = &Slots{self: id.Node, links: p.Net, replica: p.Replica, lead: p.Leadership, log: log, wake: make(chan struct{}, 1), box: map[fsm.NodeID]*leases{}}
 	p.reconciler = &reconciler{
 		members: p.Members, replica: p.Replica, lead: p.Leadership, net: p.Net, witness: p.witness,
 		exit: p.deps.Exit, log: log, wake: p.Members.changed,

@@ -70,6 +70,8 @@ type Replica struct {
 	mu    sync.Mutex
 	state *fsm.State
 	mark  uint64 // as many were passed
+	// accessChanged is set while the published policy is older than State.
+	accessChanged bool
 
 	turn chan struct{} // capacity 1: held by who takes the next View
 	view atomic.Pointer[taken]
@@ -175,7 +177,7 @@ func (r *Replica) ApplyBatch(logs []*raft.Log) []any {
 		done = append(done, a)
 	}
 	now := r.state.Now()
-	r.publishChangedAccess(done)
+	r.publishChangedAccess()
 	r.mu.Unlock()
 	r.worked(time.Since(begun))
 	for _, l := range logs {
@@ -228,6 +230,7 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 	r.entries.Add(1)
 	r.meanBytes.Store((r.meanBytes.Load()*15 + int64(size)) / 16)
 	batch := fsm.Batch{Index: l.Index, Term: l.Term, Time: r.state.Now(), Took: fsm.Micros(took.Microseconds()), Applied: applied}
+	r.noteAccess(applied)
 	r.journal.Add(batch, appliedBytes(size, applied))
 	return landed{index: l.Index, term: l.Term, nonce: env.nonce, origins: env.origins, results: applied.Results,
 		applied: applied}, nil

@@ -42,6 +42,7 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	p.Net.HandleInline(peer.Slots, p.Slots.takeSlots)
 	p.Net.HandleInline(peer.Deliver, p.Slots.takeLeases(readLeased))
 	p.Net.HandleInline(peer.Leases, p.Slots.takeLeases(readWhole))
+	p.Net.HandleInline(peer.GuardedLeases, p.Slots.takeGuardedLeases)
 	p.Net.HandleInline(peer.Committed, receiveCommit(p.trans))
 	p.Net.HandleInline(peer.Health, p.Members.hear)
 	p.Net.HandleInline(peer.Applied, p.Members.hearApplied)

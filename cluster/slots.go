@@ -26,12 +26,13 @@ const (
 // Slots carries slots to the leader and leases to the nodes that have them. Its methods
 // may be called from any goroutine and do not wait.
 type Slots struct {
-	self  fsm.NodeID
-	links links
-	lead  *Leadership
-	log   *slog.Logger
-	host  SlotHost
-	local func(fsm.Leased)
+	self    fsm.NodeID
+	links   links
+	lead    *Leadership
+	replica *Replica
+	log     *slog.Logger
+	host    SlotHost
+	local   func(fsm.Leased)
 
 	wake chan struct{} // capacity 1
 
@@ -110,13 +111,19 @@ func (s *Slots) send() {
 	box := s.box
 	s.box = make(map[fsm.NodeID]*leases, len(box))
 	s.mu.Unlock()
+	published := s.replica.access.Load()
 	for node, q := range box {
 		kind, write := peer.Leases, writeWhole
-		if h, _ := s.links.Remote(node); h.MaxVersion < uint16(fsm.Version2) {
+		if published.policy.KeyRequired {
+			kind = peer.GuardedLeases
+		} else if h, _ := s.links.Remote(node); h.MaxVersion < uint16(fsm.Version2) {
 			kind, write = peer.Deliver, writeLeased
 		}
 		w := wire.Writer{Buf: make([]byte, 0, 1024)}
 		for i := range q.list {
+			if kind == peer.GuardedLeases && len(w.Buf) == 0 {
+				w.Uint(published.index)
+			}
 			write(&w, &q.list[i])
 			if len(w.Buf) >= frameBytes || i == len(q.list)-1 {
 				if err := s.links.Cast(node, kind, w.Buf); err != nil {
@@ -140,6 +147,21 @@ func (s *Slots) takeLeases(read func(r *wire.Reader) fsm.Leased) peer.Handler {
 		}
 		return nil, r.Err
 	}
+}
+
+// takeGuardedLeases is takeLeases for a cluster with access control. A lease arrives ahead of the log, so this
+// node may not know yet that the worker's permission is revoked. If its policy is older than the leader's, the
+// node drops the leases, and takes them from its own log like those of a lost message.
+func (s *Slots) takeGuardedLeases(_ context.Context, _ fsm.NodeID, b []byte) ([]byte, error) {
+	r := wire.Reader{Rest: b}
+	policyIsCurrent := r.Uint() <= s.replica.Applied()
+	for len(r.Rest) > 0 && r.Err == nil {
+		l := readWhole(&r)
+		if isNote := l.Lease == 0; r.Err == nil && (policyIsCurrent || isNote) {
+			s.local(l)
+		}
+	}
+	return nil, r.Err
 }
 
 // takeSlots takes slots of another node, on the goroutine of the link.

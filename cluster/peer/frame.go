@@ -52,6 +52,10 @@ const Polls Kind = 55
 // AccessFindings requests a member's part of the access report.
 const AccessFindings Kind = 56
 
+// GuardedLeases replaces Leases in a cluster that requires its key. The leases follow the log index of the
+// leader's access policy.
+const GuardedLeases Kind = 57
+
 // What nodes say before they are members of one cluster.
 const (
 	Promise Kind = 64 + iota // asks for, or withdraws, the promise to one initiator
