@@ -13,6 +13,9 @@ import (
 // eraseWaitMillis is how long one Erase call waits. A client repeats the call to wait longer.
 const eraseWaitMillis = 25_000
 
+// eraseAction names an erasure in the audit log.
+const eraseAction = "execution.erase"
+
 // Eraser removes the bytes of deleted and expired executions from the disks of all members. Many
 // goroutines may call it at once.
 type Eraser interface {
@@ -81,13 +84,14 @@ func (x *retention) erasePosition(ctx context.Context, req *apiv1.EraseRequest) 
 		if now := position(v); err != nil || at.Incarnation != now.Incarnation || at.Index == 0 || at.Index > now.Index {
 			return at, changeError(badField("position", "must be empty, or the position that an earlier Erase call returned"))
 		}
-		return at, nil
+		// The caller may pass any committed position, so an earlier call may not have been audited.
+		return at, x.s.auditRepeated(ctx, eraseAction, req.Position)
 	}
 	v, err := x.s.view(ctx, nil) // Without a leader, a dry run fails as the erasure would.
 	if err != nil || req.DryRun {
 		return fsm.Position{}, err
 	}
-	if err := x.s.audit(ctx, "execution.erase", ""); err != nil {
+	if err := x.s.auditRepeated(ctx, eraseAction, ""); err != nil {
 		return fsm.Position{}, err
 	}
 	index, err := x.s.deps.Eraser.Start(ctx)

@@ -16,7 +16,7 @@ func (x *executions) Export(ctx context.Context, req *apiv1.ExportExecutionsRequ
 	if err != nil {
 		return readError(badField("behind", "must be the value of next from an earlier response"))
 	}
-	if err := x.s.auditExport(ctx, req.Behind); err != nil {
+	if err := x.s.auditRepeated(ctx, "execution.export", truncate(req.Behind, fsm.MaxName)); err != nil {
 		return err
 	}
 	v, err := x.s.view(ctx, nil)

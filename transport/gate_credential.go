@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -209,6 +210,18 @@ func (g *gate) identifyJWT(ctx context.Context, p *access.Policy, token string) 
 		return caller, err
 	}
 	return nil, &unauthenticatedError{cause: err}
+}
+
+// errProviderChanged is retryable: a new call is decided with the new subject and groups.
+var errProviderChanged = &fsm.Rejection{Code: fsm.Busy, Message: "the identity provider has changed during the call; try again"}
+
+// reverifyJWT returns an error if the JWT of an open call no longer identifies the same caller.
+func (g *gate) reverifyJWT(ctx context.Context, p *access.Policy, req *request) error {
+	caller, err := g.identifyJWT(ctx, p, req.jwt)
+	if err == nil && (caller.Subject != req.caller.Subject || !slices.Equal(caller.Groups, req.caller.Groups)) {
+		return errProviderChanged
+	}
+	return err
 }
 
 // checkCredential returns an error if the credential of an authenticated caller is no longer valid.

@@ -109,7 +109,7 @@ func (g *gate) revalidate(ctx context.Context, req *request, p *access.Policy) e
 	}
 	err := g.checkCall(req, p)
 	if err == nil && req.jwt != "" && req.checked.Load() != p { // the provider may have changed
-		if _, err = g.identifyJWT(ctx, p, req.jwt); err != nil && ctx.Err() != nil {
+		if err = g.reverifyJWT(ctx, p, req); err != nil && ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}

@@ -26,7 +26,7 @@ const (
 	MaxMessageBytes = fsm.MaxLargeBytes + batchBytes
 )
 
-// leaderHeader names the client address of the leading node in every response.
+// leaderHeader names the client address of the leading node in the response of every RPC that is not public.
 const leaderHeader = "Pawl-Leader"
 
 // edge is the interceptor around every call.
@@ -51,7 +51,9 @@ func (e *edge) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 				resp, err = nil, e.recovered(req.Spec().Procedure, v)
 			}
 			e.counted(req.Spec().Procedure, begun, err)
-			e.nameLeader(resp, err)
+			if !requestOf(ctx).op.public {
+				e.nameLeader(resp, err)
+			}
 		}()
 		if err := decodeFault(req.Any()); err != nil {
 			return nil, changeError(err)

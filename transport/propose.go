@@ -104,7 +104,8 @@ func (s *Server) propose(ctx context.Context, by caller, p proposal) (fsm.Outcom
 	if _, bulk := c.Body.(*fsm.Bulk); bulk {
 		try = s.partly(ctx, c)
 	}
-	return refused(s.repeat(ctx, by, try))
+	out, err := refused(s.repeat(ctx, by, try))
+	return out, s.withoutSuggestion(ctx, err)
 }
 
 // refused makes a rejection an error.
@@ -153,7 +154,7 @@ func clientFields(err error) error {
 func (s *Server) async(ctx context.Context, p proposal, done func(fsm.Outcome, error)) {
 	answer := func(out fsm.Outcome, err error) {
 		if out, err = refused(out, err); err != nil {
-			err = s.noted(clientFields(err))
+			err = s.noted(clientFields(s.withoutSuggestion(ctx, err)))
 		}
 		done(out, err)
 	}

@@ -2,6 +2,8 @@ package transport
 
 import (
 	"context"
+	"errors"
+	"strings"
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
@@ -10,6 +12,9 @@ import (
 
 // A caller that may start a definition may also wait for the results of its executions. Without
 // access.ExecutionRead it receives only their status and output.
+//
+// A repeated start is checked like a separate wait. Request ids are shared by all callers, and State compares
+// only a short hash of the request, so the returned execution may belong to another definition.
 
 // admitWait refuses a caller that may not wait for an execution. It returns the definition to pass to
 // gate.requireResult when the wait ends, which is empty if the decision does not depend on it.
@@ -54,4 +59,15 @@ func (s *Server) visibleResult(ctx context.Context, definition string, resp *api
 		}
 	}
 	return resp, nil
+}
+
+// withoutSuggestion removes the name of a similar definition from a rejection, unless the caller may list definitions.
+func (s *Server) withoutSuggestion(ctx context.Context, err error) error {
+	r, ok := errors.AsType[*fsm.Rejection](err)
+	if !ok || r.Code != fsm.NoDefinition || s.gate.allows(ctx, access.DefinitionRead, "") {
+		return err
+	}
+	shortened := *r // the state machine's rejection is shared
+	shortened.Message, _, _ = strings.Cut(r.Message, "; did you mean ")
+	return &shortened
 }

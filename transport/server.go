@@ -76,8 +76,9 @@ type Server struct {
 	uploads    *budget
 	reads      *readBudget
 	reclaimer  *reclaimer
-	exports    auditedExports
 	failures   *failures
+
+	recentRecords recentRecords
 }
 
 // New gives a server that is ready to serve. It starts nothing.

@@ -264,12 +264,11 @@ func (ss *session) fill(ctx context.Context, goElsewhere bool) (done bool) {
 		}
 		ss.fillStarted(started[0], a)
 		started = started[1:]
-		if a.wait {
-			since := a.at.Index
-			if a.existing {
-				since = 0
-			}
-			ss.watch(ctx, a.call, a.exec, since, a.definition)
+		switch {
+		case a.wait && a.existing: // see result_access.go
+			ss.wait(ctx, a.call, a.exec)
+		case a.wait:
+			ss.watch(ctx, a.call, a.exec, a.at.Index, a.definition)
 		}
 	}
 	ss.msg.GoElsewhere = nil

@@ -40,7 +40,14 @@ func (x *executions) StartAndWait(ctx context.Context, req *apiv1.StartAndWaitRe
 	if err != nil {
 		return nil, err
 	}
-	resp, err := x.wait(ctx, out.Result.Exec, startedDefinition(body), wait.TimeoutMillis, refs)
+	definition := startedDefinition(body)
+	if out.Result.Repeated { // see result_access.go
+		definition, err = x.s.admitWait(ctx, out.Result.Exec)
+	}
+	var resp *apiv1.WaitExecutionResponse
+	if err == nil {
+		resp, err = x.wait(ctx, out.Result.Exec, definition, wait.TimeoutMillis, refs)
+	}
 	if err != nil { // the start is done: say so, whatever keeps the end from being seen
 		resp = &apiv1.WaitExecutionResponse{Position: out.Position.String()}
 	}

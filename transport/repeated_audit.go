@@ -1,0 +1,59 @@
+package transport
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm/access"
+)
+
+const (
+	// repeatedAuditInterval is the time for which one audit record covers the exports or the erasures of a caller.
+	// Clients repeat these calls every few seconds, and their records would otherwise displace those of access changes.
+	repeatedAuditInterval = time.Minute
+	// maxRecentRecords bounds the records that a node remembers. A full table is cleared, which only adds records.
+	maxRecentRecords = 1024
+)
+
+// recentRecords remembers when each action of each caller was last audited. The zero value is ready to use.
+type recentRecords struct {
+	mu   sync.Mutex
+	last map[callerAction]time.Time
+}
+
+type callerAction struct {
+	subject access.Subject
+	token   access.TokenID
+	action  string
+}
+
+// auditRepeated is audit, unless a recent record covers the same action of the same caller.
+func (s *Server) auditRepeated(ctx context.Context, action, target string) error {
+	c := callerOf(ctx)
+	key := callerAction{c.Subject, c.Token, action}
+	if s.recentRecords.covers(key) {
+		return nil
+	}
+	if err := s.audit(ctx, action, target); err != nil {
+		return err
+	}
+	s.recentRecords.add(key)
+	return nil
+}
+
+func (r *recentRecords) covers(key callerAction) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	last, ok := r.last[key]
+	return ok && time.Since(last) < repeatedAuditInterval
+}
+
+func (r *recentRecords) add(key callerAction) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.last == nil || len(r.last) >= maxRecentRecords {
+		r.last = map[callerAction]time.Time{}
+	}
+	r.last[key] = time.Now()
+}
