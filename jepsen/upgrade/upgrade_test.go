@@ -94,7 +94,14 @@ func newFleet(t *testing.T, nodes int, p program) *fleet.Fleet {
 	t.Helper()
 	f, err := fleet.New(t.TempDir(), nodes, "fast")
 	must(t, err)
-	t.Cleanup(f.Stop)
+	t.Cleanup(func() {
+		f.Stop()
+		for _, n := range f.Nodes {
+			if t.Failed() {
+				t.Logf("the end of the log of %s:\n%s", n.Name, n.LastLog())
+			}
+		}
+	})
 	f.Program = p.pawl
 	f.Set("--log-level", "info")
 	for _, n := range f.Nodes {
