@@ -196,7 +196,7 @@ func TestWhatIsWrongWithARequestIsNamed(t *testing.T) {
 		`{"uri": "http://a", "method": "GET", "hedgingConfig": {"maxAttempts": 99}}`: "maxAttempts: 99 is not a whole number from 1 to 10",
 		`{"uri": "http://a", "method": "GET", "encode": "maybe"}`:                    "encode: \"maybe\" is not true or false",
 		`{"uri": "http://nobody.invalid/", "method": "GET"}`:                         "Failed to invoke HTTP task due to: no such host: nobody.invalid",
-		`{"uri": "http://10.0.0.1/", "method": "GET"}`:                               "Failed to invoke HTTP task due to: dial tcp 10.0.0.1:80: address 10.0.0.1 is not allowed (private)",
+		`{"uri": "http://[::1]:1/", "method": "GET"}`:                                "Failed to invoke HTTP task due to: dial tcp [::1]:1: address ::1 is not allowed (loopback)",
 	} {
 		fails(t, c, input, reason)
 	}

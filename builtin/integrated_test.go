@@ -76,7 +76,7 @@ func wantFailed(t *testing.T, b fsm.Body, final bool, reason string) {
 func TestStepsOfAnIntegrationNameOneOfItsType(t *testing.T) {
 	c := furnish(t,
 		integration(`{"name":"off","type":"llm","enabled":false,"configuration":{"url":"http://127.0.0.1:1"}}`),
-		integration(`{"name":"private","type":"llm","configuration":{"url":"http://10.0.0.1/v1?key=s3cret","model":"m"}}`),
+		integration(`{"name":"private","type":"llm","configuration":{"url":"http://[::1]:1/v1?key=s3cret","model":"m"}}`),
 		integration(`{"name":"lost","type":"llm","configuration":{"url":"http://127.0.0.1:1","model":"m"}}`),
 		integration(`{"name":"odd","type":"llm","configuration":{"url":"${workflow.secrets.none}","model":"m"}}`),
 		integration(`{"name":"tools","type":"mcp","configuration":{"url":"http://127.0.0.1:1"}}`))
@@ -90,7 +90,7 @@ func TestStepsOfAnIntegrationNameOneOfItsType(t *testing.T) {
 		"tools":   {true, `llmProvider: integration "tools" is of type mcp, not llm`},
 		"off":     {true, `llmProvider: integration "off" is disabled`},
 		"odd":     {true, "integration odd: the integration's url must start with http"},
-		"private": {true, "integration private: dial tcp 10.0.0.1:80: address 10.0.0.1 is not allowed (private)"},
+		"private": {true, "integration private: dial tcp [::1]:1: address ::1 is not allowed (loopback)"},
 		"lost":    {false, "integration lost: dial tcp 127.0.0.1:1: connect: connection refused"},
 	} {
 		b := does(t, k, "LLM_CHAT_COMPLETE", `{"llmProvider":"`+name+`","messages":[{"role":"user","message":"hi"}]}`)

@@ -45,7 +45,7 @@ func TestFailuresOfToolsAreRetriedWhereThatCanHelp(t *testing.T) {
 		{`"mcpServer":"box"`, true, "method: is required: the name of a tool"},
 		{`"mcpServer":"box","method":"echo","arguments":"x"`, true, `arguments: "x" is not an object`},
 		{`"mcpServer":"` + s.URL + `","method":"echo"`, true, "401 Unauthorized"},
-		{`"mcpServer":"http://10.0.0.1/","method":"echo"`, true, "address 10.0.0.1 is not allowed"},
+		{`"mcpServer":"http://[::1]:1/","method":"echo"`, true, "address ::1 is not allowed"},
 		{`"mcpServer":"ftp://a/","method":"echo"`, true, "must start with http"},
 	} {
 		wantFailed(t, does(t, k, "CALL_MCP_TOOL", "{"+x.input+"}"), x.final, x.reason)
