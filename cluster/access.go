@@ -15,8 +15,8 @@ type publishedAccess struct {
 }
 
 // Access returns the node's current access policy and State version, and a channel that is closed when
-// either changes. The policy includes every entry up to Applied, and every entry whose caller has got its
-// result from this node.
+// either changes. The policy includes every entry up to Applied. A follower may return the result of a
+// forwarded command before it has applied the entry.
 func (r *Replica) Access() (policy *access.Policy, version fsm.Version, changed <-chan struct{}) {
 	a := r.access.Load()
 	return a.policy, a.version, a.changed

@@ -24,6 +24,8 @@ type PutAccount struct {
 	Account access.Account
 	// CreateOnly rejects an existing name, and UpdateOnly an unknown one.
 	CreateOnly, UpdateOnly bool
+	// KeepStatus keeps Disabled of an existing account, so that renaming it cannot undo a concurrent change.
+	KeepStatus bool
 	// Roles are granted in the same change, each restricted to Patterns.
 	Roles, Patterns []string
 }
@@ -58,6 +60,7 @@ func (c *PutAccount) fields(f *store.Codec) {
 	f.Flag(3, &c.UpdateOnly)
 	store.Each(f, 4, &c.Roles, store.Str)
 	store.Each(f, 5, &c.Patterns, store.Str)
+	f.Flag(6, &c.KeepStatus)
 }
 
 func (c *DeleteAccount) fields(f *store.Codec) { store.Str(f, 1, &c.Name) }
@@ -126,6 +129,8 @@ func (c *PutAccount) do(s *State) (Result, *Rejection) {
 		return Result{}, crowded(MaxAccounts, "accounts")
 	case !known:
 		old.Created, old.CreatedBy = int64(s.now), s.actor()
+	case c.KeepStatus:
+		a.Disabled = old.Disabled
 	}
 	a.Tags = slices.Clone(a.Tags)
 	a.Created, a.CreatedBy, a.Updated, a.UpdatedBy = old.Created, old.CreatedBy, int64(s.now), s.actor()

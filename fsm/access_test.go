@@ -152,6 +152,15 @@ func TestNameThatIsCreatedAgainInheritsNothing(t *testing.T) {
 	}
 }
 
+func TestRenamingAnAccountDoesNotEnableIt(t *testing.T) {
+	w := newSecureTwin(t)
+	w.must(&PutAccount{Account: access.Account{Name: "a0", Disabled: true}})
+	w.must(&PutAccount{Account: access.Account{Name: "a0", Description: "renamed"}, KeepStatus: true})
+	if a, _ := w.a.View().Policy().Account("a0"); !a.Disabled || a.Description != "renamed" {
+		t.Errorf("got %+v, want a disabled account with the new description", a)
+	}
+}
+
 func TestPatternsNeverGrantMoreThanTheyShow(t *testing.T) {
 	w := newSecureTwin(t)
 	w.lax = true

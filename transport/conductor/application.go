@@ -141,7 +141,7 @@ func (a *API) renameApplication(c *call, r ApplicationRequest) (any, error) {
 		return nil, err
 	}
 	account.Description = r.Name
-	return a.putApplication(c, &fsm.PutAccount{Account: account, UpdateOnly: true})
+	return a.putApplication(c, &fsm.PutAccount{Account: account, UpdateOnly: true, KeepStatus: true})
 }
 
 // putApplication applies a change and returns the stored application. The response must not fail after the
@@ -203,6 +203,6 @@ func (a *API) tagApplication(c *call, given OneOrMany, change func(old, given []
 		return nil
 	}
 	account.Tags = stored
-	_, err = a.change(c, &fsm.PutAccount{Account: account, UpdateOnly: true})
+	_, err = a.change(c, &fsm.PutAccount{Account: account, UpdateOnly: true, KeepStatus: true})
 	return err
 }
