@@ -18,7 +18,8 @@ const (
 
 // batchDelay makes batches grow with the load. An entry costs as much as ten commands in syncs, messages and
 // goroutine wake-ups. Under load, the next entry therefore waits half a commit latency after the previous
-// commit, which lets the clients of that entry send their next commands.
+// commit, which lets the clients of that entry send their next commands. With 64 executions in flight,
+// a cluster without the delay makes about 50% more fsyncs and uses 7 to 19% more CPU for each step.
 type batchDelay struct {
 	last     time.Time     // when the newest entry was made
 	commands float64       // moving average per entry

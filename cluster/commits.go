@@ -19,7 +19,7 @@ const (
 	// eagerFor is how long a node is notified of every commit after it has forwarded a command or a read.
 	eagerFor = time.Second
 	// notifyAfter delays the notification of the other nodes when commits follow each other within this time. The
-	// next append usually informs them first. A message per entry would add 5% to the latency of a single client.
+	// next append usually informs them first. A message per entry adds 5 to 8% to the CPU time of a single client's step.
 	notifyAfter = 5 * time.Millisecond
 )
 

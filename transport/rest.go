@@ -93,8 +93,8 @@ func (r rest) Until(ctx context.Context, id fsm.ExecID, from uint64, look func(f
 }
 
 // Poll leases tasks to a worker.
-func (r rest) Poll(ctx context.Context, spec fsm.SlotSpec, wait time.Duration, enough <-chan struct{}) ([]fsm.Leased, error) {
-	return r.s.poll(ctx, spec, wait, enough)
+func (r rest) Poll(ctx context.Context, spec fsm.SlotSpec, wait time.Duration) ([]fsm.Leased, error) {
+	return r.s.poll(ctx, spec, wait)
 }
 
 // HandBack gives back what did not reach its worker.

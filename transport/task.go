@@ -196,7 +196,7 @@ func (t *tasks) Poll(ctx context.Context, req *apiv1.PollTasksRequest) (*apiv1.P
 	if err != nil {
 		return nil, changeError(err)
 	}
-	got, err := t.s.poll(ctx, spec, within(ctx, req.TimeoutMillis), nil)
+	got, err := t.s.poll(ctx, spec, within(ctx, req.TimeoutMillis))
 	if err != nil {
 		return nil, changeError(t.s.noted(err))
 	}
@@ -209,8 +209,8 @@ func (t *tasks) Poll(ctx context.Context, req *apiv1.PollTasksRequest) (*apiv1.P
 }
 
 // poll leases tasks to a worker that asks once, with their secrets filled in. None in time
-// are no error. When enough is closed, it waits only for those that are on their way.
-func (s *Server) poll(ctx context.Context, spec fsm.SlotSpec, wait time.Duration, enough <-chan struct{}) ([]fsm.Leased, error) {
+// are no error.
+func (s *Server) poll(ctx context.Context, spec fsm.SlotSpec, wait time.Duration) ([]fsm.Leased, error) {
 	if s.isDraining() {
 		return nil, errDraining
 	}
@@ -228,8 +228,6 @@ func (s *Server) poll(ctx context.Context, spec fsm.SlotSpec, wait time.Duration
 	go func() { // ends with the call
 		select {
 		case <-s.draining:
-			cancel()
-		case <-enough:
 			cancel()
 		case <-s.deps.Cluster.Adrift():
 			cancel()

@@ -252,12 +252,6 @@ func write(w http.ResponseWriter, status int, kind string, body []byte) {
 
 // encode writes JSON without escapes that only browsers need: payloads stay as they are.
 func encode(v any) ([]byte, error) {
-	switch v := v.(type) {
-	case Task:
-		return v.appendTo(nil), nil
-	case []Task:
-		return appendTasks(nil, v), nil
-	}
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)

@@ -58,9 +58,8 @@ type Waits interface {
 
 // Polls leases tasks to workers that ask for them.
 type Polls interface {
-	// Poll gives up to s.Credit tasks, none when there are none for so long, or until enough is
-	// closed, which may be nil.
-	Poll(ctx context.Context, s fsm.SlotSpec, wait time.Duration, enough <-chan struct{}) ([]fsm.Leased, error)
+	// Poll gives up to s.Credit tasks, none when there are none for so long.
+	Poll(ctx context.Context, s fsm.SlotSpec, wait time.Duration) ([]fsm.Leased, error)
 	// HandBack gives back tasks that did not reach their worker.
 	HandBack(tasks []fsm.Leased)
 }

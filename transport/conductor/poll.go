@@ -65,7 +65,7 @@ func (a *API) lease(c *call, spec fsm.SlotSpec, wait time.Duration) ([]Task, err
 	}
 	a.polled.note(spec.Queues[0], spec.Worker, time.Now())
 	begun := time.Now()
-	leased, err := a.deps.Polls.Poll(c.ctx, spec, wait, nil)
+	leased, err := a.deps.Polls.Poll(c.ctx, spec, wait)
 	if a.isAccessRefusal(err) {
 		return nil, err
 	}

@@ -245,8 +245,6 @@ func (a *API) ack(*call) (any, error) { return true, nil }
 // updateAndPoll reports on a task and, when that ended it, gives the next one of its queue
 // to the same worker.
 func (a *API) updateAndPoll(c *call, r TaskResult) (any, error) {
-	ahead := a.pollAhead(c, &r)
-	defer ahead.end()
 	out, ended, err := a.result(c, &r)
 	if err != nil || !ended {
 		return empty{}, err
@@ -257,13 +255,10 @@ func (a *API) updateAndPoll(c *call, r TaskResult) (any, error) {
 	}
 	id, _ := fsm.ParseID(r.TaskID)
 	queue, ready := v.Behind(id)
-	var tasks []Task
-	switch {
-	case ahead != nil:
-		tasks = a.tell(c, ahead.take(ready > 0))
-	case ready > 0 && a.deps.Gate.Allows(c.ctx, access.TaskWork, string(queue)):
-		tasks, _ = a.lease(c, nextOf(&r, queue), nextWait) // the report is done, and the next poll gets the refusal
+	if ready == 0 || !a.deps.Gate.Allows(c.ctx, access.TaskWork, string(queue)) {
+		return empty{}, nil
 	}
+	tasks, _ := a.lease(c, nextOf(&r, queue), nextWait) // the report is done, and the next poll gets the refusal
 	if len(tasks) == 0 {
 		return empty{}, nil
 	}
