@@ -82,8 +82,12 @@ func (g *gate) applyStamp(req *request, state accessState, c *fsm.Command) {
 	if state.policy.Enforced && isTaskCommand(c.Body) {
 		c.Stamp.Queues = req.taskPatterns(state.policy)
 	}
-	if fsm.NeedsPrincipal(c.Body) {
-		c.Principal, c.Stamp.Operation, c.Stamp.Source = truncate(string(req.caller.Subject), fsm.MaxName), req.op.name, req.source()
+	if !fsm.NeedsPrincipal(c.Body) {
+		return
+	}
+	c.Principal = truncate(string(req.caller.Subject), fsm.MaxName)
+	if _, start := c.Body.(*fsm.StartExecution); !start { // a start has no audit record
+		c.Stamp.Operation, c.Stamp.Source = req.op.name, req.source()
 	}
 }
 
