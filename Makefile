@@ -38,13 +38,16 @@ dist: ## archives for Linux, macOS and Windows in dist/; VERSION=1.2.3 names the
 CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./transport ./transport/trial ./sdk ./sdk/e2e ./cmd/pawl/server ./jepsen/nemesis
 LONG = Hour|EveryTaskFindsASlot|EveryPrefixOfTheTrace|ComesBackWithLess|CrashAnywhere|QuietTenMinutes|AwayForLong|GeneratedScripts
 
+# On two slow cores, the largest packages come close to the default timeout of ten minutes.
+TIMEOUT = -timeout 20m
+
 test: ## all tests; RACE=1 has the race detector watch those of packages with goroutines
 ifdef RACE
-	$(GO) test -vet=off -race -short $(CONCURRENT)
+	$(GO) test $(TIMEOUT) -vet=off -race -short $(CONCURRENT)
 	$(GO) test -vet=off -run '$(LONG)' ./cluster ./cluster/peer ./cluster/wal ./scheduler ./builtin
-	$(GO) test -vet=off $$({ $(GO) list $(CONCURRENT); $(GO) list ./...; } | sort | uniq -u)
+	$(GO) test $(TIMEOUT) -vet=off $$({ $(GO) list $(CONCURRENT); $(GO) list ./...; } | sort | uniq -u)
 else
-	$(GO) test ./...
+	$(GO) test $(TIMEOUT) ./...
 endif
 
 .PHONY: quick test-first
@@ -53,7 +56,7 @@ quick: ## lint and short tests for the uncommitted change; SINCE=main adds commi
 
 # The tests that CI runs first: they start no server. make test RACE=1 reuses their cached results.
 test-first:
-	$(GO) test -vet=off . ./charset ./redact ./cmd/quick ./docs/... ./fsm/... ./jepsen/model ./platform ./transport/document
+	$(GO) test $(TIMEOUT) -vet=off . ./charset ./redact ./cmd/quick ./docs/... ./fsm/... ./jepsen/model ./platform ./transport/document
 
 # Compiles what make test RACE=1 needs, and runs nothing.
 .PHONY: compile-tests
