@@ -58,6 +58,11 @@ quick: ## lint and short tests for the uncommitted change; SINCE=main adds commi
 test-first:
 	$(GO) test $(TIMEOUT) -vet=off . ./charset ./redact ./cmd/quick ./docs/... ./fsm/... ./jepsen/model ./platform ./transport/document
 
+# The slowest race tests that use virtual time, so that a busy machine does not affect them.
+.PHONY: test-slowest
+test-slowest:
+	$(GO) test $(TIMEOUT) -vet=off -race -short -p 1 ./cluster ./backup ./cluster/wal ./cluster/history
+
 # Compiles what make test RACE=1 needs, and runs nothing.
 .PHONY: compile-tests
 compile-tests:
