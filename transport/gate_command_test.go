@@ -143,6 +143,9 @@ func TestWorkerReachesOnlyItsQueues(t *testing.T) {
 	if got := foreign.result[1].GetError(); got.GetCode() != "permission_denied" || got.WantLease != 0 {
 		t.Errorf("a report on a stream: got %v, want permission_denied", got)
 	}
+	if t.Failed() {
+		return // a stream that is wrongly admitted would wait for a task forever
+	}
 	greedy := openDesk(t, s.as(other), &apiv1.WorkRequest{Hello: &apiv1.Hello{Worker: "w", Queues: []string{"sms", "mail"}}, Credit: 1})
 	wantCode(t, errorOf(greedy.stream.Receive()), connect.CodePermissionDenied, `task.work for "mail"`)
 	if q, _ := s.latest().Queue("mail"); q.Ready != 1 || q.Leased != 1 {
