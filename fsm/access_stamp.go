@@ -107,10 +107,13 @@ func (s *State) checkQueues(b Body, patterns []string) *Rejection {
 }
 
 func (s *State) checkQueueOf(id TaskID, patterns []string) *Rejection {
-	if t, ok := s.findTask(id); ok && !s.taskAllowed(t, patterns) {
-		return forbiddenTask(id)
+	if t, ok := s.tasks.Get(id); !ok || s.taskAllowed(t, patterns) {
+		return nil
 	}
-	return nil
+	if _, visible := s.findTask(id); !visible {
+		return nil
+	}
+	return forbiddenTask(id)
 }
 
 // forbiddenTask does not name the task's queue, which the caller may not read.
@@ -121,12 +124,11 @@ func forbiddenTask(id TaskID) *Rejection {
 }
 
 func (s *State) taskAllowed(t *task, patterns []string) bool {
-	n := s.nodeOf(s.execOf(t), t.node)
-	if n.Kind != def.Worker {
-		return waitsForCaller(n) && slices.Contains(patterns, WaitingTasks)
+	// Only the tasks of workers have a queue without a $, so their reports need no lookup of the step.
+	if q, ok := s.queues.Get(t.queue); ok && !strings.HasPrefix(string(q.name), "$") {
+		return access.MatchAny(patterns, string(q.name))
 	}
-	q, ok := s.queues.Get(t.queue)
-	return ok && !strings.HasPrefix(string(q.name), "$") && access.MatchAny(patterns, string(q.name))
+	return waitsForCaller(s.nodeOf(s.execOf(t), t.node)) && slices.Contains(patterns, WaitingTasks)
 }
 
 // waitsForCaller reports whether a call from outside is the normal way for the tasks of a step to finish.
