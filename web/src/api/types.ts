@@ -81,6 +81,8 @@ export interface Calls {
   'Event.PutWebhook': [PutWebhookRequest, PutWebhookResponse]
   'Event.ListWebhooks': [ListWebhooksRequest, ListWebhooksResponse]
   'Event.DeleteWebhook': [DeleteWebhookRequest, DeleteWebhookResponse]
+  'Function.Register': [RegisterFunctionRequest, RegisterFunctionResponse]
+  'Function.Calls': [ListCallsRequest, ListCallsResponse]
   'Human.List': [ListHumanTasksRequest, ListHumanTasksResponse]
   'Human.Assign': [AssignHumanTaskRequest, AssignHumanTaskResponse]
   'Human.Escalate': [EscalateHumanTaskRequest, EscalateHumanTaskResponse]
@@ -205,7 +207,7 @@ export interface BackupRequest { read?: Read; }
 export interface BackupResponse { data?: string; }
 export interface Task { id?: string; executionId?: string; serial?: number; ref?: string; name?: string; type?: string; kind?: string; status?: TaskStatus; seq?: number; retry?: number; iteration?: number; retriedOf?: string; retried?: boolean; executed?: boolean; scheduled?: string; started?: string; ended?: string; updated?: string; input?: string; output?: string; reason?: string; worker?: string; lease?: string; doneLease?: string; unfenced?: boolean; queue?: string; childId?: string; polls?: number; startDelaySeconds?: string; callbackSeconds?: string; due?: string; within?: number; step?: string; }
 export type TaskStatus = 'STATUS_UNSPECIFIED' | 'SCHEDULED' | 'IN_PROGRESS' | 'COMPLETED' | 'COMPLETED_WITH_ERRORS' | 'SKIPPED' | 'FAILED' | 'FAILED_WITH_TERMINAL_ERROR' | 'TIMED_OUT' | 'CANCELED'
-export interface LeasedTask { taskId?: string; executionId?: string; lease?: string; queue?: string; type?: string; ref?: string; definition?: string; retry?: number; iteration?: number; priority?: number; correlation?: string; input?: string; scheduled?: string; responseMillis?: string; runtimeMetadata?: Record<string, string>; }
+export interface LeasedTask { taskId?: string; executionId?: string; lease?: string; queue?: string; type?: string; ref?: string; definition?: string; retry?: number; iteration?: number; priority?: number; correlation?: string; input?: string; scheduled?: string; responseMillis?: string; runtimeMetadata?: Record<string, string>; idempotencyKey?: string; replay?: boolean; }
 export interface GetTaskRequest { taskId?: string; read?: Read; }
 export interface GetTaskResponse { task?: Task; position?: string; }
 export interface TaskLogsRequest { taskId?: string; read?: Read; }
@@ -227,7 +229,7 @@ export interface PollTasksResponse { tasks?: LeasedTask[]; }
 export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; }
 export type ExecutionStatus = 'STATUS_UNSPECIFIED' | 'RUNNING' | 'PAUSED' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'TERMINATED'
 export interface UnreadMessage { id?: string; received?: string; body?: string; }
-export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; }
+export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; job?: boolean; }
 export type StartExecutionRequestStrategy = 'FAIL' | 'RETURN_EXISTING' | 'FAIL_ON_RUNNING'
 export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; warnings?: Problem[]; }
 export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; messages?: boolean; pageBySize?: boolean; }
@@ -251,6 +253,8 @@ export interface ResumeExecutionRequest { executionId?: string; requestId?: stri
 export interface ResumeExecutionResponse { position?: string; }
 export interface TerminateExecutionRequest { executionId?: string; reason?: string; requestId?: string; triggerFailureWorkflow?: boolean; }
 export interface TerminateExecutionResponse { position?: string; }
+export interface CancelExecutionRequest { executionId?: string; reason?: string; requestId?: string; }
+export interface CancelExecutionResponse { position?: string; }
 export interface RestartExecutionRequest { executionId?: string; latest?: boolean; requestId?: string; reason?: string; }
 export interface RestartExecutionResponse { position?: string; warning?: string; }
 export interface RetryExecutionRequest { executionId?: string; resumeSubworkflows?: boolean; requestId?: string; reason?: string; }
@@ -274,7 +278,7 @@ export interface DeleteExecutionResponse { position?: string; }
 export interface DeleteExecutionTreeRequest { executionId?: string; force?: boolean; dryRun?: boolean; requestId?: string; }
 export interface DeleteExecutionTreeResponse { deleted?: number; executionIds?: string[]; position?: string; }
 export interface BulkExecutionsRequest { verb?: BulkExecutionsRequestVerb; executionIds?: string[]; reason?: string; triggerFailureWorkflow?: boolean; latest?: boolean; resumeSubworkflows?: boolean; force?: boolean; ref?: string; input?: string; output?: string; append?: boolean; correlation?: string; requestId?: string; version?: number; dryRun?: boolean; }
-export type BulkExecutionsRequestVerb = 'VERB_UNSPECIFIED' | 'PAUSE' | 'RESUME' | 'RESTART' | 'RETRY' | 'TERMINATE' | 'DELETE' | 'TERMINATE_DELETE' | 'RERUN' | 'SKIP' | 'JUMP' | 'SET_VARIABLES' | 'RESET_CALLBACKS' | 'DECIDE' | 'UPGRADE'
+export type BulkExecutionsRequestVerb = 'VERB_UNSPECIFIED' | 'PAUSE' | 'RESUME' | 'RESTART' | 'RETRY' | 'TERMINATE' | 'DELETE' | 'TERMINATE_DELETE' | 'RERUN' | 'SKIP' | 'JUMP' | 'SET_VARIABLES' | 'RESET_CALLBACKS' | 'DECIDE' | 'UPGRADE' | 'CANCEL'
 export interface BulkExecutionsResponse { results?: BulkResult[]; position?: string; }
 export interface BulkResult { executionId?: string; error?: ErrorDetail; warning?: string; }
 export interface ExplainExecutionRequest { id?: string; read?: Read; ref?: string; }
@@ -339,6 +343,25 @@ export interface ListWebhooksRequest { read?: Read; }
 export interface ListWebhooksResponse { webhooks?: Webhook[]; position?: string; }
 export interface DeleteWebhookRequest { name?: string; requestId?: string; }
 export interface DeleteWebhookResponse { position?: string; }
+export type CallKind = 'CALL_KIND_UNSPECIFIED' | 'CALL_KIND_STEP' | 'CALL_KIND_TASK' | 'CALL_KIND_CHILD' | 'CALL_KIND_START' | 'CALL_KIND_SLEEP' | 'CALL_KIND_SIGNAL' | 'CALL_KIND_VALUE' | 'CALL_KIND_STATE'
+export interface RegisterFunctionRequest { name?: string; version?: number; }
+export interface RegisterFunctionResponse { existing?: boolean; position?: string; }
+export interface ListCallsRequest { executionId?: string; from?: number; read?: Read; }
+export interface ListCallsResponse { journal?: Journal; position?: string; }
+export interface NewCall { ref?: string; kind?: CallKind; name?: string; digest?: string; input?: string; local?: boolean; compensation?: boolean; version?: number; millis?: string; until?: string; }
+export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; }
+export type RecordedCallOutcome = 'OPEN' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'CANCELED' | 'DROPPED'
+export interface Journal { taskId?: string; entries?: number; calls?: RecordedCall[]; next?: number; }
+export interface AdvanceReport { known?: number; done?: StepResult; calls?: NewCall[]; drops?: string[]; suspend?: SuspendFunction; return?: ReturnFunction; fail?: FailFunction; canceled?: CancelFunction; continue?: ContinueFunction; }
+export interface StepResult { taskId?: string; lease?: string; output?: string; }
+export interface SuspendFunction { }
+export interface ReturnFunction { output?: string; }
+export interface FailFunction { reason?: string; output?: string; cause?: string; }
+export interface CancelFunction { }
+export interface ContinueFunction { input?: string; }
+export interface AdvanceResult { entries?: number; released?: boolean; calls?: CallReceipt[]; }
+export interface CallReceipt { id?: number; taskId?: string; lease?: string; responseMillis?: string; idempotencyKey?: string; }
+export interface ReadReport { from?: number; aboveEntry?: number; }
 export interface HumanTask { task?: Task; definition?: string; title?: string; assignee?: string; escalates?: string; nextAssignee?: string; overdue?: boolean; schema?: string; due?: string; problems?: Problem[]; }
 export interface ListHumanTasksRequest { assignee?: string; limit?: number; cursor?: string; read?: Read; }
 export interface ListHumanTasksResponse { tasks?: HumanTask[]; next?: string; position?: string; }
@@ -440,13 +463,13 @@ export interface ListWorkersRequest { }
 export interface ListWorkersResponse { workers?: Worker[]; unreached?: string[]; }
 export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; }
 export interface WorkRequest { hello?: Hello; credit?: number; reports?: Report[]; }
-export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[]; returnOthers?: boolean; stream?: string; }
+export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[]; returnOthers?: boolean; stream?: string; leaseMillis?: string; leaseOverrides?: boolean; }
 export interface HeldLease { call?: string; taskId?: string; lease?: string; }
-export interface Report { call?: string; taskId?: string; lease?: string; complete?: CompleteReport; fail?: FailReport; progress?: ProgressReport; extend?: ExtendReport; return?: ReturnReport; }
+export interface Report { call?: string; taskId?: string; lease?: string; complete?: CompleteReport; fail?: FailReport; progress?: ProgressReport; extend?: ExtendReport; return?: ReturnReport; advance?: AdvanceReport; read?: ReadReport; }
 export interface CompleteReport { output?: string; }
 export interface FailReport { reason?: string; terminal?: boolean; output?: string; }
 export interface ProgressReport { output?: string; callbackSeconds?: number; }
 export interface ExtendReport { }
 export interface ReturnReport { }
-export interface WorkResponse { tasks?: LeasedTask[]; results?: ReportResult[]; goElsewhere?: GoElsewhere; }
-export interface ReportResult { call?: string; position?: string; error?: ErrorDetail; }
+export interface WorkResponse { tasks?: LeasedTask[]; results?: ReportResult[]; goElsewhere?: GoElsewhere; journals?: Journal[]; journalsDropped?: boolean; }
+export interface ReportResult { call?: string; position?: string; error?: ErrorDetail; advance?: AdvanceResult; journal?: Journal; }

@@ -438,8 +438,14 @@ type LeasedTask struct {
 	ResponseMillis int64 `protobuf:"varint,14,opt,name=response_millis,json=responseMillis,proto3" json:"response_millis,omitempty"`
 	// The secrets and variables that the task type lists in runtimeMetadata, by name.
 	RuntimeMetadata map[string]string `protobuf:"bytes,15,rep,name=runtime_metadata,json=runtimeMetadata,proto3" json:"runtime_metadata,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// The same for all attempts of a step, and different for every other step of any cluster. Pass it
+	// to services that deduplicate requests.
+	IdempotencyKey string `protobuf:"bytes,16,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	// Set for the task of a function that has recorded calls. The worker must read them before it runs
+	// the function.
+	Replay        bool `protobuf:"varint,17,opt,name=replay,proto3" json:"replay,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LeasedTask) Reset() {
@@ -575,6 +581,20 @@ func (x *LeasedTask) GetRuntimeMetadata() map[string]string {
 		return x.RuntimeMetadata
 	}
 	return nil
+}
+
+func (x *LeasedTask) GetIdempotencyKey() string {
+	if x != nil {
+		return x.IdempotencyKey
+	}
+	return ""
+}
+
+func (x *LeasedTask) GetReplay() bool {
+	if x != nil {
+		return x.Replay
+	}
+	return false
 }
 
 type GetTaskRequest struct {
@@ -1849,7 +1869,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06FAILED\x10\x06\x12\x1e\n" +
 	"\x1aFAILED_WITH_TERMINAL_ERROR\x10\a\x12\r\n" +
 	"\tTIMED_OUT\x10\b\x12\f\n" +
-	"\bCANCELED\x10\t\"\xc2\x04\n" +
+	"\bCANCELED\x10\t\"\x83\x05\n" +
 	"\n" +
 	"LeasedTask\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12!\n" +
@@ -1869,7 +1889,9 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x05input\x18\f \x01(\tR\x05input\x128\n" +
 	"\tscheduled\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\tscheduled\x12'\n" +
 	"\x0fresponse_millis\x18\x0e \x01(\x03R\x0eresponseMillis\x12W\n" +
-	"\x10runtime_metadata\x18\x0f \x03(\v2,.pawl.api.v1.LeasedTask.RuntimeMetadataEntryR\x0fruntimeMetadata\x1aB\n" +
+	"\x10runtime_metadata\x18\x0f \x03(\v2,.pawl.api.v1.LeasedTask.RuntimeMetadataEntryR\x0fruntimeMetadata\x12'\n" +
+	"\x0fidempotency_key\x18\x10 \x01(\tR\x0eidempotencyKey\x12\x16\n" +
+	"\x06replay\x18\x11 \x01(\bR\x06replay\x1aB\n" +
 	"\x14RuntimeMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +

@@ -300,9 +300,15 @@ type Hello struct {
 	// A number that is greater than that of all earlier streams with this name; 0 if unknown. Nodes
 	// then stop dispatching tasks to the earlier streams at once, instead of after the several seconds
 	// that they need to detect a dead connection.
-	Stream        uint64 `protobuf:"varint,5,opt,name=stream,proto3" json:"stream,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Stream uint64 `protobuf:"varint,5,opt,name=stream,proto3" json:"stream,omitempty"`
+	// Asks for short leases: a task times out if its lease is not renewed within this time, from 1,000
+	// to 3,600,000. It applies to task types that do not set responseTimeoutSeconds, and never
+	// lengthens a lease. 0 keeps the task type's response timeout.
+	LeaseMillis int64 `protobuf:"varint,6,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`
+	// Apply lease_millis also to task types that set responseTimeoutSeconds.
+	LeaseOverrides bool `protobuf:"varint,7,opt,name=lease_overrides,json=leaseOverrides,proto3" json:"lease_overrides,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -368,6 +374,20 @@ func (x *Hello) GetStream() uint64 {
 		return x.Stream
 	}
 	return 0
+}
+
+func (x *Hello) GetLeaseMillis() int64 {
+	if x != nil {
+		return x.LeaseMillis
+	}
+	return 0
+}
+
+func (x *Hello) GetLeaseOverrides() bool {
+	if x != nil {
+		return x.LeaseOverrides
+	}
+	return false
 }
 
 type HeldLease struct {
@@ -444,6 +464,8 @@ type Report struct {
 	//	*Report_Progress
 	//	*Report_Extend
 	//	*Report_Return
+	//	*Report_Advance
+	//	*Report_Read
 	What          isReport_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -552,6 +574,24 @@ func (x *Report) GetReturn() *ReturnReport {
 	return nil
 }
 
+func (x *Report) GetAdvance() *AdvanceReport {
+	if x != nil {
+		if x, ok := x.What.(*Report_Advance); ok {
+			return x.Advance
+		}
+	}
+	return nil
+}
+
+func (x *Report) GetRead() *ReadReport {
+	if x != nil {
+		if x, ok := x.What.(*Report_Read); ok {
+			return x.Read
+		}
+	}
+	return nil
+}
+
 type isReport_What interface {
 	isReport_What()
 }
@@ -576,6 +616,15 @@ type Report_Return struct {
 	Return *ReturnReport `protobuf:"bytes,8,opt,name=return,proto3,oneof"`
 }
 
+type Report_Advance struct {
+	// Only for the task of a function.
+	Advance *AdvanceReport `protobuf:"bytes,9,opt,name=advance,proto3,oneof"`
+}
+
+type Report_Read struct {
+	Read *ReadReport `protobuf:"bytes,10,opt,name=read,proto3,oneof"`
+}
+
 func (*Report_Complete) isReport_What() {}
 
 func (*Report_Fail) isReport_What() {}
@@ -585,6 +634,10 @@ func (*Report_Progress) isReport_What() {}
 func (*Report_Extend) isReport_What() {}
 
 func (*Report_Return) isReport_What() {}
+
+func (*Report_Advance) isReport_What() {}
+
+func (*Report_Read) isReport_What() {}
 
 // CompleteReport completes the task.
 type CompleteReport struct {
@@ -828,9 +881,14 @@ type WorkResponse struct {
 	Tasks   []*LeasedTask          `protobuf:"bytes,1,rep,name=tasks,proto3" json:"tasks,omitempty"`
 	Results []*ReportResult        `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
 	// No more tasks will arrive on this stream; reconnect to another node.
-	GoElsewhere   *GoElsewhere `protobuf:"bytes,3,opt,name=go_elsewhere,json=goElsewhere,proto3" json:"go_elsewhere,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	GoElsewhere *GoElsewhere `protobuf:"bytes,3,opt,name=go_elsewhere,json=goElsewhere,proto3" json:"go_elsewhere,omitempty"`
+	// Calls that have ended while this worker held the lease of their function. A result may be left
+	// out, repeated or early. The worker reads the calls if entries shows that it lacks one.
+	Journals []*Journal `protobuf:"bytes,4,rep,name=journals,proto3" json:"journals,omitempty"`
+	// The node has dropped journals, so the worker must read the calls of each function that it holds.
+	JournalsDropped bool `protobuf:"varint,5,opt,name=journals_dropped,json=journalsDropped,proto3" json:"journals_dropped,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *WorkResponse) Reset() {
@@ -884,13 +942,31 @@ func (x *WorkResponse) GetGoElsewhere() *GoElsewhere {
 	return nil
 }
 
+func (x *WorkResponse) GetJournals() []*Journal {
+	if x != nil {
+		return x.Journals
+	}
+	return nil
+}
+
+func (x *WorkResponse) GetJournalsDropped() bool {
+	if x != nil {
+		return x.JournalsDropped
+	}
+	return false
+}
+
 // ReportResult is the response to a report or a held lease.
 type ReportResult struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Call     uint64                 `protobuf:"varint,1,opt,name=call,proto3" json:"call,omitempty"`
 	Position string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	// Unset on success.
-	Error         *ErrorDetail `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	Error *ErrorDetail `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// The response to an AdvanceReport.
+	Advance *AdvanceResult `protobuf:"bytes,4,opt,name=advance,proto3" json:"advance,omitempty"`
+	// The response to a ReadReport.
+	Journal       *Journal `protobuf:"bytes,5,opt,name=journal,proto3" json:"journal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -946,11 +1022,25 @@ func (x *ReportResult) GetError() *ErrorDetail {
 	return nil
 }
 
+func (x *ReportResult) GetAdvance() *AdvanceResult {
+	if x != nil {
+		return x.Advance
+	}
+	return nil
+}
+
+func (x *ReportResult) GetJournal() *Journal {
+	if x != nil {
+		return x.Journal
+	}
+	return nil
+}
+
 var File_pawl_api_v1_worker_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\n" +
-	"\x18pawl/api/v1/worker.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x16pawl/api/v1/task.proto\"\x14\n" +
+	"\x18pawl/api/v1/worker.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1apawl/api/v1/function.proto\x1a\x16pawl/api/v1/task.proto\"\x14\n" +
 	"\x12ListWorkersRequest\"b\n" +
 	"\x13ListWorkersResponse\x12-\n" +
 	"\aworkers\x18\x01 \x03(\v2\x13.pawl.api.v1.WorkerR\aworkers\x12\x1c\n" +
@@ -967,17 +1057,19 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\vWorkRequest\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.pawl.api.v1.HelloR\x05hello\x12\x16\n" +
 	"\x06credit\x18\x02 \x01(\x05R\x06credit\x12-\n" +
-	"\areports\x18\x03 \x03(\v2\x13.pawl.api.v1.ReportR\areports\"\xa0\x01\n" +
+	"\areports\x18\x03 \x03(\v2\x13.pawl.api.v1.ReportR\areports\"\xec\x01\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x16\n" +
 	"\x06queues\x18\x02 \x03(\tR\x06queues\x12*\n" +
 	"\x04held\x18\x03 \x03(\v2\x16.pawl.api.v1.HeldLeaseR\x04held\x12#\n" +
 	"\rreturn_others\x18\x04 \x01(\bR\freturnOthers\x12\x16\n" +
-	"\x06stream\x18\x05 \x01(\x04R\x06stream\"N\n" +
+	"\x06stream\x18\x05 \x01(\x04R\x06stream\x12!\n" +
+	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12'\n" +
+	"\x0flease_overrides\x18\a \x01(\bR\x0eleaseOverrides\"N\n" +
 	"\tHeldLease\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\x04R\x04call\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x14\n" +
-	"\x05lease\x18\x03 \x01(\x04R\x05lease\"\xe2\x02\n" +
+	"\x05lease\x18\x03 \x01(\x04R\x05lease\"\xc9\x03\n" +
 	"\x06Report\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\x04R\x04call\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x14\n" +
@@ -986,7 +1078,10 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x04fail\x18\x05 \x01(\v2\x17.pawl.api.v1.FailReportH\x00R\x04fail\x129\n" +
 	"\bprogress\x18\x06 \x01(\v2\x1b.pawl.api.v1.ProgressReportH\x00R\bprogress\x123\n" +
 	"\x06extend\x18\a \x01(\v2\x19.pawl.api.v1.ExtendReportH\x00R\x06extend\x123\n" +
-	"\x06return\x18\b \x01(\v2\x19.pawl.api.v1.ReturnReportH\x00R\x06returnB\x06\n" +
+	"\x06return\x18\b \x01(\v2\x19.pawl.api.v1.ReturnReportH\x00R\x06return\x126\n" +
+	"\aadvance\x18\t \x01(\v2\x1a.pawl.api.v1.AdvanceReportH\x00R\aadvance\x12-\n" +
+	"\x04read\x18\n" +
+	" \x01(\v2\x17.pawl.api.v1.ReadReportH\x00R\x04readB\x06\n" +
 	"\x04what\"(\n" +
 	"\x0eCompleteReport\x12\x16\n" +
 	"\x06output\x18\x01 \x01(\tR\x06output\"X\n" +
@@ -999,15 +1094,19 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\x06output\x18\x01 \x01(\tR\x06output\x12)\n" +
 	"\x10callback_seconds\x18\x02 \x01(\x05R\x0fcallbackSeconds\"\x0e\n" +
 	"\fExtendReport\"\x0e\n" +
-	"\fReturnReport\"\xaf\x01\n" +
+	"\fReturnReport\"\x8c\x02\n" +
 	"\fWorkResponse\x12-\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x17.pawl.api.v1.LeasedTaskR\x05tasks\x123\n" +
 	"\aresults\x18\x02 \x03(\v2\x19.pawl.api.v1.ReportResultR\aresults\x12;\n" +
-	"\fgo_elsewhere\x18\x03 \x01(\v2\x18.pawl.api.v1.GoElsewhereR\vgoElsewhere\"n\n" +
+	"\fgo_elsewhere\x18\x03 \x01(\v2\x18.pawl.api.v1.GoElsewhereR\vgoElsewhere\x120\n" +
+	"\bjournals\x18\x04 \x03(\v2\x14.pawl.api.v1.JournalR\bjournals\x12)\n" +
+	"\x10journals_dropped\x18\x05 \x01(\bR\x0fjournalsDropped\"\xd4\x01\n" +
 	"\fReportResult\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\x04R\x04call\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12.\n" +
-	"\x05error\x18\x03 \x01(\v2\x18.pawl.api.v1.ErrorDetailR\x05error2\xa0\x01\n" +
+	"\x05error\x18\x03 \x01(\v2\x18.pawl.api.v1.ErrorDetailR\x05error\x124\n" +
+	"\aadvance\x18\x04 \x01(\v2\x1a.pawl.api.v1.AdvanceResultR\aadvance\x12.\n" +
+	"\ajournal\x18\x05 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal2\xa0\x01\n" +
 	"\rWorkerService\x12?\n" +
 	"\x04Work\x12\x18.pawl.api.v1.WorkRequest\x1a\x19.pawl.api.v1.WorkResponse(\x010\x01\x12N\n" +
 	"\x04List\x12\x1f.pawl.api.v1.ListWorkersRequest\x1a .pawl.api.v1.ListWorkersResponse\"\x03\x90\x02\x01B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
@@ -1041,9 +1140,13 @@ var file_pawl_api_v1_worker_proto_goTypes = []any{
 	(*WorkResponse)(nil),          // 12: pawl.api.v1.WorkResponse
 	(*ReportResult)(nil),          // 13: pawl.api.v1.ReportResult
 	(*timestamppb.Timestamp)(nil), // 14: google.protobuf.Timestamp
-	(*LeasedTask)(nil),            // 15: pawl.api.v1.LeasedTask
-	(*GoElsewhere)(nil),           // 16: pawl.api.v1.GoElsewhere
-	(*ErrorDetail)(nil),           // 17: pawl.api.v1.ErrorDetail
+	(*AdvanceReport)(nil),         // 15: pawl.api.v1.AdvanceReport
+	(*ReadReport)(nil),            // 16: pawl.api.v1.ReadReport
+	(*LeasedTask)(nil),            // 17: pawl.api.v1.LeasedTask
+	(*GoElsewhere)(nil),           // 18: pawl.api.v1.GoElsewhere
+	(*Journal)(nil),               // 19: pawl.api.v1.Journal
+	(*ErrorDetail)(nil),           // 20: pawl.api.v1.ErrorDetail
+	(*AdvanceResult)(nil),         // 21: pawl.api.v1.AdvanceResult
 }
 var file_pawl_api_v1_worker_proto_depIdxs = []int32{
 	2,  // 0: pawl.api.v1.ListWorkersResponse.workers:type_name -> pawl.api.v1.Worker
@@ -1056,19 +1159,24 @@ var file_pawl_api_v1_worker_proto_depIdxs = []int32{
 	9,  // 7: pawl.api.v1.Report.progress:type_name -> pawl.api.v1.ProgressReport
 	10, // 8: pawl.api.v1.Report.extend:type_name -> pawl.api.v1.ExtendReport
 	11, // 9: pawl.api.v1.Report.return:type_name -> pawl.api.v1.ReturnReport
-	15, // 10: pawl.api.v1.WorkResponse.tasks:type_name -> pawl.api.v1.LeasedTask
-	13, // 11: pawl.api.v1.WorkResponse.results:type_name -> pawl.api.v1.ReportResult
-	16, // 12: pawl.api.v1.WorkResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	17, // 13: pawl.api.v1.ReportResult.error:type_name -> pawl.api.v1.ErrorDetail
-	3,  // 14: pawl.api.v1.WorkerService.Work:input_type -> pawl.api.v1.WorkRequest
-	0,  // 15: pawl.api.v1.WorkerService.List:input_type -> pawl.api.v1.ListWorkersRequest
-	12, // 16: pawl.api.v1.WorkerService.Work:output_type -> pawl.api.v1.WorkResponse
-	1,  // 17: pawl.api.v1.WorkerService.List:output_type -> pawl.api.v1.ListWorkersResponse
-	16, // [16:18] is the sub-list for method output_type
-	14, // [14:16] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	15, // 10: pawl.api.v1.Report.advance:type_name -> pawl.api.v1.AdvanceReport
+	16, // 11: pawl.api.v1.Report.read:type_name -> pawl.api.v1.ReadReport
+	17, // 12: pawl.api.v1.WorkResponse.tasks:type_name -> pawl.api.v1.LeasedTask
+	13, // 13: pawl.api.v1.WorkResponse.results:type_name -> pawl.api.v1.ReportResult
+	18, // 14: pawl.api.v1.WorkResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	19, // 15: pawl.api.v1.WorkResponse.journals:type_name -> pawl.api.v1.Journal
+	20, // 16: pawl.api.v1.ReportResult.error:type_name -> pawl.api.v1.ErrorDetail
+	21, // 17: pawl.api.v1.ReportResult.advance:type_name -> pawl.api.v1.AdvanceResult
+	19, // 18: pawl.api.v1.ReportResult.journal:type_name -> pawl.api.v1.Journal
+	3,  // 19: pawl.api.v1.WorkerService.Work:input_type -> pawl.api.v1.WorkRequest
+	0,  // 20: pawl.api.v1.WorkerService.List:input_type -> pawl.api.v1.ListWorkersRequest
+	12, // 21: pawl.api.v1.WorkerService.Work:output_type -> pawl.api.v1.WorkResponse
+	1,  // 22: pawl.api.v1.WorkerService.List:output_type -> pawl.api.v1.ListWorkersResponse
+	21, // [21:23] is the sub-list for method output_type
+	19, // [19:21] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_worker_proto_init() }
@@ -1077,6 +1185,7 @@ func file_pawl_api_v1_worker_proto_init() {
 		return
 	}
 	file_pawl_api_v1_common_proto_init()
+	file_pawl_api_v1_function_proto_init()
 	file_pawl_api_v1_task_proto_init()
 	file_pawl_api_v1_worker_proto_msgTypes[6].OneofWrappers = []any{
 		(*Report_Complete)(nil),
@@ -1084,6 +1193,8 @@ func file_pawl_api_v1_worker_proto_init() {
 		(*Report_Progress)(nil),
 		(*Report_Extend)(nil),
 		(*Report_Return)(nil),
+		(*Report_Advance)(nil),
+		(*Report_Read)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -125,8 +125,9 @@ type ExecutionServiceClient interface {
 	// client that reads too slowly receives a gap marker, followed by the current state. Tasks that
 	// are open at the end are canceled without individual changes. Errors: not_found.
 	Watch(context.Context, *v1.WatchExecutionRequest) (*connect.ServerStreamForClient[v1.WatchExecutionResponse], error)
-	// Signal ends the first open WAIT task of an execution or of its running sub-workflows. Errors:
-	// nothing_waits.
+	// Signal ends the first open WAIT task of an execution or of its running sub-workflows. A function
+	// receives the signal by its name in ref, and keeps a signal that it does not wait for yet. Errors:
+	// nothing_waits; exhausted if a function already holds 1,000 unread signals or 4 MiB.
 	Signal(context.Context, *v1.SignalExecutionRequest) (*v1.SignalExecutionResponse, error)
 	// PushMessage sends a message to an execution that has not ended. A waiting
 	// PULL_WORKFLOW_MESSAGES task receives it; otherwise it is kept until a task reads it or the
@@ -663,8 +664,9 @@ type ExecutionServiceHandler interface {
 	// client that reads too slowly receives a gap marker, followed by the current state. Tasks that
 	// are open at the end are canceled without individual changes. Errors: not_found.
 	Watch(context.Context, *v1.WatchExecutionRequest, *connect.ServerStream[v1.WatchExecutionResponse]) error
-	// Signal ends the first open WAIT task of an execution or of its running sub-workflows. Errors:
-	// nothing_waits.
+	// Signal ends the first open WAIT task of an execution or of its running sub-workflows. A function
+	// receives the signal by its name in ref, and keeps a signal that it does not wait for yet. Errors:
+	// nothing_waits; exhausted if a function already holds 1,000 unread signals or 4 MiB.
 	Signal(context.Context, *v1.SignalExecutionRequest) (*v1.SignalExecutionResponse, error)
 	// PushMessage sends a message to an execution that has not ended. A waiting
 	// PULL_WORKFLOW_MESSAGES task receives it; otherwise it is kept until a task reads it or the
