@@ -12,16 +12,17 @@ type Version uint16
 const (
 	Version1 Version = 1 + iota // commit 897863e, whose States do not name it
 	Version2
-	Version3 // executions leave State some time after their end
-	Version4 // interventions are kept, HUMAN tasks are assigned, schedules count what they miss
-	Version5 // large commands come in pieces; large executions leave State, and many leave sooner
-	Version6 // the answers of an entry are kept in one row; results of scripts come in pieces
-	Version7 // an execution with many records is not read while it leaves State
-	Version8 // State lists the history that must exist; ids differ between clusters
-	Version9 // access control and the audit log
+	Version3  // executions leave State some time after their end
+	Version4  // interventions are kept, HUMAN tasks are assigned, schedules count what they miss
+	Version5  // large commands come in pieces; large executions leave State, and many leave sooner
+	Version6  // the answers of an entry are kept in one row; results of scripts come in pieces
+	Version7  // an execution with many records is not read while it leaves State
+	Version8  // State lists the history that must exist; ids differ between clusters
+	Version9  // access control and the audit log
+	Version10 // durable functions, streams, short leases and idempotency keys of steps
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version9
+	Newest = Version10
 )
 
 // since reports whether State is at v or above, so that what came with v holds.

@@ -3,7 +3,10 @@
 // goroutine changes them; views may be read on any.
 package store
 
-import "errors"
+import (
+	"errors"
+	"math/bits"
+)
 
 // Errors of reading.
 var (
@@ -17,7 +20,7 @@ var (
 type Log struct {
 	ops []undoer
 	// changed has a bit for each table that the entry has changed, and undoable for each in ops.
-	changed, undoable uint64
+	changed, undoable tableMask
 	changes           int
 	// mark numbers savepoints: the first change of a record after one saves its old
 	// value, later changes do not.
@@ -34,8 +37,24 @@ type undoer interface{ undo() }
 func (l *Log) note(id TableID, t undoer) {
 	l.ops = append(l.ops, t)
 	l.changes++
-	l.changed |= 1 << id
-	l.undoable |= 1 << id
+	l.changed.add(id)
+	l.undoable.add(id)
+}
+
+// tableMask is a set of tables.
+type tableMask [MaxTables / 64]uint64
+
+func (m *tableMask) add(id TableID) { m[id/64] |= 1 << (id % 64) }
+
+// take removes the lowest table from the set. It returns false if the set is empty.
+func (m *tableMask) take() (TableID, bool) {
+	for i, word := range m {
+		if word != 0 {
+			m[i] &= word - 1
+			return TableID(i*64 + bits.TrailingZeros64(word)), true
+		}
+	}
+	return 0, false
 }
 
 // Savepoint is a place in the log to return to.

@@ -2,7 +2,6 @@ package store
 
 import (
 	"iter"
-	"math/bits"
 
 	"github.com/pawlhq/pawl/fsm/table"
 )
@@ -12,7 +11,7 @@ import (
 type TableID uint8
 
 // MaxTables bounds the numbers.
-const MaxTables = 64
+const MaxTables = 128
 
 // Set is tables that belong together.
 type Set struct {
@@ -82,8 +81,8 @@ func AddRecords[K comparable, R any, P Record[K, R]](s *Set, id TableID, at **Re
 // Commit forgets how to undo what was done so far, so that the next command finds the room for its
 // old values in the processor's cache. No savepoint may be open.
 func (s *Set) Commit() {
-	for l := s.log; l.undoable != 0; l.undoable &= l.undoable - 1 {
-		s.all[bits.TrailingZeros64(l.undoable)].commit()
+	for id, ok := s.log.undoable.take(); ok; id, ok = s.log.undoable.take() {
+		s.all[id].commit()
 	}
 	s.log.ops = shrink(s.log.ops)
 	s.log.mark++
@@ -92,8 +91,8 @@ func (s *Set) Commit() {
 // Settle closes an entry: it commits, and hashes what the entry has changed.
 func (s *Set) Settle() {
 	s.Commit()
-	for l := s.log; l.changed != 0; l.changed &= l.changed - 1 {
-		s.all[bits.TrailingZeros64(l.changed)].settle()
+	for id, ok := s.log.changed.take(); ok; id, ok = s.log.changed.take() {
+		s.all[id].settle()
 	}
 }
 
