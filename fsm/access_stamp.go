@@ -90,6 +90,8 @@ func (s *State) checkQueues(b Body, patterns []string) *Rejection {
 		return s.checkQueueOf(c.Task, patterns)
 	case *ReturnLease:
 		return s.checkQueueOf(c.Task, patterns)
+	case *AppendChunks:
+		return s.checkQueueOf(c.Task, patterns)
 	case *AppendLogs:
 		return s.checkQueueOf(c.Task, patterns)
 	case *UpdateTask:

@@ -109,7 +109,7 @@ func (s *State) rests(e *execution, since Millis) {
 // archivesEarly reports whether an execution is archived soon after longStay even if few executions have finished.
 // Otherwise every snapshot would contain its large payloads.
 func (s *State) archivesEarly(e *execution) bool {
-	return s.since(largeAreArchived) && (e.bulky || largest(e.payloads()) > largePayload)
+	return s.since(largeAreArchived) && (e.bulky || largest(e.payloads()) > largePayload || s.streamSize(e.id) > largePayload)
 }
 
 // restartStay restarts the stay of an execution, so that it lasts for longStay even if many have finished.
@@ -264,6 +264,9 @@ func (r *remains) sizes() (all, large int) {
 	}
 	for _, m := range r.messages {
 		add(m.body.size())
+	}
+	for _, p := range r.pages {
+		add(p.batches.size())
 	}
 	return all, large
 }

@@ -296,6 +296,9 @@ func described(v View, id ExecID) string {
 			text += fmt.Sprintf("  %+v\n", l)
 		}
 	}
+	for c := range v.Chunks(id, 0) {
+		text += fmt.Sprintf("%+v\n", c)
+	}
 	return text
 }
 

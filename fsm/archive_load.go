@@ -105,6 +105,10 @@ func (r *remains) split() []*remains {
 		p := takes(64 + m.body.size())
 		p.messages = append(p.messages, m)
 	}
+	for _, x := range r.pages {
+		p := takes(64 + x.batches.size())
+		p.pages = append(p.pages, x)
+	}
 	part.fragments, part.latest = r.fragments, r.latest
 	return all
 }
@@ -138,7 +142,7 @@ func (c *RecallExecution) do(s *State) (Result, *Rejection) {
 			return Result{}, badField("shared", err.Error())
 		}
 	}
-	s.spend(len(r.tasks) + len(r.logs) + len(r.messages))
+	s.spend(len(r.tasks) + len(r.logs) + len(r.messages) + len(r.pages))
 	e = s.executions.Mut(e)
 	e.parts++
 	if !e.loaded() {

@@ -167,6 +167,11 @@ func (s *State) putRecords(e *execution, r *remains) {
 	for _, m := range r.messages {
 		s.inbox.Put(m.inboxKey, m.message)
 	}
+	for _, p := range r.pages {
+		own := *p
+		own.Meta = store.Meta{}
+		s.pages.Insert(&own)
+	}
 	for _, serial := range r.latest {
 		if t, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: serial}); ok {
 			s.latest.Put(latestKey{exec: e.id, ref: t.ref}, serial)

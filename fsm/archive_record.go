@@ -38,6 +38,7 @@ type remains struct {
 	logs      []loggedLine
 	queues    []namedQueue // queues that the tasks have been in
 	messages  []inboxRow   // unread messages
+	pages     []*streamPage
 }
 
 type loggedLine struct {
@@ -67,6 +68,7 @@ func (r *remains) fields(f *store.Codec) {
 	store.List(f, 5, &r.logs, (*loggedLine).fields)
 	store.List(f, 6, &r.queues, (*namedQueue).fields)
 	store.List(f, 7, &r.messages, (*inboxRow).fields)
+	recordFields(f, 8, &r.pages, (*streamPage).Fields)
 }
 
 // recordFields encodes or decodes a repeated field with one element per record.
@@ -110,6 +112,9 @@ func (s *State) remainsOf(e *execution) remains {
 		r.logs = append(r.logs, loggedLine{k, l})
 	}
 	r.messages = s.messagesOf(e)
+	for p := range s.pagesFrom(e.id, 0) {
+		r.pages = append(r.pages, p)
+	}
 	return r
 }
 

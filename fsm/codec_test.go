@@ -80,7 +80,8 @@ func everyCommand() []*Command {
 		&Command{Body: &PlanSchedule{Name: "s", Last: true, Missed: Missed{Count: 2, Last: 5}}},
 		&Command{Body: &Piece{Upload: RequestID{1}, N: 1, Of: 2, Bytes: []byte{1}}},
 		&Command{Body: &AcceptLoss{From: 3, To: 4}}, &Command{Body: &ResolveKeys{At: 3, Holders: []KeyHolder{{Key: 4, Exec: id}}}},
-		&Command{Body: &DeleteExecution{Exec: id}, Outside: Outside{At: 8, Key: 7, Left: 6, LeftAt: 5, Definition: "w", Status: Failed}})
+		&Command{Body: &DeleteExecution{Exec: id}, Outside: Outside{At: 8, Key: 7, Left: 6, LeftAt: 5, Definition: "w", Status: Failed}},
+		&Command{Body: &AppendChunks{Task: task, Lease: 7, Number: 3, Chunks: chunksOf(`"a"`, `{}`)}})
 	return append(out, everyAccessCommand(id)...)
 }
 
@@ -214,6 +215,9 @@ func lived(t *testing.T) *twin {
 	w.apply(&Entry{Commands: []*Command{shared, shared}})
 	for _, b := range accessSetUp() {
 		w.apply(&Entry{Commands: []*Command{{Body: b}}})
+	}
+	for k, lease := range w.a.View().s().leases.All() {
+		w.apply(&Entry{Commands: []*Command{{Body: &AppendChunks{Task: k.task, Lease: lease, Number: 1, Chunks: chunksOf(`"a"`, `{}`)}}}})
 	}
 	return w
 }

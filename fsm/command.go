@@ -131,6 +131,8 @@ var commands = [...]func() Body{
 	84: empty[AcceptLoss],
 	85: empty[ResolveKeys],
 
+	89: empty[AppendChunks],
+
 	100: empty[RequireKey],
 	101: empty[SetAccessMode],
 	102: empty[PutAccount],

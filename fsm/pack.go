@@ -23,10 +23,11 @@ const largePayload = 64 << 10
 
 var packing = store.Packing{Rest: 15_000, Rows: 1 << 16, Inline: largePayload, Page: 32 << 10}
 
-// packBy configures the packing of executions and tasks.
+// packBy configures the packing of executions, tasks and stream pages.
 func (s *State) packBy(p store.Packing) {
 	s.executions.Packer = packerOf(p, (*execution).payloads)
 	s.executions.Packer.Index = s.signature
+	s.pages.Packer = pagePacker(p)
 	s.tasks.Packer = packerOf(p, (*task).payloads)
 	s.tasks.Packer.Local = func(t *task) **string { return &t.opened }
 	s.tasks.Packer.Cold = func(t *task) bool { return t.loop != 0 && !t.open() }

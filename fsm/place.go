@@ -73,6 +73,7 @@ func (s *State) unfile(t *task) {
 	case placeLeased:
 		s.mutQueue(t.queue).leased--
 		s.leases.Drop(t.leaseKey())
+		s.chunkCounts.Drop(t.id)
 		s.takePermit(t, -1)
 		t.lease, t.holder = 0, Slot{}
 	case placeWaiting:

@@ -108,7 +108,7 @@ func (s *State) purge(e *execution, i item) (again bool) {
 		return false
 	}
 	s.dropHeld(e)
-	if s.removeLast(e, 0) || s.heldAny(e) {
+	if s.removeLast(e, 0) || s.heldAny(e) || s.purgeStream(e.id) {
 		s.push(i)
 		return true
 	}

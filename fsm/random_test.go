@@ -441,6 +441,8 @@ func (c *chaos) body() Body {
 		return c.finishJob()
 	case x < 28:
 		return c.eventBody()
+	case x < 30:
+		return c.appendChunks()
 	case x < 44:
 		t, l := c.held()
 		return &CompleteTask{Task: t, Lease: l, Output: c.output(), Worker: "w"}

@@ -274,6 +274,8 @@ func (s *story) body(a args) Body {
 	case "return":
 		t := a.task(a.word(1))
 		return &ReturnLease{Task: t, Lease: a.lease(t)}
+	case "emit":
+		return emitBody(a)
 	case "answer":
 		return answerBody(a)
 	}
@@ -443,7 +445,7 @@ var eventNames = map[EventKind]string{
 	TaskStateChanged: "told", MessageStored: "message", MessagesDropped: "messages dropped", VariablesSet: "variables set", SchedulePut: "schedule put",
 	ScheduleDeleted: "schedule deleted", SchedulePaused: "schedule paused", ScheduleResumed: "schedule resumed", ScheduleRan: "schedule ran", TaskSkipped: "skipped", TaskReopened: "reopened",
 	MessagePublished: "published", ReceiverPut: "receiver put", ReceiverDeleted: "receiver deleted",
-	ConditionAsked: "asks whether to act:", MessageHandled: "handled by",
+	ConditionAsked: "asks whether to act:", MessageHandled: "handled by", ChunksAppended: "emitted",
 }
 
 func (s *story) event(ev Event) string {
@@ -496,6 +498,8 @@ func (s *story) event(ev Event) string {
 func (s *story) ask(a args) bool {
 	v := s.a.View()
 	switch a.words[0] {
+	case "stream":
+		s.printStream(v, a)
 	case "table":
 		for t := range v.Tasks(a.exec(a.word(1)), 0) {
 			s.out.WriteString(s.alias(s.record(t)) + "\n")

@@ -174,6 +174,9 @@ type tables struct {
 	bindings  *store.Rows[bindingKey, access.Binding]
 	providers *store.Rows[string, access.Provider]
 	audit     *store.Rows[auditKey, access.Record]
+
+	pages       *store.Records[pageKey, streamPage, *streamPage] // the streams of executions
+	chunkCounts *store.Rows[TaskID, uint64]                      // chunks that current leases have appended
 }
 
 func newTables(log *store.Log) tables {
@@ -263,6 +266,8 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 61, &t.bindings, compareBinding, bindingRowFields)
 	store.AddRows(set, 62, &t.providers, cmp.Compare, providerRowFields)
 	store.AddRows(set, 63, &t.audit, compareAudit, auditRowFields)
+	store.AddRecords(set, 64, &t.pages, comparePage)
+	store.AddRows(set, 65, &t.chunkCounts, TaskID.Compare, chunkCountFields)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered

@@ -19,7 +19,7 @@ func urgency(b Body) (urgent, listed bool) {
 		return false, true
 	// Commands that advance running work.
 	case *CompleteTask, *FailTask, *ProgressTask, *UpdateTask, *ExtendLeases, *ReturnLease, *AppendLogs, *FinishJob,
-		*PlanSchedule, *AnswerCondition, *AnswerSchemaCheck, *ForgetNotices, *RecallExecution, *ResolveKeys, *Piece,
+		*PlanSchedule, *AnswerCondition, *AnswerSchemaCheck, *ForgetNotices, *RecallExecution, *ResolveKeys, *Piece, *AppendChunks,
 		// Operations that must work on an overloaded cluster, because they can reduce the load.
 		*PauseExecution, *ResumeExecution, *TerminateExecution, *RestartExecution, *RetryExecution, *RerunExecution,
 		*SkipTask, *JumpTo, *UpgradeExecution, *SetVariables, *ResetCallbacks, *Decide, *DeleteExecution, *Bulk,

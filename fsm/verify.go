@@ -360,7 +360,7 @@ func (s *State) verifyQueues() error {
 		}
 	}
 	return cmp.Or(s.verifyLanes(), s.verifyRates(), s.verifyParked(), s.verifyCache(), s.verifyInbox(),
-		s.verifyDormant(), s.verifyRetention(), s.verifySchedules(), s.verifyReceivers(), s.verifyPublished(), s.verifyLogs())
+		s.verifyDormant(), s.verifyRetention(), s.verifySchedules(), s.verifyReceivers(), s.verifyPublished(), s.verifyLogs(), s.verifyStreams())
 }
 
 // verifyRows checks that each row points to a record that agrees.

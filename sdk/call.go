@@ -108,6 +108,8 @@ func traitsOf(req connect.AnyRequest) traits {
 		// A lost answer costs the response timeout of its tasks, no more.
 		t.change, t.repeatable = false, true
 		t.limit = time.Duration(m.TimeoutMillis)*time.Millisecond + waitSlack
+	case *apiv1.AppendChunksRequest:
+		t.repeatable = true // The server skips the chunks that it already has.
 	case *apiv1.EraseRequest:
 		t.repeatable, t.limit = true, longTry // A second erasure does no harm.
 	case *apiv1.DeleteExecutionTreeRequest:

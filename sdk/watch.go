@@ -2,9 +2,7 @@ package pawl
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"time"
 
@@ -37,36 +35,12 @@ type Change struct {
 func (e *Execution[Out]) Watch(ctx context.Context) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
 		w := &watching{client: e.client, id: e.ID, at: e.At, tasks: make(map[string]apiv1.Task_Status), yield: yield}
-		pause := backoff{first: reconnectFirst, most: reconnectMost}
-		lost, renewed := time.Now(), false
-		for {
-			credentials := e.client.credentials.get()
-			heard, err := w.follow(ctx)
-			if w.over {
-				return
-			}
-			if errors.Is(err, ErrUnauthenticated) && (heard || !renewed) && e.client.credentials.renewed(credentials) {
-				renewed = true
-				continue
-			}
-			if heard {
-				pause.reset()
-				lost = time.Now()
-			}
-			if ctx.Err() == nil {
-				e.client.outage.complain(lost, err)
-			}
-			var broken *Error
-			if err == nil || errors.As(err, &broken) && broken.passes() {
-				err = sleep(ctx, pause.next(0))
-			}
-			if ctx.Err() != nil {
-				err = context.Cause(ctx)
-			}
-			if err != nil {
-				yield(Change{}, fmt.Errorf("watch execution %s: %w", e.ID, err))
-				return
-			}
+		err := e.client.reconnecting(ctx, func() (heard, done bool, err error) {
+			heard, err = w.follow(ctx)
+			return heard, w.over, err
+		})
+		if err != nil {
+			yield(Change{}, fmt.Errorf("watch execution %s: %w", e.ID, err))
 		}
 	}
 }
@@ -98,10 +72,7 @@ func (w *watching) follow(ctx context.Context) (heard bool, err error) {
 			return heard, nil
 		}
 	}
-	if err := conn.Err(); err != nil && !errors.Is(err, io.EOF) {
-		return heard, err
-	}
-	return heard, nil
+	return heard, streamError(conn.Err())
 }
 
 // tell gives what a message says that has not been said.

@@ -58,6 +58,7 @@ type handler struct {
 	name        string
 	concurrency int // 0: shares that of the worker
 	log         taskLog
+	client      *Client
 	// run gives the output of a task as a JSON object.
 	run func(ctx context.Context, t *apiv1.LeasedTask) (string, error)
 }
@@ -219,6 +220,7 @@ func (w *Worker) add(h *handler) {
 		panic("pawl: two handlers for task type " + h.name)
 	}
 	h.log.log, h.log.taskType = w.client.log, h.name
+	h.client = w.client
 	w.handlers[h.name] = h
 }
 

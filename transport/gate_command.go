@@ -269,7 +269,8 @@ func isTaskCommand(body fsm.Body) bool {
 // is the value that the caller's patterns must match.
 func commandRequirement(body fsm.Body) (q *requirement, name string) {
 	switch c := body.(type) {
-	case *fsm.CompleteTask, *fsm.FailTask, *fsm.ProgressTask, *fsm.UpdateTask, *fsm.ExtendLeases, *fsm.ReturnLease, *fsm.AppendLogs:
+	case *fsm.CompleteTask, *fsm.FailTask, *fsm.ProgressTask, *fsm.UpdateTask, *fsm.ExtendLeases, *fsm.ReturnLease, *fsm.AppendLogs,
+		*fsm.AppendChunks:
 		return &updateTask, "" // the state machine checks the queue against the stamp
 	case *fsm.StartExecution:
 		return &startExecution, startedDefinition(c)

@@ -73,8 +73,8 @@ func (g *gate) identifyRequest(req *request, r *http.Request) error {
 // credentialOf returns the token of a request, or "". It prefers a token that Pawl has issued, because a
 // proxy may add a credential of its own.
 //
-// The cookie counts only on POST requests of the console. Server.guard has already refused such requests
-// from other origins.
+// The cookie counts only on POST requests of the console, and on streams that its origin requests. Server.guard
+// has already refused POST requests from other origins.
 func credentialOf(r *http.Request, op *operation) (token string, fromCookie bool) {
 	bearer, _ := cutBearer(r.Header.Get("Authorization"))
 	if isIssued(bearer) {
@@ -87,7 +87,7 @@ func credentialOf(r *http.Request, op *operation) (token string, fromCookie bool
 	if isIssued(bare) {
 		return bare, false
 	}
-	if r.Method == http.MethodPost && (op.rpc || op.name == killLeader) && len(r.Header["Cookie"]) > 0 {
+	if (r.Method == http.MethodPost && (op.rpc || op.name == killLeader) || isOwnEventSource(r, op)) && len(r.Header["Cookie"]) > 0 {
 		if cookie, err := r.Cookie(sessionCookie); err == nil && cookie.Value != "" {
 			return cookie.Value, true
 		}

@@ -55,6 +55,9 @@ var openCalls = map[string]openCall{
 	"REST execute": func(t *testing.T, s *secureSite, token, _ string) error {
 		return restError(t, s, token, "POST", "/api/workflow/execute/greet/1?waitForSeconds=20")
 	},
+	"Stream": func(t *testing.T, s *secureSite, token, id string) error {
+		return receiveAll(s.as(token).executions.Stream(t.Context(), &apiv1.StreamExecutionRequest{ExecutionId: id}))
+	},
 	"Watch": func(t *testing.T, s *secureSite, token, id string) error {
 		return receiveAll(s.as(token).executions.Watch(t.Context(), &apiv1.WatchExecutionRequest{ExecutionId: id}))
 	},

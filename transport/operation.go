@@ -76,8 +76,12 @@ func isBound(p *access.Policy, c *access.Caller, permission access.Permission, n
 	return p.AllowsName(c, permission, name)
 }
 
-// ServeHTTP serves a mounted path within the operation's timeout.
+// ServeHTTP serves a mounted path within the operation's timeout. A stream has none.
 func (op *operation) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if op.stream {
+		op.handler.ServeHTTP(w, r)
+		return
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), op.timeout)
 	defer cancel()
 	op.handler.ServeHTTP(w, r.WithContext(ctx))

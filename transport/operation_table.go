@@ -163,7 +163,8 @@ func executionOperations() []operation {
 			rpc.ExecutionServiceGetProcedure, rpc.ExecutionServiceListProcedure, rpc.ExecutionServiceExplainProcedure,
 			rpc.ExecutionServiceInspectProcedure, rpc.TaskServiceListProcedure, rpc.HumanServiceListProcedure,
 			rpc.EventServiceListHandledProcedure, rpc.ScheduleServiceRunsProcedure),
-		rows(needs(access.ExecutionRead), serverStream, rpc.ExecutionServiceWatchProcedure, rpc.ExecutionServiceExportProcedure),
+		rows(needs(access.ExecutionRead), serverStream, rpc.ExecutionServiceWatchProcedure, rpc.ExecutionServiceExportProcedure,
+			rpc.ExecutionServiceStreamProcedure, streamEvents),
 		rows(needs(access.ExecutionRead), restCall,
 			"GET /api/workflow/{workflowId}", "GET /api/workflow/{workflowId}/status", "GET /api/workflow/{workflowId}/tasks",
 			"GET /api/workflow/running/{name}", "GET /api/workflow/{name}/correlated/{correlationId}",
@@ -228,6 +229,7 @@ func repairOperations() []operation {
 func taskOperations() []operation {
 	return slices.Concat(
 		rows(needs(access.TaskWork), workerStream, rpc.WorkerServiceWorkProcedure),
+		rows(needs(access.TaskWork), extendCall, rpc.TaskServiceAppendChunksProcedure),
 		rows(needs(access.TaskWork), waitCall, rpc.TaskServicePollProcedure),
 		rows(needs(access.TaskWork), restCall, "GET /api/tasks/poll/batch/{taskType}", "GET /api/tasks/poll/{taskType}"),
 		rows(needs(access.TaskWork), restReport, "POST /api/tasks/{taskId}/ack", "GET /api/tasks/queue/{taskType}/{taskId}"),

@@ -47,7 +47,7 @@ var admittedRoles = map[string]string{
 		EventService GetHandler ListHandlers ListHandled ListWebhooks; IntegrationService Get List; ListenerService Get List
 		ScheduleService Get List Next Runs; SettingService ListSecrets ListVariables; RetentionService List
 		QueueService List Get; WorkerService List; HumanService List; TaskService List
-		ExecutionService Get List Explain Inspect Watch Export
+		ExecutionService Get List Explain Inspect Watch Export Stream; GET /streams/{executionId}
 		GET /api/metadata/workflow; POST /api/metadata/workflow/validate; GET /api/metadata/workflow/latest-versions
 		GET /api/metadata/workflow/names; GET /api/metadata/workflow/names-and-versions; GET /api/metadata/workflow/{name}
 		GET /api/metadata/workflow/{name}/versions; GET /api/metadata/workflow/{name}/rate-limit; GET /api/metadata/workflow/{name}/tags
@@ -75,7 +75,7 @@ var admittedRoles = map[string]string{
 	"publisher operator developer": `
 		EventService Publish; POST /api/event/handleIncomingEvent`,
 	"worker developer": `
-		WorkerService Work; TaskService Poll
+		WorkerService Work; TaskService Poll AppendChunks
 		GET /api/tasks/poll/{taskType}; GET /api/tasks/poll/batch/{taskType}; POST /api/tasks/{taskId}/ack; GET /api/tasks/queue/{taskType}/{taskId}`,
 	"worker viewer operator developer": `
 		TaskService Get Logs; GET /api/tasks/{taskId}; GET /api/tasks/{taskId}/log`,

@@ -22,7 +22,7 @@ const (
 var permissionDescriptions = map[access.Permission]string{
 	access.DefinitionRead:   "Read and validate definitions and all other documents; list variables, secret names, queues and workers",
 	access.DefinitionWrite:  "Change definitions and all other documents, test them, and start inline definitions. An author can use every secret.",
-	access.ExecutionRead:    "Read, search, watch and export executions, tasks and their logs",
+	access.ExecutionRead:    "Read, search, watch and export executions, tasks, logs and streams",
 	access.ExecutionStart:   "Start registered definitions, and wait for their status and output. Patterns match definition names.",
 	access.ExecutionSignal:  "Send signals and messages, and finish WAIT, HUMAN and asynchronous tasks",
 	access.ExecutionOperate: "Pause, terminate and repair executions, update any task, and pause or run queues and schedules",

@@ -32,6 +32,11 @@ func (s *Server) redactReport(ctx context.Context, body fsm.Body) (err error) {
 			m = m.Strict()
 		}
 		c.Output, c.Reason = m.JSON(c.Output), redactReason(m, c.Reason)
+	case *fsm.AppendChunks:
+		m, err = s.maskOf(ctx, c.Task, "")
+		for i := range c.Chunks {
+			c.Chunks[i] = m.Strict().JSON(c.Chunks[i])
+		}
 	case *fsm.AppendLogs:
 		m, err = s.maskOf(ctx, c.Task, "")
 		for i := range c.Lines {

@@ -137,6 +137,8 @@ func (s *Server) routes() {
 		s.Mount("POST "+path, http.HandlerFunc(s.deliver))
 	}
 	s.mountLogins()
+	s.router.row(streamEvents).stream = true
+	s.Mount(streamEvents, http.HandlerFunc(s.serveStreamEvents))
 	s.Mount("GET /livez", http.HandlerFunc(s.livez))
 	s.Mount("GET /readyz", http.HandlerFunc(s.readyz))
 }

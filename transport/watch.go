@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -35,6 +36,8 @@ type change struct {
 type watcher struct {
 	exec fsm.ExecID
 	wake chan struct{} // has room for one token: there is something to take
+	// wantsChunks also wakes the watcher when the execution's stream grows.
+	wantsChunks atomic.Bool
 
 	mu      sync.Mutex
 	changes []change
@@ -125,6 +128,9 @@ func (ws *watchers) lap(index uint64) {
 }
 
 func (w *watcher) put(c change) {
+	if c.Kind == fsm.ChunksAppended && w.wantsChunks.Load() {
+		token(w.wake)
+	}
 	if word(c.Kind) == "" || strings.HasPrefix(string(c.Queue), "$") { // how a job is done is nobody's business
 		return
 	}

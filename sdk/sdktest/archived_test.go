@@ -41,6 +41,7 @@ ExecutionService/Wait {"executionId":"ID"}
 ExecutionService/Wait {"executionId":"ID","untilRefs":["h"]}
 ExecutionService/Wait {"executionId":"ID","untilRefs":["none"]}
 ExecutionService/Watch {"executionId":"ID"}
+ExecutionService/Stream {"executionId":"ID"}
 ExecutionService/Session {"waits":[{"call":1,"executionId":"ID"}]}
 ExecutionService/Session {"starts":[{"call":1,"start":{"name":"job","key":"KEY"}}]}
 ExecutionService/Session {"starts":[{"call":1,"start":{"name":"job","key":"KEY","strategy":"RETURN_EXISTING"},"wait":true}]}
@@ -82,6 +83,7 @@ TaskService/Complete {"taskId":"TASK","lease":"LEASE"}
 TaskService/Complete {"taskId":"TASK","lease":"1"}
 TaskService/Complete {"taskId":"TASK","lease":"LEASE","requestId":"complete-KEY"}
 TaskService/Fail {"taskId":"TASK","lease":"LEASE"}
+TaskService/AppendChunks {"taskId":"TASK","lease":"LEASE","number":1,"chunks":["1"]}
 TaskService/Extend {"taskId":"TASK","lease":"LEASE"}
 TaskService/Update {"taskId":"TASK","status":"COMPLETED"}
 TaskService/Update {"taskId":"TASK","status":"IN_PROGRESS","extendLease":true}
@@ -333,6 +335,13 @@ func (s subject) call(call string) string {
 	switch name {
 	case "ExecutionService/Watch":
 		return s.watch(ctx, body)
+	case "ExecutionService/Stream":
+		stream, err := s.c.Client.Executions().Stream(ctx, parsed(s.t, body, &apiv1.StreamExecutionRequest{}))
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		defer stream.Close()
+		return fmt.Sprint(stream.Receive(), stream.Msg().GetStatus(), stream.Err())
 	case "ExecutionService/Session":
 		return s.session(ctx, body)
 	case "WorkerService/Work":

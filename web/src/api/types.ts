@@ -38,6 +38,7 @@ export interface Calls {
   'Task.Fail': [FailTaskRequest, FailTaskResponse]
   'Task.Update': [UpdateTaskRequest, UpdateTaskResponse]
   'Task.Extend': [ExtendTaskRequest, ExtendTaskResponse]
+  'Task.AppendChunks': [AppendChunksRequest, AppendChunksResponse]
   'Task.Poll': [PollTasksRequest, PollTasksResponse]
   'Execution.Start': [StartExecutionRequest, StartExecutionResponse]
   'Execution.Get': [GetExecutionRequest, GetExecutionResponse]
@@ -205,6 +206,11 @@ export interface AcceptHistoryLossRequest { force?: boolean; dryRun?: boolean; }
 export interface AcceptHistoryLossResponse { lost?: HistoryStatus; }
 export interface BackupRequest { read?: Read; }
 export interface BackupResponse { data?: string; }
+export interface AppendChunksRequest { taskId?: string; lease?: string; number?: string; chunks?: string[]; }
+export interface AppendChunksResponse { position?: string; }
+export interface StreamExecutionRequest { executionId?: string; after?: string; }
+export interface StreamExecutionResponse { chunks?: Chunk[]; ended?: boolean; status?: string; goElsewhere?: GoElsewhere; }
+export interface Chunk { cursor?: string; taskId?: string; ref?: string; attempt?: number; first?: boolean; missed?: string; time?: string; data?: string; }
 export interface Task { id?: string; executionId?: string; serial?: number; ref?: string; name?: string; type?: string; kind?: string; status?: TaskStatus; seq?: number; retry?: number; iteration?: number; retriedOf?: string; retried?: boolean; executed?: boolean; scheduled?: string; started?: string; ended?: string; updated?: string; input?: string; output?: string; reason?: string; worker?: string; lease?: string; doneLease?: string; unfenced?: boolean; queue?: string; childId?: string; polls?: number; startDelaySeconds?: string; callbackSeconds?: string; due?: string; within?: number; step?: string; }
 export type TaskStatus = 'STATUS_UNSPECIFIED' | 'SCHEDULED' | 'IN_PROGRESS' | 'COMPLETED' | 'COMPLETED_WITH_ERRORS' | 'SKIPPED' | 'FAILED' | 'FAILED_WITH_TERMINAL_ERROR' | 'TIMED_OUT' | 'CANCELED'
 export interface LeasedTask { taskId?: string; executionId?: string; lease?: string; queue?: string; type?: string; ref?: string; definition?: string; retry?: number; iteration?: number; priority?: number; correlation?: string; input?: string; scheduled?: string; responseMillis?: string; runtimeMetadata?: Record<string, string>; idempotencyKey?: string; replay?: boolean; }

@@ -1820,7 +1820,7 @@ var File_pawl_api_v1_task_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\n" +
-	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"\xb2\t\n" +
+	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\"\xb2\t\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fexecution_id\x18\x02 \x01(\tR\vexecutionId\x12\x16\n" +
@@ -1987,7 +1987,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x05count\x18\x04 \x01(\x05R\x05count\x12%\n" +
 	"\x0etimeout_millis\x18\x05 \x01(\x05R\rtimeoutMillis\"B\n" +
 	"\x11PollTasksResponse\x12-\n" +
-	"\x05tasks\x18\x01 \x03(\v2\x17.pawl.api.v1.LeasedTaskR\x05tasks2\xdd\x04\n" +
+	"\x05tasks\x18\x01 \x03(\v2\x17.pawl.api.v1.LeasedTaskR\x05tasks2\xb7\x05\n" +
 	"\vTaskService\x12E\n" +
 	"\x03Get\x12\x1b.pawl.api.v1.GetTaskRequest\x1a\x1c.pawl.api.v1.GetTaskResponse\"\x03\x90\x02\x01\x12J\n" +
 	"\x04List\x12\x1d.pawl.api.v1.ListTasksRequest\x1a\x1e.pawl.api.v1.ListTasksResponse\"\x03\x90\x02\x01\x12H\n" +
@@ -1995,7 +1995,8 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\bComplete\x12 .pawl.api.v1.CompleteTaskRequest\x1a!.pawl.api.v1.CompleteTaskResponse\x12C\n" +
 	"\x04Fail\x12\x1c.pawl.api.v1.FailTaskRequest\x1a\x1d.pawl.api.v1.FailTaskResponse\x12I\n" +
 	"\x06Update\x12\x1e.pawl.api.v1.UpdateTaskRequest\x1a\x1f.pawl.api.v1.UpdateTaskResponse\x12I\n" +
-	"\x06Extend\x12\x1e.pawl.api.v1.ExtendTaskRequest\x1a\x1f.pawl.api.v1.ExtendTaskResponse\x12E\n" +
+	"\x06Extend\x12\x1e.pawl.api.v1.ExtendTaskRequest\x1a\x1f.pawl.api.v1.ExtendTaskResponse\x12X\n" +
+	"\fAppendChunks\x12 .pawl.api.v1.AppendChunksRequest\x1a!.pawl.api.v1.AppendChunksResponse\"\x03\x90\x02\x02\x12E\n" +
 	"\x04Poll\x12\x1d.pawl.api.v1.PollTasksRequest\x1a\x1e.pawl.api.v1.PollTasksResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
 var (
@@ -2037,6 +2038,8 @@ var file_pawl_api_v1_task_proto_goTypes = []any{
 	nil,                           // 21: pawl.api.v1.LeasedTask.RuntimeMetadataEntry
 	(*timestamppb.Timestamp)(nil), // 22: google.protobuf.Timestamp
 	(*Read)(nil),                  // 23: pawl.api.v1.Read
+	(*AppendChunksRequest)(nil),   // 24: pawl.api.v1.AppendChunksRequest
+	(*AppendChunksResponse)(nil),  // 25: pawl.api.v1.AppendChunksResponse
 }
 var file_pawl_api_v1_task_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Task.status:type_name -> pawl.api.v1.Task.Status
@@ -2064,17 +2067,19 @@ var file_pawl_api_v1_task_proto_depIdxs = []int32{
 	13, // 22: pawl.api.v1.TaskService.Fail:input_type -> pawl.api.v1.FailTaskRequest
 	15, // 23: pawl.api.v1.TaskService.Update:input_type -> pawl.api.v1.UpdateTaskRequest
 	17, // 24: pawl.api.v1.TaskService.Extend:input_type -> pawl.api.v1.ExtendTaskRequest
-	19, // 25: pawl.api.v1.TaskService.Poll:input_type -> pawl.api.v1.PollTasksRequest
-	4,  // 26: pawl.api.v1.TaskService.Get:output_type -> pawl.api.v1.GetTaskResponse
-	9,  // 27: pawl.api.v1.TaskService.List:output_type -> pawl.api.v1.ListTasksResponse
-	6,  // 28: pawl.api.v1.TaskService.Logs:output_type -> pawl.api.v1.TaskLogsResponse
-	12, // 29: pawl.api.v1.TaskService.Complete:output_type -> pawl.api.v1.CompleteTaskResponse
-	14, // 30: pawl.api.v1.TaskService.Fail:output_type -> pawl.api.v1.FailTaskResponse
-	16, // 31: pawl.api.v1.TaskService.Update:output_type -> pawl.api.v1.UpdateTaskResponse
-	18, // 32: pawl.api.v1.TaskService.Extend:output_type -> pawl.api.v1.ExtendTaskResponse
-	20, // 33: pawl.api.v1.TaskService.Poll:output_type -> pawl.api.v1.PollTasksResponse
-	26, // [26:34] is the sub-list for method output_type
-	18, // [18:26] is the sub-list for method input_type
+	24, // 25: pawl.api.v1.TaskService.AppendChunks:input_type -> pawl.api.v1.AppendChunksRequest
+	19, // 26: pawl.api.v1.TaskService.Poll:input_type -> pawl.api.v1.PollTasksRequest
+	4,  // 27: pawl.api.v1.TaskService.Get:output_type -> pawl.api.v1.GetTaskResponse
+	9,  // 28: pawl.api.v1.TaskService.List:output_type -> pawl.api.v1.ListTasksResponse
+	6,  // 29: pawl.api.v1.TaskService.Logs:output_type -> pawl.api.v1.TaskLogsResponse
+	12, // 30: pawl.api.v1.TaskService.Complete:output_type -> pawl.api.v1.CompleteTaskResponse
+	14, // 31: pawl.api.v1.TaskService.Fail:output_type -> pawl.api.v1.FailTaskResponse
+	16, // 32: pawl.api.v1.TaskService.Update:output_type -> pawl.api.v1.UpdateTaskResponse
+	18, // 33: pawl.api.v1.TaskService.Extend:output_type -> pawl.api.v1.ExtendTaskResponse
+	25, // 34: pawl.api.v1.TaskService.AppendChunks:output_type -> pawl.api.v1.AppendChunksResponse
+	20, // 35: pawl.api.v1.TaskService.Poll:output_type -> pawl.api.v1.PollTasksResponse
+	27, // [27:36] is the sub-list for method output_type
+	18, // [18:27] is the sub-list for method input_type
 	18, // [18:18] is the sub-list for extension type_name
 	18, // [18:18] is the sub-list for extension extendee
 	0,  // [0:18] is the sub-list for field type_name
@@ -2086,6 +2091,7 @@ func file_pawl_api_v1_task_proto_init() {
 		return
 	}
 	file_pawl_api_v1_common_proto_init()
+	file_pawl_api_v1_stream_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

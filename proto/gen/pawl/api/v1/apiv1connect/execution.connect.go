@@ -48,6 +48,8 @@ const (
 	ExecutionServiceExportProcedure = "/pawl.api.v1.ExecutionService/Export"
 	// ExecutionServiceWatchProcedure is the fully-qualified name of the ExecutionService's Watch RPC.
 	ExecutionServiceWatchProcedure = "/pawl.api.v1.ExecutionService/Watch"
+	// ExecutionServiceStreamProcedure is the fully-qualified name of the ExecutionService's Stream RPC.
+	ExecutionServiceStreamProcedure = "/pawl.api.v1.ExecutionService/Stream"
 	// ExecutionServiceSignalProcedure is the fully-qualified name of the ExecutionService's Signal RPC.
 	ExecutionServiceSignalProcedure = "/pawl.api.v1.ExecutionService/Signal"
 	// ExecutionServicePushMessageProcedure is the fully-qualified name of the ExecutionService's
@@ -125,6 +127,10 @@ type ExecutionServiceClient interface {
 	// client that reads too slowly receives a gap marker, followed by the current state. Tasks that
 	// are open at the end are canceled without individual changes. Errors: not_found.
 	Watch(context.Context, *v1.WatchExecutionRequest) (*connect.ServerStreamForClient[v1.WatchExecutionResponse], error)
+	// Stream sends the chunks that the execution's tasks have appended after a cursor, and then each
+	// new chunk until the execution ends. After a broken connection, continue on any node with the
+	// cursor of the last chunk. Errors: not_found; malformed if the cursor is beyond the last chunk.
+	Stream(context.Context, *v1.StreamExecutionRequest) (*connect.ServerStreamForClient[v1.StreamExecutionResponse], error)
 	// Signal ends the first open WAIT task of an execution or of its running sub-workflows. A function
 	// receives the signal by its name in ref, and keeps a signal that it does not wait for yet. Errors:
 	// nothing_waits; exhausted if a function already holds 1,000 unread signals or 4 MiB.
@@ -250,6 +256,12 @@ func NewExecutionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			httpClient,
 			baseURL+ExecutionServiceWatchProcedure,
 			connect.WithSchema(executionServiceMethods.ByName("Watch")),
+			connect.WithClientOptions(opts...),
+		),
+		stream: connect.NewClient[v1.StreamExecutionRequest, v1.StreamExecutionResponse](
+			httpClient,
+			baseURL+ExecutionServiceStreamProcedure,
+			connect.WithSchema(executionServiceMethods.ByName("Stream")),
 			connect.WithClientOptions(opts...),
 		),
 		signal: connect.NewClient[v1.SignalExecutionRequest, v1.SignalExecutionResponse](
@@ -386,6 +398,7 @@ type executionServiceClient struct {
 	wait           *connect.Client[v1.WaitExecutionRequest, v1.WaitExecutionResponse]
 	export         *connect.Client[v1.ExportExecutionsRequest, v1.ExportExecutionsResponse]
 	watch          *connect.Client[v1.WatchExecutionRequest, v1.WatchExecutionResponse]
+	stream         *connect.Client[v1.StreamExecutionRequest, v1.StreamExecutionResponse]
 	signal         *connect.Client[v1.SignalExecutionRequest, v1.SignalExecutionResponse]
 	pushMessage    *connect.Client[v1.PushMessageRequest, v1.PushMessageResponse]
 	pause          *connect.Client[v1.PauseExecutionRequest, v1.PauseExecutionResponse]
@@ -461,6 +474,11 @@ func (c *executionServiceClient) Export(ctx context.Context, req *v1.ExportExecu
 // Watch calls pawl.api.v1.ExecutionService.Watch.
 func (c *executionServiceClient) Watch(ctx context.Context, req *v1.WatchExecutionRequest) (*connect.ServerStreamForClient[v1.WatchExecutionResponse], error) {
 	return c.watch.CallServerStream(ctx, connect.NewRequest(req))
+}
+
+// Stream calls pawl.api.v1.ExecutionService.Stream.
+func (c *executionServiceClient) Stream(ctx context.Context, req *v1.StreamExecutionRequest) (*connect.ServerStreamForClient[v1.StreamExecutionResponse], error) {
+	return c.stream.CallServerStream(ctx, connect.NewRequest(req))
 }
 
 // Signal calls pawl.api.v1.ExecutionService.Signal.
@@ -664,6 +682,10 @@ type ExecutionServiceHandler interface {
 	// client that reads too slowly receives a gap marker, followed by the current state. Tasks that
 	// are open at the end are canceled without individual changes. Errors: not_found.
 	Watch(context.Context, *v1.WatchExecutionRequest, *connect.ServerStream[v1.WatchExecutionResponse]) error
+	// Stream sends the chunks that the execution's tasks have appended after a cursor, and then each
+	// new chunk until the execution ends. After a broken connection, continue on any node with the
+	// cursor of the last chunk. Errors: not_found; malformed if the cursor is beyond the last chunk.
+	Stream(context.Context, *v1.StreamExecutionRequest, *connect.ServerStream[v1.StreamExecutionResponse]) error
 	// Signal ends the first open WAIT task of an execution or of its running sub-workflows. A function
 	// receives the signal by its name in ref, and keeps a signal that it does not wait for yet. Errors:
 	// nothing_waits; exhausted if a function already holds 1,000 unread signals or 4 MiB.
@@ -785,6 +807,12 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 		ExecutionServiceWatchProcedure,
 		svc.Watch,
 		connect.WithSchema(executionServiceMethods.ByName("Watch")),
+		connect.WithHandlerOptions(opts...),
+	)
+	executionServiceStreamHandler := connect.NewServerStreamHandlerSimple(
+		ExecutionServiceStreamProcedure,
+		svc.Stream,
+		connect.WithSchema(executionServiceMethods.ByName("Stream")),
 		connect.WithHandlerOptions(opts...),
 	)
 	executionServiceSignalHandler := connect.NewUnaryHandlerSimple(
@@ -925,6 +953,8 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 			executionServiceExportHandler.ServeHTTP(w, r)
 		case ExecutionServiceWatchProcedure:
 			executionServiceWatchHandler.ServeHTTP(w, r)
+		case ExecutionServiceStreamProcedure:
+			executionServiceStreamHandler.ServeHTTP(w, r)
 		case ExecutionServiceSignalProcedure:
 			executionServiceSignalHandler.ServeHTTP(w, r)
 		case ExecutionServicePushMessageProcedure:
@@ -1000,6 +1030,10 @@ func (UnimplementedExecutionServiceHandler) Export(context.Context, *v1.ExportEx
 
 func (UnimplementedExecutionServiceHandler) Watch(context.Context, *v1.WatchExecutionRequest, *connect.ServerStream[v1.WatchExecutionResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Watch is not implemented"))
+}
+
+func (UnimplementedExecutionServiceHandler) Stream(context.Context, *v1.StreamExecutionRequest, *connect.ServerStream[v1.StreamExecutionResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Stream is not implemented"))
 }
 
 func (UnimplementedExecutionServiceHandler) Signal(context.Context, *v1.SignalExecutionRequest) (*v1.SignalExecutionResponse, error) {

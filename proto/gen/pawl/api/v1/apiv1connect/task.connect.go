@@ -47,6 +47,9 @@ const (
 	TaskServiceUpdateProcedure = "/pawl.api.v1.TaskService/Update"
 	// TaskServiceExtendProcedure is the fully-qualified name of the TaskService's Extend RPC.
 	TaskServiceExtendProcedure = "/pawl.api.v1.TaskService/Extend"
+	// TaskServiceAppendChunksProcedure is the fully-qualified name of the TaskService's AppendChunks
+	// RPC.
+	TaskServiceAppendChunksProcedure = "/pawl.api.v1.TaskService/AppendChunks"
 	// TaskServicePollProcedure is the fully-qualified name of the TaskService's Poll RPC.
 	TaskServicePollProcedure = "/pawl.api.v1.TaskService/Poll"
 )
@@ -74,6 +77,10 @@ type TaskServiceClient interface {
 	Update(context.Context, *v1.UpdateTaskRequest) (*v1.UpdateTaskResponse, error)
 	// Extend renews a lease, which restarts the task's response timeout. Errors: stale_lease.
 	Extend(context.Context, *v1.ExtendTaskRequest) (*v1.ExtendTaskResponse, error)
+	// AppendChunks adds chunks to the stream of a leased task's execution. It does not renew the lease.
+	// Errors: stale_lease; conflict if number would leave a gap, or if some nodes do not support
+	// streams yet.
+	AppendChunks(context.Context, *v1.AppendChunksRequest) (*v1.AppendChunksResponse, error)
 	// Poll leases up to count tasks to a worker. It waits for the first task until the timeout, and
 	// returns no tasks if none became ready.
 	Poll(context.Context, *v1.PollTasksRequest) (*v1.PollTasksResponse, error)
@@ -135,6 +142,13 @@ func NewTaskServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(taskServiceMethods.ByName("Extend")),
 			connect.WithClientOptions(opts...),
 		),
+		appendChunks: connect.NewClient[v1.AppendChunksRequest, v1.AppendChunksResponse](
+			httpClient,
+			baseURL+TaskServiceAppendChunksProcedure,
+			connect.WithSchema(taskServiceMethods.ByName("AppendChunks")),
+			connect.WithIdempotency(connect.IdempotencyIdempotent),
+			connect.WithClientOptions(opts...),
+		),
 		poll: connect.NewClient[v1.PollTasksRequest, v1.PollTasksResponse](
 			httpClient,
 			baseURL+TaskServicePollProcedure,
@@ -146,14 +160,15 @@ func NewTaskServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 
 // taskServiceClient implements TaskServiceClient.
 type taskServiceClient struct {
-	get      *connect.Client[v1.GetTaskRequest, v1.GetTaskResponse]
-	list     *connect.Client[v1.ListTasksRequest, v1.ListTasksResponse]
-	logs     *connect.Client[v1.TaskLogsRequest, v1.TaskLogsResponse]
-	complete *connect.Client[v1.CompleteTaskRequest, v1.CompleteTaskResponse]
-	fail     *connect.Client[v1.FailTaskRequest, v1.FailTaskResponse]
-	update   *connect.Client[v1.UpdateTaskRequest, v1.UpdateTaskResponse]
-	extend   *connect.Client[v1.ExtendTaskRequest, v1.ExtendTaskResponse]
-	poll     *connect.Client[v1.PollTasksRequest, v1.PollTasksResponse]
+	get          *connect.Client[v1.GetTaskRequest, v1.GetTaskResponse]
+	list         *connect.Client[v1.ListTasksRequest, v1.ListTasksResponse]
+	logs         *connect.Client[v1.TaskLogsRequest, v1.TaskLogsResponse]
+	complete     *connect.Client[v1.CompleteTaskRequest, v1.CompleteTaskResponse]
+	fail         *connect.Client[v1.FailTaskRequest, v1.FailTaskResponse]
+	update       *connect.Client[v1.UpdateTaskRequest, v1.UpdateTaskResponse]
+	extend       *connect.Client[v1.ExtendTaskRequest, v1.ExtendTaskResponse]
+	appendChunks *connect.Client[v1.AppendChunksRequest, v1.AppendChunksResponse]
+	poll         *connect.Client[v1.PollTasksRequest, v1.PollTasksResponse]
 }
 
 // Get calls pawl.api.v1.TaskService.Get.
@@ -219,6 +234,15 @@ func (c *taskServiceClient) Extend(ctx context.Context, req *v1.ExtendTaskReques
 	return nil, err
 }
 
+// AppendChunks calls pawl.api.v1.TaskService.AppendChunks.
+func (c *taskServiceClient) AppendChunks(ctx context.Context, req *v1.AppendChunksRequest) (*v1.AppendChunksResponse, error) {
+	response, err := c.appendChunks.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // Poll calls pawl.api.v1.TaskService.Poll.
 func (c *taskServiceClient) Poll(ctx context.Context, req *v1.PollTasksRequest) (*v1.PollTasksResponse, error) {
 	response, err := c.poll.CallUnary(ctx, connect.NewRequest(req))
@@ -251,6 +275,10 @@ type TaskServiceHandler interface {
 	Update(context.Context, *v1.UpdateTaskRequest) (*v1.UpdateTaskResponse, error)
 	// Extend renews a lease, which restarts the task's response timeout. Errors: stale_lease.
 	Extend(context.Context, *v1.ExtendTaskRequest) (*v1.ExtendTaskResponse, error)
+	// AppendChunks adds chunks to the stream of a leased task's execution. It does not renew the lease.
+	// Errors: stale_lease; conflict if number would leave a gap, or if some nodes do not support
+	// streams yet.
+	AppendChunks(context.Context, *v1.AppendChunksRequest) (*v1.AppendChunksResponse, error)
 	// Poll leases up to count tasks to a worker. It waits for the first task until the timeout, and
 	// returns no tasks if none became ready.
 	Poll(context.Context, *v1.PollTasksRequest) (*v1.PollTasksResponse, error)
@@ -308,6 +336,13 @@ func NewTaskServiceHandler(svc TaskServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(taskServiceMethods.ByName("Extend")),
 		connect.WithHandlerOptions(opts...),
 	)
+	taskServiceAppendChunksHandler := connect.NewUnaryHandlerSimple(
+		TaskServiceAppendChunksProcedure,
+		svc.AppendChunks,
+		connect.WithSchema(taskServiceMethods.ByName("AppendChunks")),
+		connect.WithIdempotency(connect.IdempotencyIdempotent),
+		connect.WithHandlerOptions(opts...),
+	)
 	taskServicePollHandler := connect.NewUnaryHandlerSimple(
 		TaskServicePollProcedure,
 		svc.Poll,
@@ -330,6 +365,8 @@ func NewTaskServiceHandler(svc TaskServiceHandler, opts ...connect.HandlerOption
 			taskServiceUpdateHandler.ServeHTTP(w, r)
 		case TaskServiceExtendProcedure:
 			taskServiceExtendHandler.ServeHTTP(w, r)
+		case TaskServiceAppendChunksProcedure:
+			taskServiceAppendChunksHandler.ServeHTTP(w, r)
 		case TaskServicePollProcedure:
 			taskServicePollHandler.ServeHTTP(w, r)
 		default:
@@ -367,6 +404,10 @@ func (UnimplementedTaskServiceHandler) Update(context.Context, *v1.UpdateTaskReq
 
 func (UnimplementedTaskServiceHandler) Extend(context.Context, *v1.ExtendTaskRequest) (*v1.ExtendTaskResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.TaskService.Extend is not implemented"))
+}
+
+func (UnimplementedTaskServiceHandler) AppendChunks(context.Context, *v1.AppendChunksRequest) (*v1.AppendChunksResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.TaskService.AppendChunks is not implemented"))
 }
 
 func (UnimplementedTaskServiceHandler) Poll(context.Context, *v1.PollTasksRequest) (*v1.PollTasksResponse, error) {

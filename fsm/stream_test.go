@@ -1,0 +1,164 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+func chunksOf(values ...string) (list [][]byte) {
+	for _, v := range values {
+		list = append(list, []byte(v))
+	}
+	return list
+}
+
+// emitBody parses the story line "emit TASK number=N VALUE...".
+func emitBody(a args) Body {
+	t := a.task(a.word(1))
+	return &AppendChunks{Task: t, Lease: a.lease(t), Number: uint64(a.num("number")), Chunks: chunksOf(a.words[2:]...)}
+}
+
+// printStream answers the story line "stream EXECUTION after=N".
+func (s *story) printStream(v View, a args) {
+	for c := range v.Chunks(a.exec(a.word(1)), uint64(a.num("after"))) {
+		s.out.WriteString(s.alias(fmt.Sprintf("%d %s %s retry=%d first=%t %s\n", c.Cursor, c.Task, c.Ref, c.Retry, c.First, c.Data)))
+	}
+}
+
+// appendChunks returns new chunks, repeated chunks, or chunks after a gap. Some of them fill a page.
+func (c *chaos) appendChunks() Body {
+	t, l := c.held()
+	stored, _ := c.a.chunkCounts.Get(t)
+	b := &AppendChunks{Task: t, Lease: l, Number: 1 + c.r.Uint64N(stored+1)}
+	if c.r.IntN(8) == 0 {
+		b.Number = stored + 2
+	}
+	for range 1 + c.r.IntN(3) {
+		b.Chunks = append(b.Chunks, []byte(strconv.Quote(strings.Repeat("x", [...]int{1, 9, 40, fullPage}[c.r.IntN(4)]))))
+	}
+	return b
+}
+
+// fillStream appends n chunks of about a given size. Each chunk starts with its number.
+func (w *twin) fillStream(l Leased, n, size int) {
+	for i := 1; i <= n; i++ {
+		chunk := fmt.Sprintf(`[%d,"%s"]`, i, strings.Repeat("x", size))
+		w.must(&AppendChunks{Task: l.Task, Lease: l.Lease, Number: uint64(i), Chunks: chunksOf(chunk)})
+	}
+}
+
+func TestStreamKeepsItsNewestChunksThroughArchivingAndRestart(t *testing.T) {
+	const count, size = 72, 250 << 10
+	w, o := leavers(t)
+	w.blind = true
+	w.define(shipDefinition)
+	id := w.start("ship", `{}`)
+	l := w.mustPoll("a")
+	w.fillStream(l, count, size)
+	check := func(when string, v View) {
+		t.Helper()
+		got := slices.Collect(v.Chunks(id, 0))
+		if len(got) != MaxStreamBytes/size || got[len(got)-1].Cursor != count {
+			t.Fatalf("%s: got %d chunks, want the newest %d", when, len(got), MaxStreamBytes/size)
+		}
+		for _, c := range got {
+			if !strings.HasPrefix(string(c.Data), fmt.Sprintf("[%d,", c.Cursor)) {
+				t.Fatalf("%s: got %.10s at cursor %d", when, c.Data, c.Cursor)
+			}
+		}
+		if err := w.a.Verify(Full); err != nil {
+			t.Fatalf("%s: %v", when, err)
+		}
+	}
+	check("running", w.a.View())
+	w.complete(l, `{}`)
+	w.archiveAll()
+	if w.settle(); w.a.pages.Len() != 0 || o.kept[id] == nil {
+		t.Fatalf("got %d pages in State, want an archived execution", w.a.pages.Len())
+	}
+	archived, err := w.a.View().With(id, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	check("archived", archived)
+	w.recall(o.kept[id])
+	w.must(&RestartExecution{Exec: id})
+	w.settle()
+	check("restarted", w.a.View())
+	w.fillStream(w.mustPoll("a"), 1, 1)
+	if got := slices.Collect(w.a.View().Chunks(id, count)); len(got) != 1 || got[0].Cursor != count+1 || !got[0].First {
+		t.Errorf("got %+v after the restart, want one first chunk at cursor %d", got, count+1)
+	}
+
+	w.must(&DeleteExecution{Exec: id, Force: true})
+	if got := slices.Collect(w.a.View().Chunks(id, 0)); len(got) != 0 {
+		t.Errorf("got %d chunks of a deleted execution", len(got))
+	}
+	if w.settle(); w.a.pages.Len()+w.a.chunkCounts.Len() != 0 {
+		t.Errorf("got %d pages and %d counts after the deletion, want none", w.a.pages.Len(), w.a.chunkCounts.Len())
+	}
+}
+
+func TestStreamResumesAtEveryCursor(t *testing.T) {
+	const count = 40
+	w := newTwin(t)
+	w.define(shipDefinition)
+	var ids []ExecID
+	for range 3 { // the middle stream has neighbours in the table
+		ids = append(ids, w.start("ship", `{}`))
+		w.fillStream(w.mustPoll("a"), count, fullPage/7)
+	}
+	for _, v := range []View{w.a.View(), w.b.View()} {
+		for after := range uint64(count + 2) {
+			want := after + 1
+			for c := range v.Chunks(ids[1], after) {
+				if c.Cursor != want || c.Task.Exec != ids[1] || !strings.HasPrefix(string(c.Data), fmt.Sprintf("[%d,", want)) {
+					t.Fatalf("after %d: got %.10s at cursor %d, want chunk %d", after, c.Data, c.Cursor, want)
+				}
+				want++
+			}
+			if want <= count {
+				t.Fatalf("after %d: the chunks end before %d", after, want)
+			}
+		}
+	}
+}
+
+func TestIdleStreamPagesAreSpilled(t *testing.T) {
+	const count, size = 200, 2 << 10
+	w := newTwin(t)
+	w.blind = true
+	w.define(shipDefinition)
+	id := w.start("ship", `{}`)
+	w.fillStream(w.mustPoll("a"), count, size)
+	spilled := 0
+	w.a.packBy(store.Packing{Inline: packing.Inline, Page: packing.Page})
+	w.a.packAll(func(b []byte) store.Spilled { spilled += len(b); return aside(b) })
+	if inMemory := count*size - spilled; inMemory > packing.Page {
+		t.Errorf("got %d bytes in memory, want at most %d", inMemory, packing.Page)
+	}
+	if got := len(slices.Collect(w.a.View().Chunks(id, 0))); got != count {
+		t.Errorf("got %d chunks, want %d", got, count)
+	}
+}
+
+func TestAppendChunksChecksItsInput(t *testing.T) {
+	half := strconv.Quote(strings.Repeat("x", MaxAppendBytes/2))
+	for want, c := range map[string]AppendChunks{
+		"number: must be at least 1": {Lease: 1, Chunks: chunksOf("1")},
+		"chunks: needs 1 to 4096":    {Lease: 1, Number: 1},
+		"entry 1 is not valid JSON":  {Lease: 1, Number: 1, Chunks: chunksOf("1", "")},
+		"262144 bytes in total":      {Lease: 1, Number: 1, Chunks: chunksOf(half, half)},
+		"lease: must not be 0":       {Number: 1, Chunks: chunksOf("1")},
+	} {
+		c.Task = TaskID{Exec: ExecID{Hi: 1 << 16}, Serial: 1}
+		if err := Validate(&Command{Body: &c}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	}
+}
