@@ -43,6 +43,7 @@ type Client struct {
 
 	definitions  apiv1connect.DefinitionServiceClient
 	executions   apiv1connect.ExecutionServiceClient
+	functions    apiv1connect.FunctionServiceClient
 	tasks        apiv1connect.TaskServiceClient
 	workers      apiv1connect.WorkerServiceClient
 	queues       apiv1connect.QueueServiceClient
@@ -189,6 +190,7 @@ func (c *Client) connect() {
 	)
 	c.definitions = apiv1connect.NewDefinitionServiceClient(via, base, opts)
 	c.executions = apiv1connect.NewExecutionServiceClient(via, base, opts)
+	c.functions = apiv1connect.NewFunctionServiceClient(via, base, opts)
 	c.tasks = apiv1connect.NewTaskServiceClient(via, base, opts)
 	c.workers = apiv1connect.NewWorkerServiceClient(via, base, opts)
 	c.queues = apiv1connect.NewQueueServiceClient(via, base, opts)
@@ -222,6 +224,9 @@ func (c *Client) Definitions() apiv1connect.DefinitionServiceClient { return c.d
 
 // Executions returns the raw ExecutionService client; see Definitions.
 func (c *Client) Executions() apiv1connect.ExecutionServiceClient { return c.executions }
+
+// Functions returns the raw FunctionService client; see Definitions.
+func (c *Client) Functions() apiv1connect.FunctionServiceClient { return c.functions }
 
 // Tasks returns the raw TaskService client; see Definitions.
 func (c *Client) Tasks() apiv1connect.TaskServiceClient { return c.tasks }

@@ -1,5 +1,6 @@
 // Package pawl is the Go SDK for Pawl. It starts executions, waits for their results, and runs
-// workers for their tasks.
+// workers for their tasks. A workflow is either a JSON definition or a durable function: see
+// NewFunction, NewStep and Serve.
 //
 // The public Go API consists of this package, sdk/sdktest and the generated packages below
 // proto/gen. All other packages of the module are internal to the server and may change in any

@@ -47,6 +47,7 @@ const (
 	codeMalformed    = "malformed"     // does not fit into a message
 	codeWrongCluster = "wrong_cluster" // nodes use it too
 	codeTLS          = "tls"           // the handshake failed
+	codeNoStreams    = "no_streams"    // functions cannot run over the polling fallback
 )
 
 // Error codes of the cluster that change how the client retries.

@@ -47,7 +47,8 @@ type Execution[Out any] struct {
 	// Existing reports that Start returned an existing execution with the same idempotency key.
 	Existing bool
 
-	client *Client
+	client  *Client
+	wrapped bool // a function or a job, whose payloads may be any JSON value
 }
 
 // ExecutionError describes an execution that ended without completing.
@@ -120,12 +121,15 @@ func (d Definition[In, Out]) Start(ctx context.Context, c *Client, in In, opts .
 	if err != nil {
 		return nil, fmt.Errorf("start %s: input: %w", d.Name, err)
 	}
-	req := startRequest(d.Name, d.Version, input, opts)
+	return startExecution[Out](ctx, c, startRequest(d.Name, d.Version, input, opts), false)
+}
+
+func startExecution[Out any](ctx context.Context, c *Client, req *apiv1.StartExecutionRequest, wrapped bool) (*Execution[Out], error) {
 	resp, err := c.executions.Start(ctx, req)
 	if err != nil {
-		return nil, fmt.Errorf("start %s: %w", d.Name, err)
+		return nil, fmt.Errorf("start %s: %w", req.Name, err)
 	}
-	return &Execution[Out]{ID: resp.ExecutionId, At: Position(resp.Position), Existing: resp.Existing, client: c}, nil
+	return &Execution[Out]{ID: resp.ExecutionId, At: Position(resp.Position), Existing: resp.Existing, client: c, wrapped: wrapped}, nil
 }
 
 func startRequest(name string, version int, input string, opts []StartOption) *apiv1.StartExecutionRequest {
@@ -153,7 +157,12 @@ func (e *Execution[Out]) Wait(ctx context.Context) (Out, error) {
 	if x.Status != apiv1.Execution_COMPLETED {
 		return out, &ExecutionError{Execution: e.ID, Status: Status(x.Status.String()), Task: x.FailedTaskId, Reason: x.Reason}
 	}
-	if err := fit(x.Output, &out); err != nil {
+	if e.wrapped {
+		err = decodeValue(x.Output, &out)
+	} else {
+		err = fit(x.Output, &out)
+	}
+	if err != nil {
 		return out, fmt.Errorf("output of execution %s: %w", e.ID, err)
 	}
 	return out, nil
@@ -211,8 +220,16 @@ func (e *Execution[Out]) until(ctx context.Context, refs []string) (*apiv1.WaitE
 // running sub-workflows. An empty ref matches any WAIT. Prefer to set ref, because a duplicate
 // signal without it also ends the next WAIT. payload becomes the task's output; nil means {}.
 // Signal returns ErrConflict if no such task is waiting.
-func (e *Execution[Out]) Signal(ctx context.Context, ref string, payload any) error {
-	output, err := object(payload)
+//
+// For a function, ref is the signal's name, and the execution keeps a signal that it does not wait for
+// yet. If the handle comes from a Function, payload may be any value that encodes as JSON.
+func (e *Execution[Out]) Signal(ctx context.Context, ref string, payload any) (err error) {
+	var output string
+	if e.wrapped && payload != nil {
+		output, err = encodeValue(payload, true)
+	} else {
+		output, err = object(payload)
+	}
 	if err == nil {
 		_, err = e.client.executions.Signal(ctx, &apiv1.SignalExecutionRequest{ExecutionId: e.ID, Ref: ref, Output: output})
 	}
@@ -220,6 +237,15 @@ func (e *Execution[Out]) Signal(ctx context.Context, ref string, payload any) er
 		return fmt.Errorf("signal execution %s: %w", e.ID, err)
 	}
 	return nil
+}
+
+// State decodes the execution's variables, which a function writes with SetState, into a pointer.
+func (e *Execution[Out]) State(ctx context.Context, into any) error {
+	resp, err := e.client.executions.Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: e.ID})
+	if err == nil {
+		err = fit(resp.Execution.GetVariables(), into)
+	}
+	return e.did("read the state of", err)
 }
 
 // Message sends a JSON object to the execution's PULL_WORKFLOW_MESSAGES tasks, and returns the

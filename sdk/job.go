@@ -4,31 +4,32 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/debug"
-	"strings"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/replay"
 )
 
-// maxStack bounds what is told of the stack of a panic: the cluster keeps 500 bytes
-// of a reason.
-const maxStack = 400
+var errGoexit = errors.New("handler exited its goroutine without returning")
 
 // job is one leased task in the hands of the worker.
 type job struct {
 	task    *apiv1.LeasedTask
 	handler *handler
+	ctx     context.Context // of the handler, which may start later
 	cancel  context.CancelCauseFunc
+	caller  *functionRun // set for a local step
 
 	// Guarded by the mutex of the lane.
-	extending bool // a renewal is unanswered
-	timer     *time.Timer
+	extending bool         // a renewal is unanswered
+	due       time.Time    // of the next renewal
+	run       *functionRun // set when a function has started
+	dropped   bool         // a local step whose call was dropped
 }
 
 // renewal is how often the lease is renewed; 0: it needs none.
 func (j *job) renewal() time.Duration {
-	return time.Duration(j.task.ResponseMillis) * time.Millisecond / 2
+	return time.Duration(j.task.ResponseMillis) * time.Millisecond / 3
 }
 
 // execute runs the handler and gives what to report, nil for nothing.
@@ -50,44 +51,23 @@ func (j *job) execute(ctx context.Context) *apiv1.Report {
 		r.What = handBack(0)
 	default:
 		var terminal *terminalError
-		r.What = failed(err, errors.As(err, &terminal))
+		fail := failed(err, errors.As(err, &terminal))
+		if described, ok := errors.AsType[*describedError](err); ok {
+			fail.Fail.Output = described.output
+		}
+		r.What = fail
 	}
 	return r
 }
 
 // guarded runs the handler and turns a panic into an error.
 func (j *job) guarded(ctx context.Context) (output string, err error) {
-	returned := false
 	defer func() {
-		if returned {
-			return
-		}
 		if v := recover(); v != nil {
-			err = fmt.Errorf("panic: %v\n%s", v, panicSite())
-			return
+			err = fmt.Errorf("panic: %v\n%s", v, replay.PanicSite())
 		}
-		err = errors.New("handler exited its goroutine without returning")
 	}()
-	output, err = j.handler.run(ctx, j.task)
-	returned = true
-	return output, err
-}
-
-// panicSite gives the top of the stack of a goroutine that panics, without the frames of the
-// recovery, which would take all the room.
-func panicSite() string {
-	stack := string(debug.Stack())
-	if _, below, ok := strings.Cut(stack, "\npanic("); ok {
-		lines := strings.SplitN(below, "\n", 3) // a frame has two
-		stack = lines[len(lines)-1]
-	}
-	if len(stack) > maxStack {
-		stack = stack[:maxStack]
-		if end := strings.LastIndexByte(stack, '\n'); end > 0 {
-			stack = stack[:end]
-		}
-	}
-	return stack
+	return j.handler.run(ctx, j.task)
 }
 
 func failed(err error, terminal bool) *apiv1.Report_Fail {
@@ -109,6 +89,28 @@ type report struct {
 	queued bool // to be sent on this stream
 	sent   bool // unanswered on this stream
 	pause  backoff
+
+	firstSent, lastSent time.Time
+}
+
+// isRequest reports whether a functionRun waits for the response.
+func (r *report) isRequest() bool { return r.body.GetAdvance() != nil || r.body.GetRead() != nil }
+
+// endsDispatch reports whether it ends the lease of a task that came from a queue.
+func (r *report) endsDispatch() bool { return r.job.caller == nil && !r.extends() && !r.isRequest() }
+
+// payloadBytes returns the size of the report, without small fields.
+func (r *report) payloadBytes() int {
+	a := r.body.GetAdvance()
+	size := len(r.body.GetComplete().GetOutput()) + len(r.body.GetFail().GetOutput()) + len(a.GetDone().GetOutput()) +
+		len(a.GetReturn().GetOutput()) + len(a.GetFail().GetOutput()) + len(a.GetContinue().GetInput())
+	for _, call := range a.GetCalls() {
+		size += len(call.Input) + len(call.Ref) + len(call.Name)
+	}
+	for _, ref := range a.GetDrops() {
+		size += len(ref)
+	}
+	return size
 }
 
 // extends reports whether it only renews a lease.

@@ -2,6 +2,7 @@ package pawl
 
 import (
 	"cmp"
+	"container/list"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -18,9 +19,9 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// maxLeases bounds the leases of a lane: of tasks that run, that are done but not
-// answered, and that may still come. All have to fit into a hello, since a node gives
-// back what is missing there.
+// maxLeases limits the dispatched tasks of a lane: those that it holds, those whose verdict is
+// unanswered, and those that it has granted credit for. All must fit into a hello, because a node
+// revokes the leases that are missing there. Local steps do not count, because a node never revokes them.
 const maxLeases = maxBatch
 
 // creditPart says which room is worth a message of its own: more than this part of what the node may
@@ -40,14 +41,22 @@ type lane struct {
 	wake chan struct{} // there is something to send, or nothing is left to do
 
 	mu       sync.Mutex
-	jobs     map[*job]struct{}  // handlers that run
+	jobs     map[*job]struct{}  // leases that the lane renews
 	reports  map[uint64]*report // unanswered
-	verdicts int                // those of them that end a lease
+	verdicts int                // those of them that end the lease of a dispatched task
 	queue    []*report          // to send on this stream
 	last     uint64             // call number
 	streams  uint64             // begun so far
 	open     int                // room that the node may still use on this stream
 	leaving  bool               // takes nothing new
+
+	busy    int                     // slots in use, at most concurrency
+	backlog []*job                  // jobs that wait for a slot
+	locals  int                     // jobs that are local steps
+	runs    map[string]*functionRun // by task id
+	waiting list.List               // the runs that wait without a local step, oldest first
+	renewer *time.Timer
+	renewAt time.Time // zero if renewer is not running
 }
 
 func newLane(w *Worker, concurrency int) *lane {
@@ -56,6 +65,7 @@ func newLane(w *Worker, concurrency int) *lane {
 		name:   w.options.name + "/" + rand.Text()[:8],
 		worker: w, concurrency: concurrency, handlers: make(map[string]*handler),
 		wake: make(chan struct{}, 1), jobs: make(map[*job]struct{}), reports: make(map[uint64]*report),
+		runs: make(map[string]*functionRun),
 	}
 }
 
@@ -73,6 +83,10 @@ func (l *lane) add(h *handler, domain string) {
 func (l *lane) run(ctx context.Context) error {
 	err := l.keep(ctx)
 	l.leave()
+	if l.worker.killed.Load() {
+		l.cancelJobs(ErrLeaseLost)
+		return ErrAbandon
+	}
 	if errors.Is(err, ErrWrongCluster) || isDenial(err) { // nobody can accept the results
 		l.cancelJobs(ErrLeaseLost)
 		refusal := *fault(err)
@@ -83,11 +97,19 @@ func (l *lane) run(ctx context.Context) error {
 	return cmp.Or(err, drainErr)
 }
 
-// leave gives back what comes from now on.
+// leave returns the backlog and all tasks that arrive from now on, and evicts the functions.
 func (l *lane) leave() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.leaving = true
+	for _, j := range l.backlog {
+		delete(l.jobs, j)
+		l.returnLocked(j)
+	}
+	l.backlog = nil
+	for _, r := range l.runs {
+		l.evictLocked(r)
+	}
 }
 
 // drain lets handlers finish and waits until their reports are answered.
@@ -157,7 +179,7 @@ func refused(err error) bool {
 	}
 	switch e.Code {
 	case "malformed", codeWrongCluster, connect.CodeUnimplemented.String(), connect.CodeInvalidArgument.String(),
-		codeUnauthenticated, codePermissionDenied, codeTLSRequired:
+		codeUnauthenticated, codePermissionDenied, codeTLSRequired, codeNoStreams:
 		return true
 	}
 	return false
@@ -171,6 +193,12 @@ func (l *lane) serve(ctx context.Context) error {
 	}
 	alive, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
+	for _, h := range l.handlers {
+		if h.function != nil {
+			alive = context.WithValue(alive, needsStreamKey{}, true)
+			break
+		}
+	}
 	conn, err := l.worker.client.workers.Work(alive)
 	if err != nil {
 		return err
@@ -196,7 +224,11 @@ func (l *lane) hello() *apiv1.WorkRequest {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.streams++
-	h := &apiv1.Hello{Worker: l.name, Stream: l.streams, Queues: l.queues, ReturnOthers: true}
+	h := &apiv1.Hello{
+		Worker: l.name, Stream: l.streams, Queues: l.queues, ReturnOthers: true,
+		LeaseMillis: l.worker.options.lease.Milliseconds(), LeaseOverrides: l.worker.options.leaseOverrides,
+	}
+	l.markStaleLocked()
 	l.queue = l.queue[:0]
 	holders := make([]*job, 0, len(l.jobs)+l.verdicts)
 	for _, r := range l.reports {
@@ -207,12 +239,18 @@ func (l *lane) hello() *apiv1.WorkRequest {
 		}
 		r.queued = true
 		l.queue = append(l.queue, r)
-		holders = append(holders, r.job)
+		if r.endsDispatch() {
+			holders = append(holders, r.job)
+		}
 	}
 	slices.SortFunc(l.queue, func(a, b *report) int { return cmp.Compare(a.call, b.call) })
 	holders = slices.AppendSeq(holders, maps.Keys(l.jobs))
 	for _, j := range holders {
 		r := l.renewLocked(j)
+		if j.caller != nil { // It may not fit into the hello.
+			l.queueLocked(r)
+			continue
+		}
 		r.sent = true
 		h.Held = append(h.Held, &apiv1.HeldLease{Call: r.call, TaskId: j.task.TaskId, Lease: j.task.Lease})
 	}
@@ -227,7 +265,8 @@ func (l *lane) roomLocked() int {
 	if l.leaving {
 		return 0
 	}
-	return max(min(l.concurrency, maxLeases-l.verdicts)-len(l.jobs)-l.open, 0)
+	dispatched := len(l.jobs) - l.locals + l.verdicts
+	return max(min(l.concurrency-l.busy-len(l.backlog), maxLeases-dispatched)-l.open, 0)
 }
 
 // creditLocked announces that room.
@@ -237,21 +276,13 @@ func (l *lane) creditLocked() int32 {
 	return int32(n) //nolint:gosec // at most maxConcurrency
 }
 
-// renewLocked makes the report that renews the lease of j.
-func (l *lane) renewLocked(j *job) *report {
-	j.extending = true
-	return l.reportLocked(j, &apiv1.Report{
-		TaskId: j.task.TaskId, Lease: j.task.Lease, What: &apiv1.Report_Extend{Extend: &apiv1.ExtendReport{}},
-	})
-}
-
 // reportLocked numbers a report. It is not queued yet.
 func (l *lane) reportLocked(j *job, body *apiv1.Report) *report {
 	l.last++
 	body.Call = l.last
 	r := &report{call: l.last, job: j, body: body, pause: backoff{first: reconnectFirst, most: pauseMost}}
 	l.reports[r.call] = r
-	if !r.extends() {
+	if r.endsDispatch() {
 		l.verdicts++
 	}
 	return r
@@ -259,7 +290,7 @@ func (l *lane) reportLocked(j *job, body *apiv1.Report) *report {
 
 func (l *lane) dropLocked(r *report) {
 	delete(l.reports, r.call)
-	if !r.extends() {
+	if r.endsDispatch() {
 		l.verdicts--
 	}
 }
@@ -277,78 +308,25 @@ func (l *lane) queueLocked(r *report) {
 func (l *lane) next() *apiv1.WorkRequest {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.queue) == 0 && l.roomLocked()*creditPart <= l.open {
+	if len(l.queue) == 0 && l.roomLocked()*creditPart <= l.open || l.worker.killed.Load() {
 		return nil
 	}
 	msg := &apiv1.WorkRequest{Credit: l.creditLocked()}
-	size, n := 0, 0
+	size, n, now := 0, 0, time.Now()
 	for _, r := range l.queue {
 		if n == maxBatch || size > batchBytes {
 			break
 		}
 		n++
-		r.queued, r.sent = false, true
-		size += len(r.body.GetComplete().GetOutput())
+		r.queued, r.sent, r.lastSent = false, true, now
+		if r.firstSent.IsZero() {
+			r.firstSent = now
+		}
+		size += r.payloadBytes()
 		msg.Reports = append(msg.Reports, r.body)
 	}
 	l.queue = slices.Delete(l.queue, 0, n)
 	return msg
-}
-
-// begin runs the handler of a task that came, or gives the task back.
-func (l *lane) begin(t *apiv1.LeasedTask) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.open = max(l.open-1, 0)
-	j := &job{task: t, handler: l.handlers[t.Type]}
-	if l.leaving || j.handler == nil {
-		j.cancel = func(error) {}
-		l.queueLocked(l.reportLocked(j, &apiv1.Report{
-			TaskId: t.TaskId, Lease: t.Lease, What: &apiv1.Report_Return{Return: &apiv1.ReturnReport{}},
-		}))
-		return
-	}
-	ctx, cancel := context.WithCancelCause(context.Background())
-	j.cancel = cancel
-	l.jobs[j] = struct{}{}
-	if every := j.renewal(); every > 0 {
-		j.timer = time.AfterFunc(every, func() { l.renew(j) })
-	}
-	go func() {
-		body := j.execute(ctx)
-		if f := body.GetFail(); f != nil {
-			j.handler.log.failed(t, f)
-		}
-		l.finish(j, body)
-		cancel(nil)
-	}()
-}
-
-// renew asks for more time for a job that still runs.
-func (l *lane) renew(j *job) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if _, running := l.jobs[j]; !running {
-		return
-	}
-	j.timer.Reset(j.renewal())
-	if !j.extending {
-		l.queueLocked(l.renewLocked(j))
-	}
-}
-
-// finish reports what became of a job.
-func (l *lane) finish(j *job, body *apiv1.Report) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.jobs, j)
-	if j.timer != nil {
-		j.timer.Stop()
-	}
-	if body != nil {
-		l.queueLocked(l.reportLocked(j, body))
-	}
-	token(l.wake) // there is room, or nothing is left to do
 }
 
 // answered takes the answer to a report, and gives what to tell the hook.
@@ -359,24 +337,21 @@ func (l *lane) answered(res *apiv1.ReportResult) (c Completion, tell bool) {
 	if r == nil {
 		return Completion{}, false
 	}
-	outcome := Acknowledged
-	if res.Error != nil {
-		e := fromDetail(res.Error, nil)
-		switch {
-		case errors.Is(e, ErrLeaseLost), errors.Is(e, ErrNotFound):
-			outcome = Stale
-		case e.passes(), !e.Definite, e.Code == codeUnauthenticated: // The next stream may have a new token.
-			l.laterLocked(r, e.RetryAfter)
-			return Completion{}, false
-		default:
-			outcome = Refused
-		}
+	outcome := outcomeOf(res.Error)
+	if outcome == "" || r.isRequest() && (res.Error.GetCode() == "busy" || r.leasesTooOld(res)) {
+		l.laterLocked(r, time.Duration(res.Error.GetRetryAfterMillis())*time.Millisecond)
+		return Completion{}, false
 	}
 	l.dropLocked(r)
+	if r.isRequest() {
+		r.job.run.inbox.answer = res
+		token(r.job.run.wake)
+		return Completion{}, false
+	}
 	if r.extends() {
 		r.job.extending = false
 		if outcome == Stale {
-			r.job.cancel(ErrLeaseLost)
+			l.loseLocked(r.job)
 		}
 		return Completion{}, false
 	}
@@ -388,6 +363,20 @@ func (l *lane) answered(res *apiv1.ReportResult) (c Completion, tell bool) {
 		}))
 	}
 	return r.completion(outcome, res.Position), true
+}
+
+// outcomeOf classifies the response to a report. It returns "" if the report must be sent again.
+func outcomeOf(refusal *apiv1.ErrorDetail) Outcome {
+	if refusal == nil {
+		return Acknowledged
+	}
+	switch e := fromDetail(refusal, nil); {
+	case errors.Is(e, ErrLeaseLost), errors.Is(e, ErrNotFound):
+		return Stale
+	case e.passes(), !e.Definite, e.Code == codeUnauthenticated: // The next stream may have a new token.
+		return ""
+	}
+	return Refused
 }
 
 // tell passes the answer to a report on: to the hook, and to the log when work was in vain.
@@ -468,6 +457,9 @@ func (s *workStream) receive() error {
 			if c, tell := l.answered(res); tell {
 				l.tell(c, res.Error)
 			}
+		}
+		if len(msg.Journals) > 0 || msg.JournalsDropped {
+			l.receiveJournals(msg.Journals, msg.JournalsDropped)
 		}
 		for _, t := range msg.Tasks {
 			l.begin(t)

@@ -37,9 +37,16 @@ type unaryStream struct {
 	calls     sync.WaitGroup
 }
 
+// needsStreamKey marks the context of a worker's stream that polling cannot replace.
+type needsStreamKey struct{}
+
 func (c *Client) newUnaryStream(ctx context.Context, spec connect.Spec) *unaryStream {
 	s := &unaryStream{spec: spec, slots: make(chan struct{}, maxUnaryCalls), responses: make(chan proto.Message), closing: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancelCause(ctx)
+	if ctx.Value(needsStreamKey{}) != nil {
+		s.cancel(&Error{Code: codeNoStreams, Definite: true, Message: "durable functions need a bidirectional HTTP/2 stream, but the path to the " +
+			"node supports only HTTP/1.1 polling; connect to the nodes directly, or enable HTTP/2 on both sides of the proxy"})
+	}
 	if spec.Procedure == apiv1connect.WorkerServiceWorkProcedure {
 		s.handle = (&pollingWorker{stream: s, tasks: c.tasks, wake: make(chan struct{}, 1)}).handle
 	} else {

@@ -30,6 +30,7 @@ const (
 	UpgradeVerb         = Verb(apiv1.BulkExecutionsRequest_UPGRADE)
 	DeleteVerb          = Verb(apiv1.BulkExecutionsRequest_DELETE)
 	TerminateDeleteVerb = Verb(apiv1.BulkExecutionsRequest_TERMINATE_DELETE)
+	CancelVerb          = Verb(apiv1.BulkExecutionsRequest_CANCEL)
 )
 
 // verbOptions is what options say, for one execution or for many.
@@ -54,6 +55,7 @@ var verbOwn = map[Verb][]string{
 	JumpVerb:            {"WithInput"},
 	TerminateVerb:       {"WithReason", "WithFailureWorkflow"},
 	TerminateDeleteVerb: {"WithReason", "WithFailureWorkflow"},
+	CancelVerb:          {"WithReason"},
 	SetVariablesVerb:    {"WithAppend"},
 	UpgradeVerb:         {"WithVersion", "WithInput", "WithOutput"},
 	DeleteVerb:          {"WithForce"},
@@ -64,7 +66,7 @@ var bulkOwn = map[Verb][]string{
 	SkipVerb: {"WithRef"}, JumpVerb: {"WithRef"}, SetVariablesVerb: {"WithInput"},
 }
 
-// WithReason sets the reason for a termination.
+// WithReason sets the reason for a termination or a cancellation.
 func WithReason(text string) VerbOption {
 	return option("WithReason", func(o *verbOptions) { o.Reason = text })
 }
@@ -228,6 +230,17 @@ func (e *Execution[Out]) Terminate(ctx context.Context, reason string, opts ...V
 		})
 	}
 	return e.did("terminate", err)
+}
+
+// Cancel asks a function to stop. Its waiting calls fail with ErrCanceled, and steps that are running may
+// finish. If the function returns that error, its compensations run and the execution ends as Terminated.
+// Cancel does not wait for that. It terminates a JSON workflow, and starts its failure workflow.
+func (e *Execution[Out]) Cancel(ctx context.Context, reason string) error {
+	results, err := e.client.Bulk(ctx, CancelVerb, []string{e.ID}, WithReason(reason))
+	if err == nil {
+		err = results[0].Err
+	}
+	return e.did("cancel", err)
 }
 
 // Pause stops the execution from scheduling new tasks. Tasks in progress may finish.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -32,17 +33,24 @@ const (
 	maxQueues = 256
 	// maxOutput bounds an output, as the cluster does.
 	maxOutput = 10 << 20
+	// defaultLeaseTime is the time after which the tasks of a dead worker are retried. The cluster accepts
+	// times from minLeaseTime to maxLeaseTime.
+	defaultLeaseTime = 15 * time.Second
+	minLeaseTime     = time.Second
+	maxLeaseTime     = time.Hour
 )
 
-// Worker runs task handlers. Create it with NewWorker, register handlers with Handle, and then
-// call Run once.
+// Worker runs task handlers, steps and functions. Create it with NewWorker, call Handle or Add, and
+// then call Run once.
 type Worker struct {
 	client  *Client
 	options workerOptions
+	killed  atomic.Bool
 
 	mu       sync.Mutex
 	handlers map[string]*handler
 	running  bool
+	stop     context.CancelFunc // ends Run
 }
 
 type workerOptions struct {
@@ -51,6 +59,14 @@ type workerOptions struct {
 	concurrency int
 	drain       time.Duration
 	hook        func(Completion)
+
+	lease          time.Duration
+	leaseOverrides bool
+
+	eager       bool
+	keep        *time.Duration // nil: it depends on the replay
+	replayCheck func(execution, difference string)
+	stepHook    func(Attempt, error)
 }
 
 // handler is one task type with what runs it.
@@ -61,6 +77,8 @@ type handler struct {
 	client      *Client
 	// run gives the output of a task as a JSON object.
 	run func(ctx context.Context, t *apiv1.LeasedTask) (string, error)
+	// function is set instead of run for the queue of a function.
+	function *functionCode
 }
 
 // WorkerOption configures a Worker.
@@ -101,6 +119,17 @@ func WithDomain(domain string) WorkerOption {
 // cancels their contexts. The default is 10 seconds.
 func WithDrainTimeout(d time.Duration) WorkerOption {
 	return workerOption(func(o *workerOptions) { o.drain = d })
+}
+
+// WithLeaseTime sets how soon the cluster retries the tasks of this worker if the worker dies, from one
+// second to one hour. It applies to all task types, but never lengthens their response timeout. 0 leaves
+// the response timeouts as they are. The default is 15 seconds, and applies only to task types that do
+// not set responseTimeoutSeconds.
+func WithLeaseTime(d time.Duration) WorkerOption {
+	if d = max(d, 0); d > 0 {
+		d = min(max(d, minLeaseTime), maxLeaseTime)
+	}
+	return workerOption(func(o *workerOptions) { o.lease, o.leaseOverrides = d, d > 0 })
 }
 
 // WithCompletionHook calls f once for each report that gets a final response from the cluster. f
@@ -159,6 +188,9 @@ type Task[In any] struct {
 	// effects, and reject writes that have a smaller one.
 	Lease uint64
 	Input In
+	// IdempotencyKey is the same for all attempts of this step, and different for every other step.
+	// Pass it to services that deduplicate requests. It is empty until all nodes support it.
+	IdempotencyKey string
 }
 
 // NewWorker returns a worker without handlers.
@@ -170,6 +202,7 @@ func NewWorker(c *Client, opts ...WorkerOption) *Worker {
 	w := &Worker{client: c, handlers: make(map[string]*handler)}
 	w.options = workerOptions{
 		name: fmt.Sprintf("%s/%d", host, os.Getpid()), concurrency: defaultConcurrency, drain: defaultDrainTime,
+		lease: defaultLeaseTime,
 	}
 	for _, opt := range opts {
 		opt.applyWorker(&w.options)
@@ -190,6 +223,7 @@ func Handle[In, Out any](w *Worker, name string, f func(context.Context, *Task[I
 		t := &Task[In]{
 			ID: l.TaskId, Execution: l.ExecutionId, Name: l.Type, Ref: l.Ref, Definition: l.Definition,
 			Attempt: int(l.Retry) + 1, Iteration: int(l.Iteration), Correlation: l.Correlation, Lease: l.Lease,
+			IdempotencyKey: l.IdempotencyKey,
 		}
 		if err := fit(l.Input, &t.Input); err != nil {
 			return "", Terminal(fmt.Errorf("input: %w", err))
@@ -214,7 +248,7 @@ func (w *Worker) add(h *handler) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.running {
-		panic("pawl: Handle after Run")
+		panic("pawl: Handle or Add after Run")
 	}
 	if w.handlers[h.name] != nil {
 		panic("pawl: two handlers for task type " + h.name)
@@ -227,7 +261,8 @@ func (w *Worker) add(h *handler) {
 // Run receives tasks and runs their handlers until ctx ends. It then shuts down gracefully: it
 // stops accepting tasks, returns those that have not started, waits for running handlers up to the
 // drain timeout, and reports their results. If a handler returns an error because the drain
-// timeout canceled it, its task returns to the queue for another worker.
+// timeout canceled it, its task returns to the queue for another worker. Functions are suspended or
+// returned to their queue.
 //
 // Run returns nil after a graceful shutdown. It returns an error if the cluster rejects the
 // worker, if the client's addresses now lead to another cluster (ErrWrongCluster), or if handlers
@@ -245,6 +280,15 @@ func (w *Worker) Run(ctx context.Context) error {
 	w.client.log.Info("worker started", "types", slices.Sorted(maps.Keys(w.handlers)), "domain", w.options.domain, "worker", w.options.name)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	w.mu.Lock()
+	w.stop = cancel
+	w.mu.Unlock()
+	if w.killed.Load() {
+		cancel()
+	}
+	if err := w.registerFunctions(ctx); err != nil {
+		return fmt.Errorf("run worker: %w", err)
+	}
 	errs := make([]error, len(lanes))
 	var all sync.WaitGroup
 	for i, l := range lanes {

@@ -327,8 +327,8 @@ func TestLeasesAreRenewedUntilLost(t *testing.T) {
 		b.hand(leasedTask("t1", "slow", `{}`)) // has 2 s
 		for pass(time.Second / 4); len(b.completions()) == 0; pass(time.Second / 4) {
 		}
-		if d := time.Since(began); d < 4*time.Second || d > 5*time.Second {
-			t.Errorf("lost after %v, want 4 renewals of a second", d)
+		if d := time.Since(began); d < 2500*time.Millisecond || d > 3*time.Second {
+			t.Errorf("lost after %v, want 4 renewals, each after a third of the lease", d)
 		}
 		if !errors.Is(cause, ErrLeaseLost) {
 			t.Errorf("cause: got %v", cause)

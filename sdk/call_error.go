@@ -1,0 +1,174 @@
+package pawl
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"reflect"
+	"unicode"
+	"unicode/utf8"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// maxErrorData limits the data of an error, because every failed attempt stores it.
+const maxErrorData = 64 << 10
+
+// Errors of the calls in a function. Test for them with errors.Is.
+var (
+	// ErrStepFailed matches a *CallError of a step, task or child that has no attempt left.
+	ErrStepFailed = errors.New("step failed")
+	// ErrTimedOut matches a *CallError of a signal wait that timed out. If the last attempt of another
+	// call timed out, its error matches both ErrTimedOut and ErrStepFailed.
+	ErrTimedOut = errors.New("timed out")
+	// ErrCanceled matches a *CallError of a call that the cancellation of the execution interrupted.
+	ErrCanceled = errors.New("canceled")
+	// ErrDropped is the error of a Future after its Cancel.
+	ErrDropped = errors.New("the future was canceled")
+)
+
+// CallError is the recorded failure of a call. It is the same in the first run and in every replay,
+// and does not wrap the step's original error. A function that returns it, wrapped or not, runs its
+// compensations and ends.
+type CallError struct {
+	// Ref is the reference name of the call, and Name is its step, task type, workflow or signal.
+	Ref, Name string
+	// Type, Message and Data describe the error; see Failure. Data is nil if the error has none.
+	Type, Message string
+	Data          json.RawMessage
+
+	kind    apiv1.CallKind
+	outcome apiv1.RecordedCall_Outcome
+}
+
+func newCallError(r *apiv1.RecordedCall) *CallError {
+	e := &CallError{Ref: r.Ref, Name: r.Name, Message: r.Reason, kind: r.Kind, outcome: r.Outcome}
+	switch r.Outcome {
+	case apiv1.RecordedCall_TIMED_OUT:
+		e.Type = "TimedOut"
+	case apiv1.RecordedCall_CANCELED:
+		e.Type = "Canceled"
+	default:
+		var output errorOutput
+		_ = json.Unmarshal([]byte(r.Output), &output) // Other workers report any output.
+		e.Type, e.Message, e.Data = cmp.Or(output.Error.Type, "Error"), cmp.Or(output.Error.Message, r.Reason), output.Error.Data
+	}
+	return e
+}
+
+// Error returns the call's reference name, its outcome and the message.
+func (e *CallError) Error() string {
+	text := e.Ref + " failed"
+	switch e.outcome {
+	case apiv1.RecordedCall_TIMED_OUT:
+		text = e.Ref + " timed out"
+	case apiv1.RecordedCall_CANCELED:
+		text = e.Ref + " was canceled"
+	}
+	if e.Message == "" {
+		return text
+	}
+	return text + ": " + e.Message
+}
+
+// Is reports whether e matches ErrStepFailed, ErrTimedOut or ErrCanceled.
+func (e *CallError) Is(target error) bool {
+	switch target {
+	case ErrStepFailed:
+		return e.outcome != apiv1.RecordedCall_CANCELED && (e.outcome != apiv1.RecordedCall_TIMED_OUT || e.kind != apiv1.CallKind_CALL_KIND_SIGNAL)
+	case ErrTimedOut:
+		return e.outcome == apiv1.RecordedCall_TIMED_OUT
+	case ErrCanceled:
+		return e.outcome == apiv1.RecordedCall_CANCELED
+	}
+	return false
+}
+
+// ErrorType returns e.Type, so that a parent function sees the type of the original error.
+func (e *CallError) ErrorType() string { return e.Type }
+
+// ErrorData returns e.Data.
+func (e *CallError) ErrorData() any { return e.Data }
+
+// SignalError is the error of a wait whose signal does not fit the requested type. The signal is
+// consumed, so the function can wait for the next one. A function that returns the error stalls.
+type SignalError struct {
+	Name    string
+	Payload json.RawMessage // as it was sent
+	Err     error
+}
+
+// Error returns the signal's name and the problem, without the payload.
+func (e *SignalError) Error() string { return fmt.Sprintf("signal %s: %v", e.Name, e.Err) }
+
+// Unwrap returns the decoder's error.
+func (e *SignalError) Unwrap() error { return e.Err }
+
+// Failure is an error with a type and data, which the caller of a step or function finds in its
+// CallError. Wrap it with Terminal to prevent retries.
+//
+// Any other error can provide the same details with the methods ErrorType and ErrorData. Without
+// them, the type is the name of the error's exported Go type, or else "Error", and there is no data.
+type Failure struct {
+	Type, Message string
+	// Data is omitted if it is not JSON or has more than 64 KiB.
+	Data any
+}
+
+// Error returns the message, or the type if there is no message.
+func (f *Failure) Error() string { return cmp.Or(f.Message, f.Type) }
+
+// ErrorType returns f.Type.
+func (f *Failure) ErrorType() string { return f.Type }
+
+// ErrorData returns f.Data.
+func (f *Failure) ErrorData() any { return f.Data }
+
+// errorOutput is the output of a failed step or function.
+type errorOutput struct {
+	Error struct {
+		Type    string          `json:"type"`
+		Message string          `json:"message"`
+		Data    json.RawMessage `json:"data,omitempty"`
+	} `json:"error"`
+}
+
+// describeError returns the errorOutput for err.
+func describeError(err error) string {
+	var output errorOutput
+	output.Error.Type, output.Error.Message = errorType(err), shorten(err.Error())
+	var source interface{ ErrorData() any }
+	if errors.As(err, &source) {
+		if data, err := json.Marshal(source.ErrorData()); err == nil && len(data) <= maxErrorData && string(data) != "null" {
+			output.Error.Data = data
+		}
+	}
+	text, _ := json.Marshal(output) // The data has just been encoded.
+	return validText(string(text))
+}
+
+func errorType(err error) string {
+	var source interface{ ErrorType() string }
+	if errors.As(err, &source) && source.ErrorType() != "" {
+		return source.ErrorType()
+	}
+	for ; err != nil; err = errors.Unwrap(err) {
+		t := reflect.TypeOf(err)
+		if t.Kind() == reflect.Pointer {
+			t = t.Elem()
+		}
+		if initial, _ := utf8.DecodeRuneInString(t.Name()); unicode.IsUpper(initial) {
+			return t.Name()
+		}
+	}
+	return "Error"
+}
+
+// describedError is the error of a step, with the output to report.
+type describedError struct {
+	error
+	output string
+}
+
+func (e *describedError) Unwrap() error { return e.error }

@@ -1,0 +1,123 @@
+package pawl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strconv"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/replay"
+)
+
+// Finding is an open execution that the checked code would not continue unchanged.
+type Finding struct {
+	Execution, Function string
+	// Stalls reports that the execution would stall. Otherwise it would make a call at a point that it
+	// has already passed, or fail there.
+	Stalls bool
+	Reason string
+}
+
+// String returns the finding as one line.
+func (f Finding) String() string {
+	effect := "changes"
+	if f.Stalls {
+		effect = "stalls"
+	}
+	return fmt.Sprintf("%s %s %s: %s", f.Function, f.Execution, effect, f.Reason)
+}
+
+// Check replays open executions against the functions among ds, or against all declared functions if
+// ds is empty. It runs no step and changes nothing, so CI can call it before a deployment. query has
+// the form of Search.Query, and may be empty. As in Worker.Add, ds must include the steps.
+//
+// An open execution of a version that ds lacks is a finding. Masked fields are hidden from the replay.
+func Check(ctx context.Context, c *Client, query string, ds ...Declaration) ([]Finding, error) {
+	if len(ds) == 0 {
+		ds = Declared()
+	}
+	w := NewWorker(c)
+	if err := w.addAll(ds); err != nil {
+		return nil, fmt.Errorf("check: %w", err)
+	}
+	names := make(map[string]bool)
+	for _, h := range w.handlers {
+		if h.function != nil {
+			names[h.function.name] = true
+		}
+	}
+	if len(names) == 0 {
+		return nil, errors.New("check: no function is declared")
+	}
+	if query != "" {
+		query = " AND " + query
+	}
+	var findings []Finding
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		for e, err := range c.Search(ctx, Search{Query: "workflowType = " + strconv.Quote(name) + " AND status IN (RUNNING, PAUSED)" + query}) {
+			if err != nil {
+				return findings, fmt.Errorf("check: %w", err)
+			}
+			finding, err := w.check(ctx, e)
+			if err != nil && !errors.Is(err, ErrNotFound) { // It may have been deleted since the search.
+				return findings, fmt.Errorf("check execution %s: %w", e.Id, err)
+			}
+			if finding.Reason != "" {
+				findings = append(findings, finding)
+			}
+		}
+	}
+	return findings, nil
+}
+
+// check replays one execution. The finding has no reason if the replay matches.
+func (w *Worker) check(ctx context.Context, e *apiv1.Execution) (Finding, error) {
+	finding := Finding{Execution: e.Id, Function: e.Definition, Stalls: true}
+	h := w.handlers[functionQueue(e.Definition, int(e.Version))]
+	if h == nil || h.function == nil {
+		finding.Reason = fmt.Sprintf("version %d of the function is not declared", e.Version)
+		return finding, nil
+	}
+	past, err := w.client.history(ctx, e.Id)
+	if err != nil {
+		return finding, err
+	}
+	c := h.function.load(past, replay.Config{Declared: w.declares}, slog.New(slog.DiscardHandler))
+	defer c.unload()
+	m := c.machine
+	m.Run()
+	if finding.Reason = m.Fault(); finding.Reason != "" {
+		return finding, nil
+	}
+	finding.Stalls, finding.Reason = false, m.AddedCall()
+	if fail := m.Ending().GetFail(); finding.Reason == "" && fail != nil && (m.Past() || len(past.calls) == 0) {
+		finding.Reason = "the function fails: " + fail.Reason
+	}
+	return finding, nil
+}
+
+// history reads the input and the recorded calls of an execution.
+func (c *Client) history(ctx context.Context, id string) (history, error) {
+	resp, err := c.executions.Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})
+	if err != nil {
+		return history{}, err
+	}
+	h := history{execution: id, input: resp.Execution.GetInput()}
+	for from := uint32(0); ; {
+		page, err := c.functions.Calls(ctx, &apiv1.ListCallsRequest{ExecutionId: id, From: from})
+		if err != nil {
+			return history{}, err
+		}
+		if from == 0 {
+			h.known = page.Journal.GetEntries()
+		}
+		h.calls = append(h.calls, page.Journal.GetCalls()...)
+		if from = page.Journal.GetNext(); from == 0 {
+			return h, nil
+		}
+	}
+}

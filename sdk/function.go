@@ -1,0 +1,165 @@
+package pawl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// Function is a workflow that is written in Go. In and Out may be any types that encode as JSON. It is
+// safe for concurrent use.
+type Function[In, Out any] struct {
+	Definition[In, Out]
+	code *functionCode // nil for a remote function
+}
+
+// functionCode is a function without its Go types.
+type functionCode struct {
+	name    string
+	version int
+	dropped []string
+	// run decodes the input, runs the body and encodes its result.
+	run func(c *Context, input string) (output string, err error)
+}
+
+// FunctionOption configures a Function.
+type FunctionOption func(*functionCode)
+
+// Version sets the version of a function. The default is 1. Each version has its own definition and
+// queue, so keep serving a version while it has open executions.
+func Version(n int) FunctionOption { return func(f *functionCode) { f.version = n } }
+
+// Dropped lists steps that the function no longer calls, so that their records do not stall a replay.
+func Dropped(steps ...string) FunctionOption {
+	return func(f *functionCode) { f.dropped = append(f.dropped, steps...) }
+}
+
+// NewFunction declares a durable function, typically as a package variable.
+//
+// f may run again from its first line at any time. In such a replay, calls that have ended return their
+// recorded results. Effects, clocks and random numbers therefore belong in steps, and concurrency in
+// Spawn, Each and Race.
+//
+// If f returns a *CallError or an error from Terminal, its compensations run and the execution ends.
+// Any other error, and a panic, stalls the execution: the worker tries f again later, so a deployment can fix it.
+func NewFunction[In, Out any](name string, f func(*Context, In) (Out, error), opts ...FunctionOption) *Function[In, Out] {
+	code := &functionCode{name: name, version: 1, run: func(c *Context, input string) (string, error) {
+		var in In
+		if err := decodeValue(input, &in); err != nil {
+			return "", &payloadError{err: fmt.Errorf("input: %w", err), input: true}
+		}
+		out, err := f(c, in)
+		if err != nil {
+			return "", err
+		}
+		output, err := encodeValue(out, true)
+		if err != nil {
+			return "", &payloadError{err: fmt.Errorf("output: %w", err)}
+		}
+		return output, nil
+	}}
+	for _, opt := range opts {
+		opt(code)
+	}
+	function := &Function[In, Out]{Definition: Definition[In, Out]{Name: name, Version: code.version}, code: code}
+	declared.add(function)
+	return function
+}
+
+// RemoteFunction refers to the highest version of a function by its name. Use it for a function that
+// another program serves, and in a recursive function, whose variable cannot refer to itself.
+func RemoteFunction[In, Out any](name string) *Function[In, Out] {
+	return &Function[In, Out]{Definition: Definition[In, Out]{Name: name}}
+}
+
+// Queue returns NAME.vVERSION, which is also the task type that sets the retries of a stalled function.
+func (f *Function[In, Out]) Queue() string { return functionQueue(f.Name, f.Version) }
+
+func functionQueue(name string, version int) string { return name + ".v" + strconv.Itoa(version) }
+
+// Start is like Definition.Start. If no worker has registered the function yet, Start tries to register it.
+func (f *Function[In, Out]) Start(ctx context.Context, c *Client, in In, opts ...StartOption) (*Execution[Out], error) {
+	input, err := encodeValue(in, true)
+	if err != nil {
+		return nil, fmt.Errorf("start %s: input: %w", f.Name, err)
+	}
+	req := startRequest(f.Name, f.Version, input, opts)
+	e, err := startExecution[Out](ctx, c, req, true)
+	if f.code == nil || !errors.Is(err, ErrNotFound) {
+		return e, err
+	}
+	if refusal := c.register(ctx, f.code); refusal != nil {
+		return nil, fmt.Errorf("%w (%v)", err, refusal) //nolint:errorlint // The error of the start decides the outcome.
+	}
+	return startExecution[Out](ctx, c, req, true)
+}
+
+// Execution returns a handle for an existing execution. It does not contact the cluster.
+func (f *Function[In, Out]) Execution(c *Client, id string) *Execution[Out] {
+	return &Execution[Out]{ID: id, client: c, wrapped: true}
+}
+
+// Call runs f as a child of the calling function, and returns its result.
+func (f *Function[In, Out]) Call(c *Context, in In) (Out, error) {
+	return invoke[Out](c, f.target(apiv1.CallKind_CALL_KIND_CHILD, true), in)
+}
+
+// Go is like Call, but does not wait for the result.
+func (f *Function[In, Out]) Go(c *Context, in In) *Future[Out] {
+	return launch[Out](c, f.target(apiv1.CallKind_CALL_KIND_CHILD, true), in)
+}
+
+// Detach starts an execution of f that outlives the calling function, and returns its id.
+func (f *Function[In, Out]) Detach(c *Context, in In) (string, error) {
+	return detach(c, f.target(apiv1.CallKind_CALL_KIND_START, true), in)
+}
+
+func (f *Function[In, Out]) handlers(*Worker) []*handler {
+	if f.code == nil {
+		panic("pawl: function " + f.Name + " has no body")
+	}
+	return []*handler{{name: functionQueue(f.code.name, f.code.version), function: f.code}}
+}
+
+// Call runs the workflow as a child of the calling function, and returns its output.
+func (d Definition[In, Out]) Call(c *Context, in In) (Out, error) {
+	return invoke[Out](c, d.target(apiv1.CallKind_CALL_KIND_CHILD, false), in)
+}
+
+// Go is like Call, but does not wait for the output.
+func (d Definition[In, Out]) Go(c *Context, in In) *Future[Out] {
+	return launch[Out](c, d.target(apiv1.CallKind_CALL_KIND_CHILD, false), in)
+}
+
+// Detach starts an execution of the workflow that outlives the calling function, and returns its id.
+func (d Definition[In, Out]) Detach(c *Context, in In) (string, error) {
+	return detach(c, d.target(apiv1.CallKind_CALL_KIND_START, false), in)
+}
+
+func (d Definition[In, Out]) target(kind apiv1.CallKind, wrapAll bool) target {
+	return target{kind: kind, name: d.Name, version: d.Version, wrapAll: wrapAll}
+}
+
+func detach(c *Context, t target, in any) (string, error) {
+	started, err := invoke[struct {
+		ID string `json:"workflowId"`
+	}](c, t, in)
+	return started.ID, err
+}
+
+// TaskType identifies a task that a function can call: the task type of any worker, or a built-in type
+// such as HTTP or HUMAN. Unlike a step, it has Conductor's default retries and timeouts.
+type TaskType[In, Out any] struct{ Name string }
+
+// Call schedules the task and returns its output.
+func (t TaskType[In, Out]) Call(c *Context, in In) (Out, error) {
+	return invoke[Out](c, target{kind: apiv1.CallKind_CALL_KIND_TASK, name: t.Name}, in)
+}
+
+// Go is like Call, but does not wait for the output.
+func (t TaskType[In, Out]) Go(c *Context, in In) *Future[Out] {
+	return launch[Out](c, target{kind: apiv1.CallKind_CALL_KIND_TASK, name: t.Name}, in)
+}

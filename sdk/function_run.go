@@ -1,0 +1,436 @@
+package pawl
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"time"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/replay"
+)
+
+const (
+	// A waiting function stays loaded for keepFactor times the duration of its last replay, within
+	// minKeep and maxKeep. Replays then take about one percent of the time at most.
+	keepFactor = 100
+	minKeep    = time.Second
+	maxKeep    = time.Minute
+	// gapTime is how long a function waits for the push of a missing result before it reads the result.
+	gapTime = 20 * time.Millisecond
+)
+
+// functionRun drives one leased function. It reads the function's records, runs its code, and sends its
+// calls. One goroutine owns it, and it has at most one unanswered request.
+type functionRun struct {
+	lane *lane
+	job  *job
+	wake chan struct{}
+
+	// Guarded by the mutex of the lane.
+	inbox   runEvents
+	waiting *list.Element // in lane.waiting
+
+	context *Context // nil while the records are read
+	earlier *Context // the run that the next replay is compared with
+	history history  // the pages that have been read
+	early   []*apiv1.Journal
+
+	request *report
+	done    *stepEnd        // the result that the code has used, but the server has not confirmed
+	ended   []stepEnd       // local steps that have not been reported
+	steps   map[string]*job // local steps that run, by reference name
+	slots   int             // of the lane's concurrency, besides those of steps
+
+	reported  uint32    // the highest entry that the server has mentioned
+	stale     bool      // pushes may have been lost
+	gapSince  time.Time // when a missing result was noticed
+	idleSince time.Time
+	loadStart time.Time
+	keep      time.Duration
+	timer     *time.Timer
+
+	unchecked bool // code has run since the last eager replay
+	evicted   bool // the function must give up its lease
+	suspended bool // it has tried to suspend since it was evicted
+	over      bool
+	verdict   *apiv1.Report // sent when the run is over, if it still has the lease
+}
+
+// runEvents holds the events that a functionRun has not handled yet.
+type runEvents struct {
+	answer   *apiv1.ReportResult
+	journals []*apiv1.Journal
+	steps    []stepEnd
+	stale    bool
+	evicted  bool
+	lost     bool
+}
+
+// stepEnd is a local step whose body has returned. report is nil if there is nothing to report.
+type stepEnd struct {
+	job    *job
+	report *apiv1.Report
+}
+
+// drive runs the function until its lease ends or ctx is canceled.
+func (r *functionRun) drive(ctx context.Context) {
+	r.loadStart = time.Now()
+	if r.job.task.Replay {
+		r.read(0, 0)
+	} else {
+		r.load()
+	}
+	for {
+		var deadline time.Time
+		if r.request == nil {
+			deadline = r.proceed()
+		}
+		if r.over {
+			break
+		}
+		if !r.await(ctx, deadline) {
+			r.handBack()
+			break
+		}
+		if r.handle(r.lane.takeEvents(r)); r.over {
+			break
+		}
+	}
+	if f := r.verdict.GetFail(); f != nil {
+		t := r.job.task
+		r.job.handler.log.warn("function stalled", "execution", t.ExecutionId, "attempt", t.Retry+1, "err", shorten(f.Reason))
+	}
+	r.lane.closeRun(r)
+	if r.context != nil {
+		r.context.unload()
+	}
+}
+
+// await waits for an event or the deadline, if there is one. It returns false if ctx has ended.
+func (r *functionRun) await(ctx context.Context, deadline time.Time) bool {
+	if r.request == nil {
+		r.lane.rest(r)
+	}
+	var expired <-chan time.Time
+	if !deadline.IsZero() {
+		if r.timer == nil {
+			r.timer = time.NewTimer(time.Until(deadline))
+		} else {
+			r.timer.Reset(time.Until(deadline))
+		}
+		defer r.timer.Stop()
+		expired = r.timer.C
+	}
+	select {
+	case <-r.wake:
+	case <-expired:
+	case <-ctx.Done():
+		return false
+	}
+	return true
+}
+
+func (r *functionRun) handle(events runEvents) {
+	r.slots += len(events.steps)
+	r.ended = append(r.ended, events.steps...)
+	r.stale, r.evicted = r.stale || events.stale, r.evicted || events.evicted
+	r.early = append(r.early, events.journals...)
+	if events.answer != nil {
+		r.answered(events.answer)
+	}
+	if events.lost && r.request == nil { // The answer to a request may still lease steps to this worker.
+		r.over = true
+	}
+	if r.over || r.context == nil {
+		return
+	}
+	for _, j := range r.early {
+		r.context.machine.Update(j.Calls)
+		r.reported = max(r.reported, j.Entries)
+		r.stale = r.stale || len(j.Calls) == 0 && j.Entries > r.context.machine.Known() // A large result is not pushed.
+	}
+	r.early = nil
+	r.reportSteps()
+}
+
+// reportSteps reports the local steps that have ended. If no other result can come first, a successful
+// step goes to the code at once, and to the server together with the next calls.
+func (r *functionRun) reportSteps() {
+	m := r.context.machine
+	for _, s := range r.ended {
+		ref := s.job.task.Ref
+		delete(r.steps, ref)
+		complete := s.report.GetComplete()
+		alone := r.request == nil && r.done == nil && !m.Pending() && r.reported <= m.Known()
+		if complete != nil && alone && m.Complete(ref, complete.Output) {
+			r.done = &s
+		} else {
+			r.lane.reportStep(s)
+		}
+	}
+	clear(r.ended)
+	r.ended = r.ended[:0]
+}
+
+// proceed runs the code as far as possible, and sends the next request if there is one. It returns the
+// time at which it must be called again, or zero.
+func (r *functionRun) proceed() time.Time {
+	m := r.context.machine
+	if r.suspended {
+		r.handBack()
+		return time.Time{}
+	}
+	if !m.Pending() && !(r.unchecked && r.done == nil) && r.run() {
+		r.idleSince, r.unchecked = time.Time{}, r.lane.worker.options.eager
+	}
+	switch {
+	case m.Fault() != "":
+		r.stall(m.Fault())
+	case m.Pending() || r.done != nil:
+		r.advance(false)
+	case r.unchecked && !r.evicted:
+		r.reload()
+	default:
+		return r.idle()
+	}
+	return time.Time{}
+}
+
+// run runs the code. The first run after a load is the replay, whose duration sets the keep time.
+func (r *functionRun) run() bool {
+	ran := r.context.machine.Run()
+	if !r.loadStart.IsZero() {
+		r.keep = minKeep
+		if r.job.task.Replay {
+			r.keep = min(max(keepFactor*time.Since(r.loadStart), minKeep), maxKeep)
+		}
+		if fixed := r.lane.worker.options.keep; fixed != nil {
+			r.keep = *fixed
+		}
+		r.loadStart = time.Time{}
+	}
+	return ran
+}
+
+// idle handles a function that waits and has nothing to send. It returns the same as proceed.
+func (r *functionRun) idle() time.Time {
+	m := r.context.machine
+	gap := r.reported > m.Known()
+	if !gap {
+		r.gapSince = time.Time{}
+		if !r.stale && !r.evicted && len(r.steps) > 0 {
+			return time.Time{}
+		}
+	}
+	now := time.Now()
+	if gap && r.gapSince.IsZero() {
+		r.gapSince = now
+	}
+	if r.idleSince.IsZero() {
+		r.idleSince = now
+	}
+	switch {
+	case r.evicted && (gap || r.unchecked && m.Horizon() < m.Known()):
+		r.handBack()
+	case r.evicted:
+		r.advance(true)
+	case r.stale || gap && now.Sub(r.gapSince) >= gapTime:
+		r.catchUp()
+	case gap:
+		return r.gapSince.Add(gapTime)
+	case now.Sub(r.idleSince) >= r.keep || r.sleepsLong():
+		r.advance(true)
+	default:
+		return r.idleSince.Add(r.keep)
+	}
+	return time.Time{}
+}
+
+// sleepsLong reports whether the function waits only for timers that are longer than the keep time.
+func (r *functionRun) sleepsLong() bool {
+	return r.context.machine.WaitsOnlyFor(func(call *apiv1.NewCall) bool {
+		if call.Kind != apiv1.CallKind_CALL_KIND_SLEEP {
+			return false
+		}
+		if call.Until != nil {
+			return time.Until(call.Until.AsTime()) > r.keep
+		}
+		return call.Millis > r.keep.Milliseconds()
+	})
+}
+
+// advance sends the next calls. The report suspends the function if suspend is set, or if the function
+// would be suspended immediately afterwards.
+func (r *functionRun) advance(suspend bool) {
+	m := r.context.machine
+	var done *apiv1.StepResult
+	if s := r.done; s != nil {
+		done = &apiv1.StepResult{TaskId: s.report.TaskId, Lease: s.report.Lease, Output: s.report.GetComplete().Output}
+	}
+	a := m.Take(done)
+	locals := 0
+	for _, call := range a.Calls {
+		if call.Local = m.Ending() == nil && r.serves(call) && m.IsOpen(call.Ref); call.Local {
+			locals++
+		}
+	}
+	if !suspend && locals == 0 && len(r.steps) == 0 && !m.Pending() && !r.unchecked && r.reported <= m.Known() {
+		_, waits := m.OldestOpen()
+		suspend = waits && (r.keep == 0 || r.sleepsLong())
+	}
+	if suspend {
+		a.Then, r.suspended = &apiv1.AdvanceReport_Suspend{Suspend: &apiv1.SuspendFunction{}}, r.evicted
+	}
+	r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Advance{Advance: a}}, locals)
+}
+
+// serves reports whether the call is a step that can run on this lane.
+func (r *functionRun) serves(call *apiv1.NewCall) bool {
+	h := r.lane.handlers[call.Name]
+	return call.Kind == apiv1.CallKind_CALL_KIND_STEP && h != nil && h.function == nil && !r.evicted
+}
+
+// answered handles the final response to the request.
+func (r *functionRun) answered(res *apiv1.ReportResult) {
+	request := r.request
+	r.request = nil
+	a := request.body.GetAdvance()
+	switch {
+	case res.Error == nil && a != nil:
+		r.advanced(request, res)
+	case res.Error == nil:
+		r.receivePage(request.body.GetRead(), res.Journal)
+	case outcomeOf(res.Error) == Stale && a.GetDone() == nil:
+		r.over = true
+	case a.GetDone() != nil:
+		// The step's lease or its entry may be the problem. Any other problem recurs in the next
+		// replay, whose report has no step result.
+		r.handBack()
+	default:
+		r.stall("the cluster rejected the function's calls: " + fromDetail(res.Error, nil).Error())
+	}
+}
+
+func (r *functionRun) advanced(request *report, res *apiv1.ReportResult) {
+	a, result := request.body.GetAdvance(), res.Advance
+	if s := r.done; s != nil {
+		r.done = nil
+		if hook := r.lane.worker.options.hook; hook != nil {
+			hook((&report{job: s.job, body: s.report}).completion(Acknowledged, res.Position))
+		}
+	}
+	r.reported = max(r.reported, result.GetEntries())
+	r.over = result.GetReleased()
+	for i, receipt := range result.GetCalls() {
+		r.context.machine.Recorded(a.Calls[i].Ref, receipt.Id)
+		if receipt.TaskId != "" && a.Calls[i].Local {
+			r.lane.startStep(r, a.Calls[i], receipt, request.firstSent)
+		}
+	}
+	if len(result.GetCalls()) < len(a.Calls) { // The execution is paused, so nothing was dropped.
+		return
+	}
+	for _, ref := range a.Drops {
+		r.lane.dropStep(r.steps[ref])
+	}
+	if r.over && a.Then != nil && a.GetSuspend() == nil {
+		for _, j := range r.steps {
+			r.lane.dropStep(j)
+		}
+	}
+}
+
+// catchUp reads the results that were not pushed.
+func (r *functionRun) catchUp() {
+	m := r.context.machine
+	from, open := m.OldestOpen()
+	if !open {
+		from = 0
+	}
+	r.read(from, m.Known())
+}
+
+// read requests the first page of a read.
+func (r *functionRun) read(from, aboveEntry uint32) {
+	r.stale, r.gapSince, r.reported = false, time.Time{}, 0
+	r.history.calls = nil
+	r.readPage(from, aboveEntry)
+}
+
+func (r *functionRun) readPage(from, aboveEntry uint32) {
+	r.lane.sendRequest(r, &apiv1.Report{What: &apiv1.Report_Read{Read: &apiv1.ReadReport{From: from, AboveEntry: aboveEntry}}}, 0)
+}
+
+func (r *functionRun) receivePage(read *apiv1.ReadReport, page *apiv1.Journal) {
+	if r.history.calls == nil {
+		r.history.known, r.history.calls = page.GetEntries(), []*apiv1.RecordedCall{}
+	}
+	r.reported = max(r.reported, page.GetEntries())
+	r.history.calls = append(r.history.calls, page.GetCalls()...)
+	switch {
+	case page.GetNext() != 0:
+		r.readPage(page.Next, read.AboveEntry)
+	case r.context != nil:
+		r.context.machine.Update(r.history.calls)
+		r.context.machine.Confirm(r.history.known)
+		r.history.calls = nil
+	case r.earlier != nil && (len(r.history.calls) < r.earlier.machine.Size() || r.history.known < r.earlier.machine.Known()):
+		r.handBack() // The node lags behind this worker's reports. It has them all when it grants the next lease.
+	default:
+		r.load()
+	}
+}
+
+// load prepares the code for a run with the records that have been read.
+func (r *functionRun) load() {
+	w, t := r.lane.worker, r.job.task
+	config := replay.Config{Declared: w.declares, Trace: w.options.replayCheck != nil}
+	if r.earlier == nil {
+		config.Changed = func(ref string) {
+			r.job.handler.log.warn("call has other arguments than its record; using the recorded result", "execution", t.ExecutionId, "call", ref)
+		}
+	}
+	r.history.execution, r.history.input = t.ExecutionId, t.Input
+	r.context = r.job.handler.function.load(r.history, config, w.client.log)
+	r.history.calls = nil
+	if r.earlier != nil {
+		r.repeat()
+	}
+}
+
+// reload starts an eager replay; see WithEagerReplay.
+func (r *functionRun) reload() {
+	r.context.unload()
+	r.earlier, r.context, r.unchecked = r.context, nil, false
+	r.read(0, 0)
+}
+
+// repeat replays up to the point at which the earlier run was unloaded, and compares the two runs.
+func (r *functionRun) repeat() {
+	m, earlier := r.context.machine, r.earlier.machine
+	r.earlier = nil
+	m.Repeat(earlier.Horizon())
+	difference, report := m.Fault(), r.lane.worker.options.replayCheck
+	if difference == "" && report != nil {
+		difference = m.Differs(earlier)
+	}
+	if difference == "" {
+		return
+	}
+	if report != nil {
+		report(r.job.task.ExecutionId, difference)
+		difference = "the function is not deterministic: " + difference
+	}
+	r.stall(difference)
+}
+
+// stall fails the function's attempt, so that the cluster dispatches the function again after a delay.
+func (r *functionRun) stall(reason string) {
+	r.over, r.verdict = true, &apiv1.Report{What: failed(errors.New(shorten(reason)), false)}
+}
+
+// handBack returns the function to its queue without using an attempt.
+func (r *functionRun) handBack() {
+	r.over, r.verdict = true, &apiv1.Report{What: handBack(0)}
+}

@@ -1,0 +1,219 @@
+package pawl
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/sdk/internal/replay"
+)
+
+// Future is the result of a call or a branch that may not have ended. Only the function that created
+// it may use it. The function need not wait for it: calls that are open at its end are canceled.
+type Future[T any] struct {
+	c      *Context
+	inner  *replay.Future // nil if the call was refused
+	branch bool
+}
+
+// Awaitable is a Future of any type.
+type Awaitable interface{ future() *replay.Future }
+
+func (f *Future[T]) future() *replay.Future { return f.inner }
+
+// target identifies the step, task type or workflow of a call.
+type target struct {
+	kind    apiv1.CallKind
+	name    string
+	was     []string
+	version int
+	wrapAll bool // see encodeValue
+}
+
+// newCall encodes a call. Arguments that cannot be stored are a bug, so they stall the function.
+func (c *Context) newCall(t target, in any) *apiv1.NewCall {
+	input, err := encodeValue(in, t.wrapAll)
+	if err != nil {
+		c.machine.Stall(fmt.Sprintf("arguments of %s: %v", t.name, err))
+	}
+	if !t.wrapAll && input == `{"result":null}` {
+		input = "{}"
+	}
+	return &apiv1.NewCall{Kind: t.kind, Name: t.name, Input: input, Digest: digest(input), Version: int32(t.version)} //nolint:gosec // checked by the cluster
+}
+
+// launch makes a call.
+func launch[Out any](c *Context, t target, in any) *Future[Out] {
+	f := &Future[Out]{c: c}
+	if c.machine.Enter() == nil {
+		f.inner = c.machine.Call(c.newCall(t, in), t.was)
+	}
+	return f
+}
+
+// invoke makes a call and waits for its result.
+func invoke[Out any](c *Context, t target, in any) (out Out, err error) {
+	if err := c.machine.Enter(); err != nil {
+		return out, err
+	}
+	f := Future[Out]{c: c, inner: c.machine.Call(c.newCall(t, in), t.was)}
+	return f.await()
+}
+
+// Get waits for the result. The error of a call is a *CallError, a *SignalError or ErrDropped. A
+// recorded result that does not fit T stalls the execution.
+func (f *Future[T]) Get() (value T, err error) {
+	if f.inner == nil || f.c.machine.Enter() != nil {
+		return value, replay.ErrRefused
+	}
+	return f.await()
+}
+
+// Must is like Get, but an error ends the current branch, or else the function, with that error.
+func (f *Future[T]) Must() T {
+	value, err := f.Get()
+	f.c.exitOn(err)
+	return value
+}
+
+// Ready reports whether Get would return without waiting. It changes only while the branch waits for
+// something, so do not poll it in a loop without calls.
+func (f *Future[T]) Ready() bool {
+	return f.inner == nil || f.c.machine.Enter() != nil || f.c.machine.Ready(f.inner)
+}
+
+// Cancel drops an open call, or stops a branch and drops its calls. Get then returns ErrDropped. A
+// dropped step that is running loses its lease, but its effect may still happen. A signal that the
+// function has not read returns to the execution's inbox. Cancel does nothing to other futures that have ended.
+func (f *Future[T]) Cancel() {
+	if f.inner != nil && f.c.machine.Enter() == nil {
+		f.c.machine.Cancel(f.inner)
+	}
+}
+
+func (f *Future[T]) await() (value T, err error) {
+	f.c.machine.Wait(f.inner)
+	if f.inner.Dropped {
+		return value, ErrDropped
+	}
+	if f.branch {
+		value, _ = f.inner.Value.(T)
+		return value, f.inner.Err
+	}
+	r := f.inner.Result()
+	if r.Outcome != apiv1.RecordedCall_COMPLETED {
+		return value, newCallError(r)
+	}
+	if _, unused := any((*T)(nil)).(*struct{}); unused {
+		return value, nil
+	}
+	return decodeResult[T](f.c, r)
+}
+
+func decodeResult[T any](c *Context, r *apiv1.RecordedCall) (T, error) {
+	var value, zero T
+	err := decodeValue(r.Output, &value)
+	switch {
+	case err != nil && r.Kind == apiv1.CallKind_CALL_KIND_SIGNAL:
+		return zero, &SignalError{Name: r.Name, Payload: json.RawMessage(r.Output), Err: err}
+	case err != nil:
+		c.machine.Stall(fmt.Sprintf("the recorded result of %s does not fit its type: %v", r.Ref, err))
+	}
+	return value, nil
+}
+
+// Select waits until one of the futures has ended, and returns the index of the one that ended first.
+// It cancels nothing.
+func Select(c *Context, futures ...Awaitable) int {
+	if c.machine.Enter() != nil {
+		return 0
+	}
+	if len(futures) == 0 {
+		c.machine.Stall("Select needs at least one future")
+	}
+	inner := make([]*replay.Future, len(futures))
+	for i, f := range futures {
+		inner[i] = f.future()
+	}
+	return c.machine.Wait(inner...)
+}
+
+// Spawn runs f as a parallel branch, which starts when the current branch waits. Only one branch runs
+// at a time, in the same order in every replay, so branches can share variables without locks. Their
+// steps run in parallel. A branch that is still running when the function ends is stopped.
+func Spawn[T any](c *Context, f func(*Context) (T, error)) *Future[T] {
+	if c.machine.Enter() != nil {
+		return &Future[T]{c: c}
+	}
+	return spawn(c, f)
+}
+
+func spawn[T any](c *Context, f func(*Context) (T, error)) *Future[T] {
+	return &Future[T]{c: c, branch: true, inner: c.machine.Spawn(func() (any, error) { return f(c) })}
+}
+
+// Each calls f for each item in parallel branches, and returns the results in the order of the items.
+// At most limit items run at once; 0 means no limit. After an error, Each starts no more items, waits
+// for those that are running, and returns the first error together with the results so far.
+func Each[In, Out any](c *Context, items []In, limit int, f func(*Context, In) (Out, error)) ([]Out, error) {
+	if err := c.machine.Enter(); err != nil {
+		return nil, err
+	}
+	if limit <= 0 || limit > len(items) {
+		limit = len(items)
+	}
+	results, next := make([]Out, len(items)), 0
+	var failed *Future[struct{}] // the branch that ended first without finishing its items
+	branches := make([]*Future[struct{}], limit)
+	for b := range branches {
+		branches[b] = spawn(c, func(c *Context) (_ struct{}, err error) {
+			finished := false
+			defer func() { // Must does not return.
+				if !finished && failed == nil {
+					failed = branches[b]
+				}
+			}()
+			for err == nil && failed == nil && next < len(items) {
+				i := next
+				next++
+				results[i], err = f(c, items[i])
+			}
+			finished = err == nil
+			return struct{}{}, err
+		})
+	}
+	for _, b := range branches {
+		c.machine.Wait(b.inner)
+	}
+	if failed == nil {
+		return results, nil
+	}
+	_, err := failed.await()
+	return results, err
+}
+
+// Race runs the branches in parallel, and returns the index and the results of the first one that ends.
+// It cancels the others like Future.Cancel, and waits for their deferred functions, which may make calls.
+// A future that a losing branch only waited for is not canceled.
+func Race[T any](c *Context, branches ...func(*Context) (T, error)) (winner int, value T, err error) {
+	if err := c.machine.Enter(); err != nil {
+		return 0, value, err
+	}
+	if len(branches) == 0 {
+		c.machine.Stall("Race needs at least one branch")
+	}
+	inner := make([]*replay.Future, len(branches))
+	for i, f := range branches {
+		inner[i] = spawn(c, f).inner
+	}
+	winner = c.machine.Wait(inner...)
+	for _, f := range slices.Backward(inner) {
+		c.machine.Cancel(f)
+	}
+	for _, f := range inner {
+		c.machine.Wait(f)
+	}
+	value, err = (&Future[T]{c: c, branch: true, inner: inner[winner]}).await()
+	return winner, value, err
+}

@@ -1,0 +1,297 @@
+package replay
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"slices"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// scheduler runs the branches of a function one at a time. A branch that waits or ends selects its
+// successor itself, so a sequential replay needs no goroutine switch.
+type scheduler struct {
+	current      *branch
+	runnable     []*branch // first in, first out
+	newestBranch *branch   // the head of the list of branches that have not ended
+	idle         chan struct{}
+	serial       uint64
+	orphans      []*Future // calls whose record was dropped by an earlier run
+	refused      int       // calls that were made during a panic
+}
+
+// branch is one goroutine of a function.
+type branch struct {
+	future       Future
+	body         func() (any, error)
+	resume       chan struct{} // nil until the branch starts
+	older, newer *branch
+	owned        []*Future
+	awaited      []*Future
+
+	queued      bool
+	canceled    bool
+	interrupted bool // it must stop when it runs next
+	doomed      bool // the function has failed, so the branch stops at its next call
+	exiting     bool // this package has called Goexit on it
+}
+
+// Spawn creates a branch. It starts after the branches that can already run.
+func (m *Machine) Spawn(body func() (any, error)) *Future {
+	b := &branch{body: body, older: m.newestBranch, doomed: m.current != nil && m.current.doomed}
+	b.future.branch = b
+	if b.older != nil {
+		b.older.newer = b
+	}
+	m.newestBranch = b
+	m.adopt(&b.future)
+	m.wake(b)
+	return &b.future
+}
+
+// Wait blocks the current branch until one of the futures has ended. It returns the index of the
+// future that ended first, whose result is then final.
+func (m *Machine) Wait(futures ...*Future) int {
+	for b := m.current; ; {
+		winner := -1
+		for i, f := range futures {
+			if f.ended > 0 && (winner < 0 || f.ended < futures[winner].ended) {
+				winner = i
+			}
+		}
+		if winner >= 0 {
+			futures[winner].disown()
+			return winner
+		}
+		b.awaited = append(b.awaited, futures...)
+		for _, f := range futures {
+			f.waiters = append(f.waiters, b)
+		}
+		m.park(b)
+	}
+}
+
+// Ready reports whether f has ended. If so, its result is final.
+func (m *Machine) Ready(f *Future) bool {
+	if f.ended > 0 {
+		f.disown()
+	}
+	return f.ended > 0
+}
+
+// Exit ends the current branch with err, after its deferred functions. It does not return.
+func (m *Machine) Exit(err error) {
+	m.current.future.Err, m.current.exiting = err, true
+	runtime.Goexit()
+}
+
+// Settle prepares the compensation of a failed function. The other branches stop at their next call.
+// Settle waits for the steps that they wait for, so that they can register their compensations.
+func (m *Machine) Settle() {
+	for b := m.newestBranch; b != nil; b = b.older {
+		b.doomed = b != m.current
+	}
+	for {
+		for len(m.runnable) > 0 {
+			m.wake(m.current)
+			m.park(m.current)
+		}
+		var steps []*Future
+		for b := m.newestBranch; b != nil; b = b.older {
+			for _, f := range b.awaited {
+				if f.call.GetKind() == apiv1.CallKind_CALL_KIND_STEP && f.record.Outcome != apiv1.RecordedCall_DROPPED {
+					steps = append(steps, f)
+				}
+			}
+		}
+		if len(steps) == 0 {
+			return
+		}
+		for _, f := range steps {
+			m.Wait(f)
+		}
+	}
+}
+
+// quit ends the branch without a result. It must be the current branch.
+func (b *branch) quit() {
+	b.future.Dropped, b.exiting, b.interrupted = true, true, false
+	runtime.Goexit()
+}
+
+func (m *Machine) cancelBranch(b *branch) {
+	if b.canceled {
+		return
+	}
+	b.canceled, b.interrupted = true, true
+	m.cancelOwned(b)
+	if b != m.current {
+		m.wake(b)
+	}
+}
+
+func (m *Machine) cancelOwned(b *branch) {
+	owned := slices.Clone(b.owned)
+	slices.SortFunc(owned, func(a, b *Future) int { return cmp.Compare(b.serial, a.serial) })
+	for _, f := range owned {
+		m.Cancel(f)
+	}
+}
+
+// adopt makes the current branch the owner of a new future.
+func (m *Machine) adopt(f *Future) {
+	m.serial++
+	f.serial = m.serial
+	m.current.own(f)
+}
+
+func (b *branch) own(f *Future) {
+	if f.owner = b; b != nil {
+		f.slot, b.owned = len(b.owned), append(b.owned, f)
+	}
+}
+
+func (f *Future) disown() {
+	b := f.owner
+	if b == nil {
+		return
+	}
+	last := len(b.owned) - 1
+	b.owned[f.slot] = b.owned[last]
+	b.owned[f.slot].slot = f.slot
+	b.owned[last], b.owned, f.owner = nil, b.owned[:last], nil
+}
+
+// finish ends a future and wakes its waiters. A signal keeps its owner until a branch reads it.
+func (m *Machine) finish(f *Future) {
+	m.serial++
+	f.ended = m.serial
+	if f.record == nil || !f.record.holdsSignal() {
+		f.disown()
+	}
+	waiters := f.waiters
+	f.waiters = nil
+	for _, b := range waiters {
+		m.wake(b)
+	}
+}
+
+func (m *Machine) wake(b *branch) {
+	for _, f := range b.awaited {
+		f.waiters = slices.DeleteFunc(f.waiters, func(w *branch) bool { return w == b })
+	}
+	clear(b.awaited)
+	b.awaited = b.awaited[:0]
+	if !b.queued {
+		b.queued = true
+		m.runnable = append(m.runnable, b)
+	}
+}
+
+func (s *scheduler) popRunnable() *branch {
+	if len(s.runnable) == 0 {
+		return nil
+	}
+	b := s.runnable[0]
+	s.runnable[0], b.queued = nil, false
+	if len(s.runnable) == 1 {
+		s.runnable = s.runnable[:0] // keeps the array
+	} else {
+		s.runnable = s.runnable[1:]
+	}
+	return b
+}
+
+// newestStarted returns the next branch to unload, and deletes those that never started.
+func (s *scheduler) newestStarted() *branch {
+	for s.newestBranch != nil && s.newestBranch.resume == nil {
+		s.unlink(s.newestBranch)
+	}
+	return s.newestBranch
+}
+
+func (s *scheduler) unlink(b *branch) {
+	if b.newer != nil {
+		b.newer.older = b.older
+	} else {
+		s.newestBranch = b.older
+	}
+	if b.older != nil {
+		b.older.newer = b.newer
+	}
+	b.older, b.newer = nil, nil
+}
+
+// pass gives control to b, or to the driver if b is nil. The caller must not use m afterwards.
+func (m *Machine) pass(b *branch) {
+	m.current = b
+	switch {
+	case b == nil:
+		m.idle <- struct{}{}
+	case b.resume == nil:
+		b.resume = make(chan struct{}, 1)
+		go m.run(b)
+	default:
+		b.resume <- struct{}{}
+	}
+}
+
+// park lets other branches run until b is next.
+func (m *Machine) park(b *branch) {
+	if next := m.next(); next != b {
+		m.pass(next)
+		<-b.resume
+	}
+	m.checkStop(b)
+}
+
+func (m *Machine) checkStop(b *branch) {
+	if m.stopping.Load() || b.interrupted {
+		b.quit()
+	}
+}
+
+// run is the goroutine of a branch.
+func (m *Machine) run(b *branch) {
+	defer m.exit(b)
+	defer func() {
+		v := recover()
+		switch {
+		case m.stopping.Load(): // Deferred functions may panic while the function is unloaded.
+		case v != nil:
+			m.stall(fmt.Sprintf("panic: %v\n%s", v, PanicSite()))
+		case !b.exiting:
+			m.stall("the function called runtime.Goexit")
+		case b.canceled:
+			m.awaitCanceled(b)
+		}
+	}()
+	m.checkStop(b)
+	b.future.Value, b.future.Err = callBody(b.body)
+	b.exiting = true
+}
+
+// awaitCanceled waits for the deferred functions of the branches that were canceled together with b.
+func (m *Machine) awaitCanceled(b *branch) {
+	b.interrupted = false
+	owned := slices.Clone(b.owned)
+	for _, f := range owned {
+		if f.branch != nil && f.branch.canceled {
+			m.Wait(f)
+		}
+	}
+}
+
+// exit ends the future of b. The owner of b inherits its open calls and branches.
+func (m *Machine) exit(b *branch) {
+	m.unlink(b)
+	if !m.stopping.Load() {
+		for _, f := range b.owned {
+			b.future.owner.own(f)
+		}
+		b.owned, b.body = nil, nil
+		m.finish(&b.future)
+	}
+	m.pass(m.next())
+}

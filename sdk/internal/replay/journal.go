@@ -1,0 +1,162 @@
+package replay
+
+import (
+	"container/heap"
+	"math"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// record is a call that the server has recorded, or that is about to be sent.
+type record struct {
+	*apiv1.RecordedCall
+	future  *Future // nil until the function makes the call in this run
+	dropped bool    // by this run
+}
+
+// journal tracks the results that the server has reported.
+type journal struct {
+	known   uint32              // every result up to this entry has arrived
+	ahead   map[uint32]struct{} // entries that arrived after a gap
+	open    map[string]*record  // calls without a result, by reference name
+	results resultHeap          // undelivered results of the calls that this run has made
+	size    int                 // the number of records
+}
+
+// Known returns the entry up to which all results have arrived.
+func (j *journal) Known() uint32 { return j.known }
+
+// Size returns the number of records, including calls that have not been sent.
+func (j *journal) Size() int { return j.size }
+
+// Update adds the results among calls. They may be repeated or out of order.
+func (j *journal) Update(calls []*apiv1.RecordedCall) {
+	for _, c := range calls {
+		if c.Entry <= j.known {
+			continue
+		}
+		if r := j.open[c.Ref]; r != nil {
+			r.Outcome, r.Entry, r.Output, r.Reason = c.Outcome, c.Entry, c.Output, c.Reason
+			j.close(r)
+		}
+		j.arrive(c.Entry)
+	}
+}
+
+// Confirm declares that no result up to entry is missing.
+func (j *journal) Confirm(entry uint32) {
+	j.known = max(j.known, entry)
+	for e := range j.ahead {
+		if e <= j.known {
+			delete(j.ahead, e)
+		}
+	}
+	j.closeGap()
+}
+
+// Complete gives the next entry to the result of a local step, before the server has recorded it.
+// It returns false and does nothing if another call could end first.
+func (j *journal) Complete(ref, output string) bool {
+	r := j.open[ref]
+	if r == nil || len(j.open) > 1 || len(j.results)+len(j.ahead) > 0 {
+		return false
+	}
+	j.known++
+	r.Outcome, r.Entry, r.Output = apiv1.RecordedCall_COMPLETED, j.known, output
+	j.close(r)
+	return true
+}
+
+// Recorded stores the id that the server gave to a new call.
+func (j *journal) Recorded(ref string, id uint32) {
+	if r := j.open[ref]; r != nil {
+		r.Id = id
+	}
+}
+
+// IsOpen reports whether the call has no result and has not been dropped.
+func (j *journal) IsOpen(ref string) bool { return j.open[ref] != nil }
+
+// OldestOpen returns the lowest id of an open call. It returns false if no call is open.
+func (j *journal) OldestOpen() (id uint32, ok bool) {
+	id = math.MaxUint32
+	for _, r := range j.open {
+		id = min(id, r.Id)
+	}
+	return id, len(j.open) > 0
+}
+
+// WaitsOnlyFor reports whether calls are open, and match returns true for all of them.
+func (j *journal) WaitsOnlyFor(match func(*apiv1.NewCall) bool) bool {
+	for _, r := range j.open {
+		if r.future == nil || !match(r.future.call) {
+			return false
+		}
+	}
+	return len(j.open) > 0
+}
+
+func (j *journal) close(r *record) {
+	delete(j.open, r.Ref)
+	if r.future != nil {
+		heap.Push(&j.results, r)
+	}
+}
+
+func (j *journal) arrive(entry uint32) {
+	if entry == j.known+1 {
+		j.known++
+		j.closeGap()
+		return
+	}
+	if j.ahead == nil {
+		j.ahead = make(map[uint32]struct{})
+	}
+	j.ahead[entry] = struct{}{}
+}
+
+func (j *journal) closeGap() {
+	for {
+		if _, ok := j.ahead[j.known+1]; !ok {
+			return
+		}
+		j.known++
+		delete(j.ahead, j.known)
+	}
+}
+
+// deliver ends the future of the result with the lowest entry, and reports whether there was one.
+func (m *Machine) deliver() bool {
+	for len(m.results) > 0 {
+		r := m.results[0]
+		if r.Entry > m.ran && !r.dropped {
+			break
+		}
+		heap.Pop(&m.results)
+		if r.dropped {
+			continue
+		}
+		if r.Entry <= m.loadedEntries {
+			m.position = r.Entry
+		}
+		m.replaying = m.replaying && m.newest.future == nil
+		m.finish(r.future)
+		return true
+	}
+	return false
+}
+
+// resultHeap orders results by entry.
+type resultHeap []*record
+
+func (h resultHeap) Len() int           { return len(h) }
+func (h resultHeap) Less(i, j int) bool { return h[i].Entry < h[j].Entry }
+func (h resultHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *resultHeap) Push(r any)        { *h = append(*h, r.(*record)) }
+
+func (h *resultHeap) Pop() any {
+	last := len(*h) - 1
+	r := (*h)[last]
+	(*h)[last], *h = nil, (*h)[:last]
+	return r
+}

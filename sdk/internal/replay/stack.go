@@ -1,0 +1,96 @@
+package replay
+
+import (
+	"errors"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strings"
+)
+
+const (
+	// maxStack limits the stack trace of a panic, because the cluster keeps 500 bytes of a reason.
+	maxStack = 400
+	// maxRefused limits the calls that fail during a panic, so that a deferred retry loop ends.
+	maxRefused = 100
+
+	callInPanic   = "a deferred function made a call during a panic"
+	foreignCaller = "the function's Context was used by another goroutine; use Spawn, Each or Race instead of the go statement"
+)
+
+// ErrRefused is the error of Enter. The function stalls, whatever the caller does with it.
+var ErrRefused = errors.New("the call was not made, because the function has stalled")
+
+// bodyFrame is on the stack of every branch, and panicFrame is on the stack during a panic.
+var bodyFrame, panicFrame = findFrames()
+
+// callBody calls the code of a branch from bodyFrame.
+//
+//go:noinline
+func callBody(body func() (any, error)) (any, error) { return body() }
+
+func findFrames() (body, panicking uintptr) {
+	caller := func() uintptr {
+		var pc [1]uintptr
+		runtime.Callers(3, pc[:])
+		return pc[0]
+	}
+	defer func() {
+		panicking = caller()
+		_ = recover()
+	}()
+	_, _ = callBody(func() (any, error) {
+		body = caller()
+		panic("find the frame that runs deferred functions")
+	})
+	return body, panicking
+}
+
+// Enter must precede each use of the machine by the function's code. It ends the branch if the
+// branch was canceled or the function is being unloaded. It returns ErrRefused if the caller is not a
+// branch, or if it is a deferred function during a panic: a bug must not cause effects.
+func (m *Machine) Enter() error {
+	inBranch, panicking := inspectStack()
+	if !inBranch {
+		if !m.stopping.Load() {
+			m.stall(foreignCaller)
+		}
+		return ErrRefused
+	}
+	if panicking && m.refused < maxRefused && !m.stopping.Load() {
+		m.refused++
+		return ErrRefused
+	}
+	if m.refused > 0 {
+		m.stall(callInPanic)
+	}
+	m.checkStop(m.current)
+	return nil
+}
+
+func inspectStack() (inBranch, panicking bool) {
+	var buffer [32]uintptr
+	for skip := 3; ; skip += len(buffer) {
+		frames := buffer[:runtime.Callers(skip, buffer[:])]
+		panicking = panicking || slices.Contains(frames, panicFrame)
+		if inBranch = slices.Contains(frames, bodyFrame); inBranch || len(frames) < len(buffer) {
+			return inBranch, panicking
+		}
+	}
+}
+
+// PanicSite returns the top of the stack of a panicking goroutine, without the frames of the recovery.
+func PanicSite() string {
+	stack := string(debug.Stack())
+	if _, below, ok := strings.Cut(stack, "\npanic("); ok {
+		lines := strings.SplitN(below, "\n", 3) // A frame has two lines.
+		stack = lines[len(lines)-1]
+	}
+	if len(stack) > maxStack {
+		stack = stack[:maxStack]
+		if end := strings.LastIndexByte(stack, '\n'); end > 0 {
+			stack = stack[:end]
+		}
+	}
+	return stack
+}

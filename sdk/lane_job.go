@@ -1,0 +1,164 @@
+package pawl
+
+import (
+	"context"
+	"time"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// renewalSlack is the fraction of its interval by which a lease may be renewed early, so that
+// renewals share messages and commits.
+const renewalSlack = 8
+
+// begin runs a task that has arrived, or returns it. Local steps may have taken the slot for which the
+// node had credit; the task then waits in the backlog.
+func (l *lane) begin(t *apiv1.LeasedTask) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open = max(l.open-1, 0)
+	j := &job{task: t, handler: l.handlers[t.Type]}
+	if l.leaving || j.handler == nil {
+		j.cancel = func(error) {}
+		l.returnLocked(j)
+		return
+	}
+	l.holdLocked(j, time.Now())
+	if l.busy == l.concurrency {
+		l.backlog = append(l.backlog, j)
+		return
+	}
+	l.busy++
+	l.startLocked(j)
+}
+
+func (l *lane) returnLocked(j *job) {
+	l.queueLocked(l.reportLocked(j, &apiv1.Report{
+		TaskId: j.task.TaskId, Lease: j.task.Lease, What: &apiv1.Report_Return{Return: &apiv1.ReturnReport{}},
+	}))
+}
+
+// holdLocked starts renewing the lease of j, which was granted at since.
+func (l *lane) holdLocked(j *job, since time.Time) {
+	j.ctx, j.cancel = context.WithCancelCause(context.Background())
+	l.jobs[j] = struct{}{}
+	if every := j.renewal(); every > 0 {
+		j.due = since.Add(every)
+		l.renewAtLocked(j.due)
+	}
+}
+
+// startLocked runs a job that has a slot.
+func (l *lane) startLocked(j *job) {
+	if j.ctx.Err() != nil || l.worker.killed.Load() { // It has lost its lease in the backlog.
+		go l.finish(j, nil)
+		return
+	}
+	if j.handler.function != nil {
+		go l.newRunLocked(j).drive(j.ctx)
+		return
+	}
+	go func() {
+		var body *apiv1.Report
+		returned := false
+		defer func() {
+			if !returned {
+				body = &apiv1.Report{TaskId: j.task.TaskId, Lease: j.task.Lease, What: failed(errGoexit, false)}
+			}
+			l.finish(j, body)
+			j.cancel(nil)
+		}()
+		body = j.execute(j.ctx)
+		returned = true
+	}()
+}
+
+// finish reports the result of a job and frees its slot. A local step passes both to its function.
+func (l *lane) finish(j *job, body *apiv1.Report) {
+	if f := body.GetFail(); f != nil && !l.isDropped(j) {
+		j.handler.log.failed(j.task, f)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.jobs, j)
+	if r := j.caller; r != nil {
+		l.locals--
+		if _, driven := l.jobs[r.job]; driven {
+			r.inbox.steps = append(r.inbox.steps, stepEnd{j, body})
+			token(r.wake)
+			return
+		}
+	}
+	l.reportStepLocked(stepEnd{j, body})
+	l.releaseLocked(1)
+}
+
+func (l *lane) isDropped(j *job) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return j.dropped
+}
+
+// releaseLocked frees slots. The backlog gets them first.
+func (l *lane) releaseLocked(slots int) {
+	l.busy -= slots
+	for len(l.backlog) > 0 && l.busy < l.concurrency {
+		j := l.backlog[0]
+		l.backlog[0], l.backlog = nil, l.backlog[1:]
+		l.busy++
+		l.startLocked(j)
+	}
+	token(l.wake) // There is credit to grant, or nothing is left to do.
+}
+
+// renewAtLocked makes sure that renewDue runs no later than at.
+func (l *lane) renewAtLocked(at time.Time) {
+	switch {
+	case l.renewer == nil:
+		l.renewer = time.AfterFunc(time.Until(at), l.renewDue)
+	case l.renewAt.IsZero() || at.Before(l.renewAt):
+		l.renewer.Reset(time.Until(at))
+	default:
+		return
+	}
+	l.renewAt = at
+}
+
+// renewDue queues all renewals that are due, so that they are sent in one message.
+func (l *lane) renewDue() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	l.renewAt = time.Time{}
+	for j := range l.jobs {
+		every := j.renewal()
+		if every == 0 {
+			continue
+		}
+		if j.due.Sub(now) <= every/renewalSlack {
+			j.due = now.Add(every)
+			if !j.extending {
+				l.queueLocked(l.renewLocked(j))
+			}
+		}
+		l.renewAtLocked(j.due)
+	}
+}
+
+// renewLocked creates the report that renews the lease of j.
+func (l *lane) renewLocked(j *job) *report {
+	j.extending = true
+	return l.reportLocked(j, &apiv1.Report{
+		TaskId: j.task.TaskId, Lease: j.task.Lease, What: &apiv1.Report_Extend{Extend: &apiv1.ExtendReport{}},
+	})
+}
+
+// loseLocked notifies a job that its lease has ended.
+func (l *lane) loseLocked(j *job) {
+	if j.run == nil {
+		j.cancel(ErrLeaseLost)
+		return
+	}
+	j.run.inbox.lost = true
+	token(j.run.wake)
+}

@@ -1,0 +1,93 @@
+package pawl
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"strings"
+)
+
+// The server stores only JSON objects. Steps and functions accept any JSON value, so they wrap other
+// values in {"result": VALUE}. They also wrap an object whose only key is "result", which would
+// otherwise be ambiguous. JSON workflows and other workers do not know this rule, so their objects
+// are never wrapped.
+
+// encodeValue returns the payload for v. Unless wrapAll is set, only non-objects are wrapped.
+func encodeValue(v any, wrapAll bool) (string, error) {
+	raw, err := json.Marshal(v)
+	if err != nil {
+		return "", err
+	}
+	text := validText(string(raw))
+	if _, sole := soleResult(text); text[0] != '{' || sole && wrapAll {
+		text = `{"result":` + text + "}"
+	}
+	if len(text) > maxOutput {
+		return "", fmt.Errorf("the JSON has %d bytes; at most %d are allowed", len(text), maxOutput)
+	}
+	return text, nil
+}
+
+// decodeValue decodes a payload from encodeValue, or an object from a JSON workflow or another worker.
+func decodeValue[T any](text string, into *T) error {
+	if inner, sole := soleResult(text); sole && isWrapped(inner, reflect.TypeFor[T]()) {
+		text = inner
+	}
+	return fit(text, into)
+}
+
+// isWrapped reports whether {"result": inner} is the wrapped form of a value of type t.
+func isWrapped(inner string, t reflect.Type) bool {
+	if inner[0] == '{' {
+		_, sole := soleResult(inner)
+		return sole
+	}
+	if inner == "null" {
+		return t.Kind() != reflect.Struct || decodesItself(t)
+	}
+	for t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return t.Kind() != reflect.Struct && t.Kind() != reflect.Map || decodesItself(t)
+}
+
+// decodesItself reports whether a value of type t may have another JSON form than its kind suggests.
+func decodesItself(t reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	return p.Implements(reflect.TypeFor[json.Unmarshaler]()) || p.Implements(reflect.TypeFor[interface{ UnmarshalText([]byte) error }]())
+}
+
+// soleResult returns the value of an object whose only key is "result". text must be valid JSON.
+func soleResult(text string) (value string, ok bool) {
+	for _, prefix := range [...]string{"{", `"result"`, ":"} {
+		if text, ok = strings.CutPrefix(strings.TrimSpace(text), prefix); !ok {
+			return "", false
+		}
+	}
+	depth, quoted := 0, false
+	for i := 0; i < len(text); i++ {
+		switch c := text[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case quoted:
+		case c == '{' || c == '[':
+			depth++
+		case depth == 0 && (c == ',' || c == '}'):
+			value = strings.TrimSpace(text[:i])
+			return value, c == '}' && value != ""
+		case c == '}' || c == ']':
+			depth--
+		}
+	}
+	return "", false
+}
+
+// digest returns the hash by which a replay recognizes the arguments of a call.
+func digest(input string) uint64 {
+	sum := sha256.Sum256([]byte(input))
+	return binary.BigEndian.Uint64(sum[:])
+}

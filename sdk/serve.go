@@ -1,0 +1,147 @@
+package pawl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// registerTime limits one attempt to register a function. It is long enough for an election, and for a
+// new cluster to enable functions.
+const registerTime = 10 * time.Second
+
+// Declaration is a *Step or a *Function.
+type Declaration interface {
+	// Queue returns the name of the queue that a worker serves for it.
+	Queue() string
+	handlers(w *Worker) []*handler
+}
+
+// declarations holds the steps and functions of the process.
+type declarations struct {
+	mu     sync.Mutex
+	all    []Declaration
+	remote map[string]bool // the names of remote steps
+}
+
+var declared declarations
+
+func (d *declarations) add(item Declaration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.all = append(d.all, item)
+}
+
+func (d *declarations) addRemote(step string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.remote == nil {
+		d.remote = make(map[string]bool)
+	}
+	d.remote[step] = true
+}
+
+func (d *declarations) isRemote(step string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.remote[step]
+}
+
+// Declared returns the results of all calls of NewStep and NewFunction so far.
+func Declared() []Declaration {
+	declared.mu.Lock()
+	defer declared.mu.Unlock()
+	return slices.Clone(declared.all)
+}
+
+// Serve connects to the cluster in PAWL_ADDR, and serves all declared steps and functions until ctx
+// ends or the process receives SIGINT or SIGTERM. It then shuts down like Worker.Run. To serve a subset
+// or to configure the client, use NewWorker and Worker.Add.
+func Serve(ctx context.Context, opts ...WorkerOption) error {
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop) // A second signal ends the process.
+	c, err := newClient(nil)
+	if err != nil {
+		return fmt.Errorf("serve: %w", err)
+	}
+	defer c.Close()
+	w := NewWorker(c, opts...)
+	if err := w.addAll(Declared()); err != nil {
+		return fmt.Errorf("serve: %w", err)
+	}
+	return w.Run(ctx)
+}
+
+// Add makes the worker serve steps and functions. List the steps of a function too, unless another
+// worker serves them. Run registers the functions. Add panics if it is called after Run, twice for
+// the same queue, or with a remote step or function.
+func (w *Worker) Add(ds ...Declaration) {
+	for _, d := range ds {
+		for _, h := range d.handlers(w) {
+			w.add(h)
+		}
+	}
+}
+
+// addAll is like Add, but returns an error for a duplicate. The worker must not be shared yet.
+func (w *Worker) addAll(ds []Declaration) error {
+	for _, d := range ds {
+		for _, h := range d.handlers(w) {
+			if w.handlers[h.name] != nil {
+				return fmt.Errorf("%s is declared twice", h.name)
+			}
+			w.add(h)
+		}
+	}
+	return nil
+}
+
+// declares reports whether the worker's code has a step with this name.
+func (w *Worker) declares(step string) bool {
+	return w.handlers[step] != nil || declared.isRemote(step)
+}
+
+// registerFunctions registers the worker's functions. It waits for an unavailable cluster until ctx ends.
+func (w *Worker) registerFunctions(ctx context.Context) error {
+	denied := denials{client: w.client}
+	for _, h := range w.handlers {
+		pause := backoff{first: reconnectFirst, most: reconnectMost}
+		for h.function != nil {
+			err := w.client.register(ctx, h.function)
+			if err == nil || ctx.Err() != nil {
+				break
+			}
+			if !(isDenial(err) && denied.tolerate(err)) && (errors.Is(err, errNoFunctions) || !fault(err).passes()) {
+				return err
+			}
+			_ = sleep(ctx, pause.next(0)) // The next attempt checks ctx.
+		}
+	}
+	return nil
+}
+
+var errNoFunctions = errors.New("the cluster does not support durable functions; upgrade all its nodes")
+
+// register creates the definition of a function if it does not exist.
+func (c *Client) register(ctx context.Context, f *functionCode) error {
+	ctx, cancel := context.WithTimeout(ctx, registerTime)
+	defer cancel()
+	_, err := c.functions.Register(ctx, &apiv1.RegisterFunctionRequest{Name: f.name, Version: int32(f.version)}) //nolint:gosec // checked by the cluster
+	if err != nil && strings.Contains(err.Error(), notImplemented) {
+		err = errNoFunctions
+	}
+	if err != nil {
+		return fmt.Errorf("register function %s: %w", f.name, err)
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package pawl
+
+import (
+	"strconv"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// Sleep waits for d, rounded up to milliseconds, without holding a worker. Its only error is the
+// cancellation of the execution.
+func Sleep(c *Context, d time.Duration) error {
+	_, err := After(c, d).Get()
+	return err
+}
+
+// SleepUntil is like Sleep, but waits until t on the cluster's clock.
+func SleepUntil(c *Context, t time.Time) error {
+	_, err := wait[struct{}](c, &apiv1.NewCall{
+		Kind: apiv1.CallKind_CALL_KIND_SLEEP, Name: "sleep", Until: timestamppb.New(t), Digest: digest("@" + strconv.FormatInt(t.UnixMilli(), 10)),
+	}).Get()
+	return err
+}
+
+// After starts a timer like Sleep, but does not wait for it.
+func After(c *Context, d time.Duration) *Future[struct{}] {
+	millis := ceilMillis(d)
+	return wait[struct{}](c, &apiv1.NewCall{
+		Kind: apiv1.CallKind_CALL_KIND_SLEEP, Name: "sleep", Millis: millis, Digest: digest(strconv.FormatInt(millis, 10)),
+	})
+}
+
+// WaitOption configures a wait for a signal.
+type WaitOption func(*apiv1.NewCall)
+
+// Timeout ends a wait with ErrTimedOut after d. If d is not positive, the wait gets only a signal that
+// has already arrived.
+func Timeout(d time.Duration) WaitOption {
+	return func(call *apiv1.NewCall) { call.Millis, call.Until = max(ceilMillis(d), 1), nil }
+}
+
+// Deadline ends a wait with ErrTimedOut at t.
+func Deadline(t time.Time) WaitOption {
+	return func(call *apiv1.NewCall) { call.Millis, call.Until = 0, timestamppb.New(t) }
+}
+
+// WaitFor returns the payload of the oldest unread signal with this name, including a signal that
+// arrived before the call. If the payload does not fit T, the error is a *SignalError. With T =
+// struct{}, the payload is ignored.
+func WaitFor[T any](c *Context, name string, opts ...WaitOption) (T, error) {
+	return Receive[T](c, name, opts...).Get()
+}
+
+// Receive is like WaitFor, but does not wait for the signal.
+func Receive[T any](c *Context, name string, opts ...WaitOption) *Future[T] {
+	call := &apiv1.NewCall{Kind: apiv1.CallKind_CALL_KIND_SIGNAL, Name: name}
+	for _, opt := range opts {
+		opt(call)
+	}
+	return wait[T](c, call)
+}
+
+func wait[T any](c *Context, call *apiv1.NewCall) *Future[T] {
+	f := &Future[T]{c: c}
+	if c.machine.Enter() == nil {
+		f.inner = c.machine.Call(call, nil)
+	}
+	return f
+}
+
+func ceilMillis(d time.Duration) int64 {
+	millis := max(d, 0).Milliseconds()
+	if d%time.Millisecond > 0 {
+		millis++
+	}
+	return millis
+}
