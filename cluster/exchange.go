@@ -308,6 +308,7 @@ const (
 	bitIgnored
 	bitRejected
 	bitItems
+	bitAdvance // only in response to a command that older nodes do not send
 )
 
 func writeResult(w *wire.Writer, o fsm.Outcome) {
@@ -324,6 +325,9 @@ func writeResult(w *wire.Writer, o fsm.Outcome) {
 	}
 	if len(res.Items) > 0 {
 		bits |= bitItems
+	}
+	if res.Advance != nil {
+		bits |= bitAdvance
 	}
 	w.Byte(bits)
 	w.Byte(o.Position.Incarnation)
@@ -343,6 +347,31 @@ func writeResult(w *wire.Writer, o fsm.Outcome) {
 			writeRejection(w, item.Rejection)
 		}
 	}
+	if res.Advance != nil {
+		writeAdvance(w, res.Advance)
+	}
+}
+
+func writeAdvance(w *wire.Writer, a *fsm.Advanced) {
+	w.Uint(uint64(a.Entries))
+	w.Bool(a.Released)
+	w.Uint(uint64(len(a.Receipts)))
+	for _, x := range a.Receipts {
+		w.Uint(uint64(x.ID))
+		w.Uint(uint64(x.Lease))
+		w.Int(int64(x.ResponseMillis))
+		w.Text(x.Key)
+	}
+}
+
+func readAdvance(r *wire.Reader) *fsm.Advanced {
+	a := &fsm.Advanced{Entries: uint32(r.Uint()), Released: r.Byte() != 0}
+	for range r.Count() {
+		a.Receipts = append(a.Receipts, fsm.CallReceipt{
+			ID: uint32(r.Uint()), Lease: fsm.Lease(r.Uint()), ResponseMillis: fsm.Millis(r.Int()), Key: r.Text(),
+		})
+	}
+	return a
 }
 
 // writeRejection writes nothing as an empty text.
@@ -373,6 +402,9 @@ func readResult(r *wire.Reader) fsm.Outcome {
 		for range n {
 			o.Result.Items = append(o.Result.Items, fsm.BulkItem{Exec: r.Exec(), Rejection: readRejection(r)})
 		}
+	}
+	if bits&bitAdvance != 0 {
+		o.Result.Advance = readAdvance(r)
 	}
 	return o
 }

@@ -239,9 +239,14 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 // appliedBytes estimates what an applied entry takes in memory.
 func appliedBytes(entry int, a *fsm.Applied) int {
 	const each = 192 // an event, result or grant without its payload
-	n := entry + each*(1+len(a.Events)+len(a.Results)+len(a.Grants)+len(a.Ends))
+	n := entry + each*(1+len(a.Events)+len(a.Results)+len(a.Grants)+len(a.Ends)+len(a.CallResults))
 	for i := range a.Grants {
 		n += len(a.Grants[i].Input)
+	}
+	for _, r := range a.CallResults {
+		if r.Call != nil {
+			n += len(r.Call.Output)
+		}
 	}
 	for i := range a.Ends {
 		n += a.Ends[i].Size()

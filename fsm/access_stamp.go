@@ -92,6 +92,8 @@ func (s *State) checkQueues(b Body, patterns []string) *Rejection {
 		return s.checkQueueOf(c.Task, patterns)
 	case *AppendChunks:
 		return s.checkQueueOf(c.Task, patterns)
+	case *AdvanceFunction: // a local step is leased only within the same patterns
+		return s.checkQueueOf(c.Task, patterns)
 	case *AppendLogs:
 		return s.checkQueueOf(c.Task, patterns)
 	case *UpdateTask:

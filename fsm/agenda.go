@@ -184,6 +184,8 @@ func (s *State) doItem(i item) (again bool) {
 		return s.tellParent(e, i)
 	case itemFailure:
 		s.startFailure(e)
+	case itemCancel:
+		return s.cancelMore(e, i)
 	case itemAdmit:
 		s.admit(e)
 	case itemJoined:

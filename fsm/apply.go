@@ -77,7 +77,7 @@ func (s *State) begin(index uint64, e *Entry) {
 func (s *State) step(c *Command) Result {
 	var res Result
 	s.scratch.proof, s.scratch.outside = c.Proof, c.Outside
-	s.scratch.principal, s.scratch.intervened = "", false
+	s.scratch.principal, s.scratch.intervened, s.scratch.queuePatterns = "", false, c.Stamp.Queues
 	if s.since(AccessControl) {
 		s.scratch.principal = c.Principal
 	}

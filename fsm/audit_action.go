@@ -166,6 +166,8 @@ func executionAction(b Body) string {
 		return "execution.resume"
 	case *TerminateExecution:
 		return "execution.terminate"
+	case *CancelExecution:
+		return "execution.cancel"
 	case *RestartExecution:
 		return "execution.restart"
 	case *RetryExecution:
@@ -213,7 +215,7 @@ func executionTarget(b Body, res Result) string {
 // registryAction returns the action of a command that changes a named object.
 func registryAction(b Body) string {
 	switch b.(type) {
-	case *PutDefinition:
+	case *PutDefinition, *RegisterFunction:
 		return "definition.put"
 	case *DeleteDefinition:
 		return "definition.delete"

@@ -55,6 +55,8 @@ type Leased struct {
 	ResponseMillis Millis  // how long the worker may be silent; 0: no limit
 	Hints          []Queue // queues that can become ready when this task is finished
 	Index          uint64  // of the entry that gave it
+	// Replay is set for a function that has recorded calls.
+	Replay bool
 	// Wants names secrets and variables that the worker is to be told; Told is what
 	// View.Complete has found of them.
 	Wants []string
@@ -127,14 +129,16 @@ type Applied struct {
 	Events  []Event
 	Grants  []Leased
 	Ends    []End // of the executions that have ended, those whose output is at hand
-	Unused  []Offer
-	Spent   int          // of MaxEntrySteps, by the commands
-	Worked  int          // of Entry.Work, by timers and the agenda
-	Expired int          // leases whose workers were silent for too long
-	Members bool         // the members of the cluster have changed
-	Ready   []QueueReady // queues whose number of ready tasks changed
-	Permits []LimitFree  // limits whose free permits changed
-	NextDue Millis       // earliest timer; 0 when there is none
+	// CallResults has the new journal entries of leased functions, except those that their workers reported themselves.
+	CallResults []CallResult
+	Unused      []Offer
+	Spent       int          // of MaxEntrySteps, by the commands
+	Worked      int          // of Entry.Work, by timers and the agenda
+	Expired     int          // leases whose workers were silent for too long
+	Members     bool         // the members of the cluster have changed
+	Ready       []QueueReady // queues whose number of ready tasks changed
+	Permits     []LimitFree  // limits whose free permits changed
+	NextDue     Millis       // earliest timer; 0 when there is none
 	// DueHints lists queues of the delayed tasks that come due next, at most MaxReach.
 	DueHints []Queue
 	More     bool // due timers or agenda are left: an entry with Work should follow at once
@@ -214,6 +218,8 @@ type Result struct {
 	Index    uint64 // index at which the answer became true
 	// Items answers each execution of a Bulk, in the order of its ids.
 	Items []BulkItem
+	// Advance is the response to an AdvanceFunction.
+	Advance *Advanced
 	// Rejection says why the command was refused; nil when it was done.
 	Rejection *Rejection
 }

@@ -48,7 +48,8 @@ const (
 	BulkResetCallbacks
 	BulkDecide
 	BulkUpgrade
-	bulkEnd // one past the last
+	BulkCancel // binaries before DurableFunctions reject it
+	bulkEnd    // one past the last
 )
 
 func (c *Bulk) fields(f *store.Codec) {
@@ -93,6 +94,9 @@ func (c *Bulk) validate() *Rejection {
 // do applies the verb to each execution for itself: one that is refused, or whose
 // verb faults, leaves no trace and does not keep the others from it.
 func (c *Bulk) do(s *State) (Result, *Rejection) {
+	if c.Verb == BulkCancel && !s.since(DurableFunctions) { // as a whole, because older nodes reject it too
+		return Result{}, FunctionsUnavailable()
+	}
 	res := Result{Items: make([]BulkItem, 0, len(c.IDs))}
 	for _, id := range c.IDs {
 		refused, fault := s.guarded(func() *Rejection { return s.bulkOne(c, id) })
@@ -137,6 +141,8 @@ func (c *Bulk) one(id ExecID) Body {
 		return &ResetCallbacks{Exec: id}
 	case BulkDecide:
 		return &Decide{Exec: id}
+	case BulkCancel:
+		return &CancelExecution{Exec: id, Reason: c.Reason}
 	case BulkUpgrade:
 		return &UpgradeExecution{Exec: id, Version: c.Version, Output: c.Output, Input: c.Input}
 	}

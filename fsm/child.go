@@ -46,7 +46,9 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 	s.indexKey(c)
 	t.child = c.id
 	t.status, t.start = TaskStatusInProgress, s.now
-	t.output = raw(childOutput(c.id))
+	if n.Called == 0 { // a function gets exactly the child's output
+		t.output = raw(childOutput(c.id))
+	}
 	s.waits.Put(t.id, none{})
 	s.arm(t) // its time begins now
 	s.tell(def.OnStart, t)
@@ -72,6 +74,9 @@ func (s *State) childArgs(r *run, t *task, n *def.Node) (*plan, childArgs, strin
 	var a childArgs
 	if r.e.depth+1 >= MaxDepth {
 		return nil, a, "sub-workflows are nested too deeply"
+	}
+	if n.Called != 0 {
+		return s.childOfCall(r.e, t)
 	}
 	p, dynamic, failure := s.childPlan(r.e, t, n)
 	if failure != "" {
@@ -250,7 +255,7 @@ func (s *State) hear(t *task, c *execution) {
 	if c.status != Completed {
 		p := s.planOf(c)
 		reason = join("Sub workflow ", p.Name, ".", itoa(int64(p.Version)), "/", c.id.String(), " failure reason: ", c.reason)
-		status = childFailure(c.status)
+		status = s.childOutcome(r.e, t, childFailure(c.status))
 	}
 	t = s.endTask(r, t, status, reason)
 	s.emitTask(reportKind(status), t)

@@ -82,7 +82,12 @@ func everyCommand() []*Command {
 		&Command{Body: &AcceptLoss{From: 3, To: 4}}, &Command{Body: &ResolveKeys{At: 3, Holders: []KeyHolder{{Key: 4, Exec: id}}}},
 		&Command{Body: &DeleteExecution{Exec: id}, Outside: Outside{At: 8, Key: 7, Left: 6, LeftAt: 5, Definition: "w", Status: Failed}},
 		&Command{Body: &AppendChunks{Task: task, Lease: 7, Number: 3, Chunks: chunksOf(`"a"`, `{}`)}})
-	return append(out, everyAccessCommand(id)...)
+	call := Call{Ref: "a__2", Kind: 1, Name: "a", Digest: 5, Input: []byte(`{}`), Local: true, Compensation: true, Version: 2, Millis: 3, Until: 4}
+	return append(append(out, everyAccessCommand(id)...),
+		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Known: 1, Done: &StepResult{Task: task, Lease: 8, Output: []byte(`{}`)},
+			Calls: []Call{call}, Drops: []string{"b"}, Payload: []byte(`{}`), Reason: "r", Cause: "a"}},
+		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Then: ThenReturn}},
+		&Command{Body: &CancelExecution{Exec: id, Reason: "r"}}, &Command{Body: &RegisterFunction{Name: "f", Version: 2}})
 }
 
 // golden compares lines with a file of testdata; -rewrite writes it.

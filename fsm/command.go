@@ -130,6 +130,9 @@ var commands = [...]func() Body{
 	83: empty[Piece],
 	84: empty[AcceptLoss],
 	85: empty[ResolveKeys],
+	86: empty[AdvanceFunction],
+	87: empty[CancelExecution],
+	88: empty[RegisterFunction],
 
 	89: empty[AppendChunks],
 

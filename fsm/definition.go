@@ -84,6 +84,9 @@ func (s *State) compileAsked(source []byte, compile func([]byte) (*def.Plan, []d
 	if !s.since(Version2) {
 		problems = append(problems, compiled.Newer...)
 	}
+	if !s.since(DurableFunctions) {
+		problems = append(problems, compiled.InCode...)
+	}
 	for _, a := range compiled.Asks {
 		if t, ok := s.taskTypes.Get(a.Name); !ok || !a.Given(t.parsed) {
 			problems = append(problems, a.Problem)

@@ -33,7 +33,7 @@ func (s *State) turn(t *task) Millis {
 	switch {
 	case t.job != jobNone:
 		return s.jobTurn(e, t)
-	case e.begun == 0, t.polls > 0 && t.callback == 0:
+	case e.begun == 0, t.polls > 0 && t.callback == 0 && !t.suspended:
 		return t.ready
 	}
 	back := max(0, t.ready-e.begun-keepsTurn)

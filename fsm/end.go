@@ -155,6 +155,9 @@ func (s *State) outputOf(e *execution, how ending) (out Data, failure string) {
 		return *how.output, ""
 	}
 	last, ok := s.lastTask(e)
+	if e.function != nil {
+		last, ok = s.functionTask(e)
+	}
 	if !ok { // as Conductor does: nothing ran, so there is nothing to tell
 		return Data{}, ""
 	}

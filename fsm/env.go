@@ -351,7 +351,7 @@ var forkType = "FORK"
 
 func typeName(n *def.Node) *string {
 	switch {
-	case n.Kind == def.Worker && n.Type == "SIMPLE":
+	case n.Kind == def.Worker && n.Type == "SIMPLE", n.InCode():
 		return &n.Name
 	case n.Kind == def.Fork || n.Kind == def.DynamicFork:
 		return &forkType

@@ -74,6 +74,8 @@ type execution struct {
 	copyIndex uint64
 	// startedBy is the authenticated subject that started it, or the execution that it descends from.
 	startedBy string
+	// function is nil unless its plan is a durable function.
+	function *functionState
 }
 
 // sweep is background work on an execution that other verbs wait for. Stored.
@@ -89,11 +91,15 @@ const (
 
 func (e *execution) Key() ExecID { return e.id }
 
-// detach gives a copy of an execution its own revival, to change.
+// detach gives a copy of an execution its own revival and function state, to change.
 func (e *execution) detach() {
 	if e.revival != nil {
 		v := *e.revival
 		e.revival = &v
+	}
+	if e.function != nil {
+		x := *e.function
+		e.function = &x
 	}
 }
 
@@ -167,4 +173,5 @@ func (e *execution) Fields(f *store.Codec) {
 	f.Flag(62, &e.keyShared)
 	store.Optional(f, 63, &e.links, (*links).fields)
 	store.Str(f, 64, &e.startedBy)
+	store.Optional(f, 65, &e.function, (*functionState).fields)
 }

@@ -65,7 +65,9 @@ func (x *explainer) task(e *execution, t *task) {
 	case t.place == placeReady:
 		x.ready(t)
 	case t.place == placeDelayed:
-		x.delayed(t)
+		if !x.stalled(e, t) {
+			x.delayed(t)
+		}
 	case t.place == placeLeased:
 		x.leased(e, t)
 	case t.place == placeParked:
@@ -256,6 +258,17 @@ func (x *explainer) waiting(e *execution, t *task) {
 		return
 	}
 	n := x.s.nodeOf(e, t.node)
+	switch {
+	case t.suspended:
+		x.suspended(e)
+		return
+	case n.Called == def.CallSleep:
+		x.calledWait(t, "")
+		return
+	case n.Called == def.CallSignal:
+		x.calledWait(t, n.Name)
+		return
+	}
 	switch n.Kind {
 	case def.SubWorkflow:
 		x.child(t)

@@ -20,10 +20,16 @@ func (x *explainer) notes(e *execution) {
 	x.at, x.ref = TaskID{Exec: e.id}, ""
 	if n := x.s.unread(e); n > 0 {
 		next := "The next PULL_WORKFLOW_MESSAGES task receives unread messages."
+		if e.function != nil {
+			next = "The function receives each of these signals when it waits for that name."
+		}
 		if e.status.Terminal() {
 			next = "Unread messages are kept for a retry, restart or rerun."
 		}
 		x.add(Reason{Kind: WhyUnreadMessages, Count: n, Text: join("The execution has ", plural(n, "unread message", "unread messages"), ". ", next)})
+	}
+	if e.canceling() && !e.status.Terminal() {
+		x.say(WhyCanceling, "The execution was canceled. It ends after its running steps and its compensations.")
 	}
 	l := e.linked()
 	switch {
@@ -93,6 +99,9 @@ func (x *explainer) whole(e *execution, most int) (more bool) {
 
 // tasks explains up to most of an execution's open tasks.
 func (x *explainer) tasks(e *execution, most int) (open int, more bool) {
+	if e.function != nil {
+		return x.functionTasks(e, most)
+	}
 	for t := range (View{x.s}).recordsOf(e, 1) {
 		if open == int(e.openAll) && !e.uncounted() {
 			return open, false

@@ -60,7 +60,7 @@ type prober struct {
 
 func (p *prober) probe() {
 	for id, e := range p.a.executions.All() {
-		if e.gone {
+		if p.a.hidden(e) {
 			continue
 		}
 		whole, ok := p.v.ExplainExecution(id)
@@ -287,7 +287,7 @@ func (p *prober) checkOutside(r Reason) {
 	t, _ := p.v.Task(r.Task)
 	s := p.copy()
 	var b Body = &UpdateTask{Task: r.Task, Status: TaskStatusCompleted}
-	if e, _ := s.find(r.Task.Exec); r.Kind == WhySignal && e.sweep == sweepNone && e.parent.IsZero() {
+	if e, _ := s.find(r.Task.Exec); r.Kind == WhySignal && e.sweep == sweepNone && e.parent.IsZero() && e.function == nil {
 		b = &Signal{Exec: r.Task.Exec, Ref: t.Ref}
 	}
 	if r.Kind == WhyWebhook {

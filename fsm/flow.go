@@ -153,9 +153,9 @@ func (s *State) heldRows(e *execution, first, last heldList, limit int) []heldKe
 	return rows
 }
 
-// complete ends the execution when nothing can happen any more.
+// complete ends the execution when nothing can happen any more. A function does not wait for its open calls.
 func (s *State) complete(r *run) {
-	if r.stop || r.e.status != Running || !r.e.ended || r.e.open > 0 || !r.idle() || s.holds(r.e) {
+	if r.stop || r.e.status != Running || !r.e.ended || r.e.open > 0 && r.e.function == nil || !r.idle() || s.holds(r.e) {
 		return
 	}
 	if r.e.permBad > 0 {
@@ -231,6 +231,10 @@ func cutAt(reason string, n int) string {
 // execution, or the next step.
 func (s *State) continueFrom(r *run, t *task) {
 	s.spend(1)
+	if r.e.isCall(t) {
+		s.finishCall(r, t)
+		return
+	}
 	if !t.status.Successful() && !s.recover(r, &t) {
 		return
 	}
@@ -273,7 +277,7 @@ func (s *State) recover(r *run, at **task) bool {
 		s.failTotal(r, t, tt)
 		return false
 	}
-	if t.status.Retriable() && retried(n.Kind) && int64(t.retry) < int64(s.allowed(n, tt)) {
+	if t.status.Retriable() && retried(n.Kind) && int64(t.retry-r.e.retryBase(t)) < int64(s.allowed(n, tt)) {
 		s.retryTask(r, t, n, tt)
 		return false
 	}
@@ -285,6 +289,9 @@ func (s *State) recover(r *run, at **task) bool {
 		s.emit(s.taskEvent(TaskCompletedWithErrors, t)) // its failure has been told
 	case n.Permissive:
 		r.e.permBad++
+	case r.e.function != nil:
+		s.failFunction(r, t)
+		return false
 	default:
 		s.fail(r, t)
 		return false

@@ -115,6 +115,8 @@ func (w *follower) pass(number int32) {
 func (s *State) follows(e *execution, t *task) bool {
 	v := e.revival
 	switch {
+	case v.call != nil:
+		return s.rerunDeletes(e, t)
 	case t.id.Serial == v.target:
 		return false
 	case v.target < e.jumped && t.id.Serial >= e.jumped: // the jump is undone, and all that it led to
@@ -147,7 +149,7 @@ func (s *State) follows(e *execution, t *task) bool {
 func (s *State) lastFollowing(e *execution) (list []*task, below uint32, more bool) {
 	cost := 0
 	for id, t := range s.tasks.Before(TaskID{Exec: e.id, Serial: e.hideTo}) {
-		if id.Exec != e.id {
+		if id.Exec != e.id || id.Serial < e.hideFrom {
 			break
 		}
 		if cost > 0 && cost >= min(quantum, s.scratch.steps) {

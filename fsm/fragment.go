@@ -6,7 +6,7 @@ import (
 )
 
 // fragment is steps that an execution has besides those of its plan: the members of a
-// dynamic fork, or what a DYNAMIC step was resolved to. The steps themselves are not
+// dynamic fork, what a DYNAMIC step was resolved to, or a function's call. The steps themselves are not
 // stored: they follow from the record that brings them.
 type fragment struct {
 	store.Meta
@@ -14,6 +14,7 @@ type fragment struct {
 	prefixed bool    // dynamic fork: made-up names have the fork's before them
 	name     string  // DYNAMIC: the task it was resolved to
 	of       nodeRef // DYNAMIC: the step itself
+	call     callInfo
 
 	compiled *def.Plan
 	members  *def.Members // of a dynamic fork
@@ -26,6 +27,9 @@ func (x *fragment) Fields(f *store.Codec) {
 	store.Str(f, 4, &x.name)
 	store.Num(f, 5, &x.of.fragment)
 	store.Num(f, 6, &x.of.node)
+	if f.Has(7) || !f.Reading() && x.call.kind != 0 {
+		f.Message(7, x.call.fields)
+	}
 }
 
 // deriveFragments makes the steps of all fragments again. One may be of a step in
@@ -40,6 +44,10 @@ func (s *State) deriveFragments() error {
 }
 
 func (s *State) deriveFragment(f *fragment) error {
+	if f.call.kind != 0 {
+		f.compiled = s.callPlan(&f.call)
+		return nil
+	}
 	t, ok := s.tasks.Get(f.id)
 	e, found := s.executions.Get(f.id.Exec)
 	if !ok || !found {

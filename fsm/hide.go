@@ -26,7 +26,7 @@ func (s *State) hides(e *execution, serial uint32) bool {
 	if serial < e.hideFrom || serial >= e.hideTo {
 		return false
 	}
-	if len(e.revival.undone) == 0 {
+	if !e.revival.partial() {
 		return true
 	}
 	t, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: serial})

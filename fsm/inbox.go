@@ -29,6 +29,7 @@ const messagesOutliveEnd = Version8
 type UnreadMessage struct {
 	ID       TaskID
 	Received Millis
+	Name     string // of a function's signal
 	Body     []byte // read only, with the definition's maskedFields hidden
 }
 
@@ -40,7 +41,7 @@ func (v View) UnreadMessages(id ExecID) iter.Seq[UnreadMessage] {
 			return
 		}
 		for _, m := range v.s().messagesOf(e) {
-			if !yield(UnreadMessage{ID: messageID(id, m.n), Received: m.at, Body: v.masked(e, m.body.raw)}) {
+			if !yield(UnreadMessage{ID: messageID(id, m.n), Received: m.at, Name: m.name, Body: v.masked(e, m.body.raw)}) {
 				return
 			}
 		}
@@ -80,10 +81,11 @@ func (s *State) unread(e *execution) int {
 type message struct {
 	at   Millis // when it came
 	body Data
+	name string // of a function's signal, and of the signal that a call waits for
 }
 
 // inboxKey orders the messages of an execution by when they came, and the records that
-// wait for one by serial. An execution never has both.
+// wait for one by serial. Only a function can have both.
 type inboxKey struct {
 	exec ExecID
 	list inboxList
@@ -108,6 +110,7 @@ func inboxFields(f *store.Codec, k *inboxKey, m *message) {
 	store.Num(f, 3, &k.n)
 	store.Signed(f, 4, &m.at)
 	data(f, 5, &m.body)
+	store.Str(f, 6, &m.name)
 }
 
 // pullKey is the row of a record that waits for messages.
@@ -156,6 +159,9 @@ func (c *PushMessage) do(s *State) (Result, *Rejection) {
 	if e.status.Terminal() {
 		return Result{}, reject(Conflict, "execution ", e.id.String(), " is ", e.status.String(), " and does not accept messages; retry or restart it first").
 			inConductor("Workflow ", e.id.String(), " has ended and takes no message.")
+	}
+	if e.function != nil {
+		return Result{}, reject(Conflict, "execution ", e.id.String(), " is a function and does not accept messages; send a signal instead")
 	}
 	body := c.Message
 	if len(body) == 0 {
@@ -283,18 +289,21 @@ func (s *State) verifyInbox() error {
 		}
 		if k.list == inboxMessages {
 			bytes[k.exec] += uint32(len(m.body.raw))
-			if k.n > e.received || s.messages(e.id) > MaxMessages {
+			if k.n > e.received || s.messages(e.id) > MaxMessages && e.function == nil { // returned signals may exceed the limit
 				return broken("inbox of ", k.exec.String(), ": more messages than there can be")
 			}
 			continue
 		}
 		t, ok := s.tasks.Get(TaskID{Exec: k.exec, Serial: k.n})
+		if ok && t.place == placeWaiting && s.nodeOf(e, t.node).Called == def.CallSignal {
+			continue
+		}
 		if !ok || t.place != placeWaiting || s.nodeOf(e, t.node).Kind != def.PullMessages || s.messages(e.id) > 0 {
 			return broken("inbox of ", k.exec.String(), ": a row has no record that waits")
 		}
 	}
 	for id, e := range s.executions.All() {
-		if e.inboxBytes != bytes[id] && !e.gone || e.inboxBytes > MaxMessageBytes {
+		if e.inboxBytes != bytes[id] && !e.gone || e.inboxBytes > MaxMessageBytes && e.function == nil {
 			return broken("inbox of ", id.String(), ": bytes are ", itoa(int64(e.inboxBytes)), ", recounted ", itoa(int64(bytes[id])))
 		}
 	}

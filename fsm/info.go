@@ -49,6 +49,8 @@ type ExecutionInfo struct {
 	Domains []Domain
 	Event   string
 	Revived Millis
+	// Function is set for a durable function, and Canceling while a canceled function is still running.
+	Function, Canceling bool
 }
 
 // TaskInfo is one attempt at one step as readers see it. An open task of an execution
@@ -85,6 +87,9 @@ type TaskInfo struct {
 	StartDelay      int64 // seconds
 	CallbackSeconds int64
 	Due             Millis // when its timer fires, 0 when none
+	// After is the highest journal number at the time of a function's call, and Entry is the call's own.
+	After, Entry uint32
+	Suspended    bool // a function that waits for its calls without a worker
 }
 
 // QueueWait is for how many milliseconds the task has waited for its worker, or waits again

@@ -95,6 +95,8 @@ func (s *State) describe(b Body, i *Intervention) (id ExecID, t *task) {
 		i.Verb, id = "resume", c.Exec
 	case *TerminateExecution:
 		i.Verb, i.Reason, id = "terminate", c.Reason, c.Exec
+	case *CancelExecution:
+		i.Verb, i.Reason, id = "cancel", c.Reason, c.Exec
 	case *RestartExecution:
 		i.Verb, id = "restart", c.Exec
 	case *RetryExecution:

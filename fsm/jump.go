@@ -30,6 +30,9 @@ func (c *JumpTo) validate() *Rejection {
 // steps between, and makes the step.
 func (c *JumpTo) do(s *State) (Result, *Rejection) {
 	e, rej := s.idle(c.Exec)
+	if rej == nil {
+		rej = refusedForFunction(e, "jump to a step")
+	}
 	if rej != nil {
 		return Result{}, rej
 	}

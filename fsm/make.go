@@ -188,7 +188,7 @@ func (s *State) failNew(r *run, t *task, failure string) {
 
 // unregistered says whether a step of a type that is not built in lacks its task type.
 func (s *State) unregistered(n *def.Node) bool {
-	if def.Served(n.Type) || n.Embedded != nil {
+	if def.Served(n.Type) || n.Embedded != nil || n.InCode() {
 		return false
 	}
 	return s.nobodys(n)
@@ -204,6 +204,9 @@ func (s *State) nobodys(n *def.Node) bool {
 func (s *State) evaluateInput(r *run, t *task, n *def.Node, tt *def.TaskType) (failure string) {
 	if t.id.Serial == r.given {
 		r.given = 0
+		return ""
+	}
+	if n.WholeInput {
 		return ""
 	}
 	in, err := s.inputOf(r.e, t, n, tt, nil)
@@ -320,12 +323,16 @@ var (
 // one, or the defaults.
 func (s *State) typeOf(n *def.Node) *def.TaskType {
 	if n.Embedded != nil {
-		return n.Embedded
+		return n.Embedded.For(n)
 	}
 	if t, ok := s.taskTypes.Get(n.Name); ok {
-		return t.parsed
+		return t.parsed.For(n)
 	}
 	switch {
+	case n.Type == def.StepType:
+		return def.DefaultStep
+	case n.Type == def.FunctionType:
+		return def.DefaultFunction
 	case n.Type == "SIMPLE":
 		return &adHocWorker
 	case n.Kind == def.Call:
@@ -344,8 +351,10 @@ func (s *State) retryTask(r *run, old *task, n *def.Node, tt *def.TaskType) {
 	t.firstScheduled = old.firstScheduled
 	t.reason = old.reason
 	t.last = 0
-	delay := def.RetryDelay(tt, old.retry)
-	if first, ok := s.tasks.Get(TaskID{Exec: r.e.id, Serial: old.retriedOf}); ok && first.passedOn {
+	delay := def.RetryDelay(tt, old.retry-r.e.retryBase(old))
+	if r.e.function != nil { // the arguments of a call are no template
+		t.input, r.given = old.input, t.id.Serial
+	} else if first, ok := s.tasks.Get(TaskID{Exec: r.e.id, Serial: old.retriedOf}); ok && first.passedOn {
 		old.passedOn = true // the flow had gone on from it before a verb tried it again
 		s.leaveInput(r, t, n, old.input)
 	}

@@ -18,6 +18,8 @@ func (s *State) execute(r *run, t *task) {
 	}
 	s.spend(1)
 	switch n.Kind {
+	case def.Worker:
+		s.wakeFunction(r, t)
 	case def.Noop:
 		s.completeInline(r, t, nil)
 	case def.Inline, def.Lambda:
@@ -29,7 +31,7 @@ func (s *State) execute(r *run, t *task) {
 	case def.Terminate:
 		s.terminateByTask(r, t)
 	case def.Wait:
-		s.beginWait(r, t)
+		s.beginWait(r, t, n)
 	case def.DoWhile:
 		if t.loops.cur > 0 {
 			r.loops = addSorted(r.loops, t.id.Serial)
@@ -285,7 +287,11 @@ func terminationStatus(input []byte) (Status, bool) {
 }
 
 // beginWait starts a WAIT: until a time, for a duration, or until somebody ends it.
-func (s *State) beginWait(r *run, t *task) {
+func (s *State) beginWait(r *run, t *task, n *def.Node) {
+	if n.Called != 0 {
+		s.beginCalledWait(r, t, n)
+		return
+	}
 	until, zone, failure := s.waitUntil(t)
 	switch {
 	case failure != "":

@@ -5,7 +5,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// Idle data takes less memory: small records are packed, and large payloads and the finished tasks of loops are
+// Idle data takes less memory: small records are packed, and large payloads and the finished tasks of loops and functions are
 // spilled to storage that the caller provides. Packing and spilling are not part of the replicated State.
 
 type (
@@ -30,7 +30,7 @@ func (s *State) packBy(p store.Packing) {
 	s.pages.Packer = pagePacker(p)
 	s.tasks.Packer = packerOf(p, (*task).payloads)
 	s.tasks.Packer.Local = func(t *task) **string { return &t.opened }
-	s.tasks.Packer.Cold = func(t *task) bool { return t.loop != 0 && !t.open() }
+	s.tasks.Packer.Cold = func(t *task) bool { return t.loop != 0 && !t.open() || t.entry != 0 }
 }
 
 func (e *execution) payloads() (input, output *Data) { return &e.input, &e.output }

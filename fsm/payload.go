@@ -54,6 +54,10 @@ func withPayloads(b Body, change func([]byte) []byte) Body {
 		d := *c
 		to(&d.Output)
 		out = &d
+	case *AdvanceFunction:
+		d := c.clone()
+		d.payloads(to)
+		out = d
 	case *Signal:
 		d := *c
 		to(&d.Output)
@@ -141,6 +145,13 @@ func (s *State) taken(b Body) Body {
 	}
 	if _, p := carried(b); len(p) > 0 && bytes.Equal(expr.Keep(p), p) { // which validate has checked
 		return b
+	}
+	if c, ok := b.(*AdvanceFunction); ok {
+		canonical := true
+		c.payloads(func(p *[]byte) { canonical = canonical && (len(*p) == 0 || bytes.Equal(expr.Keep(*p), *p)) })
+		if canonical {
+			return b
+		}
 	}
 	return withPayloads(b, kept)
 }

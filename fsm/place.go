@@ -97,7 +97,7 @@ func (t *task) leaseKey() leaseKey {
 // awaited says whether a call is made and its task is to be completed from outside. It
 // is in progress and keeps its permit.
 func (t *task) awaited() bool {
-	return t.place == placeWaiting && t.queue != 0 && t.status == TaskStatusInProgress
+	return t.place == placeWaiting && t.queue != 0 && t.status == TaskStatusInProgress && !t.suspended
 }
 
 // takePermit takes or gives back the permit of a task in progress.
@@ -403,6 +403,23 @@ func (s *State) firstReady(id queueID, lane uint32) (readyKey, bool) {
 func (s *State) grant(e *execution, t *task, o Offer) {
 	t = s.tasks.Mut(t)
 	s.unfile(t)
+	silence := s.startLease(e, t, o)
+	n, p := s.nodeOf(e, t.node), s.planOf(e)
+	tt, reach := s.typeOf(n), n.Reach
+	if n.Called != 0 { // its end wakes the function
+		reach = p.Reach
+	}
+	s.addGrant(Leased{
+		Slot: o.Slot, Task: t.id, Lease: t.lease, Queue: o.Queue, Type: shownType(n), Ref: visibleRef(s, t),
+		Definition: p.Name, Retry: t.retry, Iteration: t.iteration, Priority: e.priority, Correlation: e.corr,
+		Worker: o.Worker, Input: inputOfTask(e, t, n).bytes(), Scheduled: t.scheduled,
+		ResponseMillis: silence, Hints: s.hints(e, reach), Index: s.index, Wants: tt.RuntimeMetadata,
+		Schema: s.enforced(tt.InputSchema), Replay: e.isFunctionTask(t) && s.needsReplay(e),
+	})
+}
+
+// startLease leases a task that is in no queue, and returns the time for which its worker may be silent.
+func (s *State) startLease(e *execution, t *task, o Offer) (silence Millis) {
 	lease := max(newLease(s.index, s.incarnation, s.scratch.leases), t.last+1)
 	s.scratch.leases++
 	t.lease, t.last, t.holder = lease, lease, o.Slot
@@ -412,31 +429,21 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 		t.start = s.now
 	}
 	t.updated = s.now
-	t.callback, t.worker, t.returned = 0, o.Worker, false
+	t.callback, t.worker, t.returned, t.suspended, t.local = 0, o.Worker, false, false, false
 	t.polls++
 	s.noteBegun(e, t)
-	n := s.nodeOf(e, t.node)
-	tt := s.typeOf(n)
-	silence := addSeconds(0, tt.ResponseTimeout)
+	silence = addSeconds(0, s.typeOf(s.nodeOf(e, t.node)).ResponseTimeout)
 	if ownWorker(o.Worker) {
 		t.granted, silence = s.now, ownLease
 		t.grants++
 	}
 	s.enterPlace(t)
-	p := s.planOf(e)
-	l := Leased{
-		Slot: o.Slot, Task: t.id, Lease: lease, Queue: o.Queue, Type: shownType(n), Ref: visibleRef(s, t),
-		Definition: p.Name, Retry: t.retry, Iteration: t.iteration, Priority: e.priority, Correlation: e.corr,
-		Worker: o.Worker, Input: t.input.bytes(), Scheduled: t.scheduled,
-		ResponseMillis: silence, Hints: s.hints(e, n.Reach), Index: s.index, Wants: tt.RuntimeMetadata,
-		Schema: s.enforced(tt.InputSchema),
-	}
-	s.addGrant(l)
-	s.emit(Event{Kind: TaskLeased, Exec: e.id, Serial: t.id.Serial, Ref: l.Ref, Task: t.status, Retry: t.retry,
+	s.emit(Event{Kind: TaskLeased, Exec: e.id, Serial: t.id.Serial, Ref: visibleRef(s, t), Task: t.status, Retry: t.retry,
 		Lease: lease, Slot: o.Slot, Queue: o.Queue, Waited: max(0, s.now-t.ready)})
 	if first {
 		s.tell(def.OnStart, t)
 	}
+	return silence
 }
 
 // addGrant adds a lease to what the entry tells. Room is made at once for as many as tasks are

@@ -67,12 +67,14 @@ type chaos struct {
 	holders  map[string][]ExecID // by quota, after the entry before
 	handled  int                 // records of what handlers did, likewise
 	past     *outside
+	// functionShare is the percentage of commands that concern functions.
+	functionShare int
 }
 
 func newChaos(t testing.TB, seed uint64, met *coverage) *chaos {
 	c := &chaos{twin: newTwin(t), r: rand.New(rand.NewPCG(seed, 1)), met: met,
 		accepted: map[TaskID]bool{}, slots: map[Slot]bool{}, last: map[TaskID]Lease{}, rates: map[string][]Millis{}}
-	c.lax = true
+	c.lax, c.functionShare = true, 8
 	c.past = &outside{kept: map[ExecID]*Kept{}}
 	c.told = c.past.take
 	c.restoreEvery = uint64(5 + c.r.IntN(40))
@@ -119,6 +121,7 @@ func (c *chaos) setUp() {
 		}
 	}
 	c.setUpAccess()
+	c.setUpFunctions()
 	for i := range 4 {
 		name := fmt.Sprintf("d%d", i)
 		o := model.Options{Name: name, Depth: 1 + c.r.IntN(3), Width: 1 + c.r.IntN(4), Steps: 4 + c.r.IntN(16),
@@ -266,7 +269,7 @@ func (c *chaos) note(e *Entry, out *Applied) {
 
 // fence lets each task be finished once, whoever says so.
 func (c *chaos) fence(b Body, r Result) {
-	if r.Repeated || r.Ignored {
+	if r.Repeated || r.Ignored || r.Task.IsZero() { // a function may keep a signal
 		return
 	}
 	switch b := b.(type) {
@@ -428,6 +431,9 @@ func (c *chaos) command() *Command {
 }
 
 func (c *chaos) body() Body {
+	if c.a.since(DurableFunctions) && c.r.IntN(100) < c.functionShare {
+		return c.functionBody()
+	}
 	switch x := c.r.IntN(100); {
 	case x < 3:
 		return c.schema()

@@ -54,10 +54,13 @@ const (
 	WhyUpdate      = "update"       // an update from outside
 	WhyMessage     = "message"      // a message to its execution
 	WhyWebhook     = "webhook"      // what a webhook brings, or an update from outside
+	WhyCalls       = "calls"        // one of a suspended function's calls to end
+	WhyStalled     = "stalled"      // the next attempt of a function whose code has failed
 
-	// These two are notes about an execution; it does not wait for them.
+	// These are notes about an execution; it does not wait for them.
 	WhyUnreadMessages  = "unread_messages"  // it has messages that no task has read
 	WhyFailureWorkflow = "failure_workflow" // its failure workflow was started, or could not be
+	WhyCanceling       = "canceling"        // it is a function that was asked to stop
 )
 
 // Explanation says what an execution waits for.

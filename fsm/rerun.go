@@ -50,6 +50,9 @@ func (c *RerunExecution) do(s *State) (Result, *Rejection) {
 		if _, rej = s.again(c.Task.Exec, "rerun"); rej != nil {
 			return Result{}, rej
 		}
+		if rej = s.refuseFunctionRerun(t, c.TaskInput); rej != nil {
+			return Result{}, rej
+		}
 	}
 	e = s.executions.Mut(e)
 	at := e
@@ -90,7 +93,10 @@ func (s *State) taskBelow(c *RerunExecution, e *execution) (*task, *Rejection) {
 		if !ok || p.child != x.id || depth > MaxDepth {
 			return nil, none
 		}
-		x = s.execOf(p)
+		if x = s.execOf(p); x.function != nil {
+			return nil, reject(Conflict, "cannot rerun from task ", c.Task.String(), ": function ", x.id.String(),
+				" has used the result of its execution; rerun the function from its call ", quote(p.ref), " instead")
+		}
 	}
 	if s.nodeOf(s.execOf(t), t.node).Gone {
 		return nil, reject(Conflict, "cannot rerun from task ", c.Task.String(), ": the execution's current workflow version does not have its step")
@@ -103,6 +109,9 @@ func (s *State) taskBelow(c *RerunExecution, e *execution) (*task, *Rejection) {
 
 // beginAt hides what follows from a record and lets that be made anew in its place.
 func (s *State) beginAt(e *execution, t *task, input []byte) *execution {
+	if e.function != nil {
+		return s.rerunFunctionAt(e, t, input)
+	}
 	e = s.revive(e, reviveRerun, phaseDelete)
 	v := e.revival
 	v.target, v.given, v.input = t.id.Serial, len(input) > 0, raw(input)

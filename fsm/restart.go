@@ -75,7 +75,7 @@ func (s *State) takeLatest(e *execution) *Rejection {
 func (s *State) beginAgain(e *execution, mode revivalMode) *execution {
 	e = s.revive(e, mode, phaseDelete)
 	e.hideFrom, e.hideTo = 1, e.nextSerial
-	e.nextSeq, e.jumped = 1, 0
+	e.nextSeq, e.jumped, e.function = 1, 0, newFunctionState(s.planOf(e))
 	e.open, e.openAll, e.permBad = 0, 0, 0
 	return e
 }

@@ -48,6 +48,9 @@ func (c *RetryExecution) do(s *State) (Result, *Rejection) {
 			return Result{}, rej
 		}
 	}
+	if rej := s.refuseFunctionRetry(e); rej != nil {
+		return Result{}, rej
+	}
 	e = s.revive(e, reviveRetry, phaseMark)
 	s.emit(Event{Kind: ExecutionRetried, Exec: e.id, Status: Running})
 	return Result{Exec: c.Exec}, s.reviveAbove(e, false)
@@ -82,7 +85,7 @@ func (s *State) deepestFailed(e *execution) (*execution, *Rejection) {
 	for range MaxDepth {
 		t, _ := s.scanFailed(e, &left, func(t *task) bool {
 			c, ok := s.find(t.child)
-			return ok && c.parent == t.id && s.nodeOf(e, t.node).Kind == def.SubWorkflow && s.retriable(c, &left)
+			return ok && e.function == nil && c.parent == t.id && s.nodeOf(e, t.node).Kind == def.SubWorkflow && s.retriable(c, &left)
 		})
 		if t == nil {
 			return e, nil
@@ -111,7 +114,7 @@ func (s *State) mayTry(e *execution, t *task) bool { return failedYet(t) || s.to
 // tolerated says whether the flow has gone on from the failure of a permissive step, which
 // still fails the execution in the end. Of what a jump has left behind nothing comes.
 func (s *State) tolerated(e *execution, t *task) bool {
-	return s.since(Version2) && // version 1 let such failures stand
+	return s.since(Version2) && e.function == nil && // version 1 let such failures stand
 		t.passedOn && !t.retried && t.status.Terminal() && !t.status.Successful() && t.id.Serial >= e.jumped
 }
 

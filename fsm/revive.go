@@ -16,8 +16,12 @@ type revival struct {
 	target uint32 // rerun: serial to run again; jump: number of the step
 	given  bool   // input is that of the target
 	input  Data
-	undone []undone // rerun: what is taken back, as long as records of it are there; never changed
+	undone []undone   // rerun: what is taken back, as long as records of it are there; never changed
+	call   *callRerun // rerun of a function, instead of undone
 }
+
+// partial reports whether a rerun is deleting some of the hidden range, and keeping the rest.
+func (v *revival) partial() bool { return len(v.undone) > 0 || v.call != nil && v.phase == phaseDelete }
 
 // revivalMode is what the sweep is for. Stored.
 type revivalMode uint8
@@ -54,6 +58,7 @@ func (v *revival) fields(f *store.Codec) {
 	f.Flag(6, &v.given)
 	data(f, 7, &v.input)
 	store.List(f, 8, &v.undone, (*undone).fields)
+	store.Optional(f, 9, &v.call, (*callRerun).fields)
 }
 
 // uncounted says whether the counters of an execution are not valid: its records are being
@@ -79,6 +84,9 @@ func (s *State) revive(e *execution, mode revivalMode, phase revivalPhase) *exec
 	e.updated, e.endTime, e.endIndex = s.now, 0, 0
 	e.reason, e.failedTask, e.output, e.ended, e.before = "", 0, Data{}, false, 0
 	e.begun, e.turn = 0, 0
+	if x := e.function; x != nil && mode != reviveRestart {
+		x.cancelBelow, x.interrupted, x.cancelReason = 0, false, ""
+	}
 	s.link(e, func(l *links) { l.failureError = "" })
 	s.trackRun(e.linked().schedule, e.id)
 	e.lastRetried = s.now
@@ -206,6 +214,9 @@ func (s *State) revived(r *run) {
 			s.makeFirst(r)
 		}
 	}
+	if e.function != nil && !r.stop {
+		e.function.cause = 0
+	}
 	if !r.stop {
 		s.hold(r) // with what the phases before have held: passes look at all of it
 	}
@@ -230,7 +241,7 @@ func (s *State) empty(e *execution) bool {
 // deleteHidden takes a quantum of the hidden records away. What counted them does so no
 // longer, and children that run below them are told to end.
 func (s *State) deleteHidden(e *execution) (more bool) {
-	partly := len(e.revival.undone) > 0
+	partly := e.revival.partial()
 	var gone []*task
 	to := e.hideTo
 	if partly {
@@ -239,7 +250,9 @@ func (s *State) deleteHidden(e *execution) (more bool) {
 		gone, more = s.lastRecords(e, e.hideFrom, e.hideTo)
 	}
 	for _, t := range gone {
-		if partly {
+		if e.revival.call != nil {
+			s.undoCall(e, t)
+		} else if partly {
 			s.askAgain(e, t)
 		}
 		if partly || e.hideFrom > 1 { // else nothing is left that could have counted it
@@ -248,7 +261,7 @@ func (s *State) deleteHidden(e *execution) (more bool) {
 		if old, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: t.retriedOf}); ok && t.retriedOf != 0 {
 			s.tasks.Mut(old).retried = false
 		}
-		if c, runs := s.runsBelow(t); runs {
+		if c, runs := s.runsBelow(t); runs && !c.canceling() {
 			s.push(item{kind: itemOrphan, exec: c.id, reason: "Parent workflow has been run again without it"})
 		}
 		s.removeTask(e, t)
@@ -326,6 +339,9 @@ func failedYet(t *task) bool {
 
 // mark opens joins and loops again that did not succeed.
 func (s *State) mark(e *execution, t *task) {
+	if e.function != nil {
+		return
+	}
 	if e.revival.mode == reviveRerun && e.revival.target < e.jumped && t.retried && t.status == TaskStatusCanceled {
 		if x, ok := s.recordOf(e, t.ref, t.loop, t.iteration); ok && x.id == t.id {
 			t = s.tasks.Mut(t) // the jump that left it behind is undone
@@ -358,6 +374,10 @@ func (s *State) mark(e *execution, t *task) {
 // reopen gives one record that did not succeed a further attempt, or itself another.
 func (s *State) reopen(r *run, t *task) {
 	v := r.e.revival
+	if r.e.function != nil {
+		s.reopenInFunction(r, t)
+		return
+	}
 	if r.e.runsAgain(t) {
 		input := t.input
 		if v.given {
@@ -413,7 +433,7 @@ func (s *State) retryChild(e *execution, i item) (again bool) {
 	case e.sweep != sweepNone:
 		s.push(i)
 		return true
-	case s.keyConflict(e) != nil: // it cannot continue, so its parent sees it fail again
+	case s.keyConflict(e) != nil, s.refuseFunctionRetry(e) != nil: // it cannot continue, so its parent sees it fail again
 		s.push(item{kind: itemReport, exec: e.id})
 	default:
 		s.emit(Event{Kind: ExecutionRetried, Exec: e.id, Status: Running})
@@ -443,7 +463,7 @@ func (s *State) reviveAbove(e *execution, completedToo bool) *Rejection {
 		case !p.status.Terminal() && !t.passedOn: // its failure has not been judged
 			s.reopenUnjudged(p, t)
 			return nil
-		case !p.status.Terminal() || p.status == Completed && !completedToo:
+		case !p.status.Terminal() || p.status == Completed && !completedToo, p.function != nil:
 			return nil
 		}
 		p = s.revive(p, reviveBelow, phaseMark)

@@ -25,7 +25,9 @@ func (v View) TaskSecrets(id TaskID, open func(name, sealed string) (string, err
 	if !ok {
 		return nil, false, nil
 	}
-	l := Leased{Task: id, Input: t.input.bytes(), Wants: s.typeOf(s.nodeOf(s.execOf(t), t.node)).RuntimeMetadata}
+	e := s.execOf(t)
+	n := s.nodeOf(e, t.node)
+	l := Leased{Task: id, Input: inputOfTask(e, t, n).bytes(), Wants: s.typeOf(n).RuntimeMetadata}
 	if !l.NeedsSettings() {
 		return nil, true, nil
 	}

@@ -11,6 +11,8 @@ import (
 // follow from other records and would be large to store.
 func (s *State) shownInput(e *execution, t *task) expr.Value {
 	switch n := s.nodeOf(e, t.node); {
+	case n.WholeInput:
+		return expr.Raw(inputOfTask(e, t, n).bytes())
 	case t.fork != 0:
 		return expr.Composite(&extended{base: t.input.bytes(), keys: []string{"joinOn"},
 			make: func(string) []byte { return s.forkedNames(e, t.fork) }})

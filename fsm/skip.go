@@ -29,6 +29,9 @@ func (c *SkipTask) validate() *Rejection {
 // passes over it.
 func (c *SkipTask) do(s *State) (Result, *Rejection) {
 	e, rej := s.idle(c.Exec)
+	if rej == nil {
+		rej = refusedForFunction(e, "skip a step")
+	}
 	if rej != nil {
 		return Result{}, rej
 	}

@@ -233,7 +233,7 @@ func withInputTemplate(defaults []byte, input Data) Data {
 func (s *State) addExecution(p *plan, e *execution) *execution {
 	s.spend(1)
 	e.id = s.nextID()
-	e.plan, e.status = p.id, Running
+	e.plan, e.status, e.function = p.id, Running, newFunctionState(p.compiled)
 	e.input = withInputTemplate(s.literal(e, p.compiled.InputDefaults), e.input)
 	e.nextSerial, e.nextSeq = 1, 1
 	e.created, e.updated = s.now, s.now

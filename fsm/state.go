@@ -20,6 +20,7 @@ type State struct {
 	// publishedIDs are the numbers of messages by event and id.
 	publishedIDs map[Digest]uint64
 	requestIDs   requestIndex
+	callPlans    map[callPlanKey]*def.Plan
 
 	out     *Applied
 	touched []ExecID // by the last entry, for Verify
@@ -90,6 +91,8 @@ type scratch struct {
 	// principal is the sender of the current command, and intervened says that the command was an intervention.
 	principal  string
 	intervened bool
+	// queuePatterns is Stamp.Queues of the current command.
+	queuePatterns []string
 }
 
 // New makes an empty State of the newest version.
@@ -102,7 +105,7 @@ func New(incarnation uint8) *State {
 // Blank makes the State that the first entry of every log is applied to.
 func Blank(incarnation uint8) *State {
 	s := &State{log: &store.Log{}, queueIDs: map[Queue]queueID{}, planIDs: map[Digest]planID{}, publishedIDs: map[Digest]uint64{}}
-	s.tables = newTables(s.log)
+	s.tables, s.callPlans = newTables(s.log), map[callPlanKey]*def.Plan{}
 	s.tasks.Settled, s.executions.Settled = s.noteOpen, s.noteEnd
 	s.packBy(packing)
 	s.incarnation, s.version = incarnation, Version1
@@ -128,6 +131,7 @@ type savepoint struct {
 	events       int
 	soon         int
 	grants       int
+	callResults  int
 	defined      int
 	begun        *TermBegun
 	expired      int
@@ -139,7 +143,7 @@ type savepoint struct {
 func (s *State) save() savepoint {
 	return savepoint{
 		log: s.log.Save(), scalars: s.scalars,
-		events: len(s.out.Events), soon: len(s.scratch.soon), grants: len(s.out.Grants),
+		events: len(s.out.Events), soon: len(s.scratch.soon), grants: len(s.out.Grants), callResults: len(s.out.CallResults),
 		defined: len(s.out.Defined), begun: s.out.Begun, expired: s.out.Expired,
 		left: len(s.out.Left), back: len(s.out.Back), ids: len(s.scratch.answers.ids), answers: len(s.scratch.answers.rest),
 	}
@@ -150,7 +154,7 @@ func (s *State) rollback(p savepoint) {
 	s.scalars = p.scalars
 	s.out.Events = s.out.Events[:p.events]
 	s.scratch.soon = s.scratch.soon[:p.soon]
-	s.out.Grants = s.out.Grants[:p.grants]
+	s.out.Grants, s.out.CallResults = s.out.Grants[:p.grants], s.out.CallResults[:p.callResults]
 	s.out.Defined, s.out.Begun, s.out.Expired = s.out.Defined[:p.defined], p.begun, p.expired
 	s.out.Left, s.out.Back = s.out.Left[:p.left], s.out.Back[:p.back]
 	s.scratch.answers.cut(p.ids, p.answers)

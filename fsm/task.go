@@ -33,6 +33,10 @@ type task struct {
 	settled  bool
 	passedOn bool
 	unfenced bool // finished by a report without a lease
+	// suspended is set from the suspension of a function until its next lease.
+	suspended bool
+	// local is set if the task's last lease went to its function's worker without an offer.
+	local bool
 
 	// An open record is in exactly one place, a terminal one in none. A ready one has a row
 	// in ready under queue, lane and rank; a leased one has a row in leases under holder, and
@@ -71,6 +75,7 @@ type task struct {
 	// FORK of a dynamic fork: how many members, and the numbers reserved for the first of
 	// them; the JOIN's follow the last's. 0: members get the next numbers.
 	width, first, firstSeq uint32
+	entry                  uint32     // the journal number of a function's call that has finished permanently
 	loops                  loopState  // DO_WHILE
 	child                  ExecID     // SUB_WORKFLOW
 	rare                   *rareState // nil for most
@@ -226,6 +231,9 @@ func (t *task) structure(f *store.Codec) {
 		store.Optional(f, 81, &r.assigned, (*assignment).fields)
 		store.Each(f, 82, &r.superseded, store.Str)
 	}
+	store.Num(f, 83, &t.entry)
+	f.Flag(84, &t.suspended)
+	f.Flag(85, &t.local)
 }
 
 // rareState holds the fields that few tasks have, so that a task stays within its allocation size class.

@@ -60,7 +60,7 @@ func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [4]deadl
 	switch t.place {
 	case placeReady:
 		if tt.PollTimeout > 0 && enforced && !ownWorker(t.worker) { // which has polled in time
-			add(addSeconds(t.scheduled, t.startDelay+tt.PollTimeout+t.callback), duePoll)
+			add(addSeconds(t.waitingSince(), t.startDelay+tt.PollTimeout+t.callback), duePoll)
 		}
 	case placeLeased:
 		if ownWorker(t.worker) {
@@ -77,6 +77,14 @@ func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [4]deadl
 		}
 	}
 	return list, count
+}
+
+// waitingSince returns the time from which the poll timeout of a task counts. A suspension does not count.
+func (t *task) waitingSince() Millis {
+	if t.suspended {
+		return t.ready
+	}
+	return t.scheduled
 }
 
 // arm sets a record's timer to the earliest of its limits. A timer that would fire too
@@ -277,8 +285,7 @@ func (s *State) fireReady(e *execution, t *task, n *def.Node) {
 		s.leave(r)
 	default: // a WAIT
 		r := s.enter(e)
-		t = s.endTask(r, t, TaskStatusCompleted, "")
-		s.emitTask(TaskCompleted, t)
+		s.endWait(r, t, n)
 		s.leave(r)
 	}
 }
@@ -291,6 +298,7 @@ func (s *State) timeOut(e *execution, t *task, n *def.Node, what deadlineKind) {
 	t = s.endTask(r, t, TaskStatusTimedOut, reason)
 	s.emitTask(TaskTimedOut, t)
 	ends := what != dueResponse && what != dueLease && what != dueAnswer && tt.TimeoutPolicy == def.TimeOutWorkflow
+	ends = ends && (n.Called == 0 || tt.EndsFunction())
 	s.timeOutBelow(r.e, t, reason, ends)
 	if ends {
 		r.e.failedTask = t.id.Serial
@@ -324,7 +332,7 @@ func (s *State) timeOutReason(t *task, n *def.Node, tt *def.TaskType, what deadl
 		return join("Task timed out after ", itoa(int64(s.now-t.start)/1000-t.startDelay), " seconds. Timeout configured as ",
 			itoa(tt.Timeout), " seconds. Timeout policy configured to ", policy)
 	case duePoll:
-		return join("Task poll timed out after ", itoa(int64(s.now-t.scheduled)/1000-t.startDelay), " seconds. Poll timeout configured as ",
+		return join("Task poll timed out after ", itoa(int64(s.now-t.waitingSince())/1000-t.startDelay), " seconds. Poll timeout configured as ",
 			itoa(tt.PollTimeout), " seconds. Timeout policy configured to ", policy)
 	case dueAnswer:
 		return "nobody answered before the time of its last assignment was over"

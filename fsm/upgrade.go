@@ -52,6 +52,9 @@ func (c *UpgradeExecution) do(s *State) (Result, *Rejection) {
 	if rej != nil {
 		return Result{}, rej
 	}
+	if e.function != nil {
+		return s.upgradeFunction(e, d, c.Input), nil
+	}
 	m := s.migrate(e, s.successor(e, d))
 	s.spend(len(m.p.Nodes) / 16)
 	if rej := m.judge(c.Output); rej != nil {
@@ -97,6 +100,8 @@ func (s *State) upgradable(c *UpgradeExecution) (*execution, *definition, *Rejec
 	case s.upgrades(e.plan) >= MaxUpgrades:
 		rej = reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxUpgrades), " upgrades").
 			inVersion7("The workflow ", s.named(e), " has gone over to another version ", itoa(MaxUpgrades), " times, and may not again")
+	default:
+		rej = s.refuseFunctionUpgrade(e, d)
 	}
 	return e, d, rej
 }
@@ -212,6 +217,9 @@ func (v View) JudgeUpgrade(c *UpgradeExecution) (Upgrade, *Rejection) {
 	e, d, rej := v.s().upgradable(c)
 	if rej != nil {
 		return Upgrade{}, rej
+	}
+	if e.function != nil {
+		return Upgrade{Version: d.version}, nil
 	}
 	m := v.s().migrate(e, v.s().successor(e, d))
 	u := Upgrade{Version: m.p.Version}

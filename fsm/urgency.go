@@ -15,16 +15,16 @@ func urgency(b Body) (urgent, listed bool) {
 		*PutDefinition, *DeleteDefinition, *PutTaskType, *DeleteTaskType, *PutSchema, *DeleteSchema,
 		*PutSecret, *DeleteSecret, *PutVariable, *DeleteVariable, *PutSchedule, *DeleteSchedule,
 		*PutHandler, *DeleteHandler, *PutWebhook, *DeleteWebhook, *PutIntegration, *DeleteIntegration,
-		*PutListener, *DeleteListener, *RecordDenials:
+		*PutListener, *DeleteListener, *RecordDenials, *RegisterFunction:
 		return false, true
 	// Commands that advance running work.
 	case *CompleteTask, *FailTask, *ProgressTask, *UpdateTask, *ExtendLeases, *ReturnLease, *AppendLogs, *FinishJob,
-		*PlanSchedule, *AnswerCondition, *AnswerSchemaCheck, *ForgetNotices, *RecallExecution, *ResolveKeys, *Piece, *AppendChunks,
+		*PlanSchedule, *AnswerCondition, *AnswerSchemaCheck, *ForgetNotices, *RecallExecution, *ResolveKeys, *Piece, *AppendChunks, *AdvanceFunction,
 		// Operations that must work on an overloaded cluster, because they can reduce the load.
 		*PauseExecution, *ResumeExecution, *TerminateExecution, *RestartExecution, *RetryExecution, *RerunExecution,
 		*SkipTask, *JumpTo, *UpgradeExecution, *SetVariables, *ResetCallbacks, *Decide, *DeleteExecution, *Bulk,
 		*AssignTask, *EscalateTask, *PauseQueue, *ResumeQueue, *PauseSchedule, *ResumeSchedule, *HoldSchedules,
-		*SetStay, *SetRetention, *CutRetention,
+		*CancelExecution, *SetStay, *SetRetention, *CutRetention,
 		// Cluster management.
 		*BeginTerm, *RaiseIncarnation, *RaiseVersion, *PutToken, *AdmitMember, *ChangeMember, *AcceptLoss,
 		// Access control. A revocation must not wait for the load that the token causes.

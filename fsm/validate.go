@@ -29,6 +29,8 @@ func mostOf(b Body) int {
 	switch c := b.(type) {
 	case *RecallExecution:
 		return maxPieces * pieceBytes
+	case *AdvanceFunction:
+		return MaxCommandBytes + min(c.payloadBytes(), MaxPayload)
 	case *FinishJob:
 		p = c.Result
 	}

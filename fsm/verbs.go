@@ -167,7 +167,8 @@ func (c *TerminateExecution) do(s *State) (Result, *Rejection) {
 // maxSignalWalk bounds the records that a signal looks at below an execution.
 const maxSignalWalk = 1000
 
-// Signal ends the first open WAIT of an execution, or of its running children.
+// Signal ends the first open WAIT of an execution, or of its running children. A function receives it by
+// its name in Ref, and keeps it if no call waits for that name; Result.Task is zero then.
 type Signal struct {
 	Exec   ExecID
 	Ref    string     // only a WAIT of this reference name; empty: any
@@ -194,6 +195,9 @@ func (c *Signal) validate() *Rejection {
 }
 
 func (c *Signal) do(s *State) (Result, *Rejection) {
+	if e, rej := s.idle(c.Exec); rej == nil && e.function != nil && !e.status.Terminal() {
+		return s.signalFunction(e, c)
+	}
 	t, rej := s.signaled(c)
 	if rej != nil {
 		return Result{}, rej
@@ -225,8 +229,8 @@ func (s *State) signaled(c *Signal) (*task, *Rejection) {
 			inConductor("Workflow ", e.id.String(), " has ended and takes no signal.")
 	}
 	left := maxSignalWalk
-	t, ok := s.findWait(e, func(_ *execution, t *task) bool {
-		return c.Ref == "" || t.ref == c.Ref || visibleRef(s, t) == c.Ref
+	t, ok := s.findWait(e, func(x *execution, t *task) bool {
+		return x.function == nil && (c.Ref == "" || t.ref == c.Ref || visibleRef(s, t) == c.Ref)
 	}, &left, new([]ExecID))
 	if !ok {
 		return nil, reject(NothingWaits, "execution ", c.Exec.String(), " has no WAIT task that is waiting for this signal; ",

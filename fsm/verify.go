@@ -129,7 +129,7 @@ func (s *State) verifyExecution(e *execution) error {
 	if c.jobs != e.jobs {
 		return broken(name, "jobs is ", itoa(int64(e.jobs)), ", recounted ", itoa(int64(c.jobs)))
 	}
-	if err := s.verifyStructure(e, &c); err != nil {
+	if err := cmp.Or(s.verifyStructure(e, &c), s.verifyFunction(e)); err != nil {
 		return broken(name, err.Error())
 	}
 	if err := s.verifyLife(e); err != nil {

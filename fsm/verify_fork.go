@@ -75,7 +75,7 @@ func (s *State) verifyFragments() error {
 		switch {
 		case !ok:
 			return broken("fragment of ", id.String(), " has no record")
-		case f.name != "" && t.node.fragment != id.Serial, f.name == "" && int(t.width) != f.members.Len():
+		case (f.name != "" || f.call.kind != 0) && t.node.fragment != id.Serial, f.members != nil && int(t.width) != f.members.Len():
 			return broken("fragment of ", id.String(), " is not that of its record")
 		}
 	}

@@ -106,6 +106,7 @@ func (v View) summary(e *execution) ExecutionInfo {
 		Created: e.created, Updated: e.updated, Ended: e.endTime, Correlation: e.corr, Priority: e.priority,
 		CreatedBy: e.createdBy, Key: e.idempotencyKey, Parent: e.parent, Tasks: v.records(e), Jobs: int(e.jobs),
 		Source: p.Source, Domains: e.domains, Event: e.event, Revived: e.lastRetried, StartedBy: e.startedBy,
+		Function: e.function != nil, Canceling: e.canceling() && !e.status.Terminal(),
 	}
 	if e.quota != "" {
 		i.Quota, i.Parked = e.quota[len(quotaPrefix(p.Name)):], e.quotaState == quotaWaits
@@ -120,7 +121,7 @@ func (v View) summary(e *execution) ExecutionInfo {
 }
 
 func (v View) records(e *execution) int {
-	if e.revival != nil && len(e.revival.undone) > 0 { // what is gone lies between what is left
+	if e.revival != nil && e.revival.partial() { // what is gone lies between what is left
 		n := 0
 		for range v.recordsOf(e, 0) {
 			n++
@@ -170,7 +171,7 @@ func (v View) Behind(id TaskID) (Queue, int) {
 // Runs reports whether a lease may still finish its task, as far as v knows: of a lease
 // that was given after it v knows nothing, and the zero View knows of none.
 func (v View) Runs(id TaskID, lease Lease) bool {
-	if v.of == nil || uint64(lease)>>14&maxLeaseIndex > v.s().index {
+	if v.of == nil || !v.HasSeen(lease) {
 		return true
 	}
 	t, ok := v.s().findTask(id)
@@ -193,14 +194,15 @@ func (v View) HeldAt(node NodeID, boot uint32) iter.Seq[Leased] {
 }
 
 // HeldElsewhere gives the leases that workers have by other nodes than one, or by earlier
-// starts of it: the worker, the task and the lease of each.
+// starts of it: the worker, the task and the lease of each. It leaves out local steps, whose holder is
+// the slot of their function and says nothing about the worker's current node.
 func (v View) HeldElsewhere(node NodeID, boot uint32) iter.Seq[Leased] {
 	return func(yield func(Leased) bool) {
 		for k, lease := range v.s().leases.All() {
 			if k.node == node && k.boot == boot {
 				continue
 			}
-			if t, ok := v.s().tasks.Get(k.task); ok && !yield(Leased{Worker: t.worker, Task: k.task, Lease: lease}) {
+			if t, ok := v.s().tasks.Get(k.task); ok && !t.local && !yield(Leased{Worker: t.worker, Task: k.task, Lease: lease}) {
 				return
 			}
 		}
@@ -222,7 +224,10 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 		Executed: t.passedOn, Scheduled: t.scheduled, Started: t.start, Ended: t.end, Updated: t.updated,
 		Reason: t.reason, Worker: t.worker, Lease: t.lease,
 		DoneLease: t.doneLease, Unfenced: t.unfenced, Child: t.child, Polls: t.polls, StartDelay: t.startDelay,
-		CallbackSeconds: t.callback, Due: t.due.at, Step: t.ref, Within: v.s().within(e, t),
+		CallbackSeconds: t.callback, Due: t.due.at, Step: t.ref, Within: v.s().within(e, t), Suspended: t.suspended && t.place == placeWaiting && !e.over(t),
+	}
+	if n.Called != 0 {
+		i.After, i.Entry = v.s().callOf(t).call.after, t.entry
 	}
 	if evaluates(n.Kind) { // leases of internal jobs are hidden from clients
 		i.Lease, i.DoneLease = 0, 0

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
 )
 
 // stamp gives what an entry of cs should carry. It looks at the queues that cs can
@@ -49,9 +50,28 @@ func (b *books) followLocked(c *fsm.Command, max int, offers []fsm.Offer) []fsm.
 		return b.reachLocked(body.Task, true, max, offers)
 	case *fsm.UpdateTask:
 		return b.reachLocked(body.Task, false, max, offers)
+	case *fsm.AdvanceFunction:
+		for i := range body.Calls {
+			offers = b.callLocked(&body.Calls[i], max, offers)
+		}
 	case *fsm.StartExecution:
 		for _, q := range b.starts.get(body.Name, body.Version) {
 			offers = b.hintLocked(b.domainLocked(q, body.Domains), "", max, offers)
+		}
+	}
+	return offers
+}
+
+// callLocked appends offers for the tasks that a function's call can make ready.
+func (b *books) callLocked(c *fsm.Call, max int, offers []fsm.Offer) []fsm.Offer {
+	switch c.Kind {
+	case def.CallStep, def.CallTask:
+		if !c.Local {
+			return b.hintLocked(fsm.Queue(c.Name), "", max, offers)
+		}
+	case def.CallChild, def.CallStart:
+		for _, q := range b.starts.get(c.Name, c.Version) {
+			offers = b.hintLocked(q, "", max, offers)
 		}
 	}
 	return offers

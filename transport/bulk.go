@@ -57,7 +57,7 @@ func (x *executions) Bulk(ctx context.Context, req *apiv1.BulkExecutionsRequest)
 // bulkBody gives the command for those texts of a request that are ids, and for each text
 // why it is none.
 func bulkBody(req *apiv1.BulkExecutionsRequest) (*fsm.Bulk, []error, error) {
-	if req.Verb <= 0 || req.Verb > apiv1.BulkExecutionsRequest_UPGRADE {
+	if req.Verb <= 0 || req.Verb > apiv1.BulkExecutionsRequest_CANCEL {
 		return nil, nil, unknownValue("verb", req.Verb.Descriptor())
 	}
 	body := &fsm.Bulk{

@@ -27,10 +27,17 @@ func startBody(req *apiv1.StartExecutionRequest) (*fsm.StartExecution, error) {
 	if len(req.TaskToDomain) > fsm.MaxDomains {
 		return nil, badField("taskToDomain", "has "+strconv.Itoa(len(req.TaskToDomain))+" entries; at most "+strconv.Itoa(fsm.MaxDomains)+" are allowed")
 	}
+	definition := payload(req.Definition)
+	if req.Job {
+		var err error
+		if definition, err = jobDefinition(req); err != nil {
+			return nil, err
+		}
+	}
 	return &fsm.StartExecution{
 		Name:        req.Name,
 		Version:     req.Version,
-		Definition:  payload(req.Definition),
+		Definition:  definition,
 		Input:       payload(req.Input),
 		Correlation: req.Correlation,
 		Priority:    req.Priority,

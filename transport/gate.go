@@ -45,6 +45,8 @@ type gate struct {
 	denials  denials
 	findings findings
 	jobs     handling // goroutines that outlive the call that started them
+
+	knownVersion atomic.Uint32 // a version that State has reached
 }
 
 // accessState is a policy with the State version at which the node published it.

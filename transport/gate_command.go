@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/fsm/def"
 )
 
 const (
@@ -50,6 +51,9 @@ func (g *gate) command(ctx context.Context, p proposal) (*fsm.Command, error) {
 				return nil, err
 			}
 		}
+	}
+	if err := g.checkVersion(ctx, p.body); err != nil {
+		return nil, err
 	}
 	return c, fsm.Validate(c)
 }
@@ -270,17 +274,20 @@ func isTaskCommand(body fsm.Body) bool {
 func commandRequirement(body fsm.Body) (q *requirement, name string) {
 	switch c := body.(type) {
 	case *fsm.CompleteTask, *fsm.FailTask, *fsm.ProgressTask, *fsm.UpdateTask, *fsm.ExtendLeases, *fsm.ReturnLease, *fsm.AppendLogs,
-		*fsm.AppendChunks:
+		*fsm.AppendChunks, *fsm.AdvanceFunction:
 		return &updateTask, "" // the state machine checks the queue against the stamp
 	case *fsm.StartExecution:
 		return &startExecution, startedDefinition(c)
+	case *fsm.RegisterFunction:
+		return &registerFunction, def.FunctionQueue(c.Name, c.Version)
 	case *fsm.PublishEvent:
 		return &publishEvent, c.Event
 	case *fsm.Signal, *fsm.PushMessage:
 		return &signalExecution, ""
 	case *fsm.PauseExecution, *fsm.ResumeExecution, *fsm.RestartExecution, *fsm.RetryExecution, *fsm.RerunExecution, *fsm.SkipTask,
 		*fsm.JumpTo, *fsm.UpgradeExecution, *fsm.SetVariables, *fsm.ResetCallbacks, *fsm.Decide, *fsm.AssignTask, *fsm.EscalateTask,
-		*fsm.PauseQueue, *fsm.ResumeQueue, *fsm.PauseSchedule, *fsm.ResumeSchedule, *fsm.RunSchedule, *fsm.HoldSchedules:
+		*fsm.PauseQueue, *fsm.ResumeQueue, *fsm.PauseSchedule, *fsm.ResumeSchedule, *fsm.RunSchedule, *fsm.HoldSchedules,
+		*fsm.CancelExecution:
 		return &operateExecution, ""
 	case *fsm.TerminateExecution:
 		return &stopExecution, ""
@@ -321,10 +328,14 @@ func startedDefinition(c *fsm.StartExecution) string {
 func (g *gate) checkCommand(req *request, p *access.Policy, body fsm.Body) error {
 	switch c := body.(type) {
 	case *fsm.StartExecution:
-		if len(c.Definition) > 0 {
+		if len(c.Definition) > 0 && !isJob(c) {
 			if err := g.evaluate(req, p, &writeDefinition, ""); err != nil {
 				return fmt.Errorf("%w. A start with an inline definition needs it: register the definition, and start it by name", err)
 			}
+		}
+	case *fsm.AdvanceFunction:
+		if err := g.checkCalls(req, p, c.Calls); err != nil {
+			return err
 		}
 	case *fsm.IssueToken:
 		if req.isLogin {

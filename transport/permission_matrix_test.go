@@ -47,7 +47,7 @@ var admittedRoles = map[string]string{
 		EventService GetHandler ListHandlers ListHandled ListWebhooks; IntegrationService Get List; ListenerService Get List
 		ScheduleService Get List Next Runs; SettingService ListSecrets ListVariables; RetentionService List
 		QueueService List Get; WorkerService List; HumanService List; TaskService List
-		ExecutionService Get List Explain Inspect Watch Export Stream; GET /streams/{executionId}
+		ExecutionService Get List Explain Inspect Watch Export Stream; GET /streams/{executionId}; FunctionService Calls
 		GET /api/metadata/workflow; POST /api/metadata/workflow/validate; GET /api/metadata/workflow/latest-versions
 		GET /api/metadata/workflow/names; GET /api/metadata/workflow/names-and-versions; GET /api/metadata/workflow/{name}
 		GET /api/metadata/workflow/{name}/versions; GET /api/metadata/workflow/{name}/rate-limit; GET /api/metadata/workflow/{name}/tags
@@ -75,7 +75,7 @@ var admittedRoles = map[string]string{
 	"publisher operator developer": `
 		EventService Publish; POST /api/event/handleIncomingEvent`,
 	"worker developer": `
-		WorkerService Work; TaskService Poll AppendChunks
+		WorkerService Work; TaskService Poll AppendChunks; FunctionService Register
 		GET /api/tasks/poll/{taskType}; GET /api/tasks/poll/batch/{taskType}; POST /api/tasks/{taskId}/ack; GET /api/tasks/queue/{taskType}/{taskId}`,
 	"worker viewer operator developer": `
 		TaskService Get Logs; GET /api/tasks/{taskId}; GET /api/tasks/{taskId}/log`,
@@ -84,7 +84,7 @@ var admittedRoles = map[string]string{
 		POST /api/tasks; POST /api/tasks/update-v2; POST /api/tasks/{taskId}/log; POST /api/tasks/{workflowId}/{taskRefName}/{status}
 		POST /api/queue/update/{workflowId}/{taskRefName}/{status}; POST /api/queue/update/{workflowId}/task/{taskId}/{status}`,
 	"operator developer": `
-		ExecutionService Signal PushMessage Pause Resume Terminate Restart Retry Rerun Skip Jump Upgrade SetVariables ResetCallbacks Decide Bulk
+		ExecutionService Signal PushMessage Pause Resume Terminate Cancel Restart Retry Rerun Skip Jump Upgrade SetVariables ResetCallbacks Decide Bulk
 		HumanService Assign Escalate; QueueService Pause Resume; ScheduleService Pause Resume Run
 		POST /api/tasks/{workflowId}/{status}/signal; POST /api/tasks/{workflowId}/{status}/signal/sync
 		POST /api/tasks/{workflowId}/{taskRefName}/{status}/sync; POST /api/tasks/queue/requeue/{taskType}

@@ -16,6 +16,13 @@ func (s *Server) redactReport(ctx context.Context, body fsm.Body) (err error) {
 	case *fsm.CompleteTask:
 		m, err = s.maskOf(ctx, c.Task, "")
 		c.Output = m.JSON(c.Output)
+	case *fsm.AdvanceFunction: // the arguments of its calls stay, because the steps need them
+		if c.Then == fsm.ThenReturn || c.Then == fsm.ThenFail {
+			if m, err = s.maskOf(ctx, c.Task, ""); c.Then == fsm.ThenFail {
+				m = m.Strict()
+			}
+			c.Payload, c.Reason = m.JSON(c.Payload), redactReason(m, c.Reason)
+		}
 	case *fsm.ProgressTask:
 		m, err = s.maskOf(ctx, c.Task, "")
 		c.Output = m.JSON(c.Output)

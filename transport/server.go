@@ -111,6 +111,7 @@ func (s *Server) services() []service {
 		serviceOf(apiv1connect.NewExecutionServiceHandler)(&executions{s}),
 		serviceOf(apiv1connect.NewTaskServiceHandler)(&tasks{s}),
 		serviceOf(apiv1connect.NewWorkerServiceHandler)(&workers{s}),
+		serviceOf(apiv1connect.NewFunctionServiceHandler)(&functions{s}),
 		serviceOf(apiv1connect.NewQueueServiceHandler)(&queues{s}),
 		serviceOf(apiv1connect.NewClusterServiceHandler)(&cluster{s}),
 		serviceOf(apiv1connect.NewSettingServiceHandler)(&settings{s}),

@@ -36,6 +36,7 @@ type waiters struct {
 	ends recentEnds
 
 	watchers watchers
+	journals journalFeeds
 }
 
 // recentEnds remembers the ends in the entries behind floor.
@@ -208,11 +209,13 @@ func (ws *waiters) follow(ctx context.Context, open func() (Events, error)) erro
 	v, _ := ws.gate.Stale()
 	ws.recheck(ctx, v)
 	ws.watchers.lap(v.Index())
+	ws.journals.skipTo(v.Index())
 	for {
 		b, err := events.Next(ctx)
 		if err != nil {
 			return err
 		}
+		ws.journals.push(&b)
 		ws.watchers.tell(&b)
 		if ids := ws.tellEnds(&b, v.Incarnation(), ws.endedIn(&b)); len(ids) > 0 {
 			if err := ws.wake(ctx, b.Index, ids); err != nil {

@@ -41,6 +41,8 @@ type workStream struct {
 	leases <-chan fsm.Leased
 	leave  context.CancelFunc // no more tasks
 	credit atomic.Int64       // announced and not used
+	feed   *journalFeed
+	reader sync.WaitGroup // of answerReads
 
 	// The writer's own.
 	answers  []reportAnswer
@@ -57,6 +59,9 @@ type reportAnswer struct {
 	call uint64
 	at   fsm.Position
 	err  error
+	// The responses to the reports of a function.
+	advance *apiv1.AdvanceResult
+	journal *apiv1.Journal
 }
 
 // Work connects a worker until either side ends the stream.
@@ -81,6 +86,9 @@ func (w *workers) Work(ctx context.Context, conn *workConn) error {
 		return changeError(w.s.noted(err))
 	}
 	ws.credit.Store(int64(spec.Credit))
+	var stopFeed func()
+	ws.feed, stopFeed = w.s.waiters.journals.open(spec, ws.box.wake)
+	defer stopFeed()
 
 	var writer sync.WaitGroup
 	writer.Go(func() {
@@ -94,6 +102,7 @@ func (w *workers) Work(ctx context.Context, conn *workConn) error {
 		cancel()
 	}
 	writer.Wait()
+	ws.reader.Wait()
 	w.s.background.Go(func() { w.s.handBackRest(ws.leases) })
 	return err
 }
@@ -180,6 +189,12 @@ func (ws *workStream) report(ctx context.Context, reports []*apiv1.Report) error
 		return err
 	}
 	for _, r := range reports {
+		if _, reads := r.What.(*apiv1.Report_Read); reads {
+			if ws.feed.queueRead(r) {
+				ws.reader.Go(func() { ws.answerReads(ctx) })
+			}
+			continue
+		}
 		call := r.Call
 		body, err := ws.body(r)
 		if err == nil {
@@ -190,7 +205,11 @@ func (ws *workStream) report(ctx context.Context, reports []*apiv1.Report) error
 			continue
 		}
 		answer := func(out fsm.Outcome, err error) {
-			ws.box.put(reportAnswer{call: call, at: out.Position, err: err}, true)
+			a := reportAnswer{call: call, at: out.Position, err: err}
+			if x := out.Result.Advance; x != nil && err == nil {
+				a.advance = wireAdvance(out.Result.Exec, x)
+			}
+			ws.box.put(a, true)
 		}
 		ws.s.async(ctx, proposal{body: body}, func(out fsm.Outcome, err error) {
 			fail, told := unkept(body, err)
@@ -230,8 +249,10 @@ func (ws *workStream) body(r *apiv1.Report) (fsm.Body, error) {
 		return &fsm.ExtendLeases{Items: []fsm.Extension{{Task: id, Lease: lease}}}, nil
 	case *apiv1.Report_Return:
 		return &fsm.ReturnLease{Task: id, Lease: lease}, nil
+	case *apiv1.Report_Advance:
+		return advanceBody(id, lease, what.Advance)
 	}
-	return nil, badField("reports", "one of complete, fail, progress, extend, return is required")
+	return nil, badField("reports", "one of complete, fail, progress, extend, return, advance, read is required")
 }
 
 // write sends tasks and answers until the stream is done or broken. Leases come until parked
@@ -267,7 +288,7 @@ func (ws *workStream) write(ctx, parked context.Context) {
 		}
 		ws.gather(leases)
 		done := ws.fill(ctx, goElsewhere)
-		if len(ws.msg.Tasks)+len(ws.msg.Results) > 0 || goElsewhere != nil {
+		if len(ws.msg.Tasks)+len(ws.msg.Results)+len(ws.msg.Journals) > 0 || ws.msg.JournalsDropped || goElsewhere != nil {
 			if err := ws.conn.Send(&ws.msg); err != nil {
 				ws.s.handBack(ws.batch)
 				return
@@ -331,11 +352,12 @@ func (ws *workStream) fill(ctx context.Context, goElsewhere *apiv1.GoElsewhere) 
 	for i := range ws.batch {
 		leased(ws.msg.Tasks[i], &ws.batch[i])
 	}
+	ws.feed.take(&ws.msg)
 	ws.answers, done = ws.box.take(ws.answers)
 	ws.msg.Results = ws.results.get(len(ws.answers))
 	for i := range ws.answers {
 		a, m := &ws.answers[i], ws.msg.Results[i]
-		m.Call, m.Position, m.Error = a.call, "", nil
+		m.Call, m.Position, m.Error, m.Advance, m.Journal = a.call, "", nil, a.advance, a.journal
 		if a.err != nil {
 			m.Error = ws.s.refused(a.err)
 		} else {

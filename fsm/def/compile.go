@@ -36,6 +36,7 @@ func Recompile(src []byte) (*Plan, []Problem) {
 }
 
 func (p *parser) compile(src []byte, mayBeEmpty bool) (*Plan, []Problem) {
+	p.allowsCode = !p.sub || mayBeEmpty // not in the definition that a step brings along, except in Recompile
 	raw := p.document(src)
 	if raw == nil {
 		return nil, p.problems
@@ -157,6 +158,7 @@ func (p *parser) finish(plan *Plan, root branch) (*Plan, []Problem) {
 	} else {
 		plan.First = c.link(root.steps, EndRoot)
 	}
+	p.markCode(plan)
 	c.joins(p.all)
 	c.reach()
 	return plan, nil

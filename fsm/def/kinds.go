@@ -110,7 +110,7 @@ func (s *step) queue() string { return queueOf(s.typ, s.name) }
 
 func queueOf(typ, name string) string {
 	switch typ {
-	case "SIMPLE":
+	case "SIMPLE", FunctionType, StepType:
 		return name
 	case "HTTP":
 		return "$http"

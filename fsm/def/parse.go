@@ -69,6 +69,9 @@ type parser struct {
 	all      []*step // in textual order
 	byRef    map[string]*step
 	asks     []Ask
+	// allowsCode permits the step types $function and $step, and code lists the steps that have them.
+	allowsCode bool
+	code       []*step
 }
 
 func newParser() *parser { return &parser{byRef: map[string]*step{}} }

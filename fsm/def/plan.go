@@ -84,6 +84,10 @@ type Plan struct {
 	Asks []Ask
 	// Newer is what version 1 of the machine refuses.
 	Newer []Problem
+	// Function is set if the only step is a durable function.
+	Function bool
+	// InCode has a problem for each function and declared step, for State versions that refuse them.
+	InCode []Problem
 	// Rules selects meanings that changed between releases; 0 is the first set.
 	Rules uint16
 }
@@ -105,7 +109,11 @@ type Node struct {
 	List string
 	// Gone is set for a step that only the plan before this one had: it stays for the
 	// records that it has, and the flow never comes to it.
-	Gone       bool
+	Gone bool
+	// Called is the kind of a function's call, and 0 for a step of a definition.
+	Called CallKind
+	// WholeInput is set for a function or a job, which receives the execution's input.
+	WholeInput bool
 	Optional   bool
 	Permissive bool
 	Async      bool           // asyncComplete
@@ -239,4 +247,8 @@ type TaskType struct {
 	// InputSchema and OutputSchema are enforced; nil when there is none, or it is not.
 	InputSchema, OutputSchema *Schema
 	Listened                  bool // listeners hear of its tasks
+
+	// The variants for declared steps and functions, which have other defaults; see For.
+	asStep, asFunction *TaskType
+	namesPolicy        bool // timeoutPolicy is set
 }

@@ -9,9 +9,16 @@ import (
 // rules checks what the step's type asks for, and reads what only that type has.
 func (p *parser) rules(s *step) {
 	s.kind = kindOf(s.typ)
-	if s.kind == Worker && reserved(s.queue()) {
-		p.addReworded(s.at.member("name"), "found "+quote(s.queue())+reservedText,
-			"found "+quote(s.queue())+"; names that begin with $ are the server's own")
+	if p.codeRules(s) {
+		return
+	}
+	queue := s.queue()
+	if s.typ == FunctionType || s.typ == StepType { // not allowed in this kind of definition
+		queue = s.typ
+	}
+	if s.kind == Worker && reserved(queue) {
+		p.addReworded(s.at.member("name"), "found "+quote(queue)+reservedText,
+			"found "+quote(queue)+"; names that begin with $ are the server's own")
 	}
 	switch s.typ {
 	case "SWITCH":

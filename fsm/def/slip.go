@@ -29,7 +29,7 @@ func (p *parser) slips(found *report, registered func(taskType string) bool) {
 		if n := len(s.queue()); s.kind == Worker && n > maxQueue {
 			found.add(s.at.member("name"), "has "+strconv.Itoa(n)+" bytes; workers can only poll for names of at most "+strconv.Itoa(maxQueue))
 		}
-		if s.typ == "" || kindOf(s.typ) != Worker || Served(s.typ) || s.embedded != nil {
+		if s.typ == "" || kindOf(s.typ) != Worker || Served(s.typ) || reserved(s.typ) || s.embedded != nil {
 			continue
 		}
 		if meant := builtinLike(s.typ); meant != "" && !registered(s.name) {

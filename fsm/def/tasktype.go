@@ -68,6 +68,8 @@ func (r *report) taskType(at *place, raw []byte, name string) *TaskType {
 	t.InputSchema, t.OutputSchema = r.schemas(at, rec, false)
 	t.InputExpr = r.template(at.member("inputTemplate"), t.InputTemplate)
 	r.policies(at, rec, t)
+	t.namesPolicy = rec.raw("timeoutPolicy") != nil
+	t.asStep, t.asFunction = stepDefaults.apply(*t, rec), functionDefaults.apply(*t, rec)
 	return t
 }
 

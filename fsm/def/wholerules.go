@@ -3,6 +3,7 @@ package def
 // wholeRules checks what can only be said of a definition that has been read to its
 // end.
 func (p *parser) wholeRules() {
+	p.codeWholeRules()
 	for _, s := range p.all {
 		switch s.typ {
 		case "FORK_JOIN":

@@ -50,6 +50,7 @@ export interface Calls {
   'Execution.Pause': [PauseExecutionRequest, PauseExecutionResponse]
   'Execution.Resume': [ResumeExecutionRequest, ResumeExecutionResponse]
   'Execution.Terminate': [TerminateExecutionRequest, TerminateExecutionResponse]
+  'Execution.Cancel': [CancelExecutionRequest, CancelExecutionResponse]
   'Execution.Restart': [RestartExecutionRequest, RestartExecutionResponse]
   'Execution.Retry': [RetryExecutionRequest, RetryExecutionResponse]
   'Execution.Rerun': [RerunExecutionRequest, RerunExecutionResponse]

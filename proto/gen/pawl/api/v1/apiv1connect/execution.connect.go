@@ -62,6 +62,8 @@ const (
 	// ExecutionServiceTerminateProcedure is the fully-qualified name of the ExecutionService's
 	// Terminate RPC.
 	ExecutionServiceTerminateProcedure = "/pawl.api.v1.ExecutionService/Terminate"
+	// ExecutionServiceCancelProcedure is the fully-qualified name of the ExecutionService's Cancel RPC.
+	ExecutionServiceCancelProcedure = "/pawl.api.v1.ExecutionService/Cancel"
 	// ExecutionServiceRestartProcedure is the fully-qualified name of the ExecutionService's Restart
 	// RPC.
 	ExecutionServiceRestartProcedure = "/pawl.api.v1.ExecutionService/Restart"
@@ -148,6 +150,11 @@ type ExecutionServiceClient interface {
 	// Terminate terminates an execution and its sub-workflows. A failed or timed-out execution becomes
 	// terminated, and a terminated one is unchanged. Errors: conflict if it has completed.
 	Terminate(context.Context, *v1.TerminateExecutionRequest) (*v1.TerminateExecutionResponse, error)
+	// Cancel asks a function to stop. Its waits and queued steps are canceled, running steps may
+	// finish, and its compensations run; it then ends as TERMINATED. Any other execution is terminated,
+	// and its failure workflow starts. Repeating the call succeeds. Errors: conflict if it has ended in
+	// another way, busy.
+	Cancel(context.Context, *v1.CancelExecutionRequest) (*v1.CancelExecutionResponse, error)
 	// Restart runs a finished execution again from its first step, with the same id and input. Errors:
 	// conflict if it is running, not_restartable, busy.
 	Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)
@@ -294,6 +301,12 @@ func NewExecutionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(executionServiceMethods.ByName("Terminate")),
 			connect.WithClientOptions(opts...),
 		),
+		cancel: connect.NewClient[v1.CancelExecutionRequest, v1.CancelExecutionResponse](
+			httpClient,
+			baseURL+ExecutionServiceCancelProcedure,
+			connect.WithSchema(executionServiceMethods.ByName("Cancel")),
+			connect.WithClientOptions(opts...),
+		),
 		restart: connect.NewClient[v1.RestartExecutionRequest, v1.RestartExecutionResponse](
 			httpClient,
 			baseURL+ExecutionServiceRestartProcedure,
@@ -404,6 +417,7 @@ type executionServiceClient struct {
 	pause          *connect.Client[v1.PauseExecutionRequest, v1.PauseExecutionResponse]
 	resume         *connect.Client[v1.ResumeExecutionRequest, v1.ResumeExecutionResponse]
 	terminate      *connect.Client[v1.TerminateExecutionRequest, v1.TerminateExecutionResponse]
+	cancel         *connect.Client[v1.CancelExecutionRequest, v1.CancelExecutionResponse]
 	restart        *connect.Client[v1.RestartExecutionRequest, v1.RestartExecutionResponse]
 	retry          *connect.Client[v1.RetryExecutionRequest, v1.RetryExecutionResponse]
 	rerun          *connect.Client[v1.RerunExecutionRequest, v1.RerunExecutionResponse]
@@ -520,6 +534,15 @@ func (c *executionServiceClient) Resume(ctx context.Context, req *v1.ResumeExecu
 // Terminate calls pawl.api.v1.ExecutionService.Terminate.
 func (c *executionServiceClient) Terminate(ctx context.Context, req *v1.TerminateExecutionRequest) (*v1.TerminateExecutionResponse, error) {
 	response, err := c.terminate.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Cancel calls pawl.api.v1.ExecutionService.Cancel.
+func (c *executionServiceClient) Cancel(ctx context.Context, req *v1.CancelExecutionRequest) (*v1.CancelExecutionResponse, error) {
+	response, err := c.cancel.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -703,6 +726,11 @@ type ExecutionServiceHandler interface {
 	// Terminate terminates an execution and its sub-workflows. A failed or timed-out execution becomes
 	// terminated, and a terminated one is unchanged. Errors: conflict if it has completed.
 	Terminate(context.Context, *v1.TerminateExecutionRequest) (*v1.TerminateExecutionResponse, error)
+	// Cancel asks a function to stop. Its waits and queued steps are canceled, running steps may
+	// finish, and its compensations run; it then ends as TERMINATED. Any other execution is terminated,
+	// and its failure workflow starts. Repeating the call succeeds. Errors: conflict if it has ended in
+	// another way, busy.
+	Cancel(context.Context, *v1.CancelExecutionRequest) (*v1.CancelExecutionResponse, error)
 	// Restart runs a finished execution again from its first step, with the same id and input. Errors:
 	// conflict if it is running, not_restartable, busy.
 	Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)
@@ -845,6 +873,12 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 		connect.WithSchema(executionServiceMethods.ByName("Terminate")),
 		connect.WithHandlerOptions(opts...),
 	)
+	executionServiceCancelHandler := connect.NewUnaryHandlerSimple(
+		ExecutionServiceCancelProcedure,
+		svc.Cancel,
+		connect.WithSchema(executionServiceMethods.ByName("Cancel")),
+		connect.WithHandlerOptions(opts...),
+	)
 	executionServiceRestartHandler := connect.NewUnaryHandlerSimple(
 		ExecutionServiceRestartProcedure,
 		svc.Restart,
@@ -965,6 +999,8 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 			executionServiceResumeHandler.ServeHTTP(w, r)
 		case ExecutionServiceTerminateProcedure:
 			executionServiceTerminateHandler.ServeHTTP(w, r)
+		case ExecutionServiceCancelProcedure:
+			executionServiceCancelHandler.ServeHTTP(w, r)
 		case ExecutionServiceRestartProcedure:
 			executionServiceRestartHandler.ServeHTTP(w, r)
 		case ExecutionServiceRetryProcedure:
@@ -1054,6 +1090,10 @@ func (UnimplementedExecutionServiceHandler) Resume(context.Context, *v1.ResumeEx
 
 func (UnimplementedExecutionServiceHandler) Terminate(context.Context, *v1.TerminateExecutionRequest) (*v1.TerminateExecutionResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Terminate is not implemented"))
+}
+
+func (UnimplementedExecutionServiceHandler) Cancel(context.Context, *v1.CancelExecutionRequest) (*v1.CancelExecutionResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Cancel is not implemented"))
 }
 
 func (UnimplementedExecutionServiceHandler) Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error) {

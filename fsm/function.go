@@ -1,0 +1,193 @@
+package fsm
+
+import (
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// A durable function is a definition with one leased step, the function's task. The worker that holds the lease
+// runs the code and records its calls with AdvanceFunction. Each call is an ordinary task of the execution. A call
+// that has finished permanently gets the next number of the execution's journal, and the worker delivers results
+// in that order, so that a replay repeats every race.
+
+// DurableFunctions is the State version from which definitions may contain functions and declared steps.
+const DurableFunctions = Version10
+
+// functionState is the part of an execution that only a function has.
+type functionState struct {
+	// entries is the highest journal number that a call has received.
+	entries uint32
+	// retryBase is the retry count that the function's task had when it last made a call. Only later failures
+	// count against its retries.
+	retryBase uint32
+	// cause is the serial of the task whose failure the function did not handle, or 0.
+	cause uint32
+	// cancelBelow is 0 unless the execution is canceled. Calls with a lower id were made before the cancellation.
+	cancelBelow uint32
+	// interrupted means that the cancellation has interrupted a call, so later calls run normally.
+	interrupted  bool
+	cancelReason string
+}
+
+func (x *functionState) fields(f *store.Codec) {
+	store.Num(f, 1, &x.entries)
+	store.Num(f, 2, &x.retryBase)
+	store.Num(f, 3, &x.cause)
+	store.Num(f, 4, &x.cancelBelow)
+	f.Flag(5, &x.interrupted)
+	store.Str(f, 6, &x.cancelReason)
+}
+
+// newFunctionState returns the initial state for an execution of a plan, or nil if the plan is no function.
+func newFunctionState(p *def.Plan) *functionState {
+	if !p.Function {
+		return nil
+	}
+	return &functionState{}
+}
+
+// isFunctionTask reports whether t is an attempt of the function itself, and not of a call.
+func (e *execution) isFunctionTask(t *task) bool { return e.function != nil && t.node.fragment == 0 }
+
+// isCall reports whether t is an attempt of a function's call.
+func (e *execution) isCall(t *task) bool { return e.function != nil && t.node.fragment != 0 }
+
+// functionTask returns the newest attempt of the function, if the execution has begun.
+func (s *State) functionTask(e *execution) (*task, bool) { return s.latestOf(e, def.FunctionRef) }
+
+// retryBase returns the number of earlier attempts that do not count against the retries of t.
+func (e *execution) retryBase(t *task) uint32 {
+	if !e.isFunctionTask(t) {
+		return 0
+	}
+	return min(e.function.retryBase, t.retry)
+}
+
+// inputOfTask returns a task's input. Functions and jobs do not store a second copy of the execution's input.
+func inputOfTask(e *execution, t *task, n *def.Node) Data {
+	if n.WholeInput && t.input.kind == dataNone {
+		return e.input
+	}
+	return t.input
+}
+
+// needsReplay reports whether the worker must read the recorded calls before it runs the function.
+func (s *State) needsReplay(e *execution) bool {
+	if e.function.entries > 0 {
+		return true
+	}
+	for id := range s.fragments.From(TaskID{Exec: e.id}) {
+		return id.Exec == e.id
+	}
+	return false
+}
+
+// suspend ends the lease of a function's task. The attempt stays in progress without a permit.
+func (s *State) suspend(t *task) {
+	t = s.tasks.Mut(t)
+	s.leavePlace(t)
+	t.place, t.suspended, t.updated, t.reason = placeWaiting, true, s.now, ""
+	s.enterPlace(t)
+	s.emitTask(TaskProgressed, t)
+}
+
+// wakeFunction makes a suspended function ready again, as the same attempt. It ignores any other task.
+func (s *State) wakeFunction(r *run, t *task) {
+	if !t.suspended || t.place != placeWaiting {
+		return
+	}
+	t = s.tasks.Mut(t)
+	s.leavePlace(t)
+	n := s.nodeOf(r.e, t.node)
+	s.placeWorker(r, t, n, s.typeOf(n), 0, 0)
+	s.enterPlace(t)
+	s.emitTask(TaskReady, t)
+}
+
+// failFunction ends an execution whose function has failed, was canceled, or has no attempt left.
+func (s *State) failFunction(r *run, t *task) {
+	status, reason := Failed, t.reason
+	switch t.status {
+	case TaskStatusCanceled:
+		status = Terminated
+	case TaskStatusFailed, TaskStatusTimedOut:
+		reason = join("the function has no attempt left: ", reason)
+	}
+	if r.e.failedTask = r.e.function.cause; r.e.failedTask == 0 {
+		r.e.failedTask = t.id.Serial
+	}
+	s.end(r, status, reason, ending{output: &t.output})
+}
+
+// refusedForFunction rejects an operation that would decide the next step instead of the function's code.
+func refusedForFunction(e *execution, operation string) *Rejection {
+	if e.function == nil {
+		return nil
+	}
+	return reject(Conflict, "cannot ", operation, ": execution ", e.id.String(), " is a function, and its code decides the next call")
+}
+
+// RegisterFunction registers the definition of a function, unless that version exists. It changes no definition,
+// and it never puts a function in front of a JSON workflow with the same name.
+type RegisterFunction struct {
+	Name    string
+	Version int32
+}
+
+// maxFunctionName leaves space for the version in the name of the function's queue.
+const maxFunctionName = MaxName - len(".v2147483647")
+
+func (c *RegisterFunction) fields(f *store.Codec) {
+	store.Str(f, 1, &c.Name)
+	store.Signed(f, 2, &c.Version)
+}
+
+func (c *RegisterFunction) validate() *Rejection {
+	switch {
+	case c.Version < 1:
+		return badField("version", "must be 1 or above")
+	case len(c.Name) > maxFunctionName:
+		return badField("name", "has ", itoa(int64(len(c.Name))), " bytes; at most ", itoa(int64(maxFunctionName)), " are allowed")
+	}
+	return checkName("name", c.Name, true)
+}
+
+func (c *RegisterFunction) do(s *State) (Result, *Rejection) {
+	if !s.since(DurableFunctions) {
+		return Result{}, FunctionsUnavailable()
+	}
+	d, exists := s.lookup(c.Name, c.Version)
+	if !exists {
+		d, _ = s.lookup(c.Name, 0)
+	}
+	if d != nil && d.name == c.Name {
+		if p, _ := s.plans.Get(d.plan); !p.compiled.Function {
+			return Result{}, reject(Conflict, "cannot register function ", quote(c.Name), ": version ", itoa(int64(d.version)),
+				" of that name is a JSON workflow; rename the function, or register its definition yourself under a new version: ",
+				string(def.FunctionDefinition(c.Name, max(c.Version, d.version+1))))
+		}
+	}
+	if exists {
+		return Result{Version: c.Version, Repeated: true}, nil
+	}
+	return (&PutDefinition{Source: def.FunctionDefinition(c.Name, c.Version)}).do(s)
+}
+
+// RequiredVersion returns the State version without which a command of functions must not be proposed, because
+// older nodes cannot read it. It returns 0 for other commands.
+func RequiredVersion(b Body) Version {
+	switch c := b.(type) {
+	case *AdvanceFunction, *CancelExecution, *RegisterFunction:
+		return DurableFunctions
+	case *Bulk:
+		if c.Verb == BulkCancel {
+			return DurableFunctions
+		}
+	}
+	return 0
+}
+
+// FunctionsUnavailable returns the rejection of a command that needs DurableFunctions in an older State.
+func FunctionsUnavailable() *Rejection {
+	return reject(Conflict, "durable functions and cancellation are unavailable until all nodes are upgraded")
+}

@@ -1,0 +1,274 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// MaxAdvanceCalls limits the calls, and the drops, of one AdvanceFunction.
+const MaxAdvanceCalls = 256
+
+// alwaysAdmittedCalls is the number of calls that a command may make although its entry has no budget left.
+const alwaysAdmittedCalls = 8
+
+// AdvanceFunction records the progress of a leased function. It applies Done, Calls, Drops and Then in that order,
+// and is safe to repeat. While the execution is paused, it applies only Done and suspends the function.
+// Result.Advance has the response.
+type AdvanceFunction struct {
+	Task  TaskID
+	Lease Lease
+	// Known is the journal number up to which the worker has all results.
+	Known uint32
+	// Done completes a local step whose result the function has already used, so it must become entry Known+1.
+	Done  *StepResult
+	Calls []Call
+	Drops []string // reference names of calls whose results the function will not use
+	Then  Then
+	// Payload is the output for ThenReturn and ThenFail, and the new input for ThenContinue.
+	Payload []byte
+	Reason  string // ThenFail
+	Cause   string // ThenFail: the reference name of the call that caused the failure, if any
+}
+
+// StepResult is the successful result of a step, with the step's own lease.
+type StepResult struct {
+	Task   TaskID
+	Lease  Lease
+	Output []byte
+}
+
+// Then says how a function continues after an AdvanceFunction. The numbers are stored.
+type Then uint8
+
+// The values of Then.
+const (
+	ThenRun      Then = iota // the worker keeps the lease
+	ThenSuspend              // release the lease, unless the journal has an entry that the worker does not know
+	ThenReturn               // complete the execution
+	ThenFail                 // fail the execution
+	ThenCanceled             // terminate the execution after its cancellation
+	ThenContinue             // delete all tasks and start again
+)
+
+// Advanced is the response to an AdvanceFunction.
+type Advanced struct {
+	Entries  uint32 // the highest journal number
+	Released bool   // the function's lease has ended
+	Receipts []CallReceipt
+}
+
+// CallReceipt confirms that a call is recorded.
+type CallReceipt struct {
+	ID uint32 // the serial of the call's first attempt
+	// The remaining fields are set if that attempt is leased to the function's worker.
+	Lease          Lease
+	ResponseMillis Millis
+	Key            string
+}
+
+func (c *AdvanceFunction) fields(f *store.Codec) {
+	taskID(f, 1, &c.Task)
+	store.Num(f, 2, &c.Lease)
+	store.Num(f, 3, &c.Known)
+	store.Optional(f, 4, &c.Done, (*StepResult).fields)
+	store.List(f, 5, &c.Calls, (*Call).fields)
+	store.Each(f, 6, &c.Drops, store.Str)
+	store.Num(f, 7, &c.Then)
+	f.Bytes(8, &c.Payload)
+	store.Str(f, 9, &c.Reason)
+	store.Str(f, 10, &c.Cause)
+}
+
+func (x *StepResult) fields(f *store.Codec) {
+	taskID(f, 1, &x.Task)
+	store.Num(f, 2, &x.Lease)
+	f.Bytes(3, &x.Output)
+}
+
+func (c *AdvanceFunction) validate() *Rejection {
+	switch size := c.payloadBytes(); {
+	case len(c.Calls) > MaxAdvanceCalls || len(c.Drops) > MaxAdvanceCalls:
+		return badField("calls", "at most ", itoa(MaxAdvanceCalls), " calls and as many drops are allowed in one report")
+	case c.Then > ThenContinue:
+		return badField("then", "is not known")
+	case size > MaxPayload:
+		return tooLarge("payload", size, MaxPayload)
+	}
+	if d := c.Done; d != nil {
+		if rej := first(checkTask("done.task", d.Task), checkLease(d.Lease), checkObject("done.output", d.Output)); rej != nil {
+			return rej
+		}
+	}
+	for i := range c.Calls {
+		if rej := c.Calls[i].validate(); rej != nil {
+			return rej
+		}
+		if c.Calls[i].Local && c.Then != ThenRun {
+			return badField("calls.local", "cannot be set in a report that ends the function's lease")
+		}
+	}
+	for _, ref := range c.Drops {
+		if rej := checkName("drops", ref, true); rej != nil {
+			return rej
+		}
+	}
+	return first(checkTask("task", c.Task), checkLease(c.Lease), checkObject("output", c.Payload),
+		checkText("reason", c.Reason), checkName("cause", c.Cause, false))
+}
+
+// payloads calls f for each payload of the command.
+func (c *AdvanceFunction) payloads(f func(*[]byte)) {
+	if c.Done != nil {
+		f(&c.Done.Output)
+	}
+	for i := range c.Calls {
+		f(&c.Calls[i].Input)
+	}
+	f(&c.Payload)
+}
+
+func (c *AdvanceFunction) payloadBytes() (n int) {
+	c.payloads(func(p *[]byte) { n += len(*p) })
+	return n
+}
+
+// clone returns a copy whose payloads can be replaced.
+func (c *AdvanceFunction) clone() *AdvanceFunction {
+	d := *c
+	d.Calls = slices.Clone(c.Calls)
+	if c.Done != nil {
+		done := *c.Done
+		d.Done = &done
+	}
+	return &d
+}
+
+func (c *AdvanceFunction) do(s *State) (Result, *Rejection) {
+	fn, finished, rej := s.fenced(c.Task, c.Lease)
+	if rej != nil {
+		return Result{}, rej
+	}
+	e := s.execOf(fn)
+	res := Result{Exec: e.id, Task: fn.id, Advance: &Advanced{}}
+	switch {
+	case !e.isFunctionTask(fn):
+		return Result{}, reject(Conflict, "task ", c.Task.String(), " is not a function")
+	case finished:
+		res.Repeated, res.Index, res.Advance = true, fn.doneIndex, &Advanced{Entries: e.function.entries, Released: true}
+		return res, nil
+	case e.sweep != sweepNone:
+		return Result{}, busy(e)
+	case len(c.Calls)+len(c.Drops) > max(alwaysAdmittedCalls, s.scratch.steps):
+		return Result{}, reject(Busy, "the server is recording too many calls at once; try again shortly")
+	}
+	r := s.enter(e)
+	e = r.e
+	if rej := s.completeLocal(r, c); rej != nil {
+		return Result{}, rej
+	}
+	if e.status == Paused {
+		s.suspend(fn)
+		r.batch = addSorted(r.batch, fn.id.Serial) // held until the execution is resumed, which wakes the function
+		s.leave(r)
+		*res.Advance = Advanced{Entries: e.function.entries, Released: true}
+		return res, nil
+	}
+	if res.Advance.Receipts, rej = s.recordCalls(r, fn, c.Calls); rej != nil {
+		return Result{}, rej
+	}
+	for _, ref := range c.Drops {
+		if rej := s.dropCall(r, ref); rej != nil {
+			return Result{}, rej
+		}
+	}
+	s.leave(r)
+	res.Advance.Entries = e.function.entries
+	if c.Then != ThenRun {
+		res.Advance.Released, rej = s.afterAdvance(e, c)
+	}
+	return res, rej
+}
+
+// completeLocal applies Done.
+func (s *State) completeLocal(r *run, c *AdvanceFunction) *Rejection {
+	if c.Done == nil {
+		return nil
+	}
+	if c.Done.Task.Exec != r.e.id {
+		return badField("done.task", "must belong to the function's execution")
+	}
+	t, finished, rej := s.fenced(c.Done.Task, c.Done.Lease)
+	switch {
+	case rej != nil: // StaleLease would tell the worker that it has lost the function
+		return reject(Conflict, rej.Message)
+	case finished && t.status == TaskStatusCompleted && t.entry == c.Known+1:
+		return nil
+	case finished || r.e.function.entries != c.Known:
+		return reject(Conflict, "the result of task ", t.id.String(), " cannot become journal entry ", itoa(int64(c.Known)+1), "; report it separately")
+	case !t.local || s.typeOf(s.nodeOf(r.e, t.node)).OutputSchema != nil:
+		return reject(Conflict, "task ", t.id.String(), " is not a local step, or its output has a schema; report it separately")
+	}
+	t = s.tasks.Mut(t)
+	t.doneLease, t.doneIndex, t.output = t.lease, s.index, raw(c.Done.Output)
+	t = s.closeCall(r, t, TaskStatusCompleted, "")
+	r.e.function.entries++
+	t.entry = r.e.function.entries
+	return nil
+}
+
+// afterAdvance applies Then, and reports whether the function's lease has ended. The caller may change e.
+func (s *State) afterAdvance(e *execution, c *AdvanceFunction) (released bool, rej *Rejection) {
+	fn := s.taskAt(e, c.Task.Serial)
+	waits := e.open > 1 || s.holds(e)
+	end := report{status: TaskStatusCompleted, output: c.Payload}
+	switch c.Then {
+	case ThenSuspend:
+		known := c.Known
+		if c.Done != nil {
+			known++
+		}
+		if e.function.entries != known {
+			return false, nil
+		}
+		if !waits {
+			return false, reject(Conflict, "cannot suspend the function: it has no open call that would wake it")
+		}
+		s.suspend(fn)
+		return true, nil
+	case ThenContinue:
+		if waits {
+			return false, reject(Conflict, "cannot continue the function with new input while it has open calls; drop them first")
+		}
+		s.continueWith(e, fn, c.Payload)
+		return true, nil
+	case ThenFail:
+		end.status, end.reason = TaskStatusFailedTerminal, c.Reason
+		if t, ok := s.latestOf(e, c.Cause); ok && e.isCall(t) && t.entry != 0 && !t.status.Successful() {
+			e.function.cause = t.id.Serial
+		}
+	case ThenCanceled:
+		end.status, end.reason = TaskStatusCanceled, cancelText(e.function.cancelReason)
+	}
+	_, rej = s.report(fn, end)
+	return true, rej
+}
+
+// continueWith deletes all tasks of a function and starts it again. Its variables, unread signals and a
+// cancellation that has not interrupted a call remain.
+func (s *State) continueWith(e *execution, fn *task, input []byte) {
+	r := s.enter(e)
+	fn = s.tasks.Mut(fn)
+	fn.doneLease, fn.doneIndex = fn.lease, s.index
+	s.closeCall(r, fn, TaskStatusCompleted, "")
+	s.leave(r)
+	before, lastRetried := *e.function, e.lastRetried
+	e = s.beginAgain(e, reviveRestart)
+	e.input, e.lastRetried = raw(input), lastRetried
+	s.armExecution(e)
+	if !before.interrupted {
+		e.function.cancelBelow, e.function.cancelReason = before.cancelBelow, before.cancelReason
+	}
+	s.emit(Event{Kind: ExecutionRestarted, Exec: e.id, Status: Running, Ref: def.FunctionRef})
+}

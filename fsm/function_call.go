@@ -1,0 +1,338 @@
+package fsm
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+const (
+	// MaxFunctionTasks limits the tasks of one function's execution, including all attempts.
+	MaxFunctionTasks = 1_000_000
+	// maxLocalLeases leaves half of an entry's lease numbers to its offers. Further steps go through their queues.
+	maxLocalLeases = maxLeaseOrdinal / 2
+	// maxCallPlans limits the cache of the plans that calls share.
+	maxCallPlans = 4096
+	// maxCallWait is longer than any real wait, and keeps deadlines from overflowing.
+	maxCallWait Millis = 1 << 45
+)
+
+// Call is a call that a function makes for the first time.
+type Call struct {
+	Ref    string // unique within the execution
+	Kind   def.CallKind
+	Name   string
+	Digest uint64 // the SDK's hash of the arguments
+	Input  []byte
+	// Local asks to lease the first attempt of a step to the function's worker in the same entry.
+	Local bool
+	// Compensation marks a call that cancellation does not interrupt.
+	Compensation bool
+	Version      int32 // of a child or a detached execution; 0 is the highest
+	// Millis is the duration of a sleep or the timeout of a signal, and Until is the same as a deadline.
+	Millis, Until Millis
+}
+
+func (c *Call) fields(f *store.Codec) {
+	store.Str(f, 1, &c.Ref)
+	store.Num(f, 2, &c.Kind)
+	store.Str(f, 3, &c.Name)
+	store.Num(f, 4, &c.Digest)
+	f.Bytes(5, &c.Input)
+	f.Flag(6, &c.Local)
+	f.Flag(7, &c.Compensation)
+	store.Signed(f, 8, &c.Version)
+	store.Signed(f, 9, &c.Millis)
+	store.Signed(f, 10, &c.Until)
+}
+
+func (c *Call) validate() *Rejection {
+	switch {
+	case c.Kind < def.CallStep || c.Kind > def.CallState:
+		return badField("calls.kind", "must be STEP, TASK, CHILD, START, SLEEP, SIGNAL, VALUE or STATE")
+	case c.Ref == def.FunctionRef:
+		return badField("calls.ref", "must not be ", def.FunctionRef)
+	case c.Kind == def.CallTask && !def.Callable(c.Name):
+		return badField("calls.name", "a function cannot call a task of type ", quote(cut(c.Name)), "; allowed are task types of workers, ", def.CallableTypes)
+	case c.Kind == def.CallStep && (strings.HasPrefix(c.Name, "$") || def.IsBuiltIn(c.Name)):
+		return badField("calls.name", "the step name ", quote(cut(c.Name)), " is reserved for the server")
+	case c.Version < 0:
+		return badField("calls.version", "must be 0 for the latest, or above")
+	case c.Millis < 0 || c.Millis > maxCallWait || c.Until < 0 || c.Until > maxCallWait:
+		return badField("calls.millis", "the duration and the deadline must be from 0 to ", itoa(int64(maxCallWait)), " ms")
+	}
+	return first(checkName("calls.ref", c.Ref, true), checkName("calls.name", c.Name, true), checkObject("calls.input", c.Input))
+}
+
+// callInfo holds the fields that all attempts of a call share. It is stored in the fragment of the first attempt,
+// whose serial is the call's id.
+type callInfo struct {
+	name   string
+	digest uint64
+	// after is the highest journal number at the time of the call. The call may depend on these results.
+	after   uint32
+	version int32
+	// signal is the inbox number of the signal that the call has received, or 0.
+	signal       uint32
+	kind         def.CallKind // 0 in other fragments
+	compensation bool
+}
+
+func (c *callInfo) fields(f *store.Codec) {
+	store.Num(f, 1, &c.kind)
+	store.Str(f, 2, &c.name)
+	store.Num(f, 3, &c.digest)
+	store.Num(f, 4, &c.after)
+	store.Signed(f, 5, &c.version)
+	store.Num(f, 6, &c.signal)
+	f.Flag(7, &c.compensation)
+}
+
+// callOf returns the fragment of the call that t is an attempt of.
+func (s *State) callOf(t *task) *fragment {
+	f, ok := s.fragments.Get(TaskID{Exec: t.id.Exec, Serial: t.node.fragment})
+	if !ok || f.call.kind == 0 {
+		panic("fsm: call without its fragment")
+	}
+	return f
+}
+
+type callPlanKey struct {
+	kind def.CallKind
+	name string
+}
+
+// callPlan returns the plan of a call. A State shares it between calls; a View has no cache.
+func (s *State) callPlan(c *callInfo) *def.Plan {
+	key := callPlanKey{c.kind, c.name}
+	p, ok := s.callPlans[key]
+	if !ok {
+		p = def.CallPlan(c.kind, c.name)
+		if len(s.callPlans) == maxCallPlans {
+			clear(s.callPlans)
+		}
+		if s.callPlans != nil {
+			s.callPlans[key] = p
+		}
+	}
+	c.name = p.Name // so that calls share one copy
+	return p
+}
+
+// recordCalls makes the calls of an AdvanceFunction that do not exist yet.
+func (s *State) recordCalls(r *run, fn *task, calls []Call) ([]CallReceipt, *Rejection) {
+	if len(calls) == 0 {
+		return nil, nil
+	}
+	receipts, after := make([]CallReceipt, len(calls)), r.e.function.entries
+	for i := range calls {
+		c := &calls[i]
+		t, exists := s.latestOf(r.e, c.Ref)
+		if exists {
+			if x := s.callOf(t).call; x.kind != c.Kind || x.name != c.Name || x.digest != c.Digest {
+				return nil, reject(Conflict, "the reference name ", quote(c.Ref), " belongs to another call, ", quote(x.name))
+			}
+		} else if rej := s.admitCall(r.e, c); rej != nil {
+			return nil, rej
+		} else {
+			t = s.makeCall(r, c, after, fn)
+			r.e.function.retryBase = fn.retry
+		}
+		receipts[i].ID = t.node.fragment
+		if t.local && t.place == placeLeased && t.holder == fn.holder {
+			receipts[i].Lease, receipts[i].Key = t.lease, t.id.String()
+			receipts[i].ResponseMillis = addSeconds(0, s.typeOf(s.nodeOf(r.e, t.node)).ResponseTimeout)
+		}
+	}
+	return receipts, nil
+}
+
+// admitCall rejects a new call that would exceed a limit of its execution.
+func (s *State) admitCall(e *execution, c *Call) *Rejection {
+	switch {
+	case e.nextSeq > MaxFunctionTasks:
+		return reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxFunctionTasks), " tasks; a long loop must continue with new input")
+	case c.Kind == def.CallSignal && s.signalWaits(e.id) >= MaxMessages:
+		return reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxMessages), " open waits for signals")
+	case c.Kind == def.CallState:
+		if size := len(expr.Merge(e.variables.bytes(), raw(c.Input).bytes())); size > MaxVariables {
+			return tooManyVariables(e, size)
+		}
+	}
+	return nil
+}
+
+// makeCall makes the first attempt of a call. fn is the leased function, which only a local call needs.
+func (s *State) makeCall(r *run, c *Call, after uint32, fn *task) *task {
+	f := &fragment{call: callInfo{kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation}}
+	f.id, f.compiled = TaskID{Exec: r.e.id, Serial: r.e.nextSerial}, s.callPlan(&f.call)
+	s.fragments.Insert(f)
+	n := &f.compiled.Nodes[0]
+	t := s.newTask(r, nodeRef{fragment: f.id.Serial}, n, 0, 0)
+	if c.Ref != t.ref {
+		t.ref = c.Ref
+	}
+	s.spend(len(c.Input) / payloadUnit)
+	s.setCallInput(t, c)
+	switch x := r.e.function; {
+	case c.Kind.Immediate():
+		return s.completeImmediate(r, t, c.Kind)
+	case x.cancelBelow != 0 && !x.interrupted && !c.Compensation:
+		x.interrupted = true
+		t = s.store(r, t)
+		s.scope(r, t, 1)
+		return s.interrupt(r, t)
+	case c.Local && c.Kind == def.CallStep && s.leaseLocally(r, t, n, fn):
+		return t
+	}
+	s.addCall(r, t, n)
+	return t
+}
+
+// setCallInput gives the first attempt of a call its input, and the deadline of a wait.
+func (s *State) setCallInput(t *task, c *Call) {
+	switch c.Kind {
+	case def.CallValue:
+		t.output = raw(c.Input)
+	case def.CallStart:
+		b := expr.AppendString([]byte(`{"startWorkflow":{"name":`), c.Name)
+		b = appendInt(append(b, `,"version":`...), int64(c.Version))
+		t.input = raw(append(append(append(b, `,"input":`...), raw(c.Input).bytes()...), "}}"...))
+	case def.CallSleep, def.CallSignal:
+		if t.ready = c.Until; t.ready == 0 && (c.Millis != 0 || c.Kind == def.CallSleep) {
+			t.ready = s.now + c.Millis
+		}
+		if t.ready != 0 {
+			t.input = untilInput(t.ready)
+		}
+	default:
+		t.input = raw(c.Input)
+	}
+}
+
+// untilInput returns the input that shows the deadline of a wait.
+func untilInput(at Millis) Data {
+	return raw(append(def.AppendInstant([]byte(`{"until":"`), int64(at)), `"}`...))
+}
+
+// addCall adds an attempt whose input is set, and starts it like any other task.
+func (s *State) addCall(r *run, t *task, n *def.Node) {
+	r.given = t.id.Serial
+	s.addTask(r, t, n)
+	if n.Called == def.CallSignal {
+		s.awaitSignal(r, t)
+	}
+}
+
+// completeImmediate records a value or a state change.
+func (s *State) completeImmediate(r *run, t *task, kind def.CallKind) *task {
+	if kind == def.CallState {
+		r.e.variables = raw(expr.Merge(r.e.variables.bytes(), t.input.bytes()))
+	}
+	t.status, t.start, t.updated, t.end = TaskStatusCompleted, s.now, s.now, s.now
+	t.passedOn, t.settled = true, true
+	t = s.store(r, t)
+	s.emitTask(TaskCompleted, t)
+	return t
+}
+
+// leaseLocally adds a step's first attempt and leases it to the function's worker, without a queue or an offer.
+// It returns false, and adds nothing, if the step must wait or needs the checks of a normal dispatch.
+func (s *State) leaseLocally(r *run, t *task, n *def.Node, fn *task) bool {
+	tt := s.typeOf(n)
+	if tt.InputSchema != nil || tt.OutputSchema != nil || len(tt.RuntimeMetadata) > 0 || s.scratch.leases >= maxLocalLeases {
+		return false
+	}
+	q, _ := s.queues.Get(s.queueFor(r.e, n, tt))
+	own, _ := s.queues.Get(fn.queue)
+	domain := own.name[:strings.LastIndexByte(string(own.name), ':')+1]
+	switch {
+	case q.paused, len(q.name) != len(domain)+len(n.Name) || q.name[:len(domain)] != domain:
+		return false
+	case len(s.scratch.queuePatterns) > 0 && !access.MatchAny(s.scratch.queuePatterns, string(q.name)):
+		return false
+	case (tt.ConcurrentLimit > 0 || tt.RateLimit > 0) && (q.ready > 0 || s.permits(n.Name).Free == 0):
+		return false
+	}
+	t.status, t.queue, t.ready = TaskStatusScheduled, q.id, s.now
+	t = s.store(r, t)
+	s.scope(r, t, 1)
+	s.startLease(r.e, t, Offer{Slot: fn.holder, Queue: q.name, Worker: fn.worker})
+	t.local = true
+	return true
+}
+
+// closeCall ends an open attempt permanently. The flow does not visit it, so it gets no retry and no journal entry.
+func (s *State) closeCall(r *run, t *task, status TaskStatus, reason string) *task {
+	t = s.endTask(r, t, status, reason)
+	r.fin = withoutSerial(r.fin, t.id.Serial)
+	t.passedOn, t.settled = true, true
+	s.emitTask(reportKind(status), t)
+	return t
+}
+
+func withoutSerial(list []uint32, serial uint32) []uint32 {
+	if i, found := slices.BinarySearch(list, serial); found {
+		return slices.Delete(list, i, i+1)
+	}
+	return list
+}
+
+const droppedReason = "the function no longer waits for this call"
+
+// dropCall cancels a call whose result the function will not use.
+func (s *State) dropCall(r *run, ref string) *Rejection {
+	t, ok := s.latestOf(r.e, ref)
+	if !ok || !r.e.isCall(t) {
+		return badField("drops", "execution ", r.e.id.String(), " has no call ", quote(ref))
+	}
+	s.spend(1)
+	if t.open() {
+		s.cancelChild(t, droppedReason)
+		s.closeCall(r, t, TaskStatusCanceled, droppedReason)
+		return nil
+	}
+	if !t.passedOn { // it has ended, and the flow has not reached it yet
+		r.fin = withoutSerial(r.fin, t.id.Serial)
+		s.held.Drop(heldKey{exec: r.e.id, list: heldFin, serial: t.id.Serial})
+		t = s.tasks.Mut(t)
+		t.passedOn, t.settled = true, true
+	}
+	if name := s.callOf(t).call.name; s.returnSignal(r.e, t) {
+		t = s.tasks.Mut(t)
+		t.status, t.reason, t.output, t.entry = TaskStatusCanceled, droppedReason, Data{}, 0
+		s.bad.Put(t.id, none{})
+		s.emitTask(TaskCanceled, t)
+		s.deliverSignal(r, name)
+	}
+	return nil
+}
+
+// finishCall handles an attempt that has ended: it schedules a retry, or gives the call its journal entry.
+func (s *State) finishCall(r *run, t *task) {
+	n := s.nodeOf(r.e, t.node)
+	tt := s.typeOf(n)
+	if !t.status.Retriable() || s.totalUsedUp(t, tt) || int64(t.retry) >= int64(s.allowed(n, tt)) {
+		s.journal(r, t)
+		return
+	}
+	s.retryTask(r, t, n, tt)
+	if next := s.taskAt(r.e, r.e.nextSerial-1); next.open() && s.interruptible(r.e, next) {
+		s.interrupt(r, next)
+	}
+}
+
+// childOfCall returns the plan and the arguments of a function's child. The child gets exactly the call's input.
+func (s *State) childOfCall(e *execution, t *task) (*plan, childArgs, string) {
+	c := s.callOf(t).call
+	d, ok := s.lookup(c.name, c.version)
+	if !ok {
+		return nil, childArgs{}, s.notRegistered(c.name, c.version)
+	}
+	p, _ := s.plans.Get(d.plan)
+	return p, childArgs{input: t.input, shown: t.input.given(), priority: e.priority, domains: e.domains}, ""
+}

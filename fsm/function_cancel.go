@@ -1,0 +1,123 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// itemCancel cancels an execution. With done set, it interrupts a function's calls from serial on.
+const itemCancel itemKind = 70
+
+// CancelExecution asks a function to stop. It interrupts the open calls, except for attempts that a worker is
+// running, and the function then runs its compensations. Any other execution is terminated, and its failure
+// workflow starts.
+type CancelExecution struct {
+	Exec   ExecID
+	Reason string
+}
+
+func (c *CancelExecution) fields(f *store.Codec) {
+	execID(f, 1, &c.Exec)
+	store.Str(f, 2, &c.Reason)
+}
+
+func (c *CancelExecution) validate() *Rejection {
+	return first(checkExec("execution", c.Exec), checkText("reason", c.Reason))
+}
+
+func (c *CancelExecution) do(s *State) (Result, *Rejection) {
+	e, ok := s.find(c.Exec)
+	switch {
+	case !s.since(DurableFunctions):
+		return Result{}, FunctionsUnavailable()
+	case !ok:
+		return Result{}, noExecution(c.Exec)
+	case e.status == Terminated, !e.status.Terminal() && e.canceling():
+		return Result{Exec: e.id, Repeated: true}, nil
+	case e.status.Terminal():
+		return Result{}, reject(Conflict, "cannot cancel execution ", e.id.String(), ": it is ", e.status.String())
+	case e.sweep != sweepNone:
+		return Result{}, busy(e)
+	}
+	s.beginCancel(e, c.Reason, ending{})
+	return Result{Exec: e.id}, nil
+}
+
+// canceling reports whether e is a function that was asked to stop.
+func (e *execution) canceling() bool { return e.function != nil && e.function.cancelBelow != 0 }
+
+func cancelText(reason string) string { return cmp.Or(reason, "the execution was canceled") }
+
+// beginCancel cancels an execution that has not ended. It terminates one that has nothing to compensate.
+func (s *State) beginCancel(e *execution, reason string, how ending) {
+	if e.function == nil || e.parkedTask != 0 || e.nextSerial == 1 {
+		r := s.enter(e)
+		s.end(r, Terminated, cancelText(reason), how)
+		s.leave(r)
+		return
+	}
+	e = s.executions.Mut(e)
+	e.updated = s.now
+	e.function.cancelBelow, e.function.cancelReason = e.nextSerial, cut(reason)
+	s.scratch.soon = append(s.scratch.soon, item{kind: itemCancel, exec: e.id, done: 1})
+}
+
+// cancelMore does one quantum of itemCancel.
+func (s *State) cancelMore(e *execution, i item) (again bool) {
+	switch {
+	case e.status.Terminal(), i.done == 1 && !e.canceling():
+		return false
+	case !e.canceling():
+		s.beginCancel(e, i.reason, ending{asked: true})
+		return false
+	case e.sweep != sweepNone: // the counters are not valid yet
+		if !e.faulted {
+			s.push(i)
+		}
+		return !e.faulted
+	}
+	r := s.enter(e)
+	next, done := s.walkRecords(r.e, i.serial, func(t *task) {
+		running := t.place == placeLeased && t.job == jobNone
+		if t.open() && !running && s.interruptible(r.e, t) && !s.cancelChild(t, cancelText(r.e.function.cancelReason)) {
+			s.interrupt(r, t)
+		}
+	})
+	s.leave(r)
+	if !done {
+		i.serial = next
+		s.push(i)
+	}
+	return !done
+}
+
+// interruptible reports whether t belongs to a call that the cancellation of its execution applies to.
+func (s *State) interruptible(e *execution, t *task) bool {
+	return e.isCall(t) && t.node.fragment < e.function.cancelBelow && !s.callOf(t).call.compensation
+}
+
+// interrupt ends an open attempt because its execution is canceled.
+func (s *State) interrupt(r *run, t *task) *task {
+	t = s.endTask(r, t, TaskStatusCanceled, cancelText(r.e.function.cancelReason))
+	s.emitTask(TaskCanceled, t)
+	return t
+}
+
+// cancelChild cancels the running child of a call, and reports whether there is one.
+func (s *State) cancelChild(t *task, reason string) bool {
+	c, runs := s.runsBelow(t)
+	if runs {
+		s.scratch.soon = append(s.scratch.soon, item{kind: itemCancel, exec: c.id, reason: reason})
+	}
+	return runs
+}
+
+// childOutcome returns the status of a call whose child has ended with a status. A terminated child is a
+// failure, unless the function's own cancellation has terminated it.
+func (s *State) childOutcome(e *execution, t *task, status TaskStatus) TaskStatus {
+	if status == TaskStatusCanceled && e.isCall(t) && !s.interruptible(e, t) {
+		return TaskStatusFailedTerminal
+	}
+	return status
+}

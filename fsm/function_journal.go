@@ -1,0 +1,183 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
+)
+
+// CallOutcome is the state of a call as its function sees it.
+type CallOutcome uint8
+
+// The outcomes of a call.
+const (
+	CallOpen CallOutcome = iota
+	CallCompleted
+	CallFailed
+	CallTimedOut
+	CallCanceled // the cancellation of the execution interrupted it
+	CallDropped  // the function dropped it, or the execution ended first
+)
+
+// RecordedCall is the current state of a call, without its arguments.
+type RecordedCall struct {
+	ID           uint32 // the serial of the first attempt
+	Ref, Name    string
+	Kind         def.CallKind
+	Outcome      CallOutcome
+	Compensation bool
+	Entry        uint32 // the journal number; 0 for open and dropped calls, values and state changes
+	Digest       uint64
+	Output       []byte // read only
+	Reason       string
+}
+
+// CallResult is a new journal entry of a function that is leased to a worker.
+type CallResult struct {
+	Function TaskID
+	Queue    Queue
+	Worker   string
+	Entry    uint32
+	// Call is nil if the output is large. The worker then reads it.
+	Call *RecordedCall
+}
+
+// CallPage is a page of the calls of an execution, in the order in which they were made.
+type CallPage struct {
+	Entries uint32 // the highest journal number of the execution
+	Calls   []RecordedCall
+	Next    uint32 // the id at which the next page starts; 0 on the last page
+}
+
+// CallQuery selects the calls of a function's execution.
+type CallQuery struct {
+	Exec       ExecID
+	From       uint32 // the lowest id
+	AboveEntry uint32 // if not 0, only calls with a higher journal number
+	Masked     bool   // hide the definition's maskedFields
+}
+
+const (
+	// callPageBytes limits a page, unless its only call is larger.
+	callPageBytes = 1 << 20
+	// callOverhead is the approximate size of a call in a page, without its names and payload.
+	callOverhead = 32
+	// maxCallScan limits the calls that one page examines.
+	maxCallScan = 1 << 15
+)
+
+// journal gives a call that has finished permanently the next journal number, and informs its function.
+func (s *State) journal(r *run, t *task) {
+	x := r.e.function
+	x.entries++
+	x.interrupted = x.interrupted || x.cancelBelow != 0 && t.status == TaskStatusCanceled
+	t = s.tasks.Mut(t)
+	t.entry, t.passedOn, t.settled = x.entries, true, true
+	fn, _ := s.functionTask(r.e)
+	if fn.place != placeLeased {
+		s.wakeFunction(r, fn)
+		return
+	}
+	q, _ := s.queues.Get(fn.queue)
+	result := CallResult{Function: fn.id, Queue: q.name, Worker: fn.worker, Entry: t.entry}
+	if t.output.size() <= largePayload {
+		c := s.recordedCall(r.e, s.callOf(t), t)
+		result.Call = &c
+	}
+	s.out.CallResults = append(s.out.CallResults, result)
+}
+
+// recordedCall describes a call by its newest attempt.
+func (s *State) recordedCall(e *execution, f *fragment, t *task) RecordedCall {
+	c := RecordedCall{
+		ID: f.id.Serial, Ref: t.ref, Name: f.call.name, Kind: f.call.kind, Digest: f.call.digest,
+		Compensation: f.call.compensation, Entry: t.entry, Outcome: outcomeOf(e, f.call.kind, t),
+	}
+	if c.Outcome != CallOpen {
+		c.Output, c.Reason = expr.Normal(t.output.bytes()), t.reason
+	}
+	return c
+}
+
+func outcomeOf(e *execution, kind def.CallKind, t *task) CallOutcome {
+	switch {
+	case !t.passedOn && !e.status.Terminal():
+		return CallOpen
+	case t.entry == 0 && !kind.Immediate():
+		return CallDropped
+	case t.status.Successful():
+		return CallCompleted
+	case t.status == TaskStatusTimedOut:
+		return CallTimedOut
+	case t.status == TaskStatusCanceled:
+		return CallCanceled
+	}
+	return CallFailed
+}
+
+// newestAttempt returns the newest attempt of a call.
+func (s *State) newestAttempt(e *execution, f *fragment) *task {
+	t := s.taskAt(e, f.id.Serial)
+	if t.retried {
+		t, _ = s.latestOf(e, t.ref)
+	}
+	return t
+}
+
+// Calls returns a page of the calls of a function's execution.
+func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
+	s := v.s()
+	e, ok := s.find(q.Exec)
+	switch {
+	case !ok:
+		return CallPage{}, noExecution(q.Exec)
+	case e.function == nil:
+		return CallPage{}, reject(Conflict, "execution ", e.id.String(), " is not a function")
+	case e.sweep == sweepReviving: // the journal is complete only after the sweep
+		return CallPage{}, busy(e)
+	}
+	page, size, scanned := CallPage{Entries: e.function.entries}, 0, 0
+	for id, f := range s.fragments.From(TaskID{Exec: e.id, Serial: q.From}) {
+		if id.Exec != e.id {
+			break
+		}
+		t := s.newestAttempt(e, f)
+		if q.AboveEntry == 0 || t.entry > q.AboveEntry {
+			size += callOverhead + len(t.ref) + len(f.call.name) + len(t.reason) + t.output.size()
+		}
+		if scanned++; scanned > maxCallScan || size > callPageBytes && len(page.Calls) > 0 {
+			page.Next = id.Serial
+			break
+		}
+		if q.AboveEntry != 0 && t.entry <= q.AboveEntry {
+			continue
+		}
+		c := s.recordedCall(e, f, t)
+		if q.Masked && c.Output != nil {
+			c.Output = v.masked(e, c.Output)
+		}
+		page.Calls = append(page.Calls, c)
+	}
+	return page, nil
+}
+
+// HasSeen reports whether the View includes the entry that may have granted a lease.
+func (v View) HasSeen(lease Lease) bool { return uint64(lease)>>14&maxLeaseIndex <= v.s().index }
+
+// CheckFunctionLease rejects a lease that is not the current lease of a function in one of the queues.
+func (v View) CheckFunctionLease(id TaskID, lease Lease, queues []Queue) *Rejection {
+	s := v.s()
+	t, ok := s.findTask(id)
+	if !ok {
+		return noTask(id)
+	}
+	e := s.execOf(t)
+	if q, ok := s.queues.Get(t.queue); !ok || !slices.Contains(queues, q.name) || !e.isFunctionTask(t) {
+		return reject(Conflict, "task ", id.String(), " is not a function in one of this worker's queues")
+	}
+	if t.lease != lease || lease == 0 || e.over(t) {
+		return stale(e, t, lease)
+	}
+	return nil
+}

@@ -1,0 +1,196 @@
+package fsm
+
+import (
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// Retry, rerun and upgrade change the records of a function, and give the function a new attempt. Its worker
+// then replays the records that remain.
+
+// refuseFunctionRetry rejects the retry of a function that may have undone its earlier steps.
+func (s *State) refuseFunctionRetry(e *execution) *Rejection {
+	if e.function == nil {
+		return nil
+	}
+	refuse := func(why ...string) *Rejection {
+		return reject(Conflict, "cannot retry execution ", e.id.String(), ": ", join(why...),
+			", so earlier steps may have been undone; rerun it from the first call that must run again, or restart it")
+	}
+	if e.function.interrupted {
+		return refuse("it was canceled")
+	}
+	cause, caused := s.tasks.Get(TaskID{Exec: e.id, Serial: e.function.cause})
+	scanned := 0
+	for id, f := range s.fragments.Before(TaskID{Exec: e.id, Serial: 1<<32 - 1}) {
+		if scanned++; id.Exec != e.id || scanned > maxRetryScan {
+			break
+		}
+		switch {
+		case f.call.compensation:
+			return refuse("it called the compensation ", quote(f.call.name))
+		case caused && f.call.kind.HasEffect() && f.call.after >= cause.entry:
+			return refuse("it called ", quote(f.call.name), " after ", quote(cause.ref), " had failed")
+		}
+	}
+	return nil
+}
+
+// callRerun describes the rerun of a function from one of its calls. It is immutable.
+type callRerun struct {
+	id uint32 // the call, all of whose attempts are deleted
+	// entry is the call's journal number. The calls that were made after that entry are deleted too.
+	entry uint32
+	// again makes the call again with the revival's input. Without it, the function's code makes the call.
+	again *Call
+	// signal is the inbox number of the signal that again replaces, or 0.
+	signal uint32
+}
+
+func (x *callRerun) fields(f *store.Codec) {
+	store.Num(f, 1, &x.id)
+	store.Num(f, 2, &x.entry)
+	store.Optional(f, 3, &x.again, (*Call).fields)
+	store.Num(f, 4, &x.signal)
+}
+
+// refuseFunctionRerun rejects a task that a function cannot be rerun from.
+func (s *State) refuseFunctionRerun(t *task, input []byte) *Rejection {
+	e := s.execOf(t)
+	if e.function == nil {
+		return nil
+	}
+	switch kind := s.nodeOf(e, t.node).Called; {
+	case kind.Immediate():
+		return reject(Conflict, "cannot rerun from task ", t.id.String(), ": it is a recorded value or a state change; choose a step, a child or a wait")
+	case len(input) > 0 && (kind == 0 || kind == def.CallSleep):
+		return badField("task_input", "is not allowed for task ", t.id.String(), ", which has no arguments of its own")
+	}
+	return nil
+}
+
+// rerunFunctionAt hides a call and the calls that may depend on its result. A rerun from the function's own task
+// hides everything.
+func (s *State) rerunFunctionAt(e *execution, t *task, input []byte) *execution {
+	if e.isFunctionTask(t) {
+		return s.beginAgain(e, reviveRestart)
+	}
+	f := s.callOf(t)
+	x := &callRerun{id: f.id.Serial, entry: s.newestAttempt(e, f).entry}
+	if x.entry == 0 { // the function never saw a result, so every later call may depend on its absence
+		x.entry = f.call.after + 1
+	}
+	if c := f.call; len(input) > 0 {
+		x.again = &Call{Ref: t.ref, Kind: c.kind, Name: c.name, Digest: c.digest, Compensation: c.compensation, Version: c.version}
+		x.signal = c.signal
+	}
+	e = s.revive(e, reviveRerun, phaseDelete)
+	e.revival.call, e.revival.input = x, raw(input)
+	e.hideFrom, e.hideTo = f.id.Serial, e.nextSerial
+	return e
+}
+
+// rerunDeletes reports whether the rerun of a function deletes a task.
+func (s *State) rerunDeletes(e *execution, t *task) bool {
+	x := e.revival.call
+	return e.isCall(t) && (t.node.fragment == x.id || s.callOf(t).call.after >= x.entry)
+}
+
+// undoCall prepares the deletion of a task by a rerun: the signal that it has received returns to the inbox, unless
+// the rerun replaces that signal.
+func (s *State) undoCall(e *execution, t *task) {
+	if x := e.revival.call; x.again == nil || t.node.fragment != x.id {
+		s.returnSignal(e, t)
+	}
+}
+
+// reopenInFunction gives a task a new attempt if a retry or a rerun needs one.
+func (s *State) reopenInFunction(r *run, t *task) {
+	x := r.e.function
+	switch {
+	case t.retried:
+	case t.open():
+		s.arm(t)
+	case r.e.isFunctionTask(t):
+		r.e.ended = false
+		s.attemptAgain(r, t)
+		s.callAgain(r)
+	case failedYet(t), t.id.Serial == x.cause && r.e.revival.mode != reviveRerun:
+		s.attemptAgain(r, t)
+	}
+}
+
+// callAgain makes the call of a rerun that has new input.
+func (s *State) callAgain(r *run) {
+	v := r.e.revival
+	if v.call == nil || v.call.again == nil {
+		return
+	}
+	c := *v.call.again
+	if c.Kind == def.CallSignal {
+		number := v.call.signal
+		if number == 0 {
+			r.e.received++
+			number = r.e.received
+		}
+		s.keepSignal(r.e, number, message{at: s.now, body: raw(v.input.bytes()), name: c.Name})
+	} else {
+		c.Input = v.input.given()
+	}
+	s.makeCall(r, &c, r.e.function.entries, nil)
+}
+
+// attemptAgain makes a new attempt of a function or a call, without a delay.
+func (s *State) attemptAgain(r *run, old *task) {
+	old = s.tasks.Mut(old)
+	old.retried = true
+	n := s.nodeOf(r.e, old.node)
+	r.as = &attempt{retry: old.retry + 1, retriedOf: old.id.Serial, keep: true, input: old.input}
+	t := s.newTask(r, old.node, n, 0, 0)
+	t.ref = old.ref
+	switch {
+	case r.e.isFunctionTask(t):
+		r.e.function.retryBase = t.retry
+	case n.Kind == def.Wait && old.status == TaskStatusTimedOut: // it gets its full timeout again
+		t.ready = s.now + max(1, old.ready-old.scheduled)
+		t.input = untilInput(t.ready)
+	case n.Kind == def.Wait:
+		t.ready = old.ready
+	}
+	s.addCall(r, t, n)
+}
+
+// refuseFunctionUpgrade rejects an upgrade between a function and a JSON workflow.
+func (s *State) refuseFunctionUpgrade(e *execution, d *definition) *Rejection {
+	if p, _ := s.plans.Get(d.plan); p.compiled.Function == (e.function != nil) {
+		return nil
+	}
+	return reject(Conflict, "cannot upgrade execution ", e.id.String(), " to version ", itoa(int64(d.version)),
+		": one version is a function and the other is a JSON workflow; restart it with the latest definition instead")
+}
+
+// upgradeFunction moves a function to the queue of another version, where a worker replays it.
+func (s *State) upgradeFunction(e *execution, d *definition, input []byte) Result {
+	r := s.enter(e)
+	e = r.e
+	fn, begun := s.functionTask(e)
+	replace := begun && fn.open()
+	if replace {
+		fn = s.closeCall(r, fn, TaskStatusCanceled, join("the execution was upgraded to version ", itoa(int64(d.version))))
+	}
+	if p, _ := s.plans.Get(d.plan); p.id != e.plan {
+		s.plans.Mut(p).refs++
+		s.release(e.plan)
+		e.plan, r.p = p.id, p.compiled
+	}
+	if len(input) > 0 {
+		e.input = raw(input)
+	}
+	s.armExecution(e)
+	if replace {
+		s.attemptAgain(r, fn)
+	}
+	s.emit(Event{Kind: ExecutionUpgraded, Exec: e.id, Ref: d.name, Status: e.status})
+	s.leave(r)
+	return Result{Exec: e.id, Version: d.version}
+}

@@ -1,0 +1,124 @@
+package fsm
+
+import "github.com/pawlhq/pawl/fsm/def"
+
+// A function receives signals by name. The execution's inbox keeps the signals that no call has taken, and
+// lists the calls that wait for one. It never holds a signal and a waiting call with the same name.
+
+// signalFunction gives a signal to the oldest call that waits for its name, or keeps it.
+func (s *State) signalFunction(e *execution, c *Signal) (Result, *Rejection) {
+	switch {
+	case c.Ref == "":
+		return Result{}, badField("ref", "is required: execution ", e.id.String(), " is a function, which receives signals by name")
+	case c.ends() != TaskStatusCompleted:
+		return Result{}, badField("status", "must be COMPLETED for a function; put the outcome into the signal's payload")
+	}
+	body := raw(c.Output).bytes()
+	waiting, waits := s.firstSignalWait(e, c.Ref)
+	if why := s.fullInbox(e, len(body)); why != "" && !waits {
+		return Result{}, reject(Exhausted, why)
+	}
+	r := s.enter(e)
+	r.e.received++
+	s.keepSignal(r.e, r.e.received, message{at: s.now, body: raw(body), name: c.Ref})
+	res := Result{Exec: e.id}
+	if waits {
+		res.Task = waiting.id
+		s.takeSignal(r, waiting, c.Ref)
+	} else {
+		s.emit(Event{Kind: MessageStored, Exec: e.id, Ref: messageID(e.id, r.e.received).String()})
+	}
+	s.leave(r)
+	return res, nil
+}
+
+func (s *State) keepSignal(e *execution, number uint32, m message) {
+	e.inboxBytes += uint32(len(m.body.raw))
+	s.inbox.Put(inboxKey{exec: e.id, list: inboxMessages, n: number}, m)
+}
+
+// signalWaits returns the number of calls that wait for a signal.
+func (s *State) signalWaits(id ExecID) int {
+	return s.inbox.Rank(inboxKey{exec: id, list: inboxPulls + 1}) - s.inbox.Rank(inboxKey{exec: id, list: inboxPulls})
+}
+
+// firstNamed returns the oldest signal, or the row of the oldest waiting call, with a name.
+func (s *State) firstNamed(e *execution, list inboxList, name string) (inboxKey, message, bool) {
+	for k, m := range s.inbox.From(inboxKey{exec: e.id, list: list}) {
+		if k.exec != e.id || k.list != list {
+			break
+		}
+		if m.name == name {
+			return k, m, true
+		}
+	}
+	return inboxKey{}, message{}, false
+}
+
+func (s *State) firstSignalWait(e *execution, name string) (*task, bool) {
+	k, _, ok := s.firstNamed(e, inboxPulls, name)
+	if !ok {
+		return nil, false
+	}
+	return s.taskAt(e, k.n), true
+}
+
+// awaitSignal gives a new wait the oldest kept signal of its name, or lists it as waiting.
+func (s *State) awaitSignal(r *run, t *task) {
+	if name := s.callOf(t).call.name; !s.takeSignal(r, t, name) {
+		s.inbox.Put(pullKey(t.id), message{name: name})
+	}
+}
+
+// takeSignal completes a wait with the oldest kept signal of its name, and reports whether there was one.
+func (s *State) takeSignal(r *run, t *task, name string) bool {
+	k, m, ok := s.firstNamed(r.e, inboxMessages, name)
+	if !ok {
+		return false
+	}
+	s.forgetMessage(r.e, k, m)
+	s.fragments.Mut(s.callOf(t)).call.signal = k.n
+	s.emit(Event{Kind: SignalReceived, Exec: r.e.id, Serial: t.id.Serial, Ref: t.ref})
+	s.completeInline(r, t, m.body.raw)
+	return true
+}
+
+// deliverSignal passes a returned signal to the oldest call that waits for its name.
+func (s *State) deliverSignal(r *run, name string) {
+	if t, ok := s.firstSignalWait(r.e, name); ok {
+		s.takeSignal(r, t, name)
+	}
+}
+
+// returnSignal puts the signal that an attempt has received back at its old place in the inbox, even if the
+// inbox is full. It reports whether the attempt had one.
+func (s *State) returnSignal(e *execution, t *task) bool {
+	if !e.isCall(t) || t.status != TaskStatusCompleted {
+		return false
+	}
+	f := s.callOf(t)
+	if f.call.signal == 0 {
+		return false
+	}
+	s.keepSignal(e, f.call.signal, message{at: t.end, body: raw(t.output.bytes()), name: f.call.name})
+	s.fragments.Mut(f).call.signal = 0
+	return true
+}
+
+// beginCalledWait starts the timer of a sleep or of a wait for a signal, whose deadline is already set.
+func (s *State) beginCalledWait(r *run, t *task, n *def.Node) {
+	if t.ready != 0 && t.ready <= s.now {
+		s.endWait(r, t, n)
+		return
+	}
+	s.waitFor(r, t, t.ready)
+}
+
+// endWait ends a wait whose deadline has passed.
+func (s *State) endWait(r *run, t *task, n *def.Node) {
+	if n.Called == def.CallSignal {
+		s.emitTask(TaskTimedOut, s.endTask(r, t, TaskStatusTimedOut, join("no signal ", quote(n.Name), " arrived in time")))
+		return
+	}
+	s.emitTask(TaskCompleted, s.endTask(r, t, TaskStatusCompleted, ""))
+}

@@ -1,0 +1,193 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
+
+// TestRandomFunctionHistories is TestRandomHistories with mostly functions, so that their calls meet every
+// operation, timer and limit. It also checks the explanations, and that no journal entry ever changes.
+func TestRandomFunctionHistories(t *testing.T) {
+	first, runs := seed.Of(t), seed.Runs(t, 40)
+	met := &coverage{done: map[string]int{}, refused: map[Code]int{}}
+	outcomes := map[CallOutcome]int{}
+	for i := range runs {
+		functionHistory(t, first+i, met, outcomes)
+	}
+	t.Logf("%d runs: outcomes %v, refused %v, ended %v", runs, outcomes, met.refused, met.ended)
+	for outcome := CallOpen; outcome <= CallDropped && runs >= 40; outcome++ {
+		if outcomes[outcome] == 0 {
+			t.Errorf("no call had the outcome %d", outcome)
+		}
+	}
+}
+
+func functionHistory(t *testing.T, seed uint64, met *coverage, outcomes map[CallOutcome]int) {
+	c := newChaos(t, seed, met)
+	defer func() {
+		if v := recover(); v != nil || t.Failed() {
+			t.Logf("PAWL_SEED=%d PAWL_RUNS=1, index %d", seed, c.index)
+			if v != nil {
+				panic(v)
+			}
+		}
+	}()
+	if c.a.Version() < Newest {
+		c.must(&RaiseVersion{To: Newest})
+	}
+	c.setUp()
+	c.functionShare = 70
+	results := map[TaskID]RecordedCall{}
+	for n := range 200 {
+		c.step()
+		c.leaseFunctions()
+		c.checkJournals(results, outcomes)
+		if n%10 == 0 {
+			(&prober{chaos: c, v: c.a.View(), met: map[string]int{}}).probe()
+		}
+	}
+	c.rest()
+}
+
+func (c *chaos) setUpFunctions() {
+	if !c.a.since(DurableFunctions) {
+		return
+	}
+	for _, b := range []Body{&RegisterFunction{Name: "fn", Version: 1}, &RegisterFunction{Name: "fn", Version: 2}} {
+		c.must(b)
+		c.met.done[fmt.Sprintf("%T", b)]++
+	}
+	c.define(`{"name":"caller","tasks":[{"name":"c","taskReferenceName":"c","type":"SUB_WORKFLOW","subWorkflowParam":{"name":"fn"}}]}`,
+		`{"name":"lonely","rateLimitConfig":{"rateLimitKey":"k","concurrentExecLimit":1},"failureWorkflow":"fn","timeoutSeconds":90,"timeoutPolicy":"TIME_OUT_WF",
+		"tasks":[{"name":"fn.v1","taskReferenceName":"$function","type":"$function"}]}`)
+}
+
+func (c *chaos) leaseFunctions() {
+	e := &Entry{Work: [...]uint32{0, MaxWork}[c.r.IntN(2)]}
+	for _, q := range []Queue{"fn.v1", "fn.v2", "s1", "hot"}[:2+c.r.IntN(3)] {
+		c.slot++
+		e.Offers = append(e.Offers, Offer{Slot: Slot{Node: testNode, Boot: 1 + c.boot, N: c.slot}, Queue: q, Worker: "w"})
+	}
+	c.note(e, c.apply(e))
+}
+
+// checkJournals requires that a result stays as it is until an operation or a drop takes it back.
+func (c *chaos) checkJournals(results map[TaskID]RecordedCall, outcomes map[CallOutcome]int) {
+	v := c.a.View()
+	for id, e := range c.a.executions.All() {
+		page, rej := v.Calls(CallQuery{Exec: id})
+		if rej != nil {
+			continue
+		}
+		for _, call := range page.Calls {
+			outcomes[call.Outcome]++
+			key := TaskID{Exec: id, Serial: call.ID}
+			old, seen := results[key]
+			changed := old.Entry != call.Entry || old.Outcome != call.Outcome || string(old.Output) != string(call.Output)
+			if seen && changed && e.trace == nil && e.parent.IsZero() && (call.Kind != def.CallSignal || call.Outcome != CallDropped) {
+				c.t.Fatalf("index %d: call %s changed from %+v to %+v", c.index, key, old, call)
+			}
+			if delete(results, key); call.Entry != 0 {
+				results[key] = call
+			}
+		}
+	}
+}
+
+func (c *chaos) functionExec() ExecID {
+	return c.pick(func(e *execution) bool { return e.function != nil && !e.status.Terminal() })
+}
+
+func (c *chaos) functionBody() Body {
+	ended := func() ExecID {
+		return c.pick(func(e *execution) bool { return e.function != nil && e.status.Terminal() })
+	}
+	switch x := c.r.IntN(100); {
+	case x < 10:
+		return &StartExecution{Name: []string{"fn", "fn", "caller", "lonely"}[c.r.IntN(4)], Version: 1, Input: c.output()}
+	case x < 11:
+		return &StartExecution{Definition: def.JobDefinition("s1"), Input: c.output()}
+	case x < 22:
+		return &Signal{Exec: c.functionExec(), Ref: []string{"a", "b"}[c.r.IntN(2)], Output: c.output()}
+	case x < 25:
+		return &CancelExecution{Exec: c.functionExec(), Reason: "stop"}
+	case x < 26:
+		return &Bulk{Verb: BulkCancel, IDs: []ExecID{c.exec(), c.functionExec()}}
+	case x < 28:
+		return &PauseExecution{Exec: c.functionExec()}
+	case x < 32:
+		return &ResumeExecution{Exec: c.pick(func(e *execution) bool { return e.status == Paused })}
+	case x < 34:
+		return &UpgradeExecution{Exec: c.functionExec()}
+	case x < 35:
+		return &TerminateExecution{Exec: c.functionExec()}
+	case x < 38:
+		return &RetryExecution{Exec: ended()}
+	case x < 42:
+		b := &RerunExecution{Exec: ended()}
+		if b.Task = c.anyTask(b.Exec); c.r.IntN(3) == 0 {
+			b.TaskInput = c.output()
+		}
+		return b
+	}
+	return c.advance()
+}
+
+// advance returns a report on a leased function, which is usually valid.
+func (c *chaos) advance() Body {
+	var leased []*task
+	for k := range c.a.leases.All() {
+		if t, _ := c.a.tasks.Get(k.task); c.a.execOf(t).isFunctionTask(t) {
+			leased = append(leased, t)
+		}
+	}
+	if len(leased) == 0 || c.r.IntN(20) == 0 {
+		t, l := c.held()
+		return &AdvanceFunction{Task: t, Lease: l}
+	}
+	fn := leased[c.r.IntN(len(leased))]
+	e := c.a.execOf(fn)
+	b := &AdvanceFunction{Task: fn.id, Lease: fn.lease, Known: e.function.entries - uint32(c.r.IntN(10)/9)}
+	b.Then = [...]Then{ThenSuspend, ThenSuspend, ThenSuspend, ThenReturn, ThenFail, ThenCanceled, ThenContinue, 15: ThenRun}[c.r.IntN(16)]
+	for t := range c.a.View().recordsOf(e, 1) {
+		switch {
+		case !e.isCall(t):
+		case t.local && t.lease != 0 && c.r.IntN(3) == 0:
+			return [...]Body{&CompleteTask{Task: t.id, Lease: t.lease}, &FailTask{Task: t.id, Lease: t.lease, Terminal: c.r.IntN(2) == 0}}[c.r.IntN(2)]
+		case t.local && t.lease != 0:
+			b.Done = &StepResult{Task: t.id, Lease: t.lease, Output: c.output()}
+		case c.r.IntN(15) == 0, b.Then == ThenContinue && t.open():
+			b.Drops = append(b.Drops, t.ref)
+		case t.entry != 0 && !t.status.Successful():
+			b.Cause = t.ref
+		}
+	}
+	if b.Payload = c.output(); b.Then == ThenContinue {
+		return b
+	}
+	for range c.r.IntN(4) {
+		b.Calls = append(b.Calls, c.call(b.Then == ThenRun))
+	}
+	return b
+}
+
+func (c *chaos) call(mayBeLocal bool) Call {
+	x := Call{Kind: def.CallKind(1 + c.r.IntN(10)%8), Input: c.output(), Compensation: c.r.IntN(20) == 0}
+	names := []string{"a", "b"}
+	switch x.Kind {
+	case def.CallStep:
+		names, x.Local = []string{"s1", "s2", "hot"}, mayBeLocal && c.r.IntN(4) > 0
+	case def.CallTask:
+		names = []string{"s1", "hot", "HTTP", "HUMAN", "INLINE", "EVENT", "JSON_JQ_TRANSFORM", "WAIT_FOR_WEBHOOK"}
+	case def.CallChild, def.CallStart:
+		names = []string{"fn", "fn", "wait", "d0", "nobody", "lonely"}
+	case def.CallSleep, def.CallSignal:
+		x.Millis = Millis(c.r.IntN(3) * c.r.IntN(9000))
+	}
+	x.Name = names[c.r.IntN(len(names))]
+	x.Ref = fmt.Sprint(x.Name, "__", 100*int(x.Kind)+c.r.IntN(30))
+	return x
+}

@@ -1,0 +1,138 @@
+package transport
+
+import (
+	"context"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// functions serves FunctionService.
+type functions struct{ s *Server }
+
+// Register creates the definition of a function.
+func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionRequest) (*apiv1.RegisterFunctionResponse, error) {
+	if problems := def.NameProblems(req.Name); len(problems) > 0 {
+		return nil, changeError(fsm.Invalid(problems))
+	}
+	out, err := f.s.change(ctx, "", &fsm.RegisterFunction{Name: req.Name, Version: req.Version})
+	if err != nil {
+		return nil, err
+	}
+	return &apiv1.RegisterFunctionResponse{Existing: out.Result.Repeated, Position: out.Position.String()}, nil
+}
+
+// Calls returns a page of the calls of an execution.
+func (f *functions) Calls(ctx context.Context, req *apiv1.ListCallsRequest) (*apiv1.ListCallsResponse, error) {
+	id, err := execID("executionId", req.ExecutionId)
+	if err != nil {
+		return nil, readError(err)
+	}
+	v, err := f.s.viewOf(ctx, req.Read, id)
+	if err != nil {
+		return nil, err
+	}
+	page, rej := v.Calls(fsm.CallQuery{Exec: id, From: req.From, Masked: true})
+	if rej != nil {
+		return nil, readError(rej)
+	}
+	return &apiv1.ListCallsResponse{Journal: wireJournal("", &page), Position: position(v).String()}, nil
+}
+
+// Cancel asks a function to stop, and terminates any other execution.
+func (x *executions) Cancel(ctx context.Context, req *apiv1.CancelExecutionRequest) (*apiv1.CancelExecutionResponse, error) {
+	id, err := execID("executionId", req.ExecutionId)
+	if err != nil {
+		return nil, changeError(err)
+	}
+	out, err := x.s.change(ctx, req.RequestId, &fsm.CancelExecution{Exec: id, Reason: req.Reason})
+	if err != nil {
+		return nil, err
+	}
+	return &apiv1.CancelExecutionResponse{Position: out.Position.String()}, nil
+}
+
+// jobDefinition returns the inline definition of a job.
+func jobDefinition(req *apiv1.StartExecutionRequest) ([]byte, error) {
+	switch {
+	case req.Name == "":
+		return nil, badField("name", "must name the step of a job")
+	case req.Definition != "" || req.Version != 0:
+		return nil, badField("job", "cannot be combined with a definition or a version")
+	}
+	return def.JobDefinition(req.Name), nil
+}
+
+// advanceBody returns the command for an AdvanceReport.
+func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport) (fsm.Body, error) {
+	c := &fsm.AdvanceFunction{Task: task, Lease: lease, Known: r.GetKnown(), Drops: r.GetDrops()}
+	if d := r.GetDone(); d != nil {
+		id, err := taskID("done.taskId", d.TaskId)
+		if err != nil {
+			return nil, err
+		}
+		c.Done = &fsm.StepResult{Task: id, Lease: fsm.Lease(d.Lease), Output: payload(d.Output)}
+	}
+	if n := len(r.GetCalls()); n > 0 {
+		c.Calls = make([]fsm.Call, n)
+	}
+	for i, x := range r.GetCalls() {
+		if x.Kind < apiv1.CallKind_CALL_KIND_STEP || x.Kind > apiv1.CallKind_CALL_KIND_STATE {
+			return nil, unknownValue("calls.kind", x.Kind.Descriptor())
+		}
+		c.Calls[i] = fsm.Call{
+			Ref: x.Ref, Kind: def.CallKind(x.Kind), Name: x.Name, Digest: x.Digest, Input: payload(x.Input),
+			Local: x.Local, Compensation: x.Compensation, Version: x.Version, Millis: fsm.Millis(x.Millis),
+		}
+		if x.Until != nil { // a deadline before the epoch has passed too
+			c.Calls[i].Until = fsm.Millis(max(1, x.Until.AsTime().UnixMilli()))
+		}
+	}
+	switch then := r.GetThen().(type) {
+	case *apiv1.AdvanceReport_Suspend:
+		c.Then = fsm.ThenSuspend
+	case *apiv1.AdvanceReport_Return:
+		c.Then, c.Payload = fsm.ThenReturn, payload(then.Return.GetOutput())
+	case *apiv1.AdvanceReport_Fail:
+		c.Then, c.Payload = fsm.ThenFail, payload(then.Fail.GetOutput())
+		c.Reason, c.Cause = then.Fail.GetReason(), then.Fail.GetCause()
+	case *apiv1.AdvanceReport_Canceled:
+		c.Then = fsm.ThenCanceled
+	case *apiv1.AdvanceReport_Continue:
+		c.Then, c.Payload = fsm.ThenContinue, payload(then.Continue.GetInput())
+	}
+	return c, nil
+}
+
+func wireAdvance(exec fsm.ExecID, a *fsm.Advanced) *apiv1.AdvanceResult {
+	m := &apiv1.AdvanceResult{Entries: a.Entries, Released: a.Released}
+	for _, r := range a.Receipts {
+		receipt := &apiv1.CallReceipt{Id: r.ID}
+		if r.Lease != 0 {
+			receipt.TaskId = fsm.TaskID{Exec: exec, Serial: r.ID}.String()
+			receipt.Lease, receipt.ResponseMillis, receipt.IdempotencyKey = uint64(r.Lease), int64(r.ResponseMillis), r.Key
+		}
+		m.Calls = append(m.Calls, receipt)
+	}
+	return m
+}
+
+func wireJournal(task string, page *fsm.CallPage) *apiv1.Journal {
+	m := &apiv1.Journal{TaskId: task, Entries: page.Entries, Next: page.Next, Calls: make([]*apiv1.RecordedCall, len(page.Calls))}
+	for i := range page.Calls {
+		m.Calls[i] = wireCall(&page.Calls[i])
+	}
+	return m
+}
+
+func wireCall(c *fsm.RecordedCall) *apiv1.RecordedCall {
+	m := &apiv1.RecordedCall{
+		Id: c.ID, Ref: c.Ref, Kind: apiv1.CallKind(c.Kind), Name: c.Name, Digest: c.Digest, Entry: c.Entry,
+		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: validText(c.Reason), Compensation: c.Compensation,
+	}
+	if c.Output != nil {
+		m.Output = text(c.Output)
+	}
+	return m
+}
