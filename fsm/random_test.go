@@ -576,7 +576,13 @@ func (c *chaos) rest() {
 	if err := c.a.Verify(Full); err != nil {
 		c.t.Fatalf("index %d: %v", c.index, err)
 	}
-	if n := c.a.ready.Len() + c.a.leases.Len() + c.a.agenda.Len() + c.a.held.Len() + c.a.waits.Len() + c.a.inbox.Len() + c.a.questions.Len() + c.a.hooks.Len(); n != 0 {
+	waiting := 0 // unread messages outlive their execution
+	for k := range c.a.inbox.All() {
+		if k.list == inboxPulls || !c.a.since(messagesOutliveEnd) {
+			waiting++
+		}
+	}
+	if n := c.a.ready.Len() + c.a.leases.Len() + c.a.agenda.Len() + c.a.held.Len() + c.a.waits.Len() + waiting + c.a.questions.Len() + c.a.hooks.Len(); n != 0 {
 		for _, e := range c.a.executions.All() {
 			if !e.status.Terminal() {
 				return // a failure workflow started behind the walk

@@ -17,7 +17,7 @@ type benchFlags struct {
 	nodes, seconds, kills, waiting, ended, timers, size int
 	soak                                                time.Duration
 	flood                                               bool
-	secure                                              bool
+	secure, functions                                   bool
 	profile, profiles, only                             string
 }
 
@@ -49,6 +49,7 @@ an idle machine.`,
 	c.Flags().DurationVar(&f.soak, "soak", 0, "repeat the heaviest workload for this long, kill a node after each round, and finally purge under load")
 	c.Flags().BoolVar(&f.flood, "flood", true, "test overload by offering three times the maximum throughput")
 	c.Flags().BoolVar(&f.secure, "secure", false, "use TLS, tokens, a restricted worker and encryption at rest")
+	c.Flags().BoolVar(&f.functions, "functions", false, "compare durable functions with JSON workflows instead; --waiting sets the number of suspended functions")
 	c.Flags().StringVar(&f.profile, "profile", "fast", "Raft timing profile: lan, fast or wan")
 	c.Flags().StringVar(&f.profiles, "profiles", "", "directory for the CPU profiles of the nodes")
 	c.AddCommand(newBenchWorker(g))
@@ -81,7 +82,10 @@ func runBench(cmd *cobra.Command, g *globals, f benchFlags) error {
 	b := &load.Bench{
 		Fleet: servers, Worker: []string{"bench", "worker"}, Talk: cmd.ErrOrStderr(),
 		Seconds: f.seconds, Only: f.only, Kills: f.kills, Waiting: f.waiting, Timers: f.timers, Flood: f.flood, Profiles: f.profiles,
-		Size: f.size, Ended: f.ended, Soak: f.soak,
+		Size: f.size, Ended: f.ended, Soak: f.soak, Functions: f.functions,
+	}
+	if f.functions {
+		b.Worker = append(b.Worker, "--functions")
 	}
 	out, err := b.Measure(cmd.Context())
 	if err != nil {
@@ -101,6 +105,9 @@ func figuresText(f *load.Figures) string {
 	}
 	if len(f.Soak) > 0 {
 		writeSoak(&b, f.Soak)
+	}
+	if f.Functions != nil {
+		writeFunctions(&b, f.Functions)
 	}
 	m := f.Machine
 	fmt.Fprintf(&b, "machine baseline: fsync %.3f ms, round trip %.3f ms, decoding 1,000 payloads %.2f ms\n", m.Sync, m.Trip, m.JSON)
@@ -166,12 +173,15 @@ func writeSoak(b *strings.Builder, rounds []load.Round) {
 }
 
 func newBenchWorker(g *globals) *cobra.Command {
-	return &cobra.Command{
+	var functions bool
+	c := &cobra.Command{
 		Use: "worker", Short: "Process the benchmark's tasks", Hidden: true, Example: "  pawl bench worker", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return load.Work(cmd.Context(), strings.Split(g.address, ","))
+			return load.Work(cmd.Context(), strings.Split(g.address, ","), functions)
 		},
 	}
+	c.Flags().BoolVar(&functions, "functions", false, "also serve the benchmark's functions")
+	return c
 }
 
 func writeOverload(b *strings.Builder, by string, o *load.Overload) {

@@ -39,6 +39,8 @@ type Bench struct {
 	Flood    bool          // ask for more than the servers can do
 	Profiles string        // folder for processor profiles of each node, none when empty
 	Talk     io.Writer     // is told what is measured
+	// Functions measures durable functions instead of the other workloads. The worker must serve them.
+	Functions bool
 
 	admin *fleet.Account
 	// tls configures the connections of REST callers. It is nil for an open fleet.
@@ -124,6 +126,9 @@ func (b *Bench) Measure(ctx context.Context) (*Figures, error) {
 type part func(context.Context, *Figures) error
 
 func (b *Bench) parts() []part {
+	if b.Functions {
+		return []part{b.functions}
+	}
 	loads := map[string][]part{
 		"":       {b.native, b.doors, b.shapes, b.overloadSDK, b.overloadREST, b.timers},
 		"native": {b.native, b.overloadSDK, b.timers},
@@ -246,8 +251,8 @@ func wait(ctx context.Context, d time.Duration) {
 	}
 }
 
-// Work answers the tasks of a measurement until ctx ends.
-func Work(ctx context.Context, addresses []string) error {
+// Work answers the tasks of a measurement until ctx ends, and optionally serves its functions.
+func Work(ctx context.Context, addresses []string, functions bool) error {
 	c, err := pawl.Dial(ctx, pawl.WithAddresses(addresses...), quiet)
 	if err != nil {
 		return err
@@ -256,6 +261,9 @@ func Work(ctx context.Context, addresses []string) error {
 	w := pawl.NewWorker(c, pawl.WithConcurrency(1024))
 	for _, name := range []string{"bench_1", "bench_2", "bench_3"} {
 		pawl.Handle(w, name, func(_ context.Context, t *pawl.Task[json.RawMessage]) (json.RawMessage, error) { return t.Input, nil })
+	}
+	if functions {
+		w.Add(benchFunctions()...)
 	}
 	return w.Run(ctx)
 }

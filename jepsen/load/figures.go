@@ -28,6 +28,8 @@ type Figures struct {
 	// BytesPerWaiting is resident memory of one node for each execution that waits.
 	BytesPerWaiting int64 `json:"bytes_per_waiting_execution"`
 	BinaryBytes     int64 `json:"binary_bytes"`
+	// Functions is set only by a benchmark of durable functions.
+	Functions *Functions `json:"functions,omitempty"`
 	// AtRest is missing when no waiting executions were asked for.
 	AtRest *AtRest `json:"at_rest,omitempty"`
 }
