@@ -41,6 +41,9 @@ const itemBuffered itemKind = 40
 const itemDeliver itemKind = 43 // let event handlers act on a message
 const itemJoined itemKind = 50  // tell a record how an execution has ended that it did not start
 
+// itemCancel cancels an execution. With done set, it interrupts a function's calls from serial on.
+const itemCancel itemKind = 70
+
 // item is a piece of unfinished work. The agenda is part of State, so no leader can
 // forget it.
 type item struct {

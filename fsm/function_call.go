@@ -37,6 +37,9 @@ type Call struct {
 	Millis, Until Millis
 }
 
+// StartsExecution reports whether the call starts a child or a detached execution.
+func (c *Call) StartsExecution() bool { return c.Kind == def.CallChild || c.Kind == def.CallStart }
+
 func (c *Call) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Ref)
 	store.Num(f, 2, &c.Kind)

@@ -6,9 +6,6 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// itemCancel cancels an execution. With done set, it interrupts a function's calls from serial on.
-const itemCancel itemKind = 70
-
 // CancelExecution asks a function to stop. It interrupts the open calls, except for attempts that a worker is
 // running, and the function then runs its compensations. Any other execution is terminated, and its failure
 // workflow starts.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/def"
 )
 
 // stamp gives what an entry of cs should carry. It looks at the queues that cs can
@@ -64,15 +63,13 @@ func (b *books) followLocked(c *fsm.Command, max int, offers []fsm.Offer) []fsm.
 
 // callLocked appends offers for the tasks that a function's call can make ready.
 func (b *books) callLocked(c *fsm.Call, max int, offers []fsm.Offer) []fsm.Offer {
-	switch c.Kind {
-	case def.CallStep, def.CallTask:
-		if !c.Local {
-			return b.hintLocked(fsm.Queue(c.Name), "", max, offers)
-		}
-	case def.CallChild, def.CallStart:
+	switch {
+	case c.StartsExecution():
 		for _, q := range b.starts.get(c.Name, c.Version) {
 			offers = b.hintLocked(q, "", max, offers)
 		}
+	case c.Kind.HasEffect() && !c.Local:
+		return b.hintLocked(fsm.Queue(c.Name), "", max, offers)
 	}
 	return offers
 }

@@ -23,7 +23,7 @@ func (g *gate) checkCalls(req *request, p *access.Policy, calls []fsm.Call) erro
 		switch {
 		case !c.Kind.HasEffect():
 			continue
-		case c.Kind == def.CallChild || c.Kind == def.CallStart:
+		case c.StartsExecution():
 			queue = def.FunctionQueue(c.Name, max(1, c.Version))
 		case c.Kind == def.CallTask && def.IsBuiltIn(c.Name):
 			queue = ""

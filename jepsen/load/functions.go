@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -205,9 +204,9 @@ func (b *Bench) awaitSuspension(ctx context.Context, id string) error {
 		switch {
 		case err != nil:
 			return err
-		case why.Reasons[0].Kind == fsm.WhyCalls:
+		case why.Reasons[0].Kind == "calls":
 			return nil
-		case why.Reasons[0].Kind == fsm.WhyEnded || why.Reasons[0].Kind == fsm.WhyStalled:
+		case why.Reasons[0].Kind == "ended" || why.Reasons[0].Kind == "stalled":
 			return fmt.Errorf("execution %s was not suspended: %s", id, why.Reasons[0].Text)
 		}
 	}
