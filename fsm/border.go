@@ -57,6 +57,8 @@ type Leased struct {
 	Index          uint64  // of the entry that gave it
 	// Replay is set for a function that has recorded calls.
 	Replay bool
+	// Step is set for a task of type $step, whose output follows the payload convention of the SDKs.
+	Step bool
 	// Wants names secrets and variables that the worker is to be told; Told is what
 	// View.Complete has found of them.
 	Wants []string

@@ -415,6 +415,7 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 		Worker: o.Worker, Input: inputOfTask(e, t, n).bytes(), Scheduled: t.scheduled,
 		ResponseMillis: silence, Hints: s.hints(e, reach), Index: s.index, Wants: tt.RuntimeMetadata,
 		Schema: s.enforced(tt.InputSchema), Replay: e.isFunctionTask(t) && s.needsReplay(e),
+		Step: n.Type == def.StepType,
 	})
 }
 

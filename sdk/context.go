@@ -149,7 +149,7 @@ func (c *Context) conclude(body *replay.Future, fresh bool) *apiv1.AdvanceReport
 		if err != nil {
 			c.machine.Stall("input of ContinueWith: " + err.Error())
 		}
-		c.machine.DropAll()
+		c.machine.DropAll(true)
 		end.Then = &apiv1.AdvanceReport_Continue{Continue: &apiv1.ContinueFunction{Input: input}}
 	} else if bad, ok := errors.AsType[*payloadError](err); ok && (fresh || !bad.input) {
 		end.Then = failure(err, "")
@@ -179,7 +179,7 @@ func (c *Context) compensate() {
 	if len(c.compensations) == 0 {
 		return
 	}
-	c.machine.DropAll()
+	c.machine.DropAll(false) // In a replay, an unused record may be a running compensation.
 	for _, undo := range slices.Backward(c.compensations) {
 		f := c.machine.Call(undo.call, undo.was)
 		c.machine.Wait(f)

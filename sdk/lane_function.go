@@ -121,7 +121,7 @@ func (l *lane) startStep(r *functionRun, call *apiv1.NewCall, receipt *apiv1.Cal
 	j := &job{handler: l.handlers[call.Name], caller: r, task: &apiv1.LeasedTask{
 		TaskId: receipt.TaskId, Lease: receipt.Lease, ResponseMillis: receipt.ResponseMillis, IdempotencyKey: receipt.IdempotencyKey,
 		ExecutionId: t.ExecutionId, Definition: t.Definition, Priority: t.Priority, Correlation: t.Correlation,
-		Type: call.Name, Ref: call.Ref, Input: call.Input,
+		Type: call.Name, Ref: call.Ref, Input: call.Input, Step: true,
 	}}
 	if r.steps == nil {
 		r.steps = make(map[string]*job)

@@ -121,7 +121,7 @@ func (s *Step[In, Out]) serve(ctx context.Context, t *apiv1.LeasedTask) (string,
 	if err != nil {
 		return "", err
 	}
-	output, err := encodeValue(out, true)
+	output, err := encodeValue(out, t.Step)
 	if err != nil {
 		return "", Terminal(fmt.Errorf("output: %w", err))
 	}

@@ -63,12 +63,13 @@ func (s *unaryStream) ResponseTrailer() http.Header { return http.Header{} }
 
 // Send starts the calls for one request. As on a real stream, it returns io.EOF after the end.
 func (s *unaryStream) Send(request any) error {
+	if request == nil { // nil asks only for the headers to be sent
+		return nil
+	}
 	if !s.isOpen() {
 		return io.EOF
 	}
-	if request != nil { // nil asks only for the headers to be sent
-		s.handle(request)
-	}
+	s.handle(request)
 	return nil
 }
 

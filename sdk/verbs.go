@@ -236,10 +236,7 @@ func (e *Execution[Out]) Terminate(ctx context.Context, reason string, opts ...V
 // finish. If the function returns that error, its compensations run and the execution ends as Terminated.
 // Cancel does not wait for that. It terminates a JSON workflow, and starts its failure workflow.
 func (e *Execution[Out]) Cancel(ctx context.Context, reason string) error {
-	results, err := e.client.Bulk(ctx, CancelVerb, []string{e.ID}, WithReason(reason))
-	if err == nil {
-		err = results[0].Err
-	}
+	_, err := e.client.executions.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: e.ID, Reason: reason})
 	return e.did("cancel", err)
 }
 

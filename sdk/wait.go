@@ -19,7 +19,7 @@ func Sleep(c *Context, d time.Duration) error {
 // SleepUntil is like Sleep, but waits until t on the cluster's clock.
 func SleepUntil(c *Context, t time.Time) error {
 	_, err := wait[struct{}](c, &apiv1.NewCall{
-		Kind: apiv1.CallKind_CALL_KIND_SLEEP, Name: "sleep", Until: timestamppb.New(t), Digest: digest("@" + strconv.FormatInt(t.UnixMilli(), 10)),
+		Kind: apiv1.CallKind_CALL_KIND_SLEEP, Name: "sleep", Until: deadline(t), Digest: digest("@" + strconv.FormatInt(t.UnixMilli(), 10)),
 	}).Get()
 	return err
 }
@@ -43,7 +43,7 @@ func Timeout(d time.Duration) WaitOption {
 
 // Deadline ends a wait with ErrTimedOut at t.
 func Deadline(t time.Time) WaitOption {
-	return func(call *apiv1.NewCall) { call.Millis, call.Until = 0, timestamppb.New(t) }
+	return func(call *apiv1.NewCall) { call.Millis, call.Until = 0, deadline(t) }
 }
 
 // WaitFor returns the payload of the oldest unread signal with this name, including a signal that
@@ -68,6 +68,14 @@ func wait[T any](c *Context, call *apiv1.NewCall) *Future[T] {
 		f.inner = c.machine.Call(call, nil)
 	}
 	return f
+}
+
+// deadline converts t for a call. The cluster accepts only times after the start of 1970.
+func deadline(t time.Time) *timestamppb.Timestamp {
+	if earliest := time.UnixMilli(1); t.Before(earliest) {
+		t = earliest
+	}
+	return timestamppb.New(t)
 }
 
 func ceilMillis(d time.Duration) int64 {

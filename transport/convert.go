@@ -205,7 +205,7 @@ func leased(m *apiv1.LeasedTask, l *fsm.Leased) {
 	m.Correlation = l.Correlation
 	m.Input = text(l.Input)
 	m.ResponseMillis = int64(l.ResponseMillis)
-	m.Replay = l.Replay
+	m.Replay, m.Step = l.Replay, l.Step
 	m.RuntimeMetadata = nil
 	if len(l.Told) > 0 {
 		m.RuntimeMetadata = make(map[string]string, len(l.Told))

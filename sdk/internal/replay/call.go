@@ -137,11 +137,14 @@ func (r *record) holdsSignal() bool {
 	return r.Kind == apiv1.CallKind_CALL_KIND_SIGNAL && r.Outcome == apiv1.RecordedCall_COMPLETED
 }
 
-// DropAll drops every open call and every unread signal, without waking their branches.
-func (m *Machine) DropAll() {
+// DropAll drops every open call and every unread signal, without waking their branches. It drops
+// records that this run has not used only if unused is set.
+func (m *Machine) DropAll(unused bool) {
 	records := m.unreadSignals()
 	for _, r := range m.open {
-		records = append(records, r)
+		if unused || r.future != nil {
+			records = append(records, r)
+		}
 	}
 	m.dropNewestFirst(records)
 }

@@ -443,7 +443,10 @@ type LeasedTask struct {
 	IdempotencyKey string `protobuf:"bytes,16,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	// Set for the task of a function that has recorded calls. The worker must read them before it runs
 	// the function.
-	Replay        bool `protobuf:"varint,17,opt,name=replay,proto3" json:"replay,omitempty"`
+	Replay bool `protobuf:"varint,17,opt,name=replay,proto3" json:"replay,omitempty"`
+	// Set for a step that a function calls, and for a job. Other tasks come from JSON workflows, which
+	// do not know how the SDKs wrap payloads; see docs/protocol.md.
+	Step          bool `protobuf:"varint,18,opt,name=step,proto3" json:"step,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -593,6 +596,13 @@ func (x *LeasedTask) GetIdempotencyKey() string {
 func (x *LeasedTask) GetReplay() bool {
 	if x != nil {
 		return x.Replay
+	}
+	return false
+}
+
+func (x *LeasedTask) GetStep() bool {
+	if x != nil {
+		return x.Step
 	}
 	return false
 }
@@ -1869,7 +1879,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06FAILED\x10\x06\x12\x1e\n" +
 	"\x1aFAILED_WITH_TERMINAL_ERROR\x10\a\x12\r\n" +
 	"\tTIMED_OUT\x10\b\x12\f\n" +
-	"\bCANCELED\x10\t\"\x83\x05\n" +
+	"\bCANCELED\x10\t\"\x97\x05\n" +
 	"\n" +
 	"LeasedTask\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12!\n" +
@@ -1891,7 +1901,8 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x0fresponse_millis\x18\x0e \x01(\x03R\x0eresponseMillis\x12W\n" +
 	"\x10runtime_metadata\x18\x0f \x03(\v2,.pawl.api.v1.LeasedTask.RuntimeMetadataEntryR\x0fruntimeMetadata\x12'\n" +
 	"\x0fidempotency_key\x18\x10 \x01(\tR\x0eidempotencyKey\x12\x16\n" +
-	"\x06replay\x18\x11 \x01(\bR\x06replay\x1aB\n" +
+	"\x06replay\x18\x11 \x01(\bR\x06replay\x12\x12\n" +
+	"\x04step\x18\x12 \x01(\bR\x04step\x1aB\n" +
 	"\x14RuntimeMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +

@@ -1,0 +1,91 @@
+package pawl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+func TestHelloAsksForShortLeases(t *testing.T) {
+	for want, opts := range map[string][]WorkerOption{
+		"15000 false": nil,
+		"3000 true":   {WithLeaseTime(3 * time.Second)},
+		"1000 true":   {WithLeaseTime(time.Millisecond)},
+		"0 false":     {WithLeaseTime(0)},
+	} {
+		bubble(t, func(t *testing.T) {
+			b := newBench(t, opts...)
+			Handle(b.w, "double", double)
+			b.run(t)
+			if err := b.end(); err != nil {
+				t.Fatal(err)
+			}
+			if got := fmt.Sprint(b.hellos[0].LeaseMillis, b.hellos[0].LeaseOverrides); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		})
+	}
+}
+
+func TestDueRenewalsAreSentTogether(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		b := newBench(t)
+		release, began := make(chan struct{}), time.Now()
+		Handle(b.w, "slow", func(context.Context, *Task[stock]) (stock, error) { <-release; return stock{}, nil })
+		var renewed []time.Duration
+		b.answer = func(r *apiv1.Report) *apiv1.ErrorDetail {
+			if r.GetExtend() != nil {
+				renewed = append(renewed, time.Since(began))
+			}
+			return nil
+		}
+		b.run(t)
+		for i := range 3 {
+			task := leasedTask(fmt.Sprint("t", i), "slow", `{}`)
+			task.ResponseMillis = 15_000
+			b.hand(task)
+			pass(200 * time.Millisecond)
+		}
+		pass(5 * time.Second)
+		close(release)
+		synctest.Wait()
+		if err := b.end(); err != nil {
+			t.Fatal(err)
+		}
+		if want := slices.Repeat([]time.Duration{5 * time.Second}, 3); !slices.Equal(renewed, want) {
+			t.Errorf("renewed after %v, want %v", renewed, want)
+		}
+	})
+}
+
+func TestHandlerThatExitsItsGoroutineFails(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		b := newBench(t)
+		Handle(b.w, "exit", func(context.Context, *Task[stock]) (stock, error) { runtime.Goexit(); return stock{}, nil })
+		b.run(t)
+		b.hand(leasedTask("t", "exit", `{}`))
+		synctest.Wait()
+		if err, want := b.end(), []string{"t fail false " + errGoexit.Error()}; err != nil || !slices.Equal(b.saidAll(), want) {
+			t.Errorf("got %q, %v; want %q", b.saidAll(), err, want)
+		}
+	})
+}
+
+func TestKilledWorkerReportsNothing(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		b := newBench(t)
+		Handle(b.w, "crash", func(context.Context, *Task[stock]) (stock, error) { b.w.Kill(); return stock{}, nil })
+		b.run(t)
+		b.hand(leasedTask("t", "crash", `{}`))
+		if err := <-b.done; !errors.Is(err, ErrAbandon) || len(b.heard()) > 0 {
+			t.Errorf("got %v and reports %q, want ErrAbandon and none", err, b.saidAll())
+		}
+	})
+}
