@@ -91,6 +91,9 @@ var floors = map[string][]string{
 	"jepsen/load":     {"jepsen/fleet", "cluster/disk", "meter", "sdk", "proto/gen"},
 	"jepsen/breaker":  {"cluster/disk"},
 	"jepsen/workload": {"jepsen/judge", "sdk", "proto/gen"},
+
+	"jepsen/conformance": {"jepsen/fleet", "sdk", "proto/gen"},
+
 	"jepsen/chaos":    {"fsm/access", "keyring", "sdk", "jepsen/breaker", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},
 	"tools":           nil,
 	"cmd/zonegen":     nil,
