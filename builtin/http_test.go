@@ -146,6 +146,24 @@ func TestARequestIsMadeOfAllInputs(t *testing.T) {
 	}
 }
 
+func TestRequestCarriesTheIdempotencyKey(t *testing.T) {
+	key := fsm.TaskKey{First: fsm.TaskID{Exec: someExec, Serial: 1}}
+	for _, x := range []struct{ input, header, want string }{
+		{``, "Pawl-Idempotency-Key", key.String()},
+		{``, "Idempotency-Key", ""},
+		{`, "idempotencyHeader": "Idempotency-Key"`, "Idempotency-Key", key.String()},
+		{`, "idempotencyHeader": "Idempotency-Key", "headers": {"idempotency-key": "mine"}`, "Idempotency-Key", "mine"},
+	} {
+		r, err := readRequest(fsm.Leased{Key: key, Input: []byte(`{"method": "POST", "uri": "http://127.0.0.1/"` + x.input + `}`)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := r.Header.Get(x.header); got != x.want {
+			t.Errorf("%s: got %s: %q, want %q", x.input, x.header, got, x.want)
+		}
+	}
+}
+
 func TestAnswersThatAreAskedForInOtherFormsAreRead(t *testing.T) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.Contains(r.Header.Get("Accept-Encoding"), "gzip") {

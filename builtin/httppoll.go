@@ -90,6 +90,7 @@ func (c *poller) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 		return nil, false
 	}
 	count := callsMade(v, l.Task) + 1
+	filled.Key = fsm.TaskKey{} // the polls of a step are not duplicates of each other
 	answer, why := c.call(ctx, filled)
 	if ctx.Err() != nil {
 		return nil, false

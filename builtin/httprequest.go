@@ -3,6 +3,7 @@ package builtin
 //lint:file-ignore ST1005 some errors are told in Conductor's words
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
@@ -30,6 +31,9 @@ const (
 	// maxBody bounds the body of a response, so that it fits the report of its task
 	// together with its headers.
 	maxBody = fsm.MaxPayload - 128<<10
+	// idempotencyHeader carries the step's key unless the step names another header. Idempotency-Key is not the
+	// default, because some services replay a stored failure for it, and net/http repeats a POST that has it.
+	idempotencyHeader = "Pawl-Idempotency-Key"
 )
 
 var httpMethods = []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete,
@@ -52,6 +56,9 @@ func readRequest(l fsm.Leased) (*httpRequest, error) {
 	}, attempts: f.within("hedgingConfig").number("maxAttempts", 1, 1, maxHedges)}
 	if r.Header.Get("Traceparent") == "" {
 		r.Header.Set("Traceparent", traceparent(l))
+	}
+	if name := cmp.Or(f.text("idempotencyHeader"), idempotencyHeader); !l.Key.First.IsZero() && r.Header.Get(name) == "" {
+		r.Header.Set(name, l.Key.String())
 	}
 	if f.flag("encode", true) {
 		r.URL = web.Address(r.URL)

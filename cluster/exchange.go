@@ -395,7 +395,7 @@ func readResult(r *wire.Reader) fsm.Outcome {
 	}
 	if bits&bitItems != 0 {
 		n := r.Uint()
-		if n > fsm.MaxBulk {
+		if n > max(fsm.MaxBulk, fsm.MaxExtensions) {
 			r.Fail()
 			return o
 		}

@@ -195,11 +195,19 @@ func TestLeaseReachesTheNodeOfItsWorkerWhole(t *testing.T) {
 	fill(reflect.ValueOf(&l).Elem(), new(int))
 	l.Told, l.Secrets, l.SecretNames = nil, nil, nil // filled in where the worker is, and nowhere else
 	l.Schema.Source = nil
+	l.Key.First.Exec = l.Task.Exec
 	w := &wire.Writer{}
-	writeWhole(w, &l)
+	writeKeyed(w, &l)
 	r := &wire.Reader{Rest: w.Buf}
-	if got := readWhole(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
+	if got := readKeyed(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
 		t.Errorf("%s (%v)", cmp.Diff(l, got), r.Err)
+	}
+	l.Key, l.Replay, l.Step = fsm.TaskKey{}, false, false
+	w = &wire.Writer{}
+	writeWhole(w, &l)
+	r = &wire.Reader{Rest: w.Buf}
+	if got := readWhole(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
+		t.Errorf("to a node before version 10: %s (%v)", cmp.Diff(l, got), r.Err)
 	}
 	l.Schema = nil
 	w = &wire.Writer{}
@@ -207,5 +215,24 @@ func TestLeaseReachesTheNodeOfItsWorkerWhole(t *testing.T) {
 	r = &wire.Reader{Rest: w.Buf}
 	if got := readLeased(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
 		t.Errorf("to a node of the first version: %s (%v)", cmp.Diff(l, got), r.Err)
+	}
+}
+
+func TestOlderNodesReadSlotsWithALeaseRequest(t *testing.T) {
+	type olderGroup struct {
+		Stream fsm.StreamID
+		Worker string
+		Queues []fsm.Queue
+		Slots  []uint64
+		Once   bool
+		Number uint64
+	}
+	b, err := wire.Marshal([]fsm.SlotGroup{{Stream: 1, Number: 7, Lease: fsm.LeaseRequest{Millis: 15_000, Overrides: true}}, {Stream: 2}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []olderGroup
+	if err := wire.Unmarshal(b, &got); err != nil || !cmp.Equal(got, []olderGroup{{Stream: 1, Number: 7}, {Stream: 2}}) {
+		t.Errorf("got %+v, %v, want both groups", got, err)
 	}
 }

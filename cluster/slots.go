@@ -112,17 +112,16 @@ func (s *Slots) send() {
 	s.box = make(map[fsm.NodeID]*leases, len(box))
 	s.mu.Unlock()
 	published := s.replica.access.Load()
+	var policyAt uint64
+	if published.policy.KeyRequired {
+		policyAt = published.index
+	}
 	for node, q := range box {
-		kind, write := peer.Leases, writeWhole
-		if published.policy.KeyRequired {
-			kind = peer.GuardedLeases
-		} else if h, _ := s.links.Remote(node); h.MaxVersion < uint16(fsm.Version2) {
-			kind, write = peer.Deliver, writeLeased
-		}
+		kind, write := s.leaseFormat(node, published.policy.KeyRequired)
 		w := wire.Writer{Buf: make([]byte, 0, 1024)}
 		for i := range q.list {
-			if kind == peer.GuardedLeases && len(w.Buf) == 0 {
-				w.Uint(published.index)
+			if (kind == peer.GuardedLeases || kind == peer.KeyedLeases) && len(w.Buf) == 0 {
+				w.Uint(policyAt)
 			}
 			write(&w, &q.list[i])
 			if len(w.Buf) >= frameBytes || i == len(q.list)-1 {
@@ -133,6 +132,20 @@ func (s *Slots) send() {
 			}
 		}
 	}
+}
+
+// leaseFormat returns the newest encoding that a node can read. An older encoding would lose fields, so a node of
+// unknown version gets the newest one. If it cannot read that, it takes the leases from its own log.
+func (s *Slots) leaseFormat(node fsm.NodeID, guarded bool) (peer.Kind, func(*wire.Writer, *fsm.Leased)) {
+	switch h, known := s.links.Remote(node); {
+	case !known || h.MaxVersion >= uint16(fsm.Version10):
+		return peer.KeyedLeases, writeKeyed
+	case guarded:
+		return peer.GuardedLeases, writeWhole
+	case h.MaxVersion < uint16(fsm.Version2):
+		return peer.Deliver, writeLeased
+	}
+	return peer.Leases, writeWhole
 }
 
 // takeLeases takes leases of the leader, on the goroutine of the link.
@@ -152,16 +165,18 @@ func (s *Slots) takeLeases(read func(r *wire.Reader) fsm.Leased) peer.Handler {
 // takeGuardedLeases is takeLeases for a cluster with access control. A lease arrives ahead of the log, so this
 // node may not know yet that the worker's permission is revoked. If its policy is older than the leader's, the
 // node drops the leases, and takes them from its own log like those of a lost message.
-func (s *Slots) takeGuardedLeases(_ context.Context, _ fsm.NodeID, b []byte) ([]byte, error) {
-	r := wire.Reader{Rest: b}
-	policyIsCurrent := r.Uint() <= s.replica.Applied()
-	for len(r.Rest) > 0 && r.Err == nil {
-		l := readWhole(&r)
-		if isNote := l.Lease == 0; r.Err == nil && (policyIsCurrent || isNote) {
-			s.local(l)
+func (s *Slots) takeGuardedLeases(read func(r *wire.Reader) fsm.Leased) peer.Handler {
+	return func(_ context.Context, _ fsm.NodeID, b []byte) ([]byte, error) {
+		r := wire.Reader{Rest: b}
+		policyIsCurrent := r.Uint() <= s.replica.Applied()
+		for len(r.Rest) > 0 && r.Err == nil {
+			l := read(&r)
+			if isNote := l.Lease == 0; r.Err == nil && (policyIsCurrent || isNote) {
+				s.local(l)
+			}
 		}
+		return nil, r.Err
 	}
-	return nil, r.Err
 }
 
 // takeSlots takes slots of another node, on the goroutine of the link.
@@ -244,5 +259,23 @@ func readWhole(r *wire.Reader) fsm.Leased {
 	for range r.Count() {
 		l.Schema.Refs = append(l.Schema.Refs, fsm.SchemaRef{Path: r.Text(), To: r.Text()})
 	}
+	return l
+}
+
+// writeKeyed adds the fields of State version 10 to writeWhole. A key always belongs to the task's execution.
+func writeKeyed(w *wire.Writer, l *fsm.Leased) {
+	writeWhole(w, l)
+	w.Uint(uint64(l.Key.First.Serial))
+	w.Uint(l.Key.Suffix)
+	w.Bool(l.Replay)
+	w.Bool(l.Step)
+}
+
+func readKeyed(r *wire.Reader) fsm.Leased {
+	l := readWhole(r)
+	if serial := uint32(r.Uint()); serial != 0 {
+		l.Key.First = fsm.TaskID{Exec: l.Task.Exec, Serial: serial}
+	}
+	l.Key.Suffix, l.Replay, l.Step = r.Uint(), r.Byte() != 0, r.Byte() != 0
 	return l
 }

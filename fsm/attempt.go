@@ -9,6 +9,7 @@ import (
 // attempt with a new number, or in the place of one that is taken away for it.
 type attempt struct {
 	rare        *rareState
+	key         TaskKey
 	serial, seq uint32 // of the record that it takes the place of; 0: new numbers
 	retry       uint32
 	retriedOf   uint32
@@ -33,6 +34,7 @@ func (s *State) remakeTask(r *run, ref nodeRef, n *def.Node, loop, iteration uin
 		r.e.nextSerial++
 		r.e.nextSeq++
 	}
+	s.setKey(t, as.key)
 	if as.keep {
 		t.input, r.given = as.input, t.id.Serial
 	}
@@ -42,7 +44,7 @@ func (s *State) remakeTask(r *run, ref nodeRef, n *def.Node, loop, iteration uin
 // tryAgain makes a further attempt of a step that did not succeed.
 func (s *State) tryAgain(r *run, t *task) {
 	before := r.e.nextSerial
-	r.as = &attempt{retry: t.retry + 1, retriedOf: t.id.Serial}
+	r.as = &attempt{retry: t.retry + 1, retriedOf: t.id.Serial, key: s.idempotencyKey(t)}
 	if t.passedOn { // the flow has gone on since: what its input was made of may be another now
 		s.keepInput(r, t, t.input)
 	}
@@ -57,7 +59,10 @@ func (s *State) tryAgain(r *run, t *task) {
 func (s *State) remake(r *run, t *task, retry uint32, input Data) {
 	as := &attempt{
 		serial: t.id.Serial, seq: t.seq, retry: retry, retriedOf: t.retriedOf, last: t.last,
-		rare: s.supersede(t),
+		rare: s.supersede(t), key: s.idempotencyKey(t),
+	}
+	if r.e.runsAgain(t) { // unfinished steps in other branches only continue, so they keep their keys
+		as.key = s.uniqueKey(t.id)
 	}
 	st := step{node: s.base(r.e, t.node), ref: t.ref, member: t.member, loop: t.loop, iteration: t.iteration}
 	s.emit(Event{Kind: TaskReopened, Exec: r.e.id, Serial: as.serial, Ref: visibleRef(s, t), Retry: retry})

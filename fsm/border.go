@@ -26,7 +26,8 @@ func (s Slot) IsZero() bool { return s == Slot{} }
 type Offer struct {
 	Slot   Slot
 	Queue  Queue
-	Worker string // as the worker calls itself, at most MaxName bytes
+	Worker string       // as the worker calls itself, at most MaxName bytes
+	Lease  LeaseRequest // zero before ShortLeases
 }
 
 // Schema and SchemaRef are those of definitions, for who carries a lease to another node.
@@ -71,6 +72,8 @@ type Leased struct {
 	Secrets []string
 	// SecretNames are their names, in the same order.
 	SecretNames []string
+	// Key is the idempotency key of the task's step.
+	Key TaskKey
 }
 
 // StreamID names a worker's connection on its node; never used twice within a boot.
@@ -90,6 +93,8 @@ type SlotSpec struct {
 	// Owner is the authenticated subject of the worker, or empty. Workers of different owners are
 	// different workers, even if they have the same name.
 	Owner string
+	// Lease requests short leases for all slots.
+	Lease LeaseRequest
 }
 
 // MaxQueuesPerWorker bounds the queues that one connection may serve.
@@ -102,8 +107,9 @@ type SlotGroup struct {
 	Queues []Queue
 	Slots  []uint64 // N of each
 	Once   bool
-	Number uint64 // see SlotSpec; nodes of 0.1 do not send it
-	Owner  string // see SlotSpec; nodes of 0.1 and 0.2 do not send it
+	Number uint64       // see SlotSpec; nodes of 0.1 do not send it
+	Owner  string       // see SlotSpec; nodes of 0.1 and 0.2 do not send it
+	Lease  LeaseRequest // see SlotSpec; nodes before ShortLeases do not send it
 }
 
 // SlotSet is what a node tells the leader of a term about its slots.
@@ -218,7 +224,8 @@ type Result struct {
 	Repeated bool   // the call had been answered before: Index is that of the first answer
 	Ignored  bool   // a late report that changed nothing, answered with success
 	Index    uint64 // index at which the answer became true
-	// Items answers each execution of a Bulk, in the order of its ids.
+	// Items answers each execution of a Bulk, in the order of its ids, and each item of an ExtendLeases
+	// that has several.
 	Items []BulkItem
 	// Advance is the response to an AdvanceFunction.
 	Advance *Advanced

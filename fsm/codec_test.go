@@ -85,7 +85,8 @@ func everyCommand() []*Command {
 	call := Call{Ref: "a__2", Kind: 1, Name: "a", Digest: 5, Input: []byte(`{}`), Local: true, Compensation: true, Version: 2, Millis: 3, Until: 4}
 	return append(append(out, everyAccessCommand(id)...),
 		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Known: 1, Done: &StepResult{Task: task, Lease: 8, Output: []byte(`{}`)},
-			Calls: []Call{call}, Drops: []string{"b"}, Payload: []byte(`{}`), Reason: "r", Cause: "a"}},
+			Calls: []Call{call}, Drops: []string{"b"}, Payload: []byte(`{}`), Reason: "r", Cause: "a", StepLease: LeaseRequest{Millis: 2000, Overrides: true}}},
+		&Command{Body: &ExtendLeases{Items: []Extension{{Task: task, Lease: 5}}, SkipUntil: 9}},
 		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Then: ThenReturn}},
 		&Command{Body: &CancelExecution{Exec: id, Reason: "r"}}, &Command{Body: &RegisterFunction{Name: "f", Version: 2}})
 }

@@ -66,6 +66,8 @@ func (o *Offer) fields(f *store.Codec) {
 	store.Num(f, 3, &o.Slot.N)
 	store.Str(f, 4, &o.Queue)
 	store.Str(f, 5, &o.Worker)
+	store.Num(f, 6, &o.Lease.Millis)
+	f.Flag(7, &o.Lease.Overrides)
 }
 
 // command is a field that is a command. One that is read is held to the limits at once.

@@ -198,6 +198,8 @@ func (x *explainer) limit(e *execution, t *task) (at Millis, what string) {
 		return 0, ""
 	case first.what == dueResponse:
 		what = "The response timeout expires"
+	case first.what == dueShortLease:
+		what = "Without a heartbeat from that worker, the lease expires"
 	case first.what == dueAttempt:
 		what = "The attempt times out"
 	case first.what == dueLease:

@@ -30,6 +30,8 @@ type AdvanceFunction struct {
 	Payload []byte
 	Reason  string // ThenFail
 	Cause   string // ThenFail: the reference name of the call that caused the failure, if any
+	// StepLease requests short leases for the steps that are leased locally.
+	StepLease LeaseRequest
 }
 
 // StepResult is the successful result of a step, with the step's own lease.
@@ -79,6 +81,8 @@ func (c *AdvanceFunction) fields(f *store.Codec) {
 	f.Bytes(8, &c.Payload)
 	store.Str(f, 9, &c.Reason)
 	store.Str(f, 10, &c.Cause)
+	store.Num(f, 11, &c.StepLease.Millis)
+	f.Flag(12, &c.StepLease.Overrides)
 }
 
 func (x *StepResult) fields(f *store.Codec) {
@@ -175,7 +179,7 @@ func (c *AdvanceFunction) do(s *State) (Result, *Rejection) {
 		*res.Advance = Advanced{Entries: e.function.entries, Released: true}
 		return res, nil
 	}
-	if res.Advance.Receipts, rej = s.recordCalls(r, fn, c.Calls); rej != nil {
+	if res.Advance.Receipts, rej = s.recordCalls(r, fn, c.Calls, c.StepLease); rej != nil {
 		return Result{}, rej
 	}
 	for _, ref := range c.Drops {

@@ -127,7 +127,7 @@ func (s *State) callPlan(c *callInfo) *def.Plan {
 }
 
 // recordCalls makes the calls of an AdvanceFunction that do not exist yet.
-func (s *State) recordCalls(r *run, fn *task, calls []Call) ([]CallReceipt, *Rejection) {
+func (s *State) recordCalls(r *run, fn *task, calls []Call, lease LeaseRequest) ([]CallReceipt, *Rejection) {
 	if len(calls) == 0 {
 		return nil, nil
 	}
@@ -142,13 +142,13 @@ func (s *State) recordCalls(r *run, fn *task, calls []Call) ([]CallReceipt, *Rej
 		} else if rej := s.admitCall(r.e, c); rej != nil {
 			return nil, rej
 		} else {
-			t = s.makeCall(r, c, after, fn)
+			t = s.makeCall(r, c, after, fn, lease)
 			r.e.function.retryBase = fn.retry
 		}
 		receipts[i].ID = t.node.fragment
 		if t.local && t.place == placeLeased && t.holder == fn.holder {
-			receipts[i].Lease, receipts[i].Key = t.lease, t.id.String()
-			receipts[i].ResponseMillis = addSeconds(0, s.typeOf(s.nodeOf(r.e, t.node)).ResponseTimeout)
+			receipts[i].Lease, receipts[i].Key = t.lease, s.idempotencyKey(t).String()
+			receipts[i].ResponseMillis = t.renewalTime(s.typeOf(s.nodeOf(r.e, t.node)))
 		}
 	}
 	return receipts, nil
@@ -169,8 +169,8 @@ func (s *State) admitCall(e *execution, c *Call) *Rejection {
 	return nil
 }
 
-// makeCall makes the first attempt of a call. fn is the leased function, which only a local call needs.
-func (s *State) makeCall(r *run, c *Call, after uint32, fn *task) *task {
+// makeCall makes the first attempt of a call. Only a local call needs the leased function and its lease request.
+func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, lease LeaseRequest) *task {
 	f := &fragment{call: callInfo{kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation}}
 	f.id, f.compiled = TaskID{Exec: r.e.id, Serial: r.e.nextSerial}, s.callPlan(&f.call)
 	s.fragments.Insert(f)
@@ -189,7 +189,7 @@ func (s *State) makeCall(r *run, c *Call, after uint32, fn *task) *task {
 		t = s.store(r, t)
 		s.scope(r, t, 1)
 		return s.interrupt(r, t)
-	case c.Local && c.Kind == def.CallStep && s.leaseLocally(r, t, n, fn):
+	case c.Local && c.Kind == def.CallStep && s.leaseLocally(r, t, n, fn, lease):
 		return t
 	}
 	s.addCall(r, t, n)
@@ -245,7 +245,7 @@ func (s *State) completeImmediate(r *run, t *task, kind def.CallKind) *task {
 
 // leaseLocally adds a step's first attempt and leases it to the function's worker, without a queue or an offer.
 // It returns false, and adds nothing, if the step must wait or needs the checks of a normal dispatch.
-func (s *State) leaseLocally(r *run, t *task, n *def.Node, fn *task) bool {
+func (s *State) leaseLocally(r *run, t *task, n *def.Node, fn *task, lease LeaseRequest) bool {
 	tt := s.typeOf(n)
 	if tt.InputSchema != nil || tt.OutputSchema != nil || len(tt.RuntimeMetadata) > 0 || s.scratch.leases >= maxLocalLeases {
 		return false
@@ -264,7 +264,7 @@ func (s *State) leaseLocally(r *run, t *task, n *def.Node, fn *task) bool {
 	t.status, t.queue, t.ready = TaskStatusScheduled, q.id, s.now
 	t = s.store(r, t)
 	s.scope(r, t, 1)
-	s.startLease(r.e, t, Offer{Slot: fn.holder, Queue: q.name, Worker: fn.worker})
+	s.startLease(r.e, t, Offer{Slot: fn.holder, Queue: q.name, Worker: fn.worker, Lease: lease})
 	t.local = true
 	return true
 }

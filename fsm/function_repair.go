@@ -137,7 +137,7 @@ func (s *State) callAgain(r *run) {
 	} else {
 		c.Input = v.input.given()
 	}
-	s.makeCall(r, &c, r.e.function.entries, nil)
+	s.makeCall(r, &c, r.e.function.entries, nil, LeaseRequest{})
 }
 
 // attemptAgain makes a new attempt of a function or a call, without a delay.
@@ -145,7 +145,7 @@ func (s *State) attemptAgain(r *run, old *task) {
 	old = s.tasks.Mut(old)
 	old.retried = true
 	n := s.nodeOf(r.e, old.node)
-	r.as = &attempt{retry: old.retry + 1, retriedOf: old.id.Serial, keep: true, input: old.input}
+	r.as = &attempt{retry: old.retry + 1, retriedOf: old.id.Serial, key: s.idempotencyKey(old), keep: true, input: old.input}
 	t := s.newTask(r, old.node, n, 0, 0)
 	t.ref = old.ref
 	switch {

@@ -109,7 +109,7 @@ func (s *State) leftBehind(r *run, t *task) bool {
 	if !t.behind() {
 		return false
 	}
-	r.as = &attempt{retry: t.retry + 1, retriedOf: t.id.Serial}
+	r.as = &attempt{retry: t.retry + 1, retriedOf: t.id.Serial, key: s.idempotencyKey(t)}
 	return true
 }
 

@@ -2,9 +2,14 @@ package fsm
 
 import "github.com/pawlhq/pawl/fsm/store"
 
-// ExtendLeases starts the response clocks of leased tasks anew. Items whose lease is
-// stale are named in the rejection only if all are.
-type ExtendLeases struct{ Items []Extension }
+// ExtendLeases renews the leases of tasks. It is rejected only if all leases are stale. From ShortLeases on, a
+// command with several items is not rejected for stale leases, and Result.Items has the result of each item.
+type ExtendLeases struct {
+	Items []Extension
+	// SkipUntil is for test clusters that are about to skip to this time. If it is set, short leases count as
+	// renewed at that time, and response timeouts are not renewed.
+	SkipUntil Millis
+}
 
 // Extension renews one lease.
 type Extension struct {
@@ -14,6 +19,7 @@ type Extension struct {
 
 func (c *ExtendLeases) fields(f *store.Codec) {
 	store.List(f, 1, &c.Items, (*Extension).fields)
+	store.Signed(f, 2, &c.SkipUntil)
 }
 
 func (x *Extension) fields(f *store.Codec) {
@@ -33,33 +39,42 @@ func (c *ExtendLeases) validate() *Rejection {
 	return nil
 }
 
-// do starts the response clocks of leased tasks anew. It moves no timer.
 func (c *ExtendLeases) do(s *State) (Result, *Rejection) {
+	var res Result
 	var refused *Rejection
-	renewed := false
+	itemized, renewed := len(c.Items) > 1 && s.since(ShortLeases), false
 	for _, x := range c.Items {
-		t, ok := s.findTask(x.Task)
-		if !ok {
-			refused = noTask(x.Task)
-			continue
+		rej := s.extend(x, c.SkipUntil)
+		if itemized {
+			res.Items = append(res.Items, BulkItem{Exec: x.Task.Exec, Rejection: rej})
 		}
-		if e := s.execOf(t); t.lease != x.Lease || e.over(t) {
-			refused = stale(e, t, x.Lease)
-			continue
-		}
-		switch {
-		case t.job != jobNone: // it has its time, whoever does it
-		case ownWorker(t.worker): // its answer is what the type's limit waits for
-			s.tasks.Mut(t).granted = s.now
-		default:
-			s.tasks.Mut(t).updated = s.now
-		}
-		renewed = true
+		refused, renewed = rej, renewed || rej == nil
 	}
-	if renewed {
-		return Result{}, nil
+	if renewed || itemized {
+		return res, nil
 	}
 	return Result{}, refused
+}
+
+// extend renews one lease. A renewal moves no timer.
+func (s *State) extend(x Extension, skipUntil Millis) *Rejection {
+	t, ok := s.findTask(x.Task)
+	if !ok {
+		return noTask(x.Task)
+	}
+	if e := s.execOf(t); t.lease != x.Lease || e.over(t) {
+		return stale(e, t, x.Lease)
+	}
+	switch {
+	case skipUntil != 0:
+		s.postponeShortLease(t, skipUntil)
+	case t.job != jobNone: // it has its time, whoever does it
+	case ownWorker(t.worker): // its answer is what the type's limit waits for
+		s.tasks.Mut(t).granted = s.now
+	default:
+		s.tasks.Mut(t).updated = s.now
+	}
+	return nil
 }
 
 // ReturnLease gives back a lease that never reached its worker: the task is ready

@@ -21,10 +21,12 @@ func (s *State) beginLoop(r *run, t *task, n *def.Node) {
 	}
 	t = s.tasks.Mut(t)
 	if has {
-		t.loops.items = &loopItems{list: raw(items), count: uint32(expr.Count(items))}
+		rare := t.rareState()
+		rare.items = &loopItems{list: raw(items), count: uint32(expr.Count(items))}
+		t.rare = &rare
 	}
 	t.output = Data{kind: dataLoop, of: t.id.Serial}
-	if has && t.loops.items.count == 0 {
+	if has && t.rareState().items.count == 0 {
 		t = s.endTask(r, t, TaskStatusCompleted, "")
 		s.emitTask(TaskCompleted, t)
 		return
@@ -243,13 +245,13 @@ func (l *loopOutput) Get(key string) (expr.Value, bool) {
 		return expr.Raw(appendInt(nil, int64(l.t.loops.cur))), true
 	}
 	if slices.Contains(l.s.positionKeys(), key) {
-		if l.t.loops.items == nil || l.t.loops.cur == 0 {
+		if l.t.rareState().items == nil || l.t.loops.cur == 0 {
 			return expr.Value{}, false
 		}
 		if key == "loopIndex" || key == "index" {
 			return expr.Raw(appendInt(nil, int64(l.t.loops.cur)-1)), true
 		}
-		v, ok := expr.Index(l.t.loops.items.list.bytes(), int(l.t.loops.cur)-1)
+		v, ok := expr.Index(l.t.rareState().items.list.bytes(), int(l.t.loops.cur)-1)
 		return expr.Raw(v), ok
 	}
 	it, ok := atoi([]byte(key))

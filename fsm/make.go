@@ -122,6 +122,7 @@ func (s *State) newTask(r *run, ref nodeRef, n *def.Node, loop, iteration uint32
 	if loop != 0 { // as Conductor counts
 		t.retry = s.taskAt(r.e, loop).retry
 	}
+	s.assignKey(t)
 	r.e.nextSerial++
 	r.e.nextSeq++
 	return t
@@ -351,7 +352,11 @@ func (s *State) retryTask(r *run, old *task, n *def.Node, tt *def.TaskType) {
 	t.firstScheduled = old.firstScheduled
 	t.reason = old.reason
 	t.last = 0
-	delay := def.RetryDelay(tt, old.retry-r.e.retryBase(old))
+	s.setKey(t, s.idempotencyKey(old))
+	delay, jitter := def.RetryDelay(tt, old.retry-r.e.retryBase(old)), drawJitter(t.id, tt.BackoffJitter)
+	if s.retriesAtOnce(old) {
+		delay, jitter = 0, 0
+	}
 	if r.e.function != nil { // the arguments of a call are no template
 		t.input, r.given = old.input, t.id.Serial
 	} else if first, ok := s.tasks.Get(TaskID{Exec: r.e.id, Serial: old.retriedOf}); ok && first.passedOn {
@@ -363,7 +368,6 @@ func (s *State) retryTask(r *run, old *task, n *def.Node, tt *def.TaskType) {
 		return
 	}
 	t.startDelay, t.callback = delay, delay
-	jitter := drawJitter(t.id, tt.BackoffJitter)
 	if byWorker(t, n) {
 		s.placeWorker(r, t, n, tt, delay, jitter)
 	} else {

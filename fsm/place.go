@@ -76,6 +76,9 @@ func (s *State) unfile(t *task) {
 		s.chunkCounts.Drop(t.id)
 		s.takePermit(t, -1)
 		t.lease, t.holder = 0, Slot{}
+		if t.shortLease != 0 {
+			t.shortLease, t.granted = 0, 0
+		}
 	case placeWaiting:
 		s.waits.Drop(t.id)
 		s.inbox.Drop(pullKey(t.id))
@@ -415,7 +418,7 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 		Worker: o.Worker, Input: inputOfTask(e, t, n).bytes(), Scheduled: t.scheduled,
 		ResponseMillis: silence, Hints: s.hints(e, reach), Index: s.index, Wants: tt.RuntimeMetadata,
 		Schema: s.enforced(tt.InputSchema), Replay: e.isFunctionTask(t) && s.needsReplay(e),
-		Step: n.Type == def.StepType,
+		Step: n.Type == def.StepType, Key: s.idempotencyKey(t),
 	})
 }
 
@@ -433,10 +436,12 @@ func (s *State) startLease(e *execution, t *task, o Offer) (silence Millis) {
 	t.callback, t.worker, t.returned, t.suspended, t.local = 0, o.Worker, false, false, false
 	t.polls++
 	s.noteBegun(e, t)
-	silence = addSeconds(0, s.typeOf(s.nodeOf(e, t.node)).ResponseTimeout)
+	silence = ownLease
 	if ownWorker(o.Worker) {
-		t.granted, silence = s.now, ownLease
+		t.granted = s.now
 		t.grants++
+	} else {
+		silence = s.shortenLease(t, s.typeOf(s.nodeOf(e, t.node)), o.Lease)
 	}
 	s.enterPlace(t)
 	s.emit(Event{Kind: TaskLeased, Exec: e.id, Serial: t.id.Serial, Ref: visibleRef(s, t), Task: t.status, Retry: t.retry,

@@ -59,6 +59,8 @@ type scalars struct {
 	evidenceFrom uint64
 	// access is nil until the cluster requires its key.
 	access *accessSettings
+	// noShortExpiryBefore protects short leases after an election.
+	noShortExpiryBefore Millis
 }
 
 // scratch is what one entry needs while it is applied. It is empty between entries.
@@ -221,6 +223,7 @@ func (s *scalars) fields(f *store.Codec) {
 	store.Signed(f, 29, &s.leftAt)
 	store.Num(f, 30, &s.evidenceFrom)
 	store.Optional(f, 31, &s.access, (*accessSettings).fields)
+	store.Signed(f, 32, &s.noShortExpiryBefore)
 }
 
 // planOf is the compiled plan of an execution.

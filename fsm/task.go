@@ -45,6 +45,7 @@ type task struct {
 	returned bool    // its lease came back unused: it keeps its rank
 	job      jobKind // what the server itself has to do before the record goes on
 	grants   uint8   // leases to workers of the server, for its job or for this attempt
+	lost     bool    // the attempt timed out because its short lease expired
 	queue    queueID // where it waits when ready or delayed, and came from when leased
 	lane     uint32  // of the queue, when ready
 	polls    uint32
@@ -53,7 +54,7 @@ type task struct {
 	last     Lease // highest lease ever given
 	holder   Slot  // slot that has the lease
 	worker   string
-	granted  Millis // when the last of grants was given, or its worker gave a sign of life
+	granted  Millis // when the last of grants was given, or its worker gave a sign of life; also ExtendLeases.SkipUntil
 
 	scheduled, firstScheduled, start, end, updated Millis
 	startDelay, callback                           int64  // seconds
@@ -66,6 +67,8 @@ type task struct {
 	reason        string
 	doneLease     Lease // the lease under which it was finished, so that a repeated report is known
 	doneIndex     uint64
+
+	shortLease uint32 // milliseconds within which the worker must renew the lease; 0 without a short lease
 
 	// What only some kinds of steps use.
 	join joinState // JOIN
@@ -114,7 +117,6 @@ type loopState struct {
 	ended bool   // the body list has come to its end
 	// verdict is the answer to the condition of the current iteration.
 	verdict verdict
-	items   *loopItems // nil when there are none
 }
 
 // loopItems is what a DO_WHILE goes over. It never changes.
@@ -170,6 +172,7 @@ func (t *task) Fields(f *store.Codec) {
 	store.Num(f, 39, &t.doneLease)
 	store.Num(f, 40, &t.doneIndex)
 	t.structure(f)
+	t.leaseFields(f)
 }
 
 // head is the fields that say which attempt at which step it is, and how it stands.
@@ -206,9 +209,9 @@ func (t *task) structure(f *store.Codec) {
 	store.Num(f, 48, &t.loops.open)
 	f.Flag(49, &t.loops.ended)
 	if f.Has(50) {
-		t.loops.items = &loopItems{}
+		t.rare = &rareState{items: &loopItems{}}
 	}
-	if items := t.loops.items; items != nil {
+	if items := t.rareState().items; items != nil {
 		data(f, 50, &items.list)
 		store.Num(f, 51, &items.count)
 	}
@@ -224,7 +227,7 @@ func (t *task) structure(f *store.Codec) {
 	store.Num(f, 63, &t.first)
 	store.Num(f, 64, &t.firstSeq)
 	store.Num(f, 80, &t.lane)
-	if f.Has(81) || f.Has(82) {
+	if t.rare == nil && (f.Has(81) || f.Has(82)) {
 		t.rare = &rareState{}
 	}
 	if r := t.rare; r != nil {
@@ -241,6 +244,8 @@ func (t *task) structure(f *store.Codec) {
 type rareState struct {
 	assigned   *assignment // HUMAN: as the last verb left it, nil before one
 	superseded []string    // workers that had the task before a rerun and never reported on it
+	key        keyOrigin
+	items      *loopItems // DO_WHILE: nil unless it iterates over a list
 }
 
 func (t *task) rareState() rareState {

@@ -11,6 +11,7 @@ const shortGap Millis = 1000
 // spareLeases lets no lease expire before an outage has passed once more: while nobody
 // led, nobody could extend one.
 func (s *State) spareLeases(gap Millis) {
+	s.spareShortLeases()
 	if gap > shortGap {
 		s.noExpiryBefore = max(s.noExpiryBefore, s.now+gap)
 	}

@@ -32,9 +32,10 @@ const (
 	dueAttempt
 	duePoll
 	dueResponse
-	dueReady  // a delay or a wait is over
-	dueLease  // a worker of the server is lost
-	dueAnswer // the last assignment of a HUMAN task is over
+	dueReady      // a delay or a wait is over
+	dueLease      // a worker of the server is lost
+	dueAnswer     // the last assignment of a HUMAN task is over
+	dueShortLease // the worker did not renew its short lease
 )
 
 // deadlines lists the limits that hold for a record where it is, in the order in which
@@ -65,6 +66,8 @@ func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [4]deadl
 	case placeLeased:
 		if ownWorker(t.worker) {
 			add(max(t.granted+ownLease, s.noExpiryBefore), dueLease)
+		} else if t.shortLease != 0 {
+			add(s.shortLeaseExpiry(t), dueShortLease)
 		}
 		if tt.ResponseTimeout > 0 {
 			add(max(addSeconds(t.updated, tt.ResponseTimeout+t.callback), s.noExpiryBefore), dueResponse)
@@ -244,7 +247,7 @@ func (s *State) fire(k dueKey, o owner) {
 		if d.at > s.now {
 			continue
 		}
-		if d.what == dueLease || d.what == dueResponse && e.status != Paused {
+		if d.what == dueLease || (d.what == dueResponse || d.what == dueShortLease) && e.status != Paused {
 			s.out.Expired++
 		}
 		switch {
@@ -296,8 +299,9 @@ func (s *State) timeOut(e *execution, t *task, n *def.Node, what deadlineKind) {
 	r := s.enter(e)
 	reason := s.timeOutReason(t, n, tt, what)
 	t = s.endTask(r, t, TaskStatusTimedOut, reason)
+	t.lost = what == dueShortLease
 	s.emitTask(TaskTimedOut, t)
-	ends := what != dueResponse && what != dueLease && what != dueAnswer && tt.TimeoutPolicy == def.TimeOutWorkflow
+	ends := what != dueResponse && what != dueShortLease && what != dueLease && what != dueAnswer && tt.TimeoutPolicy == def.TimeOutWorkflow
 	ends = ends && (n.Called == 0 || tt.EndsFunction())
 	s.timeOutBelow(r.e, t, reason, ends)
 	if ends {
@@ -336,6 +340,8 @@ func (s *State) timeOutReason(t *task, n *def.Node, tt *def.TaskType, what deadl
 			itoa(tt.PollTimeout), " seconds. Timeout policy configured to ", policy)
 	case dueAnswer:
 		return "nobody answered before the time of its last assignment was over"
+	case dueShortLease:
+		return lostWorkerReason(t)
 	case dueLease:
 		return join("the nodes that worked on it were lost, ", itoa(maxTries), " times in a row")
 	}

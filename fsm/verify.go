@@ -177,7 +177,7 @@ func (s *State) verifyTask(e *execution, t *task, c *recounted) error {
 	if t.job != jobNone {
 		c.jobs++
 	}
-	return cmp.Or(s.verifyFork(e, t, n), s.verifyJob(e, t, n), s.verifyPlace(e, t, n))
+	return cmp.Or(s.verifyFork(e, t, n), s.verifyJob(e, t, n), s.verifyPlace(e, t, n), s.verifyShortLease(t))
 }
 
 func (s *State) verifyPlace(e *execution, t *task, n *def.Node) error {

@@ -386,7 +386,7 @@ func (b *books) addLocked(nb *nodeBook, sg *fsm.SlotGroup) bool {
 
 func (b *books) groupLocked(nb *nodeBook, sg *fsm.SlotGroup) *group {
 	queues := sg.Queues[:min(len(sg.Queues), fsm.MaxQueuesPerWorker)]
-	g := &group{node: nb, id: sg.Stream, worker: sg.Worker, owner: sg.Owner, number: sg.Number, once: sg.Once, members: make([]member, len(queues))}
+	g := &group{node: nb, id: sg.Stream, worker: sg.Worker, owner: sg.Owner, number: sg.Number, lease: sg.Lease, once: sg.Once, members: make([]member, len(queues))}
 	for i, name := range queues {
 		q := b.queueLocked(name)
 		q.refs++

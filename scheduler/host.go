@@ -49,6 +49,7 @@ type stream struct {
 	worker string
 	owner  string
 	number uint64 // see fsm.SlotSpec
+	lease  fsm.LeaseRequest
 	queues []fsm.Queue
 	once   bool
 	bytes  int    // see specBytes
@@ -137,7 +138,7 @@ func (h *host) park(ctx context.Context, sp fsm.SlotSpec) (*stream, error) {
 	h.lastStream++
 	st := &stream{
 		id: h.lastStream, worker: sp.Worker, owner: sp.Owner, number: sp.Number, queues: append([]fsm.Queue(nil), sp.Queues...), once: sp.Once,
-		open: map[uint64]struct{}{}, leases: map[fsm.TaskID]*holding{},
+		lease: sp.Lease, open: map[uint64]struct{}{}, leases: map[fsm.TaskID]*holding{},
 	}
 	if sp.Once {
 		st.sink = make(chan fsm.Leased, sp.Credit)

@@ -32,6 +32,7 @@ type group struct {
 	worker  string
 	owner   string
 	number  uint64 // see fsm.SlotSpec
+	lease   fsm.LeaseRequest
 	members []member
 	once    bool
 	shut    bool // nothing is offered any more: a poll had its first grant, or the worker has left
@@ -180,6 +181,7 @@ func (b *books) takeLocked(q *queue, n int, offers []fsm.Offer) []fsm.Offer {
 			Slot:   fsm.Slot{Node: g.node.id, Boot: g.node.boot, N: s.n},
 			Queue:  q.name,
 			Worker: g.worker,
+			Lease:  g.lease,
 		})
 	}
 	return offers

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -26,6 +27,8 @@ type Scheduler struct {
 
 	books *books
 	host  *host
+	// shortLeases is set once State is known to be at fsm.ShortLeases.
+	shortLeases atomic.Bool
 
 	wake, announced, errands chan struct{} // of capacity 1: one pending call each
 }
@@ -183,6 +186,7 @@ func (s *Scheduler) Stamp(cs []*fsm.Command, max int) fsm.Stamp {
 	if left {
 		syncx.Notify(s.wake)
 	}
+	s.withholdShortLeases(st.Offers)
 	return st
 }
 

@@ -206,6 +206,10 @@ func leased(m *apiv1.LeasedTask, l *fsm.Leased) {
 	m.Input = text(l.Input)
 	m.ResponseMillis = int64(l.ResponseMillis)
 	m.Replay, m.Step = l.Replay, l.Step
+	m.IdempotencyKey = m.TaskId
+	if l.Key != (fsm.TaskKey{First: l.Task}) { // most keys equal the task id, which is already formatted
+		m.IdempotencyKey = l.Key.String()
+	}
 	m.RuntimeMetadata = nil
 	if len(l.Told) > 0 {
 		m.RuntimeMetadata = make(map[string]string, len(l.Told))

@@ -65,8 +65,8 @@ func jobDefinition(req *apiv1.StartExecutionRequest) ([]byte, error) {
 }
 
 // advanceBody returns the command for an AdvanceReport.
-func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport) (fsm.Body, error) {
-	c := &fsm.AdvanceFunction{Task: task, Lease: lease, Known: r.GetKnown(), Drops: r.GetDrops()}
+func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepLease fsm.LeaseRequest) (fsm.Body, error) {
+	c := &fsm.AdvanceFunction{Task: task, Lease: lease, Known: r.GetKnown(), Drops: r.GetDrops(), StepLease: stepLease}
 	if d := r.GetDone(); d != nil {
 		id, err := taskID("done.taskId", d.TaskId)
 		if err != nil {

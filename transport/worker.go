@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -37,6 +38,7 @@ type workStream struct {
 	conn   *workConn
 	box    *outbox[reportAnswer]
 	worker string
+	lease  fsm.LeaseRequest
 	id     fsm.StreamID
 	leases <-chan fsm.Leased
 	leave  context.CancelFunc // no more tasks
@@ -81,7 +83,7 @@ func (w *workers) Work(ctx context.Context, conn *workConn) error {
 	defer cancel()
 	parked, leave := context.WithCancel(ctx)
 	defer leave()
-	ws := &workStream{s: w.s, conn: conn, box: newOutbox[reportAnswer](), worker: spec.Worker, leave: leave}
+	ws := &workStream{s: w.s, conn: conn, box: newOutbox[reportAnswer](), worker: spec.Worker, lease: spec.Lease, leave: leave}
 	if ws.id, ws.leases, err = w.s.gate.Park(parked, spec); err != nil {
 		return changeError(w.s.noted(err))
 	}
@@ -118,7 +120,11 @@ func helloSpec(first *apiv1.WorkRequest) (fsm.SlotSpec, error) {
 	if len(h.Held) > maxBatch {
 		return fsm.SlotSpec{}, badField("hello.held", "at most 1000 in one message")
 	}
-	spec := fsm.SlotSpec{Worker: h.Worker, Number: h.Stream, Credit: int(first.Credit)}
+	lease, err := leaseRequest(h)
+	if err != nil {
+		return fsm.SlotSpec{}, err
+	}
+	spec := fsm.SlotSpec{Worker: h.Worker, Number: h.Stream, Credit: int(first.Credit), Lease: lease}
 	for _, q := range h.Queues {
 		spec.Queues = append(spec.Queues, fsm.Queue(q))
 	}
@@ -188,6 +194,9 @@ func (ws *workStream) report(ctx context.Context, reports []*apiv1.Report) error
 	if err := ws.box.begin(ctx, len(reports)); err != nil {
 		return err
 	}
+	var batch renewals
+	reports = slices.DeleteFunc(reports, batch.add)
+	ws.renew(ctx, batch) // first, because another report may end one of these leases
 	for _, r := range reports {
 		if _, reads := r.What.(*apiv1.Report_Read); reads {
 			if ws.feed.queueRead(r) {
@@ -244,13 +253,12 @@ func (ws *workStream) body(r *apiv1.Report) (fsm.Body, error) {
 		p := what.Progress
 		return &fsm.ProgressTask{Task: id, Lease: lease, Output: payload(p.GetOutput()),
 			CallbackSeconds: p.GetCallbackSeconds(), Worker: ws.worker}, nil
-	case *apiv1.Report_Extend:
-		// One command a lease: of several in one, a stale one would go unnoticed.
+	case *apiv1.Report_Extend: // an invalid one, which renewals did not accept
 		return &fsm.ExtendLeases{Items: []fsm.Extension{{Task: id, Lease: lease}}}, nil
 	case *apiv1.Report_Return:
 		return &fsm.ReturnLease{Task: id, Lease: lease}, nil
 	case *apiv1.Report_Advance:
-		return advanceBody(id, lease, what.Advance)
+		return advanceBody(id, lease, what.Advance, ws.lease)
 	}
 	return nil, badField("reports", "one of complete, fail, progress, extend, return, advance, read is required")
 }

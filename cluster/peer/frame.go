@@ -56,6 +56,10 @@ const AccessFindings Kind = 56
 // leader's access policy.
 const GuardedLeases Kind = 57
 
+// KeyedLeases replaces Leases and GuardedLeases for a node that supports State version 10. Each lease also has its
+// idempotency key and the flags of functions. The log index is 0 in a cluster that does not require its key.
+const KeyedLeases Kind = 58
+
 // What nodes say before they are members of one cluster.
 const (
 	Promise Kind = 64 + iota // asks for, or withdraws, the promise to one initiator

@@ -247,6 +247,8 @@ type TaskType struct {
 	// InputSchema and OutputSchema are enforced; nil when there is none, or it is not.
 	InputSchema, OutputSchema *Schema
 	Listened                  bool // listeners hear of its tasks
+	// SetsResponseTimeout is false if ResponseTimeout is a default.
+	SetsResponseTimeout bool
 
 	// The variants for declared steps and functions, which have other defaults; see For.
 	asStep, asFunction *TaskType

@@ -59,6 +59,7 @@ func (r *report) taskType(at *place, raw []byte, name string) *TaskType {
 		RuntimeMetadata: rec.names("runtimeMetadata"),
 		Listened:        rec.flag("taskStatusListenerEnabled", true),
 	}
+	t.SetsResponseTimeout = rec.any("responseTimeoutSeconds") != nil
 	if t.Name == "" {
 		t.Name = name
 	}

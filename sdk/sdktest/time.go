@@ -24,19 +24,18 @@ const (
 
 // state is what a node knows of timers and tasks.
 type state struct {
-	index   uint64
-	time    time.Duration // cluster time since the epoch
-	due     time.Duration // of the next timer, 0 for none
-	more    bool          // background work is left, or a timer is overdue
-	leased  int
-	ready   int
-	running bool
+	index  uint64
+	time   time.Duration // cluster time since the epoch
+	due    time.Duration // of the next timer, 0 for none
+	more   bool          // background work is left, or a timer is overdue
+	leased int
+	ready  int
 }
 
 func lookAt(n *server.Node) state {
 	v := n.View()
 	s := state{
-		index: v.Index(), more: v.More(), running: true,
+		index: v.Index(), more: v.More(),
 		time: time.Duration(v.Time()) * time.Millisecond, due: time.Duration(v.NextDue()) * time.Millisecond,
 	}
 	for q := range v.Queues() {
@@ -49,15 +48,11 @@ func lookAt(n *server.Node) state {
 }
 
 // newest is the state of the node that has applied the most.
-func (c *Cluster) newest() (best state) {
-	for i := range c.nodes {
-		if n := c.server(i); n != nil {
-			if s := lookAt(n); !best.running || s.index > best.index {
-				best = s
-			}
-		}
+func (c *Cluster) newest() state {
+	if n := c.newestNode(); n != nil {
+		return lookAt(n)
 	}
-	return best
+	return state{}
 }
 
 // Advance moves cluster time forward by d. It steps from one timer to the next, so each timer
@@ -68,13 +63,20 @@ func (c *Cluster) newest() (best state) {
 // respond. It continues when no task is ready or leased, or after 250 ms without a change. A task
 // can therefore be retried several times within d if its handler returns promptly. Advance does
 // not wait for a handler that blocks.
+//
+// Skipped time does not expire the short lease of a connected worker. It counts against the task type's
+// timeouts, and against the short leases of a worker that has disconnected.
 func (c *Cluster) Advance(d time.Duration) {
 	c.t.Helper()
 	c.tick() // what was just started is seen
 	c.rest()
 	s := c.tick()
 	target := s.time + d
+	leases := c.newLeaseKeeper(target)
 	for s.more || s.time < target {
+		if leases.postpone() {
+			s = c.tick()
+		}
 		fires := s.due > 0 && s.due <= target
 		next := target
 		if fires {

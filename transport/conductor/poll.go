@@ -111,7 +111,7 @@ func (a *API) shown(c *call, l *fsm.Leased) (Task, bool) {
 	}
 	e, _ := v.Execution(l.Task.Exec)
 	shown := showTask(v, &e, &t)
-	shown.InputData, shown.Lease = payload(l.Input), l.Lease.String()
+	shown.InputData, shown.Lease, shown.IdempotencyKey = payload(l.Input), l.Lease.String(), l.Key.String()
 	if len(l.Told) > 0 {
 		shown.RuntimeMetadata = make(map[string]string, len(l.Told))
 	}

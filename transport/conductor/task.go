@@ -54,6 +54,8 @@ type Task struct {
 	// Lease fences the worker that sends it back with its result: when another one has the
 	// task by then, nothing changes. Conductor has no such field.
 	Lease string `json:"lease,omitempty"`
+	// IdempotencyKey is the same for all attempts of a step. Like Lease, it is a Pawl extension that only polls return.
+	IdempotencyKey string `json:"idempotencyKey,omitempty"`
 }
 
 // showTask gives a task of an execution as of v.

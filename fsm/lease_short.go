@@ -1,0 +1,117 @@
+package fsm
+
+import (
+	"iter"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+// ShortLeases is the State version from which an Offer may request a short lease, and ExtendLeases
+// returns a result for each item.
+const ShortLeases = Version10
+
+// The range of LeaseRequest.Millis.
+const (
+	MinShortLease = 1_000
+	MaxShortLease = 3_600_000
+)
+
+// shortLeaseGrace is the time that workers get after an election to reconnect and renew their short leases.
+// spareLeases alone is not enough, because a brief outage can use up most of a short lease.
+const shortLeaseGrace Millis = 5_000
+
+// LeaseRequest is a worker's request for leases that expire sooner than the response timeout, so that the
+// cluster detects a dead worker quickly. The zero value requests nothing.
+type LeaseRequest struct {
+	Millis uint32
+	// Overrides applies the request also to task types that set responseTimeoutSeconds.
+	Overrides bool
+}
+
+// forType returns the length of the short lease in milliseconds, or 0 if only the response timeout applies.
+func (r LeaseRequest) forType(tt *def.TaskType) uint32 {
+	if tt.SetsResponseTimeout && !r.Overrides || tt.ResponseTimeout > 0 && addSeconds(0, tt.ResponseTimeout) <= Millis(r.Millis) {
+		return 0
+	}
+	return r.Millis
+}
+
+// shortenLease applies an offer's request to a task that is being leased. It returns the time within which the
+// worker must renew the lease.
+func (s *State) shortenLease(t *task, tt *def.TaskType, r LeaseRequest) Millis {
+	if s.since(ShortLeases) {
+		t.shortLease = r.forType(tt)
+	}
+	return t.renewalTime(tt)
+}
+
+// renewalTime returns the time within which the worker of a leased task must renew its lease, or 0 for no limit.
+func (t *task) renewalTime(tt *def.TaskType) Millis {
+	if t.shortLease != 0 {
+		return Millis(t.shortLease)
+	}
+	return addSeconds(0, tt.ResponseTimeout)
+}
+
+// shortLeaseExpiry returns the deadline of a task that has a short lease.
+func (s *State) shortLeaseExpiry(t *task) Millis {
+	return max(max(t.updated, t.granted)+Millis(t.shortLease), s.noExpiryBefore, s.noShortExpiryBefore)
+}
+
+// spareShortLeases runs when a term begins.
+func (s *State) spareShortLeases() {
+	if s.since(ShortLeases) {
+		s.noShortExpiryBefore = s.now + shortLeaseGrace
+	}
+}
+
+// postponeShortLease implements ExtendLeases.SkipUntil. It moves the timer, so that a test clock can skip it.
+func (s *State) postponeShortLease(t *task, until Millis) {
+	if t.shortLease == 0 || t.granted >= until {
+		return
+	}
+	t = s.tasks.Mut(t)
+	t.granted = until
+	s.disarm(t)
+	s.arm(t)
+}
+
+// retriesAtOnce reports whether the retry of an attempt skips its delay. A second lost worker in a row
+// suggests that the task crashes its workers, so the delay applies again.
+func (s *State) retriesAtOnce(t *task) bool {
+	if !t.lost {
+		return false
+	}
+	before, ok := s.tasks.Get(TaskID{Exec: t.id.Exec, Serial: t.retriedOf})
+	return !ok || !before.lost
+}
+
+func lostWorkerReason(t *task) string {
+	return join("worker ", quote(t.worker), " was lost: it did not renew its lease within ", spanText(Millis(t.shortLease)))
+}
+
+// ShortLeases returns the short leases that were last renewed before a time. Only the fields Worker, Task and
+// Lease are set.
+func (v View) ShortLeases(renewedBefore Millis) iter.Seq[Leased] {
+	return func(yield func(Leased) bool) {
+		for k, lease := range v.s().leases.All() {
+			t, _ := v.s().tasks.Get(k.task)
+			if t.shortLease == 0 || max(t.updated, t.granted) >= renewedBefore || v.s().execOf(t).over(t) {
+				continue
+			}
+			if !yield(Leased{Worker: t.worker, Task: t.id, Lease: lease}) {
+				return
+			}
+		}
+	}
+}
+
+func (s *State) verifyShortLease(t *task) error {
+	if t.shortLease != 0 && (t.place != placeLeased || ownWorker(t.worker) || !s.since(ShortLeases)) {
+		return broken(t.id.String(), ": has a short lease, but is not leased to an external worker")
+	}
+	if t.lost && t.open() {
+		return broken(t.id.String(), ": is open although its worker was lost")
+	}
+	return nil
+}

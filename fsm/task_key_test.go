@@ -1,0 +1,134 @@
+package fsm
+
+import (
+	"testing"
+)
+
+// keyLog checks each key against the keys that a test has seen before.
+type keyLog struct {
+	t    *testing.T
+	seen map[string]string
+}
+
+func newKeyLog(t *testing.T) keyLog { return keyLog{t, map[string]string{}} }
+
+// want checks that a lease has the key of a named step, and that no other step has this key.
+func (k keyLog) want(step string, l Leased) Leased {
+	k.t.Helper()
+	key := l.Key.String()
+	for other, theirs := range k.seen {
+		if key == "" || (other == step) != (theirs == key) {
+			k.t.Fatalf("%s has the key %q, and %s had %q", step, key, other, theirs)
+		}
+	}
+	k.seen[step] = key
+	return l
+}
+
+func (w *twin) failTask(l Leased) {
+	w.t.Helper()
+	w.must(&FailTask{Task: l.Task, Lease: l.Lease})
+	w.tick(0)
+}
+
+func TestAttemptsShareAKeyUntilARerunOrRestart(t *testing.T) {
+	w, keys := newTwin(t), newKeyLog(t)
+	id := startPayment(w, `,"retryCount":1,"retryDelaySeconds":0`)
+	first := keys.want("first run", w.mustPoll("pay"))
+	if stored, _ := w.a.tasks.Get(first.Task); first.Key.String() != first.Task.String() || stored.rare != nil {
+		t.Errorf("got the key %s and the stored state %v, want the task id and nothing stored", first.Key, stored.rare)
+	}
+	w.failTask(first)
+	w.failTask(keys.want("first run", w.mustPoll("pay")))
+	w.must(&RetryExecution{Exec: id})
+	last := keys.want("first run", w.mustPoll("pay"))
+	w.failTask(last)
+
+	w.must(&RerunExecution{Exec: id, Task: last.Task})
+	w.failTask(keys.want("rerun of the last attempt", w.mustPoll("pay")))
+	for _, step := range []string{"rerun", "second rerun"} {
+		w.must(&RerunExecution{Exec: id, Task: first.Task})
+		w.failTask(keys.want(step, w.mustPoll("pay")))
+		w.failTask(keys.want(step, w.mustPoll("pay")))
+	}
+	w.must(&RestartExecution{Exec: id})
+	keys.want("restart", w.mustPoll("pay"))
+}
+
+func TestIterationsAndForkMembersHaveTheirOwnKeys(t *testing.T) {
+	w, keys := newTwin(t), newKeyLog(t)
+	w.define(`{"name":"each","tasks":[
+		{"name":"loop","taskReferenceName":"loop","type":"DO_WHILE","evaluatorType":"value-param","loopCondition":"more","inputParameters":{"_items":[1,2],"more":true},"loopOver":[
+			{"name":"fork","taskReferenceName":"fork","type":"FORK_JOIN_DYNAMIC","inputParameters":{"forkTaskName":"pay","forkTaskInputs":[{},{}]}},
+			{"name":"join","taskReferenceName":"join","type":"JOIN"}]}]}`)
+	w.start("each", `{}`)
+	for _, step := range []string{"1a", "1b", "2a", "2b"} {
+		w.complete(keys.want(step, w.mustPoll("pay")), `{}`)
+	}
+}
+
+func TestRerunKeepsTheKeyOfAnInterruptedBranch(t *testing.T) {
+	w, keys := newTwin(t), newKeyLog(t)
+	w.define(`{"name":"both","tasks":[
+		{"name":"fork","taskReferenceName":"fork","type":"FORK_JOIN","forkTasks":[[{"name":"pay","taskReferenceName":"pay"}],[{"name":"ship","taskReferenceName":"ship"}]]},
+		{"name":"join","taskReferenceName":"join","type":"JOIN","joinOn":["pay","ship"]}]}`)
+	id := w.start("both", `{}`)
+	keys.want("pay", w.mustPoll("pay"))
+	ship := keys.want("ship", w.mustPoll("ship"))
+	w.must(&TerminateExecution{Exec: id})
+	w.must(&RerunExecution{Exec: id, Task: ship.Task})
+	keys.want("pay", w.mustPoll("pay"))
+	keys.want("ship again", w.mustPoll("ship"))
+}
+
+func TestRestoresKeepOldKeysAndIssueDifferentNewOnes(t *testing.T) {
+	original, keys := newTwin(t), newKeyLog(t)
+	original.must(&BeginTerm{Node: testNode, Seed: 1})
+	original.taskType(`{"name":"pay","retryDelaySeconds":0}`)
+	original.define(`{"name":"twice","tasks":[{"name":"pay","taskReferenceName":"a"},{"name":"pay","taskReferenceName":"b"}]}`)
+	original.start("twice", `{}`)
+	running := keys.want("a", original.mustPoll("pay"))
+
+	clusters := map[string]*twin{"original": original}
+	for name, seed := range map[string]uint64{"first restore": 1 << 20, "second restore": 1 << 30} {
+		load := func() *State {
+			v := original.a.View()
+			s, err := Load(copyTables(v), v.Digest(), Loading{Spill: aside})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return s
+		}
+		w := newTwin(t)
+		w.begin(load(), load())
+		w.index, w.now = original.index, original.now
+		w.must(&RaiseIncarnation{To: original.a.incarnation + 1})
+		w.must(&BeginTerm{Node: testNode, Seed: seed})
+		clusters[name] = w
+	}
+	for name, w := range clusters {
+		w.failTask(running)
+		w.complete(keys.want("a", w.mustPoll("pay")), `{}`)
+		w.failTask(keys.want("b in the "+name, w.mustPoll("pay")))
+		keys.want("b in the "+name, w.mustPoll("pay"))
+	}
+}
+
+func TestKeysAndShortLeasesBeginWithTheUpgrade(t *testing.T) {
+	w := newTwin(t)
+	w.a.version, w.b.version = Version9, Version9
+	startPayment(w, `,"retryDelaySeconds":0`)
+	first := w.pollShort("pay", defaultLease)
+	if first.Key.String() != "" || first.ResponseMillis != 3_600_000 {
+		t.Errorf("got the key %q and %d ms before the upgrade, want no key and the response timeout", first.Key, first.ResponseMillis)
+	}
+	w.failTask(first)
+	w.must(&RaiseVersion{To: Version10})
+	for range 2 {
+		l := w.mustPoll("pay")
+		if l.Key.String() != first.Task.String() {
+			t.Errorf("attempt %d: got the key %s, want %s", l.Retry+1, l.Key, first.Task)
+		}
+		w.failTask(l)
+	}
+}

@@ -1,0 +1,79 @@
+package transport
+
+import (
+	"context"
+
+	"github.com/pawlhq/pawl/fsm"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// leaseRequest returns the short lease that a worker requests for its stream.
+func leaseRequest(h *apiv1.Hello) (fsm.LeaseRequest, error) {
+	switch {
+	case h.LeaseMillis == 0:
+		return fsm.LeaseRequest{}, nil
+	case h.LeaseMillis < fsm.MinShortLease || h.LeaseMillis > fsm.MaxShortLease:
+		return fsm.LeaseRequest{}, badField("hello.leaseMillis", "must be 0, or from 1000 to 3600000")
+	}
+	return fsm.LeaseRequest{Millis: uint32(h.LeaseMillis), Overrides: h.LeaseOverrides}, nil
+}
+
+// renewals collects the lease renewals of one message, so that they cost one command.
+type renewals struct {
+	calls []uint64
+	items []fsm.Extension
+}
+
+// add collects a report if it is a valid renewal. An invalid one must not fail the others.
+func (r *renewals) add(report *apiv1.Report) bool {
+	if _, renews := report.What.(*apiv1.Report_Extend); !renews {
+		return false
+	}
+	id, err := taskID("taskId", report.TaskId)
+	item := fsm.Extension{Task: id, Lease: fsm.Lease(report.Lease)}
+	if err != nil || fsm.Validate(proposal{body: &fsm.ExtendLeases{Items: []fsm.Extension{item}}}.unstamped()) != nil {
+		return false
+	}
+	r.calls, r.items = append(r.calls, report.Call), append(r.items, item)
+	return true
+}
+
+// renew proposes the collected renewals, and answers each one with its own result.
+func (ws *workStream) renew(ctx context.Context, r renewals) {
+	if len(r.items) < 2 || !ws.s.batchesRenewals() {
+		ws.renewEach(ctx, r)
+		return
+	}
+	answerAll := func(out fsm.Outcome, err error) {
+		for i, call := range r.calls {
+			a := reportAnswer{call: call, at: out.Position, err: err}
+			if items := out.Result.Items; i < len(items) && items[i].Rejection != nil {
+				a.err = items[i].Rejection
+			}
+			ws.box.put(a, true)
+		}
+	}
+	ws.s.async(ctx, proposal{body: &fsm.ExtendLeases{Items: r.items}}, func(out fsm.Outcome, err error) {
+		if !isDenied(err) {
+			answerAll(out, err)
+			return
+		}
+		// One task outside the caller's queues rejects the whole command. This callback must not block.
+		ws.s.gate.detach(ctx, answerAll, func(ctx context.Context) { ws.renewEach(ctx, r) })
+	})
+}
+
+// renewEach proposes one command for each renewal.
+func (ws *workStream) renewEach(ctx context.Context, r renewals) {
+	for i, call := range r.calls {
+		ws.s.async(ctx, proposal{body: &fsm.ExtendLeases{Items: r.items[i : i+1]}}, func(out fsm.Outcome, err error) {
+			ws.box.put(reportAnswer{call: call, at: out.Position, err: err}, true)
+		})
+	}
+}
+
+// batchesRenewals reports whether the state machine returns a result for each item of an ExtendLeases.
+func (s *Server) batchesRenewals() bool {
+	v, _ := s.gate.Stale()
+	return v.Index() > 0 && v.Version() >= fsm.ShortLeases
+}
