@@ -101,10 +101,10 @@ func (r *functionRun) drive(ctx context.Context) {
 		t := r.job.task
 		r.job.handler.log.warn("function stalled", "execution", t.ExecutionId, "attempt", t.Retry+1, "err", shorten(f.Reason))
 	}
-	r.lane.closeRun(r)
 	if r.context != nil {
 		r.context.unload()
 	}
+	r.lane.closeRun(r)
 }
 
 // await waits for an event or the deadline, if there is one. It returns false if ctx has ended.
@@ -275,7 +275,8 @@ func (r *functionRun) advance(suspend bool) {
 			locals++
 		}
 	}
-	if !suspend && locals == 0 && len(r.steps) == 0 && !m.Pending() && !r.unchecked && r.reported <= m.Known() {
+	delivered := r.reported <= m.Known() && m.Horizon() == m.Known() // Results may arrive between the parts of a long queue.
+	if !suspend && locals == 0 && len(r.steps) == 0 && !m.Pending() && !r.unchecked && delivered {
 		_, waits := m.OldestOpen()
 		suspend = waits && (r.keep == 0 || r.sleepsLong())
 	}
@@ -328,16 +329,14 @@ func (r *functionRun) advanced(request *report, res *apiv1.ReportResult) {
 			r.lane.startStep(r, a.Calls[i], receipt, request.firstSent)
 		}
 	}
-	if len(result.GetCalls()) < len(a.Calls) { // The execution is paused, so nothing was dropped.
+	if r.over {
+		for _, j := range r.steps {
+			r.lane.checkStep(j)
+		}
 		return
 	}
 	for _, ref := range a.Drops {
 		r.lane.dropStep(r.steps[ref])
-	}
-	if r.over && a.Then != nil && a.GetSuspend() == nil {
-		for _, j := range r.steps {
-			r.lane.dropStep(j)
-		}
 	}
 }
 

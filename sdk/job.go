@@ -25,6 +25,7 @@ type job struct {
 	due       time.Time    // of the next renewal
 	run       *functionRun // set when a function has started
 	dropped   bool         // a local step whose call was dropped
+	orphaned  bool         // a local step whose function has been released
 }
 
 // renewal is how often the lease is renewed; 0: it needs none.

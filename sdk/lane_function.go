@@ -146,6 +146,17 @@ func (l *lane) dropStep(j *job) {
 	j.cancel(ErrLeaseLost)
 }
 
+// checkStep renews the lease of a local step whose function has been released. The end of the function
+// cancels the step, but a pause does not, and the response to an advance does not tell them apart.
+func (l *lane) checkStep(j *job) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	j.orphaned = true
+	if _, running := l.jobs[j]; running && !j.extending {
+		l.queueLocked(l.renewLocked(j))
+	}
+}
+
 // reportStep sends the result of a local step as an ordinary report.
 func (l *lane) reportStep(s stepEnd) {
 	l.mu.Lock()

@@ -156,6 +156,7 @@ func (l *lane) renewLocked(j *job) *report {
 // loseLocked notifies a job that its lease has ended.
 func (l *lane) loseLocked(j *job) {
 	if j.run == nil {
+		j.dropped = j.dropped || j.orphaned
 		j.cancel(ErrLeaseLost)
 		return
 	}

@@ -1,6 +1,7 @@
 package pawl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,9 +16,13 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// registerTime limits one attempt to register a function. It is long enough for an election, and for a
-// new cluster to enable functions.
-const registerTime = 10 * time.Second
+const (
+	// registerTime limits one attempt to register a function. It is long enough for an election.
+	registerTime = 10 * time.Second
+	// enableTime is how long a worker retries a conflict. A cluster that has just started refuses
+	// functions until its leader knows the versions of all nodes.
+	enableTime = 3 * time.Second
+)
 
 // Declaration is a *Step or a *Function.
 type Declaration interface {
@@ -113,21 +118,40 @@ func (w *Worker) declares(step string) bool {
 
 // registerFunctions registers the worker's functions. It waits for an unavailable cluster until ctx ends.
 func (w *Worker) registerFunctions(ctx context.Context) error {
-	denied := denials{client: w.client}
 	for _, h := range w.handlers {
-		pause := backoff{first: reconnectFirst, most: reconnectMost}
-		for h.function != nil {
-			err := w.client.register(ctx, h.function)
-			if err == nil || ctx.Err() != nil {
-				break
-			}
-			if !(isDenial(err) && denied.tolerate(err)) && (errors.Is(err, errNoFunctions) || !fault(err).passes()) {
-				return err
-			}
-			_ = sleep(ctx, pause.next(0)) // The next attempt checks ctx.
+		if h.function == nil {
+			continue
+		}
+		if err := w.registerFunction(ctx, h.function); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func (w *Worker) registerFunction(ctx context.Context, f *functionCode) error {
+	denied := denials{client: w.client}
+	pause := backoff{first: reconnectFirst, most: reconnectMost}
+	var firstConflict time.Time
+	for {
+		err := w.client.register(ctx, f)
+		var again bool
+		switch {
+		case err == nil || ctx.Err() != nil:
+			return nil
+		case isDenial(err):
+			again = denied.tolerate(err)
+		case errors.Is(err, ErrConflict):
+			firstConflict = cmp.Or(firstConflict, time.Now())
+			again = time.Since(firstConflict) < enableTime
+		default:
+			again = !errors.Is(err, errNoFunctions) && fault(err).passes()
+		}
+		if !again {
+			return err
+		}
+		_ = sleep(ctx, pause.next(0)) // The next attempt checks ctx.
+	}
 }
 
 var errNoFunctions = errors.New("the cluster does not support durable functions; upgrade all its nodes")

@@ -219,6 +219,45 @@ func TestRaceAndContinueLoseNoSignal(t *testing.T) {
 	})
 }
 
+func TestResultBetweenTwoReportsIsDeliveredBeforeTheSuspension(t *testing.T) {
+	s := newSite(t, 1)
+	f := pawl.NewFunction("split", func(c *pawl.Context, _ int) (int, error) {
+		early := pawl.Receive[int](c, "early")
+		for range 2000 { // fills several reports
+			pawl.Random(c)
+		}
+		pawl.After(c, time.Hour)
+		return early.Get()
+	})
+	e := start(s, f, 0)
+	s.must(e.Signal(s.ctx, "early", 1))
+	s.serve(f)
+	wantResult(s, e, "1")
+}
+
+func TestEndOfAFunctionStopsItsLocalSteps(t *testing.T) {
+	s := newSite(t, 1)
+	stopped := make(chan error, 1)
+	held := pawl.NewStep("held", func(ctx context.Context, _ int) (int, error) {
+		<-ctx.Done()
+		stopped <- context.Cause(ctx)
+		return 0, ctx.Err()
+	})
+	f := pawl.NewFunction("impatient", func(c *pawl.Context, _ int) (int, error) {
+		return pawl.Select(c, held.Go(c, 0), pawl.After(c, time.Millisecond)), nil
+	})
+	s.serve(f, held)
+	wantResult(s, start(s, f, 0), "1")
+	select {
+	case cause := <-stopped:
+		if !errors.Is(cause, pawl.ErrLeaseLost) {
+			t.Errorf("cause: got %v, want ErrLeaseLost", cause)
+		}
+	case <-s.ctx.Done():
+		t.Error("the step still runs")
+	}
+}
+
 func TestRenamedStepStallsUntilTheNextDeployment(t *testing.T) {
 	s := newSite(t, 1)
 	var runs atomic.Int32
