@@ -35,7 +35,7 @@ dist: ## archives for Linux, macOS and Windows in dist/; VERSION=1.2.3 names the
 # makes tests take several times as long. What is long of itself is cut short under it, and so
 # runs once without: LONG names those tests. What goes on in transport/conductor and sdk/sdktest is
 # watched in transport and in cmd/pawl/server. CI has vetted all before, so tests are not vetted again.
-CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./transport ./transport/trial ./sdk ./sdk/e2e ./cmd/pawl/server ./jepsen/nemesis
+CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./transport ./transport/trial ./sdk ./sdk/internal/... ./sdk/e2e ./cmd/pawl/server ./jepsen/nemesis
 LONG = Hour|EveryTaskFindsASlot|EveryPrefixOfTheTrace|ComesBackWithLess|CrashAnywhere|QuietTenMinutes|AwayForLong|GeneratedScripts
 
 # On two slow cores, the largest packages come close to the default timeout of ten minutes.
