@@ -77,7 +77,7 @@ var floors = map[string][]string{
 	"examples": {"sdk"},
 
 	"sdk":             {"proto/gen"},
-	"sdk/sdktest":     {"keyring", "proto/gen", "sdk", "cmd/pawl/server", "cmd/pawl/ports", "builtin"},
+	"sdk/sdktest":     {"keyring", "proto/gen", "sdk", "cmd/pawl/server", "cmd/pawl/testcluster", "builtin", "fsm"},
 	"examples/order":  {"sdk"},
 	"jepsen/model":    nil,
 	"jepsen/nemesis":  nil,
@@ -97,12 +97,15 @@ var floors = map[string][]string{
 	"jepsen/chaos":    {"fsm/access", "keyring", "sdk", "jepsen/breaker", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},
 	"tools":           nil,
 	"cmd/zonegen":     nil,
+
+	"cmd/pawl/testcluster": {"builtin", "cmd/pawl/ports", "cmd/pawl/server", "fsm", "sdk"},
+
 	"cmd/pawl/local":  {"cmd/pawl/server"},
 	"cmd/pawl/shop":   {"sdk", "proto/gen"},
 	"cmd/pawl/ports":  nil,
 	"cmd/pawl/server": {"cluster/journal", "keyring", "fsm/access", "cluster/archive", "cluster/clock", "charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"keyring", "fsm/access", "backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
-	"cmd/pawl":        {"keyring", "fsm/access", "backup", "backup/store", "charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
+	"cmd/pawl":        {"keyring", "fsm/access", "backup", "backup/store", "charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/testcluster", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
 }
 
 // testOnly lists what test files may import besides.

@@ -15,11 +15,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/fleet"
 )
 
-func newSandbox() *cobra.Command {
-	nodes, secure, rotate := 3, false, false
-	c := &cobra.Command{
-		Use: "sandbox [--nodes N] [--secure [--rotate]] -- COMMAND [ARGUMENT…]", Short: "Run a command against a temporary cluster with fault injection",
-		Long: `Start server processes on loopback with data in a temporary directory, run
+const sandboxHelp = `Start server processes on loopback with data in a temporary directory, run
 COMMAND, and exit with its exit code. The servers are then stopped and the
 directory is deleted. If COMMAND fails or a server crashes, the directory and
 its logs are kept.
@@ -46,11 +42,27 @@ CONDUCTOR_SERVER_URL is then an https:// URL, and COMMAND also gets:
 
 With --rotate, the CA rotates once and the cluster key rotates continuously
 while COMMAND runs. The CA file has both CAs when COMMAND starts. GET / of
-PAWL_FAULTS reports the number of completed rotations as "rotations".`,
+PAWL_FAULTS reports the number of completed rotations as "rotations".
+
+With --skip-time, the nodes run in this process with their data in memory, and
+PAWL_FAULTS also accepts these requests:
+    POST /skip?by=DURATION    skips time, while no task is ready or leased
+    POST /skip?execution=ID   skips time until the execution has ended
+    POST /skip?until=idle     skips time until no open execution has a timer
+    POST /crashed?worker=NAME lets skips expire the leases of a dead worker
+    POST /failover            kills the leader, and restarts it as a follower
+COMMAND is then optional. Without it, the sandbox prints its addresses as one
+line of JSON, and runs until its standard input closes.`
+
+func newSandbox() *cobra.Command {
+	nodes, secure, rotate, skipTime := 3, false, false, false
+	c := &cobra.Command{
+		Use: "sandbox [--nodes N] [--secure [--rotate] | --skip-time] -- COMMAND [ARGUMENT…]", Short: "Run a command against a temporary cluster with fault injection",
+		Long:    sandboxHelp,
 		Example: "  pawl sandbox -- go test ./workers\n  pawl sandbox -- sh -c 'make load & sleep 5; curl -X POST \"$PAWL_FAULTS/kill?node=leader\"; wait'",
 		Args:    cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
+			if len(args) == 0 && !skipTime {
 				return usagef("pass a command to run; see %s --help", cmd.CommandPath())
 			}
 			if nodes != 1 && nodes != 3 && nodes != 5 {
@@ -59,8 +71,16 @@ PAWL_FAULTS reports the number of completed rotations as "rotations".`,
 			if rotate && !secure {
 				return usagef("rotate: needs --secure")
 			}
-			if _, err := exec.LookPath(args[0]); err != nil {
-				return &usageError{err}
+			if skipTime && secure {
+				return usagef("skip-time: cannot be combined with --secure")
+			}
+			if len(args) > 0 {
+				if _, err := exec.LookPath(args[0]); err != nil {
+					return &usageError{err}
+				}
+			}
+			if skipTime {
+				return runSkippingSandbox(cmd, nodes, args)
 			}
 			return runSandbox(cmd, nodes, secure, rotate, args)
 		},
@@ -69,6 +89,7 @@ PAWL_FAULTS reports the number of completed rotations as "rotations".`,
 	c.Flags().IntVar(&nodes, "nodes", nodes, "number of nodes: 1, 3 or 5")
 	c.Flags().BoolVar(&secure, "secure", false, "enable TLS, access control and encryption at rest")
 	c.Flags().BoolVar(&rotate, "rotate", false, "rotate the cluster key and the CA while the command runs")
+	c.Flags().BoolVar(&skipTime, "skip-time", false, "run the nodes in memory, with a clock that tests can skip")
 	return c
 }
 
@@ -126,10 +147,21 @@ func lend(cmd *cobra.Command, f *fleet.Fleet, rotate bool, args []string) (err e
 		defer func() { err = errors.Join(err, stop()) }()
 	}
 
+	return runInSandbox(cmd, args, append(f.Environment(), login...), sandboxAddresses{
+		Addr: strings.Join(f.Addresses(), ","), Conductor: f.URL(faults.Entry.Client) + "/api", Control: "http://" + faults.Addr})
+}
+
+// sandboxAddresses are the addresses that a sandbox passes to its command, or prints.
+type sandboxAddresses struct {
+	Addr      string `json:"addr"`
+	Conductor string `json:"conductor"`
+	Control   string `json:"control"`
+}
+
+func runInSandbox(cmd *cobra.Command, args, environment []string, at sandboxAddresses) error {
 	c := exec.CommandContext(cmd.Context(), args[0], args[1:]...)
 	c.Stdin, c.Stdout, c.Stderr = cmd.InOrStdin(), bare(cmd.OutOrStdout()), bare(cmd.ErrOrStderr())
-	c.Env = append(append(f.Environment(), login...), "PAWL_ADDR="+strings.Join(f.Addresses(), ","),
-		"CONDUCTOR_SERVER_URL="+f.URL(faults.Entry.Client)+"/api", "PAWL_FAULTS=http://"+faults.Addr)
+	c.Env = append(environment, "PAWL_ADDR="+at.Addr, "CONDUCTOR_SERVER_URL="+at.Conductor, "PAWL_FAULTS="+at.Control)
 	c.Cancel = func() error { return c.Process.Signal(syscall.SIGTERM) }
 	c.WaitDelay = fleet.StopWithin
 	return endOf(args[0], c.Run())

@@ -4,29 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"runtime/pprof"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
-	"github.com/pawlhq/pawl/builtin"
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
-	"github.com/pawlhq/pawl/cmd/pawl/server"
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
 const (
-	// patience bounds every wait for the cluster: many elections on a busy machine.
-	patience = 30 * time.Second
-	// look is how often a condition is looked at. It is more than the 2 ms for which a
-	// node gives out the same view, so that each look sees what went before.
-	look = 3 * time.Millisecond
-	// portTries bounds how often free ports are looked for: another process may take
-	// one between the search and its use.
-	portTries = 3
+	patience = testcluster.Timeout
+	look     = testcluster.PollInterval
 )
 
 // Cluster is a running test cluster, created by Start.
@@ -37,36 +27,13 @@ type Cluster struct {
 	t      testing.TB
 	label  string // of the goroutines of the nodes, for pprof
 	keys   string // the key directory; empty for an open cluster
-	clock  clock
+	inner  *testcluster.Cluster
 	log    *journal
 	wire   *wire
-	nodes  []*node
+	nodes  []*testcluster.Node
 	losses losses
+	kit    kit
 }
-
-// node is one place of the cluster, whether its server runs or not.
-type node struct {
-	cfg  server.Config
-	opts server.Options // among them the memory that it keeps its data in, life after life
-
-	mu  sync.Mutex
-	run *run // nil while it is down
-}
-
-// run is one life of a node.
-type run struct {
-	cancel context.CancelFunc
-	opened chan struct{} // closed when server or err is set
-	ended  chan struct{} // closed when err is final
-	server *server.Node
-	err    error
-}
-
-// clock is the time of all nodes.
-type clock struct{ ahead atomic.Int64 } // nanoseconds
-
-func (c *clock) now() time.Time       { return time.Now().Add(time.Duration(c.ahead.Load())) }
-func (c *clock) skip(d time.Duration) { c.ahead.Add(int64(d)) }
 
 // clusters numbers the clusters of this process.
 var clusters atomic.Int64
@@ -91,13 +58,20 @@ func start(t testing.TB, keys string, nodes int, defs []string) *Cluster {
 	c := &Cluster{t: t, keys: keys, label: fmt.Sprintf("%s/%d", t.Name(), clusters.Add(1)), log: new(journal)}
 	c.wire = newWire(&c.losses)
 	c.losses.completions = c.completions
-	t.Cleanup(c.stop)
-	if err := c.found(nodes); err != nil {
-		t.Fatalf("sdktest: start: %v", err)
+	var err error
+	c.inner, err = testcluster.Start(testcluster.Config{
+		Nodes: nodes, KeyDirectory: keys, Version: "sdktest", Label: c.label,
+		Logger: func(node int) *slog.Logger { return c.log.logger(fmt.Sprint("node ", node)) },
+		Failed: func(node int, reason string) { t.Errorf("sdktest: node %d %s", node, reason) },
+	})
+	if err != nil {
+		t.Fatalf("sdktest: start: %v\nlast log lines:\n%s", err, c.log.text())
 	}
+	c.nodes = c.inner.Nodes
+	c.kit.ctx, c.kit.fail = context.WithCancelCause(context.Background())
+	t.Cleanup(c.stop)
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	var err error
 	if c.Client, err = pawl.Dial(ctx, c.rootOptions()...); err != nil {
 		t.Fatalf("sdktest: %v", err)
 	}
@@ -121,162 +95,6 @@ func problems(err error) (list string) {
 	return list
 }
 
-// found starts the nodes of a new cluster.
-func (c *Cluster) found(nodes int) error {
-	var err error
-	for range portTries {
-		if err = c.plan(nodes); err != nil {
-			return err
-		}
-		if err = c.launchAll(); err == nil {
-			return nil
-		}
-		c.halt()
-		if !errors.Is(err, platform.ErrAddressInUse) {
-			return err
-		}
-	}
-	return err
-}
-
-// launchAll starts all nodes together, as they wait for one another; so when one fails
-// the others have to be stopped.
-func (c *Cluster) launchAll() error {
-	errs := make([]error, len(c.nodes))
-	runs := make([]*run, len(c.nodes))
-	for i, n := range c.nodes {
-		runs[i] = c.launch(i)
-		n.run = runs[i]
-	}
-	var all sync.WaitGroup
-	for i, r := range runs {
-		all.Go(func() {
-			if errs[i] = r.await(); errs[i] == nil {
-				return
-			}
-			for _, other := range runs {
-				other.cancel()
-			}
-		})
-	}
-	all.Wait()
-	return errors.Join(errs...)
-}
-
-// plan gives each node its configuration.
-func (c *Cluster) plan(nodes int) error {
-	addrs, err := ports.Free(2 * nodes)
-	if err != nil {
-		return err
-	}
-	peers := addrs[nodes:]
-	c.nodes = nil
-	key := builtin.RandomKey()
-	for i := range nodes {
-		cfg := server.Defaults()
-		cfg.Listen, cfg.PeerListen = addrs[i], peers[i]
-		cfg.Expect, cfg.Join, cfg.Gossip, cfg.Profile = nodes, strings.Join(peers, ","), false, "fast"
-		if cfg.KeyDirectory = c.keys; c.keys == "" {
-			cfg.SecretKey = key
-		}
-		cfg.AllowAddresses = server.Loopback
-		if err := cfg.Check(); err != nil {
-			return err
-		}
-		c.nodes = append(c.nodes, &node{cfg: cfg, opts: server.Options{
-			Log: c.log.logger(fmt.Sprint("node ", i)), FS: server.Memory(), Now: c.clock.now, Version: "sdktest", Quick: true,
-			Exit: func(code int, reason string) { c.t.Errorf("sdktest: node %d exited with code %d: %s", i, code, reason) },
-			Kill: func() { c.t.Errorf("sdktest: node %d killed itself", i) },
-		}})
-	}
-	return nil
-}
-
-// launch begins a life of node i. Its goroutines carry the cluster's label.
-func (c *Cluster) launch(i int) *run {
-	ctx, cancel := context.WithCancel(context.Background())
-	r := &run{cancel: cancel, opened: make(chan struct{}), ended: make(chan struct{})}
-	n := c.nodes[i]
-	pprof.Do(ctx, pprof.Labels("sdktest", c.label), func(ctx context.Context) {
-		go func() {
-			defer close(r.ended)
-			r.server, r.err = server.Open(ctx, n.cfg, n.opts)
-			close(r.opened)
-			if r.err == nil {
-				r.err = r.server.Run(ctx)
-			}
-		}()
-	})
-	return r
-}
-
-// await waits until the server is open.
-func (r *run) await() error {
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
-	select {
-	case <-r.opened:
-	case <-timer.C:
-		return errors.New("the node did not start in time")
-	}
-	if r.server == nil {
-		<-r.ended
-		return r.err
-	}
-	return nil
-}
-
-// kill ends a server that is open as a killed process ends.
-func (r *run) kill() {
-	select {
-	case <-r.opened:
-	default:
-		return
-	}
-	if r.server != nil {
-		r.server.Kill()
-		<-r.ended
-	}
-}
-
-// end stops the server and gives the error of its run.
-func (r *run) end() error {
-	r.cancel()
-	timer := time.NewTimer(patience)
-	defer timer.Stop()
-	select {
-	case <-r.ended:
-	case <-timer.C:
-		return errors.New("the node did not stop in time")
-	}
-	if r.server == nil {
-		return nil // it was not open yet
-	}
-	return r.err
-}
-
-// halt ends all nodes at once. None hands over what it has: nobody is left to take it, and
-// trying takes seconds.
-func (c *Cluster) halt() {
-	var all sync.WaitGroup
-	for i, n := range c.nodes {
-		n.mu.Lock()
-		r := n.run
-		n.run = nil
-		n.mu.Unlock()
-		if r == nil {
-			continue
-		}
-		all.Go(func() {
-			r.kill()
-			if err := r.end(); err != nil {
-				c.t.Errorf("sdktest: node %d: %v", i, err)
-			}
-		})
-	}
-	all.Wait()
-}
-
 // Work runs a worker until the end of the test. The test fails if the worker returns an error.
 func (c *Cluster) Work(w *pawl.Worker) {
 	ctx, cancel := context.WithCancel(context.Background())
@@ -293,23 +111,30 @@ func (c *Cluster) Work(w *pawl.Worker) {
 // stop ends the cluster with its test.
 func (c *Cluster) stop() {
 	c.losses.check(c.t)
+	c.kit.check(c.t)
 	if c.Client != nil {
 		c.Client.Close()
 	}
-	c.halt()
+	if err := c.inner.Stop(); err != nil {
+		c.t.Errorf("sdktest: %v", err)
+	}
 	c.wire.cut("")
 	if left := c.leaked(); left != "" {
 		c.t.Errorf("sdktest: goroutines left behind:\n%s", left)
 	}
 	if c.t.Failed() {
-		c.t.Logf("sdktest: last log lines:\n%s", c.log.text())
+		lines := c.log.text
+		if c.kit.workers > 0 {
+			lines = c.log.ofWorkers
+		}
+		c.t.Logf("sdktest: last log lines:\n%s", lines())
 	}
 }
 
 // leaked gives the stacks of goroutines that nodes left behind.
 func (c *Cluster) leaked() (left string) {
 	await(func() bool {
-		left = stacks(fmt.Sprintf("{%q:%q}", "sdktest", c.label))
+		left = stacks(fmt.Sprintf("{%q:%q}", "testcluster", c.label))
 		return left == ""
 	})
 	return left
@@ -329,14 +154,5 @@ func stacks(label string) string {
 	return mine.String()
 }
 
-// await looks at a condition until it holds, for as long as patience lasts.
-func await(holds func() bool) bool {
-	tick := time.NewTicker(look)
-	defer tick.Stop()
-	for end := time.Now().Add(patience); !holds(); <-tick.C {
-		if time.Now().After(end) {
-			return false
-		}
-	}
-	return true
-}
+// await polls a condition until it holds. It returns false after patience.
+func await(holds func() bool) bool { return testcluster.Await(holds) }

@@ -5,6 +5,9 @@
 // data directory. The nodes run the production code, including the Raft log, the state machine and
 // the network protocol. StartSecure adds TLS, access control and encryption.
 //
+// Serve starts a cluster and serves the declared durable functions. It fails the test if a function
+// stalls or is not deterministic. Run, Wait and Skip skip time while no task is ready or leased.
+//
 // Cluster time passes normally, and Advance skips ahead, so a retry after one hour takes
 // milliseconds. Timers that become due fire in order. Only the cluster's clock skips: workers,
 // clients, elections and connections use real time. A handler that is running while an hour is
@@ -15,6 +18,6 @@
 // client.
 //
 // Call the methods of a Cluster from the test's goroutine, because they stop the test if the
-// cluster does not respond. Kill, Restart, Leader and LoseNextCompletion may also be called from
-// other goroutines.
+// cluster does not respond. Kill, KillLeader, Restart, Leader, CrashAfter and LoseNextCompletion
+// may also be called from other goroutines.
 package sdktest

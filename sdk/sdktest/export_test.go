@@ -54,7 +54,7 @@ func (c *Cluster) Untold() (sinks []string) {
 
 // search gives the name of a file of a node, below a folder, that holds a text.
 func (c *Cluster) search(node int, folder string, text []byte) string {
-	data := c.nodes[node].opts.FS
+	data := c.nodes[node].Options.FS
 	list, err := data.ReadDir(folder)
 	if err != nil {
 		return err.Error()

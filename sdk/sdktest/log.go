@@ -46,11 +46,23 @@ func (j *journal) Write(written []byte) (int, error) {
 	return len(written), nil
 }
 
-func (j *journal) text() string {
+func (j *journal) text() string { return j.matching(func(string) bool { return true }) }
+
+// ofWorkers omits the nodes' lines below the level Error, which would bury the failure of a function's test.
+func (j *journal) ofWorkers() string {
+	return j.matching(func(text string) bool {
+		return strings.HasPrefix(text, "level=ERROR") || strings.Contains(text, " who=client")
+	})
+}
+
+func (j *journal) matching(wanted func(text string) bool) string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	var b strings.Builder
 	for _, l := range j.lines {
+		if !wanted(l.text) {
+			continue
+		}
 		b.WriteString(l.time + " " + l.text)
 		if l.again > 0 {
 			fmt.Fprintf(&b, "  and again %d times, last %s\n", l.again, l.last)

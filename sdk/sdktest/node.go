@@ -1,40 +1,22 @@
 package sdktest
 
 import (
-	"fmt"
-
 	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
 )
 
 // Leader returns the number of the leader. It waits for an election if necessary.
 func (c *Cluster) Leader() int {
 	c.t.Helper()
-	leader := -1
-	if !await(func() bool { leader = c.leader(); return leader >= 0 }) {
-		c.t.Fatal("sdktest: no leader was elected")
+	leader, err := c.inner.Leader()
+	if err != nil {
+		c.t.Fatalf("sdktest: %v", err)
 	}
 	return leader
 }
 
-func (c *Cluster) leader() int {
-	for i := range c.nodes {
-		if s := c.server(i); s != nil && s.Leads() {
-			return i
-		}
-	}
-	return -1
-}
-
-// server gives the server of node i, nil while it is down.
-func (c *Cluster) server(i int) *server.Node {
-	n := c.nodes[i]
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.run == nil {
-		return nil
-	}
-	return n.run.server
-}
+// server returns the server of node i, or nil while the node is down.
+func (c *Cluster) server(i int) *server.Node { return c.nodes[i].Server() }
 
 // Kill simulates the crash of a node, and returns when the node has stopped. Its connections break
 // and messages in flight are lost. Its stored data is kept for Restart. Killing a stopped node
@@ -44,17 +26,19 @@ func (c *Cluster) server(i int) *server.Node {
 func (c *Cluster) Kill(node int) {
 	c.t.Helper()
 	n := c.place(node)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.run == nil {
-		return
-	}
-	c.wire.down(n.cfg.Listen)
-	n.run.kill()
-	if err := n.run.end(); err != nil {
+	c.wire.down(n.Config.Listen)
+	if err := n.Kill(); err != nil {
 		c.t.Errorf("sdktest: node %d: %v", node, err)
 	}
-	n.run = nil
+}
+
+// KillLeader kills the leader, waits for a new one, and restarts the killed node. A test can call it
+// any number of times, also from inside a step. With a single node, it restarts that node.
+func (c *Cluster) KillLeader() {
+	c.t.Helper()
+	if _, err := c.inner.Failover(); err != nil {
+		c.t.Errorf("sdktest: kill the leader: %v", err)
+	}
 }
 
 // Restart starts a killed node with its stored data and its old addresses. It returns when the
@@ -62,29 +46,17 @@ func (c *Cluster) Kill(node int) {
 func (c *Cluster) Restart(node int) {
 	c.t.Helper()
 	n := c.place(node)
-	wanted := c.newest().index
-	n.mu.Lock()
-	if n.run != nil {
-		n.mu.Unlock()
+	if n.Server() != nil {
 		c.t.Errorf("sdktest: node %d is not down", node)
 		return
 	}
-	r := c.launch(node)
-	err := r.await()
-	if err == nil {
-		n.run = r
-		c.wire.up(n.cfg.Listen)
-	}
-	n.mu.Unlock()
-	if err == nil && !await(func() bool { return lookAt(r.server).index >= wanted }) {
-		err = fmt.Errorf("has not caught up with entry %d", wanted)
-	}
-	if err != nil {
+	c.wire.up(n.Config.Listen)
+	if err := c.inner.Restart(node); err != nil {
 		c.t.Errorf("sdktest: restart node %d: %v", node, err)
 	}
 }
 
-func (c *Cluster) place(node int) *node {
+func (c *Cluster) place(node int) *testcluster.Node {
 	c.t.Helper()
 	if node < 0 || node >= len(c.nodes) {
 		c.t.Fatalf("sdktest: no node %d in a cluster of %d", node, len(c.nodes))
@@ -93,4 +65,4 @@ func (c *Cluster) place(node int) *node {
 }
 
 // Address returns the client address of a node as host:port. It stays the same after a restart.
-func (c *Cluster) Address(node int) string { return c.nodes[node].cfg.Listen }
+func (c *Cluster) Address(node int) string { return c.nodes[node].Config.Listen }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/fsm"
 )
 
@@ -27,7 +26,7 @@ func (c *Cluster) newLeaseKeeper(until time.Duration) *leaseKeeper {
 func (k *leaseKeeper) postpone() (found bool) {
 	k.c.t.Helper()
 	done := await(func() bool {
-		n := k.c.newestNode()
+		n := k.c.inner.Newest()
 		if n == nil {
 			return false
 		}
@@ -74,14 +73,4 @@ func (c *Cluster) streamWorkers() map[string]bool {
 		}
 	}
 	return names
-}
-
-// newestNode returns the running node that has applied the most entries, or nil if no node runs.
-func (c *Cluster) newestNode() (best *server.Node) {
-	for i := range c.nodes {
-		if n := c.server(i); n != nil && (best == nil || n.View().Index() > best.View().Index()) {
-			best = n
-		}
-	}
-	return best
 }

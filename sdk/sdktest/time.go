@@ -2,19 +2,12 @@ package sdktest
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/server"
-	pawl "github.com/pawlhq/pawl/sdk"
 )
 
 const (
-	// fastest is how much faster than the nodes' clock cluster time may run: a
-	// twentieth. A skip over a long time is made in parts, so that it does not overshoot.
-	fastest = 1.05
-	// atOnce is a skip that may overshoot, by less than a millisecond.
-	atOnce = 15 * time.Millisecond
 	// still is at how many looks in a row nothing may have been applied for workers to
 	// count as done with what a step gave them: 250 ms, and longer on a busy machine,
 	// which slows looks and workers alike. stirring bounds the wait for that in one step.
@@ -49,7 +42,7 @@ func lookAt(n *server.Node) state {
 
 // newest is the state of the node that has applied the most.
 func (c *Cluster) newest() state {
-	if n := c.newestNode(); n != nil {
+	if n := c.inner.Newest(); n != nil {
 		return lookAt(n)
 	}
 	return state{}
@@ -82,13 +75,7 @@ func (c *Cluster) Advance(d time.Duration) {
 		if fires {
 			next = s.due
 		}
-		if rest := next - s.time; rest > 0 {
-			if rest > atOnce {
-				rest = time.Duration(float64(rest) / fastest)
-			}
-			c.clock.skip(rest)
-			c.nudge()
-		}
+		c.inner.Jump(next - s.time)
 		reached := c.tick()
 		if fires && reached.time >= next {
 			c.rest()
@@ -98,29 +85,15 @@ func (c *Cluster) Advance(d time.Duration) {
 	}
 }
 
-// nudge makes all nodes look at their clock.
-func (c *Cluster) nudge() {
-	for i := range c.nodes {
-		if n := c.server(i); n != nil {
-			n.Nudge()
-		}
-	}
-}
-
-// nobody is an id that no execution has.
-const nobody = "00000000-0000-8000-8000-000000000000"
-
 // tick has an entry made that changes nothing but the time, and gives a state that
 // includes it. So it tells cluster time, and that a leader is at work.
 func (c *Cluster) tick() state {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	err := pawl.Definition[struct{}, struct{}]{}.Execution(c.Client, nobody).Signal(ctx, "", nil)
-	if !errors.Is(err, pawl.ErrNotFound) {
-		c.t.Fatalf("sdktest: the cluster does not respond: %v", err)
+	if _, err := c.inner.Tick(ctx, c.Client); err != nil {
+		c.t.Fatalf("sdktest: %v", err)
 	}
-	pause(look)
 	return c.newest()
 }
 

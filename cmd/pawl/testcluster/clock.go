@@ -1,0 +1,52 @@
+package testcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/syncx"
+)
+
+const (
+	// fastest bounds the rate of cluster time relative to the nodes' clock. The leader slews by up to 1%.
+	fastest = 1.02
+	// atOnce is the longest jump that needs no allowance for that rate. It overshoots by less than a millisecond.
+	atOnce = 40 * time.Millisecond
+	// noExecution is an id that no execution has.
+	noExecution = "00000000-0000-8000-8000-000000000000"
+)
+
+func (c *Cluster) now() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) }
+
+// Jump moves the clock of all nodes forward by at most d. It leaves a small part of a long jump for
+// the next call, so that cluster time does not overshoot.
+func (c *Cluster) Jump(d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	if d > atOnce {
+		d = time.Duration(float64(d) / fastest)
+	}
+	c.ahead.Add(int64(d))
+	for _, n := range c.Nodes {
+		if s := n.Server(); s != nil {
+			s.Nudge()
+		}
+	}
+}
+
+// Tick commits an entry that changes only the time, and returns a View that includes the entry.
+func (c *Cluster) Tick(ctx context.Context, client *pawl.Client) (fsm.View, error) {
+	err := pawl.Definition[struct{}, struct{}]{}.Execution(client, noExecution).Signal(ctx, "", nil)
+	if !errors.Is(err, pawl.ErrNotFound) {
+		return fsm.View{}, fmt.Errorf("the cluster does not respond: %w", err)
+	}
+	if !syncx.Sleep(ctx, PollInterval) {
+		return fsm.View{}, context.Cause(ctx)
+	}
+	return c.View(), nil
+}

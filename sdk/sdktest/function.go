@@ -1,0 +1,204 @@
+package sdktest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// functionRef is the reference name of the task that runs a function's code.
+const functionRef = "$function"
+
+// replayAdvice ends the message about a function that is not deterministic.
+const replayAdvice = `A function runs again from its first line in every replay, and must make the same calls each time.
+Use pawl.Now, pawl.Random and pawl.UUID instead of time.Now and rand, sort the keys of a map before
+you loop over it, and move all I/O into steps.`
+
+// kit is the state of the functions that a Cluster serves.
+type kit struct {
+	ctx  context.Context // ends when a function has failed the test
+	fail context.CancelCauseFunc
+
+	mu      sync.Mutex
+	workers int            // started so far
+	crashes map[string]int // pending calls of CrashAfter, by step
+}
+
+// errReported is the cause of kit.ctx. The test has already logged the details.
+var errReported = errors.New("a function has failed the test")
+
+// Option configures Serve.
+type Option func(*serving)
+
+// serving is one call of Serve: a worker, and those that replace it after crashes.
+type serving struct {
+	cluster  *Cluster
+	declared []pawl.Declaration
+	mocks    []pawl.Declaration
+	options  []pawl.WorkerOption
+	noReplay bool
+
+	background sync.WaitGroup
+	stalled    sync.Map // ids of the executions whose stall was reported
+}
+
+// Mock replaces the body of a step with f.
+func Mock[In, Out any](step *pawl.Step[In, Out], f func(context.Context, In) (Out, error)) Option {
+	return func(s *serving) { s.mocks = append(s.mocks, step.Mock(f)) }
+}
+
+// Only serves the given steps and functions, and the mocks, instead of all that are declared.
+func Only(ds ...pawl.Declaration) Option {
+	return func(s *serving) { s.declared = slices.Clone(ds) }
+}
+
+// WithoutReplay turns off the replay after every result, whose cost grows with the square of the
+// number of calls. Use it for a function with thousands of calls.
+func WithoutReplay() Option { return func(s *serving) { s.noReplay = true } }
+
+// WithWorkerOptions passes options to the worker. Serve sets its name, keep time and hooks itself.
+func WithWorkerOptions(opts ...pawl.WorkerOption) Option {
+	return func(s *serving) { s.options = append(s.options, opts...) }
+}
+
+// Serve starts a cluster of three nodes, and serves all declared steps and functions until the end of
+// the test. See Cluster.Serve.
+func Serve(t testing.TB, opts ...Option) *Cluster {
+	t.Helper()
+	c := Start(t, 3)
+	c.Serve(opts...)
+	return c
+}
+
+// Serve runs a worker for all declared steps and functions until the end of the test. If a name is
+// declared twice, the later declaration counts.
+//
+// The worker replays a function after every result, and the test fails if a replay makes other calls
+// than the previous run. The test also fails as soon as a function stalls, which happens if it panics or
+// returns an error that is neither a *pawl.CallError nor terminal. In both cases the execution is
+// terminated with the reason, so that every wait for it returns.
+func (c *Cluster) Serve(opts ...Option) {
+	c.t.Helper()
+	s := &serving{cluster: c, declared: pawl.Declared()}
+	for _, opt := range opts {
+		opt(s)
+	}
+	byQueue := map[string]pawl.Declaration{}
+	for _, d := range append(s.declared, s.mocks...) {
+		byQueue[d.Queue()] = d
+	}
+	if len(byQueue) == 0 {
+		c.t.Fatal("sdktest: no step or function is declared; use pawl.NewStep and pawl.NewFunction")
+	}
+	s.declared = slices.Collect(maps.Values(byQueue))
+	ctx, cancel := context.WithCancel(context.Background())
+	first := s.newWorker()
+	s.background.Go(func() { s.run(ctx, first) })
+	c.t.Cleanup(func() {
+		cancel()
+		s.background.Wait()
+	})
+}
+
+// run runs w, and replaces it after each crash, until ctx ends.
+func (s *serving) run(ctx context.Context, w *pawl.Worker) {
+	err := w.Run(ctx)
+	for errors.Is(err, pawl.ErrAbandon) && ctx.Err() == nil {
+		err = s.newWorker().Run(ctx)
+	}
+	if err != nil && !errors.Is(err, pawl.ErrAbandon) {
+		s.cluster.t.Errorf("sdktest: %v", err)
+		s.cluster.kit.fail(errReported)
+	}
+}
+
+func (s *serving) newWorker() (w *pawl.Worker) {
+	c := s.cluster
+	name := c.kit.nextName()
+	opts := append(slices.Clone(s.options), pawl.WithName(name), pawl.WithKeepTime(0), pawl.WithCompletionHook(s.completed),
+		pawl.WithStepHook(func(a pawl.Attempt, err error) {
+			if err == nil && c.kit.takeCrash(a.Step) {
+				w.Kill()
+				c.inner.Crashed(name + "/")
+			}
+		}))
+	if !s.noReplay {
+		opts = append(opts, pawl.WithReplayCheck(func(execution, difference string) {
+			s.stall(execution, "the function is not deterministic: "+difference, "\n"+replayAdvice)
+		}))
+	}
+	w = pawl.NewWorker(c.Client, opts...)
+	w.Add(s.declared...)
+	return w
+}
+
+func (s *serving) completed(done pawl.Completion) {
+	if done.Ref == functionRef && done.Verdict == pawl.VerdictFailed {
+		s.stall(done.Execution, "the function stalled: "+done.Reason, "")
+	}
+}
+
+// stall fails the test, and terminates the execution in the background, because hooks must not block.
+func (s *serving) stall(execution, reason, advice string) {
+	if _, reported := s.stalled.LoadOrStore(execution, true); reported {
+		return
+	}
+	c, name := s.cluster, "execution"
+	if e, ok := c.inner.Execution(execution); ok {
+		name = e.Definition
+	}
+	c.t.Errorf("sdktest: %s %s: %s%s", name, execution, reason, advice)
+	c.kit.fail(errReported)
+	s.background.Go(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		_ = pawl.Definition[struct{}, struct{}]{}.Execution(c.Client, execution).Terminate(ctx, reason) // The test has already failed.
+	})
+}
+
+// CrashAfter makes the worker of Serve crash when the body of step next succeeds, before the worker
+// reports the result. A new worker replaces it, and runs the step again with the same idempotency key.
+// Use it to test that a step can safely run twice. Each call causes one crash, and the test fails if
+// that crash never happens. Wait and Skip skip the time until the crashed worker's leases expire.
+func (c *Cluster) CrashAfter(step pawl.Declaration) {
+	c.kit.mu.Lock()
+	defer c.kit.mu.Unlock()
+	if c.kit.crashes == nil {
+		c.kit.crashes = map[string]int{}
+	}
+	c.kit.crashes[step.Queue()]++
+}
+
+func (k *kit) nextName() string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.workers++
+	return fmt.Sprint("sdktest-", k.workers)
+}
+
+func (k *kit) takeCrash(step string) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.crashes[step] == 0 {
+		return false
+	}
+	k.crashes[step]--
+	return true
+}
+
+// check fails the test for crashes that did not happen.
+func (k *kit) check(t testing.TB) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, step := range slices.Sorted(maps.Keys(k.crashes)) {
+		if k.crashes[step] > 0 && k.ctx.Err() == nil {
+			t.Errorf("sdktest: the worker did not crash after step %s, because the step did not succeed after the call of CrashAfter", step)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package sdktest
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// Run starts a function and returns its result, as Wait does.
+func Run[In, Out any](c *Cluster, f *pawl.Function[In, Out], in In, opts ...pawl.StartOption) (Out, error) {
+	c.t.Helper()
+	return Wait(c, Begin(c, f, in, opts...))
+}
+
+// Begin starts a function, and fails the test if the cluster rejects the start.
+func Begin[In, Out any](c *Cluster, f *pawl.Function[In, Out], in In, opts ...pawl.StartOption) *pawl.Execution[Out] {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	run, err := f.Start(ctx, c.Client, in, opts...)
+	if err != nil {
+		c.t.Fatalf("sdktest: %v", err)
+	}
+	return run
+}
+
+// Wait skips time, as Skip does, until an execution has ended. It returns the output, or a
+// *pawl.ExecutionError if the execution did not complete. Send signals before the call, because Wait
+// also skips to the timeout of a wait for a signal.
+//
+// The test fails if the execution stalls, if no task or timer has been able to continue it for one
+// second, or after 30 seconds of real time.
+func Wait[Out any](c *Cluster, run *pawl.Execution[Out]) (out Out, err error) {
+	c.t.Helper()
+	c.skip("wait for execution "+run.ID, func(ctx context.Context, s testcluster.Skipper) error {
+		if _, failure := s.Finish(ctx, run.ID); failure != nil {
+			return failure
+		}
+		out, err = run.Wait(ctx)
+		return nil
+	})
+	return out, err
+}
+
+// Skip moves cluster time forward by d, from one timer to the next. Unlike Advance, it skips only while
+// no task is ready or leased, so no running step times out. Skip(0) only waits until the workers are idle.
+// The test fails if they are still busy after 30 seconds of real time.
+//
+// Do not start or signal an execution from another goroutine during the call.
+func (c *Cluster) Skip(d time.Duration) {
+	c.t.Helper()
+	if d < 0 || d > testcluster.MaxSkip {
+		c.t.Fatalf("sdktest: skip %v: the duration must be from 0 to 100 years", d)
+	}
+	c.skip("skip "+d.String(), func(ctx context.Context, s testcluster.Skipper) error { return s.Skip(ctx, d) })
+}
+
+// skip runs f, and stops the test if f or a served function fails.
+func (c *Cluster) skip(operation string, f func(context.Context, testcluster.Skipper) error) {
+	c.t.Helper()
+	ctx, cancel := context.WithTimeout(c.kit.ctx, patience)
+	defer cancel()
+	err := f(ctx, testcluster.Skipper{Cluster: c.inner, Client: c.Client})
+	if errors.Is(context.Cause(ctx), errReported) {
+		c.t.FailNow()
+	}
+	if err != nil {
+		c.t.Fatalf("sdktest: %s: %v", operation, err)
+	}
+}
