@@ -14,7 +14,7 @@ func (p *pair) answer(t *model.Task) (string, error) {
 	if t.Kind() == "JSON_JQ_TRANSFORM" {
 		queue = "$jq"
 	}
-	granted := p.offer(queue)
+	granted := p.offer(queue, fsm.LeaseRequest{})
 	if granted == nil {
 		return "job", errors.New("no job was granted, but a script is to be answered")
 	}

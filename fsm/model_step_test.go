@@ -141,7 +141,8 @@ func (p *pair) report(t *model.Task) (string, error) {
 // model must find that right.
 func (p *pair) poll(t *model.Task) (string, error) {
 	info, _ := p.state.View().Task(p.tasks[t.Key()])
-	granted := p.offer(info.Queue)
+	request, lease := randomLeaseRequest(p.r)
+	granted := p.offer(info.Queue, lease)
 	if granted == nil {
 		if err := p.world.Poll(t.Key()); !errors.Is(err, model.ErrRefused) {
 			return "poll " + t.Key(), errors.New("nothing was granted, but the record is ready")
@@ -155,14 +156,14 @@ func (p *pair) poll(t *model.Task) (string, error) {
 	if !ok {
 		return "poll " + t.Key(), fmt.Errorf("task %v, which was granted, is unknown", granted)
 	}
-	return "poll " + key, p.world.Poll(key)
+	return "poll " + key, p.world.PollWith(key, request)
 }
 
 // offer offers a slot for a queue and returns the task that is leased for it.
-func (p *pair) offer(queue fsm.Queue) *fsm.TaskID {
+func (p *pair) offer(queue fsm.Queue, lease fsm.LeaseRequest) *fsm.TaskID {
 	p.slots++
 	known := maps.Clone(p.leases)
-	p.apply(nil, fsm.Offer{Slot: fsm.Slot{Node: fsm.NodeID{1}, Boot: 1, N: p.slots}, Queue: queue, Worker: "w"})
+	p.apply(nil, fsm.Offer{Slot: fsm.Slot{Node: fsm.NodeID{1}, Boot: 1, N: p.slots}, Queue: queue, Worker: "w", Lease: lease})
 	for id, l := range p.leases {
 		if known[id] != l {
 			return &id

@@ -16,6 +16,9 @@
 // caller says which record was polled. A reason that begins with ~ is only a part
 // of what the language lays down.
 //
+// [Functions] is a separate model of durable functions. It also covers their leases, limits,
+// signals and cancellation.
+//
 // [Random] writes definitions in this language. Nothing here may be used by
 // several goroutines at once.
 package model

@@ -73,7 +73,9 @@ type Task struct {
 	number   int
 	retried  bool
 	executed bool
-	jumped   bool // SKIPPED by a jump: the flow has passed it
+	jumped   bool  // SKIPPED by a jump: the flow has passed it
+	lost     bool  // its short lease has expired
+	short    int64 // milliseconds of its last lease, if that was a short one
 
 	scheduled, first, start, updated int64 // milliseconds, 0 is never
 	delay, callback                  int64 // seconds

@@ -192,6 +192,9 @@ func (e *Exec) tryAgain(t *Task) {
 	n := e.attempt(t)
 	n.Reason = t.Reason
 	n.delay = e.world.retryDelay(t.step, t.Retry)
+	if t.lost && (t.Of == nil || !t.Of.lost) {
+		n.delay = 0
+	}
 	n.callback = n.delay
 	n.ready = e.world.Now + 1000*n.delay
 	if n.delay > 0 && n.Open() {

@@ -137,7 +137,10 @@ func (w *World) AnswerJob(key string, value []byte, failure string, late bool) e
 }
 
 // Poll hands a scheduled record to a worker.
-func (w *World) Poll(key string) error {
+func (w *World) Poll(key string) error { return w.PollWith(key, LeaseRequest{}) }
+
+// PollWith is Poll for a worker that requests a short lease.
+func (w *World) PollWith(key string, r LeaseRequest) error {
 	t, err := w.open(key)
 	if err != nil {
 		return err
@@ -148,6 +151,10 @@ func (w *World) Poll(key string) error {
 	t.Status, t.callback, t.updated = "IN_PROGRESS", 0, w.Now
 	if t.start == 0 {
 		t.start = w.Now
+	}
+	written, _ := w.registered(t.step)
+	if t.short = 0; r.shortens(1000**w.settings(t.step).ResponseTimeout, written.ResponseTimeout != nil) {
+		t.short = r.Millis
 	}
 	w.settle()
 	return nil

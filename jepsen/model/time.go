@@ -99,6 +99,7 @@ type limit struct {
 	at     int64
 	policy string
 	reason func(now int64) string
+	short  bool // the limit is a short lease
 }
 
 // limits returns the time limits that hold for an open record, in the order in
@@ -114,7 +115,7 @@ func (t *Task) limits() []limit {
 		if seconds > 0 && policy != "ALERT_ONLY" {
 			all = append(all, limit{max(earliest, base+1000*(seconds+extra)), policy, func(now int64) string {
 				return fmt.Sprintf(strings.ReplaceAll(form, "ELAPSED", fmt.Sprint((now-base)/1000)), args...)
-			}})
+			}, false})
 		}
 	}
 	add(t.first, s.TotalTimeout, 0, s.Policy, "Task %s/%s exceeded total timeout of %d seconds (elapsed ELAPSED seconds"+
@@ -128,6 +129,9 @@ func (t *Task) limits() []limit {
 		add(t.scheduled+1000*t.delay, s.PollTimeout, t.callback, s.Policy, "Task poll timed out after ELAPSED seconds."+
 			" Poll timeout configured as %d seconds. Timeout policy configured to %s", s.PollTimeout, s.Policy)
 	} else if !t.called { // a call that is made waits for whoever completes it
+		if t.short > 0 {
+			all = append(all, limit{t.updated + t.short, "RETRY", func(int64) string { return "~was lost" }, true})
+		}
 		add(t.updated, *s.ResponseTimeout, t.callback, "RETRY", "responseTimeout: %d exceeded for the taskId: %s with"+
 			" Task Definition: %s", *s.ResponseTimeout, t.Key(), t.step.Name)
 	}
@@ -141,7 +145,7 @@ func (t *Task) judge() {
 		if l.at > now {
 			continue
 		}
-		t.Status, t.Reason = "TIMED_OUT", l.reason(now)
+		t.Status, t.Reason, t.lost = "TIMED_OUT", l.reason(now), l.short
 		if l.policy == "TIME_OUT_WF" {
 			t.exec.end("TIMED_OUT", t.Reason, t)
 			return

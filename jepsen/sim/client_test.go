@@ -143,6 +143,8 @@ func (w *world) follow(id fsm.ExecID, o operation) {
 		w.after(time.Duration(o.n)*time.Millisecond, func() { w.pause(id) })
 	}
 	switch {
+	case o.name == saga:
+		w.followFunction(id, o)
 	case o.name == "signals" && o.what != "key":
 		w.tell(1, func(n int) fsm.Body { return &fsm.Signal{Exec: id, Output: fmt.Appendf(nil, `{"n":%d}`, n)} })
 	case o.name == "inbox" && o.what != "key":

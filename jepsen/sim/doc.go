@@ -12,6 +12,9 @@
 // the leader. A node checks that model against the real manifest, asks a peer if it does not match, and proposes
 // evidence that may be outdated by the time it is applied.
 //
+// A third kind of scenario runs a durable function with local steps, signals, a sleep and a compensation. Its workers
+// replay it from the journal of any node, and request short leases.
+//
 // Each State is compared with those of the other nodes, and checked by Verify after every entry and at the end. The
 // ledger compares the responses to clients and workers with the actual outcome.
 //

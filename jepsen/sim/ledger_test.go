@@ -35,6 +35,9 @@ type ledger struct {
 	reports []fsm.Leased
 	stopped []fsm.ExecID
 	handed  map[fsm.Lease]bool
+
+	// The idempotency key of each step, and the reverse.
+	keyOf, stepOf map[string]string
 }
 
 // taskRecord is the ledger's state for one task attempt.
@@ -43,6 +46,7 @@ type taskRecord struct {
 	kind      string    // type whose limit it uses while it is leased
 	notBefore fsm.Millis
 	pause     bool
+	timedOut  bool
 	response  fsm.Millis
 	alive     fsm.Millis // time of the last heartbeat
 }
@@ -58,6 +62,7 @@ func newLedger(w *world) ledger {
 		w: w, digests: []fsm.Digest{{}}, ended: map[fsm.ExecID]fsm.Status{}, tasks: map[fsm.TaskID]*taskRecord{},
 		leasedOf: map[fsm.ExecID][]fsm.TaskID{}, inUse: map[string]int{}, slots: map[fsm.Slot]fsm.Lease{},
 		told: map[string]fsm.ExecID{}, done: map[fsm.TaskID]fsm.Lease{}, handed: map[fsm.Lease]bool{},
+		keyOf: map[string]string{}, stepOf: map[string]string{},
 	}
 }
 
@@ -92,6 +97,7 @@ func (l *ledger) applied(n *node, e *fsm.Entry, b fsm.Batch) {
 		l.event(&b.Applied.Events[j], b.Time)
 	}
 	l.extended(e, b.Time) // after the timers, as in the state machine
+	l.functionCommands(e, b)
 	for j := range b.Applied.Grants {
 		l.grant(&b.Applied.Grants[j], b)
 	}
@@ -140,8 +146,11 @@ func (l *ledger) event(e *fsm.Event, now fsm.Millis) {
 		if e.Ref == "pause" {
 			l.tasks[id].notBefore = now + pauseFor
 		}
+	case fsm.TaskLeased:
+		l.leased(e, now)
 	case fsm.TaskTimedOut:
 		l.w.counters.expired++
+		l.tasks[id].timedOut = true
 		if t := l.tasks[id]; t != nil && t.response > 0 && now < t.alive+t.response {
 			l.w.fail("the lease of task %v ran out after %d ms, not %d", id, now-t.alive, t.response)
 		}
@@ -187,6 +196,7 @@ func (l *ledger) grant(g *fsm.Leased, b fsm.Batch) {
 		l.w.fail("entry %d: task %v is leased after the end of its execution", b.Index, g.Task)
 	}
 	l.slots[g.Slot] = g.Lease
+	l.keyed(g.Task.Exec, g.Ref, g.Key.String())
 	t.lease, t.kind, t.response, t.alive = g.Lease, g.Type, g.ResponseMillis, b.Time
 	l.inUse[g.Type]++
 	l.leasedOf[g.Task.Exec] = append(l.leasedOf[g.Task.Exec], g.Task)
@@ -243,6 +253,9 @@ func (l *ledger) settled(v fsm.View) {
 		}
 		by[x.Correlation] = id
 		l.output(&x)
+		if x.Definition == saga {
+			l.sagaSettled(v, &x)
+		}
 	}
 	for _, mark := range l.starts {
 		if id, ok := l.told[mark]; ok && by[mark] != id {

@@ -29,7 +29,7 @@ type scenario struct {
 // operation is a client operation at a time in milliseconds.
 type operation struct {
 	at   int
-	what string // start, bare, key, terminate, pause or domain; or one of archiveOperations
+	what string // start, bare, key, terminate, cancel, pause or domain; or one of archiveOperations
 	name string // the definition's name
 	n    int    // key: the key's number; terminate and pause: the delay in milliseconds
 }
@@ -220,6 +220,8 @@ func (w *world) play() {
 	initial := documents
 	if w.sc.archives() {
 		initial = archiveDocuments
+	} else if w.sc.hasFunctions() {
+		initial = functionDocuments
 	}
 	for _, c := range initial {
 		w.request(c, func(r fsm.Result) bool { return r.Rejection == nil || w.refused(r) })

@@ -69,10 +69,14 @@ func TestNewSeeds(t *testing.T) {
 		n, first, total.commands, wall, n/wall, float64(total.commands)/wall, float64(total.commands)/cpu)
 }
 
-// mixed returns a scenario that archives for every fourth seed, and an ordinary one for the others.
+// mixed returns a scenario that archives for every fourth seed, one with functions for another fourth, and an ordinary
+// one for the others.
 func mixed(seed uint64) scenario {
-	if seed%4 == 0 {
+	switch seed % 4 {
+	case 0:
 		return archiving(seed)
+	case 1:
+		return withFunctions(seed)
 	}
 	return random(seed)
 }

@@ -44,6 +44,9 @@ func (w *world) hire(i int) {
 			k.queues = append(k.queues, q)
 		}
 	}
+	if w.sc.hasFunctions() {
+		all, k.queues = append(all, sagaQueue), append(k.queues, sagaQueue)
+	}
 	if i == 0 { // the domain's queues also have a worker
 		for _, q := range all {
 			k.queues = append(k.queues, "d:"+q)
@@ -73,7 +76,7 @@ func (k *worker) ask() {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	spec := fsm.SlotSpec{Worker: k.name, Queues: k.queues, Credit: k.credit, Once: !k.stream}
+	spec := fsm.SlotSpec{Worker: k.name, Queues: k.queues, Credit: k.credit, Once: !k.stream, Lease: k.leaseRequest()}
 	if k.stream {
 		k.number++
 		spec.Number = k.number
@@ -92,6 +95,13 @@ func (k *worker) ask() {
 		return
 	}
 	w.after(w.between(time.Second, 3*time.Second), func() { n.leave(p) })
+}
+
+func (k *worker) leaseRequest() fsm.LeaseRequest {
+	if k.stream && k.w.sc.hasFunctions() {
+		return fsm.LeaseRequest{Millis: fsm.MinShortLease, Overrides: true}
+	}
+	return fsm.LeaseRequest{}
 }
 
 // claim reports the leases that a worker holds from earlier streams. It first waits until the node has applied all
@@ -166,10 +176,14 @@ func (n *node) pass(p *parked, l fsm.Leased) {
 		return
 	}
 	w.after(w.between(100*time.Microsecond, time.Millisecond), func() {
-		if !k.dead {
-			k.leases = append(k.leases, l)
-			k.work(l, w.between(0, k.longest(l)), n, p)
+		if k.dead {
+			return
 		}
+		if k.leases = append(k.leases, l); l.Definition == saga && l.Ref == "$function" {
+			(&loadedFunction{k: k, lease: l, index: l.Index, unload: func() { k.release(l, n, p) }}).replay()
+			return
+		}
+		k.work(l, w.between(0, k.longest(l)), n, p)
 	})
 }
 
@@ -210,11 +224,7 @@ func (k *worker) finish(l fsm.Leased, n *node, p *parked) {
 		k.w.after(k.frozen-k.w.now, func() { k.finish(l, n, p) })
 		return
 	}
-	k.leases = slices.DeleteFunc(k.leases, func(o fsm.Leased) bool { return o.Lease == l.Lease })
-	if k.stream && n.up && slices.Contains(n.parked, p) {
-		n.sched.Credit(p.id, 1)
-		n.wake()
-	}
+	k.release(l, n, p)
 	w := k.w
 	switch x := w.r.IntN(30); {
 	case x == 0 && w.faults > 0:
@@ -232,6 +242,15 @@ func (k *worker) finish(l fsm.Leased, n *node, p *parked) {
 			}
 			return true
 		})
+	}
+}
+
+// release frees the slot of a task.
+func (k *worker) release(l fsm.Leased, n *node, p *parked) {
+	k.leases = slices.DeleteFunc(k.leases, func(o fsm.Leased) bool { return o.Lease == l.Lease })
+	if k.stream && n.up && slices.Contains(n.parked, p) {
+		n.sched.Credit(p.id, 1)
+		n.wake()
 	}
 }
 

@@ -35,6 +35,7 @@ type world struct {
 type counters struct {
 	commands, entries, terms, voids, lost, restored, restarts, expired, repeated, unknown int
 	archived, unarchived, outdated, peerReads, backfilled                                 int
+	localSteps, fenced, compensated                                                       int
 }
 
 func (f *counters) add(o counters) {
@@ -53,6 +54,9 @@ func (f *counters) add(o counters) {
 	f.outdated += o.outdated
 	f.peerReads += o.peerReads
 	f.backfilled += o.backfilled
+	f.localSteps += o.localSteps
+	f.fenced += o.fenced
+	f.compensated += o.compensated
 }
 
 // grid is the resolution of virtual time. Events within one step share a timestamp.

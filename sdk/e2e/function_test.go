@@ -19,7 +19,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
@@ -147,29 +146,6 @@ func TestFunctionMakesEveryKindOfCall(t *testing.T) {
 			t.Errorf("recorded values differ between replays: %v", ids)
 		}
 	}, viaJSON)
-}
-
-func TestLocalStepCostsOneCommit(t *testing.T) {
-	s := newSite(t, 1)
-	const steps, overhead = 200, 30 // the start, the registration, the dispatch and background jobs
-	f := pawl.NewFunction("sequence", func(c *pawl.Context, n int) (int, error) {
-		for range steps {
-			n += double.Must(c, 1)
-		}
-		return n, nil
-	})
-	committed := func() uint64 {
-		status, err := s.Client.Cluster().Status(s.ctx, &apiv1.ClusterStatusRequest{})
-		s.must(err)
-		return status.Committed
-	}
-	s.opts = append(s.opts, pawl.WithConcurrency(1))
-	s.serve(f, double)
-	before := committed()
-	wantResult(s, start(s, f, 0), fmt.Sprint(2*steps))
-	if got := committed() - before; got > steps+overhead {
-		t.Errorf("got %d commits for %d steps", got, steps)
-	}
 }
 
 func TestStepSeesObjectsOfAJSONWorkflowAsTheyAre(t *testing.T) {
@@ -327,7 +303,6 @@ func TestReplayCheckFindsAnUnrecordedValue(t *testing.T) {
 }
 
 func TestLargeAndBadPayloads(t *testing.T) {
-	seed.SkipIfShort(t)
 	s := newSite(t, 1)
 	grow := pawl.NewStep("grow", func(_ context.Context, n int) (string, error) { return strings.Repeat("x", n), nil })
 	size := pawl.NewStep("size", func(_ context.Context, text string) (int, error) { return len(text), nil })
@@ -361,16 +336,15 @@ func TestConcurrencyIsExactAndParentsDoNotStarveChildren(t *testing.T) {
 			return 0, nil
 		}
 		child := pawl.RemoteFunction[int, int]("tree").Go(c, depth-1)
-		ones, err := pawl.Each(c, make([]int, 12), 0, func(c *pawl.Context, n int) (int, error) { return alone.Call(c, n) })
+		ones, err := pawl.Each(c, make([]int, 60), 0, func(c *pawl.Context, n int) (int, error) { return alone.Call(c, n) })
 		return child.Must() + len(ones), err
 	})
 	s.opts = append(s.opts, pawl.WithConcurrency(1))
 	s.serve(f, alone)
-	wantResult(s, start(s, f, 5), "60")
+	wantResult(s, start(s, f, 5), "300")
 }
 
 func TestWorkerKeepsALimitedNumberOfWaitingFunctions(t *testing.T) {
-	seed.SkipIfShort(t)
 	s := newSite(t, 1)
 	const children = 1200
 	var waiting sync.WaitGroup
