@@ -1,0 +1,102 @@
+package fsm
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+// stepBench applies entries as a replica does: it decodes each, and encodes the archived executions.
+type stepBench struct {
+	*testing.B
+	s      *State
+	slot   uint64
+	bytes  []byte
+	keeper Keeper
+}
+
+const benchWidth, benchSteps = 64, 20
+
+func (b *stepBench) apply(e *Entry) *Applied {
+	e.Time, e.Work = b.s.now+8, 256
+	b.bytes = e.AppendTo(b.bytes[:0])
+	e, err := Decode(b.bytes)
+	if err != nil {
+		b.Fatal(err)
+	}
+	out := b.s.Apply(b.s.index+1, e)
+	for _, l := range out.Left {
+		b.keeper.Keep(l)
+	}
+	for _, r := range out.Results {
+		if r.Rejection != nil {
+			b.Fatal(r.Rejection)
+		}
+	}
+	return out
+}
+
+func (b *stepBench) offer(q Queue) Offer {
+	b.slot++
+	return Offer{Slot: Slot{Node: testNode, N: b.slot}, Queue: q, Worker: "w"}
+}
+
+func (b *stepBench) start(q Queue, payload []byte) []Leased {
+	e := &Entry{}
+	for range benchWidth {
+		e.Commands, e.Offers = append(e.Commands, &Command{Body: &StartExecution{Name: "w", Input: payload}}), append(e.Offers, b.offer(q))
+	}
+	return b.apply(e).Grants
+}
+
+// BenchmarkTwentySteps compares the cost of a step in a JSON workflow with that of a function's local step.
+func BenchmarkTwentySteps(b *testing.B) {
+	payload := handedPayload(256)
+	run := func(name string, definition []byte, once func(*stepBench)) {
+		b.Run(name, func(b *testing.B) {
+			x := &stepBench{B: b, s: New(1)}
+			x.apply(&Entry{Commands: []*Command{{Body: &PutDefinition{Source: definition}}}})
+			b.ReportAllocs()
+			for b.Loop() {
+				once(x)
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*benchWidth*benchSteps), "ns/step")
+		})
+	}
+	steps, refs, from := make([]string, benchSteps), make([]string, benchSteps), "workflow.input"
+	for i := range steps {
+		refs[i] = fmt.Sprint("a__", i)
+		steps[i] = fmt.Sprintf(`{"name":"a","taskReferenceName":"t%d","inputParameters":{"p":"${%s.p}"}}`, i, from)
+		from = fmt.Sprintf("t%d.output", i)
+	}
+	run("json", []byte(`{"name":"w","tasks":[`+strings.Join(steps, ",")+`]}`), func(b *stepBench) {
+		for grants := b.start("a", payload); len(grants) > 0; {
+			e := &Entry{}
+			for _, g := range grants {
+				e.Commands = append(e.Commands, &Command{Body: &CompleteTask{Task: g.Task, Lease: g.Lease, Output: payload}})
+				e.Offers = append(e.Offers, b.offer("a"))
+			}
+			grants = b.apply(e).Grants
+		}
+	})
+	run("function", def.FunctionDefinition("w", 1), func(b *stepBench) {
+		grants, results := b.start("w.v1", payload), []Result(nil)
+		for step := range benchSteps + 1 {
+			e := &Entry{}
+			for i, g := range grants {
+				c := &AdvanceFunction{Task: g.Task, Lease: g.Lease, Then: ThenReturn, Payload: payload}
+				if step > 0 {
+					r := results[i].Advance.Receipts[0]
+					c.Known, c.Done = uint32(step-1), &StepResult{Task: TaskID{Exec: g.Task.Exec, Serial: r.ID}, Lease: r.Lease, Output: payload}
+				}
+				if step < benchSteps {
+					c.Then, c.Payload, c.Calls = ThenRun, nil, []Call{{Ref: refs[step], Kind: def.CallStep, Name: "a", Input: payload, Local: true}}
+				}
+				e.Commands = append(e.Commands, &Command{Body: c})
+			}
+			results = b.apply(e).Results
+		}
+	})
+}
