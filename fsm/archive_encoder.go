@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -83,9 +84,18 @@ func (k *Keeper) addLaidOut(l *Left) {
 
 // plain reports whether the searchable fields of each record can be read without other records.
 func (r *remains) plain() bool {
-	return len(r.fragments) == 0 && r.exec.output.kind <= dataRaw &&
+	return (len(r.fragments) == 0 || r.exec.function != nil) && r.exec.output.kind <= dataRaw &&
 		!slices.ContainsFunc(r.queues, func(q namedQueue) bool { return strings.Contains(string(q.name), ":") }) &&
 		!slices.ContainsFunc(r.tasks, func(t *task) bool { return t.loop != 0 || t.output.kind > dataRaw || !t.status.Successful() })
+}
+
+// stepOfCall returns the step of a function's call, or nil for any other task of a plain execution.
+func (r *remains) stepOfCall(t *task) *def.Node {
+	i, found := slices.BinarySearchFunc(r.fragments, t.node.fragment, func(f *fragment, serial uint32) int { return cmp.Compare(f.id.Serial, serial) })
+	if !found {
+		return nil
+	}
+	return &r.fragments[i].compiled.Nodes[0]
 }
 
 // addPlain adds the terms of a plain execution directly from its records. A payload that passes from one task to
@@ -97,7 +107,7 @@ func (k *Keeper) addPlain(l *Left) {
 	k.terms.Add(executionSubject{v: v, e: &k.e}, search.Executions)
 	x, last := &taskSubject{v: v, e: &k.e, t: &k.t}, k.e.input.sum
 	for _, t := range l.tasks {
-		k.t = *t
+		k.t, x.n = *t, l.stepOfCall(t)
 		for _, d := range [...]*Data{&k.t.input, &k.t.output} {
 			if d.sum == last || d.sum == k.e.output.sum {
 				*d = Data{}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/search"
 )
 
@@ -101,6 +102,14 @@ type taskSubject struct {
 	v View
 	e *execution
 	t *task
+	n *def.Node // the task's step; nil to look it up in v
+}
+
+func (x taskSubject) step() *def.Node {
+	if x.n != nil {
+		return x.n
+	}
+	return x.v.s().nodeOf(x.e, x.t.node)
 }
 
 func (x taskSubject) Value(f search.Field) search.Value {
@@ -109,9 +118,9 @@ func (x taskSubject) Value(f search.Field) search.Value {
 	case search.TaskID:
 		return search.Text(t.id.String())
 	case search.TaskType:
-		return search.Text(shownType(x.v.s().nodeOf(x.e, t.node)))
+		return search.Text(shownType(x.step()))
 	case search.TaskName:
-		return search.Text(shownName(x.v.s().nodeOf(x.e, t.node)))
+		return search.Text(shownName(x.step()))
 	case search.TaskRef:
 		return search.Text(visibleRef(x.v.s(), t))
 	case search.Status:
