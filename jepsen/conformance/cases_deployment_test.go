@@ -1,0 +1,109 @@
+//go:build unix
+
+package conformance_test
+
+import "strings"
+
+// change is a change of the code before a wait. The script has three variants: the original code, the
+// changed code, and the code with a fix for the stall.
+type change struct {
+	script  string
+	finding string   // of the SDK's check
+	stall   []string // the patterns of the reason
+	want    string
+}
+
+const resumed = `signal go COMPLETED {"result":0}` + "\n"
+
+var changes = []change{
+	{ // Calls are reordered.
+		script: `["variant", ["list",["step","a",1],["step","b",2]], ["list",["step","b",2],["step","a",1]]]`,
+		want:   echoes("a", 1, 2) + echoes("b", 2, 3) + resumed + `COMPLETED {"result":[[2,1],0]}`,
+	},
+	{ // Calls are removed, and one of them is still open.
+		script: `["do", ["variant",["race",["step","a",1]],null], ["variant",["do",["spawn","t",["sleep",3600000]],["step","a",2]],null], ["step","b",3]]`,
+		want:   echoes("a", 1, 3) + "sleep sleep DROPPED\n" + echoes("b", 3, 4) + resumed + `COMPLETED {"result":[3,0]}`,
+	},
+	{ // A call has other arguments.
+		script: `["step","a",["variant",1,2]]`,
+		want:   echoes("a", 1, 2) + resumed + `COMPLETED {"result":[1,0]}`,
+	},
+	{ // A call is added.
+		script: `["list", ["variant",null,["step","b",2]], ["step","a",1]]`, finding: "changes",
+		want: echoes("a", 1, 2) + resumed + echoes("b", 2, 3) + `COMPLETED {"result":[[2,1],0]}`,
+	},
+	{ // A call is added under since.
+		script: guarded,
+		want:   echoes("a", 1, 2) + resumed + "value since.new COMPLETED {\"result\":false}\n" + `COMPLETED {"result":[[null,1],0]}`,
+	},
+	{ // A step is renamed, and the fix lists its earlier name.
+		script: `["variant", ["step","old",1], ["step","renamed",1]]`, finding: "stalls", stall: []string{"_old", "_renamed"},
+		want: echoes("old", 1, 2) + resumed + `COMPLETED {"result":[1,0]}`,
+	},
+	{ // A step is replaced, and the fix lists it as dropped.
+		script: `["variant", ["step","gone",1], ["step","b",2]]`, finding: "stalls", stall: []string{"_gone", "_b"},
+		want: echoes("gone", 1, 2) + resumed + echoes("b", 2, 3) + `COMPLETED {"result":[2,0]}`,
+	},
+	{ // A call is put before another call of the same step, and the fix guards it with since.
+		script: `["do", ["variant",null,["step","a",0],["since","new",["step","a",0]]], ["step","a",1]]`, finding: "stalls", stall: []string{"_a"},
+		want: echoes("a", 1, 2) + resumed + "value since.new COMPLETED {\"result\":false}\n" + `COMPLETED {"result":[1,0]}`,
+	},
+	{ // The result type of a step changes, and the fix restores it.
+		script: `["do", ["step","shape",{"at":"2026-01-02T03:04:05Z","names":{},"pair":"no"}], 1]`, finding: "stalls", stall: []string{"pair"},
+		want: "step shape * COMPLETED *\n" + resumed + `COMPLETED {"result":[1,0]}`,
+	},
+}
+
+const guarded = `["list", ["variant",null,["since","new",["step","b",2]]], ["step","a",1]]`
+
+// Changed code is checked and deployed while executions wait. The next deployment ends every stall.
+func caseF18Deployments(r *run) {
+	original := code{Functions: []function{{Name: "fragile"}}, Steps: driven("a", "b", "old", "gone", "shape")}
+	changed := code{Functions: []function{{Name: "fragile", Variant: 1}}, Steps: append(driven("a", "b", "renamed"), step{Name: "shape", Kind: "sample"})}
+	fixed := code{
+		Functions: []function{{Name: "fragile", Variant: 2, Dropped: []string{"gone"}}},
+		Steps:     append(driven("a", "b", "shape"), step{Name: "renamed", Kind: "driven", Was: []string{"old"}}),
+	}
+	r.isolate()
+	w := r.deploy(original)
+	executions := make([]*execution, len(changes))
+	inParallel(len(changes), func(i int) {
+		executions[i] = r.startFunction("fragile", `["list",`+changes[i].script+`,["wait","go",0]]`)
+		executions[i].await(1, "signal go OPEN")
+	})
+	if r.Failed() {
+		return
+	}
+	findings := map[string]string{}
+	for i, c := range changes {
+		if c.finding != "" {
+			findings[executions[i].ID] = c.finding
+		}
+	}
+	steps := len(r.started(""))
+	if got, want := r.evaluate(changed, `["check"]`), toJSON(findings); got != want {
+		r.Errorf("the check has found %s, want %s", got, want)
+	}
+	if n := len(r.started("")) - steps; n > 0 {
+		r.Errorf("the check has run %d steps", n)
+	}
+
+	r.stop(w)
+	w = r.deploy(changed)
+	inParallel(len(changes), func(i int) {
+		c := changes[i]
+		executions[i].signal("go", "0")
+		if c.stall == nil {
+			executions[i].expect(c.want)
+			return
+		}
+		executions[i].awaitStall(c.stall...)
+		executions[i].expectNow(strings.SplitAfter(c.want, resumed)[0] + "RUNNING")
+	})
+	r.startFunction("fragile", guarded).expect(`value since.new COMPLETED {"result":true}
+		` + echoes("b", 2, 3) + echoes("a", 1, 2) + `COMPLETED {"result":[2,1]}`)
+
+	r.stop(w)
+	r.deploy(fixed)
+	inParallel(len(changes), func(i int) { executions[i].expect(changes[i].want) })
+}

@@ -1,0 +1,234 @@
+//go:build unix
+
+package conformance_test
+
+import (
+	"errors"
+	"strings"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// These cases check compensation, and the operations on an execution.
+
+// Compensations run newest first. One that fails does not stop the others.
+func caseSaga(r *run) {
+	r.reply("b", declined)
+	r.reply("undo 2", declined)
+	x := r.start(`["do", ["compensate","undo",["step","a",1]], ["compensate","undo",2], ["compensate","undo",3], ["step","b",4], ["compensate","undo",4]]`)
+	x.expect(echoes("a", 1, 2) + `
+		step b {"arg":4} FAILED ` + declinedOutput + `
+		compensation undo {"arg":3} COMPLETED {"result":3}
+		compensation undo {"arg":2} FAILED ` + declinedOutput + `
+		compensation undo {"arg":1} COMPLETED {"result":1}
+		FAILED {"error":{"data":{"code":51},"message":"*no funds","type":"Declined"}}`)
+	r.expectCalls("a 1, b 4, undo 3, undo 2, undo 1")
+	if err := x.Retry(r.ctx); !errors.Is(err, pawl.ErrConflict) {
+		r.Errorf("a retry after compensation has returned %v, want a conflict", err)
+	}
+}
+
+// One branch fails while the step of another branch is running. That step is compensated too.
+func caseParallelSaga(r *run) {
+	r.hold("a")
+	r.reply("b", declined)
+	x := r.start(`["all", ["compensate","undo",["step","a",1]], ["step","b",2]]`)
+	x.await(1, "step b * FAILED *")
+	r.release("a")
+	x.expect(echoes("a", 1, 2) + `
+		step b {"arg":2} FAILED ` + declinedOutput + `
+		compensation undo {"arg":1} COMPLETED {"result":1}
+		FAILED *`)
+}
+
+// A cancellation ends a child, and the worker is killed during the compensation.
+func caseF29CancelWithChild(r *run) {
+	r.isolate()
+	r.lease, r.repeats = shortLease, true
+	w := r.deploy(basicCode)
+	r.hold("undo 2")
+	x := r.start(`["do", ["compensate","undo",1], ["compensate","undo",2], ["compensate","undo",3], ["child","main",["wait","never",0]]]`)
+	child := x.child("main")
+	check(r, x.Cancel(r.ctx, "not needed"))
+	r.awaitStart("undo 2")
+	check(r, w.crash())
+	r.release("undo 2")
+	x.expect(`
+		child main CANCELED*
+		compensation undo {"arg":3} COMPLETED {"result":3}
+		compensation undo {"arg":2} COMPLETED {"result":2}
+		compensation undo {"arg":1} COMPLETED {"result":1}
+		TERMINATED`)
+	r.expectCalls("undo 3, undo 2, undo 1")
+	child.expect(`
+		signal never CANCELED
+		TERMINATED`)
+}
+
+// The cancellation arrives just before the commit that starts a child. The running step finishes and is compensated.
+func caseF29CancelBeforeChild(r *run) {
+	r.useStable() // A cancellation interrupts the retry of a killed step.
+	r.hold("a")
+	x := r.start(`["do", ["compensate","undo",["step","a",1]], ["child","main",["step","b",2]]]`)
+	r.awaitStart("a")
+	check(r, x.Cancel(r.ctx, "not needed"))
+	r.release("a")
+	x.expect(echoes("a", 1, 2) + `
+		child main CANCELED*
+		compensation undo {"arg":1} COMPLETED {"result":1}
+		TERMINATED`)
+	r.expectCalls("a 1, undo 1")
+}
+
+// A function that catches its cancellation can make more calls, and a second cancellation does not interrupt them.
+func caseCaughtCancellation(r *run) {
+	x := r.start(`["list", ["try",["sleep",3600000]], ["step","a",1], ["wait","go",0]]`)
+	x.await(1, "sleep sleep OPEN")
+	check(r, x.Cancel(r.ctx, "not needed"))
+	x.await(1, "signal go OPEN")
+	check(r, x.Cancel(r.ctx, "not needed"))
+	x.replayOnce()
+	x.expect(`
+		sleep sleep CANCELED
+		step a {"arg":1} COMPLETED {"result":1}
+		signal go COMPLETED {"result":0}
+		COMPLETED {"result":[{"caught":"Canceled"},1,0]}`)
+}
+
+// A termination runs neither compensations nor finally, and the late result of a step changes nothing.
+func caseTerminate(r *run) {
+	r.hold("a")
+	x := r.start(`["do", ["compensate","undo",0], ["finally",["step","a",1],["step","b",2]]]`)
+	r.awaitStart("a")
+	check(r, x.Terminate(r.ctx, "stopped"))
+	r.release("a")
+	r.start(`["step","c",3]`).expect(echoes("c", 3, 4) + `COMPLETED {"result":3}`)
+	x.expect(`
+		step a {"arg":1} DROPPED
+		TERMINATED`)
+	r.expectCalls("a 1, c 3")
+	if err := x.Signal(r.ctx, "s", 1); !errors.Is(err, pawl.ErrConflict) {
+		r.Errorf("a signal after the end has returned %v, want a conflict", err)
+	}
+}
+
+// A paused function keeps the result of its running step and its signals, and makes no call.
+func casePause(r *run) {
+	r.useStable() // A paused execution does not retry a killed step.
+	r.hold("a")
+	x := r.start(`["list", ["step","a",1], ["step","b",2], ["wait","s",0]]`)
+	r.awaitStart("a")
+	check(r, x.Pause(r.ctx))
+	r.release("a")
+	x.signal("s", "3")
+	x.await(1, "step a * COMPLETED *")
+	x.awaitUnloaded()
+	x.expectNow(echoes("a", 1, 2) + "PAUSED")
+	check(r, x.Resume(r.ctx))
+	x.expect(echoes("a", 1, 2) + echoes("b", 2, 3) + `
+		signal s COMPLETED {"result":3}
+		COMPLETED {"result":[1,2,3]}`)
+}
+
+// An operator completes a step that hangs. The function uses that result instead of the step's own.
+func caseCompleteByHand(r *run) {
+	r.hold("a")
+	x := r.start(`["step","b",["step","a",1]]`)
+	r.awaitStart("a")
+	check(r, x.CompleteTask(r.ctx, r.prefix+"a", map[string]int{"result": 2}))
+	r.release("a")
+	x.expect(`step a {"arg":1} COMPLETED {"result":2}` + "\n" + echoes("b", 2, 3) + `COMPLETED {"result":2}`)
+}
+
+// A retry of an archived execution repeats only the call that caused its failure.
+func caseRetryArchived(r *run) {
+	r.repeats = true
+	r.reply("a", declined)
+	r.reply("b", declined)
+	x := r.start(`["do", ["try",["step","a",1]], ["note",["wait","s",0]], ["note",["step","b",2]], ["note",["wait","s",0]], ["notes"]]`)
+	x.signal("s", "1")
+	x.signal("s", "3")
+	const before = `step a {"arg":1} FAILED ` + declinedOutput + `
+		signal s COMPLETED {"result":1}
+		`
+	x.expect(before + `step b {"arg":2} FAILED ` + declinedOutput + "\nFAILED *")
+	x.awaitArchived()
+	r.reply("b", "2")
+	check(r, x.Retry(r.ctx))
+	x.expect(before + echoes("b", 2, 3) + `
+		signal s COMPLETED {"result":3}
+		COMPLETED {"result":[1,2,3]}`)
+	r.expectCalls("a 1, b 2")
+}
+
+func (x *execution) awaitArchived() {
+	x.r.Helper()
+	var cursor string
+	x.r.until("the execution to be archived", func() bool {
+		stream, err := x.r.client.Executions().Export(x.r.ctx, &apiv1.ExportExecutionsRequest{Behind: cursor})
+		if err != nil {
+			return false
+		}
+		defer stream.Close()
+		var batch strings.Builder
+		for stream.Receive() {
+			batch.Write(stream.Msg().Data)
+			if next := stream.Msg().Next; next != "" {
+				if strings.Contains(batch.String(), x.ID) {
+					return true
+				}
+				cursor = next
+				batch.Reset()
+			}
+		}
+		return false
+	})
+}
+
+// A stalled function uses up its attempts and fails without compensation. A retry continues it.
+func caseRetryAfterStall(r *run) {
+	r.useStable()
+	r.apply(r.taskType("brittle.v1", `"retryCount":1,"retryDelaySeconds":0`))
+	x := r.startFunction("brittle", `["do", ["compensate","undo",0], ["step","a",1], ["variant",["panic"],null], ["step","b",2]]`)
+	x.stalls = true
+	x.expect(echoes("a", 1, 2) + "FAILED*")
+	r.pauseQueues(true, "brittle.v1")
+	check(r, x.Retry(r.ctx))
+	x.fix()
+	x.expect(echoes("a", 1, 2) + echoes("b", 2, 3) + `COMPLETED {"result":2}`)
+}
+
+// A rerun from a call before a wait takes the signal again, and does not repeat earlier steps.
+func caseF30Rerun(r *run) {
+	x := r.start(`["list", ["step","a",1], ["step","b",2], ["step","c",["wait","s",0]]]`)
+	x.signal("s", "3")
+	const after = `signal s COMPLETED {"result":3}
+		step c {"arg":3} COMPLETED {"result":3}
+		`
+	x.expect(echoes("a", 1, 2) + echoes("b", 2, 3) + after + `COMPLETED {"result":[1,2,3]}`)
+	r.reply("b", "5")
+	check(r, x.Rerun(r.ctx, pawl.FromTask(x.task("b").Id)))
+	x.expect(echoes("a", 1, 2) + `step b {"arg":2} COMPLETED {"result":5}` + "\n" + after + `COMPLETED {"result":[1,5,3]}`)
+	r.expectCalls("a 1, b 2, c 3, b 2, c 3")
+}
+
+// A restart makes every call again, with new idempotency keys.
+func caseRestart(r *run) {
+	x := r.start(`["step","b",["step","a",1]]`)
+	x.expect(echoes("a", 1, 2) + echoes("b", 1, 2) + `COMPLETED {"result":1}`)
+	r.reply("a", "2")
+	check(r, x.Restart(r.ctx))
+	x.expect(`step a {"arg":1} COMPLETED {"result":2}` + "\n" + echoes("b", 2, 3) + `COMPLETED {"result":2}`)
+	r.expectCalls("a 1, b 1, a 1, b 2")
+}
+
+// An upgrade moves a function whose local step is running. The step is not repeated.
+func caseUpgrade(r *run) {
+	r.hold("a")
+	x := r.startFunction("fragile", `["list", ["step","a",1], ["variant",["step","b",2],["step","c",3]]]`)
+	r.awaitStart("a")
+	x.fix()
+	r.release("a")
+	x.expect(echoes("a", 1, 2) + echoes("c", 3, 4) + `COMPLETED {"result":[1,3]}`)
+}

@@ -1,0 +1,107 @@
+//go:build unix
+
+package conformance_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"google.golang.org/protobuf/proto"
+
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+)
+
+// lossyProxy forwards a worker's requests to the nodes. It closes the connections instead of delivering
+// the first response to each advance.
+type lossyProxy struct {
+	address string
+	server  *httptest.Server
+	seen    sync.Map // the responses that were lost, by their content
+	lost    atomic.Int32
+}
+
+func (r *run) startLossyProxy() *lossyProxy {
+	p := &lossyProxy{}
+	protocols := new(http.Protocols)
+	protocols.SetUnencryptedHTTP2(true)
+	transport := &http.Transport{Protocols: protocols, DisableCompression: true}
+	var requests atomic.Int32
+	server := httptest.NewUnstartedServer(&httputil.ReverseProxy{
+		Transport: transport, FlushInterval: -1, ErrorLog: log.New(io.Discard, "", 0),
+		Rewrite: func(req *httputil.ProxyRequest) {
+			req.Out.URL.Scheme, req.Out.URL.Host = "http", r.addresses[int(requests.Add(1))%len(r.addresses)]
+			req.Out.Header.Del("Grpc-Accept-Encoding")
+			req.Out.Header.Del("Connect-Accept-Encoding")
+		},
+		ModifyResponse: func(resp *http.Response) error {
+			if strings.HasSuffix(resp.Request.URL.Path, "/Work") {
+				resp.Body = &lossyStream{ReadCloser: resp.Body, proxy: p}
+			}
+			return nil
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusServiceUnavailable) },
+	})
+	server.Config.Protocols = protocols
+	p.server = server
+	server.Start()
+	r.Cleanup(func() {
+		server.CloseClientConnections()
+		server.Close()
+		transport.CloseIdleConnections()
+	})
+	p.address = server.Listener.Addr().String()
+	return p
+}
+
+// loses reports whether the message has the first response to an advance.
+func (p *lossyProxy) loses(message *apiv1.WorkResponse) bool {
+	for _, result := range message.Results {
+		if result.Advance == nil {
+			continue
+		}
+		content := fmt.Sprint(result.Advance.Released)
+		for _, receipt := range result.Advance.Calls {
+			content += fmt.Sprint(" ", receipt.Id)
+		}
+		if _, again := p.seen.LoadOrStore(content, true); !again {
+			p.lost.Add(1)
+			return true
+		}
+	}
+	return false
+}
+
+// lossyStream reads the messages of gRPC or Connect, which both have a flag byte and a length.
+type lossyStream struct {
+	io.ReadCloser
+	proxy   *lossyProxy
+	pending bytes.Buffer
+}
+
+func (s *lossyStream) Read(p []byte) (int, error) {
+	const headerSize = 5
+	if s.pending.Len() == 0 {
+		if _, err := io.CopyN(&s.pending, s.ReadCloser, headerSize); err != nil {
+			return 0, err
+		}
+		if _, err := io.CopyN(&s.pending, s.ReadCloser, int64(binary.BigEndian.Uint32(s.pending.Bytes()[1:]))); err != nil {
+			return 0, err
+		}
+		var message apiv1.WorkResponse
+		if frame := s.pending.Bytes(); frame[0] == 0 && proto.Unmarshal(frame[headerSize:], &message) == nil && s.proxy.loses(&message) {
+			s.proxy.server.CloseClientConnections()
+			return 0, errors.New("the response is lost")
+		}
+	}
+	return s.pending.Read(p)
+}

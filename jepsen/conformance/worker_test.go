@@ -1,0 +1,251 @@
+//go:build unix
+
+package conformance_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// code is the part of a program's configuration that a case chooses. Its names have no prefix.
+type code struct {
+	Functions   []function      `json:"functions"`
+	Steps       []step          `json:"steps"`
+	Concurrency int             `json:"concurrency"`
+	Run         json.RawMessage `json:"run"`
+
+	reference bool   // use the Go program
+	proxy     string // connect only to this address
+}
+
+type function struct {
+	Name    string   `json:"name"`
+	Version int      `json:"version"`
+	Variant int      `json:"variant"`
+	Dropped []string `json:"dropped"`
+}
+
+type step struct {
+	Name string   `json:"name"`
+	Kind string   `json:"kind"`
+	Was  []string `json:"was"`
+}
+
+func driven(names ...string) (steps []step) {
+	for _, name := range names {
+		steps = append(steps, step{Name: name, Kind: "driven"})
+	}
+	return steps
+}
+
+// basicCode is the code of most cases that need their own process.
+var basicCode = code{Functions: []function{{Name: "main"}}, Steps: driven("a", "b", "c", "undo")}
+
+// worker is a program with one configuration. It runs in at most one process at a time.
+type worker struct {
+	id      int
+	command string
+	env     []string
+	log     processLog
+	fault   fault
+
+	mu      sync.Mutex
+	cmd     *exec.Cmd
+	exited  chan struct{}
+	stopped bool // the case has stopped it, so a fault must not start it again
+}
+
+// deploy registers the task types of the code, and starts a worker.
+func (r *run) deploy(c code) *worker {
+	r.Helper()
+	r.register(c)
+	return r.launch(c)
+}
+
+// register registers the functions and gives them and the steps task types without long delays.
+func (r *run) register(c code) {
+	r.Helper()
+	var types []string
+	for _, s := range c.Steps {
+		types = append(types, r.taskType(s.Name, `"retryCount":50,"retryDelaySeconds":0`))
+	}
+	for _, f := range c.Functions {
+		delay := 0
+		if f.Name == "fragile" { // It stalls until a case fixes it.
+			delay = 1
+		}
+		queue := fmt.Sprintf("%s.v%d", f.Name, max(f.Version, 1))
+		types = append(types, r.taskType(queue, fmt.Sprintf(`"retryCount":200,"retryDelaySeconds":%d`, delay)))
+	}
+	r.apply("[" + strings.Join(types, ",") + "]")
+}
+
+// launch starts a worker, and waits until it has registered its functions.
+func (r *run) launch(c code) *worker {
+	r.Helper()
+	w := &worker{id: int(r.workerIDs.Add(1)), command: r.tested}
+	if c.reference {
+		w.command = r.reference
+	}
+	w.env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "PAWL_") }),
+		"CONFORMANCE="+r.configuration(c, w.id), "PAWL_ADDR="+cmp.Or(c.proxy, strings.Join(r.addresses, ",")))
+	if c.proxy != "" {
+		w.env = append(w.env, "PAWL_DISCOVERY=false")
+	}
+	check(r, w.start())
+	r.Cleanup(w.kill)
+	r.mu.Lock()
+	r.workers = append(r.workers, w)
+	r.mu.Unlock()
+	if c.Run == nil {
+		for _, f := range c.Functions {
+			r.awaitDefinition(w, f)
+		}
+	}
+	return w
+}
+
+func (r *run) configuration(c code, worker int) string {
+	qualified := func(names []string) []string {
+		list := []string{}
+		for _, name := range names {
+			list = append(list, r.prefix+name)
+		}
+		return list
+	}
+	config := struct {
+		code
+		Driver string `json:"driver"`
+		Eager  bool   `json:"eager"`
+	}{
+		code{Functions: []function{}, Steps: []step{}, Concurrency: cmp.Or(c.Concurrency, 128), Run: c.Run},
+		fmt.Sprint(r.driver, "/steps/", worker), r.mode == replay,
+	}
+	for _, f := range c.Functions {
+		config.Functions = append(config.Functions, function{r.prefix + f.Name, max(f.Version, 1), f.Variant, qualified(f.Dropped)})
+	}
+	for _, s := range c.Steps {
+		config.Steps = append(config.Steps, step{r.prefix + s.Name, s.Kind, qualified(s.Was)})
+	}
+	return toJSON(config)
+}
+
+// evaluate runs a script in a program that serves nothing, and returns its value.
+func (r *run) evaluate(c code, script string) string {
+	r.Helper()
+	c.Run = json.RawMessage(r.qualify(script))
+	w := r.launch(c)
+	r.awaitExit(w)
+	for line := range strings.Lines(w.log.text()) {
+		if value, ok := strings.CutPrefix(line, "result "); ok {
+			return r.normalize(value)
+		}
+	}
+	r.Fatal("the program has printed no result")
+	return ""
+}
+
+// stop shuts a worker down gracefully.
+func (r *run) stop(w *worker) {
+	r.Helper()
+	w.terminate()
+	r.awaitExit(w)
+}
+
+func (r *run) awaitExit(w *worker) {
+	r.Helper()
+	r.until("the worker to exit", func() bool { return !w.running() })
+	if state := w.cmd.ProcessState; !state.Success() {
+		r.Fatalf("the worker has ended with %v, want exit code 0", state)
+	}
+}
+
+// start requires w.mu if w is shared.
+func (w *worker) start() error {
+	cmd, exited := exec.Command(w.command), make(chan struct{})
+	cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = w.env, &w.log, &w.log, time.Second
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	w.cmd, w.exited = cmd, exited
+	go func() {
+		_ = cmd.Wait() // ProcessState has the result.
+		close(exited)
+	}()
+	return nil
+}
+
+func (w *worker) running() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return !isClosed(w.exited)
+}
+
+// crash kills the process and starts a new one, unless the case has stopped the worker.
+func (w *worker) crash() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.stopped {
+		return nil
+	}
+	if isClosed(w.exited) {
+		return fmt.Errorf("the worker has exited by itself:\n%s", w.log.tail())
+	}
+	_ = w.cmd.Process.Kill() // It fails only if the process has ended.
+	<-w.exited
+	return w.start()
+}
+
+// kill stops the worker permanently with SIGKILL.
+func (w *worker) kill() { <-w.end(syscall.SIGKILL) }
+
+// terminate sends SIGTERM, and does not wait.
+func (w *worker) terminate() { w.end(syscall.SIGTERM) }
+
+func (w *worker) end(s os.Signal) (exited <-chan struct{}) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stopped = true
+	_ = w.cmd.Process.Signal(s) // It fails only if the process has ended.
+	return w.exited
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// processLog collects the output of all processes of a worker.
+type processLog struct {
+	mu  sync.Mutex
+	all strings.Builder
+}
+
+func (l *processLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.all.Write(p)
+}
+
+func (l *processLog) text() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.all.String()
+}
+
+func (l *processLog) tail() string {
+	text := l.text()
+	return text[max(len(text)-2000, 0):]
+}
