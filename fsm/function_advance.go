@@ -179,7 +179,8 @@ func (c *AdvanceFunction) do(s *State) (Result, *Rejection) {
 		*res.Advance = Advanced{Entries: e.function.entries, Released: true}
 		return res, nil
 	}
-	if res.Advance.Receipts, rej = s.recordCalls(r, fn, c.Calls, c.StepLease); rej != nil {
+	s.rearmCancellation(e, c.Drops)
+	if res.Advance.Receipts, rej = s.recordCalls(r, fn, c); rej != nil {
 		return Result{}, rej
 	}
 	for _, ref := range c.Drops {

@@ -127,7 +127,8 @@ func (s *State) callPlan(c *callInfo) *def.Plan {
 }
 
 // recordCalls makes the calls of an AdvanceFunction that do not exist yet.
-func (s *State) recordCalls(r *run, fn *task, calls []Call, lease LeaseRequest) ([]CallReceipt, *Rejection) {
+func (s *State) recordCalls(r *run, fn *task, report *AdvanceFunction) ([]CallReceipt, *Rejection) {
+	calls := report.Calls
 	if len(calls) == 0 {
 		return nil, nil
 	}
@@ -142,7 +143,7 @@ func (s *State) recordCalls(r *run, fn *task, calls []Call, lease LeaseRequest) 
 		} else if rej := s.admitCall(r.e, c); rej != nil {
 			return nil, rej
 		} else {
-			t = s.makeCall(r, c, after, fn, lease)
+			t = s.makeCall(r, c, after, fn, report)
 			r.e.function.retryBase = fn.retry
 		}
 		receipts[i].ID = t.node.fragment
@@ -169,8 +170,8 @@ func (s *State) admitCall(e *execution, c *Call) *Rejection {
 	return nil
 }
 
-// makeCall makes the first attempt of a call. Only a local call needs the leased function and its lease request.
-func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, lease LeaseRequest) *task {
+// makeCall makes the first attempt of a call. fn is the leased function, which only a local call needs.
+func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *AdvanceFunction) *task {
 	f := &fragment{call: callInfo{kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation}}
 	f.id, f.compiled = TaskID{Exec: r.e.id, Serial: r.e.nextSerial}, s.callPlan(&f.call)
 	s.fragments.Insert(f)
@@ -184,12 +185,12 @@ func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, lease LeaseReq
 	switch x := r.e.function; {
 	case c.Kind.Immediate():
 		return s.completeImmediate(r, t, c.Kind)
-	case x.cancelBelow != 0 && !x.interrupted && !c.Compensation:
+	case x.cancelBelow != 0 && !x.interrupted && !c.Compensation && !slices.Contains(report.Drops, c.Ref):
 		x.interrupted = true
 		t = s.store(r, t)
 		s.scope(r, t, 1)
 		return s.interrupt(r, t)
-	case c.Local && c.Kind == def.CallStep && s.leaseLocally(r, t, n, fn, lease):
+	case c.Local && c.Kind == def.CallStep && s.leaseLocally(r, t, n, fn, report.StepLease):
 		return t
 	}
 	s.addCall(r, t, n)

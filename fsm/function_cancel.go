@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/pawlhq/pawl/fsm/store"
 )
@@ -99,6 +100,37 @@ func (s *State) interrupt(r *run, t *task) *task {
 	t = s.endTask(r, t, TaskStatusCanceled, cancelText(r.e.function.cancelReason))
 	s.emitTask(TaskCanceled, t)
 	return t
+}
+
+// interruptReleased interrupts an attempt that a cancellation has spared because it was running, once its worker
+// returns it to the queue. Otherwise a step that polls would delay the cancellation indefinitely.
+func (s *State) interruptReleased(t *task) {
+	if e := s.execOf(t); s.interruptible(e, t) {
+		r := s.enter(e)
+		s.interrupt(r, t)
+		s.leave(r)
+	}
+}
+
+// rearmCancellation lets a cancellation interrupt the next call if the function drops every call that it has
+// interrupted so far. The function would otherwise never learn of the cancellation, for example if a race was
+// already decided when its loser was interrupted.
+func (s *State) rearmCancellation(e *execution, drops []string) {
+	if !e.function.interrupted || len(drops) == 0 {
+		return
+	}
+	left := maxRetryScan
+	for id := range s.bad.From(TaskID{Exec: e.id}) {
+		if id.Exec != e.id {
+			break
+		}
+		t := s.taskAt(e, id.Serial)
+		interrupted := t.status == TaskStatusCanceled && !t.retried && (t.entry != 0 || !t.passedOn)
+		if left--; left < 0 || interrupted && !slices.Contains(drops, t.ref) {
+			return
+		}
+	}
+	e.function.interrupted = false
 }
 
 // cancelChild cancels the running child of a call, and reports whether there is one.

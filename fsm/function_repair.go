@@ -127,17 +127,20 @@ func (s *State) callAgain(r *run) {
 		return
 	}
 	c := *v.call.again
-	if c.Kind == def.CallSignal {
-		number := v.call.signal
-		if number == 0 {
-			r.e.received++
-			number = r.e.received
-		}
-		s.keepSignal(r.e, number, message{at: s.now, body: raw(v.input.bytes()), name: c.Name})
-	} else {
+	if c.Kind != def.CallSignal {
 		c.Input = v.input.given()
+		s.makeCall(r, &c, r.e.function.entries, nil, &AdvanceFunction{})
+		return
 	}
-	s.makeCall(r, &c, r.e.function.entries, nil, LeaseRequest{})
+	// With the number 0, the wait takes the new payload before any kept signal. The call then records a real
+	// number, so that a drop or another rerun can return the signal to the inbox.
+	s.keepSignal(r.e, 0, message{at: s.now, body: raw(v.input.bytes()), name: c.Name})
+	t := s.makeCall(r, &c, r.e.function.entries, nil, &AdvanceFunction{})
+	call := &s.fragments.Mut(s.callOf(t)).call
+	if call.signal = v.call.signal; call.signal == 0 {
+		r.e.received++
+		call.signal = r.e.received
+	}
 }
 
 // attemptAgain makes a new attempt of a function or a call, without a delay.

@@ -580,3 +580,15 @@ func TestArchivedFunctionCanBeRetried(t *testing.T) {
 	f.call(signalWait("s"))
 	f.wantCalls(`a completed 1 {"x":1}`, "b open", `s completed 3 {"n":1}`)
 }
+
+func TestRerunInputOfAWaitPrecedesALateSignal(t *testing.T) {
+	f := newFunctionRun(t)
+	wait := signalWait("paid")
+	wait.Millis = 1000
+	id := f.call(wait)[0].ID
+	f.tick(1000)
+	f.signal("paid", `{"late":true}`)
+	f.advance(AdvanceFunction{Then: ThenFail, Cause: "paid"})
+	f.must(&RerunExecution{Exec: f.id, Task: TaskID{Exec: f.id, Serial: id}, TaskInput: []byte(`{"by":"operator"}`)})
+	f.wantCalls(`paid completed 2 {"by":"operator"}`)
+}

@@ -119,4 +119,5 @@ func (s *State) takeBack(t *task) {
 	t.status, t.updated, t.returned = TaskStatusScheduled, s.now, true
 	s.refile(t)
 	s.emitTask(TaskReturned, t)
+	s.interruptReleased(t)
 }

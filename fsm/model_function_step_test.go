@@ -83,9 +83,9 @@ func (p *functionPair) revive(f *model.Function) (what string, err error) {
 		what = "retry"
 		_, err = p.agree(f.Retry(), &fsm.RetryExecution{Exec: id})
 	case x < 9 && len(f.Calls) > 0:
-		c := oneOf(p.r, f.Calls...)
-		what = "rerun " + c.Ref
-		_, err = p.agree(f.Rerun(c), &fsm.RerunExecution{Exec: id, Task: p.tasks[c.Newest]})
+		c, input := oneOf(p.r, f.Calls...), oneOf(p.r, "", p.payload())
+		what = "rerun " + c.Ref + input
+		_, err = p.agree(f.Rerun(c, input), &fsm.RerunExecution{Exec: id, Task: p.tasks[c.Newest], TaskInput: []byte(input)})
 	default:
 		what = "restart"
 		_, err = p.agree(f.Restart(), &fsm.RestartExecution{Exec: id})
@@ -151,9 +151,9 @@ func (p *functionPair) report(g *grant) (what string, err error) {
 	case x < 5:
 		what = "renew"
 		_, err = p.agree(g.Renew(), &fsm.ExtendLeases{Items: []fsm.Extension{{Task: g.task, Lease: g.lease}}})
-	case x < 8 && g.Attempt.Call == nil:
+	case x < 10:
 		what = "release"
-		_, err = p.agree(g.Release(), &fsm.ProgressTask{Task: g.task, Lease: g.lease})
+		_, err = p.agree(g.Release(), oneOf[fsm.Body](p.r, &fsm.ProgressTask{Task: g.task, Lease: g.lease}, &fsm.ReturnLease{Task: g.task, Lease: g.lease}))
 	case x < 90 && g.Attempt.Call == nil:
 		if g.last == nil || p.r.IntN(8) > 0 { // otherwise the response to the last report was lost
 			g.last = p.randomAdvance(g.Attempt.Function)
@@ -211,6 +211,9 @@ func (p *functionPair) randomAdvance(f *model.Function) *advance {
 		if a.Cause = oneOf(p.r, recent...).Ref; p.r.IntN(5) == 0 {
 			a.Drops = []string{oneOf(p.r, recent...).Ref}
 		}
+	}
+	if len(a.Calls) > 0 && !a.Calls[0].Local && p.r.IntN(10) == 0 {
+		a.Drops = append(a.Drops, a.Calls[0].Ref)
 	}
 	return a
 }

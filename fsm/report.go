@@ -255,5 +255,6 @@ func (s *State) callBack(t *task, p report, after int64) (Result, *Rejection) {
 	}
 	s.enterPlace(t)
 	s.emitTask(TaskProgressed, t)
+	s.interruptReleased(t)
 	return Result{Exec: t.id.Exec, Task: t.id}, nil
 }

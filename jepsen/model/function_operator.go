@@ -73,12 +73,17 @@ func (f *Function) Retry() error {
 	undone := f.interrupted || slices.ContainsFunc(f.Calls, func(c *Call) bool {
 		return c.Compensation || f.cause != nil && (c.Kind == "STEP" || c.Kind == "CHILD") && c.after >= f.cause.Newest.Entry
 	})
-	return f.operate(f.Ended() && f.Status != "COMPLETED" && !undone, f.revive)
+	return f.operate(f.Ended() && f.Status != "COMPLETED" && !undone, func() { f.revive(nil) })
 }
 
-// Rerun deletes a call and the calls that may depend on its result, and continues the execution.
-func (f *Function) Rerun(from *Call) error {
-	return f.operate(f.Ended() && !from.immediate(), func() {
+// Rerun deletes a call and the calls that may depend on its result, and continues the execution. With an input,
+// it makes the call again; the input of a wait replaces its signal.
+func (f *Function) Rerun(from *Call, input string) error {
+	return f.operate(f.Ended() && !from.immediate() && (input == "" || from.Kind != "SLEEP"), func() {
+		var again func()
+		if input != "" {
+			again = f.callAgain(from, input)
+		}
 		entry, at := from.Newest.Entry, slices.Index(f.Calls, from)
 		if entry == 0 {
 			entry = from.after + 1
@@ -93,12 +98,31 @@ func (f *Function) Rerun(from *Call) error {
 			}
 		}
 		f.Calls, f.cause = kept, nil
-		f.revive()
+		f.revive(again)
 	})
 }
 
+// callAgain takes the signal from a call that is about to be deleted, and returns a function that repeats the call.
+func (f *Function) callAgain(old *Call, input string) func() {
+	replaced := old.signal
+	old.signal = nil
+	return func() {
+		c := &Call{NewCall: old.NewCall, after: f.Entries}
+		f.Calls = append(f.Calls, c)
+		if a := f.newAttempt(c, 0); c.Kind == "SIGNAL" {
+			if replaced == nil {
+				f.signals++
+				replaced = &Signal{Name: c.Name, number: f.signals}
+			}
+			replaced.Payload, c.signal = input, replaced
+			a.end("COMPLETED", input)
+		}
+	}
+}
+
 // revive gives a new attempt to the function, to the cause of its failure, and to the calls that its end has stopped.
-func (f *Function) revive() {
+// If again is not nil, it runs after the function's attempt is made.
+func (f *Function) revive(again func()) {
 	for _, c := range f.Calls {
 		c.interruptible = false
 	}
@@ -109,6 +133,9 @@ func (f *Function) revive() {
 		a := f.newAttempt(old.Call, old.Retry+1)
 		if a.lostBefore, a.deadline = old.lost, old.deadline; old.deadline != 0 && old.Result == "TIMED_OUT" {
 			a.deadline = f.world.Now + max(1, old.deadline-old.created)
+		}
+		if old.Call == nil && again != nil {
+			again()
 		}
 	}
 	f.Status, f.retryBase, f.cause = "RUNNING", f.Own.Retry, nil

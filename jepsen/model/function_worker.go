@@ -86,7 +86,11 @@ func (l *Lease) Release() error {
 	if !l.Valid() {
 		return errStale
 	}
-	l.Attempt.Lease = nil
+	a := l.Attempt
+	if a.Lease = nil; a.Call != nil && a.Call.interruptible {
+		a.end("CANCELED", "")
+		a.Function.world.settle()
+	}
 	return nil
 }
 
@@ -126,10 +130,13 @@ func (l *Lease) Advance(p Progress) (local []*Lease, err error) {
 		f.Own.Lease, f.Own.Suspended, f.wakeOnResume = nil, true, true
 		return nil, nil
 	}
+	if len(p.Drops) > 0 && !slices.ContainsFunc(f.Calls, func(c *Call) bool { return c.Outcome() == "CANCELED" && !slices.Contains(p.Drops, c.Ref) }) {
+		f.interrupted = false // the function has not seen the cancellation
+	}
 	for _, x := range p.Calls {
 		c := f.Find(x.Ref)
 		if c == nil {
-			c, f.retryBase = f.call(x), f.Own.Retry
+			c, f.retryBase = f.call(x, slices.Contains(p.Drops, x.Ref)), f.Own.Retry
 			f.leaseLocally(c, p.StepLease)
 		}
 		if step := c.Newest.Lease; step != nil && step.function == l {
@@ -189,8 +196,8 @@ func (f *Function) refusal(p Progress) string {
 	return ""
 }
 
-// call records a new call.
-func (f *Function) call(x NewCall) *Call {
+// call records a new call. dropped means that the same report drops it.
+func (f *Function) call(x NewCall, dropped bool) *Call {
 	c := &Call{NewCall: x, after: f.Entries}
 	f.Calls = append(f.Calls, c)
 	a := f.newAttempt(c, 0)
@@ -202,7 +209,7 @@ func (f *Function) call(x NewCall) *Call {
 		a.Result, a.Output, a.final = "COMPLETED", x.Input, true
 	case x.Kind == "STATE":
 		a.Result, f.State, a.final = "COMPLETED", x.Input, true
-	case f.canceled && !f.interrupted && !x.Compensation:
+	case f.canceled && !f.interrupted && !x.Compensation && !dropped:
 		a.Result, f.interrupted = "CANCELED", true
 	}
 	f.deliver()
