@@ -347,7 +347,7 @@ func shownIteration(n *def.Node, t *task) uint32 {
 
 func shownType(n *def.Node) string { return *typeName(n) }
 
-var forkType = "FORK"
+var forkType, waitType, noopType = "FORK", "WAIT", "NOOP"
 
 func typeName(n *def.Node) *string {
 	switch {
@@ -355,6 +355,10 @@ func typeName(n *def.Node) *string {
 		return &n.Name
 	case n.Kind == def.Fork || n.Kind == def.DynamicFork:
 		return &forkType
+	case n.Called == def.CallSignal:
+		return &waitType
+	case n.Called == def.CallValue:
+		return &noopType
 	}
 	return &n.Type
 }

@@ -89,6 +89,7 @@ type TaskInfo struct {
 	Due             Millis // when its timer fires, 0 when none
 	// After is the highest journal number at the time of a function's call, and Entry is the call's own.
 	After, Entry uint32
+	Compensation bool // a call that compensates for an earlier one
 	Suspended    bool // a function that waits for its calls without a worker
 }
 

@@ -31,7 +31,7 @@ type Inspection struct {
 	Interventions []Intervention
 }
 
-// Fold summarizes the tasks of a dynamic fork or a loop.
+// Fold summarizes the tasks of a dynamic fork or a loop, or the calls of a function that have one name.
 type Fold struct {
 	Serial uint32
 	// Counts counts by status the newest attempts of a fork's members, or all tasks of a loop's iterations.
@@ -39,14 +39,18 @@ type Fold struct {
 	Hidden int32 // tasks of the fork or loop that are omitted
 }
 
-// Inspect returns an execution with wide forks and long loops folded, and reports whether it exists.
+// Inspect returns an execution with wide forks, long loops and repeated calls folded, and reports whether it exists.
 func (v View) Inspect(id ExecID) (Inspection, bool) {
 	e, ok := v.s().find(id)
 	if !ok {
 		return Inspection{}, false
 	}
 	f := taskFolder{s: v.s(), e: e, groups: map[uint32]*group{}}
-	f.walk(maxCounted)
+	if e.function != nil {
+		f.walkFunction(maxCounted)
+	} else {
+		f.walk(maxCounted)
+	}
 	in := Inspection{More: f.more, Reasons: f.reasons(), Interventions: e.trace.list()}
 	in.Execution, _ = v.Execution(id)
 	for _, t := range f.shown {

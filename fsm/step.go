@@ -27,6 +27,9 @@ func (v View) Step(id TaskID) (StepInfo, bool) {
 	i := StepInfo{
 		Source: v.s().written(e, t, n), Type: tt.Source, Rate: tt.RateLimit, Isolation: tt.Isolation, Namespace: tt.Namespace,
 	}
+	if n.InCode() {
+		i.Type = tt.SourceInCode(n.Name)
+	}
 	if tt.RateLimit > 0 {
 		i.RateSeconds = tt.RateWindow
 	}
@@ -39,8 +42,11 @@ func (v View) Step(id TaskID) (StepInfo, bool) {
 // written is the step of a record as written. Members of a dynamic fork that are alike
 // share a node, so each is written out for itself.
 func (s *State) written(e *execution, t *task, n *def.Node) []byte {
+	if n.Called != 0 {
+		return def.ConductorCall(n, t.ref, s.callOf(t).call.version)
+	}
 	if t.member == 0 {
-		return n.Written
+		return def.ConductorStep(n.Written)
 	}
 	return s.membersOf(e, s.base(e, t.node).fragment).AppendGiven(nil, int(t.member)-1)
 }

@@ -162,3 +162,21 @@ func TestAppendChunksChecksItsInput(t *testing.T) {
 		}
 	}
 }
+
+func TestStreamOfAFunctionSurvivesAContinuation(t *testing.T) {
+	f := newFunctionRun(t)
+	for run := range 2 {
+		step := f.call(localStep("answer"))[0]
+		f.must(&AppendChunks{Task: TaskID{Exec: f.id, Serial: step.ID}, Lease: step.Lease, Number: 1, Chunks: chunksOf(strconv.Itoa(run))})
+		f.advance(AdvanceFunction{Done: f.done(step, `{}`), Then: ThenContinue})
+		f.settle()
+		f.resume()
+	}
+	var got []string
+	for c := range f.a.View().Chunks(f.id, 0) {
+		got = append(got, fmt.Sprintf("%d %s %t %s", c.Cursor, c.Ref, c.First, c.Data))
+	}
+	if want := []string{"1 answer true 0", "2 answer true 1"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

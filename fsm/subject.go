@@ -182,8 +182,9 @@ func (x taskSubject) end() Millis {
 // order of first failure.
 func (v View) failed(e *execution) (refs, names []string) {
 	var seenRefs, seenNames map[string]bool
+	left := maxFailedCalls
 	for id := range v.s().bad.From(TaskID{Exec: e.id}) {
-		if id.Exec != e.id {
+		if left--; id.Exec != e.id || left < 0 && e.function != nil {
 			break
 		}
 		t, ok := v.s().findTask(id)

@@ -227,7 +227,8 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 		CallbackSeconds: t.callback, Due: t.due.at, Step: t.ref, Within: v.s().within(e, t), Suspended: t.suspended && t.place == placeWaiting && !e.over(t),
 	}
 	if n.Called != 0 {
-		i.After, i.Entry = v.s().callOf(t).call.after, t.entry
+		c := &v.s().callOf(t).call
+		i.After, i.Entry, i.Compensation = c.after, t.entry, c.compensation
 	}
 	if evaluates(n.Kind) { // leases of internal jobs are hidden from clients
 		i.Lease, i.DoneLease = 0, 0

@@ -155,7 +155,7 @@ func (s *State) wholeWorkflow(e *execution, r *rendering) ([]byte, error) {
 	o.flag("rateLimited", i.Parked)
 	o.number("schemaVersion", 2)
 	if r.defined {
-		o.raw("workflowDefinition", expr.SetKey(def.StrictWorkflow(p.Source), "version", appendInt(nil, int64(p.Version))))
+		o.raw("workflowDefinition", expr.SetKey(def.StrictWorkflow(def.ConductorWorkflow(p.Source)), "version", appendInt(nil, int64(p.Version))))
 	}
 	if r.tasks {
 		tasks, err := s.wholeTasks(e, r.defined && i.Tasks <= maxDefined, r)

@@ -129,6 +129,8 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		TaskCount:    int32(x.Tasks),
 
 		UnreadMessageCount:   int32(x.Messages),
+		Function:             x.Function,
+		Canceling:            x.Canceling,
 		FailureWorkflowId:    taskIDText(fsm.TaskID{Exec: x.FailureWorkflow}),
 		FailureWorkflowError: validText(x.FailureWorkflowError),
 		FailedExecutionId:    taskIDText(fsm.TaskID{Exec: x.FailedExecution}),
@@ -141,7 +143,7 @@ func unreadMessages(v fsm.View, id fsm.ExecID, limit int) (list []*apiv1.UnreadM
 		if len(list) == limit {
 			break
 		}
-		list = append(list, &apiv1.UnreadMessage{Id: m.ID.String(), Received: instant(m.Received), Body: text(m.Body)})
+		list = append(list, &apiv1.UnreadMessage{Id: m.ID.String(), Name: m.Name, Received: instant(m.Received), Body: text(m.Body)})
 	}
 	return list
 }
@@ -182,6 +184,10 @@ func task(t *fsm.TaskInfo) *apiv1.Task {
 		Due:               instant(t.Due),
 		Within:            t.Within,
 		Step:              t.Step,
+		After:             t.After,
+		Entry:             t.Entry,
+		Suspended:         t.Suspended,
+		Compensation:      t.Compensation,
 	}
 }
 

@@ -27,6 +27,7 @@ func (x *executions) Inspect(ctx context.Context, req *apiv1.InspectExecutionReq
 	resp := &apiv1.InspectExecutionResponse{
 		Execution: execution(&in.Execution), Definition: text(in.Execution.Source), More: in.More,
 		Position: position(v).String(), Now: instant(v.Time()), UnreadMessages: unreadMessages(v, id, maxInspectedMessages),
+		LastCursor: v.LastCursor(id),
 	}
 	for i := range in.Tasks {
 		resp.Tasks = append(resp.Tasks, task(&in.Tasks[i]))

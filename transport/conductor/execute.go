@@ -398,7 +398,22 @@ func (a *API) sendSignal(c *call, output Object) (out fsm.Outcome, err error) {
 	if status == fsm.TaskStatusInProgress {
 		return out, badRequest("status: a signal ends a task, want COMPLETED, FAILED or FAILED_WITH_TERMINAL_ERROR")
 	}
-	return a.change(c, &fsm.Signal{Exec: id, Status: status, Output: output})
+	out, err = a.change(c, &fsm.Signal{Exec: id, Status: status, Output: output})
+	var rejected *fsm.Rejection
+	if !errors.As(err, &rejected) || rejected.Field != "ref" && rejected.Code != fsm.NothingWaits {
+		return out, err
+	}
+	// The execution or one of its children may be a function. A function receives signals by name, and
+	// Conductor's routes have none.
+	v, err := a.view(c)
+	if err != nil {
+		return out, err
+	}
+	receiver, name, ok := v.SignalTarget(id)
+	if !ok {
+		return out, &fsm.Rejection{Code: fsm.NothingWaits, Message: "no task is waiting for a signal"}
+	}
+	return a.change(c, &fsm.Signal{Exec: receiver, Ref: name, Status: status, Output: output})
 }
 
 func (a *API) signalAndWait(c *call, output Object) (any, error) {

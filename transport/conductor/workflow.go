@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
@@ -49,7 +50,7 @@ func showWorkflow(v fsm.View, e *fsm.ExecutionInfo, withTasks bool) Workflow {
 		Input: payload(e.Input), Output: payload(e.Output), Variables: payload(e.Variables), ReasonForIncompletion: e.Reason,
 		FailedReferenceTaskNames: listed(e.FailedRefs), FailedTaskNames: listed(e.FailedNames), Event: e.Event,
 		TaskToDomain: domainMap(e.Domains), IdempotencyKey: e.Key, RateLimitKey: e.Quota, RateLimited: e.Parked,
-		WorkflowDefinition: showDefinition(e.Source, e.Version), Tasks: []Task{}, History: []Payload{},
+		WorkflowDefinition: showDefinition(def.ConductorWorkflow(e.Source), e.Version), Tasks: []Task{}, History: []Payload{},
 	}
 	if owner, ok := expr.Get(e.Source, "ownerApp"); ok {
 		w.OwnerApp, _ = expr.Unquote(owner)

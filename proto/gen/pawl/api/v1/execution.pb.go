@@ -250,7 +250,8 @@ type Execution struct {
 	CreatedBy   string `protobuf:"bytes,15,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
 	// The SUB_WORKFLOW task that started this execution, if any.
 	ParentTaskId string `protobuf:"bytes,16,opt,name=parent_task_id,json=parentTaskId,proto3" json:"parent_task_id,omitempty"`
-	// The reference names that have a failed attempt, in the order of their first failure.
+	// The reference names that have a failed attempt, in the order of their first failure. For a
+	// function, only the first 1,000 failed attempts count.
 	FailedRefs []string `protobuf:"bytes,17,rep,name=failed_refs,json=failedRefs,proto3" json:"failed_refs,omitempty"`
 	// The task whose failure ended the execution.
 	FailedTaskId string `protobuf:"bytes,18,opt,name=failed_task_id,json=failedTaskId,proto3" json:"failed_task_id,omitempty"`
@@ -268,7 +269,11 @@ type Execution struct {
 	FailureWorkflowError string `protobuf:"bytes,23,opt,name=failure_workflow_error,json=failureWorkflowError,proto3" json:"failure_workflow_error,omitempty"`
 	// The authenticated subject that started the execution. Unlike created_by, callers cannot choose it. It
 	// is empty in a cluster without a key, and if the cluster itself started the execution.
-	StartedBy     string `protobuf:"bytes,24,opt,name=started_by,json=startedBy,proto3" json:"started_by,omitempty"`
+	StartedBy string `protobuf:"bytes,24,opt,name=started_by,json=startedBy,proto3" json:"started_by,omitempty"`
+	// The execution is a durable function.
+	Function bool `protobuf:"varint,25,opt,name=function,proto3" json:"function,omitempty"`
+	// The function was canceled, and has not ended yet.
+	Canceling     bool `protobuf:"varint,26,opt,name=canceling,proto3" json:"canceling,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -471,6 +476,20 @@ func (x *Execution) GetStartedBy() string {
 	return ""
 }
 
+func (x *Execution) GetFunction() bool {
+	if x != nil {
+		return x.Function
+	}
+	return false
+}
+
+func (x *Execution) GetCanceling() bool {
+	if x != nil {
+		return x.Canceling
+	}
+	return false
+}
+
 // UnreadMessage is a message that an execution has accepted and that no task has read yet.
 type UnreadMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -478,7 +497,9 @@ type UnreadMessage struct {
 	Id       string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Received *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=received,proto3" json:"received,omitempty"`
 	// JSON object.
-	Body          string `protobuf:"bytes,3,opt,name=body,proto3" json:"body,omitempty"`
+	Body string `protobuf:"bytes,3,opt,name=body,proto3" json:"body,omitempty"`
+	// The name of a signal that a function has kept; empty for a message.
+	Name          string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -530,6 +551,13 @@ func (x *UnreadMessage) GetReceived() *timestamppb.Timestamp {
 func (x *UnreadMessage) GetBody() string {
 	if x != nil {
 		return x.Body
+	}
+	return ""
+}
+
+func (x *UnreadMessage) GetName() string {
+	if x != nil {
+		return x.Name
 	}
 	return ""
 }
@@ -4501,8 +4529,10 @@ type InspectExecutionResponse struct {
 	Definition string `protobuf:"bytes,4,opt,name=definition,proto3" json:"definition,omitempty"`
 	// Ordered by serial number, without payloads; at most 5,000. A dynamic fork is limited to its
 	// first 20 members and up to 20 more failed ones. A loop is limited to its last 20 iterations.
+	// A function is limited to the last 20 calls of each name, and the first 20 open and failed ones.
 	Tasks []*Task `protobuf:"bytes,5,rep,name=tasks,proto3" json:"tasks,omitempty"`
-	// One summary for each dynamic fork in tasks, and for each loop with omitted iterations.
+	// One summary for each dynamic fork in tasks, for each loop with omitted iterations, and for
+	// each name of which a function has omitted calls.
 	Folds []*Fold `protobuf:"bytes,6,rep,name=folds,proto3" json:"folds,omitempty"`
 	// The task list was truncated at 5,000, or the execution has more than the 250,000 tasks that are
 	// counted.
@@ -4513,8 +4543,10 @@ type InspectExecutionResponse struct {
 	Interventions []*Intervention `protobuf:"bytes,9,rep,name=interventions,proto3" json:"interventions,omitempty"`
 	// The oldest 100 unread messages; Execution.unread_message_count has the total.
 	UnreadMessages []*UnreadMessage `protobuf:"bytes,10,rep,name=unread_messages,json=unreadMessages,proto3" json:"unread_messages,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The cursor of the newest chunk in the execution's stream; 0 if there is none.
+	LastCursor    uint64 `protobuf:"varint,11,opt,name=last_cursor,json=lastCursor,proto3" json:"last_cursor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InspectExecutionResponse) Reset() {
@@ -4617,13 +4649,20 @@ func (x *InspectExecutionResponse) GetUnreadMessages() []*UnreadMessage {
 	return nil
 }
 
-// Fold summarizes the tasks of a dynamic fork or a loop.
+func (x *InspectExecutionResponse) GetLastCursor() uint64 {
+	if x != nil {
+		return x.LastCursor
+	}
+	return 0
+}
+
+// Fold summarizes the tasks of a dynamic fork or a loop, or the calls of a function with one name.
 type Fold struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The serial number of the FORK or DO_WHILE task.
+	// The serial number of the FORK or DO_WHILE task, or of the oldest listed call.
 	Serial uint32 `protobuf:"varint,1,opt,name=serial,proto3" json:"serial,omitempty"`
 	// Task counts by Task.Status name. For a fork, they cover the latest attempt of each member; for a
-	// loop, all tasks of all iterations.
+	// loop, all tasks of all iterations; for a function, the latest attempt of each call.
 	Counts map[string]int32 `protobuf:"bytes,2,rep,name=counts,proto3" json:"counts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// The number of omitted tasks.
 	Hidden        int32 `protobuf:"varint,3,opt,name=hidden,proto3" json:"hidden,omitempty"`
@@ -4686,7 +4725,7 @@ func (x *Fold) GetHidden() int32 {
 // restarts and reruns, and is kept as long as the execution.
 type Intervention struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A stable name: pause, resume, terminate, restart, retry, rerun, skip, jump, upgrade,
+	// A stable name: pause, resume, cancel, terminate, restart, retry, rerun, skip, jump, upgrade,
 	// set_variables, reset_callbacks, assign, escalate, signal or update. A signal is recorded only if
 	// it has a reason. An update is recorded if it ends a task or has a reason, except when it
 	// replaces the output of a polled task, because Conductor's workers report that way.
@@ -5290,7 +5329,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xe5\a\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\x9f\b\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -5322,7 +5361,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x13failed_execution_id\x18\x16 \x01(\tR\x11failedExecutionId\x124\n" +
 	"\x16failure_workflow_error\x18\x17 \x01(\tR\x14failureWorkflowError\x12\x1d\n" +
 	"\n" +
-	"started_by\x18\x18 \x01(\tR\tstartedBy\"s\n" +
+	"started_by\x18\x18 \x01(\tR\tstartedBy\x12\x1a\n" +
+	"\bfunction\x18\x19 \x01(\bR\bfunction\x12\x1c\n" +
+	"\tcanceling\x18\x1a \x01(\bR\tcanceling\"s\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +
@@ -5333,11 +5374,12 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06FAILED\x10\x04\x12\r\n" +
 	"\tTIMED_OUT\x10\x05\x12\x0e\n" +
 	"\n" +
-	"TERMINATED\x10\x06\"k\n" +
+	"TERMINATED\x10\x06\"\x7f\n" +
 	"\rUnreadMessage\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\breceived\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\breceived\x12\x12\n" +
-	"\x04body\x18\x03 \x01(\tR\x04body\"\xc1\x04\n" +
+	"\x04body\x18\x03 \x01(\tR\x04body\x12\x12\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\"\xc1\x04\n" +
 	"\x15StartExecutionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x14\n" +
@@ -5695,7 +5737,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05names\x18\v \x03(\tR\x05names\"c\n" +
 	"\x17InspectExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12%\n" +
-	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\xd9\x03\n" +
+	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\xfa\x03\n" +
 	"\x18InspectExecutionResponse\x124\n" +
 	"\texecution\x18\x01 \x01(\v2\x16.pawl.api.v1.ExecutionR\texecution\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12,\n" +
@@ -5709,7 +5751,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\areasons\x18\b \x03(\v2\x17.pawl.api.v1.WaitReasonR\areasons\x12?\n" +
 	"\rinterventions\x18\t \x03(\v2\x19.pawl.api.v1.InterventionR\rinterventions\x12C\n" +
 	"\x0funread_messages\x18\n" +
-	" \x03(\v2\x1a.pawl.api.v1.UnreadMessageR\x0eunreadMessages\"\xa8\x01\n" +
+	" \x03(\v2\x1a.pawl.api.v1.UnreadMessageR\x0eunreadMessages\x12\x1f\n" +
+	"\vlast_cursor\x18\v \x01(\x04R\n" +
+	"lastCursor\"\xa8\x01\n" +
 	"\x04Fold\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\rR\x06serial\x125\n" +
 	"\x06counts\x18\x02 \x03(\v2\x1d.pawl.api.v1.Fold.CountsEntryR\x06counts\x12\x16\n" +

@@ -145,7 +145,16 @@ type Task struct {
 	// if there is neither.
 	Within uint32 `protobuf:"varint,32,opt,name=within,proto3" json:"within,omitempty"`
 	// ref without the iteration suffix.
-	Step          string `protobuf:"bytes,33,opt,name=step,proto3" json:"step,omitempty"`
+	Step string `protobuf:"bytes,33,opt,name=step,proto3" json:"step,omitempty"`
+	// For the call of a function: the number of results that the function had when it made the call,
+	// and the number of the call's own result, which is 0 while it has none. A call may depend on the
+	// calls whose entry is at most its after.
+	After uint32 `protobuf:"varint,34,opt,name=after,proto3" json:"after,omitempty"`
+	Entry uint32 `protobuf:"varint,35,opt,name=entry,proto3" json:"entry,omitempty"`
+	// The task is a function that waits for its calls without a worker.
+	Suspended bool `protobuf:"varint,36,opt,name=suspended,proto3" json:"suspended,omitempty"`
+	// The task is a call that compensates for an earlier one.
+	Compensation  bool `protobuf:"varint,37,opt,name=compensation,proto3" json:"compensation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -409,6 +418,34 @@ func (x *Task) GetStep() string {
 		return x.Step
 	}
 	return ""
+}
+
+func (x *Task) GetAfter() uint32 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+func (x *Task) GetEntry() uint32 {
+	if x != nil {
+		return x.Entry
+	}
+	return 0
+}
+
+func (x *Task) GetSuspended() bool {
+	if x != nil {
+		return x.Suspended
+	}
+	return false
+}
+
+func (x *Task) GetCompensation() bool {
+	if x != nil {
+		return x.Compensation
+	}
+	return false
 }
 
 // LeasedTask is a task that has been dispatched to a worker, with its lease.
@@ -1830,7 +1867,8 @@ var File_pawl_api_v1_task_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\n" +
-	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\"\xb2\t\n" +
+	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\"\xa0\n" +
+	"\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fexecution_id\x18\x02 \x01(\tR\vexecutionId\x12\x16\n" +
@@ -1867,7 +1905,11 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x10callback_seconds\x18\x1e \x01(\x03R\x0fcallbackSeconds\x12,\n" +
 	"\x03due\x18\x1f \x01(\v2\x1a.google.protobuf.TimestampR\x03due\x12\x16\n" +
 	"\x06within\x18  \x01(\rR\x06within\x12\x12\n" +
-	"\x04step\x18! \x01(\tR\x04step\"\xc0\x01\n" +
+	"\x04step\x18! \x01(\tR\x04step\x12\x14\n" +
+	"\x05after\x18\" \x01(\rR\x05after\x12\x14\n" +
+	"\x05entry\x18# \x01(\rR\x05entry\x12\x1c\n" +
+	"\tsuspended\x18$ \x01(\bR\tsuspended\x12\"\n" +
+	"\fcompensation\x18% \x01(\bR\fcompensation\"\xc0\x01\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSCHEDULED\x10\x01\x12\x0f\n" +

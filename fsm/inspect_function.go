@@ -1,0 +1,128 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+// maxFailedCalls limits the failed attempts that are listed for a function, which may handle any number of failures.
+const maxFailedCalls = 1000
+
+// callGroup collects the calls of a function that have one kind and name.
+type callGroup struct {
+	Fold
+	tasks int32 // all attempts
+	// Each list has the serials of the newest attempts of up to unfolded calls.
+	newest, open, failed []uint32
+}
+
+// walkFunction selects the tasks of a function: its own attempts, and for each name the last calls and the first
+// open and failed ones. It counts the oldest most tasks and the newest MaxInspected.
+func (f *taskFolder) walkFunction(most int) {
+	groups := f.groupCalls(most)
+	var chosen []uint32
+	owners := map[uint32]*callGroup{}
+	for _, g := range groups {
+		for _, serial := range slices.Concat(g.newest, g.open, g.failed) {
+			if owners[serial] == nil {
+				owners[serial], chosen = g, append(chosen, serial)
+			}
+		}
+	}
+	if fn, ok := f.s.functionTask(f.e); ok {
+		f.showAttempts(fn)
+	}
+	slices.Sort(chosen)
+	for _, serial := range slices.Backward(chosen) { // the newest calls matter most if not all fit
+		if n := f.showAttempts(f.s.taskAt(f.e, serial)); n > 0 {
+			g := owners[serial]
+			g.Serial, g.tasks = serial, g.tasks-n
+		}
+	}
+	for _, g := range groups {
+		if g.Hidden = g.tasks; g.Hidden > 0 && g.Serial != 0 {
+			f.groups[g.Serial] = &group{Fold: g.Fold}
+		}
+	}
+	f.folded = len(f.shown) < View{f.s}.records(f.e)
+	slices.SortFunc(f.shown, func(a, b *task) int { return a.id.Compare(b.id) })
+}
+
+// groupCalls returns the groups in the order of their first calls.
+func (f *taskFolder) groupCalls(most int) (groups []*callGroup) {
+	type key struct {
+		kind def.CallKind
+		name string
+	}
+	byName := map[key]*callGroup{}
+	for from := uint32(1); from != 0; {
+		start := TaskID{Exec: f.e.id, Serial: from}
+		from = 0
+		for id, t := range f.s.tasks.Skim(start, (*task).head) {
+			if id.Exec != f.e.id {
+				break
+			}
+			if most--; most < 0 && id.Serial+MaxInspected < f.e.nextSerial {
+				from, f.more = f.e.nextSerial-MaxInspected, true
+				break
+			}
+			if !f.e.isCall(t) || f.s.hides(f.e, id.Serial) {
+				continue
+			}
+			c := &f.s.callOf(t).call
+			g := byName[key{c.kind, c.name}]
+			if g == nil {
+				g = &callGroup{}
+				byName[key{c.kind, c.name}], groups = g, append(groups, g)
+			}
+			g.add(t, effective(f.e, t))
+		}
+	}
+	return groups
+}
+
+func (g *callGroup) add(t *task, status TaskStatus) {
+	if g.tasks++; t.retried {
+		return
+	}
+	g.Counts[status]++
+	if g.newest = append(g.newest, t.id.Serial); len(g.newest) > unfolded {
+		g.newest = g.newest[1:]
+	}
+	switch {
+	case !status.Terminal() && len(g.open) < unfolded:
+		g.open = append(g.open, t.id.Serial)
+	case status.Terminal() && !status.Successful() && status != TaskStatusCanceled && len(g.failed) < unfolded:
+		g.failed = append(g.failed, t.id.Serial)
+	}
+}
+
+// showAttempts shows a task and its last earlier attempts, and returns the number of tasks that fit.
+func (f *taskFolder) showAttempts(t *task) (n int32) {
+	for ok := true; ok && n < unfolded && f.show(t); n++ {
+		t, ok = View{f.s}.record(f.e, t.retriedOf)
+	}
+	return n
+}
+
+// SignalTarget returns the receiver of a signal without a name, as Conductor's API sends it to a function: the
+// first open wait for a signal in the execution or its children. name is empty if that wait is a JSON step.
+func (v View) SignalTarget(id ExecID) (exec ExecID, name string, ok bool) {
+	e, ok := v.s().find(id)
+	if !ok || e.status.Terminal() {
+		return ExecID{}, "", false
+	}
+	left, below := maxSignalWalk, []ExecID(nil)
+	t, ok := v.s().findWait(e, func(e *execution, t *task) bool {
+		n := v.s().nodeOf(e, t.node)
+		return (n.Kind == def.Wait || n.Kind == def.Yield) && n.Called != def.CallSleep && !e.over(t)
+	}, &left, &below)
+	if !ok {
+		return ExecID{}, "", false
+	}
+	if n := v.s().nodeOf(v.s().execOf(t), t.node); n.Called == def.CallSignal {
+		name = n.Name
+	}
+	return t.id.Exec, name, true
+}
