@@ -105,7 +105,7 @@ func executionOffers(ctx context.Context, c *pawl.Client, q *completing) (out []
 		terms = []string{"status = PAUSED"}
 	case "retry":
 		terms = []string{"status IN (FAILED, TIMED_OUT, TERMINATED)"}
-	case "pause", "terminate", "signal", "message", "skip", "jump", "upgrade", "set-variables", "update":
+	case "pause", "cancel", "terminate", "signal", "message", "skip", "jump", "upgrade", "set-variables", "update":
 		terms = []string{"status IN (RUNNING, PAUSED)"}
 	}
 	res, _ := c.Executions().List(ctx, &apiv1.ListExecutionsRequest{Query: q.query("workflowId", terms...), Limit: maxOffers})
@@ -150,6 +150,9 @@ func refOffers(ctx context.Context, c *pawl.Client, q *completing) []string {
 	}
 	if placeholder(q.cmd, 0) != "NAME" {
 		res, _ := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: req.Name})
+		if res.GetExecution().GetFunction() {
+			return callOffers(ctx, c, q, req.Name)
+		}
 		req.Name, req.Version = res.GetExecution().GetDefinition(), res.GetExecution().GetVersion()
 	}
 	res, _ := c.Definitions().Get(ctx, req)

@@ -41,7 +41,8 @@ at /docs.
 
 In a terminal, an example shop runs with its own worker. All of its names begin
 with example_. Some orders fail until you retry them, and large orders wait for
-approval. If the output is redirected or JSON, the shop runs only with
+approval. example_return is a durable function that waits for the signal
+"received". If the output is redirected or JSON, the shop runs only with
 --example.
 
 To try a failover, kill the leader in the console or with POST /dev/kill-leader.

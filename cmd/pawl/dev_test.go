@@ -167,7 +167,7 @@ func TestExampleFailsIsRepairedAndGoesOnAfterARestart(t *testing.T) {
 	if out := s.want(0, "schedule", "list", "-o", "json").out; !strings.Contains(out, `"paused":true`) {
 		t.Errorf("the schedule that was paused: got %s", out)
 	}
-	if out := s.want(0, "retention", "list").out; strings.Count(out, "example_") != 4 {
+	if out := s.want(0, "retention", "list").out; strings.Count(out, "example_") != 5 {
 		t.Errorf("rules: got %s, want one for each definition", out)
 	}
 	s.want(0, "execution", "retry", failed.Id)

@@ -17,8 +17,12 @@ func wouldStart(ctx context.Context, c *pawl.Client, r *apiv1.StartExecutionRequ
 	if err != nil {
 		return "", err
 	}
-	res, err := c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: r.Name, Version: r.Version})
-	effect := fmt.Sprintf("start an execution of %s version %d", r.Name, res.GetDefinition().GetVersion())
+	effect := "start a job that runs the step " + r.Name
+	if !r.Job {
+		var res *apiv1.GetDefinitionResponse
+		res, err = c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: r.Name, Version: r.Version})
+		effect = fmt.Sprintf("start an execution of %s version %d", r.Name, res.GetDefinition().GetVersion())
+	}
 	if err != nil || r.Key == "" {
 		return effect, err
 	}
@@ -51,6 +55,13 @@ func wouldSignal(ctx context.Context, c *pawl.Client, r *apiv1.SignalExecutionRe
 	id, res, err := openWaits(ctx, c, r.ExecutionId, "")
 	if err = cmp.Or(err, wellFormed(&fsm.Signal{Exec: id, Ref: r.Ref, Output: []byte(r.Output), Reason: r.Reason})); err != nil {
 		return "", err
+	}
+	got, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: r.ExecutionId})
+	if err != nil {
+		return "", err
+	}
+	if got.Execution.Function {
+		return wouldSignalFunction(r, res.Reasons)
 	}
 	// A signal goes to child executions only if the execution itself has no matching task.
 	slices.SortStableFunc(res.Reasons, func(a, b *apiv1.WaitReason) int { return cmp.Compare(min(a.Depth, 1), min(b.Depth, 1)) })

@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/search"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -31,15 +32,15 @@ type startFlags struct {
 	input, key, strategy, correlation, requestID string
 	number, priority                             int32
 	domains, until                               []string
-	wait                                         bool
+	wait, job                                    bool
 }
 
 func newExecutionStart(g *globals) *cobra.Command {
 	var f startFlags
 	c := &cobra.Command{
 		Use: "start NAME", Short: "Start an execution",
-		Long:    "Start an execution. With --wait, the exit code is 7 if the execution does not\ncomplete successfully.",
-		Example: "  pawl execution start order --input @order.json --key order-1 --wait",
+		Long:    "Start an execution. With --wait, the exit code is 7 if the execution does not\ncomplete successfully.\n\nWith --job, NAME is a step that a worker declares. The execution runs only that\nstep, and needs no definition.",
+		Example: "  pawl execution start order --input @order.json --key order-1 --wait\n  pawl execution start send_sms --job --input '{\"to\":\"+15550100\"}'",
 		Args:    wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req, err := f.request(cmd, args[0])
@@ -56,6 +57,7 @@ func newExecutionStart(g *globals) *cobra.Command {
 	c.Flags().StringVar(&f.correlation, "correlation", "", "correlation id")
 	c.Flags().Int32Var(&f.priority, "priority", 0, "priority from 0 to 99; higher priorities run first")
 	c.Flags().StringArrayVar(&f.domains, "domain", nil, "route tasks of a type to the workers of a domain, as TYPE=DOMAIN; repeatable")
+	c.Flags().BoolVar(&f.job, "job", false, "run the step NAME on its own, without a definition")
 	c.Flags().BoolVar(&f.wait, "wait", false, "wait until the execution finishes, up to --timeout")
 	c.Flags().StringSliceVar(&f.until, "wait-for", nil, "wait until the first of these task reference names finishes")
 	c.Flags().StringVar(&f.requestID, "request-id", "", requestIDUsage)
@@ -71,6 +73,9 @@ func (f startFlags) request(cmd *cobra.Command, name string) (*apiv1.StartExecut
 	if !ok {
 		return nil, usagef("on-conflict: %q is not valid; use FAIL, RETURN_EXISTING or FAIL_ON_RUNNING", f.strategy)
 	}
+	if f.job && f.number != 0 {
+		return nil, usagef("version: cannot be combined with --job")
+	}
 	domains := map[string]string{}
 	for _, d := range f.domains {
 		taskType, domain, ok := strings.Cut(d, "=")
@@ -81,7 +86,7 @@ func (f startFlags) request(cmd *cobra.Command, name string) (*apiv1.StartExecut
 	}
 	return &apiv1.StartExecutionRequest{
 		Name: name, Version: f.number, Input: input, Key: f.key, Strategy: apiv1.StartExecutionRequest_Strategy(strategy),
-		Correlation: f.correlation, Priority: f.priority, TaskToDomain: domains, RequestId: f.requestID,
+		Correlation: f.correlation, Priority: f.priority, TaskToDomain: domains, RequestId: f.requestID, Job: f.job,
 	}, nil
 }
 
@@ -176,7 +181,14 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 		return printJSON(cmd, e)
 	}
 	out := cmd.OutOrStdout()
-	fmt.Fprintf(out, "id          %s\ndefinition  %s %d\nstatus      %s\n", e.Id, e.Definition, e.Version, e.Status)
+	kind, status, inbox, state := "definition", e.Status.String(), "messages", ""
+	if e.Function {
+		kind, inbox, state = "function", "signals", strings.TrimPrefix(e.Variables, "{}")
+	}
+	if e.Canceling {
+		status += ", canceling"
+	}
+	fmt.Fprintf(out, "id          %s\n%-12s%s %d\nstatus      %s\n", e.Id, kind, e.Definition, e.Version, status)
 	failed := ""
 	if hasFailed(e) { // otherwise the failed attempts were retried or optional
 		failed = strings.Join(e.FailedRefs, ", ")
@@ -188,7 +200,7 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 	printFields(out, [][2]string{
 		{"reason", reason}, {"created", when(e.Created)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
 		{"started by", e.StartedBy}, {"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
-		{"messages", unread}, {"input", shownPayload(cmd, e.Input)}, {"output", shownPayload(cmd, e.Output)},
+		{inbox, unread}, {"input", shownPayload(cmd, e.Input)}, {"state", shownPayload(cmd, state)}, {"output", shownPayload(cmd, e.Output)},
 	})
 	return nil
 }
@@ -210,7 +222,7 @@ func failedTaskOf(ctx context.Context, c *pawl.Client, e *apiv1.Execution) *apiv
 func failureText(e *apiv1.Execution, failed *apiv1.Task) string {
 	cause := rootCause(e.GetReason())
 	switch {
-	case failed == nil || cause == "":
+	case failed == nil || cause == "" || failed.Kind == def.FunctionType:
 		return cause
 	case failed.Retry == 0:
 		return fmt.Sprintf("Step %s failed: %s", failed.Ref, cause)
@@ -278,12 +290,16 @@ func newExecutionGet(g *globals) *cobra.Command {
 				if g.json() {
 					return printJSON(cmd, res)
 				}
-				reason := failureText(res.Execution, failedTaskOf(ctx, c, res.Execution))
+				reason := cmp.Or(functionActivity(ctx, c, res.Execution), failureText(res.Execution, failedTaskOf(ctx, c, res.Execution)))
 				if err := printExecution(g, cmd, res.Execution, reason); err != nil {
 					return err
 				}
 				for _, m := range res.UnreadMessages {
-					printFields(cmd.OutOrStdout(), [][2]string{{"message", when(m.Received) + " " + shownPayload(cmd, m.Body)}})
+					label := "message"
+					if m.Name != "" {
+						label = "signal"
+					}
+					printFields(cmd.OutOrStdout(), [][2]string{{label, strings.TrimSpace(when(m.Received)+" "+m.Name) + " " + shownPayload(cmd, m.Body)}})
 				}
 				if !tasks {
 					return nil
@@ -291,14 +307,14 @@ func newExecutionGet(g *globals) *cobra.Command {
 				fmt.Fprintln(cmd.OutOrStdout())
 				rows := [][]string{{"SEQ", "REF", "TYPE", "STATUS", "ATTEMPT", "WORKER", "TASK", "REASON"}}
 				for _, k := range res.Tasks {
-					rows = append(rows, []string{strconv.Itoa(int(k.Seq)), k.Ref, k.Type, k.Status.String(), attemptNumber(k.Retry), k.Worker, k.Id, oneLine(ownReason(k))})
+					rows = append(rows, []string{strconv.Itoa(int(k.Seq)), k.Ref, k.Type, taskStatusText(k), attemptNumber(k.Retry), k.Worker, k.Id, oneLine(ownReason(k))})
 				}
 				return printFitted(cmd.OutOrStdout(), rows, "SEQ", "TYPE", "WORKER", "TASK", "REASON")
 			})
 		},
 	}
 	c.Flags().BoolVar(&tasks, "tasks", false, "also list the tasks")
-	c.Flags().BoolVar(&messages, "messages", false, "also list the unread messages")
+	c.Flags().BoolVar(&messages, "messages", false, "also list the unread messages, or the unread signals of a function")
 	c.Flags().Bool("full", false, fullUsage)
 	return c
 }
@@ -417,13 +433,16 @@ func newExecutionSignal(g *globals) *cobra.Command {
 	req := &apiv1.SignalExecutionRequest{}
 	var output, status string
 	c := &cobra.Command{
-		Use: "signal ID", Short: "Send a signal that completes a WAIT task",
+		Use: "signal ID", Short: "Send a signal to a function or a WAIT task",
 		Long: `Send a signal that completes the WAIT task at which an execution is blocked.
 Name the task with --ref, so that a duplicate signal is rejected. Without --ref,
 a duplicate would also complete the next WAIT.
 
 A signal that arrives before the WAIT is rejected. For callbacks that may arrive
-early, use "pawl execution message" and a PULL_WORKFLOW_MESSAGES task.`,
+early, use "pawl execution message" and a PULL_WORKFLOW_MESSAGES task.
+
+A function receives the signal by the name in --ref. It keeps a signal that
+arrives early. Send a value that is not an object as {"result": VALUE}.`,
 		Example: "  pawl execution signal 3f-05c2-a71 --ref parcel --payload '{\"tracking\":\"42\"}'", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := payload(cmd, "payload", output)
@@ -440,13 +459,13 @@ early, use "pawl execution message" and a PULL_WORKFLOW_MESSAGES task.`,
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, res.TaskId)
+				return done(g, cmd, res, cmp.Or(res.TaskId, fmt.Sprintf("kept until the function waits for %q", req.Ref)))
 			})
 		},
 	}
 	c.Flags().StringVar(&output, "payload", "{}", "output of the WAIT task: a JSON object, @FILE, or - for standard input")
 	c.Flags().StringVar(&status, "status", "COMPLETED", "final status of the WAIT task")
-	c.Flags().StringVar(&req.Ref, "ref", "", "reference name of the WAIT task; the default is the first open one")
+	c.Flags().StringVar(&req.Ref, "ref", "", "name of a function's signal, or reference name of the WAIT task; the default is the first open WAIT")
 	c.Flags().StringVar(&req.Reason, "reason", "", reasonUsage)
 	c.Flags().StringVar(&req.RequestId, "request-id", "", requestIDUsage)
 	return withDryRun(c)

@@ -13,11 +13,19 @@ import (
 )
 
 func newExecutionHistory(g *globals) *cobra.Command {
-	return &cobra.Command{
+	var waterfall bool
+	c := &cobra.Command{
 		Use: "history [ID]", Short: "Show every task attempt of an execution, with timing and result",
-		Example: "  pawl execution history 3f-05c2-a71\n  pawl execution history --key order-1", Args: wantArgs(1, 1),
+		Example: "  pawl execution history 3f-05c2-a71\n  pawl execution history --key order-1 --waterfall", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				if waterfall && !g.json() {
+					in, err := c.Executions().Inspect(ctx, &apiv1.InspectExecutionRequest{ExecutionId: args[0]})
+					if g.answer = in; err != nil {
+						return err
+					}
+					return printWaterfall(cmd, in)
+				}
 				res, err := withAllTasks(ctx, c, args[0])
 				if err != nil {
 					return err
@@ -31,13 +39,15 @@ func newExecutionHistory(g *globals) *cobra.Command {
 					if k.Status == apiv1.Task_SCHEDULED {
 						result = "-"
 					}
-					rows = append(rows, []string{when(k.Scheduled), k.Ref, attemptNumber(k.Retry), k.Status.String(), timeBetween(k.Scheduled, k.Started),
+					rows = append(rows, []string{when(k.Scheduled), k.Ref, attemptNumber(k.Retry), taskStatusText(k), timeBetween(k.Scheduled, k.Started),
 						timeBetween(k.Started, k.Ended), oneLine(result)})
 				}
 				return printFitted(cmd.OutOrStdout(), rows, "WAITED", "SCHEDULED")
 			})
 		},
 	}
+	c.Flags().BoolVar(&waterfall, "waterfall", false, "draw the attempts on a time axis; long loops and repeated calls are folded")
+	return c
 }
 
 // withAllTasks reads an execution with all pages of its tasks, unless ctx ends first.

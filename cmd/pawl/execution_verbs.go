@@ -296,7 +296,7 @@ func inputFlag(f *pflag.FlagSet, s *steering, usage string) {
 // newVerbs makes the commands that steer executions.
 func newVerbs(g *globals) []*cobra.Command {
 	var out []*cobra.Command
-	for _, v := range slices.Concat(verbsOfFlow(), verbsOfSteps(), verbsOfEnded()) {
+	for _, v := range slices.Concat(verbsOfFlow(), []verb{cancelOperation()}, verbsOfSteps(), verbsOfEnded()) {
 		out = append(out, v.command(g))
 	}
 	return out
@@ -326,6 +326,7 @@ func verbsOfFlow() []verb {
 		},
 	}, {
 		name: "terminate", short: "Terminate executions and their sub-workflows",
+		long:    `The compensations of a function do not run; "pawl execution cancel" runs them.`,
 		example: "  pawl execution terminate 3f-05c2-a71 --reason 'ordered twice'\n  pawl execution terminate --query 'correlationId = batch7' --dry-run",
 		done:    "terminated", kind: apiv1.BulkExecutionsRequest_TERMINATE, oldest: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
@@ -424,17 +425,21 @@ func verbsOfEnded() []verb {
 		},
 	}, {
 		name: "rerun", short: "Rerun finished executions from a task or from the first step",
-		long:    "Tasks after the chosen task are discarded. The task may belong to a sub-workflow.",
-		example: "  pawl execution rerun 3f-05c2-a71 --from TASK_ID --task-input '{\"n\":2}'",
+		long:    "Tasks after the chosen task are discarded. The task may belong to a sub-workflow. In a function, the chosen call and all calls that were made after its result are discarded.",
+		example: "  pawl execution rerun 3f-05c2-a71 --from charge --task-input '{\"n\":2}'",
 		done:    "reran", kind: apiv1.BulkExecutionsRequest_RERUN, tries: true,
 		flags: func(f *pflag.FlagSet, s *steering) {
-			f.StringVar(&s.task, "from", "", "id of the task to rerun from; the default is the first step")
+			f.StringVar(&s.task, "from", "", "id or reference name of the task to rerun from; the default is the first step")
 			f.StringVar(&s.taskInput, "task-input", "", "new input for that task: a JSON object, @FILE, or - for standard input")
 			inputFlag(f, s, "new execution input")
 			f.StringVar(&s.Correlation, "correlation", "", "new correlation id")
 		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.Rerun(ctx, &apiv1.RerunExecutionRequest{ExecutionId: id, TaskId: s.task, TaskInput: s.taskInput,
+			task, err := resolveTask(ctx, x, id, s.task)
+			if err != nil {
+				return nil, err
+			}
+			return x.Rerun(ctx, &apiv1.RerunExecutionRequest{ExecutionId: id, TaskId: task, TaskInput: s.taskInput,
 				WorkflowInput: s.Input, Correlation: s.Correlation, DryRun: s.DryRun, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {

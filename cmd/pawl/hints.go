@@ -171,6 +171,13 @@ func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 			h.add("worker run --help")
 		case r.Kind == fsm.WhyQueuePaused:
 			h.add("queue resume", r.Queue)
+		case r.Kind == fsm.WhyCalls, r.Kind == fsm.WhyCanceling, r.Kind == fsm.WhyUnreadMessages: // other reasons name the open tasks
+		case r.Kind == fsm.WhyStalled:
+			h.add("execution history", id)
+			h.add("execution reset-callbacks", id)
+		case r.Kind == fsm.WhySignal && len(r.Names) > 0: // a function, which may be a child
+			receiver, _ := fsm.ParseID(r.TaskId)
+			h.add("execution signal --ref "+shellWord(r.Names[0]), receiver.Exec.String())
 		case r.Kind == fsm.WhySignal:
 			h.add("execution signal --ref "+shellWord(r.Ref), id)
 		case r.Kind == fsm.WhyUpdate:

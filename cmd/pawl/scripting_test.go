@@ -171,8 +171,8 @@ audit list; audit verify; audit status; !audit sink --remove`
 // besideTheTour maps each command that tourOfCommands omits to the reason.
 var besideTheTour = map[string]string{
 	"server": "prints its log alone", "sandbox": "prints what its command does", "execution watch": "is a stream",
-	"execution stream": "TestStreamPrintsChunks",
-	"dev":              "startDev", "demo": "TestDemoLosesNothingWhileLeadersAreKilled", "doctor": "TestDoctorSaysWhatToMend",
+	"execution stream": "TestStreamPrintsChunks", "execution cancel": "TestCommandsForFunctions",
+	"dev": "startDev", "demo": "TestDemoLosesNothingWhileLeadersAreKilled", "doctor": "TestDoctorSaysWhatToMend",
 	"chaos run": "TestChaosBreaksACutAndAKilledNodeAndReports", "chaos check": "TestChaosBreaksACutAndAKilledNodeAndReports",
 	"bench": "TestBenchTakesItsFigures", "chaos doctor": "takes minutes",
 	"worker run":     "TestWorkerSaysWhatItServesAndWhatFailed",

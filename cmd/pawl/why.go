@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -49,7 +50,11 @@ func printWhy(cmd *cobra.Command, res *apiv1.ExplainExecutionResponse) error {
 			heading += " (task " + r.TaskId + ")"
 		}
 		const indent = 2
-		if _, err := fmt.Fprintf(out, "%s\n%*s%s\n", heading, indent, "", wrap(inLine(r.Text), indent, terminalWidth(out))); err != nil {
+		text := wrap(inLine(r.Text), indent, terminalWidth(out))
+		if first, stack, ok := strings.Cut(r.Text, "\n"); ok && r.Kind == fsm.WhyStalled {
+			text = wrap(inLine(first), indent, terminalWidth(out)) + strings.ReplaceAll("\n"+stack, "\n", "\n    ")
+		}
+		if _, err := fmt.Fprintf(out, "%s\n%*s%s\n", heading, indent, "", text); err != nil {
 			return err
 		}
 	}

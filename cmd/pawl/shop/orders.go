@@ -72,6 +72,9 @@ func (s *Shop) place(ctx context.Context) error {
 		}
 	}
 	_, err = orders.Start(ctx, s.client, in, pawl.WithCorrelation(fmt.Sprint("order-", n)), pawl.WithCreatedBy(by))
+	if err == nil && (n-firstOrder)%returnEvery == 2 {
+		return s.startReturn(ctx, n-1)
+	}
 	return err
 }
 

@@ -82,7 +82,7 @@ func (s *Shop) register(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, workflow := range append(d.Workflows, d.Order) {
+	for _, workflow := range append(d.Workflows, d.Order, json.RawMessage(`{"name":"`+returns.Name+`"}`)) {
 		var named struct{ Name string }
 		if err := json.Unmarshal(workflow, &named); err != nil {
 			return err

@@ -59,6 +59,7 @@ func (s *Shop) worker() *pawl.Worker {
 			return step.do(ctx, t)
 		})
 	}
+	w.Add(returns, replyToCustomer, bookPickup, cancelPickup, refund)
 	return w
 }
 

@@ -1,0 +1,96 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// cancelOperation returns "pawl execution cancel".
+func cancelOperation() verb {
+	return verb{
+		name: "cancel", short: "Cancel executions and run their compensations",
+		long: "A function's waits and queued steps end, its running steps may finish, and its compensations run. It then ends as " +
+			"TERMINATED, which needs a worker. A JSON workflow is terminated at once, and its failure workflow starts.",
+		example: "  pawl execution cancel 3f-05c2-a71 --reason 'the customer withdrew'\n  pawl execution cancel --query 'def = order AND status = RUNNING' --dry-run",
+		done:    "canceled", kind: apiv1.BulkExecutionsRequest_CANCEL, oldest: true,
+		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
+			return x.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
+		},
+	}
+}
+
+// resolveTask returns the id of a task that is given by its id or by its reference name. An empty text stays empty.
+func resolveTask(ctx context.Context, x apiv1connect.ExecutionServiceClient, execution, text string) (string, error) {
+	if text == "" || isExecutionID(text) {
+		return text, nil
+	}
+	res, err := x.Explain(ctx, &apiv1.ExplainExecutionRequest{Id: execution, Ref: text})
+	if err != nil {
+		return "", err
+	}
+	return res.Reasons[0].TaskId, nil // the server returns not_found instead of an empty list
+}
+
+// wouldSignalFunction describes the effect of a signal on a function with these wait reasons.
+func wouldSignalFunction(r *apiv1.SignalExecutionRequest, reasons []*apiv1.WaitReason) (string, error) {
+	switch {
+	case r.Ref == "":
+		return "", refusalf("malformed", "ref: is required, because a function receives signals by name")
+	case r.Status != apiv1.Task_COMPLETED:
+		return "", refusalf("malformed", "status: must be COMPLETED for a function; put the outcome into the signal's payload")
+	}
+	for _, w := range reasons {
+		if w.Depth == 0 && w.Kind == fsm.WhySignal && slices.Contains(w.Names, r.Ref) {
+			return fmt.Sprintf("end %s (task %s) with the signal", w.Ref, w.TaskId), nil
+		}
+	}
+	return fmt.Sprintf("keep the signal until the function waits for %q", r.Ref), nil
+}
+
+// functionActivity describes the state of a running function that its status does not show, or returns "".
+func functionActivity(ctx context.Context, c *pawl.Client, e *apiv1.Execution) string {
+	if !e.Function || e.Status != apiv1.Execution_RUNNING {
+		return ""
+	}
+	res, _ := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: e.Id, Ref: def.FunctionRef}) // the status is useful without it
+	for _, r := range res.GetReasons() {
+		if r.Kind == fsm.WhyCalls || r.Kind == fsm.WhyStalled {
+			first, _, _ := strings.Cut(r.Text, "\n") // "why" prints the stack trace
+			return first
+		}
+	}
+	return ""
+}
+
+// callOffers completes --ref for a function: the names of the signals that it waits for, or else its open calls.
+func callOffers(ctx context.Context, c *pawl.Client, q *completing, id string) (out []string) {
+	res, _ := c.Executions().Explain(ctx, &apiv1.ExplainExecutionRequest{Id: id})
+	for _, r := range res.GetReasons() {
+		switch {
+		case r.Depth > 0 || r.Ref == "":
+		case q.cmd.Name() != "signal":
+			out = append(out, r.Ref)
+		case r.Kind == fsm.WhySignal:
+			out = append(out, r.Names...)
+		}
+	}
+	return distinct(out, func(name string) string { return name })
+}
+
+// taskStatusText returns the status of a task, and shows a suspended function as such.
+func taskStatusText(k *apiv1.Task) string {
+	if k.Suspended {
+		return "SUSPENDED"
+	}
+	return k.Status.String()
+}
