@@ -35,6 +35,8 @@ export default defineConfig({
     },
   },
   server: {
-    proxy: { '^/(pawl\\.api|auth/|dev/|docs)': `http://${process.env.PAWL_ADDR?.split(',')[0] ?? '127.0.0.1:8080'}` },
+    proxy: {
+      '^/(pawl\\.api|auth/|dev/|docs|streams/)': `http://${process.env.PAWL_ADDR?.split(',')[0] ?? '127.0.0.1:8080'}`,
+    },
   },
 })

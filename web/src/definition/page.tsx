@@ -11,6 +11,7 @@ import { type Action, ActionButton, LinkButton } from '../ui/action'
 import { Card, Page } from '../ui/page'
 import { Json } from '../ui/payload'
 import { deleteAction } from '../ui/registry'
+import { Notice } from '../ui/status'
 import { command } from '../ui/text'
 import { Difference } from './difference'
 
@@ -83,11 +84,25 @@ function Steps({ source }: { source: string }) {
   return (
     <div class="split">
       <Card>
-        <Graph
-          steps={steps}
-          startAt={params.step}
-          mark={(step) => ({ href: here({ step: step === selected ? '' : step.ref }), selected: step === selected })}
-        />
+        {steps[0]?.type === '$function' ? (
+          <div class="stack">
+            <Notice tone="active" icon="code">
+              <strong>This is a function, so its steps are defined by code.</strong> Workers that serve the queue{' '}
+              <a href={href(['queues', steps[0].name])}>{steps[0].name}</a> run it. Open an execution to see the graph
+              of its calls.
+            </Notice>
+            <p class="muted">
+              The definition holds only settings, such as the timeout, schemas and masked fields. Retries and limits
+              belong to the <a href="/task-types">task types</a> of the steps.
+            </p>
+          </div>
+        ) : (
+          <Graph
+            steps={steps}
+            startAt={params.step}
+            mark={(step) => ({ href: here({ step: step === selected ? '' : step.ref }), selected: step === selected })}
+          />
+        )}
       </Card>
       <Card>
         <div class="stack tall">

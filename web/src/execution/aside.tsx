@@ -1,6 +1,7 @@
 // What stands beside the steps of an execution.
 import { go, here, useParams } from '../address'
 import { count, millis, relative, words } from '../format'
+import { title } from '../graph/kinds'
 import { flatten, type Step } from '../graph/steps'
 import { stringify } from '../json'
 import { executionOf, executionsWhere, taskHref } from '../search/links'
@@ -27,7 +28,7 @@ export function Selection({ run, nested, steps }: { run: Inspected; nested: Map<
   if (id) {
     const owner = nested.get(executionOf(id)) ?? run
     return (
-      <Card title={owner.tasks?.find((task) => task.id === id)?.ref ?? 'Task'} actions={close}>
+      <Card title={title(owner.tasks?.find((task) => task.id === id) ?? { ref: 'Task' })} actions={close}>
         <TaskDetail id={id} run={owner} onAttempt={(task) => go(here({ task }), true)} />
       </Card>
     )
@@ -42,7 +43,7 @@ export function Selection({ run, nested, steps }: { run: Inspected; nested: Map<
               ? 'The tasks of this step are not loaded on this page.'
               : 'The execution has not reached this step.'}
           </p>
-          {execution.status === 'RUNNING' && (
+          {execution.status === 'RUNNING' && !execution.function && (
             <div class="actions">
               <ActionButton action={skip(execution.id!, step.ref)} />
             </div>
@@ -57,7 +58,9 @@ export function Selection({ run, nested, steps }: { run: Inspected; nested: Map<
       <div class="stack">
         <Json title="Input" text={execution.input} />
         <Json title="Output" text={execution.output} />
-        {(execution.variables ?? '{}') !== '{}' && <Json title="Variables" text={execution.variables} />}
+        {(execution.variables ?? '{}') !== '{}' && (
+          <Json title={execution.function ? 'State' : 'Variables'} text={execution.variables} />
+        )}
       </div>
     </Card>
   )
@@ -101,14 +104,26 @@ const messagesShown = 20
 export function UnreadMessages({ run: { execution, unreadMessages } }: { run: Inspected }) {
   if (!unreadMessages) return null
   const total = execution?.unreadMessageCount ?? 0
+  const noun = execution?.function ? 'signals' : 'messages'
   return (
-    <Card title="Unread messages" actions={<span class="muted">{count(total)}</span>}>
+    <Card title={`Unread ${noun}`} actions={<span class="muted">{count(total)}</span>}>
       <div class="stack">
-        <p class="muted">These messages are kept until a PULL_WORKFLOW_MESSAGES step reads them.</p>
-        {unreadMessages.slice(0, messagesShown).map(({ id, received, body }) => (
-          <Json key={id} title={`Received ${relative(millis(received))}`} text={body} />
+        <p class="muted">
+          These {noun} are kept until{' '}
+          {execution?.function ? 'the function waits for' : 'a PULL_WORKFLOW_MESSAGES step reads'} them.
+        </p>
+        {unreadMessages.slice(0, messagesShown).map(({ id, name, received, body }) => (
+          <Json
+            key={id}
+            title={`${name ? `${name}, received` : 'Received'} ${relative(millis(received))}`}
+            text={body}
+          />
         ))}
-        {total > messagesShown && <p class="muted">Showing the oldest {messagesShown} messages.</p>}
+        {total > messagesShown && (
+          <p class="muted">
+            Showing the oldest {messagesShown} {noun}.
+          </p>
+        )}
       </div>
     </Card>
   )

@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks'
 import type { Intervention, Task } from '../api/types'
 import { cause, count, duration, millis, plural, words } from '../format'
+import { title } from '../graph/kinds'
 import { Icon } from '../ui/icon'
 import { StatusIcon } from '../ui/status'
 import { attemptsOf, type Inspected, timesOf, took } from './rows'
@@ -65,7 +66,7 @@ function StepLine({ attempts, run }: { attempts: Task[]; run: Inspected }) {
         <summary class="entry">
           <Clock at={timesOf(attempts[0], now)[0]} />
           <StatusIcon of={task.status} />
-          <strong>{task.ref}</strong>
+          <strong>{title(task)}</strong>
           <span class="remark">{remarks.filter(Boolean).join(' · ')}</span>
           <span class="took">{duration(took(attempts, now))}</span>
           <Icon name={open ? 'down' : 'right'} />

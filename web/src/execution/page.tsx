@@ -8,13 +8,15 @@ import { stepsOf } from '../graph/steps'
 import { executionsWhere, tasksWhere } from '../search/links'
 import { ActionButton } from '../ui/action'
 import { Card, Facts, Page, Tabs } from '../ui/page'
-import { Notice, Status } from '../ui/status'
+import { Badge, Notice, Status } from '../ui/status'
 import { command, Copy, Time } from '../ui/text'
 import { Family, Selection, Trace, UnreadMessages } from './aside'
+import { callSteps } from './calls'
 import { FailureWorkflowLinks } from './failure-workflow'
 import { History } from './history'
 import { Progress } from './progress'
 import { hasFailed, type Inspected, type Row, rowsOf } from './rows'
+import { Stream } from './stream'
 import { executionActions } from './verbs'
 import { Waterfall } from './waterfall'
 import { Why } from './why'
@@ -46,7 +48,11 @@ export function ExecutionPage({ id }: { id: string }) {
   const [opened] = useState(new Set<string>())
   const [collapsed, setCollapsed] = useState(new Set<string>())
   const live = useLive(() => read(id, opened), id)
-  const steps = useMemo(() => stepsOf(live.data?.run.definition), [live.data?.run.definition])
+  const calls = live.data?.run.execution?.function ? live.data.run : undefined
+  const steps = useMemo(
+    () => (calls ? callSteps(calls) : stepsOf(live.data?.run.definition)),
+    [calls, live.data?.run.definition],
+  )
   const rows = useMemo(
     () => (live.data ? rowsOf(live.data.run, live.data.nested, collapsed) : []),
     [live.data, collapsed],
@@ -69,7 +75,12 @@ export function ExecutionPage({ id }: { id: string }) {
       title={run.execution?.definition ?? ''}
       parent={parent}
       live={live}
-      badge={<Status of={run.execution?.status} />}
+      badge={
+        <>
+          <Status of={run.execution?.status} />
+          <FunctionBadge run={run} />
+        </>
+      }
       actions={executionActions(run).map((action) => (
         <ActionButton key={action.label} action={action} />
       ))}
@@ -85,16 +96,19 @@ export function ExecutionPage({ id }: { id: string }) {
                 Waterfall: here({ view: '' }),
                 Graph: here({ view: 'graph' }),
                 History: here({ view: 'history' }),
+                ...(run.lastCursor && { Stream: here({ view: 'stream' }) }),
               }}
             />
             {view === 'graph' ? (
               <Progress steps={steps} run={run} selection={{ task, step }} />
+            ) : view === 'stream' ? (
+              <Stream run={run} />
             ) : view === 'history' ? (
               <History run={run} />
             ) : (
               <Waterfall rows={rows} now={millis(run.now)} selected={task} onToggle={toggle} />
             )}
-            {(run.more || hidden > 0) && (
+            {(run.more || hidden > 0) && view !== 'stream' && (
               <footer>
                 <span class="muted">
                   {count(run.tasks?.length)} of {count(run.execution?.taskCount)} tasks are shown.
@@ -115,10 +129,26 @@ export function ExecutionPage({ id }: { id: string }) {
   )
 }
 
+/** Shows the state of a running function that its status does not express. */
+function FunctionBadge({ run: { execution, reasons, tasks } }: { run: Inspected }) {
+  if (reasons?.some(({ kind, depth }) => kind === 'stalled' && !depth)) return <Badge tone="warn">Stalled</Badge>
+  if (execution?.canceling)
+    return (
+      <Badge tone="warn" icon="stopped">
+        Canceling
+      </Badge>
+    )
+  return tasks?.some((task) => task.suspended) ? (
+    <Badge tone="quiet" icon="clock">
+      Suspended
+    </Badge>
+  ) : null
+}
+
 function Summary({ run }: { run: Inspected }) {
   const { execution = {} } = run
   const { id = '', definition, version, created, ended, correlation, reason, failedTaskId } = execution
-  const failed = run.tasks?.find((task) => task.id === failedTaskId)
+  const failed = run.tasks?.find((task) => task.id === failedTaskId && task.kind !== '$function')
   return (
     <>
       <div class="summary">

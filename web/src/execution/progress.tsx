@@ -1,10 +1,13 @@
 import { useMemo } from 'preact/hooks'
 import { here } from '../address'
 import type { Task } from '../api/types'
+import { plural, sum } from '../format'
 import { Graph, type Mark } from '../graph/graph'
 import { flatten, type Step } from '../graph/steps'
 import { statusWords } from '../ui/status'
 import { hasFailed, type Inspected, isOpen } from './rows'
+
+const urgent = ['IN_PROGRESS', 'SCHEDULED', 'FAILED', 'FAILED_WITH_TERMINAL_ERROR', 'TIMED_OUT']
 
 interface ProgressProps {
   steps: Step[]
@@ -34,15 +37,19 @@ export function Progress({ steps, run, selection }: ProgressProps) {
         selected: selection?.step === step.ref,
       }
     const again = task.retry ? `, attempt ${task.retry + 1}` : task.iteration ? `, iteration ${task.iteration}` : ''
+    const byStatus = counts(step, task)
     return {
-      status: task.status,
-      note: statusWords(task.status) + again,
-      counts: counts(step, task),
+      // Of many calls, the most urgent status is shown.
+      status: (step.repeated && urgent.find((status) => byStatus?.[status])) || task.status,
+      note: step.repeated
+        ? plural(sum(Object.values(byStatus ?? {})), 'call')
+        : (task.suspended ? 'Suspended' : statusWords(task.status)) + again,
+      counts: byStatus,
       href: selection && here({ task: task.id, step: '' }),
       selected: selection?.task === task.id,
     }
   }
-  const tasks = [...newest.values()]
+  const tasks = [...newest.values()].filter(({ kind }) => kind !== '$function')
   const start = tasks.find(({ id }) => id === selection?.task) ?? tasks.find(hasFailed) ?? tasks.find(isOpen)
   return <Graph steps={steps} mark={mark} startAt={selection?.step ?? start?.step} />
 }

@@ -33,6 +33,8 @@ const waiting = new Set([
   'EXCLUSIVE_JOIN',
   'DO_WHILE',
   'SUB_WORKFLOW',
+  '$function',
+  '$signal',
 ])
 
 export const onlyWaits = (task: Task): boolean => waiting.has(task.kind ?? '')

@@ -47,6 +47,7 @@ export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected;
             <TaskFacts
               task={task}
               now={millis(run.now)}
+              isCall={run.execution?.function}
               fold={listed && run.folds?.find(({ serial }) => serial === task.serial)}
             />
             <div class="actions">
@@ -76,26 +77,29 @@ export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected;
   )
 }
 
-function TaskFacts({ task, now, fold }: { task: Task; now: number; fold?: Fold }) {
+function TaskFacts({ task, now, fold, isCall }: { task: Task; now: number; fold?: Fold; isCall?: boolean }) {
   const [made, begun, end] = timesOf(task, now)
   const ready = readyAt(task, now)
   return (
     <Facts
       of={{
         Status: <Status of={task.status} />,
-        Type: kindName(task.kind),
+        Type: kindName(task.kind) + (task.compensation ? ' (compensation)' : ''),
         Queue: task.queue && <a href={href(['queues', task.queue])}>{task.queue}</a>,
         Worker: task.worker,
         Scheduled: <Time of={task.scheduled} />,
         [task.retry ? 'Retry delay' : 'Start delay']: ready > made && duration(ready - made),
         'Queue wait': task.queue && duration(begun - ready),
-        [onlyWaits(task) ? 'Wait time' : 'Run time']: task.started && duration(end - begun),
+        [task.kind === '$function' ? 'Duration' : onlyWaits(task) ? 'Wait time' : 'Run time']:
+          task.started && duration(end - begun),
         'Sub-workflow': task.childId && <ExecutionLink id={task.childId} />,
-        'Nested tasks':
+        [isCall ? 'Calls with this name' : 'Nested tasks']:
           fold &&
           Object.entries(fold.counts ?? {}).map(([status, n]) => (
             <p>
-              <a href={tasksWhere({ workflowId: task.executionId, status })}>
+              <a
+                href={tasksWhere({ workflowId: task.executionId, status, taskDefName: isCall ? task.name : undefined })}
+              >
                 {count(n)} <Status of={status} />
               </a>
             </p>

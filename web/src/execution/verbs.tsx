@@ -4,6 +4,7 @@ import { waitingTask } from '../api/access'
 import { call } from '../api/call'
 import type { BulkExecutionsRequest, Execution, Task, TaskStatus } from '../api/types'
 import { plural, shortId } from '../format'
+import { title } from '../graph/kinds'
 import { pretty } from '../json'
 import { type Action, reasonField } from '../ui/action'
 import type { Field } from '../ui/form'
@@ -50,12 +51,19 @@ export function executionActions({ execution = {}, tasks = [] }: Inspected): Act
   })
   if (!execution.ended) {
     const wait = tasks.find(takesSignal)
+    const awaited = tasks.find((task) => isOpen(task) && task.kind === '$signal')
     return [
-      ...(wait ? [signal(wait)] : []),
-      sendMessage(id, subject),
+      ...(execution.function
+        ? [signalFunction(id, awaited?.name)]
+        : [...(wait ? [signal(wait)] : []), sendMessage(id, subject)]),
       status === 'PAUSED' ? plain('Resume', 'primary') : plain('Pause'),
       upgrade(execution, subject),
-      plain('Terminate', 'danger', named('Open tasks', tasks.filter(isOpen))),
+      ...(execution.function && !execution.canceling ? [cancel(id, subject)] : []),
+      plain(
+        'Terminate',
+        'danger',
+        (execution.function ? ' Compensations do not run.' : '') + named('Open tasks', tasks.filter(isOpen)),
+      ),
     ]
   }
   const unfinished = tasks.filter((task) => !task.retried && (hasFailed(task) || task.status === 'CANCELED'))
@@ -76,11 +84,17 @@ export function executionActions({ execution = {}, tasks = [] }: Inspected): Act
 }
 
 function named(what: string, tasks: Task[]): string {
-  const refs = tasks.slice(0, 8).map((task) => task.ref)
+  const refs = tasks.slice(0, 8).map(title)
   return refs.length ? ` ${what}: ${refs.join(', ')}${tasks.length > refs.length ? ' and more' : ''}.` : ''
 }
 
 export function taskActions(execution: Execution, task: Task): Action[] {
+  if (execution.function) {
+    if (isOpen(task) && task.kind === '$signal') return [signalFunction(execution.id!, task.name)]
+    // The code ends a function, and a rerun cannot start at a recorded value or a state change.
+    if (['$function', '$value', 'SET_VARIABLE'].includes(task.kind ?? '')) return []
+    if (isOpen(task) && task.kind === 'WAIT') return [finish(task)]
+  }
   if (isOpen(task))
     return takesSignal(task) ? [signal(task)] : task.queue || task.kind === 'HUMAN' ? [finish(task)] : []
   return execution.ended ? [rerun(execution, task)] : []
@@ -113,6 +127,37 @@ function signal({ executionId, step: ref }: Task): Action {
         reason: reason || 'from the console',
         requestId,
       }),
+  }
+}
+
+function signalFunction(executionId: string, awaited = ''): Action {
+  return {
+    label: 'Signal',
+    subject: 'the function',
+    operation: 'Execution.Signal',
+    says: 'The function receives the signal by its name. If it is not waiting for that name yet, the signal is kept.',
+    fields: {
+      ref: { label: 'Name', initial: awaited, required: true },
+      output: { ...outputField, label: 'Payload', hint: 'A JSON object. Send any other value as {"result": VALUE}.' },
+      reason: reasonField,
+    },
+    command: ({ ref, output, reason }) => command('execution signal', [executionId], { ref, payload: output, reason }),
+    run: ({ ref, output, reason }, requestId) =>
+      call('Execution.Signal', { executionId, ref, output, reason: reason || 'from the console', requestId }),
+  }
+}
+
+function cancel(executionId: string, subject: string): Action {
+  return {
+    label: 'Cancel',
+    subject,
+    look: 'danger',
+    operation: 'Execution.Cancel',
+    says: 'The function stops waiting, and its queued steps are canceled. Running steps can finish. Its compensations then run, and it ends as terminated.',
+    fields: { reason: reasonField },
+    preview: () => dryRun(executionId, { verb: 'CANCEL' }),
+    command: ({ reason }) => command('execution cancel', [executionId], { reason }),
+    run: ({ reason }, requestId) => call('Execution.Cancel', { executionId, reason, requestId }),
   }
 }
 

@@ -2,7 +2,7 @@ import { useLayoutEffect, useMemo, useState } from 'preact/hooks'
 import { here } from '../address'
 import type { Task } from '../api/types'
 import { count, duration, sum } from '../format'
-import { kindName } from '../graph/kinds'
+import { kindName, title } from '../graph/kinds'
 import { Icon } from '../ui/icon'
 import { look, StatusIcon, statusWords } from '../ui/status'
 import { useViewport } from '../ui/viewport'
@@ -39,7 +39,9 @@ export function Waterfall({ rows, now, selected, onToggle }: WaterfallProps) {
   const { whole, idle } = useMemo(() => extent(rows, now), [rows, now])
   const scale = scaleOf(zoom ?? whole, folding ? idle : [])
   useLayoutEffect(() => {
-    const first = rows.findIndex(({ task }) => (selected ? task.id === selected : hasFailed(task) || isOpen(task)))
+    const first = rows.findIndex(({ task }) =>
+      selected ? task.id === selected : task.kind !== '$function' && (hasFailed(task) || isOpen(task)),
+    )
     view.ref.current!.scrollTop = (first - overscan) * rowHeight
   }, [])
   const first = Math.max(0, Math.floor(view.top / rowHeight) - overscan)
@@ -133,6 +135,11 @@ const stretch = (scale: Scale, [from, to]: Span) => ({
 
 function Label({ row, onToggle }: { row: Row; onToggle: (row: Row) => void }) {
   const { task, attempts, fold } = row
+  const kind = task.compensation
+    ? 'Compensation'
+    : task.suspended
+      ? 'Suspended'
+      : !['SIMPLE', '$step'].includes(task.kind ?? '') && kindName(task.kind)
   return (
     <span class="label" style={{ paddingLeft: `${Math.min(row.depth, 6) * 14 + (row.expandable ? 0 : 24)}px` }}>
       {row.expandable && (
@@ -147,13 +154,14 @@ function Label({ row, onToggle }: { row: Row; onToggle: (row: Row) => void }) {
       )}
       <StatusIcon of={task.status} />
       <a href={here({ task: task.id, step: '' })} title={task.ref} data-replace>
-        {task.ref}
+        {title(task)}
       </a>
-      {task.kind !== 'SIMPLE' && !fold && <small class="kind">{kindName(task.kind)}</small>}
+      {kind && !fold && <small class="kind">{kind}</small>}
       {attempts.length > 1 && <small title="Attempts">×{attempts.length}</small>}
       {fold && (
         <small title={`${count(fold.hidden)} tasks are not listed`}>
-          {count(sum(Object.values(fold.counts ?? {})))} tasks
+          {count(sum(Object.values(fold.counts ?? {})))}{' '}
+          {task.kind === 'DO_WHILE' || task.type === 'FORK' ? 'tasks' : 'calls'}
         </small>
       )}
     </span>
@@ -166,9 +174,9 @@ function Bar({ task, now, scale, numbered }: { task: Task; now: number; scale: S
   const attempt = (task.retry ?? 0) + 1
   const ready = readyAt(task, now)
   const delay = ready > made ? `${duration(ready - made)} delayed, ` : ''
-  const title = `Attempt ${attempt}: ${statusWords(task.status)}; ${delay}${duration(begun - ready)} queued, ${duration(end - begun)} ${onlyWaits(task) ? 'waiting' : 'running'}`
+  const summary = `Attempt ${attempt}: ${statusWords(task.status)}; ${delay}${duration(begun - ready)} queued, ${duration(end - begun)} ${onlyWaits(task) ? 'waiting' : 'running'}`
   return (
-    <a href={here({ task: task.id, step: '' })} title={title} tabIndex={-1} aria-hidden="true" data-replace>
+    <a href={here({ task: task.id, step: '' })} title={summary} tabIndex={-1} aria-hidden="true" data-replace>
       {delay && <i class="delayed" style={stretch(scale, [made, ready])} />}
       <i class="queued" style={stretch(scale, [ready, begun])} />
       {task.status !== 'SCHEDULED' && (

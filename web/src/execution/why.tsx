@@ -8,7 +8,7 @@ import { Time } from '../ui/text'
 const most = 6
 
 /** Kinds of reasons that do not pass by themselves, or not soon. */
-const troubles = new Set(['no_worker', 'queue_paused', 'paused', 'fault', 'stuck', 'never'])
+const troubles = new Set(['no_worker', 'queue_paused', 'paused', 'fault', 'stuck', 'never', 'stalled'])
 
 export function Why({ reasons = [] }: { reasons?: WaitReason[] }) {
   if (!reasons.length) return null
@@ -24,11 +24,14 @@ export function Why({ reasons = [] }: { reasons?: WaitReason[] }) {
             <li>
               {ref && (
                 <>
-                  <a href={taskHref(taskId)}>{ref}</a>:{' '}
+                  <a href={taskHref(taskId)}>{ref === '$function' ? 'Function' : ref}</a>:{' '}
                 </>
               )}
-              {text?.split('`').map((part, i) => (i % 2 ? <code>{part}</code> : part))}
-              {until && (
+              {text
+                ?.split('\n')[0]
+                .split('`')
+                .map((part, i) => (i % 2 ? <code>{part}</code> : part))}
+              {until && kind !== 'stalled' && (
                 <>
                   {' '}
                   (<Time of={until} />)
@@ -40,6 +43,7 @@ export function Why({ reasons = [] }: { reasons?: WaitReason[] }) {
                   <a href={href(['queues', queue])}>View queue</a>
                 </>
               )}
+              {text?.includes('\n') && <pre>{text.slice(text.indexOf('\n') + 1)}</pre>}
             </li>
           ))}
         {reasons.length > most && <li>More steps are waiting. Select a step to see its reason.</li>}

@@ -3,7 +3,7 @@ import { count } from '../format'
 import { Icon, icons } from '../ui/icon'
 import { look, statusWords, type Tone } from '../ui/status'
 import { useViewport } from '../ui/viewport'
-import { caption, kindIcon, outline } from './kinds'
+import { caption, kindIcon, outline, title } from './kinds'
 import { type Box, layout, type Node, overlaps } from './layout'
 import type { Step } from './steps'
 
@@ -131,13 +131,15 @@ function StepNode({ node: { step, x, y, width, height, folded }, mark }: { node:
     : [step.branches.length ? `${count(step.branches.length)} branches` : 'branches from input']
   const picture = (
     <>
-      <title>{[step.ref, statusWords(mark.status), note, ...(folded ? lines : [])].filter(Boolean).join(', ')}</title>
+      <title>
+        {[title(step), statusWords(mark.status), note, ...(folded ? lines : [])].filter(Boolean).join(', ')}
+      </title>
       {folded && <path class="shape" transform="translate(5 5)" d={outline(step.type, width, height)} />}
       <path class="shape" d={outline(step.type, width, height)} />
       <path class="icon kind" transform="translate(14 15)" d={icons[kindIcon(step.type)]} />
       {icon && <path class="icon" transform={`translate(${width - 28} 15)`} d={icons[icon]} />}
       <text class="name" x={left} y="20">
-        {cut(step.ref, textWidth / 7.6)}
+        {cut(title(step), textWidth / 7.6)}
       </text>
       <text x={left} y="36">
         {cut(note, textWidth / 6)}

@@ -4,7 +4,7 @@ import type { IconName } from '../ui/icon'
 import type { Step } from './steps'
 
 const typesByIcon: Partial<Record<IconName, string[]>> = {
-  worker: ['SIMPLE', 'DYNAMIC'],
+  worker: ['SIMPLE', 'DYNAMIC', '$step'],
   decision: ['SWITCH', 'DECISION'],
   fork: ['FORK_JOIN', 'FORK_JOIN_DYNAMIC'],
   join: ['JOIN', 'EXCLUSIVE_JOIN'],
@@ -13,9 +13,9 @@ const typesByIcon: Partial<Record<IconName, string[]>> = {
   clock: ['WAIT', 'YIELD'],
   person: ['HUMAN'],
   globe: ['HTTP', 'HTTP_POLL', 'GRPC'],
-  code: ['INLINE', 'LAMBDA', 'JSON_JQ_TRANSFORM', 'SET_VARIABLE', 'BUSINESS_RULE'],
+  code: ['INLINE', 'LAMBDA', 'JSON_JQ_TRANSFORM', 'SET_VARIABLE', 'BUSINESS_RULE', '$function', '$value'],
   graph: ['SUB_WORKFLOW', 'START_WORKFLOW', 'GET_WORKFLOW'],
-  message: ['PULL_WORKFLOW_MESSAGES', 'WAIT_FOR_WEBHOOK'],
+  message: ['PULL_WORKFLOW_MESSAGES', 'WAIT_FOR_WEBHOOK', '$signal'],
   bolt: ['EVENT', 'KAFKA_PUBLISH'],
   skipped: ['NOOP'],
 }
@@ -27,7 +27,13 @@ export const kindIcon = (type: string): IconName =>
 export const kindName = (type = ''): string =>
   type === 'SIMPLE'
     ? 'Worker task'
-    : words(type).replace(/\b(http|grpc|json|llm|mcp|jdbc|jwt|api|pdf)\b/gi, (acronym) => acronym.toUpperCase())
+    : words(type.replace('$', '')).replace(/\b(http|grpc|json|llm|mcp|jdbc|jwt|api|pdf)\b/gi, (acronym) =>
+        acronym.toUpperCase(),
+      )
+
+/** The name of a step for display. A function's own step shows its queue, NAME.vVERSION. */
+export const title = ({ ref, name, repeated }: { ref?: string; name?: string; repeated?: boolean }): string =>
+  (repeated || ref === '$function' ? name : ref) ?? ''
 
 /** The second line of a node. It names the task type of a worker step, unless that repeats the first line. */
 export const caption = ({ type, name, ref }: Step): string =>

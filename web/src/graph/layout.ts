@@ -1,6 +1,6 @@
 // Definitions are nested, so their layout is a recursion: sequences stack, branches stand side by side,
 // loops get a frame. A change within one branch rearranges no other.
-import type { Step } from './steps'
+import { parallel, type Step } from './steps'
 
 export interface Box {
   x: number
@@ -72,7 +72,8 @@ function sequence(steps: Step[]): Block {
     ),
     place(out, middle, top) {
       blocks.forEach((block, i) => {
-        if (i > 0) out.edges.push(withArrow(edge(middle, top - gap, middle, top), middle))
+        const entry = edge(middle, top - gap, middle, top)
+        if (i > 0) out.edges.push(steps[i].type === parallel ? entry : withArrow(entry, middle))
         block.place(out, middle, top)
         top += block.height + gap
       })
@@ -84,7 +85,7 @@ function blockOf(step: Step): Block {
   if (step.type === 'FORK_JOIN_DYNAMIC' || (step.type === 'FORK_JOIN' && step.branches.length > widest))
     return node(step, true)
   if (step.type === 'DO_WHILE') return loop(step)
-  return step.branches.length ? branches(step) : node(step)
+  return step.branches.length ? branches(step) : node(step, step.repeated)
 }
 
 function node(step: Step, folded = false): Block {
@@ -114,18 +115,19 @@ function loop(step: Step): Block {
 function branches(step: Step): Block {
   const blocks = step.branches.map((branch) => sequence(branch.steps))
   const across = blocks.reduce((total, block) => total + block.width + gap, -gap)
-  const head = nodeHeight + fan + (step.type === 'FORK_JOIN' ? 0 : labelHeight)
+  const own = step.type === parallel ? 0 : nodeHeight
+  const head = own + fan + (step.type === 'FORK_JOIN' || !own ? 0 : labelHeight)
   const height = head + Math.max(...blocks.map((block) => block.height)) + gap
   return {
     width: Math.max(across, nodeWidth),
     height,
     place(out, middle, top) {
-      node(step).place(out, middle, top)
+      if (own) node(step).place(out, middle, top)
       let left = middle - across / 2
       blocks.forEach((block, i) => {
         const { label, steps } = step.branches[i]
         const x = left + block.width / 2
-        const entry = edge(middle, top + nodeHeight, x, top + head, top + nodeHeight + fan / 2)
+        const entry = edge(middle, top + own, x, top + head, top + own + (own ? fan / 2 : corner))
         out.edges.push(steps.length ? withArrow(entry, x) : entry)
         if (label)
           out.labels.push({

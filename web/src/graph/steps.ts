@@ -10,7 +10,12 @@ export interface Step {
   branches: { label?: string; steps: Step[] }[]
   /** What the definition says of the step itself, without the steps within it. */
   own: Fields
+  /** The step stands for all calls of a function that have its name. */
+  repeated?: boolean
 }
+
+/** The type of a step that only holds the parallel branches of a function. It is not drawn. */
+export const parallel = '$parallel'
 
 export const stepsOf = (definition?: string): Step[] => sequence(fieldsOf(definition).tasks)
 
