@@ -293,3 +293,5 @@ $(QUICK)/typescript/node_modules/ready: $(QUICK)/typescript/package-lock.json
 $(QUICK)/conductor-typescript/node_modules:
 	mkdir $@
 	ln -s ../../typescript/node_modules/.bin ../../typescript/node_modules/@types ../../../../$(CLIENTS)/js/node_modules/@io-orkes $@
+
+include sdk/typescript/sdk.mk

@@ -1,0 +1,223 @@
+// The calls that the code of a function can make.
+import { randomUUID } from 'node:crypto'
+import { Activation, checkOutcome, Continuation } from './activation.js'
+import type { Step } from './declarations.js'
+import { type Duration, toMillis } from './duration.js'
+import { BadSignal, Dropped, messageOf } from './errors.js'
+import { CallKind } from './gen/function_pb.js'
+import type { NewCall } from './lane/messages.js'
+import { decode, digest, encode, encodeInput, encodeObject, type Format, type Schema } from './payload.js'
+import { currentBranch, type Future, Slot } from './replay/branch.js'
+import type { CallRecord } from './replay/journal.js'
+import { Mismatch } from './replay/machine.js'
+import { type Spec, spec } from './spec.js'
+
+/** Waits without holding a worker. Its only error is Canceled. */
+export function sleep(duration: Duration): Future<void> {
+  const millis = toMillis(duration)
+  const call = { ...newCall(CallKind.SLEEP, 'sleep', '', digest(String(millis))), millis: BigInt(millis) }
+  return activation('pawl.sleep').call(call, checkOutcome)
+}
+
+/** Like sleep, but waits until a time on the cluster's clock. */
+export function sleepUntil(time: Date): Future<void> {
+  const until = timestamp(time)
+  const call = { ...newCall(CallKind.SLEEP, 'sleep', '', digest(`@${time.getTime()}`)), until }
+  return activation('pawl.sleepUntil').call(call, checkOutcome)
+}
+
+export interface WaitOptions<T> {
+  /** The wait throws TimedOut after this duration, or at this time. */
+  timeout?: Duration | Date
+  /** Validates the payload. The wait throws BadSignal if it does not fit. */
+  schema?: Schema<unknown, T>
+}
+
+/** Returns the payload of the oldest unread signal with this name, including one that arrived before the call. */
+export function waitFor<T = unknown>(name: string, { timeout, schema }: WaitOptions<T> = {}): Future<T> {
+  const call = newCall(CallKind.SIGNAL, name, '', 0n)
+  if (timeout instanceof Date) call.until = timestamp(timeout)
+  else if (timeout !== undefined) call.millis = BigInt(Math.max(toMillis(timeout), 1))
+  return activation('pawl.waitFor').call(call, (record) =>
+    convert(record, { schema }, (error) => new BadSignal(name, decode(record.output, {}), error)),
+  )
+}
+
+/** Returns the recorded time of the worker. */
+export function now(): Date {
+  return new Date(recorded('now', Date.now()))
+}
+
+/** Returns a recorded random UUID of version 4. */
+export function uuid(): string {
+  return recorded('uuid', randomUUID())
+}
+
+/** Returns a recorded number from 0 to below 1. It is not suitable for secrets. */
+export function random(): number {
+  return recorded('random', Math.random())
+}
+
+/** Guards a change of the code. It is false in executions that had passed this point before the change. */
+export function since(tag: string): boolean {
+  const { guards, matcher } = activation('pawl.since')
+  const answer = guards.get(tag) ?? recorded(`since.${tag}`, !matcher.past)
+  guards.set(tag, answer)
+  return answer
+}
+
+/** Merges an object into the execution's variables, which clients read with Execution.state. */
+export function setState(state: object): void {
+  const run = activation('pawl.setState')
+  try {
+    const input = encodeObject(state)
+    void run.call(newCall(CallKind.STATE, 'state', input, digest(input)))
+  } catch (error) {
+    run.stall(`argument of setState: ${messageOf(error)}`)
+  }
+}
+
+/** Registers a step that runs if the function fails or is canceled. Compensations run newest first. */
+export function compensate<In>(step: Step<In, unknown>, input: NoInfer<In>): void {
+  const target = step?.[spec] as Spec | undefined
+  if (target?.kind !== 'step')
+    throw new TypeError('pawl.compensate needs a step and its input, without calling the step')
+  const run = activation('pawl.compensate')
+  const call = encodeCall(run, target, CallKind.STEP, input)
+  if (call) run.compensations.push({ call: { ...call, compensation: true }, was: target.was })
+}
+
+/**
+ * Starts the function again with new input and no records. The id, the state and unread signals remain.
+ * It works by throwing, so call it outside of try blocks.
+ */
+export function continueWith(input?: unknown): never {
+  activation('pawl.continueWith')
+  throw new Continuation(input)
+}
+
+/** Runs a parallel branch that can be canceled as a whole. It starts when the current code waits. */
+export function spawn<T>(body: () => T): Future<Awaited<T>> {
+  return activation('pawl.spawn').spawn(checkBody('pawl.spawn', body)) as Future<Awaited<T>>
+}
+
+/**
+ * Calls body for each item in parallel, and returns the results in the order of the items. After an error,
+ * it starts no more items, waits for those that are running, and throws the first error.
+ */
+export async function each<In, Out>(
+  items: Iterable<In>,
+  body: (item: In, index: number) => Out,
+  { limit = Infinity }: { /** The number of items that run at once. */ limit?: number } = {},
+): Promise<Awaited<Out>[]> {
+  const run = activation('pawl.each')
+  if (!(limit >= 1)) throw new TypeError(`pawl.each: limit is ${limit}, but must be at least 1`)
+  const list = [...items]
+  const results = new Array<Awaited<Out>>(list.length)
+  const errors: unknown[] = []
+  let next = 0
+  const work = async () => {
+    try {
+      while (errors.length === 0 && next < list.length) {
+        const i = next++
+        results[i] = await body(list[i] as In, i)
+      }
+    } catch (error) {
+      errors.push(error)
+    }
+  }
+  const branches = Array.from({ length: Math.min(limit, list.length) }, () => run.spawn(work))
+  for (const branch of branches) await run.wait([branch], true)
+  if (errors.length > 0) throw errors[0]
+  return results
+}
+
+/**
+ * Runs branches in parallel, and returns the result of the first one that ends. Unlike Promise.race, it
+ * cancels the calls that the others have made, and waits for their finally blocks.
+ */
+export async function race<Bodies extends [() => unknown, ...(() => unknown)[]] | (() => unknown)[]>(
+  ...bodies: Bodies
+): Promise<Awaited<ReturnType<Bodies[number]>>> {
+  const run = activation('pawl.race')
+  if (bodies.length === 0) throw new TypeError('pawl.race needs at least one branch')
+  const branches = bodies.map((body) => checkBody('pawl.race', body)).map((body) => run.spawn(body))
+  const winner = (await run.wait(branches, true)) as number
+  for (const branch of branches.toReversed()) branch.cancel()
+  for (const branch of branches) await run.wait([branch], true)
+  return branches[winner] as Future<Awaited<ReturnType<Bodies[number]>>>
+}
+
+/** Returns the id of the function's execution. */
+export function executionId(): string {
+  return activation('pawl.executionId').executionId
+}
+
+/** Reports whether the running code of a function has run before. Use it only for logs and metrics. */
+export function replaying(): boolean {
+  return currentBranch()?.machine.replaying ?? false
+}
+
+/** Calls a step, a task or a child, or starts a detached execution. */
+export function invoke<Out>(target: Spec, kind: CallKind, input: unknown): Future<Out> {
+  const advice = target.kind === 'task' ? '' : `; elsewhere, use ${target.name}.start or ${target.name}.run`
+  const run = activation(target.name, advice)
+  const call = encodeCall(run, target, kind, input)
+  if (!call) return new Slot(run)
+  const result = (record: CallRecord) => {
+    if (kind !== CallKind.START) return convert(record, target.output, (error) => new Mismatch(record.ref, error))
+    checkOutcome(record)
+    return (JSON.parse(record.output) as { workflowId: string }).workflowId
+  }
+  return run.call(call, result, target.was)
+}
+
+/** Encodes a call. Arguments that cannot be stored are a bug, so they stall the function. */
+function encodeCall(run: Activation, target: Spec, kind: CallKind, value: unknown): NewCall | undefined {
+  try {
+    const input = encodeInput(value, target.output.foreign)
+    const call = newCall(kind, target.name, input, digest(input))
+    if (target.version) call.version = target.version
+    return call
+  } catch (error) {
+    run.stall(`arguments of ${target.name}: ${messageOf(error)}`)
+    return undefined
+  }
+}
+
+function convert(record: CallRecord, format: Format, mismatch: (error: unknown) => Error): unknown {
+  checkOutcome(record)
+  try {
+    const value = decode(record.output, format)
+    return value instanceof Promise ? value.catch((error: unknown) => Promise.reject(mismatch(error))) : value
+  } catch (error) {
+    throw mismatch(error)
+  }
+}
+
+function recorded<T>(name: string, fresh: T): T {
+  const { record } = activation(`pawl.${name}`).call(newCall(CallKind.VALUE, name, encode(fresh), 0n))
+  if (!record) throw new Dropped() // The branch or the whole run is over.
+  return decode(record.output, {}) as T
+}
+
+function newCall(kind: CallKind, name: string, input: string, digest: bigint): NewCall {
+  return { ref: '', kind, name, digest, input }
+}
+
+function timestamp(time: Date): NonNullable<NewCall['until']> {
+  const millis = Math.max(time instanceof Date ? time.getTime() : NaN, 1)
+  if (Number.isNaN(millis)) throw new TypeError(`${String(time)} is not a valid Date`)
+  return { seconds: BigInt(Math.floor(millis / 1000)), nanos: (millis % 1000) * 1e6 }
+}
+
+function checkBody<T>(caller: string, body: () => T): () => T {
+  if (typeof body !== 'function') throw new TypeError(`${caller} needs functions, such as () => pawl.sleep('1m')`)
+  return body
+}
+
+function activation(callee: string, advice = ''): Activation {
+  const machine = currentBranch()?.machine
+  if (machine instanceof Activation) return machine
+  throw new TypeError(`${callee} can only be called inside a durable function, and not inside a step${advice}`)
+}

@@ -1,0 +1,79 @@
+import { Activation, type History } from './activation.js'
+import { type Client, defaultClient } from './client/client.js'
+import type { ExecutionInfo } from './client/info.js'
+import type { RecordedCall } from './gen/function_pb.js'
+import type { CallOptions } from './rpc/connection.js'
+import { PawlError } from './rpc/error.js'
+import { Catalog, type Declaration, queueOf } from './spec.js'
+
+/** An open execution that the checked code would not continue unchanged. */
+export interface Finding {
+  executionId: string
+  function: string
+  /** If false, the execution would make a call at a point that it has already passed, or fail there. */
+  stalls: boolean
+  reason: string
+}
+
+export interface CheckOptions extends CallOptions {
+  /** Narrows the executions, as in Client.search. */
+  query?: string
+  /** The functions and their steps. The default is all that the process has declared. */
+  serve?: readonly Declaration[]
+  client?: Client
+}
+
+const ignore = () => {}
+const silent = { debug: ignore, info: ignore, warn: ignore, error: ignore }
+
+/** Replays open executions against the declared functions. It runs no step and changes nothing. */
+export async function check(options: CheckOptions = {}): Promise<Finding[]> {
+  const { client = defaultClient(), query, signal } = options
+  const catalog = new Catalog(options.serve)
+  if (catalog.functions.length === 0) throw new TypeError('no function is declared')
+  const findings: Finding[] = []
+  for (const name of new Set(catalog.functions.map((target) => target.name))) {
+    const open = `workflowType = ${JSON.stringify(name)} AND status IN (RUNNING, PAUSED)`
+    for await (const execution of client.search(query ? `${open} AND (${query})` : open, { signal })) {
+      try {
+        const [stalls, reason] = await replay(client, catalog, execution, { signal })
+        if (reason) findings.push({ executionId: execution.id, function: name, stalls, reason })
+      } catch (error) {
+        if (!(error instanceof PawlError && error.code === 'not_found')) throw error // It was deleted meanwhile.
+      }
+    }
+  }
+  return findings
+}
+
+async function replay(
+  client: Client,
+  { queues, declares }: Catalog,
+  { id, definition, version }: ExecutionInfo,
+  options: CallOptions,
+): Promise<[stalls: boolean, reason: string]> {
+  const target = queues.get(queueOf({ name: definition, version }))
+  if (!target) return [true, `version ${version} of the function is not declared`]
+  const past = await history(client, id, options)
+  const code = new Activation(target, past, { declares }, silent)
+  await new Promise((idle) => code.run(idle))
+  code.unload()
+  const { fault, matcher, outbox } = code
+  if (fault) return [true, fault]
+  if (matcher.addedCall || outbox.ending?.case !== 'fail') return [false, matcher.addedCall]
+  return [false, matcher.past || past.calls.length === 0 ? `the function fails: ${outbox.ending.value.reason}` : '']
+}
+
+async function history({ api }: Client, executionId: string, options: CallOptions): Promise<History> {
+  const { execution } = await api.executions.get({ executionId }, options)
+  const calls: RecordedCall[] = []
+  let known
+  let from = 0
+  do {
+    const { journal } = await api.functions.calls({ executionId, from }, options)
+    known ??= journal?.entries ?? 0
+    for (const call of journal?.calls ?? []) calls.push(call)
+    from = journal?.next ?? 0
+  } while (from > 0)
+  return { executionId, input: execution?.input ?? '', calls, known }
+}

@@ -1,0 +1,210 @@
+import type { Startable } from '../declarations.js'
+import { BulkExecutionsRequest_Verb as Verb, StartExecutionRequest_Strategy as Strategy } from '../gen/execution_pb.js'
+import { stringify } from '../json.js'
+import { type Logger, warner } from '../log.js'
+import { encodeInput, encodeObject, type Format } from '../payload.js'
+import { currentBranch } from '../replay/branch.js'
+import { type CallOptions, Connection } from '../rpc/connection.js'
+import { fromDetail, PawlError } from '../rpc/error.js'
+import { type ConnectionOptions, resolveSettings } from '../rpc/settings.js'
+import { type Spec, spec } from '../spec.js'
+import type { JsonObject } from '../types.js'
+import { type Api, createApi } from './api.js'
+import { Execution, type OperationOptions, resultOf } from './execution.js'
+import { type ExecutionInfo, executionInfo } from './info.js'
+import { Schedules } from './schedules.js'
+import { Session, type StartRequest } from './session.js'
+
+export interface ClientOptions extends ConnectionOptions {
+  /** Receives warnings about outages. The default is the console. */
+  logger?: Logger
+}
+
+export interface StartOptions extends CallOptions {
+  /** An idempotency key, which is unique for each function or workflow. */
+  key?: string
+  /** The effect of a key that is in use. The default is to fail with already_exists. */
+  ifExists?: keyof typeof strategies
+  /** An id to search by. It need not be unique. */
+  correlation?: string
+  /** From 0 to 99. Tasks with a higher priority are dispatched first. */
+  priority?: number
+  /** Routes task types, or "*" for all, to the workers of a domain. */
+  taskToDomain?: Record<string, string>
+  createdBy?: string
+}
+
+const strategies = {
+  fail: Strategy.FAIL,
+  'return-existing': Strategy.RETURN_EXISTING,
+  'fail-if-running': Strategy.FAIL_ON_RUNNING,
+}
+
+export interface SearchOptions extends CallOptions {
+  /** Words that must occur in some field. */
+  text?: string
+  /** field:ASC or field:DESC. The default is newest first. */
+  sort?: string
+}
+
+export interface BulkOptions extends OperationOptions {
+  /** Only report the outcomes. */
+  dryRun?: boolean
+  /** The remaining options have the meaning that they have in the methods of Execution. */
+  triggerFailureWorkflow?: boolean
+  latest?: boolean
+  resumeSubworkflows?: boolean
+  force?: boolean
+  append?: boolean
+  version?: number
+  ref?: string
+  input?: object
+  output?: object
+}
+
+/** The number of executions in one Bulk request, and in one page of a search. */
+const pageSize = 1000
+
+/** A client of one cluster. It connects on first use, and does not keep an idle process alive. */
+export class Client {
+  /** Every RPC of the cluster, with failover and request ids. */
+  readonly api: Api
+  readonly schedules: Schedules
+  /** @internal */
+  readonly connection: Connection
+  private session: Session | undefined
+
+  constructor(options: ClientOptions = {}) {
+    this.connection = new Connection(resolveSettings(options), warner(options.logger ?? console))
+    this.api = createApi(this.connection)
+    this.schedules = new Schedules(this.api)
+    this.session = new Session(this.connection)
+  }
+
+  /** Starts a function, a workflow or a job, and resolves when the start is durable. */
+  start<In, Out>(target: Startable<In, Out>, input: NoInfer<In>, options?: StartOptions): Promise<Execution<Out>>
+  start(name: string, input?: object, options?: StartOptions): Promise<Execution>
+  async start(target: Target, input: unknown, options: StartOptions = {}): Promise<Execution<unknown>> {
+    const request = startRequest(target, input, options)
+    const started = await this.registering(target, options, () => this.api.executions.start(request, options))
+    return new Execution(this, started.executionId, formatOf(target), started.position, started.existing)
+  }
+
+  /** Starts an execution and waits for its result. Concurrent calls share one stream. */
+  run<In, Out>(target: Startable<In, Out>, input: NoInfer<In>, options?: StartOptions): Promise<Out>
+  run(name: string, input?: object, options?: StartOptions): Promise<JsonObject>
+  async run(target: Target, input: unknown, options: StartOptions = {}): Promise<unknown> {
+    const { session } = this
+    if (session) {
+      const request = startRequest(target, input, options)
+      try {
+        const ended = await this.registering(target, options, () => session.run({ ...request }, options.signal))
+        return resultOf(ended.executionId, ended, formatOf(target))
+      } catch (error) {
+        if (!(error instanceof PawlError && error.code === 'no_streams' && error.definite)) throw error
+        this.session = undefined
+      }
+    }
+    return (await this.start(target as Startable<unknown, unknown>, input, options)).result(options)
+  }
+
+  /** Returns a handle for an existing execution. With its function, the result is typed and unwrapped. */
+  execution<Out = JsonObject>(id: string, target?: Startable<never, Out>): Execution<Out> {
+    return new Execution(this, id, formatOf(target ?? ''))
+  }
+
+  /** Iterates over the executions that match a query such as `status = FAILED AND input.customer = bob`. */
+  async *search(query = '', options: SearchOptions = {}): AsyncIterable<ExecutionInfo> {
+    const { text, sort } = options
+    let cursor = ''
+    do {
+      const page = await this.api.executions.list({ query, text, sort, cursor, limit: pageSize }, options)
+      yield* page.executions.map(executionInfo)
+      cursor = page.next
+    } while (cursor)
+  }
+
+  /** Registers a workflow, task type, schedule or other document, or a list of them. It returns the warnings. */
+  async apply(document: object | string, options: CallOptions & { overwrite?: boolean } = {}): Promise<string[]> {
+    const source = typeof document === 'string' ? document : stringify(document)
+    const { warnings } = await this.api.definitions.apply({ source, overwrite: options.overwrite }, options)
+    return warnings.map(({ path, message }) => (path ? `${path}: ${message}` : message))
+  }
+
+  /** Applies one operation to many executions, and returns the error of each one that failed, by id. */
+  async bulk(
+    operation: Lowercase<Exclude<keyof typeof Verb, 'VERB_UNSPECIFIED'>>,
+    ids: readonly string[],
+    { signal, input, output, ...options }: BulkOptions = {},
+  ): Promise<Map<string, PawlError>> {
+    const verb = Verb[operation.toUpperCase() as keyof typeof Verb]
+    const request = { ...options, verb, input: input && encodeObject(input), output: output && encodeObject(output) }
+    const errors = new Map<string, PawlError>()
+    for (let i = 0; i < ids.length; i += pageSize) {
+      const { results } = await this.api.executions.bulk(
+        { ...request, executionIds: ids.slice(i, i + pageSize) },
+        { signal },
+      )
+      for (const { executionId, error } of results) if (error) errors.set(executionId, fromDetail(error))
+    }
+    return errors
+  }
+
+  /** Closes the connections. Open and later calls fail. */
+  close(): void {
+    this.connection.close()
+  }
+
+  /** Runs a start. If no worker has registered the function yet, it tries to register the function. */
+  private async registering<T>(target: Target, options: CallOptions, start: () => Promise<T>): Promise<T> {
+    try {
+      return await start()
+    } catch (error) {
+      const { kind, body, name, version } = specOf(target)
+      if (kind !== 'function' || !body || !(error instanceof PawlError) || error.code !== 'no_definition') throw error
+      await this.api.functions.register({ name, version }, options).catch(() => Promise.reject(error))
+      return start()
+    }
+  }
+}
+
+type Target = string | Startable<never, unknown>
+
+function specOf(target: Target): Pick<Spec, 'kind' | 'name' | 'version' | 'output' | 'body'> {
+  return typeof target === 'string'
+    ? { kind: 'workflow', name: target, version: 0, output: { foreign: true } }
+    : target[spec]
+}
+
+function formatOf(target: Target): Format {
+  return specOf(target).output
+}
+
+function startRequest(target: Target, value: unknown, options: StartOptions): StartRequest {
+  const { kind, name, version, output } = specOf(target)
+  if (currentBranch()) {
+    const advice = kind === 'step' ? `call ${name}(input)` : `call ${name}(input) or ${name}.detach(input)`
+    throw new TypeError(`a function must not use a client, because every replay would repeat the start; ${advice}`)
+  }
+  const { key, ifExists = 'fail', correlation, priority = 0, taskToDomain, createdBy } = options
+  const strategy = strategies[ifExists] as Strategy | undefined
+  if (strategy === undefined) throw new TypeError(`ifExists must be one of ${Object.keys(strategies).join(', ')}`)
+  // A request that cannot be encoded would break the stream that it shares with other starts.
+  if (!Number.isInteger(priority) || priority < 0 || priority > 99) {
+    throw new TypeError(`priority is ${priority}, but must be an integer from 0 to 99`)
+  }
+  if (
+    ![key, correlation, createdBy, ...Object.values(taskToDomain ?? {})].every((v) => typeof (v ?? '') === 'string')
+  ) {
+    throw new TypeError('key, correlation, createdBy and the values of taskToDomain must be strings')
+  }
+  const input = encodeInput(value, output.foreign)
+  return { name, version, input, job: kind === 'step', key, strategy, correlation, priority, taskToDomain, createdBy }
+}
+
+let shared: Client | undefined
+
+/** Returns the client that start, run and execution use by default. The environment configures it. */
+export function defaultClient(): Client {
+  return (shared ??= new Client())
+}

@@ -1,0 +1,178 @@
+import { invoke } from './calls.js'
+import { type Client, defaultClient, type StartOptions } from './client/client.js'
+import type { Execution } from './client/execution.js'
+import { CallKind } from './gen/function_pb.js'
+import { decode, encode, type Schema } from './payload.js'
+import { currentBranch, type Future } from './replay/branch.js'
+import { type Declaration, register, type Spec, spec } from './spec.js'
+import type { InputOf, JsonObject, MustBeJson, OutputOf, Result } from './types.js'
+
+/** A step, function or workflow that a client can start. */
+export interface Startable<In, Out> extends Declaration {
+  /** Starts an execution, and resolves when the start is durable. A step runs as a job. */
+  start(input: In, options?: StartOptions & { client?: Client }): Promise<Execution<Out>>
+  /** Starts an execution and waits for its result. It is faster than start followed by result. */
+  run(input: In, options?: StartOptions & { client?: Client }): Promise<Out>
+  /** Returns a handle for an existing execution. It does not contact the cluster. */
+  execution(id: string, options?: { client?: Client }): Execution<Out>
+}
+
+/** A named unit of work with effects. A call is durable inside a function, and a plain call anywhere else. */
+export interface Step<In, Out> extends Startable<In, Out> {
+  (input: In): Future<Out>
+}
+
+/** A durable function or a JSON workflow. Calling it inside a function runs it as a child. */
+export interface Fn<In, Out> extends Startable<In, Out> {
+  (input: In): Future<Out>
+  /** Inside a function, starts an execution that outlives the caller, and resolves with its id. */
+  detach(input: In): Future<string>
+}
+
+export interface StepOptions {
+  /** Earlier names of a renamed step. Their records match, and the worker also serves their queues. */
+  was?: readonly string[]
+}
+
+export interface FunctionOptions {
+  /** The default is 1. Each version has its own definition and queue. */
+  version?: number
+  /** Steps that the function no longer calls, so that their records do not stall a replay. */
+  dropped?: readonly string[]
+}
+
+interface Kinds<In, Out> {
+  step: Step<In, Out>
+  function: Fn<In, Out>
+}
+
+type Body<In, Out> = (input: In) => Out
+type Returns<S extends Schema> = InputOf<S> | PromiseLike<InputOf<S>>
+interface Schemas<I, O> {
+  /** Validates and converts the input before the body gets it. */
+  input?: I
+  /** Validates and converts the result before the caller gets it. */
+  output?: O
+}
+
+/** The signatures of step and fn. A side without a schema takes its type from the body. */
+export interface Declare<Kind extends keyof Kinds<never, never>, Options> {
+  <In = void, Out = void>(
+    name: string,
+    body: Body<In, Out> & MustBeJson<In> & MustBeJson<Awaited<Out>>,
+  ): Kinds<In, Result<Awaited<Out>>>[Kind]
+  <I extends Schema, O extends Schema>(
+    name: string,
+    options: Options & Required<Schemas<I, O>>,
+    body: Body<OutputOf<I>, Returns<O>>,
+  ): Kinds<InputOf<I>, OutputOf<O>>[Kind]
+  <I extends Schema, Out = void>(
+    name: string,
+    options: Options & Schemas<I, undefined> & { input: I },
+    body: Body<OutputOf<I>, Out> & MustBeJson<Awaited<Out>>,
+  ): Kinds<InputOf<I>, Result<Awaited<Out>>>[Kind]
+  <O extends Schema, In = void>(
+    name: string,
+    options: Options & Schemas<undefined, O> & { output: O },
+    body: Body<In, Returns<O>> & MustBeJson<In>,
+  ): Kinds<In, OutputOf<O>>[Kind]
+  <In = void, Out = void>(
+    name: string,
+    options: Options & Schemas<undefined, undefined>,
+    body: Body<In, Out> & MustBeJson<In> & MustBeJson<Awaited<Out>>,
+  ): Kinds<In, Result<Awaited<Out>>>[Kind]
+}
+
+type AnyOptions = StepOptions & FunctionOptions & Schemas<Schema, Schema>
+
+/** Declares a step. Its body runs at least once for each call. Its name is a task type, which sets its retries. */
+export const step = declarer('step') as Declare<'step', StepOptions>
+
+/**
+ * Declares a durable function. Its body may run again from the first line at any time, and calls that have
+ * ended then return their recorded results. Effects, clocks and random numbers therefore belong in steps.
+ */
+export const fn = declarer('function') as Declare<'function', FunctionOptions>
+
+export interface RemoteOptions<Out> {
+  /** Validates and converts the result. */
+  output?: Schema<unknown, Out>
+}
+
+/** Refers to a step that another program serves. */
+export function remoteStep<In = unknown, Out = unknown>(name: string, options?: RemoteOptions<Out>): Step<In, Out> {
+  return register(create(describe('step', name, options))) as Step<In, Out>
+}
+
+/** Refers to a function that another program serves. The default version is the highest. */
+export function remoteFn<In = unknown, Out = unknown>(
+  name: string,
+  options?: RemoteOptions<Out> & { version?: number },
+): Fn<In, Out> {
+  return create(describe('function', name, options)) as Fn<In, Out>
+}
+
+/** Refers to a JSON workflow. The default version is the highest. */
+export function workflow<In = object | void, Out = JsonObject>(
+  name: string,
+  options?: RemoteOptions<Out> & { version?: number },
+): Fn<In, Out> {
+  return create(describe('workflow', name, options)) as Fn<In, Out>
+}
+
+/** Refers to the task type of any worker, or to a built-in type such as HTTP. Only a function can call it. */
+export function task<In = object | void, Out = JsonObject>(
+  name: string,
+  options?: RemoteOptions<Out>,
+): (input: In) => Future<Out> {
+  const target = describe('task', name, options)
+  return (input) => invoke(target, CallKind.TASK, input)
+}
+
+function declarer(kind: 'step' | 'function'): unknown {
+  return (name: string, ...rest: [Spec['body']] | [AnyOptions, Spec['body']]) => {
+    const [options, body] = rest.length === 1 ? [{}, rest[0]] : rest
+    const target = describe(kind, name, { version: kind === 'function' ? 1 : 0, ...options })
+    if (typeof body !== 'function') throw new TypeError(`${kind} ${name}: the last argument must be the body`)
+    return register(create({ ...target, body }))
+  }
+}
+
+function describe(kind: Spec['kind'], name: string, options: AnyOptions = {}): Spec {
+  if (typeof name !== 'string' || !name) throw new TypeError(`the first argument must be the name of the ${kind}`)
+  const { version = 0, was = [], dropped = [], input, output } = options
+  if (!Number.isInteger(version) || version < 0)
+    throw new TypeError(`${kind} ${name}: version must be an integer from 1`)
+  for (const schema of [input, output]) {
+    if (schema && !('~standard' in schema))
+      throw new TypeError(`${kind} ${name}: input and output must be Standard Schemas`)
+  }
+  const foreign = kind === 'task' || kind === 'workflow'
+  return { kind, name, version, was, dropped, input: { schema: input }, output: { foreign, schema: output } }
+}
+
+function create(target: Spec): Declaration {
+  type Options = StartOptions & { client?: Client }
+  const call = (input: unknown) => {
+    if (target.kind !== 'step') return invoke(target, CallKind.CHILD, input)
+    if (currentBranch()) return invoke(target, CallKind.STEP, input)
+    return Object.assign(callBody(target, input), { cancel() {} })
+  }
+  const declaration = Object.assign(Object.defineProperty(call, 'name', { value: target.name }), {
+    [spec]: target,
+    detach: (input: unknown) => invoke(target, CallKind.START, input),
+    start: async (input: unknown, options?: Options) =>
+      (options?.client ?? defaultClient()).start(self, input, options),
+    run: async (input: unknown, options?: Options) => (options?.client ?? defaultClient()).run(self, input, options),
+    execution: (id: string, options?: Options) => (options?.client ?? defaultClient()).execution(id, self),
+  })
+  const self: Startable<unknown, unknown> = declaration
+  return self
+}
+
+/** Calls a step outside a function. Its schemas still apply, because they may convert the values. */
+async function callBody({ name, body, input, output }: Spec, value: unknown): Promise<unknown> {
+  if (!body) throw new TypeError(`the remote step ${name} can only be called by a function, or started as a job`)
+  const result = await body(input.schema ? await decode(encode(value), input) : value)
+  return output.schema ? decode(encode(result), output) : (result ?? null)
+}

@@ -1,0 +1,142 @@
+import { inspect } from 'node:util'
+import { type Duration, toMillis } from './duration.js'
+import { stringify } from './json.js'
+
+/** The limit for the data of an error, because every failed attempt stores it. */
+const maxErrorData = 64 << 10
+const maxReason = 2000
+
+export interface FailureOptions {
+  /** The type that the caller finds in StepFailed. The default is the name of the error's class. */
+  type?: string
+  /** Any JSON value of at most 64 KiB. Other values are omitted. */
+  data?: unknown
+  cause?: unknown
+}
+
+/** An error with a type and data, which the caller finds in its StepFailed. A step that throws it is retried. */
+export class Failure extends Error {
+  readonly type: string
+  readonly data: unknown
+
+  constructor(message: string, options: FailureOptions = {}) {
+    super(message, options)
+    this.name = new.target.name
+    this.type = options.type ?? this.name
+    this.data = options.data
+  }
+}
+
+/** Fails a step without a retry. If a function throws it, the compensations run and the execution fails. */
+export class Terminal extends Failure {}
+
+/** A step throws Snooze to run again after a delay, without using an attempt. */
+export class Snooze extends Error {
+  override name = 'Snooze'
+  readonly seconds: number
+
+  constructor(delay: Duration) {
+    super(`the step runs again in ${delay}`)
+    this.seconds = Math.min(Math.ceil(toMillis(delay) / 1000), 2 ** 31 - 1)
+  }
+}
+
+/**
+ * The recorded failure of a call. It is the same in the first run and in every replay. If it leaves the
+ * function, the compensations run and the execution ends.
+ */
+export class CallError extends Failure {
+  constructor(
+    /** The call's reference name, such as charge__2. */
+    readonly ref: string,
+    readonly outcome: 'failed' | 'timed out' | 'was canceled',
+    message: string,
+    options: FailureOptions,
+  ) {
+    super(message, options)
+  }
+}
+
+/** A step, task or child has no attempt left. */
+export class StepFailed extends CallError {}
+
+/** A signal wait has timed out. A StepFailed whose last attempt timed out is also an instance of TimedOut. */
+export class TimedOut extends CallError {
+  static override [Symbol.hasInstance](value: unknown): boolean {
+    return value instanceof CallError && value.outcome === 'timed out'
+  }
+}
+
+/** The cancellation of the execution has interrupted a call. Later calls work normally. */
+export class Canceled extends CallError {}
+
+/** A signal does not fit its schema. The signal is consumed, so the function can wait for the next one. */
+export class BadSignal extends Error {
+  override name = 'BadSignal'
+
+  constructor(
+    readonly signal: string,
+    /** The payload before validation. */
+    readonly payload: unknown,
+    cause: unknown,
+  ) {
+    super(`signal ${signal}: ${messageOf(cause)}`, { cause })
+  }
+}
+
+/** Unwinds a branch that has lost a race, and rejects a canceled future. A catch block must rethrow it. */
+export class Dropped extends Error {
+  override name = 'Dropped'
+
+  constructor() {
+    super('the call or branch was canceled')
+  }
+}
+
+/** Returns the first error of a class among an error and its causes. */
+export function findCause<T>(error: unknown, type: abstract new (...args: never[]) => T): T | undefined {
+  for (let depth = 0; error instanceof Error && depth < 16; depth++) {
+    if (error instanceof type) return error
+    error = error instanceof AggregateError ? (error.cause ?? error.errors[0]) : error.cause
+  }
+  return undefined
+}
+
+/** Returns a message of limited length for any thrown value. */
+export function messageOf(error: unknown): string {
+  if (error instanceof CallError)
+    return shorten(`${error.ref} ${error.outcome}${error.message && ': '}${error.message}`)
+  if (isError(error)) return shorten(error.message || error.name)
+  return shorten(typeof error === 'string' ? error : inspect(error))
+}
+
+/** Like messageOf, but with the stack trace. */
+export function traceOf(error: unknown): string {
+  return isError(error) && error.stack?.includes(error.message) ? shorten(error.stack) : messageOf(error)
+}
+
+/** Returns the output that a failed step or function reports. */
+export function describeError(error: unknown): string {
+  const failure = findCause(error, Failure)
+  let type = failure?.type ?? 'Error'
+  if (!failure && isError(error)) type = (error.name === 'Error' ? error.constructor.name : error.name) || type
+  const fields = `"type":${stringify(shorten(type))},"message":${stringify(messageOf(error))}`
+  return `{"error":{${fields}${dataField(failure?.data)}}}`
+}
+
+function dataField(data: unknown): string {
+  try {
+    const text = stringify(data)
+    return text === 'null' || Buffer.byteLength(text) > maxErrorData ? '' : `,"data":${text}`
+  } catch {
+    return '' // The failure itself must still be reported.
+  }
+}
+
+function isError(value: unknown): value is Error {
+  return value instanceof Error && typeof value.message === 'string' && typeof value.name === 'string'
+}
+
+function shorten(text: string): string {
+  return text.length > maxReason ? `${text.slice(0, maxReason)}…` : text
+}

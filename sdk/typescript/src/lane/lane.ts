@@ -1,0 +1,322 @@
+import type { MessageInitShape } from '@bufbuild/protobuf'
+import type { ErrorDetail } from '../gen/common_pb.js'
+import type { AdvanceResult } from '../gen/function_pb.js'
+import type { LeasedTask } from '../gen/task_pb.js'
+import type { ReportResult, ReportSchema, WorkRequestSchema, WorkResponse } from '../gen/worker_pb.js'
+import { Backoff } from '../rpc/backoff.js'
+import { fromDetail } from '../rpc/error.js'
+import type { Advance, Command, Commands, LaneConfig, LaneEvent, Receipt, Verdict } from './messages.js'
+
+/** The limit for the reports of one message, and for the leases that a hello can list. */
+const maxBatch = 1000
+/** A message is full once its payloads exceed this size. */
+const batchBytes = 1 << 20
+/** New credit gets a message of its own if it exceeds this fraction of the node's remaining credit. */
+const creditFraction = 16
+/** The interval of the check for due renewals. The shortest lease is one second. */
+const renewalCheckMillis = 100
+
+type Request = MessageInitShape<typeof WorkRequestSchema>
+type Body = NonNullable<MessageInitShape<typeof ReportSchema>['what']>
+
+interface Lease {
+  handle: number
+  taskId: string
+  lease: bigint
+  millis: number
+  /** The time of the next renewal. */
+  due: number
+  /** The lease came with a receipt. It uses no credit, and a hello does not revoke it. */
+  local: boolean
+  renewing: boolean
+  released: boolean
+}
+
+/** A report that the cluster has not answered finally. */
+interface Report {
+  call: bigint
+  lease: Lease
+  what: Body
+  bytes: number
+  /** The step that an advance completes. */
+  done?: Lease | undefined
+  firstSent: number
+  lastSent: number
+  backoff?: Backoff
+}
+
+/** Holds a worker's leases and unanswered reports, which outlive each stream. */
+export class Lane {
+  private readonly drain = new AbortController()
+  /** Aborted when the worker is leaving and nothing is left to report. */
+  readonly drained: AbortSignal = this.drain.signal
+  private readonly leases = new Map<number, Lease>()
+  private readonly dispatched = new Map<string, Lease>()
+  private readonly reports = new Map<number, Report>()
+  private readonly queue = new Set<Report>()
+  private events: LaneEvent[] = []
+  private send: ((message: Request) => void) | undefined
+  private lastHandle = 0
+  private lastCall = 0
+  private streams = 0
+  private capacity = 0
+  private received = 0
+  /** The leases that a hello must list. */
+  private listed = 0
+  /** The credit that the node has on this stream. */
+  private credit = 0
+  private leaving = false
+
+  constructor(
+    private readonly config: LaneConfig,
+    private readonly post: (events: LaneEvent[]) => void,
+  ) {
+    setInterval(() => this.renewDue(), renewalCheckMillis)
+  }
+
+  /** Starts to use a new stream. It lists the leases, and sends all unanswered reports again. */
+  attach(send: (message: Request) => void): void {
+    this.send = send
+    this.queue.clear()
+    for (const [call, report] of this.reports) {
+      if (report.what.case === 'extend') this.reports.delete(call)
+      else this.queue.add(report)
+    }
+    const held = []
+    for (const lease of this.leases.values()) {
+      if (lease.local && lease.released) continue
+      const report = this.renew(lease)
+      if (lease.local) continue
+      this.queue.delete(report)
+      held.push({ call: report.call, taskId: lease.taskId, lease: lease.lease })
+    }
+    const { name: worker, queues, leaseMillis, leaseOverrides } = this.config
+    const stream = BigInt(++this.streams)
+    const hello = { worker, queues, held, stream, returnOthers: true, leaseMillis: BigInt(leaseMillis), leaseOverrides }
+    this.credit = 0
+    this.credit = this.spareCredit()
+    send({ hello, credit: this.credit })
+    this.events.push({ type: this.streams === 1 ? 'ready' : 'stale' })
+    this.flush()
+  }
+
+  detach(): void {
+    this.send = undefined
+  }
+
+  /** Handles a message of the main thread. */
+  execute({ commands, capacity }: Commands): void {
+    this.capacity = capacity
+    for (const command of commands) this.apply(command)
+    this.flush()
+  }
+
+  /** Handles a message of the node. */
+  receive(message: WorkResponse): void {
+    for (const result of message.results) this.answered(result)
+    for (const { taskId, entries, calls } of message.journals) {
+      const handle = this.dispatched.get(taskId)?.handle
+      if (handle) this.events.push({ type: 'push', handle, page: { entries, calls, next: 0 } })
+    }
+    if (message.journalsDropped) this.events.push({ type: 'stale' })
+    for (const task of message.tasks) this.accept(task)
+    this.flush()
+  }
+
+  private apply(command: Command): void {
+    if (command.type === 'leave') {
+      this.leaving = true
+      return
+    }
+    const lease = this.leases.get(command.handle)
+    if (!lease) return
+    if (command.type === 'advance') {
+      this.advance(lease, command.advance)
+    } else if (command.type === 'read') {
+      this.report(lease, { case: 'read', value: { from: command.from, aboveEntry: command.aboveEntry } }, 0)
+    } else if (command.type === 'renew') {
+      this.renew(lease)
+    } else if (command.verdict) {
+      lease.released = true
+      this.report(lease, command.verdict, payloadBytes(command.verdict))
+    } else {
+      this.remove(lease)
+    }
+  }
+
+  private advance(lease: Lease, { known, done, calls, drops, ending }: Advance): void {
+    const step = done && this.leases.get(done.handle)
+    const result = step && { taskId: step.taskId, lease: step.lease, output: done.output }
+    let bytes = 3 * (done?.output.length ?? 0) + (ending ? payloadBytes(ending) : 0)
+    for (const call of calls) bytes += 3 * (call.input.length + call.ref.length + call.name.length)
+    for (const ref of drops) bytes += 3 * ref.length
+    const value = { known, done: result, calls, drops, then: ending }
+    this.report(lease, { case: 'advance', value }, bytes).done = step
+  }
+
+  private accept(task: LeasedTask): void {
+    this.credit = Math.max(this.credit - 1, 0)
+    this.received++
+    this.listed++
+    const held = this.hold(task, performance.now(), false)
+    this.dispatched.set(task.taskId, held)
+    const { taskId, executionId, lease, type, ref, retry, input, idempotencyKey, replay, step } = task
+    const fields = { taskId, executionId, lease, type, ref, retry, input, idempotencyKey, replay, step }
+    const secrets = Object.keys(task.runtimeMetadata).length > 0 ? task.runtimeMetadata : undefined
+    this.events.push({ type: 'task', task: { handle: held.handle, secrets, ...fields } })
+  }
+
+  private hold(grant: { taskId: string; lease: bigint; responseMillis: bigint }, since: number, local: boolean): Lease {
+    const { taskId, lease } = grant
+    const millis = Number(grant.responseMillis) || Infinity
+    const handle = ++this.lastHandle
+    const held = { handle, taskId, lease, millis, due: since + millis / 3, local, renewing: false, released: false }
+    this.leases.set(handle, held)
+    return held
+  }
+
+  private remove(lease: Lease): void {
+    if (!this.leases.delete(lease.handle) || lease.local) return
+    this.listed--
+    if (this.dispatched.get(lease.taskId) === lease) this.dispatched.delete(lease.taskId)
+  }
+
+  private report(lease: Lease, what: Body, bytes: number): Report {
+    const report = { call: BigInt(++this.lastCall), lease, what, bytes, done: undefined, firstSent: 0, lastSent: 0 }
+    this.reports.set(this.lastCall, report)
+    this.queue.add(report)
+    return report
+  }
+
+  private renew(lease: Lease): Report {
+    lease.renewing = true
+    return this.report(lease, { case: 'extend', value: {} }, 0)
+  }
+
+  private renewDue(): void {
+    const now = performance.now()
+    for (const lease of this.leases.values()) {
+      if (lease.due - renewalCheckMillis > now || lease.renewing || lease.released) continue
+      lease.due = now + lease.millis / 3
+      this.renew(lease)
+    }
+    this.flush()
+  }
+
+  private answered({ call, error, advance, journal }: ReportResult): void {
+    const report = this.reports.get(Number(call))
+    if (!report) return
+    const { lease, what } = report
+    const { handle } = lease
+    const stale = error?.code === 'stale_lease' || error?.code === 'not_found'
+    const request = what.case === 'advance' || what.case === 'read'
+    if (error ? !stale && mustRepeat(error, request) : advance && tooLate(report, advance)) {
+      return this.repeat(report, Number(error?.retryAfterMillis ?? 0))
+    }
+    this.reports.delete(Number(call))
+    if (what.case === 'extend') {
+      lease.renewing = false
+      if (!stale || lease.released) return
+      lease.due = Infinity
+      this.events.push({ type: 'lost', handle })
+    } else if (!request) {
+      this.concluded(report, error, stale)
+    } else if (error) {
+      this.events.push({ type: 'rejected', handle, stale, message: fromDetail(error).message })
+    } else if (advance) {
+      this.advanced(report, advance)
+    } else {
+      const { entries = 0, calls = [], next = 0 } = journal ?? {}
+      this.events.push({ type: 'page', handle, page: { entries, calls, next } })
+    }
+  }
+
+  private advanced(report: Report, { calls, entries, released }: AdvanceResult): void {
+    if (report.done) this.remove(report.done)
+    const receipts = calls.map((receipt): Receipt => {
+      const { id, taskId, lease, idempotencyKey } = receipt
+      if (!taskId) return { id }
+      return { id, local: { handle: this.hold(receipt, report.firstSent, true).handle, taskId, lease, idempotencyKey } }
+    })
+    this.events.push({ type: 'advanced', handle: report.lease.handle, entries, released, receipts })
+  }
+
+  /** Handles the response to a verdict. */
+  private concluded({ lease, what }: Report, error: ErrorDetail | undefined, stale: boolean): void {
+    if (error && what.case === 'complete') {
+      this.events.push({
+        type: 'warning',
+        message: `the result of task ${lease.taskId} was rejected: ${error.message}`,
+      })
+      if (!stale && error.code !== 'permission_denied') {
+        // Without an acceptable verdict, the task would be dispatched again and again.
+        this.report(lease, { case: 'fail', value: { reason: `output refused: ${error.message}`, terminal: true } }, 0)
+        return
+      }
+    }
+    this.remove(lease)
+  }
+
+  /** Sends a report again after a delay. Its lease makes that safe. */
+  private repeat(report: Report, atLeast: number): void {
+    const { streams } = this
+    report.backoff ??= new Backoff(20, 1000)
+    setTimeout(() => {
+      if (streams !== this.streams) return // A new stream has sent it already.
+      this.queue.add(report)
+      this.flush()
+    }, report.backoff.next(atLeast))
+  }
+
+  private spareCredit(): number {
+    if (this.leaving) return 0
+    return Math.max(Math.min(this.capacity - this.received, maxBatch - this.listed) - this.credit, 0)
+  }
+
+  private flush(): void {
+    if (this.events.length > 0) {
+      this.post(this.events)
+      this.events = []
+    }
+    while (this.send && (this.queue.size > 0 || this.spareCredit() * creditFraction > this.credit)) {
+      const credit = this.spareCredit()
+      this.credit += credit
+      this.send({ credit, reports: this.takeBatch() })
+    }
+    if (this.leaving && this.leases.size === 0) this.drain.abort()
+  }
+
+  private takeBatch(): Request['reports'] {
+    const batch = []
+    const now = performance.now()
+    let bytes = 0
+    for (const report of this.queue) {
+      if (batch.length === maxBatch || bytes > batchBytes) break
+      this.queue.delete(report)
+      bytes += report.bytes
+      report.firstSent ||= now
+      report.lastSent = now
+      batch.push({ call: report.call, taskId: report.lease.taskId, lease: report.lease.lease, what: report.what })
+    }
+    return batch
+  }
+}
+
+/** Returns an upper bound for the size of the texts in a verdict or an ending. */
+function payloadBytes({ value }: Verdict | NonNullable<Advance['ending']>): number {
+  let bytes = 0
+  for (const field of Object.values(value)) if (typeof field === 'string') bytes += 3 * field.length
+  return bytes
+}
+
+function mustRepeat(error: ErrorDetail, request: boolean): boolean {
+  // The next stream may have a new token.
+  const retried = error.code === 'unauthenticated' || (request && error.code === 'busy')
+  return retried || !error.definite || fromDetail(error).temporary
+}
+
+/** Reports whether the leases of an advance may have expired, for example because the process was frozen. */
+function tooLate(report: Report, { calls }: AdvanceResult): boolean {
+  const age = performance.now() - report.lastSent
+  return calls.some((c) => c.taskId && age >= Math.min(Number(c.responseMillis) || Infinity, report.lease.millis))
+}

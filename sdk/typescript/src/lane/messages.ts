@@ -1,0 +1,106 @@
+// The messages between a worker's main thread and its lane thread. They are copied, so they are plain data.
+import type { NewCall as WireCall, RecordedCall } from '../gen/function_pb.js'
+import type { Settings } from '../rpc/settings.js'
+
+export interface LaneConfig {
+  settings: Settings
+  /** The name of the stream, which no other stream has. */
+  name: string
+  queues: string[]
+  functions: { name: string; version: number }[]
+  leaseMillis: number
+  leaseOverrides: boolean
+}
+
+/** A leased task. Later messages refer to it by its handle. */
+export interface Task {
+  handle: number
+  taskId: string
+  executionId: string
+  lease: bigint
+  type: string
+  ref: string
+  retry: number
+  input: string
+  idempotencyKey: string
+  replay: boolean
+  step: boolean
+  secrets?: Record<string, string> | undefined
+}
+
+export type NewCall = Pick<WireCall, 'ref' | 'kind' | 'name' | 'digest' | 'input'> &
+  Partial<Pick<WireCall, 'local' | 'compensation' | 'version' | 'millis'>> & {
+    until?: { seconds: bigint; nanos: number }
+  }
+
+/** The last part of an advance. */
+export type Ending =
+  | { case: 'suspend' | 'canceled'; value: Record<string, never> }
+  | { case: 'return'; value: { output: string } }
+  | { case: 'fail'; value: { reason: string; output: string; cause: string } }
+  | { case: 'continue'; value: { input: string } }
+
+export interface Advance {
+  known: number
+  done?: { handle: number; output: string } | undefined
+  calls: NewCall[]
+  drops: string[]
+  ending?: Ending | undefined
+}
+
+/** The report that ends a lease. */
+export type Verdict =
+  | { case: 'complete'; value: { output: string } }
+  | { case: 'fail'; value: { reason: string; terminal?: boolean; output?: string } }
+  | { case: 'progress'; value: { callbackSeconds: number } }
+  | { case: 'return'; value: Record<string, never> }
+
+export const handBack: Verdict = { case: 'progress', value: { callbackSeconds: 0 } }
+
+export type Command =
+  | { type: 'advance'; handle: number; advance: Advance }
+  | { type: 'read'; handle: number; from: number; aboveEntry: number }
+  /** Ends the renewals of a lease. */
+  | { type: 'release'; handle: number; verdict: Verdict | undefined }
+  /** Checks at once whether a lease still exists. */
+  | { type: 'renew'; handle: number }
+  /** The worker takes no more tasks. */
+  | { type: 'leave' }
+
+export interface Commands {
+  commands: Command[]
+  /** The number of tasks that the worker has received so far, plus its free slots. */
+  capacity: number
+}
+
+export interface Receipt {
+  id: number
+  /** Set if the step is leased to this worker. */
+  local?: Pick<Task, 'handle' | 'taskId' | 'lease' | 'idempotencyKey'>
+}
+
+export interface Page {
+  entries: number
+  calls: RecordedCall[]
+  next: number
+}
+
+/** An event for the run of one function. */
+export type RunEvent = { handle: number } & (
+  | { type: 'advanced'; entries: number; released: boolean; receipts: Receipt[] }
+  | { type: 'page'; page: Page }
+  | { type: 'push'; page: Page }
+  | { type: 'rejected'; stale: boolean; message: string }
+  | { type: 'lost' }
+)
+
+export type LaneEvent =
+  | RunEvent
+  | { type: 'task'; task: Task }
+  /** The functions are registered, and the stream is open. */
+  | { type: 'ready' }
+  /** Pushed results may have been lost. */
+  | { type: 'stale' }
+  | { type: 'warning'; message: string }
+  /** The lane has left and has no unanswered report, or it has failed permanently. */
+  | { type: 'stopped'; error?: { code: string; message: string } }

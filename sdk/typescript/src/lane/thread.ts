@@ -1,0 +1,108 @@
+// The entry point of the lane thread. The thread owns the worker's stream and renews its leases, so a
+// step that blocks the main thread's event loop loses neither its own lease nor that of another task.
+import { parentPort, workerData } from 'node:worker_threads'
+import { messageOf } from '../errors.js'
+import { FunctionService } from '../gen/function_pb.js'
+import { WorkerService, type WorkResponse } from '../gen/worker_pb.js'
+import { Backoff, pause } from '../rpc/backoff.js'
+import { Connection } from '../rpc/connection.js'
+import { PawlError } from '../rpc/error.js'
+import { Lane } from './lane.js'
+import type { Commands, LaneConfig, LaneEvent } from './messages.js'
+
+/** How long a node may take to answer the remaining reports after the lane has closed its side. */
+const closeMillis = 2000
+/** How long refused credentials are retried if they come from files. It covers the update of a Kubernetes secret. */
+const credentialMillis = 300_000
+/** A stream that has lasted this long was accepted. A node sends no confirmation. */
+const acceptedMillis = 12_000
+
+const config = workerData as LaneConfig
+const post = (events: LaneEvent[]) => parentPort?.postMessage(events)
+const warn = (message: string) => post([{ type: 'warning', message }])
+const connection = new Connection(config.settings, warn)
+const lane = new Lane(config, post)
+let deniedAt: number | undefined
+
+parentPort?.on('message', (commands: Commands) => lane.execute(commands))
+run().then(
+  () => post([{ type: 'stopped' }]),
+  (error: unknown) => {
+    const code = error instanceof PawlError ? error.code : 'internal'
+    post([{ type: 'stopped', error: { code, message: messageOf(error) } }])
+  },
+)
+
+async function run(): Promise<void> {
+  const backoff = new Backoff()
+  let failingSince = performance.now()
+  while (!lane.drained.aborted) {
+    const began = performance.now()
+    let error: unknown
+    try {
+      await register()
+      error = await serve()
+    } catch (thrown) {
+      error = thrown
+    }
+    if (lane.drained.aborted) return
+    const lasted = performance.now() - began
+    if (lasted > acceptedMillis) deniedAt = undefined
+    if (lasted > closeMillis) {
+      backoff.reset()
+      failingSince = performance.now()
+    }
+    if (error) connection.noteOutage(failingSince, tolerate(error))
+    await pause(backoff.next())
+  }
+}
+
+async function register(): Promise<void> {
+  for (let next; (next = config.functions[0]); config.functions.shift()) {
+    const { name } = next
+    await connection.call(FunctionService.method.register, next, { signal: lane.drained }).catch((error: unknown) => {
+      if (error instanceof PawlError) error.message = `register function ${name}: ${error.message}`
+      throw error
+    })
+  }
+}
+
+/** Serves one stream until it ends, and returns its error. */
+async function serve(): Promise<PawlError | undefined> {
+  let timer: NodeJS.Timeout | undefined
+  const close = () => {
+    lane.detach()
+    stream.end()
+    timer ??= setTimeout(() => stream.abort(), closeMillis)
+  }
+  const receive = (message: WorkResponse) => {
+    lane.receive(message)
+    if (message.goElsewhere) close()
+  }
+  const stream = await connection.open(WorkerService.method.work, receive, lane.drained)
+  lane.drained.addEventListener('abort', close)
+  lane.attach((message) => stream.send(message))
+  if (lane.drained.aborted) close()
+  const error = await stream.ended
+  lane.drained.removeEventListener('abort', close)
+  lane.detach()
+  clearTimeout(timer)
+  return error
+}
+
+/** Returns an error that another stream may not have, and throws any other. */
+function tolerate(error: unknown): PawlError {
+  if (!(error instanceof PawlError)) throw error
+  if (/^(unauthenticated|permission_denied)$/.test(error.code)) {
+    deniedAt ??= performance.now()
+    if (!connection.credentials.renewable || performance.now() - deniedAt > credentialMillis) throw error
+    connection.credentials.reload()
+  } else if (config.functions.length > 0 && !error.temporary) {
+    throw error
+  } else if (
+    /^(malformed|invalid_argument|unimplemented|wrong_cluster|tls|tls_required|no_streams)$/.test(error.code)
+  ) {
+    throw error
+  }
+  return error
+}

@@ -1,0 +1,24 @@
+/** The destination of log lines. console, pino and winston all fit. */
+export interface Logger {
+  debug(message: unknown, ...details: unknown[]): void
+  info(message: unknown, ...details: unknown[]): void
+  warn(message: unknown, ...details: unknown[]): void
+  error(message: unknown, ...details: unknown[]): void
+}
+
+/** Limits the SDK's warnings, so that a failing step cannot flood the log. */
+const warningsPerSecond = 20
+
+/** Returns a function that logs a warning of the SDK. */
+export function warner(logger: Logger): (message: string) => void {
+  let second = 0
+  let count = 0
+  return (message) => {
+    const now = Math.floor(performance.now() / 1000)
+    const omitted = now === second ? 0 : count - warningsPerSecond
+    count = now === second ? count + 1 : 1
+    second = now
+    if (omitted > 0) logger.warn(`pawl: ${omitted} warnings were omitted`)
+    if (count <= warningsPerSecond) logger.warn(`pawl: ${message}`)
+  }
+}

@@ -1,0 +1,111 @@
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { promiseHooks } from 'node:v8'
+import type { NewCall } from '../lane/messages.js'
+import type { CallRecord } from './journal.js'
+import type { Machine } from './machine.js'
+
+/** Holds the Branch whose code is running, or the attempt of a step. */
+export const scope = new AsyncLocalStorage<object | undefined>()
+
+export function currentBranch(): Branch | undefined {
+  const current = scope.getStore()
+  return current instanceof Branch ? current : undefined
+}
+
+/**
+ * The result of a call or a branch. It works like a promise, but it is never an unhandled rejection.
+ * The function need not await it: calls that are open at the function's end are canceled.
+ */
+export interface Future<T> extends Promise<T> {
+  /**
+   * Drops an open call, or unwinds a branch and drops its calls. The future then rejects with Dropped.
+   * A signal that the function has not awaited returns to the execution's inbox.
+   */
+  cancel(): void
+}
+
+/** One wait of a branch for the first of some slots. */
+export interface Waiter {
+  branch: Branch | undefined
+  slots: Slot[]
+  resolve(value: unknown): void
+  reject(error: unknown): void
+  /** The waiter wants the slot that ended, and not its result. */
+  selects: boolean
+}
+
+/** The implementation of Future. Unlike a promise, it knows which branches wait for it. */
+export class Slot<T = unknown> implements Future<T> {
+  /** The order of creation, and the order of ending, which is 0 while the slot is open. */
+  serial = 0
+  ended = 0
+  failed = false
+  /** The result, or the error. */
+  value: unknown
+  /** The branch whose cancellation cancels this slot. It is unset once the result is final. */
+  owner: Branch | undefined
+  waiters: Waiter[] = []
+  call: NewCall | undefined
+  record: CallRecord | undefined
+  /** Converts the record to the result. It may throw, or return a promise. */
+  convert: ((record: CallRecord) => unknown) | undefined
+
+  constructor(readonly machine: Machine) {}
+
+  get [Symbol.toStringTag](): string {
+    return 'Promise'
+  }
+
+  then<A = T, B = never>(
+    fulfilled?: ((value: T) => A | PromiseLike<A>) | null,
+    rejected?: ((error: unknown) => B | PromiseLike<B>) | null,
+  ): Promise<A | B> {
+    return (this.machine.wait([this], false) as Promise<T>).then(fulfilled, rejected)
+  }
+
+  catch<B = never>(rejected?: ((error: unknown) => B | PromiseLike<B>) | null): Promise<T | B> {
+    return this.then(undefined, rejected)
+  }
+
+  finally(settled?: (() => void) | null): Promise<T> {
+    return this.then().finally(settled)
+  }
+
+  cancel(): void {
+    this.machine.cancel(this)
+  }
+}
+
+/** A part of a function that can be canceled as a whole. */
+export class Branch<T = unknown> extends Slot<T> {
+  readonly owned = new Set<Slot>()
+  readonly waits = new Set<Waiter>()
+  canceled = false
+  /** The body has returned or thrown. */
+  returned = false
+  /** After the branch has ended, this branch owns the calls that its remaining code makes. */
+  heir: Branch | undefined
+}
+
+const ignore = () => {}
+let settled: Promise<unknown>[] = []
+let watching = false
+
+/**
+ * Marks the promises of function code as handled. A function may start an async helper and await it much
+ * later, or never. Node would end the process if such a promise were rejected in between.
+ */
+export function preventUnhandledRejections(): void {
+  if (watching) return
+  watching = true
+  promiseHooks.onSettled((promise) => {
+    // Node looks for unhandled rejections after it has run the pending ticks.
+    if (currentBranch() && settled.push(promise) === 1) process.nextTick(() => scope.run(undefined, markHandled))
+  })
+}
+
+function markHandled(): void {
+  const promises = settled
+  settled = []
+  for (const promise of promises) promise.then(ignore, ignore)
+}

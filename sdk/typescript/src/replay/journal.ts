@@ -1,0 +1,121 @@
+import { CallKind, RecordedCall_Outcome as Outcome, type RecordedCall } from '../gen/function_pb.js'
+import type { Slot } from './branch.js'
+
+/** A call that the server has recorded, or that is about to be sent. */
+export interface CallRecord extends Omit<RecordedCall, '$typeName' | '$unknown'> {
+  /** Set once the function has made the call in this run. */
+  slot?: Slot | undefined
+  /** This run has dropped the call. */
+  dropped?: boolean
+}
+
+/** Reports whether repeating a call of this kind can be observed outside the execution. */
+export function isEffect(kind: CallKind): boolean {
+  return kind >= CallKind.STEP && kind <= CallKind.START
+}
+
+/** Reports whether a call of this kind ends without a position in the journal. */
+export function isInstant(kind: CallKind): boolean {
+  return kind === CallKind.VALUE || kind === CallKind.STATE
+}
+
+export function holdsSignal(record: CallRecord): boolean {
+  return record.kind === CallKind.SIGNAL && record.outcome === Outcome.COMPLETED
+}
+
+/** Tracks the results that the server has reported. */
+export class Journal {
+  /** Calls without a result, by reference name. */
+  readonly open = new Map<string, CallRecord>()
+  /** A binary heap of the undelivered results of the calls that this run has made. */
+  private readonly results: CallRecord[] = []
+  /** Entries that arrived after a gap. */
+  private readonly ahead = new Set<number>()
+
+  /** Every result up to the entry known has arrived. */
+  constructor(public known: number) {}
+
+  /** Adds the results among calls. They may be repeated or out of order. */
+  update(calls: readonly CallRecord[]): void {
+    for (const { ref, entry, outcome, output, reason } of calls) {
+      if (entry <= this.known) continue
+      const record = this.open.get(ref)
+      if (record) this.close(Object.assign(record, { entry, outcome, output, reason }))
+      this.arrive(entry)
+    }
+  }
+
+  arrive(entry: number): void {
+    this.ahead.add(entry)
+    while (this.ahead.delete(this.known + 1)) this.known++
+  }
+
+  /** Declares that no result up to an entry is missing. */
+  confirm(entry: number): void {
+    this.known = Math.max(this.known, entry)
+    for (const early of this.ahead) if (early <= this.known) this.ahead.delete(early)
+    while (this.ahead.delete(this.known + 1)) this.known++
+  }
+
+  /**
+   * Gives the next entry to the result of a local step, before the server has recorded it. It returns false
+   * and does nothing if another call could end first.
+   */
+  complete(ref: string, output: string): boolean {
+    const record = this.open.get(ref)
+    if (!record || this.open.size > 1 || this.results.length + this.ahead.size > 0) return false
+    record.outcome = Outcome.COMPLETED
+    record.entry = ++this.known
+    record.output = output
+    this.close(record)
+    return true
+  }
+
+  /** Returns the lowest id of an open call, or 0. */
+  oldestOpen(): number {
+    let oldest = Infinity
+    for (const { id } of this.open.values()) oldest = Math.min(oldest, id)
+    return this.open.size > 0 ? oldest : 0
+  }
+
+  /** Adds a result for delivery. */
+  push(record: CallRecord): void {
+    const heap = this.results
+    let i = heap.length
+    for (let parent; i > 0 && (parent = heap[(i - 1) >> 1]) && parent.entry > record.entry; i = (i - 1) >> 1) {
+      heap[i] = parent
+    }
+    heap[i] = record
+  }
+
+  /** Removes and returns the result with the lowest entry, if that is at most limit. It skips dropped calls. */
+  next(limit: number): CallRecord | undefined {
+    for (let first; (first = this.results[0]) && (first.dropped || first.entry <= limit);) {
+      this.pop()
+      if (!first.dropped) return first
+    }
+    return undefined
+  }
+
+  private pop(): void {
+    const heap = this.results
+    const last = heap.pop()
+    if (!last || heap.length === 0) return
+    for (let i = 0; ;) {
+      const left = 2 * i + 1
+      const lower = (heap[left + 1]?.entry ?? Infinity) < (heap[left]?.entry ?? Infinity) ? left + 1 : left
+      const child = heap[lower]
+      if (!child || child.entry >= last.entry) {
+        heap[i] = last
+        return
+      }
+      heap[i] = child
+      i = lower
+    }
+  }
+
+  private close(record: CallRecord): void {
+    this.open.delete(record.ref)
+    if (record.slot) this.push(record)
+  }
+}

@@ -1,0 +1,319 @@
+import { randomUUID } from 'node:crypto'
+import { create, fromBinary, toBinary } from '@bufbuild/protobuf'
+import type { DescMessage, DescMethod, MessageInitShape, MessageShape } from '@bufbuild/protobuf'
+import { MethodOptions_IdempotencyLevel as Idempotency } from '@bufbuild/protobuf/wkt'
+import { messageOf } from '../errors.js'
+import { ClusterService } from '../gen/cluster_pb.js'
+import type { GoElsewhere } from '../gen/common_pb.js'
+import { Backoff, pause } from './backoff.js'
+import { fromResponse, fromWire, PawlError, type WireError } from './error.js'
+import { frame, FrameReader } from './frames.js'
+import { type Headers, Http1Link, Http2Link, type Receiver, type Sender } from './link.js'
+import { type Node, Nodes } from './nodes.js'
+import { Credentials, type Settings } from './settings.js'
+
+/** Limits the retries of a call. The cluster remembers a request id for ten minutes. */
+const maxCallMillis = 300_000
+const tryMillis = 10_000
+const longTryMillis = 65_000
+const statusMillis = 15_000
+const leastBytesPerMilli = 64
+/** An outage is logged after this time, and then at the second interval. */
+const firstWarningMillis = 2000
+const warningMillis = 30_000
+
+export interface CallOptions {
+  /** Stops the call and its retries. The call then rejects with the signal's reason; a write may still be applied. */
+  signal?: AbortSignal | undefined
+}
+
+export type Method<I extends DescMessage, O extends DescMessage> = DescMethod & { input: I; output: O }
+
+/** One stream to one node. Its owner opens another one when it ends. */
+export interface Stream<I extends DescMessage> {
+  send(message: MessageInitShape<I>): void
+  /** Closes the sending side. The node then answers the remaining requests and ends the stream. */
+  end(): void
+  abort(): void
+  /** Stops or resumes reading. */
+  hold(held: boolean): void
+  /** Resolves when the stream has ended, with its error if it has one. */
+  readonly ended: Promise<PawlError | undefined>
+}
+
+/** Sends calls to the cluster. It follows the leader, and retries on other nodes without repeating a write. */
+export class Connection {
+  readonly credentials: Credentials
+  private readonly nodes: Nodes
+  private closed = false
+  private warnedAt = -Infinity
+
+  constructor(
+    readonly settings: Settings,
+    private readonly warn: (message: string) => void,
+  ) {
+    this.nodes = new Nodes(settings)
+    this.credentials = new Credentials(settings, warn)
+  }
+
+  /** Makes a unary call. It retries until the cluster responds, for at most five minutes. */
+  async call<I extends DescMessage, O extends DescMessage>(
+    method: Method<I, O>,
+    init: MessageInitShape<I>,
+    { signal }: CallOptions = {},
+  ): Promise<MessageShape<O>> {
+    const { body, reads, repeatable, limit } = prepare(method, init)
+    const backoff = new Backoff(5, 1000)
+    const began = performance.now()
+    for (let unknown = false, renewed = false; ;) {
+      const authorization = this.credentials.authorization()
+      try {
+        const node = await this.pick(signal)
+        const response = await this.exchange(node, method, body, limit, signal)
+        this.nodes.responded(node)
+        return response.message
+      } catch (error) {
+        signal?.throwIfAborted()
+        if (!(error instanceof PawlError)) throw error
+        unknown ||= !error.definite && !reads
+        const expired = performance.now() - began > maxCallMillis
+        if (error.code === 'unauthenticated' && !renewed && this.renewed(authorization)) {
+          renewed = true
+        } else if (error.temporary && (repeatable || !unknown) && !expired) {
+          this.noteOutage(began, error)
+          await pause(backoff.next(error.code === 'overloaded' ? error.retryAfterMillis : 0), signal)
+        } else {
+          // Only a response of the state machine also settles the outcome of earlier tries.
+          const unsettled = /^(unauthenticated|permission_denied|wrong_cluster|tls|tls_required|closed)$/
+          error.definite = error.temporary || unsettled.test(error.code) ? !unknown : error.definite || reads
+          throw error
+        }
+      }
+    }
+  }
+
+  /** Opens a stream. It throws no_streams for a bidirectional stream if the path does not support HTTP/2. */
+  async open<I extends DescMessage, O extends DescMessage>(
+    method: Method<I, O>,
+    receive: (message: MessageShape<O>) => void,
+    signal?: AbortSignal,
+  ): Promise<Stream<I>> {
+    const node = await this.pick(signal)
+    if (method.methodKind === 'bidi_streaming' && node.unaryOnly) {
+      throw new PawlError(
+        'no_streams',
+        `a worker needs HTTP/2 from end to end, but the path to ${node.host} uses HTTP/1.1; ` +
+          'use "listen … ssl http2" with grpc_pass in nginx, use an h2c:// server URL in Traefik, or connect to the nodes directly',
+      )
+    }
+    let result: PawlError | undefined = new PawlError('unreachable', `${node.host}: the stream was cut off`, false)
+    const reader = new FrameReader((bytes, last) => {
+      if (last) {
+        const { error } = JSON.parse(bytes.toString()) as { error?: WireError }
+        result = error && fromWire(error)
+        return
+      }
+      const message = fromBinary<O>(method.output, bytes)
+      const { goElsewhere } = message as { goElsewhere?: GoElsewhere }
+      if (goElsewhere) {
+        this.nodes.learnLeader(goElsewhere.leaderAddress)
+        this.nodes.failed(node)
+      }
+      receive(message)
+    })
+    const { sender, done } = this.request(node, method, 'application/connect+proto', (chunk) => reader.push(chunk))
+    return {
+      send: (message) => {
+        const framed = frame(toBinary(method.input, create<I>(method.input, message)))
+        if (method.methodKind === 'bidi_streaming') sender.write(framed)
+        else sender.end(framed)
+      },
+      end: () => sender.end(),
+      abort: () => sender.abort(new PawlError('canceled', 'the stream was closed', false)),
+      hold: (held) => sender.hold(held),
+      ended: done.then(
+        () => result && this.note(node, result),
+        (error: PawlError) => error,
+      ),
+    }
+  }
+
+  /** Reloads the credentials, and reports whether they differ from those that the cluster refused. */
+  renewed(refused: string): boolean {
+    this.credentials.reload()
+    return this.credentials.authorization() !== refused
+  }
+
+  /** Logs an outage that has lasted for some time. */
+  noteOutage(since: number, error: PawlError): void {
+    const now = performance.now()
+    if (now - since < firstWarningMillis || now - this.warnedAt < warningMillis) return
+    this.warnedAt = now
+    this.warn(`the cluster is unavailable; retrying: ${error.message}`)
+  }
+
+  /** Closes all connections. Open and later calls fail. */
+  close(): void {
+    this.closed = true
+    for (const node of this.nodes.all) node.link?.close()
+  }
+
+  /** Returns a node of the client's cluster. Its errors are definite, because the request has not been sent. */
+  private async pick(signal: AbortSignal | undefined): Promise<Node> {
+    signal?.throwIfAborted()
+    if (this.closed) throw new PawlError('closed', 'the client is closed')
+    const node = this.nodes.pick()
+    for (const other of this.nodes.all) {
+      // A silent node delays each call by seconds, so it gets none until it has answered a probe.
+      if (other.silent && other !== node && performance.now() >= other.downUntil) this.verify(other).catch(() => {})
+    }
+    if (!node.verified) await abortable(this.verify(node), signal)
+    return node
+  }
+
+  private verify(node: Node): Promise<void> {
+    node.verifying ??= this.status(node)
+      .catch((error: PawlError) => {
+        this.nodes.failed(node)
+        const untried = this.nodes.all.some((other) => other.verified || other.failedAt === 0)
+        const elsewhere = error.code !== 'wrong_cluster' && (!node.given || untried)
+        throw new PawlError(elsewhere ? 'unreachable' : error.code, error.message, true, { cause: error.cause })
+      })
+      .finally(() => (node.verifying = undefined))
+    return node.verifying
+  }
+
+  /** Finds out the node's cluster, its peers and the HTTP version of the path. */
+  private async status(node: Node): Promise<void> {
+    const ask = (http1: boolean) => {
+      if (http1 !== node.http1) {
+        node.link?.close()
+        node.link = undefined
+        node.http1 = http1
+      }
+      return this.exchange(node, ClusterService.method.status, new Uint8Array(), statusMillis)
+    }
+    const { message, headers } = await ask(false).catch(async (error: PawlError) => {
+      const refused = (error.cause as NodeJS.ErrnoException | undefined)?.syscall === 'connect'
+      if (error.code !== 'unreachable' || refused || node.silent) throw error
+      await ask(true).catch((other: PawlError) => Promise.reject(other.temporary ? error : other))
+      // A node that has just restarted also fails once, and must not be downgraded.
+      return ask(false).catch(() => ask(true))
+    })
+    node.unaryOnly = node.http1 || 'pawl-protocol' in headers
+    this.nodes.identify(node, message.clusterId)
+    this.nodes.responded(node)
+    for (const member of message.members) this.nodes.discover(member.clientAddress)
+  }
+
+  /** Sends a unary request to one node, once. */
+  private async exchange<I extends DescMessage, O extends DescMessage>(
+    node: Node,
+    method: Method<I, O>,
+    body: Uint8Array,
+    limit: number,
+    signal?: AbortSignal,
+  ): Promise<{ message: MessageShape<O>; headers: Headers }> {
+    signal?.throwIfAborted()
+    const chunks: Buffer[] = []
+    const { sender, done } = this.request(node, method, 'application/proto', (chunk) => chunks.push(chunk))
+    const abort = () => sender.abort(new PawlError('canceled', 'the call was aborted', false))
+    const timer = setTimeout(() => sender.abort(new PawlError('unreachable', `${node.host}: timed out`, false)), limit)
+    signal?.addEventListener('abort', abort)
+    try {
+      sender.end(body)
+      const headers = await done
+      return { headers, message: fromBinary<O>(method.output, Buffer.concat(chunks)) }
+    } catch (error) {
+      throw error instanceof PawlError ? error : invalidResponse(node, error)
+    } finally {
+      clearTimeout(timer)
+      signal?.removeEventListener('abort', abort)
+    }
+  }
+
+  /** Starts an HTTP request. done resolves with the response headers after the last data. */
+  private request(node: Node, method: DescMethod, contentType: string, data: (chunk: Buffer) => void) {
+    const headers: Record<string, string> = { 'content-type': contentType, 'connect-protocol-version': '1' }
+    const authorization = this.credentials.authorization()
+    if (authorization) headers.authorization = authorization
+    if (this.nodes.cluster) headers['pawl-cluster'] = this.nodes.cluster
+    if (this.closed) throw new PawlError('closed', 'the client is closed')
+    if (!node.link?.usable) {
+      const tls = () => this.credentials.tls()
+      node.link = node.http1 ? new Http1Link(node, tls) : new Http2Link(node, tls())
+    }
+    const link = node.link
+    let sender!: Sender
+    const done = new Promise<Headers>((resolve, reject) => {
+      let status = 0
+      let received: Headers = {}
+      const page: Buffer[] = []
+      const guarded = (action: () => void) => {
+        try {
+          action()
+        } catch (error) {
+          sender.abort(error instanceof PawlError ? error : invalidResponse(node, error))
+        }
+      }
+      const receiver: Receiver = {
+        response: (code, response) => {
+          status = code
+          received = response
+          guarded(() => this.readHeaders(node, response))
+        },
+        data: (chunk) => (status === 200 ? guarded(() => data(chunk)) : page.push(chunk)),
+        end: (error) => {
+          if (!error && status === 200) resolve(received)
+          else reject(this.note(node, error ?? fromResponse(node.host, status, Buffer.concat(page))))
+        },
+      }
+      sender = link.request(`/${method.parent.typeName}/${method.name}`, headers, receiver)
+    })
+    return { sender, done }
+  }
+
+  private readHeaders(node: Node, { 'pawl-cluster': cluster, 'pawl-leader': leader }: Headers): void {
+    if (typeof cluster === 'string') this.nodes.identify(node, cluster)
+    if (typeof leader === 'string') this.nodes.learnLeader(leader)
+  }
+
+  /** Records the consequences of an error for the selection of nodes. */
+  private note(node: Node, error: PawlError): PawlError {
+    this.nodes.learnLeader(error.leaderAddress)
+    if (/^(draining|unavailable|not_leader|no_leader|unreachable|tls)$/.test(error.code)) this.nodes.failed(node)
+    // After a first response, a failed handshake is temporary, because certificates are replaced at run time.
+    return error.code === 'tls' && node.verified ? new PawlError('unreachable', error.message) : error
+  }
+}
+
+/** Encodes a request with a request id, and determines how it may be retried. */
+function prepare<I extends DescMessage>(method: Method<I, DescMessage>, init: MessageInitShape<I>) {
+  const fields: Record<string, unknown> = { ...init }
+  const id = method.name === 'Publish' ? 'messageId' : 'requestId'
+  const hasId = id in method.input.field
+  if (hasId) fields[id] ||= randomUUID()
+  let body: Uint8Array
+  try {
+    body = toBinary(method.input, create<I>(method.input, fields as MessageInitShape<I>))
+  } catch (cause) {
+    throw new PawlError('malformed', messageOf(cause), true, { cause })
+  }
+  const reads = method.idempotency === Idempotency.NO_SIDE_EFFECTS
+  const slow = 'timeoutMillis' in method.input.field || method.name === 'Erase' || method.name === 'DeleteTree'
+  const limit = (slow ? longTryMillis : tryMillis) + body.length / leastBytesPerMilli
+  return { body, reads, limit, repeatable: reads || hasId || method.idempotency === Idempotency.IDEMPOTENT }
+}
+
+function invalidResponse(node: Node, cause: unknown): PawlError {
+  return new PawlError('unreachable', `${node.host}: invalid response: ${messageOf(cause)}`, false, { cause })
+}
+
+function abortable(promise: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+  if (!signal) return promise
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(signal.reason)
+    signal.addEventListener('abort', abort)
+    void promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort))
+  })
+}

@@ -1,0 +1,210 @@
+import http from 'node:http'
+import http2 from 'node:http2'
+import https from 'node:https'
+import type { Readable, Writable } from 'node:stream'
+import { fromNetwork, type PawlError } from './error.js'
+import type { Node } from './nodes.js'
+import type { TlsFiles } from './settings.js'
+
+// Silence is counted in ticks and not in elapsed time, so that a blocked event loop does not look like a dead node.
+const tickMillis = 200
+const ticksUntilPing = 2
+/** A node that is frozen or unplugged is abandoned after 1.6 to 1.8 seconds. */
+const ticksUntilDead = 9
+/** On a slow network, the response to a ping waits behind the data that was sent before it. */
+const leastBytesPerTick = 13_000
+const idleMillis = 60_000
+const windowBytes = 4 << 20
+
+export type Headers = Record<string, string | string[] | undefined>
+
+/** Receives the events of one HTTP request. end is called exactly once. */
+export interface Receiver {
+  response(status: number, headers: Headers): void
+  data(chunk: Buffer): void
+  end(error?: PawlError): void
+}
+
+/** The sending side of one HTTP request. */
+export interface Sender {
+  write(chunk: Uint8Array): void
+  end(chunk?: Uint8Array): void
+  /** Ends the request, and passes the error to its receiver. */
+  abort(error: PawlError): void
+  /** Stops or resumes reading the response. */
+  hold(held: boolean): void
+}
+
+/** The connection to one node. It keeps the process alive only while a request is open. */
+export interface Link {
+  readonly usable: boolean
+  request(path: string, headers: Record<string, string>, receiver: Receiver): Sender
+  close(): void
+}
+
+export class Http2Link implements Link {
+  private readonly session: http2.ClientHttp2Session
+  private readonly senders = new Set<Sender>()
+  private readonly timer = setInterval(() => this.tick(), tickMillis).unref()
+  private connected = false
+  private responded = false
+  private quietTicks = 0
+  private idleTicks = 0
+  private sentBytes = 0
+  private pinging = false
+
+  constructor(
+    private readonly node: Node,
+    tls: TlsFiles,
+  ) {
+    const options = { ...tls, maxSessionMemory: 256, settings: { initialWindowSize: windowBytes } }
+    this.session = http2.connect(`${node.scheme}://${node.host}`, options)
+    this.session.on('connect', () => {
+      this.connected = true
+      if (!this.session.destroyed) this.session.setLocalWindowSize(4 * windowBytes)
+    })
+    this.session.on('remoteSettings', () => this.heard())
+    this.session.on('error', (error: Error) => this.fail(error))
+    this.session.on('close', () => this.fail(new Error('the connection was closed')))
+  }
+
+  get usable(): boolean {
+    return !this.session.closed && !this.session.destroyed
+  }
+
+  request(path: string, headers: Record<string, string>, receiver: Receiver): Sender {
+    const stream = this.session.request({ ':method': 'POST', ':path': path, ...headers })
+    const finish = (error?: PawlError) => {
+      if (!this.senders.delete(sender)) return
+      if (this.senders.size === 0) this.session.unref()
+      if (error || !stream.writableEnded) stream.close(http2.constants.NGHTTP2_CANCEL)
+      receiver.end(error)
+    }
+    const sender = createSender(
+      stream,
+      () => stream,
+      finish,
+      (bytes) => (this.sentBytes += bytes),
+    )
+    if (this.senders.add(sender).size === 1) this.session.ref()
+    const broken = (error: Error) => finish(fromNetwork(this.node.host, error, this.connected))
+    let complete = false
+    stream.on('response', (response) => {
+      this.heard()
+      complete = true
+      receiver.response(Number(response[':status']), response)
+    })
+    stream.on('data', (chunk: Buffer) => {
+      this.heard()
+      if (this.senders.has(sender)) receiver.data(chunk)
+    })
+    // Node also emits "end" for a stream that was cut off.
+    stream.on('end', () => complete && !stream.rstCode && !this.session.destroyed && finish())
+    stream.on('error', broken)
+    stream.on('close', () => this.senders.has(sender) && broken(new Error('the connection was closed')))
+    return sender
+  }
+
+  close(): void {
+    this.fail(new Error('the connection was closed'))
+  }
+
+  private heard(): void {
+    this.quietTicks = 0
+    if (!this.responded) this.node.timeouts = 0
+    this.responded = true
+    this.sentBytes = 0
+  }
+
+  private tick(): void {
+    if (this.senders.size === 0) {
+      this.quietTicks = 0
+      if (++this.idleTicks * tickMillis > idleMillis) this.close()
+      return
+    }
+    this.idleTicks = 0
+    // A node that has never responded may be far away, so each new connection waits longer.
+    const limit = ticksUntilDead * 2 ** Math.min(this.node.timeouts, 3) + this.sentBytes / leastBytesPerTick
+    if (++this.quietTicks >= limit) {
+      this.node.silent = true
+      if (!this.responded) this.node.timeouts++
+      this.fail(new Error(`no response for ${(this.quietTicks * tickMillis) / 1000} seconds`))
+    } else if (this.quietTicks >= ticksUntilPing && this.connected && !this.pinging && !this.session.destroyed) {
+      this.pinging = true
+      this.session.ping((error) => {
+        this.pinging = false
+        if (!error) this.heard()
+      })
+    }
+  }
+
+  private fail(error: Error): void {
+    clearInterval(this.timer)
+    this.session.destroy()
+    for (const sender of this.senders) sender.abort(fromNetwork(this.node.host, error, this.connected))
+  }
+}
+
+/** The link to a proxy without HTTP/2. It has no pings, so only the timeout of a call detects a dead node. */
+export class Http1Link implements Link {
+  readonly usable = true
+  private readonly client: typeof http | typeof https
+  private readonly agent: http.Agent
+
+  constructor(
+    private readonly node: Node,
+    private readonly tls: () => TlsFiles,
+  ) {
+    this.client = node.scheme === 'https' ? https : http
+    this.agent = new this.client.Agent({ keepAlive: true })
+  }
+
+  request(path: string, headers: Record<string, string>, receiver: Receiver): Sender {
+    const { scheme, host } = this.node
+    const options = { method: 'POST', headers, agent: this.agent, ...(scheme === 'https' && this.tls()) }
+    const request = this.client.request(`${scheme}://${host}${path}`, options)
+    let open = true
+    let body: Readable | undefined
+    const finish = (error?: PawlError) => {
+      if (!open) return
+      open = false
+      if (error) request.destroy()
+      receiver.end(error)
+    }
+    const broken = (error: NodeJS.ErrnoException) => finish(fromNetwork(host, error, error.syscall !== 'connect'))
+    request.on('error', broken)
+    request.on('response', (response) => {
+      body = response
+      receiver.response(response.statusCode ?? 0, response.headers)
+      response.on('data', (chunk: Buffer) => open && receiver.data(chunk))
+      response.on('end', () => finish())
+      response.on('error', broken)
+    })
+    return createSender(request, () => body, finish)
+  }
+
+  close(): void {
+    this.agent.destroy()
+  }
+}
+
+function createSender(
+  body: Writable,
+  response: () => Readable | undefined,
+  abort: (error: PawlError) => void,
+  count?: (bytes: number) => void,
+): Sender {
+  const writable = () => !body.writableEnded && !body.destroyed
+  return {
+    write(chunk) {
+      count?.(chunk.length)
+      if (writable()) body.write(chunk)
+    },
+    end(chunk) {
+      count?.(chunk?.length ?? 0)
+      if (writable()) body.end(chunk)
+    },
+    abort,
+    hold: (held) => (held ? response()?.pause() : response()?.resume()),
+  }
+}

@@ -1,0 +1,228 @@
+import { type Command, type Commands, handBack, type LaneEvent, type Task, type Verdict } from '../lane/messages.js'
+import { type Logger, warner } from '../log.js'
+import { scope } from '../replay/branch.js'
+import type { Connection } from '../rpc/connection.js'
+import type { Catalog, Spec } from '../spec.js'
+import { FunctionRun } from './function-run.js'
+import { StepRun } from './step-run.js'
+
+/** The number of dispatched tasks that a worker can hold, including waiting functions. */
+export const maxLeases = 1000
+
+/** Options for tests. The test kit sets them. */
+export interface TestHooks {
+  /** Unload and replay a function after every result. */
+  eagerReplay?: boolean
+  /** With eagerReplay, stall if a replay makes other calls than the previous run. */
+  checkReplay?: boolean
+  /** How long a waiting function stays loaded. */
+  keepMillis?: number
+  /** Bodies that replace those of the declared steps. */
+  mocks?: ReadonlyMap<Spec, Spec['body']>
+  /** Called after the body of a step has ended, and before its result is reported. */
+  stepEnded?: (step: string, completed: boolean) => void
+  stalled?: (executionId: string, reason: string) => void
+}
+
+/**
+ * Runs the tasks of a lane on the main thread, within the worker's concurrency.
+ *
+ * A function holds one slot from its dispatch until it waits. It lends the slot to its local step, and gets it
+ * back when the step ends, so a sequence of steps stays local even when the worker is full.
+ */
+export class Dispatcher {
+  readonly warn: (message: string) => void
+  private readonly runs = new Map<number, FunctionRun>()
+  private readonly steps = new Map<number, StepRun>()
+  /** Tasks that arrived after local steps had taken their slots. */
+  private readonly backlog = new Map<number, Task>()
+  /** The functions that wait without a local step, oldest first. */
+  private readonly waiting = new Set<FunctionRun>()
+  private readonly woken = new Set<FunctionRun>()
+  private commands: Command[] = []
+  private busy = 0
+  private received = 0
+  private sentCapacity = 0
+  private ticking = false
+  private flushing = false
+  private leaving = false
+  private killed = false
+
+  constructor(
+    readonly catalog: Catalog,
+    readonly connection: Connection,
+    readonly options: { concurrency: number; logger: Logger; hooks: TestHooks },
+    private readonly post: (commands: Commands) => void,
+  ) {
+    this.warn = warner(options.logger)
+    this.flushSoon()
+  }
+
+  handle(event: LaneEvent): void {
+    if (this.killed) return
+    if (event.type === 'task') {
+      this.received++
+      this.backlog.set(event.task.handle, event.task)
+      this.release(0)
+    } else if (event.type === 'stale') {
+      for (const run of this.runs.values()) run.markStale()
+    } else if (event.type === 'warning') {
+      this.warn(event.message)
+    } else if ('handle' in event) {
+      const { handle } = event
+      const run = this.runs.get(handle)
+      if (run) run.handle(event)
+      else if (event.type === 'advanced') this.returnLeases(event.receipts)
+      else if (event.type === 'lost' && this.backlog.delete(handle))
+        this.send({ type: 'release', handle, verdict: undefined })
+      else if (event.type === 'lost') this.steps.get(handle)?.lose()
+    }
+  }
+
+  /** Returns the backlog and all tasks that arrive from now on, and evicts the functions. */
+  leave(): void {
+    this.leaving = true
+    this.send({ type: 'leave' })
+    this.release(0)
+    for (const run of this.runs.values()) run.evict()
+  }
+
+  /** Aborts the running steps, and returns the remaining functions to their queues. */
+  interrupt(): void {
+    for (const step of this.steps.values()) step.interrupt()
+    for (const run of this.runs.values()) run.close(handBack)
+  }
+
+  /** Stops at once. Nothing more is started or sent. */
+  kill(): void {
+    this.killed = true
+    this.backlog.clear()
+    for (const run of this.runs.values()) run.close()
+    for (const step of this.steps.values()) step.lose()
+  }
+
+  send(command: Command): void {
+    this.commands.push(command)
+    this.flushSoon()
+  }
+
+  /** Makes a function proceed, after the other events of the same message. */
+  schedule(run: FunctionRun): void {
+    this.woken.add(run)
+    if (this.ticking) return
+    this.ticking = true
+    process.nextTick(this.tick)
+  }
+
+  /** Gives a function slots for its next local steps, and returns their number. */
+  reserve(run: FunctionRun, wanted: number): number {
+    this.waiting.delete(run)
+    const available = this.leaving || this.backlog.size > 0 ? 0 : run.slots + this.options.concurrency - this.busy
+    const slots = Math.min(Math.max(wanted, Math.min(run.slots, 1)), available)
+    this.setSlots(run, slots)
+    return slots
+  }
+
+  /** Frees the spare slots of a function. If too many functions wait, it evicts the one that has waited longest. */
+  rest(run: FunctionRun, waits: boolean): void {
+    this.setSlots(run, 0)
+    if (waits) this.waiting.add(run)
+    if (this.waiting.size <= Math.max(maxLeases - this.options.concurrency, maxLeases / 2)) return
+    for (const oldest of this.waiting) {
+      this.waiting.delete(oldest)
+      return oldest.evict()
+    }
+  }
+
+  /** Runs a step that was leased to a function, in one of that function's slots. */
+  startLocal(task: Task, caller: FunctionRun): StepRun {
+    const step = new StepRun(this, task, this.catalog.queues.get(task.type) as Spec, caller)
+    this.steps.set(task.handle, step)
+    // The step may block, so the other events of this message are handled first.
+    queueMicrotask(() => this.killed || step.start())
+    return step
+  }
+
+  stepEnded(step: StepRun, verdict: Verdict): void {
+    this.steps.delete(step.task.handle)
+    if (!this.killed) this.options.hooks.stepEnded?.(step.task.type, verdict.case === 'complete')
+    if (step.caller && !step.caller.over) return step.caller.stepEnded(step, verdict)
+    this.report(step, verdict)
+    this.release(1)
+  }
+
+  report({ task, lost }: StepRun, verdict: Verdict): void {
+    this.send({ type: 'release', handle: task.handle, verdict: lost ? undefined : verdict })
+  }
+
+  closed(run: FunctionRun, verdict: Verdict | undefined): void {
+    this.runs.delete(run.task.handle)
+    this.waiting.delete(run)
+    this.send({ type: 'release', handle: run.task.handle, verdict })
+    this.setSlots(run, 0)
+  }
+
+  /** Hands back the steps that were leased to a function which has been unloaded since. */
+  private returnLeases(receipts: readonly { local?: { handle: number } }[]): void {
+    for (const { local } of receipts) if (local) this.send({ type: 'release', handle: local.handle, verdict: handBack })
+  }
+
+  private setSlots(run: FunctionRun, slots: number): void {
+    const freed = run.slots - slots
+    run.slots = slots
+    if (freed !== 0) this.release(freed)
+  }
+
+  /** Frees slots. The backlog gets them first. */
+  private release(slots: number): void {
+    this.busy -= slots
+    for (const [handle, task] of this.backlog) {
+      const target = this.leaving ? undefined : this.catalog.queues.get(task.type)
+      if (target && this.busy >= this.options.concurrency) break
+      this.backlog.delete(handle)
+      if (target) this.start(task, target)
+      else this.send({ type: 'release', handle, verdict: { case: 'return', value: {} } })
+    }
+    this.flushSoon()
+  }
+
+  private start(task: Task, target: Spec): void {
+    this.busy++
+    if (target.kind === 'step') {
+      const step = new StepRun(this, task, target)
+      this.steps.set(task.handle, step)
+      queueMicrotask(() => this.killed || step.start())
+    } else {
+      const run = new FunctionRun(this, task, target)
+      this.runs.set(task.handle, run)
+      scope.run(undefined, () => run.start())
+      this.schedule(run)
+    }
+  }
+
+  private readonly tick = () => {
+    scope.run(undefined, () => {
+      for (const run of this.woken) {
+        this.woken.delete(run)
+        run.proceed()
+      }
+    })
+    this.ticking = false
+  }
+
+  private flushSoon(): void {
+    if (this.flushing) return
+    this.flushing = true
+    setImmediate(this.flush)
+  }
+
+  private readonly flush = () => {
+    const { commands } = this
+    const capacity = this.received + this.options.concurrency - this.busy - this.backlog.size
+    this.flushing = false
+    this.commands = []
+    if (this.killed || (commands.length === 0 && capacity === this.sentCapacity)) return
+    this.sentCapacity = capacity
+    this.post({ commands, capacity })
+  }
+}

@@ -1,0 +1,328 @@
+import { Activation } from '../activation.js'
+import { CallKind, type RecordedCall } from '../gen/function_pb.js'
+import { type Advance, handBack, type Page, type RunEvent, type Task, type Verdict } from '../lane/messages.js'
+import { difference } from '../replay/machine.js'
+import type { Spec } from '../spec.js'
+import type { Dispatcher } from './dispatcher.js'
+import type { StepRun } from './step-run.js'
+
+// A waiting function stays loaded for keepFactor times the duration of its replay, within these limits.
+const keepFactor = 100
+const minKeepMillis = 1000
+const maxKeepMillis = 60_000
+/** How long a function waits for the push of a missing result before it reads the result. */
+const gapMillis = 20
+
+interface StepEnd {
+  step: StepRun
+  verdict: Verdict
+}
+
+/** The pages of one read. */
+interface Reading {
+  aboveEntry: number
+  known?: number
+  calls: RecordedCall[]
+}
+
+/**
+ * Drives one leased function. It reads the records, runs the code and sends the calls. It has at most one
+ * unanswered request, and the code does not run meanwhile.
+ */
+export class FunctionRun {
+  /** The slots that the function holds, besides those of its running steps. */
+  slots = 1
+  over = false
+  private code: Activation | undefined
+  /** The run that the next replay is compared with. */
+  private earlier: Activation | undefined
+  private running = false
+  private advance: Advance | undefined
+  private reading: Reading | undefined
+  private pushes: Page[] = []
+  /** Local steps that run, by reference name. */
+  private readonly steps = new Map<string, StepRun>()
+  private ended: StepEnd[] = []
+  /** The result that the code has used, but the server has not confirmed. */
+  private done: (StepEnd & { output: string }) | undefined
+  /** The highest entry that the server has mentioned. */
+  private reported = 0
+  private stale = false
+  private lost = false
+  private evicted = false
+  private triedToSuspend = false
+  /** Code has run since the last eager replay. */
+  private unchecked = false
+  private readonly began = performance.now()
+  private keep: number | undefined
+  private gapSince: number | undefined
+  private idleSince: number | undefined
+  private timer: NodeJS.Timeout | undefined
+
+  constructor(
+    private readonly dispatcher: Dispatcher,
+    readonly task: Task,
+    private readonly target: Spec,
+  ) {}
+
+  start(): void {
+    if (this.task.replay) this.read(0, 0)
+    else this.load([], 0)
+  }
+
+  handle(event: RunEvent): void {
+    if (event.type === 'push') this.pushes.push(event.page)
+    else if (event.type === 'page') this.receivePage(event.page)
+    else if (event.type === 'advanced') this.advanced(event)
+    else if (event.type === 'rejected') this.rejected(event.stale, event.message)
+    else this.lost = true
+    this.wake()
+  }
+
+  /** Takes the result of a local step, and its slot. */
+  stepEnded(step: StepRun, verdict: Verdict): void {
+    this.slots++
+    this.steps.delete(step.task.ref)
+    this.ended.push({ step, verdict })
+    this.wake()
+  }
+
+  /** Makes the function read the results that it may have missed. */
+  markStale(): void {
+    this.stale = true
+    this.wake()
+  }
+
+  /** Makes the function give up its lease. */
+  evict(): void {
+    this.evicted = true
+    this.wake()
+  }
+
+  /** Unloads the function, and reports the results that it has not reported. Running steps report themselves. */
+  close(verdict?: Verdict): void {
+    if (this.over) return
+    this.over = true
+    clearTimeout(this.timer)
+    this.code?.unload()
+    for (const { step, verdict } of this.done ? [this.done, ...this.ended] : this.ended) {
+      this.dispatcher.report(step, verdict)
+    }
+    this.code = this.earlier = undefined
+    this.dispatcher.closed(this, verdict)
+  }
+
+  private readonly wake = () => this.dispatcher.schedule(this)
+
+  /** Handles the events so far. It runs the code as far as possible, and sends the next request. */
+  proceed(): void {
+    const { code } = this
+    const waiting = this.advance !== undefined || this.reading !== undefined
+    // The answer to a request may still lease steps to this worker.
+    if (this.lost && !waiting) this.close()
+    if (this.over || this.running || !code) return
+    this.takeResults(code)
+    if (waiting) return
+    if (this.triedToSuspend) return this.close(handBack)
+    if (code.outbox.pending || (this.unchecked && !this.done)) return this.decide(code)
+    this.running = true
+    code.run((ran) => {
+      this.running = false
+      this.keep ??= this.keepMillis()
+      if (ran) {
+        this.idleSince = undefined
+        this.unchecked = this.dispatcher.options.hooks.eagerReplay ?? false
+      }
+      this.decide(code)
+      if (this.lost || this.pushes.length + this.ended.length > 0) this.wake()
+    })
+  }
+
+  /**
+   * Adds pushed results, and reports the local steps that have ended. If no other result can come first, a
+   * successful step goes to the code at once, and to the server together with the next calls.
+   */
+  private takeResults({ journal, outbox }: Activation): void {
+    for (const { calls, entries } of this.pushes.splice(0)) {
+      journal.update(calls)
+      this.reported = Math.max(this.reported, entries)
+      this.stale ||= calls.length === 0 && entries > journal.known // A large result is not pushed.
+    }
+    for (const { step, verdict } of this.ended.splice(0)) {
+      const alone = !this.advance && !this.reading && !this.done && !outbox.pending && this.reported <= journal.known
+      if (alone && !step.lost && verdict.case === 'complete' && journal.complete(step.task.ref, verdict.value.output)) {
+        this.done = { step, verdict, output: verdict.value.output }
+      } else {
+        this.dispatcher.report(step, verdict)
+      }
+    }
+  }
+
+  private keepMillis(): number {
+    const replay = this.task.replay ? performance.now() - this.began : 0
+    const keep = Math.min(Math.max(keepFactor * replay, minKeepMillis), maxKeepMillis)
+    return this.dispatcher.options.hooks.keepMillis ?? keep
+  }
+
+  private decide(code: Activation): void {
+    if (code.fault !== undefined) this.stall(code.fault)
+    else if (code.outbox.pending || this.done) this.send(code, false)
+    else if (this.unchecked && !this.evicted) this.reload(code)
+    else this.idle(code)
+  }
+
+  /** Handles a function that waits and has nothing to send. */
+  private idle(code: Activation): void {
+    const { journal } = code
+    const gap = this.reported > journal.known
+    const now = performance.now()
+    clearTimeout(this.timer)
+    this.gapSince = gap ? (this.gapSince ?? now) : undefined
+    if (this.evicted) {
+      return gap || code.horizon < journal.known ? this.close(handBack) : this.send(code, true)
+    }
+    if (this.stale || now - (this.gapSince ?? now) >= gapMillis) return this.read(journal.oldestOpen(), journal.known)
+    if (this.gapSince !== undefined) {
+      this.timer = setTimeout(this.wake, Math.ceil(this.gapSince + gapMillis - now))
+    } else if (this.steps.size + this.ended.length === 0) {
+      const left = (this.idleSince ??= now) + (this.keep ?? 0) - now
+      if (left <= 0 || this.sleepsLong(code)) return this.send(code, true)
+      this.timer = setTimeout(this.wake, Math.ceil(left))
+    }
+    this.dispatcher.rest(this, this.steps.size === 0)
+  }
+
+  /** Reports whether the function waits only for timers that are longer than the keep time. */
+  private sleepsLong({ journal }: Activation): boolean {
+    for (const { slot } of journal.open.values()) {
+      const call = slot?.call
+      if (call?.kind !== CallKind.SLEEP) return false
+      const millis = call.until ? Number(call.until.seconds) * 1000 - Date.now() : Number(call.millis)
+      if (millis <= (this.keep ?? 0)) return false
+    }
+    return journal.open.size > 0
+  }
+
+  /** Sends the next calls. It also suspends a function that would be suspended immediately afterwards. */
+  private send(code: Activation, suspend: boolean): void {
+    const { journal, outbox } = code
+    const { done, dispatcher } = this
+    const advance = outbox.take(journal.known, done && { handle: done.step.task.handle, output: done.output })
+    const servable = ({ kind, name, ref }: Advance['calls'][number]) =>
+      kind === CallKind.STEP && dispatcher.catalog.queues.get(name)?.kind === 'step' && journal.open.has(ref)
+    const locals = outbox.ending || this.evicted ? [] : advance.calls.filter(servable)
+    const busy = locals.length + this.steps.size + this.ended.length > 0 || outbox.pending || this.unchecked
+    if (!busy && journal.open.size > 0 && this.reported <= journal.known && code.horizon === journal.known) {
+      suspend ||= this.keep === 0 || this.sleepsLong(code)
+    }
+    if (suspend) {
+      advance.ending = { case: 'suspend', value: {} }
+      this.triedToSuspend = this.evicted
+    }
+    for (const call of locals.slice(0, dispatcher.reserve(this, locals.length))) call.local = true
+    this.advance = advance
+    dispatcher.send({ type: 'advance', handle: this.task.handle, advance })
+  }
+
+  private advanced({ entries, released, receipts }: Extract<RunEvent, { type: 'advanced' }>): void {
+    const { calls = [], drops = [] } = this.advance ?? {}
+    this.advance = this.done = undefined
+    this.reported = Math.max(this.reported, entries)
+    for (const [i, { id, local }] of receipts.entries()) {
+      const call = calls[i]
+      const record = call && this.code?.journal.open.get(call.ref)
+      if (record) record.id = id
+      if (!call || !local) continue
+      const { executionId } = this.task
+      const { name: type, ref, input } = call
+      const task = { ...local, executionId, type, ref, input, retry: 0, replay: false, step: true }
+      this.slots--
+      this.steps.set(ref, this.dispatcher.startLocal(task, this))
+    }
+    if (!released) {
+      for (const ref of drops) this.steps.get(ref)?.lose()
+      return
+    }
+    // The steps of a paused or suspended function keep their leases, and the others do not.
+    for (const { task } of this.steps.values()) this.dispatcher.send({ type: 'renew', handle: task.handle })
+    this.close()
+  }
+
+  private rejected(stale: boolean, message: string): void {
+    // The step's lease or its entry may be the problem. Any other problem recurs in the next replay.
+    if (this.advance?.done) this.close(handBack)
+    else if (stale) this.close()
+    else this.stall(`the cluster rejected the function's calls: ${message}`)
+  }
+
+  private read(from: number, aboveEntry: number): void {
+    this.stale = false
+    this.gapSince = undefined
+    this.reported = 0
+    this.reading = { aboveEntry, calls: [] }
+    this.dispatcher.reserve(this, 0)
+    this.dispatcher.send({ type: 'read', handle: this.task.handle, from, aboveEntry })
+  }
+
+  private receivePage({ entries, calls, next }: Page): void {
+    const { reading, code, earlier } = this
+    if (!reading) return
+    const known = (reading.known ??= entries)
+    this.reported = Math.max(this.reported, entries)
+    for (const call of calls) reading.calls.push(call)
+    if (next !== 0) {
+      return this.dispatcher.send({
+        type: 'read',
+        handle: this.task.handle,
+        from: next,
+        aboveEntry: reading.aboveEntry,
+      })
+    }
+    this.reading = undefined
+    if (code) {
+      code.journal.update(reading.calls)
+      code.journal.confirm(known)
+    } else if (earlier && (reading.calls.length < earlier.size || known < earlier.journal.known)) {
+      this.close(handBack) // The node lags behind this worker's reports. It has them all at the next lease.
+    } else {
+      this.load(reading.calls, known)
+    }
+  }
+
+  private load(calls: RecordedCall[], known: number): void {
+    const { catalog, options, warn } = this.dispatcher
+    const { executionId, input } = this.task
+    const { earlier } = this
+    const changed = (ref: string) =>
+      warn(`call ${ref} of execution ${executionId} has other arguments than its record; using the recorded result`)
+    const trace = options.hooks.checkReplay
+    const config = { declares: catalog.declares, changed: earlier ? undefined : changed, trace, wake: this.wake }
+    const code = (this.code = new Activation(this.target, { executionId, input, calls, known }, config, options.logger))
+    if (!earlier) return
+    // Replay up to the point at which the earlier run was unloaded, and compare the two runs.
+    this.earlier = undefined
+    this.running = true
+    code.run(() => {
+      this.running = false
+      const problem = code.fault ?? (trace ? difference(code, earlier) : undefined)
+      if (problem) this.stall(trace ? `the function is not deterministic: ${problem}` : problem)
+      else this.wake()
+    }, earlier.horizon)
+  }
+
+  private reload(code: Activation): void {
+    code.unload()
+    this.earlier = code
+    this.code = undefined
+    this.unchecked = false
+    this.read(0, 0)
+  }
+
+  /** Fails the function's attempt, so that the cluster dispatches the function again after a delay. */
+  private stall(reason: string): void {
+    const { executionId, retry, type } = this.task
+    this.dispatcher.warn(`function stalled: ${type}, execution ${executionId}, attempt ${retry + 1}: ${reason}`)
+    this.dispatcher.options.hooks.stalled?.(executionId, reason)
+    this.close({ case: 'fail', value: { reason } })
+  }
+}
