@@ -295,3 +295,4 @@ $(QUICK)/conductor-typescript/node_modules:
 	ln -s ../../typescript/node_modules/.bin ../../typescript/node_modules/@types ../../../../$(CLIENTS)/js/node_modules/@io-orkes $@
 
 include sdk/typescript/sdk.mk
+include sdk/python/sdk.mk

@@ -1,0 +1,31 @@
+# The Python SDK. These targets need Python 3.11 with venv.
+PY_SDK = sdk/python
+PY_BIN = $(CURDIR)/$(PY_SDK)/.venv/bin
+PY_EXAMPLES = $(wildcard examples/functions/*/python) examples/quickstart/python
+PY_CODE = $(PY_SDK) $(PY_EXAMPLES) jepsen/conformance/programs/python
+PY_TEST = PAWL_BINARY='$(CURDIR)/bin/pawl' $(PY_BIN)/python -m pytest -q -c $(PY_SDK)/pyproject.toml
+
+.PHONY: python-sdk python-sdk-packages python-sdk-lint python-sdk-generate python-sdk-leak
+
+python-sdk: python-sdk-lint program ## lint and test the Python SDK, its examples and its wheel; needs Python 3.11 with venv
+	$(PY_TEST) $(PY_SDK)/tests $(PY_EXAMPLES)
+
+python-sdk-lint: python-sdk-packages
+	$(PY_BIN)/python $(PY_SDK)/scripts/generate.py --check
+	$(PY_BIN)/ruff check --config $(PY_SDK)/pyproject.toml $(PY_CODE)
+	$(PY_BIN)/ruff format --check --config $(PY_SDK)/pyproject.toml $(PY_CODE)
+	$(PY_BIN)/mypy --config-file $(PY_SDK)/pyproject.toml --cache-dir $(PY_SDK)/.mypy_cache \
+	  $(PY_SDK)/src $(PY_SDK)/tests/typing_checks.py $(PY_EXAMPLES)
+
+python-sdk-generate: python-sdk-packages ## the Python SDK's code from the schemas in proto
+	$(PY_BIN)/python $(PY_SDK)/scripts/generate.py
+
+python-sdk-leak: python-sdk-packages program
+	PAWL_LEAK_EXECUTIONS=100000 $(PY_TEST) -s $(PY_SDK)/tests/test_memory.py
+
+python-sdk-packages: $(PY_SDK)/.venv/ready
+$(PY_SDK)/.venv/ready: $(PY_SDK)/requirements.txt $(PY_SDK)/pyproject.toml
+	$(PYTHON) -m venv --clear $(@D)
+	$(@D)/bin/pip install --quiet --disable-pip-version-check -r $<
+	$(@D)/bin/pip install --quiet --disable-pip-version-check --no-build-isolation --no-deps --editable $(PY_SDK)
+	touch $@

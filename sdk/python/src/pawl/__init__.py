@@ -1,0 +1,76 @@
+"""Durable functions for Pawl. Declare them with `step` and `function`, and run them with `serve`."""
+
+from pawl import aio
+from pawl._attempt import Attempt, attempt, emit, flush
+from pawl._calls import (
+    after,
+    compensate,
+    continue_with,
+    execution_id,
+    now,
+    random,
+    receive,
+    replaying,
+    set_state,
+    since,
+    sleep,
+    sleep_until,
+    uuid,
+    wait_for,
+)
+from pawl._check import Finding, check
+from pawl._client import AsyncClient, Client
+from pawl._errors import (
+    AlreadyExists,
+    BadSignal,
+    CallError,
+    Canceled,
+    ClusterError,
+    Conflict,
+    Dropped,
+    ExecutionFailed,
+    Failure,
+    LeaseLost,
+    Misconfigured,
+    NotFound,
+    Overloaded,
+    PawlError,
+    PayloadError,
+    PermissionDenied,
+    Snooze,
+    StepFailed,
+    Terminal,
+    TimedOut,
+    Unauthenticated,
+    Unavailable,
+)
+from pawl._execution import AsyncExecution, Execution
+from pawl._future import Future
+from pawl._parallel import each, race, select, spawn
+from pawl._records import Change, Chunk, ExecutionInfo, ScheduleInfo, TaskInfo, WaitReason
+from pawl._targets import (
+    Function,
+    Remote,
+    Step,
+    Target,
+    declared,
+    function,
+    remote_function,
+    remote_step,
+    step,
+    task,
+    workflow,
+)
+from pawl._version import __version__
+from pawl._worker import Worker, serve
+
+__all__ = [
+    "AlreadyExists", "AsyncClient", "AsyncExecution", "Attempt", "BadSignal", "CallError", "Canceled", "Change",
+    "Chunk", "Client", "ClusterError", "Conflict", "Dropped", "Execution", "ExecutionFailed", "ExecutionInfo",
+    "Failure", "Finding", "Function", "Future", "LeaseLost", "Misconfigured", "NotFound", "Overloaded", "PawlError",
+    "PayloadError", "PermissionDenied", "Remote", "ScheduleInfo", "Snooze", "Step", "StepFailed", "Target",
+    "TaskInfo", "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "WaitReason", "Worker", "__version__",
+    "after", "aio", "attempt", "check", "compensate", "continue_with", "declared", "each", "emit", "execution_id",
+    "flush", "function", "now", "race", "random", "receive", "remote_function", "remote_step", "replaying", "select",
+    "serve", "set_state", "since", "sleep", "sleep_until", "spawn", "step", "task", "uuid", "wait_for", "workflow",
+]  # fmt: skip

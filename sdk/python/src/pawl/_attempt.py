@@ -1,0 +1,190 @@
+"""The API inside a step: the description of the attempt, and the execution's stream."""
+
+import asyncio
+import concurrent.futures
+import contextvars
+import json
+import threading
+from dataclasses import dataclass, field
+from typing import Any
+
+from pawl._channel import Channel
+from pawl._errors import ClusterError, PayloadError, cluster_error
+from pawl._payload import size_of, to_json
+from pawl.api.v1.stream_pb2 import AppendChunksRequest
+
+# Chunks are collected for this long, because each request costs one commit.
+_INTERVAL_SECONDS = 0.05
+# The cluster's limits for one request.
+_MAX_BYTES = 256 << 10
+_MAX_CHUNKS = 4096
+_MAX_NESTING = 128
+_BUFFERED_REQUESTS = 4
+
+
+class Emitter:
+    """Buffers the chunks of one lease, and sends them in order from the I/O thread."""
+
+    def __init__(self, channel: Channel, task_id: str, lease: int) -> None:
+        self._channel, self._task_id, self._lease = channel, task_id, lease
+        self._lock = threading.Lock()
+        self._unsent: list[tuple[str, int]] = []  # with their sizes; includes the request in flight
+        self._bytes = 0
+        self._stored = 0
+        self._error: ClusterError | None = None
+        self._sending = False
+        self._waiters: list[tuple[int, concurrent.futures.Future[None]]] = []
+        self._urgent = asyncio.Event()
+
+    def add(self, text: str, size: int) -> bool:
+        """Buffers a chunk, and reports whether the caller must flush before it adds another."""
+        with self._lock:
+            if self._error is not None:
+                raise self._error.with_traceback(None)
+            self._unsent.append((text, size))
+            self._bytes += size
+            if not self._sending:
+                self._sending = True
+                self._channel.engine.post(lambda: self._channel.engine.background(self._send()))
+            return self._bytes > _BUFFERED_REQUESTS * _MAX_BYTES or len(self._unsent) > _BUFFERED_REQUESTS * _MAX_CHUNKS
+
+    def flush(self) -> concurrent.futures.Future[None]:
+        """Returns a future that ends when the chunks so far are durable."""
+        future: concurrent.futures.Future[None] = concurrent.futures.Future()
+        future.set_running_or_notify_cancel()
+        with self._lock:
+            self._waiters.append((self._stored + len(self._unsent), future))
+            self._notify()
+        self._channel.engine.post(self._urgent.set)
+        return future
+
+    def fail(self, error: ClusterError) -> None:
+        with self._lock:
+            self._error, self._unsent = self._error or error, []
+            self._notify()
+
+    def _notify(self) -> None:
+        waiters, self._waiters = self._waiters, []
+        for target, future in waiters:
+            if self._error is not None:
+                future.set_exception(self._error)
+            elif target <= self._stored:
+                future.set_result(None)
+            else:
+                self._waiters.append((target, future))
+
+    async def _send(self) -> None:
+        while True:
+            self._urgent.clear()
+            if not self._waiters and self._bytes < _MAX_BYTES and len(self._unsent) < _MAX_CHUNKS:
+                timer = self._channel.engine.loop.call_later(_INTERVAL_SECONDS, self._urgent.set)
+                await self._urgent.wait()
+                timer.cancel()
+            request, size = self._next_request()
+            if not request.chunks:
+                return
+            try:
+                await self._channel.call(request)
+            except ClusterError as error:
+                if not error.temporary:
+                    self.fail(error)
+                continue
+            with self._lock:
+                del self._unsent[: len(request.chunks)]
+                self._bytes -= size
+                self._stored += len(request.chunks)
+                self._notify()
+
+    def _next_request(self) -> tuple[AppendChunksRequest, int]:
+        request, total = AppendChunksRequest(task_id=self._task_id, lease=self._lease, number=self._stored + 1), 0
+        with self._lock:
+            for text, size in self._unsent[:_MAX_CHUNKS]:
+                if total + size > _MAX_BYTES:
+                    break
+                total += size
+                request.chunks.append(text)
+            self._sending = total > 0
+        return request, total
+
+
+@dataclass(slots=True, eq=False)
+class Attempt:
+    """One run of a step."""
+
+    execution_id: str
+    task_id: str
+    step: str
+    ref: str
+    """The reference name of the call."""
+    number: int
+    """The number of the attempt, from 1."""
+    lease: int
+    """A fencing token, which increases with every dispatch of the task."""
+    idempotency_key: str
+    """The same for all attempts of a call, and different for every other call."""
+    secrets: dict[str, str] = field(repr=False)
+    """The secrets and variables that the task type lists in runtimeMetadata."""
+    _channel: Channel = field(repr=False)
+    stopping: bool = False
+    """The worker has lost the lease or must shut down, so the step should return. An async def step is canceled."""
+    _emitter: Emitter | None = field(default=None, repr=False)
+    _ended: bool = field(default=False, repr=False)
+
+
+current_attempt: contextvars.ContextVar[Attempt | None] = contextvars.ContextVar("pawl.attempt", default=None)
+_emitter_lock = threading.Lock()
+
+
+def attempt() -> Attempt:
+    """Returns the attempt of the calling step. Raises LookupError if no worker runs the step."""
+    if (current := current_attempt.get()) is None:
+        raise LookupError("pawl.attempt works only in a step that a worker runs")
+    return current
+
+
+def _nesting(value: Any) -> int:
+    depth, level = 0, [value]
+    while level := [item for item in level if isinstance(item, list | dict)]:
+        depth += 1
+        level = [child for item in level for child in (item.values() if isinstance(item, dict) else item)]
+    return depth
+
+
+def _add(chunk: Any) -> bool:
+    current, text = current_attempt.get(), to_json(chunk)
+    if current is None:
+        raise LookupError("pawl.emit works only in a step that a worker runs")
+    if (size := size_of(text)) > _MAX_BYTES:
+        raise PayloadError(f"the chunk has {size} bytes; at most {_MAX_BYTES} are allowed")
+    if text.count("[") + text.count("{") > _MAX_NESTING and _nesting(json.loads(text)) > _MAX_NESTING:
+        raise PayloadError(f"the chunk is nested deeper than {_MAX_NESTING} levels")
+    if current._ended:
+        raise cluster_error("stale_lease", "the step has ended or lost its lease")
+    if current._emitter is None:
+        with _emitter_lock:
+            current._emitter = current._emitter or Emitter(current._channel, current.task_id, current.lease)
+    return current._emitter.add(text, size)
+
+
+def emit(chunk: Any) -> None:
+    """Appends a JSON value of at most 256 KiB to the execution's stream. It blocks while 1 MiB is unsent."""
+    if _add(chunk):
+        flush()
+
+
+def flush() -> None:
+    """Waits until the chunks that the step has emitted are durable. The worker also does this after the step."""
+    if (emitter := attempt()._emitter) is not None:
+        emitter.flush().result()
+
+
+async def emit_async(chunk: Any) -> None:
+    """Like `pawl.emit`, but never blocks the event loop."""
+    if _add(chunk):
+        await flush_async()
+
+
+async def flush_async() -> None:
+    """Like `pawl.flush`, but never blocks the event loop."""
+    if (emitter := attempt()._emitter) is not None:
+        await asyncio.wrap_future(emitter.flush())

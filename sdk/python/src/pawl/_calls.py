@@ -1,0 +1,166 @@
+"""The calls that a function makes besides steps, tasks and children: timers, signals, values and state."""
+
+import random as _random
+import time
+import uuid as _uuid
+from collections.abc import Mapping
+from datetime import UTC, datetime, timedelta
+from typing import Any, NoReturn, ParamSpec, TypeVar, overload
+
+from pawl._errors import PayloadError
+from pawl._future import Future, enter, invoke, outcome, perform
+from pawl._invocation import Continue, Invocation, current_invocation
+from pawl._payload import decoder_of, digest, digest_value, encode, encode_object
+from pawl._replay.branches import Branch
+from pawl._replay.records import SIGNAL, SLEEP, STATE, STEP, VALUE, Call
+from pawl._replay.results import Duration, sleep_call, to_millis
+from pawl._targets import Target
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+_EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+_generator = _random.SystemRandom()
+
+
+def invocation_of(operation: str) -> tuple[Branch, Invocation]:
+    branch, invocation = enter(operation), current_invocation.get()
+    assert invocation is not None
+    return branch, invocation
+
+
+def _unix_millis(when: datetime) -> int:
+    if when.utcoffset() is None:
+        raise ValueError(f"{when} has no time zone, so workers could disagree on it; derive it from pawl.now()")
+    return max((when - _EPOCH) // timedelta(milliseconds=1), 1)
+
+
+def _signal_call(name: str, timeout: Duration | None, deadline: datetime | None) -> Call:
+    if timeout is not None and deadline is not None:
+        raise ValueError(f"the wait for {name} has both a timeout and a deadline; set only one")
+    millis = 0 if timeout is None else max(to_millis(timeout), 1)
+    return Call(SIGNAL, name, millis=millis, until=0 if deadline is None else _unix_millis(deadline))
+
+
+def wait_in(operation: str, call: Call, returns: Any = None) -> Any:
+    return perform(enter(operation), operation, invoke(call, decoder_of(returns)))
+
+
+def sleep(duration: Duration) -> None:
+    """Waits for a number of seconds or a timedelta, without holding a worker."""
+    return wait_in("pawl.sleep", sleep_call(duration))  # type: ignore[no-any-return]
+
+
+def sleep_until(when: datetime) -> None:
+    """Waits until a time on the cluster's clock."""
+    millis = _unix_millis(when)
+    return wait_in("pawl.sleep_until", Call(SLEEP, "sleep", digest=digest(f"@{millis}"), until=millis))  # type: ignore[no-any-return]
+
+
+def after(duration: Duration) -> Future[None]:
+    """Starts a timer like `sleep`, but does not wait for it."""
+    branch = enter("pawl.after")
+    return Future(branch, branch.machine.call(branch, sleep_call(duration)), decoder_of(None))
+
+
+@overload
+def wait_for(name: str, type: type[T], *, timeout: Duration | None = None, deadline: datetime | None = None) -> T: ...
+@overload
+def wait_for(
+    name: str, type: Any = ..., *, timeout: Duration | None = None, deadline: datetime | None = None
+) -> Any: ...
+def wait_for(name: str, type: Any = Any, *, timeout: Duration | None = None, deadline: datetime | None = None) -> Any:
+    """Returns the payload of the oldest unread signal with this name, even if it arrived before the call.
+
+    Raises `TimedOut` after the timeout or at the deadline, and `BadSignal` if the payload does not fit the type.
+    """
+    return wait_in("pawl.wait_for", _signal_call(name, timeout, deadline), type)
+
+
+@overload
+def receive(
+    name: str, type: type[T], *, timeout: Duration | None = None, deadline: datetime | None = None
+) -> Future[T]: ...
+@overload
+def receive(
+    name: str, type: Any = ..., *, timeout: Duration | None = None, deadline: datetime | None = None
+) -> Future[Any]: ...
+def receive(
+    name: str, type: Any = Any, *, timeout: Duration | None = None, deadline: datetime | None = None
+) -> Future[Any]:
+    """Like `wait_for`, but does not wait for the signal."""
+    branch = enter("pawl.receive")
+    return Future(branch, branch.machine.call(branch, _signal_call(name, timeout, deadline)), decoder_of(type))
+
+
+def _recorded(name: str, value: T) -> T:
+    """Returns the recorded value with this name, or records the given one with the next commit."""
+    branch = enter(f"pawl.{name.partition('.')[0]}")
+    recorded: T = outcome(
+        branch, branch.machine.call(branch, Call(VALUE, name, encode(value))), decoder_of(type(value))
+    )
+    return recorded
+
+
+def now() -> datetime:
+    """Returns the worker's time in UTC, in whole milliseconds. A replay returns the same time."""
+    return _EPOCH + timedelta(milliseconds=_recorded("now", time.time_ns() // 1_000_000))
+
+
+def uuid() -> _uuid.UUID:
+    """Returns a random UUID. A replay returns the same UUID."""
+    return _recorded("uuid", _uuid.uuid4())
+
+
+def random() -> float:
+    """Returns a number in [0, 1). A replay returns the same number."""
+    return _recorded("random", _generator.random())
+
+
+def since(tag: str) -> bool:
+    """Guards a change of the code. It is false in executions that had passed this point before the change."""
+    branch, invocation = invocation_of("pawl.since")
+    if tag not in invocation.guards:
+        invocation.guards[tag] = _recorded(f"since.{tag}", not branch.machine.matcher.past())
+    return invocation.guards[tag]
+
+
+def set_state(values: Mapping[str, Any] | None = None, /, **more: Any) -> None:
+    """Writes variables of the execution, which clients read without a worker. Together they may have 256 KiB."""
+    branch, state = enter("pawl.set_state"), {**(values or {}), **more}
+    try:
+        text = encode_object(state)
+    except PayloadError as error:
+        branch.machine.abort(branch, f"arguments of pawl.set_state: {error}")
+    branch.machine.call(branch, Call(STATE, "state", text, digest_value(state, text)))
+
+
+def compensate(step: Target[P, Any], /, *args: P.args, **kwargs: P.kwargs) -> None:
+    """Registers a step that runs if the function fails or is canceled. Compensations run newest first."""
+    branch, invocation = invocation_of("pawl.compensate")
+    if not isinstance(step, Target) or step._kind != STEP:
+        raise TypeError("pawl.compensate takes a step and its arguments, as in pawl.compensate(refund, payment)")
+    call = step._new_call(branch, args, kwargs)
+    call.compensation = True
+    invocation.compensations.append(call)
+
+
+def continue_with(*args: Any, **kwargs: Any) -> NoReturn:
+    """Starts the function again with these arguments and no records. The id, the state and unread signals remain."""
+    branch, invocation = invocation_of("pawl.continue_with")
+    try:
+        text = encode(invocation.code.signature.bind(args, kwargs))
+    except PayloadError as error:
+        branch.machine.abort(branch, f"arguments of pawl.continue_with: {error}")
+    raise Continue(text)
+
+
+def execution_id() -> str:
+    """Returns the id of the calling function's execution. A step finds it in `attempt`."""
+    return invocation_of("pawl.execution_id")[1].execution_id
+
+
+def replaying() -> bool:
+    """Reports whether the running code has run before. Use it only for metrics and other diagnostics."""
+    invocation = current_invocation.get()
+    return invocation is not None and invocation.machine.replaying

@@ -1,0 +1,250 @@
+"""Sends calls to a cluster: follows the leader, fails over, and retries with request ids. It runs on the I/O thread."""
+
+import asyncio
+import contextlib
+import functools
+import os
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from google.protobuf.descriptor import Descriptor
+from google.protobuf.message import Message
+from google.protobuf.message_factory import GetMessageClass
+
+from pawl._errors import ClusterError, Misconfigured, Unauthenticated, Unavailable, cluster_error
+from pawl._http2 import NEEDS_HTTP2, Stream
+from pawl._nodes import Backoff, Node, Nodes
+from pawl._settings import Settings
+from pawl._threads import Engine, log
+from pawl._version import __version__
+from pawl.api.v1.cluster_pb2 import ClusterStatusRequest
+
+# The cluster remembers request ids for ten minutes, so all retries must happen well before that.
+MAX_TIMEOUT = 300.0
+_FIRST_TRY_SECONDS = 2.5
+_TRY_SECONDS = 10.0
+_LONG_TRY_SECONDS = 60.0
+_WAIT_SLACK_SECONDS = 5.0
+_BYTES_PER_SECOND = 64 << 10
+_COMPLAIN_AFTER_SECONDS = 2.0
+_COMPLAIN_EVERY_SECONDS = 30.0
+_NO_SIDE_EFFECTS = 1
+_USER_AGENT = f"pawl-python/{__version__}".encode()
+
+
+@dataclass(frozen=True)
+class Method:
+    path: bytes
+    response: type[Message]
+    streams: bool
+    reads: bool
+    repeatable: bool
+    id_field: str
+
+
+@functools.cache
+def method_of(request: Descriptor) -> Method:
+    """Returns the RPC that takes this type of request."""
+    methods = [m for s in request.file.services_by_name.values() for m in s.methods if m.input_type == request]
+    if not methods:
+        raise TypeError(f"{request.full_name} is not the request of an RPC")
+    method, level = methods[0], methods[0].GetOptions().idempotency_level
+    id_field = "message_id" if request.name == "PublishRequest" else "request_id"
+    id_field = id_field if id_field in request.fields_by_name else ""
+    return Method(
+        path=f"/{method.containing_service.full_name}/{method.name}".encode(),
+        response=GetMessageClass(method.output_type),
+        streams=method.server_streaming,
+        reads=level == _NO_SIDE_EFFECTS,
+        repeatable=bool(level or id_field),
+        id_field=id_field,
+    )
+
+
+def new_request_id() -> str:
+    return os.urandom(16).hex()
+
+
+def _time_limit(request: Message, size: int, tries: int, repeatable: bool) -> float:
+    """Limits one try. The first ones are short, so that a node that loses a request costs little time."""
+    if hasattr(request, "timeout_millis"):
+        return float(request.timeout_millis or 30_000) / 1000 + _WAIT_SLACK_SECONDS
+    if request.DESCRIPTOR.name in ("EraseRequest", "DeleteExecutionTreeRequest"):
+        return _LONG_TRY_SECONDS
+    return (_FIRST_TRY_SECONDS * 2.0 ** min(tries, 2) if repeatable else _TRY_SECONDS) + size / _BYTES_PER_SECOND
+
+
+class Channel:
+    def __init__(self, engine: Engine, settings: Settings, timeout: float) -> None:
+        self.engine = engine
+        self.settings = settings
+        self.nodes = Nodes(settings)
+        self._timeout = timeout
+        self._cluster = ""  # The channel is pinned to the cluster that responded first.
+        self._complained = -_COMPLAIN_EVERY_SECONDS
+        self._closed = False
+
+    async def call(self, request: Message, timeout: float | None = None, unknown: bool = False) -> Any:
+        """Retries a unary call until the timeout. unknown says that an earlier try may have been applied."""
+        method = method_of(request.DESCRIPTOR)
+        if method.id_field and not getattr(request, method.id_field):
+            data = (
+                request.SerializeToString() + type(request)(**{method.id_field: new_request_id()}).SerializeToString()
+            )
+        else:
+            data = request.SerializeToString()
+        began, backoff, tries = time.monotonic(), Backoff(0.005, 1), 0
+        deadline = began + (self._timeout if timeout is None else timeout)
+        while True:
+            try:
+                node = await self._pick()
+                limit = _time_limit(request, len(data), tries, method.repeatable)
+                return await self._try(node, method, data, limit)
+            except ClusterError as error:
+                tries += 1
+                unknown = not method.reads and (unknown or not error.definite)
+                if isinstance(error, Unauthenticated) and tries < 3 and self.reload_credentials(force=True):
+                    continue
+                spare = isinstance(error, Unavailable) and self.nodes.has_spare()
+                delay = backoff.next(0 if spare else error.retry_after)
+                if not error.temporary or (unknown and not method.repeatable) or time.monotonic() + delay > deadline:
+                    # A rejection by the cluster's state also answers the earlier tries, which had the same id.
+                    if error.temporary or isinstance(error, Misconfigured | Unauthenticated):
+                        error.definite = not unknown
+                    raise error.with_traceback(None) from None
+                self.complain(began, error)
+            await asyncio.sleep(delay)
+
+    async def open(self, request: Descriptor, on_message: Callable[[Any], object], duplex: bool) -> tuple[Node, Stream]:
+        """Opens a stream to one node. The caller passes the error of its end to note, and opens another."""
+        method, node = method_of(request), await self._pick()
+        if duplex and not node.streams:
+            raise cluster_error("no_streams", f"{node.host} reaches the node over HTTP/1; {NEEDS_HTTP2}")
+        first = True
+
+        def receive(data: bytes) -> None:
+            nonlocal first
+            message: Any = method.response.FromString(data)
+            if first:
+                first = False
+                self.nodes.heard(node, stream.headers.get(b"pawl-leader", b"").decode())
+            if message.HasField("go_elsewhere"):
+                self.nodes.learn_leader(message.go_elsewhere.leader_address)
+                self.nodes.failed(node)
+            on_message(message)
+
+        stream = await self._open(node, method, receive)
+        return node, stream
+
+    def note(self, node: Node, error: ClusterError) -> ClusterError:
+        """Records the information that an error has about a node, and returns the error for the caller."""
+        self.nodes.learn_leader(error.leader)
+        if isinstance(error, Unavailable | Misconfigured):
+            self.nodes.failed(node)
+        if not isinstance(error, Misconfigured):
+            return error
+        node.misconfigured, node.verified = True, False
+        # The error is final only if no given address works. A certificate may be replaced at any time.
+        final = all(other.misconfigured for other in self.nodes.all.values() if other.given)
+        if final and not (error.code == "tls" and self._cluster):
+            return error
+        return cluster_error("unreachable", error.message)
+
+    def complain(self, since: float, error: ClusterError) -> None:
+        """Logs an outage that has lasted longer than a failover."""
+        now = time.monotonic()
+        if now - since > _COMPLAIN_AFTER_SECONDS and now - self._complained > _COMPLAIN_EVERY_SECONDS:
+            self._complained = now
+            log.warning("the cluster is unavailable; retrying: %s", error)
+
+    def reload_credentials(self, force: bool = False) -> bool:
+        changed = self.settings.reload(force)
+        if changed:  # Open streams keep their connections.
+            for node in self.nodes.all.values():
+                for connection in node.connections:
+                    connection.retire()
+        return changed
+
+    def close(self) -> None:
+        self._closed = True
+        for node in self.nodes.all.values():
+            for connection in node.connections:
+                connection.close("unreachable", "the client is closed")
+
+    async def _pick(self) -> Node:
+        """Returns a node of the client's cluster."""
+        if self._closed:
+            raise cluster_error("closed", "the client is closed")
+        self.reload_credentials()
+        node = self.nodes.pick()
+        for other in self.nodes.all.values():
+            if other.silent and other is not node and not other.probing and time.monotonic() >= other.down_until:
+                other.probing = True
+                self.engine.background(self._probe(other))
+        if not node.verified:
+            await self._verify(node)
+            if (leader := self.nodes.pick()) is not node and not leader.verified:
+                with contextlib.suppress(ClusterError):
+                    await self._verify(leader)
+                    return leader
+        return node
+
+    async def _probe(self, node: Node) -> None:
+        """Checks a silent node in the background, because a call to it would cost the caller seconds."""
+        with contextlib.suppress(ClusterError):
+            await self._verify(node)
+        node.probing = False
+
+    async def _verify(self, node: Node) -> None:
+        try:
+            status = await self._try(node, method_of(ClusterStatusRequest.DESCRIPTOR), b"", _TRY_SECONDS)
+        except ClusterError as error:
+            error.definite = True  # The caller's own request has not been sent.
+            if error.temporary or isinstance(error, Misconfigured | Unauthenticated) or node.given:
+                raise
+            raise self.note(node, cluster_error("unreachable", f"{node.host}: {error}")) from None
+        self._cluster = self._cluster or status.cluster_id
+        if status.cluster_id not in ("", self._cluster):
+            advice = "if the cluster was replaced or restored from a backup, restart this program"
+            text = f"{node.host} belongs to cluster {status.cluster_id} instead of {self._cluster}; {advice}"
+            raise self.note(node, cluster_error("wrong_cluster", text))
+        node.verified = True
+        for member in status.members:
+            self.nodes.discover(member.client_address)
+            if member.leader:
+                self.nodes.learn_leader(member.client_address)
+
+    async def _open(self, node: Node, method: Method, on_message: Callable[[bytes], object]) -> Stream:
+        try:
+            connection = await node.connection(self.engine, self.settings)
+        except ClusterError as error:
+            raise self.note(node, error) from None
+        if self._closed:
+            connection.retire()
+            raise cluster_error("closed", "the client is closed")
+        headers = [(b"user-agent", _USER_AGENT)]
+        if self.settings.authorization:
+            headers.append((b"authorization", self.settings.authorization))
+        if self._cluster:
+            headers.append((b"pawl-cluster", self._cluster.encode()))
+        return connection.open(method.path, headers, on_message, method.streams)
+
+    async def _try(self, node: Node, method: Method, data: bytes, limit: float) -> Any:
+        responses: list[bytes] = []
+        stream = await self._open(node, method, responses.append)
+        try:
+            stream.send(data, last=True)
+            async with asyncio.timeout(limit):
+                error = await stream.ended
+        except TimeoutError:
+            error = cluster_error("unreachable", f"{node.host} has not responded for {limit:.1f} s", False)
+        finally:
+            stream.cancel()
+        if error is not None:
+            raise self.note(node, error)
+        self.nodes.heard(node, stream.headers.get(b"pawl-leader", b"").decode())
+        if b"pawl-protocol" in stream.headers:
+            node.streams = False
+        return method.response.FromString(responses[0])

@@ -1,0 +1,77 @@
+"""Replays open executions against new code."""
+
+import contextlib
+import threading
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from pawl._client import Client, default_client
+from pawl._errors import NotFound
+from pawl._invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
+from pawl._payload import to_json
+from pawl._targets import declared, remote_steps
+from pawl._worker import Declaration, collect
+from pawl.api.v1.execution_pb2 import GetExecutionRequest
+from pawl.api.v1.function_pb2 import ListCallsRequest
+
+
+@dataclass(frozen=True)
+class Finding:
+    """An open execution that the checked code would not continue unchanged."""
+
+    execution_id: str
+    function: str
+    stalls: bool
+    """If false, the execution would make a new call at a point that it has already passed, or would fail there."""
+    reason: str
+
+    def __str__(self) -> str:
+        return f"{self.function} {self.execution_id} {'stalls' if self.stalls else 'changes'}: {self.reason}"
+
+
+def check(*declarations: Declaration, query: str = "", client: Client | None = None) -> list[Finding]:
+    """Replays the open executions that match a query against the given steps and functions, or all declared ones.
+
+    It runs no step and changes nothing, so CI can call it before a deployment.
+    """
+    steps, functions = collect(declarations or declared())
+    if not functions:
+        raise ValueError("no function is declared; import the modules that declare them first")
+    silence_replays()
+    client, findings = client or default_client(), []
+    for name in sorted({code.name for code in functions.values()}):
+        conditions = f"workflowType = {to_json(name)} AND status IN (RUNNING, PAUSED)"
+        for found in client.search(f"{conditions} AND ({query})" if query else conditions):
+            stalls, reason = True, f"version {found.version} of the function is not declared"
+            if code := functions.get(f"{name}.v{found.version}"):
+                reason = ""
+                with contextlib.suppress(NotFound):  # The execution may have been deleted since the search.
+                    stalls, reason = _replay(client, code, found.id, lambda s: s in steps or s in remote_steps)
+            if reason:
+                findings.append(Finding(found.id, name, stalls, reason))
+    return findings
+
+
+def _replay(client: Client, code: Code, id: str, declares: Callable[[str], bool]) -> tuple[bool, str]:
+    input = client.call(GetExecutionRequest(execution_id=id)).execution.input
+    request = ListCallsRequest(execution_id=id)
+    page = client.call(request).journal
+    records, known = list(page.calls), page.entries
+    while page.next:
+        setattr(request, "from", page.next)
+        page = client.call(request).journal
+        records.extend(page.calls)
+
+    invocation = Invocation(code, id, input, records, known, declares)
+    machine, idle, turns = invocation.machine, threading.Event(), -1
+    invocation.quiet, machine.on_idle = True, idle.set
+    if machine.run():
+        while not idle.wait(BLOCK_SECONDS):
+            if turns == (turns := machine.turns):
+                machine.stall(BLOCKED)
+                return True, BLOCKED
+    fault, reason, ending = machine.fault, machine.matcher.finding, machine.ending
+    if not reason and ending is not None and ending.kind == "fail" and (machine.matcher.past() or not records):
+        reason = f"the function fails: {ending.reason}"
+    machine.unload()
+    return bool(fault), fault or reason

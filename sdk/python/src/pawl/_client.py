@@ -1,0 +1,331 @@
+"""The sync and async clients."""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import os
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Literal, ParamSpec, Self, TypeVar, overload
+
+from google.protobuf.message import Message
+
+from pawl._blocking import blocking, iterating
+from pawl._channel import method_of, new_request_id
+from pawl._errors import ClusterError, NotFound, PermissionDenied, from_detail
+from pawl._execution import AsyncExecution, Execution
+from pawl._link import Link
+from pawl._payload import decoder_of, to_json
+from pawl._records import ExecutionInfo, ScheduleInfo, TaskInfo
+from pawl._replay.records import STEP
+from pawl._settings import Settings
+from pawl._targets import Function, Target, remote_function
+from pawl._threads import log, run_to_end
+from pawl.api.v1 import schedule_pb2
+from pawl.api.v1.definition_pb2 import ApplyDefinitionRequest
+from pawl.api.v1.execution_pb2 import BulkExecutionsRequest, ListExecutionsRequest, StartExecutionRequest
+from pawl.api.v1.function_pb2 import RegisterFunctionRequest
+from pawl.api.v1.task_pb2 import ListTasksRequest
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+Operation = Literal[
+    "pause", "resume", "restart", "retry", "terminate", "delete", "terminate_delete", "rerun",
+    "skip", "jump", "set_variables", "reset_callbacks", "decide", "upgrade", "cancel",
+]  # fmt: skip
+
+_PAGE = 1000
+
+
+class _Connected:
+    _blocking: bool
+
+    def __init__(
+        self,
+        address: str | Sequence[str] | None = None,
+        *,
+        token: str | Callable[[], str] | None = None,
+        ca_file: str | None = None,
+        cert_file: str | None = None,
+        key_file: str | None = None,
+        discovery: bool | None = None,
+        timeout: float = 30,
+    ) -> None:
+        """Creates a client, which connects at its first request. Omitted arguments come from the environment.
+
+        Args:
+            address: The nodes, as a list or separated by commas. One reachable node is enough. Default: PAWL_ADDR.
+            token: A token, or a fast function that returns the current one. Default: PAWL_TOKEN or PAWL_TOKEN_FILE.
+            ca_file: The PEM file of the CAs to trust. Default: PAWL_CA_FILE.
+            cert_file: The client certificate. Default: PAWL_CLIENT_CERT_FILE.
+            key_file: The key of the client certificate. Default: PAWL_CLIENT_KEY_FILE.
+            discovery: Whether to use the addresses that nodes advertise. Default: PAWL_DISCOVERY, or else true.
+            timeout: The number of seconds for which a request is retried while the cluster is unavailable.
+        """
+        self._link = Link(Settings(address, token, ca_file, cert_file, key_file, discovery), timeout, self._blocking)
+
+    def close(self) -> None:
+        """Closes the connections, and fails the requests in flight."""
+        self._link.close()
+
+
+def _target(target: Target[Any, Any] | str) -> Target[Any, Any]:
+    if isinstance(target, str):
+        return remote_function(target)
+    if not isinstance(target, Target):
+        raise TypeError(f"{target!r} is not a function, a step, a pawl.workflow or a name")
+    return target
+
+
+class AsyncClient(_Connected):
+    """A client for asyncio. It follows the leader, and retries with request ids, so that nothing is done twice.
+
+    Any event loop may use it, also after a fork.
+    """
+
+    _blocking = False
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        self.close()
+
+    @overload
+    async def start(self, target: Target[P, T], /, *args: P.args, **kwargs: P.kwargs) -> AsyncExecution[T]: ...
+    @overload
+    async def start(self, target: str, /, *args: Any, **kwargs: Any) -> AsyncExecution[Any]: ...
+    async def start(self, target: Target[Any, Any] | str, /, *args: Any, **kwargs: Any) -> AsyncExecution[Any]:
+        """Starts a function, a workflow or a job, and returns when the start is durable on a quorum of nodes."""
+        target = _target(target)
+        return await self._start(target, target._start_request(args, kwargs))
+
+    @overload
+    async def run(self, target: Target[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
+    @overload
+    async def run(self, target: str, /, *args: Any, **kwargs: Any) -> Any: ...
+    async def run(self, target: Target[Any, Any] | str, /, *args: Any, **kwargs: Any) -> Any:
+        """Starts an execution and waits for its result. Concurrent calls share messages, so this is the fastest way."""
+        target = _target(target)
+        request = target._start_request(args, kwargs)
+        request.request_id = new_request_id()
+        run = await self._link.run(request)
+        if not run.execution_id:
+            return await (await self._start(target, request, unknown=run.sent)).result()
+        execution = AsyncExecution[Any](self._link, run.execution_id, target._result, target._wraps, run.position)
+        return await execution.result() if run.ended is None else execution._outcome(run.ended)
+
+    @overload
+    def execution(self, id: str, target: Target[Any, T]) -> AsyncExecution[T]: ...
+    @overload
+    def execution(self, id: str, target: None = None) -> AsyncExecution[Any]: ...
+    def execution(self, id: str, target: Target[Any, Any] | None = None) -> AsyncExecution[Any]:
+        """Returns the handle of an existing execution, without a request. target provides the type of the result."""
+        if target is None:
+            return AsyncExecution(self._link, id, decoder_of(Any), wraps=True)
+        return AsyncExecution(self._link, id, target._result, target._wraps)
+
+    async def search(
+        self, query: str = "", *, text: str = "", sort: str = "", limit: int = 0, time_zone: str = ""
+    ) -> AsyncGenerator[ExecutionInfo, None]:
+        """Yields the executions that match a query such as `status = FAILED`, newest first. limit 0 means all."""
+        request = ListExecutionsRequest(query=query, text=text, sort=sort, time_zone=time_zone)
+        async for execution in self._pages(request, "executions", limit):
+            yield ExecutionInfo._of(execution)
+
+    async def search_tasks(
+        self, query: str = "", *, text: str = "", sort: str = "", limit: int = 0, time_zone: str = ""
+    ) -> AsyncGenerator[TaskInfo, None]:
+        """Like `search`, for tasks. Each attempt is a separate task."""
+        request = ListTasksRequest(query=query, text=text, sort=sort, time_zone=time_zone)
+        async for found in self._pages(request, "tasks", limit):
+            yield TaskInfo._of(found.task)
+
+    async def bulk(self, /, operation: Operation, ids: Iterable[str], **options: Any) -> dict[str, ClusterError]:
+        """Applies an operation to many executions, and returns the errors by execution id.
+
+        The options are the fields of BulkExecutionsRequest, such as reason, force and dry_run.
+        """
+        if isinstance(ids, str):
+            raise TypeError("ids must be a list of execution ids, and not one string")
+        options = {name: to_json(value) if name in ("input", "output") else value for name, value in options.items()}
+        errors, ids = {}, list(ids)
+        for first in range(0, len(ids), _PAGE):
+            request = BulkExecutionsRequest(verb=operation.upper(), execution_ids=ids[first : first + _PAGE], **options)
+            for result in (await self._link.call(request)).results:
+                if result.HasField("error"):
+                    errors[result.execution_id] = from_detail(result.error)
+        return errors
+
+    async def apply(
+        self, document: Mapping[str, Any] | Sequence[Mapping[str, Any]] | str | Path, *, overwrite: bool = False
+    ) -> None:
+        """Registers a workflow, task type, schema, integration, event handler or schedule, or a list of them.
+
+        The document is an object, a JSON or YAML text, or the Path of a file.
+        """
+        if isinstance(document, os.PathLike):
+            document = document.read_text("utf-8")
+        source = document if isinstance(document, str) else to_json(document)
+        for warning in (await self._link.call(ApplyDefinitionRequest(source=source, overwrite=overwrite))).warnings:
+            log.warning("%s: %s", warning.path or "document", warning.message)
+
+    async def put_schedule(
+        self,
+        /,
+        name: str,
+        cron: str,
+        target: Target[Any, Any] | str,
+        input: Any = None,
+        *,
+        time_zone: str = "UTC",
+        **fields: Any,
+    ) -> None:
+        """Creates or replaces a schedule. fields are further keys of its document, such as overlapPolicy."""
+        target = _target(target)
+        if target._kind == STEP:
+            raise TypeError(f"a schedule starts a function or a workflow, but {target.name} is a step")
+        await self._register(target)
+        start = {"name": target.name, "input": {} if input is None else input}
+        if target.version:
+            start["version"] = target.version
+        document = {"name": name, "cronExpression": cron, "zoneId": time_zone, "startWorkflowRequest": start, **fields}
+        for warning in (await self._link.call(schedule_pb2.PutScheduleRequest(source=to_json(document)))).warnings:
+            log.warning("schedule %s: %s", name, warning.message)
+
+    async def schedule(self, name: str) -> ScheduleInfo:
+        """Returns one schedule."""
+        return ScheduleInfo._of((await self._link.call(schedule_pb2.GetScheduleRequest(name=name))).schedule)
+
+    async def schedules(self) -> list[ScheduleInfo]:
+        """Returns all schedules, ordered by name."""
+        return [ScheduleInfo._of(s) async for s in self._pages(schedule_pb2.ListSchedulesRequest(), "schedules", 0)]
+
+    async def pause_schedule(self, name: str, reason: str = "") -> None:
+        """Stops a schedule from starting executions."""
+        await self._link.call(schedule_pb2.PauseScheduleRequest(name=name, reason=reason))
+
+    async def resume_schedule(self, name: str) -> None:
+        """Resumes a schedule at its next run time."""
+        await self._link.call(schedule_pb2.ResumeScheduleRequest(name=name))
+
+    async def run_schedule(self, name: str) -> str:
+        """Starts the schedule's workflow now, and returns the execution id."""
+        return str((await self._link.call(schedule_pb2.RunScheduleRequest(name=name))).execution_id)
+
+    async def delete_schedule(self, name: str) -> None:
+        """Deletes a schedule. Executions that it has started continue."""
+        await self._link.call(schedule_pb2.DeleteScheduleRequest(name=name))
+
+    async def call(self, request: Message) -> Any:
+        """Sends the request of any unary RPC from `pawl.api.v1`, with retries, and returns the response."""
+        if method_of(request.DESCRIPTOR).streams:
+            raise TypeError(f"{request.DESCRIPTOR.name} is the request of a stream, but call sends only unary requests")
+        return await self._link.call(request)
+
+    async def _start(
+        self, target: Target[Any, T], request: StartExecutionRequest, unknown: bool = False
+    ) -> AsyncExecution[T]:
+        await self._link.hook(self._link.before_start)
+        try:
+            response = await self._link.call(request, unknown=unknown)
+        except NotFound:
+            if not await self._register(target):
+                raise
+            request.request_id = ""  # The cluster may remember the rejection.
+            response = await self._link.call(request)
+        existing = response.existing and bool(request.key)
+        return AsyncExecution(
+            self._link, response.execution_id, target._result, target._wraps, response.position, existing
+        )
+
+    async def _register(self, target: Target[Any, Any]) -> bool:
+        """Registers a function before any worker has, if the caller is permitted to."""
+        if isinstance(target, Function):
+            with contextlib.suppress(PermissionDenied):
+                await self._link.call(RegisterFunctionRequest(name=target.name, version=target.version))
+                return True
+        return False
+
+    async def _pages(self, request: Any, field: str, limit: int) -> AsyncGenerator[Any, None]:
+        count = 0
+        while True:
+            request.limit = min(limit - count, _PAGE) if limit > 0 else _PAGE
+            page = await self._link.call(request)
+            for item in getattr(page, field):
+                count += 1
+                yield item
+            if not page.next or 0 < limit <= count:
+                return
+            request.cursor = page.next
+
+
+class Client(_Connected):
+    """A client. It follows the leader, and retries with request ids, so that nothing is done twice.
+
+    Any thread may use it, also after a fork.
+    """
+
+    _blocking = True
+
+    @functools.cached_property
+    def _async(self) -> AsyncClient:
+        client = AsyncClient.__new__(AsyncClient)
+        client._link = self._link
+        return client
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @overload
+    def start(self, target: Target[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Execution[T]: ...
+    @overload
+    def start(self, target: str, /, *args: Any, **kwargs: Any) -> Execution[Any]: ...
+    def start(self, target: Any, /, *args: Any, **kwargs: Any) -> Execution[Any]:
+        """Starts a function, a workflow or a job, and returns when the start is durable on a quorum of nodes."""
+        return Execution(run_to_end(self._async.start(target, *args, **kwargs)))
+
+    @overload
+    def run(self, target: Target[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
+    @overload
+    def run(self, target: str, /, *args: Any, **kwargs: Any) -> Any: ...
+    def run(self, target: Any, /, *args: Any, **kwargs: Any) -> Any:
+        """Starts an execution and waits for its result. Concurrent calls share messages, so this is the fastest way."""
+        return run_to_end(self._async.run(target, *args, **kwargs))
+
+    @overload
+    def execution(self, id: str, target: Target[Any, T]) -> Execution[T]: ...
+    @overload
+    def execution(self, id: str, target: None = None) -> Execution[Any]: ...
+    def execution(self, id: str, target: Target[Any, Any] | None = None) -> Execution[Any]:
+        """Returns the handle of an existing execution, without a request. target provides the type of the result."""
+        return Execution(self._async.execution(id, target))
+
+    search = iterating(AsyncClient.search)
+    search_tasks = iterating(AsyncClient.search_tasks)
+    bulk = blocking(AsyncClient.bulk)
+    apply = blocking(AsyncClient.apply)
+    put_schedule = blocking(AsyncClient.put_schedule)
+    schedule = blocking(AsyncClient.schedule)
+    schedules = blocking(AsyncClient.schedules)
+    pause_schedule = blocking(AsyncClient.pause_schedule)
+    resume_schedule = blocking(AsyncClient.resume_schedule)
+    run_schedule = blocking(AsyncClient.run_schedule)
+    delete_schedule = blocking(AsyncClient.delete_schedule)
+    call = blocking(AsyncClient.call)
+
+
+@functools.cache
+def default_client() -> Client:
+    """Returns the client that the environment configures. It is created at the first use."""
+    return Client()
+
+
+@functools.cache
+def default_async_client() -> AsyncClient:
+    return AsyncClient()

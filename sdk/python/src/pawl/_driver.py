@@ -1,0 +1,351 @@
+"""Drives one leased function: reads its records, runs its code and sends its calls. It runs on the I/O thread."""
+
+from __future__ import annotations
+
+import math
+import time
+from typing import TYPE_CHECKING
+
+from pawl._attempt import Attempt
+from pawl._errors import LeaseLost, NotFound, from_detail
+from pawl._invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation
+from pawl._job import Job, StepCode, Verdict
+from pawl._payload import shorten, size_of
+from pawl._replay import outbox
+from pawl._replay.machine import Machine
+from pawl._replay.records import SLEEP, STEP, Call
+from pawl._threads import log
+from pawl.api.v1.function_pb2 import AdvanceReport, CallReceipt, Journal, ReadReport, RecordedCall
+from pawl.api.v1.worker_pb2 import CompleteReport, FailReport, ProgressReport, Report, ReportResult
+
+if TYPE_CHECKING:
+    from pawl._lane import Lane, Pending
+
+# A waiting function stays loaded for this many times the duration of its replay, within these bounds.
+_KEEP_FACTOR = 100
+_MIN_KEEP_SECONDS = 1.0
+_MAX_KEEP_SECONDS = 60.0
+# A function waits this long for the push of a missing result, and then reads the result.
+_GAP_SECONDS = 0.02
+
+
+class Driver:
+    """It has at most one unanswered request. Events that arrive while the code runs wait until the code is idle."""
+
+    def __init__(self, lane: Lane, job: Job, code: Code) -> None:
+        self.job = job
+        self.slots = 1  # of the lane's concurrency, besides those of running steps
+        self.steps: dict[str, Job] = {}  # local steps that have not been reported, by reference name
+        self.request: Pending | None = None
+        self.stale = False  # Pushes may have been lost.
+        self.evicted = False  # The function must give up its lease.
+        self.over = False
+        self._lane = lane
+        self._code = code
+        self._machine: Machine | None = None  # None while the records are read
+        self._earlier: Machine | None = None  # the run that the next replay is compared with
+        self._running = False  # The code runs, so the machine must not be used.
+        self._repeating = self._unloaded = False
+        self._journals: list[Journal] = []
+        self._ended: list[tuple[Job, Verdict]] = []
+        self._done: tuple[Job, CompleteReport] | None = None  # used by the code, but not confirmed by the server
+        self._sent: list[Call] = []
+        self._records: list[RecordedCall] | None = None  # the pages of the current read
+        self._records_known = 0
+        self._reported = 0  # the highest entry that the server has mentioned
+        self._gap_since = self._idle_since = 0.0
+        self._deadline = math.inf
+        self._load_start = time.monotonic()
+        self._keep = _MIN_KEEP_SECONDS
+        self._unchecked = False  # Code has run since the last eager replay.
+        self._suspended = False  # It has tried to suspend since it was evicted.
+        self._turns, self._blocked_seconds = 0, 0.0
+
+    def start(self) -> None:
+        if self.job.replay:
+            self._read(0, 0)
+        else:
+            self._load([], 0)
+            self.pump()
+
+    def push(self, journal: Journal) -> None:
+        self._journals.append(journal)
+        self.pump()
+
+    def step_ended(self, job: Job, verdict: Verdict) -> None:
+        self.slots += 1
+        self._ended.append((job, verdict))
+        self.pump()
+
+    def tick(self, now: float, interval: float) -> None:
+        if self._running and self._machine is not None:
+            turns = self._machine.turns
+            self._blocked_seconds = self._blocked_seconds + interval if turns == self._turns else 0
+            self._turns = turns
+            if self._blocked_seconds > BLOCK_SECONDS:
+                self._machine.stall(BLOCKED)
+                self._stall(self._machine.fault or BLOCKED)
+        elif now >= self._deadline:
+            self.pump()
+
+    def pump(self) -> None:
+        """Handles the events that have arrived, and continues the function as far as possible."""
+        if self._running or self.over:
+            return
+        self._deadline = math.inf
+        if self.job.lost and self.request is None:  # The response to a request may still lease steps to this worker.
+            self.close(None)
+            return
+        if (machine := self._machine) is None:
+            return
+        if self._journals or self._ended:
+            self._absorb(machine)
+        if self.request is not None:
+            return
+        if self._suspended:
+            self._hand_back()
+        elif not machine.pending and not (self._unchecked and self._done is None) and machine.run():
+            self._running, self._blocked_seconds = True, 0
+            self._idle_since, self._unchecked = 0, self._lane.options.eager_replay
+        else:
+            self._decide(machine)
+
+    def answered(self, request: Pending, result: ReportResult) -> None:
+        self.request = None
+        report = request.report
+        if not result.HasField("error"):
+            if report.HasField("advance"):
+                self._advanced(request, result)
+            else:
+                self._receive_page(report.read, result.journal)
+            self.pump()
+        elif self._done is not None:
+            # The step's lease or its entry may be the problem. Any other problem recurs in the next replay.
+            self._hand_back()
+        elif isinstance(error := from_detail(result.error), LeaseLost | NotFound):
+            self.close(None)
+        else:
+            self._stall(f"the cluster rejected the function's calls: {error}")
+
+    def close(self, verdict: Verdict | None) -> None:
+        """Reports the finished local steps and then the verdict, and unloads the function."""
+        if self.over:
+            return
+        self.over = True
+        for job, result in self._ended if self._done is None else [self._done, *self._ended]:
+            self._lane.report(job, result)
+        self._lane.close_function(self, verdict)
+        if self._machine is not None:
+            self._machine.stopping = True
+            self._running = self._running or self._machine.unload()
+
+    def _stall(self, reason: str) -> None:
+        attempt, reason = self.job.attempt, shorten(reason)
+        details = self._code.name, attempt.execution_id, attempt.number, reason
+        log.warning("function %s stalled in execution %s, attempt %d: %s", *details)
+        self._lane.options.on_stall(attempt.execution_id, reason)
+        self.close(FailReport(reason=reason))
+
+    def _hand_back(self) -> None:
+        self.close(ProgressReport())
+
+    def _absorb(self, machine: Machine) -> None:
+        journal = machine.journal
+        for pushed in self._journals:
+            journal.update(pushed.calls)
+            self._reported = max(self._reported, pushed.entries)
+            self.stale |= not pushed.calls and pushed.entries > journal.known  # A large result is not pushed.
+        self._journals.clear()
+        for job, verdict in self._ended:
+            ref = job.attempt.ref
+            self.steps.pop(ref, None)
+            # If no other result can come first, the code gets this one at once, and the server with the next calls.
+            alone = not (self.request or self._done or machine.pending or job.lost) and self._reported <= journal.known
+            if alone and isinstance(verdict, CompleteReport) and journal.complete(ref, verdict.output):
+                self._done = job, verdict
+            else:
+                self._lane.report(job, verdict)
+        self._ended.clear()
+
+    def _on_idle(self) -> None:
+        """Continues after the code has ended, stalled or begun to wait."""
+        self._running, machine = False, self._machine
+        assert machine is not None
+        if self.over:
+            if not self._unloaded:  # The code may have become idle just before close stopped it.
+                self._unloaded = True
+                self._running = machine.unload()
+            return
+        if self._repeating:
+            self._compare(machine)
+        else:
+            self._decide(machine, after_run=True)
+        if self._journals or self._ended or self.job.lost or self.request is None:
+            self.pump()
+
+    def _decide(self, machine: Machine, after_run: bool = False) -> None:
+        if self._load_start:  # The first run after a load is the replay.
+            if self._lane.options.keep_time is not None:
+                self._keep = self._lane.options.keep_time
+            elif self.job.replay:
+                replay = time.monotonic() - self._load_start
+                self._keep = min(max(_KEEP_FACTOR * replay, _MIN_KEEP_SECONDS), _MAX_KEEP_SECONDS)
+            self._load_start = 0
+        if machine.fault:
+            self._stall(machine.fault)
+        elif machine.pending or self._done is not None:
+            self._advance(machine, suspend=False)
+        elif self._unchecked and not self.evicted:
+            self._reload(machine)
+        elif not after_run:
+            self._wait(machine)
+
+    def _wait(self, machine: Machine) -> None:
+        """Handles a function that waits and has nothing to send."""
+        journal = machine.journal
+        gap = self._reported > journal.known
+        if not gap:
+            self._gap_since = 0
+            if self.steps and not self.stale and not self.evicted:
+                self._lane.rest(self)
+                return
+        now = time.monotonic()
+        self._idle_since = self._idle_since or now
+        if gap and not self._gap_since:
+            self._gap_since = now
+            self._lane.engine.loop.call_later(_GAP_SECONDS * 1.1, self.pump)
+        if self.evicted and (gap or (self._unchecked and machine.horizon < journal.known)):
+            self._hand_back()
+        elif self.evicted:
+            self._advance(machine, suspend=True)
+        elif self.stale or (gap and now - self._gap_since >= _GAP_SECONDS):
+            self._read(min((record.id for record in journal.open.values()), default=0), journal.known)
+        elif not gap and (now - self._idle_since >= self._keep or self._sleeps_long(machine)):
+            self._advance(machine, suspend=True)
+        else:
+            self._deadline = now if gap else self._idle_since + self._keep
+            self._lane.rest(self)
+
+    def _sleeps_long(self, machine: Machine) -> bool:
+        """Reports whether the function waits only for timers that are longer than the keep time."""
+        for record in machine.journal.open.values():
+            if record.kind != SLEEP or record.future is None or (call := record.future.call) is None:
+                return False
+            if (call.until / 1000 - time.time() if call.until else call.millis / 1000) <= self._keep:
+                return False
+        return bool(machine.journal.open)
+
+    def _advance(self, machine: Machine, suspend: bool) -> None:
+        report = Report(task_id=self.job.attempt.task_id, lease=self.job.attempt.lease)
+        advance, journal, size = report.advance, machine.journal, 0
+        advance.known = journal.known - (self._done is not None)
+        if self._done is not None:
+            attempt, output = self._done[0].attempt, self._done[1].output
+            done, size = advance.done, size_of(output)
+            done.task_id, done.lease, done.output = attempt.task_id, attempt.lease, output
+        self._sent = outbox.fill(advance, machine.outbox, size, machine.ending)
+        local = []
+        if machine.ending is None and not self.evicted:
+            served = self._lane.steps
+            local = [
+                i for i, c in enumerate(self._sent) if c.kind == STEP and c.name in served and c.ref in journal.open
+            ]
+        delivered = self._reported <= journal.known == machine.horizon
+        if delivered and not (suspend or local or self.steps or machine.pending or self._unchecked):
+            suspend = bool(journal.open) and (self._keep == 0 or self._sleeps_long(machine))
+        if suspend:
+            advance.suspend.SetInParent()
+            self._suspended = self.evicted
+        for index in local[: self._lane.reserve(self, len(local))]:
+            advance.calls[index].local = True
+        self.request = self._lane.send(self.job, report, self)
+
+    def _advanced(self, request: Pending, result: ReportResult) -> None:
+        advance: AdvanceReport = request.report.advance
+        outcome, calls, self._done = result.advance, self._sent, None
+        assert self._machine is not None
+        self._reported = max(self._reported, outcome.entries)
+        for index, receipt in enumerate(outcome.calls):
+            if (record := self._machine.journal.open.get(calls[index].ref)) is not None:
+                record.id = receipt.id
+            if receipt.task_id and advance.calls[index].local:
+                self._start_step(calls[index], receipt, request.first_sent)
+        if outcome.released:
+            for job in self.steps.values():  # The end of the function cancels its steps, but a pause does not.
+                self._lane.renew(job)
+            self.close(None)
+            return
+        for ref in advance.drops:
+            if ref in self.steps:
+                self.steps[ref].stop(lost=True)
+
+    def _start_step(self, call: Call, receipt: CallReceipt, since: float) -> None:
+        code: StepCode = self._lane.steps[call.name]
+        execution, key, channel = self.job.attempt.execution_id, receipt.idempotency_key, self._lane.channel
+        attempt = Attempt(execution, receipt.task_id, call.name, call.ref, 1, receipt.lease, key, {}, channel)
+        job = self.steps[call.ref] = Job(code, attempt, call.input, receipt.response_millis / 1000, caller=self)
+        self.slots -= 1
+        self._lane.start_local(job, since)
+
+    def _read(self, first: int, above_entry: int) -> None:
+        self.stale, self._gap_since, self._reported, self._records = False, 0, 0, None
+        self._read_page(first, above_entry)
+
+    def _read_page(self, first: int, above_entry: int) -> None:
+        report = Report(task_id=self.job.attempt.task_id, lease=self.job.attempt.lease)
+        report.read.above_entry = above_entry
+        setattr(report.read, "from", first)
+        self._lane.reserve(self, 0)
+        self.request = self._lane.send(self.job, report, self)
+
+    def _receive_page(self, read: ReadReport, page: Journal) -> None:
+        if self._records is None:
+            self._records, self._records_known = [], page.entries
+        self._reported = max(self._reported, page.entries)
+        self._records.extend(page.calls)
+        if page.next:
+            self._read_page(page.next, read.above_entry)
+            return
+        records, known, earlier, self._records = self._records, self._records_known, self._earlier, None
+        if self._machine is not None:
+            self._machine.journal.update(records)
+            self._machine.journal.confirm(known)
+        elif earlier is not None and (len(records) < earlier.size or known < earlier.journal.known):
+            self._hand_back()  # The node lags behind this worker's reports, but has them when it grants the next lease.
+        else:
+            self._load(records, known)
+
+    def _load(self, records: list[RecordedCall], known: int) -> None:
+        lane, execution = self._lane, self.job.attempt.execution_id
+        machine = self._machine = Invocation(
+            self._code, execution, self.job.input, records, known, lane.declares
+        ).machine
+        machine.on_idle = lambda: lane.engine.post(self._on_idle)
+        if lane.options.check_replay:
+            machine.trace = {}
+        if self._earlier is None:
+            machine.matcher.on_change = self._warn_of_change
+        elif machine.run(self._earlier.horizon):
+            self._running = self._repeating = True
+        else:
+            self._compare(machine)
+
+    def _warn_of_change(self, ref: str) -> None:
+        text = "call %s of execution %s has other arguments than its record; using the recorded result"
+        self._lane.engine.post(log.warning, text, ref, self.job.attempt.execution_id)
+
+    def _reload(self, machine: Machine) -> None:
+        """Starts an eager replay."""
+        machine.on_idle = lambda: None
+        machine.unload()
+        self._earlier, self._machine, self._unchecked = machine, None, False
+        self._read(0, 0)
+
+    def _compare(self, machine: Machine) -> None:
+        earlier, self._earlier, self._repeating = self._earlier, None, False
+        assert earlier is not None
+        if not self._lane.options.check_replay:
+            if machine.fault:
+                self._stall(machine.fault)
+        elif difference := machine.fault or machine.differs(earlier):
+            self._stall(f"the function is not deterministic: {difference}")

@@ -1,0 +1,195 @@
+"""The exceptions of the SDK."""
+
+from typing import Any
+
+from pawl.api.v1.common_pb2 import ErrorDetail
+
+
+class PawlError(Exception):
+    """The base class of the SDK's exceptions."""
+
+
+class PayloadError(PawlError, ValueError):
+    """A value is not JSON, is too large, or does not fit its declared type."""
+
+
+class Failure(PawlError):
+    """An error of a step with a type and JSON data, which the caller finds in `StepFailed`. The step is retried.
+
+    The default type is the name of the subclass, or else "Error". Data above 64 KiB is omitted.
+    """
+
+    def __init__(self, message: str = "", *, type: str = "", data: Any = None) -> None:
+        super().__init__(message)
+        self.type = type
+        self.data = data
+
+
+class Terminal(Failure):
+    """An error that is not retried. A function that raises it runs its compensations and fails."""
+
+
+class Snooze(PawlError):
+    """Raised by a step to run again after a number of seconds, without using an attempt."""
+
+    def __init__(self, seconds: float) -> None:
+        super().__init__(seconds)
+        self.seconds = seconds
+
+
+class CallError(PawlError):
+    """The recorded failure of a call. A function that does not catch it runs its compensations and ends.
+
+    It is built from the record, so it is the same in every replay and does not contain the step's own exception.
+    """
+
+    _outcome = "failed"
+
+    def __init__(self, ref: str, name: str, type: str, message: str, data: Any = None) -> None:
+        super().__init__(ref, name, type, message, data)
+        self.ref = ref
+        self.name = name
+        self.type = type
+        self.message = message
+        self.data = data
+
+    def __str__(self) -> str:
+        return f"{self.ref} {self._outcome}" + (f": {self.message}" if self.message else "")
+
+
+class StepFailed(CallError):
+    """A step, task or child has no attempt left."""
+
+
+class TimedOut(CallError):
+    """A signal wait timed out, or the last attempt of another call did."""
+
+    _outcome = "timed out"
+
+
+class StepTimedOut(TimedOut, StepFailed):
+    """The last attempt of a step, task or child timed out."""
+
+
+class Canceled(CallError):
+    """The cancellation of the execution interrupted a call. Later calls work normally."""
+
+    _outcome = "was canceled"
+
+
+class BadSignal(PawlError):
+    """A signal does not fit its type. The signal is consumed, so the function can wait for the next one."""
+
+    def __init__(self, name: str, payload: Any, problem: str) -> None:
+        super().__init__(name, payload, problem)
+        self.name = name
+        self.payload = payload
+
+    def __str__(self) -> str:
+        return f"signal {self.name}: {self.args[2]}"
+
+
+class Dropped(PawlError):
+    """The future was canceled, and has no result."""
+
+
+class ExecutionFailed(PawlError):
+    """An execution ended as FAILED, TIMED_OUT or TERMINATED. `type` and `data` describe the error of a function."""
+
+    def __init__(self, execution_id: str, status: str, reason: str, type: str = "", data: Any = None) -> None:
+        super().__init__(execution_id, status, reason, type, data)
+        self.execution_id = execution_id
+        self.status = status
+        self.reason = reason
+        self.type = type
+        self.data = data
+
+    def __str__(self) -> str:
+        return f"execution {self.execution_id}: {self.status}: {self.reason}"
+
+
+class ClusterError(PawlError):
+    """A request failed. `code` is a stable error code. If `definite` is false, the write may have been applied."""
+
+    def __init__(self, code: str, message: str, definite: bool = True) -> None:
+        super().__init__(code, message, definite)
+        self.code = code
+        self.message = message
+        self.definite = definite
+        self.field = ""
+        self.problems: list[tuple[str, str]] = []
+        self.execution_id = ""
+        self.retry_after = 0.0
+        self.leader = ""
+
+    def __str__(self) -> str:
+        problems = (f"{path}: {text}" if path else text for path, text in self.problems)
+        return "; ".join([self.message, *(text for text in problems if text not in self.message)])
+
+    @property
+    def temporary(self) -> bool:
+        """Whether the same request may succeed later."""
+        return self.code in _TEMPORARY
+
+
+class NotFound(ClusterError):
+    """The execution, task, definition or schedule does not exist."""
+
+
+class AlreadyExists(ClusterError):
+    """The key is in use by `execution_id`, or a different definition has the same name and version."""
+
+
+class Conflict(ClusterError):
+    """The current state does not allow the operation."""
+
+
+class Overloaded(ClusterError):
+    """The cluster is at capacity. Nothing was changed."""
+
+
+class Unavailable(ClusterError):
+    """No node could be reached, or there was no leader."""
+
+
+class LeaseLost(ClusterError):
+    """The task has been dispatched again, or has ended in another way."""
+
+
+class Unauthenticated(ClusterError):
+    """The request has no credential, or its token is invalid, expired or revoked."""
+
+
+class PermissionDenied(ClusterError):
+    """The caller lacks the permission that the message names."""
+
+
+class Misconfigured(ClusterError):
+    """The TLS settings, a proxy or the address is wrong. The message names the necessary change."""
+
+
+_UNAVAILABLE = ("no_leader", "not_leader", "draining", "unavailable", "unreachable")
+_TEMPORARY = {*_UNAVAILABLE, "overloaded", "unsearched", "unknown_outcome", "deadline", "canceled", "deadline_exceeded"}
+_CLASSES: dict[str, type[ClusterError]] = {
+    **dict.fromkeys(("not_found", "no_definition"), NotFound),
+    **dict.fromkeys(("conflict", "duplicate_request", "not_migratable", "nothing_waits"), Conflict),
+    **dict.fromkeys(("overloaded", "busy", "exhausted"), Overloaded),
+    **dict.fromkeys(_UNAVAILABLE, Unavailable),
+    **dict.fromkeys(("tls", "tls_required", "wrong_cluster", "no_streams"), Misconfigured),
+    "already_exists": AlreadyExists,
+    "stale_lease": LeaseLost,
+    "unauthenticated": Unauthenticated,
+    "permission_denied": PermissionDenied,
+}
+
+
+def cluster_error(code: str, message: str, definite: bool = True) -> ClusterError:
+    return _CLASSES.get(code, ClusterError)(code, message, definite)
+
+
+def from_detail(detail: ErrorDetail) -> ClusterError:
+    error = cluster_error(detail.code, detail.message, detail.definite)
+    error.field, error.execution_id, error.leader = detail.field, detail.execution_id, detail.leader_address
+    error.problems = [(problem.path, problem.message) for problem in detail.problems]
+    error.retry_after = detail.retry_after_millis / 1000
+    return error

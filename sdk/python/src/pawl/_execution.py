@@ -1,0 +1,310 @@
+"""Handles of executions."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import AsyncGenerator, Iterator, Mapping
+from contextlib import aclosing
+from typing import Any, Generic, Literal, TypeVar
+
+from pawl._blocking import blocking, iterating
+from pawl._errors import ExecutionFailed, PayloadError, Unavailable, cluster_error
+from pawl._link import Link
+from pawl._nodes import Backoff
+from pawl._payload import Decoder, encode, encode_object, error_details
+from pawl._records import (
+    Change,
+    Chunk,
+    ExecutionInfo,
+    TaskInfo,
+    WaitReason,
+    object_of,
+    status_name,
+    task_status_name,
+    time_of,
+)
+from pawl._replay.results import Duration, to_seconds
+from pawl._threads import run_to_end
+from pawl.api.v1 import execution_pb2 as pb
+from pawl.api.v1.stream_pb2 import StreamExecutionRequest
+from pawl.api.v1.task_pb2 import UpdateTaskRequest
+
+T = TypeVar("T")
+
+_POLL_SECONDS = 30  # Proxies close requests that are silent for a minute.
+_LAST_POLL_SLACK_SECONDS = 1
+
+
+def optional(value: Any) -> str:
+    """Encodes an object. None becomes the empty string, which keeps the current value."""
+    return "" if value is None else encode_object(value)
+
+
+class AsyncExecution(Generic[T]):
+    """An execution whose result has the type T, for asyncio."""
+
+    def __init__(
+        self, link: Link, id: str, result: Decoder, wraps: bool, position: str = "", existing: bool = False
+    ) -> None:
+        self.id = id
+        self.existing = existing
+        """Whether the start returned an execution that already had the idempotency key."""
+        self._link, self._result, self._wraps, self._position = link, result, wraps, position
+
+    def __repr__(self) -> str:
+        return f"<pawl.AsyncExecution {self.id}>"
+
+    async def result(self, timeout: Duration | None = None) -> T:
+        """Waits for the end, also across failovers. Raises `ExecutionFailed`, or TimeoutError after the timeout."""
+        await self._link.hook(self._link.before_wait, self.id)
+        return self._outcome((await self._wait((), timeout)).execution)
+
+    async def wait_for(self, *refs: str, timeout: Duration | None = None) -> TaskInfo | None:
+        """Waits until a task with one of the reference names has ended. Returns None if the execution ends first."""
+        response = await self._wait(refs, timeout)
+        return TaskInfo._of(response.reached) if response.HasField("reached") else None
+
+    async def signal(self, name: str, payload: Any = None) -> None:
+        """Sends a signal to a function, which keeps it until it waits. In a JSON workflow, it ends that WAIT task."""
+        output = "{}" if payload is None else encode(payload, self._wraps)
+        await self._link.call(pb.SignalExecutionRequest(execution_id=self.id, ref=name, output=output))
+
+    async def info(self) -> ExecutionInfo:
+        """Returns the status and the payloads."""
+        return ExecutionInfo._of((await self._link.call(pb.GetExecutionRequest(execution_id=self.id))).execution)
+
+    async def state(self) -> dict[str, Any]:
+        """Returns the variables, which a function writes with `pawl.set_state`."""
+        return object_of((await self._link.call(pb.GetExecutionRequest(execution_id=self.id))).execution.variables)
+
+    async def tasks(self) -> list[TaskInfo]:
+        """Returns every attempt of every task, oldest first."""
+        request = pb.GetExecutionRequest(execution_id=self.id, tasks=True, page_by_size=True, first_serial=1)
+        tasks: list[TaskInfo] = []
+        while request.first_serial:
+            page = await self._link.call(request)
+            tasks.extend(map(TaskInfo._of, page.tasks))
+            request.first_serial = page.next_serial
+        return tasks
+
+    async def why(self) -> list[WaitReason]:
+        """Explains why the execution is waiting or has stalled."""
+        response = await self._link.call(pb.ExplainExecutionRequest(id=self.id))
+        return [WaitReason(r.kind, r.text, r.ref, time_of(r, "until")) for r in response.reasons]
+
+    async def stream(self, after: int = 0) -> AsyncGenerator[Chunk, None]:
+        """Yields the chunks after a cursor until the execution ends. A failover causes no gap and no duplicate."""
+        async with aclosing(
+            self._link.follow(lambda: StreamExecutionRequest(execution_id=self.id, after=after))
+        ) as messages:
+            async for message in messages:
+                for chunk in message.chunks:
+                    after = chunk.cursor
+                    yield Chunk._of(chunk)
+                if message.status == "DELETED":
+                    raise cluster_error("not_found", f"execution {self.id} was deleted")
+                if message.ended:
+                    return
+
+    async def watch(self) -> AsyncGenerator[Change, None]:
+        """Yields the current state, and then each change until the execution ends. It continues across failovers."""
+        position = self._position
+        seen: dict[str, int] = {}
+        async with aclosing(
+            self._link.follow(lambda: pb.WatchExecutionRequest(execution_id=self.id, at_least=position))
+        ) as messages:
+            async for message in messages:
+                position = message.position or position
+                for change in _changes(message, seen):
+                    yield change
+                if message.ended:
+                    return
+
+    async def cancel(self, reason: str = "") -> None:
+        """Interrupts a function, which runs its compensations and ends. A JSON workflow is terminated."""
+        await self._link.call(pb.CancelExecutionRequest(execution_id=self.id, reason=reason))
+
+    async def terminate(self, reason: str = "", *, failure_workflow: bool = False) -> None:
+        """Ends the execution and its children immediately, without compensation."""
+        await self._link.call(
+            pb.TerminateExecutionRequest(execution_id=self.id, reason=reason, trigger_failure_workflow=failure_workflow)
+        )
+
+    async def pause(self, reason: str = "") -> None:
+        """Stops the execution from starting tasks. Running tasks finish."""
+        await self._link.call(pb.PauseExecutionRequest(execution_id=self.id, reason=reason))
+
+    async def resume(self, reason: str = "") -> None:
+        """Resumes a paused execution."""
+        await self._link.call(pb.ResumeExecutionRequest(execution_id=self.id, reason=reason))
+
+    async def restart(self, reason: str = "", *, latest: bool = False) -> None:
+        """Runs a finished execution again from its start, optionally with the latest version."""
+        await self._link.call(pb.RestartExecutionRequest(execution_id=self.id, reason=reason, latest=latest))
+
+    async def retry(self, reason: str = "", *, resume_children: bool = False) -> None:
+        """Gives the tasks that failed the execution another attempt."""
+        await self._link.call(
+            pb.RetryExecutionRequest(execution_id=self.id, reason=reason, resume_subworkflows=resume_children)
+        )
+
+    async def rerun(self, reason: str = "", *, from_task: str = "", task_input: Any = None, input: Any = None) -> None:
+        """Runs a finished execution again from the task with this id or reference name, or else from its start."""
+        if from_task:
+            from_task = next((task.id for task in reversed(await self.tasks()) if task.ref == from_task), from_task)
+        request = pb.RerunExecutionRequest(execution_id=self.id, reason=reason, task_id=from_task)
+        request.task_input, request.workflow_input = optional(task_input), optional(input)
+        await self._link.call(request)
+
+    async def skip(self, ref: str, *, input: Any = None, output: Any = None, reason: str = "") -> None:
+        """Skips a step of a JSON workflow that the execution has not reached yet."""
+        await self._link.call(
+            pb.SkipExecutionRequest(
+                execution_id=self.id, ref=ref, input=optional(input), output=optional(output), reason=reason
+            )
+        )
+
+    async def jump(self, ref: str, *, input: Any = None, reason: str = "") -> None:
+        """Continues a JSON workflow at a later step."""
+        await self._link.call(
+            pb.JumpExecutionRequest(execution_id=self.id, ref=ref, input=optional(input), reason=reason)
+        )
+
+    async def upgrade(self, version: int = 0, *, input: Any = None, outputs: Any = None, reason: str = "") -> None:
+        """Moves the execution to another version; 0 selects the highest. outputs has the results of skipped steps."""
+        await self._link.call(
+            pb.UpgradeExecutionRequest(
+                execution_id=self.id, version=version, input=optional(input), output=optional(outputs), reason=reason
+            )
+        )
+
+    async def set_variables(self, variables: Mapping[str, Any], *, append: bool = False, reason: str = "") -> None:
+        """Sets top-level variables. With append, it extends lists instead of replacing them."""
+        await self._link.call(
+            pb.SetExecutionVariablesRequest(
+                execution_id=self.id, variables=encode_object(dict(variables)), append=append, reason=reason
+            )
+        )
+
+    async def reset_callbacks(self, reason: str = "") -> None:
+        """Makes delayed tasks ready now. It also retries a stalled function now."""
+        await self._link.call(pb.ResetExecutionCallbacksRequest(execution_id=self.id, reason=reason))
+
+    async def decide(self) -> None:
+        """Evaluates the execution. It exists only for compatibility with Conductor."""
+        await self._link.call(pb.DecideExecutionRequest(execution_id=self.id))
+
+    async def delete(self, *, force: bool = False, tree: bool = False) -> None:
+        """Deletes a finished execution. force first terminates it, and tree also deletes its descendants."""
+        request = pb.DeleteExecutionTreeRequest if tree else pb.DeleteExecutionRequest
+        await self._link.call(request(execution_id=self.id, force=force))
+
+    async def message(self, body: Any) -> str:
+        """Sends an object to the PULL_WORKFLOW_MESSAGES tasks of a JSON workflow, and returns the message id."""
+        return str((await self._link.call(pb.PushMessageRequest(execution_id=self.id, body=optional(body)))).message_id)
+
+    async def update_task(
+        self,
+        ref: str,
+        status: Literal["COMPLETED", "FAILED", "FAILED_WITH_TERMINAL_ERROR"] = "COMPLETED",
+        *,
+        output: Any = None,
+        reason: str = "",
+    ) -> None:
+        """Completes or fails the open task with this reference name, such as a HUMAN task, without a lease."""
+        text = "" if output is None else encode(output, wrap_all=False)
+        request = UpdateTaskRequest(execution_id=self.id, ref=ref, status=status, output=text, reason=reason)
+        if (await self._link.call(request)).ignored:
+            raise cluster_error("conflict", f"task {ref} has already ended")
+
+    def _outcome(self, end: pb.Execution | pb.SessionEnded) -> T:
+        if end.status != pb.Execution.COMPLETED:
+            kind, _, data = error_details(end.output)
+            raise ExecutionFailed(self.id, status_name(end.status), end.reason, kind, data)
+        try:
+            value: T = self._result.decode(end.output)
+        except PayloadError as error:
+            raise PayloadError(f"output of execution {self.id}: {error}") from None
+        return value
+
+    async def _wait(self, refs: tuple[str, ...], timeout: Duration | None) -> pb.WaitExecutionResponse:
+        request = pb.WaitExecutionRequest(execution_id=self.id, at_least=self._position, until_refs=refs)
+        deadline, backoff = None if timeout is None else time.monotonic() + to_seconds(timeout), Backoff(0.005, 1)
+        while True:
+            began = time.monotonic()
+            left = None if deadline is None else max(deadline - began, 0.001)
+            request.timeout_millis = int(1000 * min(left or _POLL_SECONDS, _POLL_SECONDS))
+            try:
+                response: pb.WaitExecutionResponse = await self._link.call(
+                    request, left and left + _LAST_POLL_SLACK_SECONDS
+                )
+                if response.ended or response.HasField("reached"):
+                    return response
+            except (Unavailable, TimeoutError):
+                pass
+            if deadline is not None and time.monotonic() >= deadline:
+                raise TimeoutError(f"execution {self.id} is still open after the timeout")
+            if time.monotonic() - began < _POLL_SECONDS / 2:  # A node that is shutting down responds at once.
+                await self._link.sleep(backoff.next())
+
+
+def _changes(message: pb.WatchExecutionResponse, seen: dict[str, int]) -> Iterator[Change]:
+    """Yields the news in a message. seen has the last status of each task, and of the execution under ""."""
+    if message.HasField("execution") and not message.changes and seen.get("") != message.execution.status:
+        seen[""] = message.execution.status
+        yield Change("state", status_name(message.execution.status), reason=message.execution.reason)
+    for task in message.tasks:
+        if seen.get(task.id) != task.status:
+            seen[task.id] = task.status
+            yield Change("state", "", task.id, task.ref, task_status_name(task.status), task.reason)
+    for c in message.changes:
+        if c.status:
+            seen[""] = c.status
+        if c.task_id:
+            seen[c.task_id] = c.task_status
+        task_status = task_status_name(c.task_status)
+        yield Change(c.kind, status_name(c.status), c.task_id, c.ref, task_status, c.reason, time_of(c, "time"))
+    if message.ended and not message.HasField("execution") and not message.changes:
+        yield Change("execution_deleted")
+
+
+class Execution(Generic[T]):
+    """An execution whose result has the type T. It is safe for concurrent use."""
+
+    def __init__(self, handle: AsyncExecution[T]) -> None:
+        self._async = handle
+        self.id = handle.id
+        self.existing = handle.existing
+        """Whether the start returned an execution that already had the idempotency key."""
+
+    def __repr__(self) -> str:
+        return f"<pawl.Execution {self.id}>"
+
+    def result(self, timeout: Duration | None = None) -> T:
+        """Waits for the end, also across failovers. Raises `ExecutionFailed`, or TimeoutError after the timeout."""
+        return run_to_end(self._async.result(timeout))
+
+    wait_for = blocking(AsyncExecution.wait_for)
+    signal = blocking(AsyncExecution.signal)
+    info = blocking(AsyncExecution.info)
+    state = blocking(AsyncExecution.state)
+    tasks = blocking(AsyncExecution.tasks)
+    why = blocking(AsyncExecution.why)
+    stream = iterating(AsyncExecution.stream)
+    watch = iterating(AsyncExecution.watch)
+    cancel = blocking(AsyncExecution.cancel)
+    terminate = blocking(AsyncExecution.terminate)
+    pause = blocking(AsyncExecution.pause)
+    resume = blocking(AsyncExecution.resume)
+    restart = blocking(AsyncExecution.restart)
+    retry = blocking(AsyncExecution.retry)
+    rerun = blocking(AsyncExecution.rerun)
+    skip = blocking(AsyncExecution.skip)
+    jump = blocking(AsyncExecution.jump)
+    upgrade = blocking(AsyncExecution.upgrade)
+    set_variables = blocking(AsyncExecution.set_variables)
+    reset_callbacks = blocking(AsyncExecution.reset_callbacks)
+    decide = blocking(AsyncExecution.decide)
+    delete = blocking(AsyncExecution.delete)
+    message = blocking(AsyncExecution.message)
+    update_task = blocking(AsyncExecution.update_task)

@@ -1,0 +1,304 @@
+"""An HTTP/2 connection that carries calls in the Connect protocol. Only the I/O thread uses it.
+
+The SDK does not use grpcio, because a process that has used that library cannot fork safely.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import json
+import ssl
+from collections import deque
+from collections.abc import Callable
+from typing import Any
+
+from h2 import events
+from h2.config import H2Configuration
+from h2.connection import H2Connection
+from h2.exceptions import ProtocolError
+from h2.settings import SettingCodes
+
+from pawl._errors import ClusterError, cluster_error, from_detail
+from pawl._threads import Engine
+from pawl.api.v1.common_pb2 import ErrorDetail
+
+NEEDS_HTTP2 = (
+    "the Python SDK needs HTTP/2. Connect to a node directly, or configure the proxy: in nginx, use "
+    "`listen ... http2` and `grpc_pass`; in Traefik, use an h2c:// server URL"
+)
+
+_STREAM_WINDOW = 4 << 20
+_CONNECTION_WINDOW = 16 << 20
+_MAX_FRAME = 1 << 20
+_MAX_MESSAGE = 64 << 20
+_MAX_STREAMS = 100  # the usual limit of proxies
+# Silence is counted in ticks and not in seconds, so that a pause of this process does not count against the node.
+_TICK_SECONDS = 0.2
+_PING_TICKS = 2
+_DEAD_TICKS = 8
+_BYTES_PER_TICK = 12 << 10  # Over a slow link, a response arrives only after the data that was sent before.
+_END_OF_STREAM = 2
+
+
+def _error_from_json(error: Any) -> ClusterError | None:
+    if not isinstance(error, dict) or not isinstance(code := error.get("code"), str):
+        return None
+    for detail in error.get("details", ()):
+        if detail.get("type") == ErrorDetail.DESCRIPTOR.full_name:
+            return from_detail(ErrorDetail.FromString(base64.b64decode(detail["value"] + "==")))
+    refused = ("invalid_argument", "not_found", "permission_denied", "unauthenticated", "unimplemented")
+    return cluster_error(code, str(error.get("message", code)), code in (*refused, "resource_exhausted"))
+
+
+def _error_from_response(host: str, status: int, body: bytes) -> ClusterError:
+    try:
+        if error := _error_from_json(json.loads(body)):
+            return error
+    except ValueError:
+        pass
+    if status == 404:
+        return cluster_error("unimplemented", f"{host} lacks this call; it must be upgraded, or is not a Pawl node")
+    if status == 413:
+        advice = "raise its limit, which is client_max_body_size in nginx"
+        return cluster_error("too_large", f"the proxy at {host} rejected the request as too large; {advice}")
+    if status == 505:
+        return cluster_error("no_streams", f"{host} reaches the node over HTTP/1; {NEEDS_HTTP2}")
+    code = {401: "unauthenticated", 403: "permission_denied"}.get(status, "unreachable")
+    return cluster_error(code, f"{host} responded with HTTP status {status}", status < 500)
+
+
+class Stream:
+    """One call. `ended` gets None at its regular end, and otherwise the error."""
+
+    def __init__(self, connection: Connection, id: int, on_message: Callable[[bytes], object], framed: bool) -> None:
+        self.id = id
+        self.headers: dict[bytes, bytes] = {}
+        self.ended: asyncio.Future[ClusterError | None] = asyncio.get_running_loop().create_future()
+        self.paused = False  # The reader is slow, so the stream grants no more window.
+        self._connection = connection
+        self._on_message = on_message
+        self._framed = framed
+        self._received = bytearray()
+        self._unacknowledged = 0
+        self._unsent: deque[memoryview] = deque()
+        self._closing = False
+
+    def send(self, message: bytes, last: bool = False) -> None:
+        if not self.ended.done() and not self._closing:
+            self._unsent.append(memoryview(b"\0" + len(message).to_bytes(4) + message if self._framed else message))
+            self._closing = last
+            self._connection.pump(self)
+
+    def close_request(self) -> None:
+        if not self.ended.done() and not self._closing:
+            self._unsent.append(memoryview(b""))
+            self._closing = True
+            self._connection.pump(self)
+
+    def cancel(self) -> None:
+        self._connection.finish(self, cluster_error("canceled", "the call was canceled", False))
+
+    def resume(self) -> None:
+        self.paused = False
+        if self._unacknowledged > _STREAM_WINDOW // 2 and not self.ended.done():
+            self._connection.grant(self._unacknowledged, self.id)
+            self._unacknowledged = 0
+
+    def write_to(self, h2: H2Connection) -> None:
+        while self._unsent:
+            data = self._unsent[0]
+            size = min(len(data), max(h2.local_flow_control_window(self.id), 0), h2.max_outbound_frame_size)
+            if size == len(data):
+                self._unsent.popleft()
+            elif size:
+                self._unsent[0] = data[size:]
+            else:
+                return
+            h2.send_data(self.id, bytes(data[:size]), end_stream=self._closing and not self._unsent)
+
+    def receive(self, data: bytes, cost: int) -> None:
+        buffer = self._received
+        buffer += data
+        self._unacknowledged += cost
+        while self._framed and len(buffer) >= 5 and self.headers[b":status"] == b"200" and not self.ended.done():
+            flags, end = buffer[0], 5 + int.from_bytes(buffer[1:5])
+            if len(buffer) < end:
+                break
+            message = bytes(buffer[5:end])
+            del buffer[:end]
+            if flags & _END_OF_STREAM:
+                self._connection.finish(self, _error_from_json(json.loads(message).get("error")))
+            else:
+                self._on_message(message)
+        if len(buffer) > _MAX_MESSAGE:
+            self._connection.finish(self, cluster_error("too_large", "the response exceeds 64 MiB", False))
+        elif not self.paused:
+            self.resume()
+
+    def receive_end(self, host: str) -> ClusterError | None:
+        if (status := int(self.headers[b":status"])) != 200:
+            return _error_from_response(host, status, bytes(self._received))
+        if self._framed or not self.headers.get(b"content-type", b"").startswith(b"application/proto"):
+            return cluster_error("unreachable", f"{host} sent an incomplete response, or is not a Pawl node", False)
+        self._on_message(bytes(self._received))
+        return None
+
+
+class Connection(asyncio.Protocol):
+    """A connection that fails within two seconds if its node stops responding, as a frozen or unplugged node does."""
+
+    def __init__(self, engine: Engine, host: str, secure: bool) -> None:
+        self.closed = False
+        self.silent = False  # It was closed because the node did not respond.
+        self._engine = engine
+        self._host = host
+        self._start = [(b":method", b"POST"), (b":scheme", b"https" if secure else b"http")]
+        self._h2 = H2Connection(
+            H2Configuration(
+                validate_outbound_headers=False, normalize_outbound_headers=False, validate_inbound_headers=False
+            )
+        )
+        self._streams: dict[int, Stream] = {}
+        self._retired = False
+        self._heard = False
+        self._unacknowledged = 0
+        self._timer: asyncio.TimerHandle | None = None
+        self._silent_ticks = 0
+        self._bytes_since_heard = 0
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        assert isinstance(transport, asyncio.Transport)
+        self._transport = transport
+        self._descriptor = transport.get_extra_info("socket").fileno()
+        self._engine.sockets.add(self._descriptor)
+        self._h2.initiate_connection()
+        self._h2.update_settings(
+            {SettingCodes.INITIAL_WINDOW_SIZE: _STREAM_WINDOW, SettingCodes.MAX_FRAME_SIZE: _MAX_FRAME}
+        )
+        self._h2.max_inbound_frame_size = _MAX_FRAME  # A large frame may arrive together with the acknowledgement.
+        self.grant(_CONNECTION_WINDOW, None)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        if isinstance(exc, ssl.SSLError) and not self._heard:
+            advice = "check PAWL_CLIENT_CERT_FILE and the node's tls_client_ca_file"
+            self.close("tls", f"the server refused the client certificate ({exc.reason}); {advice}")
+        self.close("unreachable", f"the connection was lost: {exc}" if exc else "the connection was closed")
+
+    def available(self) -> bool:
+        limit = min(_MAX_STREAMS, self._h2.remote_settings.max_concurrent_streams)
+        return not self.closed and not self._retired and len(self._streams) < limit
+
+    def open(
+        self, path: bytes, headers: list[tuple[bytes, bytes]], on_message: Callable[[bytes], object], framed: bool
+    ) -> Stream:
+        stream = Stream(self, self._h2.get_next_available_stream_id(), on_message, framed)
+        self._streams[stream.id] = stream
+        content_type = b"application/connect+proto" if framed else b"application/proto"
+        target = [(b":authority", self._host.encode()), (b":path", path), (b"content-type", content_type)]
+        self._h2.send_headers(stream.id, [*self._start, *target, *headers])
+        self._retired = stream.id > 1 << 30
+        if self._timer is None:
+            self._silent_ticks = 0
+            self._timer = self._engine.loop.call_later(_TICK_SECONDS, self._tick)
+        return stream
+
+    def pump(self, stream: Stream) -> None:
+        try:
+            stream.write_to(self._h2)
+        except ProtocolError:  # The node has ended the stream, and the event that says so is next.
+            return
+        self._flush()
+
+    def grant(self, size: int, stream_id: int | None) -> None:
+        try:
+            self._h2.increment_flow_control_window(size, stream_id)
+        except (ProtocolError, KeyError):  # as in pump
+            return
+        self._flush()
+
+    def finish(self, stream: Stream, error: ClusterError | None) -> None:
+        if self._streams.pop(stream.id, None) is None:
+            return
+        if not stream.ended.done():
+            stream.ended.set_result(error)
+        state = self._h2.streams.get(stream.id)
+        if not self.closed and state is not None and not state.closed:
+            try:
+                self._h2.reset_stream(stream.id, 8)  # CANCEL
+            except ProtocolError:  # The node has closed the connection.
+                return
+            self._flush()
+        if self._retired:
+            self.retire()
+
+    def retire(self) -> None:
+        """Closes the connection after its last call."""
+        self._retired = True
+        if not self._streams:
+            self.close("unreachable", "the connection was closed")
+
+    def close(self, code: str, problem: str) -> None:
+        if self.closed:
+            return
+        self.closed = True
+        self._engine.sockets.discard(self._descriptor)
+        self._transport.abort()
+        for stream in list(self._streams.values()):
+            self.finish(stream, cluster_error(code, f"{self._host}: {problem}", code != "unreachable"))
+
+    def data_received(self, data: bytes) -> None:
+        if not self._heard and data.startswith(b"HTTP/1"):
+            self.close("no_streams", f"the server supports only HTTP/1, or expects https://; {NEEDS_HTTP2}")
+            return
+        self._heard, self._silent_ticks, self._bytes_since_heard = True, 0, 0
+        try:
+            received = self._h2.receive_data(data)
+        except ProtocolError as error:
+            self.close("unreachable", f"HTTP/2 error: {error}")
+            return
+        for event in received:
+            self._handle(event)
+        self._flush()
+
+    def _handle(self, event: events.Event) -> None:
+        stream = self._streams.get(getattr(event, "stream_id", 0))
+        if isinstance(event, events.DataReceived):
+            self._unacknowledged += event.flow_controlled_length
+            if self._unacknowledged > _CONNECTION_WINDOW // 2:
+                self.grant(self._unacknowledged, None)
+                self._unacknowledged = 0
+            if stream is not None:
+                stream.receive(event.data, event.flow_controlled_length)
+        elif isinstance(event, events.WindowUpdated | events.RemoteSettingsChanged):
+            for waiting in list(self._streams.values()):
+                self.pump(waiting)
+        elif isinstance(event, events.ConnectionTerminated):
+            self.close("unreachable", "the node closed the connection")
+        elif stream is None:
+            pass
+        elif isinstance(event, events.ResponseReceived):
+            stream.headers = dict(event.headers)
+        elif isinstance(event, events.StreamEnded):
+            self.finish(stream, stream.receive_end(self._host))
+        elif isinstance(event, events.StreamReset):
+            self.finish(stream, cluster_error("unreachable", f"{self._host} reset the stream", False))
+
+    def _flush(self) -> None:
+        if (data := self._h2.data_to_send()) and not self.closed:
+            self._bytes_since_heard += len(data)
+            self._transport.write(data)
+
+    def _tick(self) -> None:
+        self._timer = None
+        if self.closed or not self._streams:
+            return
+        self._silent_ticks += 1
+        if self._silent_ticks == _PING_TICKS:
+            self._h2.ping(bytes(8))
+            self._flush()
+        if self._silent_ticks > _DEAD_TICKS + self._bytes_since_heard // _BYTES_PER_TICK:
+            self.silent = True
+            self.close("unreachable", f"no response for {self._silent_ticks * _TICK_SECONDS:.1f} s")
+        else:
+            self._timer = self._engine.loop.call_later(_TICK_SECONDS, self._tick)

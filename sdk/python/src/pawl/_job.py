@@ -1,0 +1,150 @@
+"""A leased task, and the execution of a step."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import inspect
+import math
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from pawl._attempt import Attempt, current_attempt
+from pawl._errors import ClusterError, Failure, LeaseLost, PayloadError, Snooze, Terminal, cluster_error
+from pawl._invocation import Code
+from pawl._payload import Signature, describe_error, encode, explain, message_of
+from pawl._threads import log, run_in_thread
+from pawl.api.v1.worker_pb2 import CompleteReport, FailReport, ProgressReport, Report
+
+if TYPE_CHECKING:
+    from pawl._driver import Driver
+    from pawl._lane import Lane
+
+# The outcome of a task, as the worker reports it.
+Verdict = CompleteReport | FailReport | ProgressReport
+
+
+@dataclass(frozen=True)
+class StepCode:
+    """A step as a worker runs it."""
+
+    body: Callable[..., Any]
+    signature: Signature
+    asynchronous: bool
+
+
+@dataclass(slots=True, eq=False)
+class Job:
+    """A lease that the worker holds. Only the I/O thread changes it."""
+
+    code: StepCode | Code
+    attempt: Attempt
+    input: str
+    lease_seconds: float  # 0 if the lease never expires
+    wraps: bool = True  # The caller knows how the SDKs wrap payloads.
+    replay: bool = False
+    caller: Driver | None = None  # set for a local step
+    driver: Driver | None = None  # set when a function has started
+    renew_at: float = math.inf
+    renewing: bool = False
+    lost: bool = False  # Nobody accepts the result.
+    task: asyncio.Task[None] | None = None  # of an async def step
+
+    def report(self, verdict: Verdict) -> Report:
+        report = Report(task_id=self.attempt.task_id, lease=self.attempt.lease)
+        if isinstance(verdict, CompleteReport):
+            report.complete.CopyFrom(verdict)
+        elif isinstance(verdict, FailReport):
+            report.fail.CopyFrom(verdict)
+        else:
+            report.progress.CopyFrom(verdict)
+        return report
+
+    def stop(self, lost: bool) -> None:
+        """Asks a running step to return."""
+        first, self.attempt.stopping = not self.attempt.stopping, True
+        if lost:
+            self.lost = self.attempt._ended = True
+            if self.attempt._emitter is not None:
+                self.attempt._emitter.fail(cluster_error("stale_lease", "the step has lost its lease"))
+        if first and (task := self.task) is not None and not task.get_loop().is_closed():
+            task.get_loop().call_soon_threadsafe(task.cancel)
+
+
+def start_step(lane: Lane, job: Job, code: StepCode) -> None:
+    """Runs the body of a step, and then calls lane.finish on the I/O thread."""
+
+    def run() -> None:
+        current_attempt.set(job.attempt)
+        try:
+            value = code.body(**_arguments(job, code))
+            if inspect.iscoroutine(value):  # A decorator hides an async def body.
+                value = asyncio.run_coroutine_threadsafe(value, lane.step_loop()).result()
+            verdict = _success(job, value)
+        except BaseException as error:
+            verdict = _failure(job, error)
+        _conclude(lane, job, verdict)
+
+    async def run_async() -> None:
+        current_attempt.set(job.attempt)
+        try:
+            if job.attempt.stopping:
+                raise asyncio.CancelledError
+            job.task = asyncio.current_task()
+            verdict = _success(job, await code.body(**_arguments(job, code)))
+        except BaseException as error:
+            verdict = _failure(job, error)
+        job.task = None
+        _conclude(lane, job, verdict)
+
+    try:
+        if code.asynchronous:
+            loop = lane.step_loop()
+            loop.call_soon_threadsafe(lambda: loop.create_task(run_async()), context=contextvars.Context())
+        else:
+            run_in_thread(lambda: contextvars.Context().run(run))
+    except RuntimeError as error:  # There is no thread left, or the application has closed its event loop.
+        lane.engine.post(lane.finish, job, _failure(job, error))
+
+
+def _arguments(job: Job, code: StepCode) -> dict[str, Any]:
+    try:
+        return code.signature.arguments(job.input)
+    except PayloadError as error:
+        raise Terminal(f"input: {error}") from None
+
+
+def _success(job: Job, value: Any) -> Verdict:
+    try:
+        return CompleteReport(output=encode(value, job.wraps))
+    except PayloadError as error:
+        raise Terminal(f"output: {error}") from None
+
+
+def _failure(job: Job, error: BaseException) -> Verdict:
+    attempt = job.attempt
+    if isinstance(error, Snooze):
+        return ProgressReport(callback_seconds=math.ceil(min(max(error.seconds, 0), 2**31 - 1)))
+    if attempt.stopping and not isinstance(error, Terminal):
+        return ProgressReport()  # The step was interrupted, which does not use an attempt.
+    expected = isinstance(error, Failure)
+    details = attempt.step, attempt.execution_id, attempt.number, message_of(error)
+    log.warning("step %s failed in execution %s, attempt %d: %s", *details, exc_info=None if expected else error)
+    reason = (message_of(error) or type(error).__name__) if expected else explain(error)
+    return FailReport(reason=reason, terminal=isinstance(error, Terminal), output=describe_error(error))
+
+
+def _conclude(lane: Lane, job: Job, verdict: Verdict) -> None:
+    """Passes the verdict on after the step's last chunks. Losing them does not fail the step, which has had effects."""
+    job.attempt._ended = True
+    if (emitter := job.attempt._emitter) is None:
+        lane.engine.post(lane.finish, job, verdict)
+        return
+
+    def flushed(error: BaseException | None) -> None:
+        if isinstance(error, ClusterError) and not isinstance(error, LeaseLost):
+            log.warning("failed to store the stream chunks of task %s: %s", job.attempt.task_id, error)
+        lane.engine.post(lane.finish, job, verdict)
+
+    emitter.flush().add_done_callback(lambda future: flushed(future.exception()))

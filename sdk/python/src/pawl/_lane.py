@@ -1,0 +1,438 @@
+"""The state of a running worker: its leases, slots and unanswered reports. It lives on the I/O thread.
+
+A function holds one slot from its dispatch until it waits. It lends the slot to its local step, and gets it back when
+the step ends, so a sequence of steps stays local even when all slots are in use.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import os
+import time
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from pawl._attempt import Attempt
+from pawl._channel import Channel
+from pawl._driver import Driver
+from pawl._errors import LeaseLost, NotFound, Unauthenticated, from_detail
+from pawl._http2 import Stream
+from pawl._invocation import Code
+from pawl._job import Job, StepCode, Verdict, start_step
+from pawl._nodes import Backoff
+from pawl._targets import remote_steps
+from pawl._threads import log
+from pawl.api.v1.task_pb2 import LeasedTask
+from pawl.api.v1.worker_pb2 import FailReport, Hello, ProgressReport, Report, ReportResult, WorkRequest, WorkResponse
+
+# All dispatched tasks must fit into a Hello, because a node revokes the leases that are missing there.
+MAX_LEASES = 1000
+_MAX_BATCH = 1000
+_MAX_BATCH_BYTES = 1 << 20
+# Credit gets a message of its own only if it exceeds this fraction of the outstanding credit.
+_CREDIT_FRACTION = 16
+_TICK_SECONDS = 0.1
+
+
+def _ignore(*_: object) -> None:
+    pass
+
+
+@dataclass
+class Options:
+    name: str
+    domain: str
+    concurrency: int
+    lease_time: float | None
+    eager_replay: bool
+    keep_time: float | None
+    # Hooks of the test kit, which run on the I/O thread.
+    check_replay: bool = False
+    on_stall: Callable[[str, str], None] = _ignore
+    after_step: Callable[[Attempt], None] = _ignore
+
+
+@dataclass(slots=True, eq=False)
+class Pending:
+    """A report without a final response."""
+
+    job: Job
+    report: Report
+    driver: Driver | None = None  # waits for the response
+    renews: bool = False
+    queued: bool = False
+    delayed: asyncio.TimerHandle | None = None
+    backoff: Backoff | None = None
+    first_sent: float = 0
+    last_sent: float = 0
+
+    @property
+    def ends_dispatch(self) -> bool:
+        return self.job.caller is None and self.driver is None and not self.renews
+
+
+class Lane:
+    """It outlives the streams that carry its messages."""
+
+    def __init__(
+        self,
+        channel: Channel,
+        options: Options,
+        steps: dict[str, StepCode],
+        functions: dict[str, Code],
+        step_loop: Callable[[], asyncio.AbstractEventLoop],
+    ) -> None:
+        self.channel, self.engine, self.options = channel, channel.engine, options
+        self.steps, self.functions, self.step_loop = steps, functions, step_loop
+        self.name = f"{options.name}/{os.urandom(4).hex()}"  # Nodes identify the holder of a lease by this name.
+        self.stream: Stream | None = None
+        self.leaving = False
+        self.killed = False
+        self.drained = asyncio.Event()  # The lane is leaving, and has nothing left to do.
+        self.jobs: dict[Job, None] = {}  # the leases to renew
+        self.pending: dict[int, Pending] = {}
+        self._queue: deque[Pending] = deque()
+        self._drivers: dict[str, Driver] = {}  # by task id
+        self._waiting: dict[Driver, None] = {}  # functions that wait without a local step, oldest first
+        self._backlog: deque[Job] = deque()  # jobs that wait for a slot
+        self._calls = self._streams = 0
+        self._busy = 0  # slots in use
+        self._locals = 0  # jobs that are local steps
+        self._verdicts = 0  # pending reports that end the lease of a dispatched task
+        self._credit = 0  # granted on this stream, and not used yet
+        self._flushing = self._ticking = False
+
+    def declares(self, step: str) -> bool:
+        return step in self.steps or step in remote_steps
+
+    # Streams.
+
+    def attach(self, stream: Stream) -> None:
+        """Sends the Hello of a new stream, and queues all unanswered reports again."""
+        self._streams += 1
+        prefix, lease = f"{self.options.domain}:" if self.options.domain else "", self.options.lease_time
+        hello = Hello(
+            worker=self.name,
+            stream=self._streams,
+            queues=sorted(prefix + name for name in (*self.steps, *self.functions)),
+            return_others=True,
+            lease_millis=15_000 if lease is None else round(lease * 1000),
+            lease_overrides=bool(lease),
+        )
+        self._queue.clear()
+        holders = list(self.jobs)
+        for pending in list(self.pending.values()):
+            pending.queued = False
+            if pending.renews:
+                self._forget(pending)
+                continue
+            self._enqueue(pending)
+            if pending.ends_dispatch:
+                holders.append(pending.job)
+        for job in holders:
+            pending = self._renewal(job)
+            if job.caller is None:
+                hello.held.add(call=pending.report.call, task_id=job.attempt.task_id, lease=job.attempt.lease)
+            else:  # Local steps may not fit into the Hello, and nodes never revoke them.
+                self._enqueue(pending)
+        self.stream, self._credit = stream, 0
+        stream.send(WorkRequest(hello=hello, credit=self._grant()).SerializeToString())
+        for driver in list(self._drivers.values()):
+            driver.stale = True
+            driver.pump()
+
+    def receive(self, response: WorkResponse) -> None:
+        if self.killed:
+            return
+        for result in response.results:
+            if (pending := self.pending.get(result.call)) is not None:
+                self._answered(pending, result)
+        for journal in response.journals:
+            if (driver := self._drivers.get(journal.task_id)) is not None:
+                driver.push(journal)
+        if response.journals_dropped:
+            for driver in list(self._drivers.values()):
+                driver.stale = True
+                driver.pump()
+        for task in response.tasks:
+            self._begin(task)
+        self._wake()
+
+    def _wake(self) -> None:
+        if not self._flushing:
+            self._flushing = True
+            self.engine.loop.call_soon(self._flush)
+
+    def _flush(self) -> None:
+        self._flushing = False
+        if self.leaving and not self.jobs and not self.pending:
+            self.drained.set()
+        if self.stream is None or self.killed:
+            return
+        now = time.monotonic()
+        while self._queue or self._room() * _CREDIT_FRACTION > self._credit:
+            request, size = WorkRequest(credit=self._grant()), 0
+            reports = request.reports
+            while self._queue and size < _MAX_BATCH_BYTES and len(reports) < _MAX_BATCH:
+                pending = self._queue.popleft()
+                pending.queued, pending.first_sent, pending.last_sent = False, pending.first_sent or now, now
+                size += pending.report.ByteSize()
+                reports.append(pending.report)
+            self.stream.send(request.SerializeToString())
+
+    def _room(self) -> int:
+        """Returns the credit that the lane could grant."""
+        if self.leaving:
+            return 0
+        dispatched = len(self.jobs) - self._locals + self._verdicts
+        free = min(self.options.concurrency - self._busy - len(self._backlog), MAX_LEASES - dispatched)
+        return max(free - self._credit, 0)
+
+    def _grant(self) -> int:
+        room = self._room()
+        self._credit += room
+        return room
+
+    # Reports.
+
+    def send(self, job: Job, report: Report, driver: Driver | None = None) -> Pending:
+        pending = self._number(Pending(job, report, driver))
+        self._enqueue(pending)
+        return pending
+
+    def report(self, job: Job, verdict: Verdict) -> None:
+        if not job.lost:
+            self.send(job, job.report(verdict))
+
+    def _number(self, pending: Pending) -> Pending:
+        self._calls += 1
+        pending.report.call = self._calls
+        self.pending[self._calls] = pending
+        self._verdicts += pending.ends_dispatch
+        return pending
+
+    def _forget(self, pending: Pending) -> None:
+        if self.pending.pop(pending.report.call, None) is not None:
+            self._verdicts -= pending.ends_dispatch
+        if pending.delayed is not None:
+            pending.delayed.cancel()
+
+    def _enqueue(self, pending: Pending) -> None:
+        if pending.delayed is not None:
+            pending.delayed.cancel()
+        if not pending.queued:
+            pending.queued = True
+            self._queue.append(pending)
+            self._wake()
+
+    def _renewal(self, job: Job) -> Pending:
+        job.renewing = True
+        report = Report(task_id=job.attempt.task_id, lease=job.attempt.lease)
+        report.extend.SetInParent()
+        return self._number(Pending(job, report, renews=True))
+
+    def _answered(self, pending: Pending, result: ReportResult) -> None:
+        job, driver = pending.job, pending.driver
+        error = from_detail(result.error) if result.HasField("error") else None
+        stale = isinstance(error, LeaseLost | NotFound)
+        if error is None:
+            again = driver is not None and _leases_too_old(pending, result)
+        else:  # The next stream may have a new token.
+            again = error.temporary or not error.definite or isinstance(error, Unauthenticated)
+            again = not stale and (again or (driver is not None and error.code == "busy"))
+        if again:
+            pending.backoff = pending.backoff or Backoff(0.02, 1)
+            delay = pending.backoff.next(error.retry_after if error else 0)
+            pending.delayed = self.engine.loop.call_later(delay, self._enqueue, pending)
+            return
+        self._forget(pending)
+        if driver is not None:
+            driver.answered(pending, result)
+        elif pending.renews:
+            job.renewing = False
+            if stale and job in self.jobs:
+                job.stop(lost=True)
+                if job.driver is not None:
+                    job.driver.pump()
+        elif error is not None and pending.report.HasField("complete"):
+            log.warning(
+                "the result of step %s in task %s was rejected: %s", job.attempt.step, job.attempt.task_id, error
+            )
+            if not stale and error.code != "permission_denied":  # Otherwise the task would be dispatched forever.
+                self.report(job, FailReport(reason=f"output refused: {error}", terminal=True))
+
+    # Jobs.
+
+    def _begin(self, task: LeasedTask) -> None:
+        self._credit = max(self._credit - 1, 0)
+        name, secrets = task.type, dict(task.runtime_metadata)
+        key, number = task.idempotency_key, task.retry + 1
+        attempt = Attempt(
+            task.execution_id, task.task_id, name, task.ref, number, task.lease, key, secrets, self.channel
+        )
+        if (code := self.functions.get(name) or self.steps.get(name)) is None:
+            log.error("the cluster dispatched a task of type %s, which this worker does not serve", name)
+            return
+        job = Job(code, attempt, task.input, task.response_millis / 1000, task.step, task.replay)
+        if self.leaving:
+            self._return(job)
+            return
+        self._hold(job, time.monotonic())
+        self._backlog.append(job)  # Local steps may have taken the slot for which the node had credit.
+        self._release(0)
+
+    def start_local(self, job: Job, since: float) -> None:
+        """Runs a step in a slot of its function. The lease was granted no earlier than since."""
+        self._locals += 1
+        self._hold(job, since)
+        self._start(job)
+
+    def finish(self, job: Job, verdict: Verdict) -> None:
+        """Reports the result of a step and frees its slot. A local step passes both to its function."""
+        if job not in self.jobs:
+            return
+        self.options.after_step(job.attempt)
+        if self.killed:
+            return
+        del self.jobs[job]
+        if job.caller is not None:
+            self._locals -= 1
+            if not job.caller.over:
+                job.caller.step_ended(job, verdict)
+                return
+        self.report(job, verdict)
+        self._release(1)
+
+    def renew(self, job: Job) -> None:
+        if job in self.jobs and not job.renewing and not job.lost:
+            job.renew_at = time.monotonic() + (job.lease_seconds or math.inf) / 3
+            self._enqueue(self._renewal(job))
+
+    def _return(self, job: Job) -> None:
+        report = Report(task_id=job.attempt.task_id, lease=job.attempt.lease)
+        getattr(report, "return").SetInParent()
+        self.send(job, report)
+
+    def _hold(self, job: Job, since: float) -> None:
+        self.jobs[job] = None
+        if job.lease_seconds:
+            job.renew_at = since + job.lease_seconds / 3
+        if not self._ticking:
+            self._ticking = True
+            self.engine.loop.call_later(_TICK_SECONDS, self._tick)
+
+    def _start(self, job: Job) -> None:
+        if job.lost:
+            self.engine.post(self.finish, job, ProgressReport())
+        elif isinstance(job.code, StepCode):
+            start_step(self, job, job.code)
+        else:
+            job.driver = self._drivers[job.attempt.task_id] = Driver(self, job, job.code)
+            job.driver.start()
+
+    def _release(self, slots: int) -> None:
+        self._busy -= slots
+        while self._backlog and self._busy < self.options.concurrency:
+            self._busy += 1
+            self._start(self._backlog.popleft())
+        self._wake()
+
+    def _tick(self) -> None:
+        """Renews the leases that are due in one message, and checks the deadlines of functions."""
+        now = time.monotonic()
+        for job in list(self.jobs):
+            if now >= job.renew_at:
+                self.renew(job)
+            if job.driver is not None and not job.driver.over:
+                job.driver.tick(now, _TICK_SECONDS)
+        self._ticking = bool(self.jobs)
+        if self._ticking:
+            self.engine.loop.call_later(_TICK_SECONDS, self._tick)
+
+    # Functions.
+
+    def reserve(self, driver: Driver, steps: int) -> int:
+        """Takes slots for the local steps of a request, and returns their number. Tasks in the backlog come first."""
+        self._waiting.pop(driver, None)
+        slots = min(max(steps, min(driver.slots, 1)), driver.slots + self.options.concurrency - self._busy)
+        self._set_slots(driver, 0 if self.leaving or self._backlog else slots)
+        return min(driver.slots, steps)
+
+    def rest(self, driver: Driver) -> None:
+        """Frees the slots of a function that waits. If too many functions wait, it evicts the oldest."""
+        self._set_slots(driver, 0)
+        if not driver.steps:
+            self._waiting[driver] = None
+            if len(self._waiting) > max(MAX_LEASES - self.options.concurrency, MAX_LEASES // 2):
+                self._evict(next(iter(self._waiting)))
+
+    def close_function(self, driver: Driver, verdict: Verdict | None) -> None:
+        job = driver.job
+        if self._drivers.get(job.attempt.task_id) is driver:
+            del self._drivers[job.attempt.task_id]
+        self._waiting.pop(driver, None)
+        self.jobs.pop(job, None)
+        job.driver = None
+        if driver.request is not None:
+            self._forget(driver.request)
+        if verdict is not None:
+            self.report(job, verdict)
+        self._set_slots(driver, 0)
+        self._wake()
+
+    def _set_slots(self, driver: Driver, slots: int) -> None:
+        change, driver.slots = slots - driver.slots, slots
+        if change < 0:
+            self._release(-change)
+        else:
+            self._busy += change
+
+    def _evict(self, driver: Driver) -> None:
+        self._waiting.pop(driver, None)
+        driver.evicted = True
+        driver.pump()
+
+    # Shutdown.
+
+    def leave(self) -> None:
+        """Returns the backlog and all tasks that arrive from now on, and suspends the functions."""
+        self.leaving = True
+        while self._backlog:
+            job = self._backlog.pop()
+            del self.jobs[job]
+            self._return(job)
+        for driver in list(self._drivers.values()):
+            self._evict(driver)
+        self._wake()
+
+    def abandon(self) -> None:
+        """Gives up all leases, although some steps still run."""
+        for driver in list(self._drivers.values()):
+            driver.close(ProgressReport())
+        for job in self.jobs:
+            self.report(job, ProgressReport())
+            job.stop(lost=True)
+        self.jobs.clear()
+        self._wake()
+
+    def kill(self) -> None:
+        """Stops as a crash does: the lane sends nothing more, and its leases expire."""
+        self.killed = self.leaving = True
+        self._backlog.clear()
+        self.abandon()
+        for pending in list(self.pending.values()):
+            self._forget(pending)
+        self.drained.set()
+        if self.stream is not None:
+            self.stream.cancel()
+
+
+def _leases_too_old(pending: Pending, result: ReportResult) -> bool:
+    """Reports whether the leases in a response may have expired, for example because the process was frozen."""
+    age = time.monotonic() - pending.last_sent
+    return age > 0.5 and any(
+        receipt.task_id and (0 < receipt.response_millis / 1000 <= age or 0 < pending.job.lease_seconds <= age)
+        for receipt in result.advance.calls
+    )

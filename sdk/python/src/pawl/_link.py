@@ -1,0 +1,169 @@
+"""Connects the callers of a client to its channel on the I/O thread."""
+
+import asyncio
+import concurrent.futures
+import threading
+import time
+from collections import deque
+from collections.abc import AsyncGenerator, Callable, Coroutine
+from typing import Any, TypeVar
+
+from google.protobuf.message import Message
+
+from pawl._channel import MAX_TIMEOUT, Channel
+from pawl._errors import ClusterError, Unauthenticated, cluster_error
+from pawl._http2 import Stream
+from pawl._nodes import Backoff
+from pawl._replay.branches import current_branch
+from pawl._session import Run, Session
+from pawl._settings import Settings
+from pawl._threads import engine
+from pawl.api.v1.execution_pb2 import StartExecutionRequest
+
+T = TypeVar("T")
+
+_MAX_BUFFERED = 64  # messages of a server stream
+
+
+class _Reader:
+    """Buffers one server stream for a caller that may be slow."""
+
+    def __init__(self, channel: Channel) -> None:
+        self._channel = channel
+        self._messages: deque[Any] = deque()
+        self._changed = asyncio.Event()
+        self._stream: Stream | None = None
+
+    async def read(self, request: Message) -> list[Any]:
+        """Returns the next messages, or none at the end of the stream."""
+        if self._stream is None:
+            self._node, self._stream = await self._channel.open(request.DESCRIPTOR, self._receive, duplex=False)
+            self._stream.ended.add_done_callback(lambda _: self._changed.set())
+            self._stream.send(request.SerializeToString(), last=True)
+        while not self._messages and not self._stream.ended.done():
+            self._changed.clear()
+            await self._changed.wait()
+        if not self._messages and (error := self._stream.ended.result()) is not None:
+            raise self._channel.note(self._node, error)
+        messages = list(self._messages)
+        self._messages.clear()
+        self._stream.resume()
+        return messages
+
+    def close(self) -> None:
+        if self._stream is not None:
+            self._stream.cancel()
+
+    def _receive(self, message: Any) -> None:
+        self._messages.append(message)
+        self._changed.set()
+        if len(self._messages) >= _MAX_BUFFERED and self._stream is not None:
+            self._stream.paused = True
+
+
+class Link:
+    """With blocking set, its coroutines block the calling thread and never suspend."""
+
+    def __init__(self, settings: Settings, timeout: float, blocking: bool) -> None:
+        if not 0 < timeout <= MAX_TIMEOUT:
+            raise ValueError(f"timeout is {timeout}; it must be above 0 and at most {MAX_TIMEOUT:.0f} seconds")
+        self.settings = settings
+        self.timeout = timeout
+        self._blocking = blocking
+        self._open: tuple[Channel, Session] | None = None
+        # Hooks of the test kit, which may block.
+        self.before_start: Callable[[], None] | None = None
+        self.before_wait: Callable[[str], None] | None = None
+
+    def _connect(self) -> tuple[Channel, Session]:
+        if current_branch.get() is not None:
+            raise RuntimeError("a function cannot use a client, because replays would repeat the request; use a step")
+        current = engine()
+        if self._open is None or self._open[0].engine is not current:  # The process may have forked.
+            channel = Channel(current, self.settings, self.timeout)
+            self._open = channel, Session(channel)
+        return self._open
+
+    def close(self) -> None:
+        """Closes the connections, and fails the calls in flight. A later call connects again."""
+        opened, self._open = self._open, None
+        if opened is not None and opened[0].engine is engine():
+            engine().post(opened[0].close)
+
+    async def call(self, request: Message, limit: float | None = None, unknown: bool = False) -> Any:
+        """Sends a unary request. After limit seconds, it raises TimeoutError."""
+        return await self._on_io_thread(self._connect()[0].call(request, unknown=unknown), limit)
+
+    async def hook(self, callback: Callable[..., None] | None, *args: Any) -> None:
+        if callback is not None and self._blocking:
+            callback(*args)
+        elif callback is not None:
+            await asyncio.to_thread(callback, *args)
+
+    async def sleep(self, seconds: float) -> None:
+        if self._blocking:
+            time.sleep(seconds)
+        else:
+            await asyncio.sleep(seconds)
+
+    async def run(self, start: StartExecutionRequest) -> Run:
+        channel, session = self._connect()
+        if self.before_wait is not None:
+            return Run(start, lambda: None)
+        if self._blocking:
+            done = threading.Lock()
+            done.acquire()
+            run = Run(start, done.release)
+            channel.engine.post(session.add, run)
+            done.acquire()
+            return run
+        loop = asyncio.get_running_loop()
+        future = loop.create_future()
+        run = Run(start, lambda: _resolve_soon(loop, future))
+        channel.engine.post(session.add, run)
+        await future
+        return run
+
+    async def follow(self, request: Callable[[], Message]) -> AsyncGenerator[Any, None]:
+        """Yields the messages of a server stream. After a failure, it continues with a new request on any node."""
+        backoff, heard = Backoff(0.02, 2), time.monotonic()
+        while True:
+            channel = self._connect()[0]
+            reader, current = _Reader(channel), request()
+            try:
+                while messages := await self._on_io_thread(reader.read(current)):
+                    for message in messages:
+                        yield message
+                    backoff.reset()
+                    heard = time.monotonic()
+                    if messages[-1].HasField("go_elsewhere"):
+                        break
+            except ClusterError as error:
+                if self._open is None:
+                    raise cluster_error("closed", "the client is closed") from None
+                renewed = isinstance(error, Unauthenticated) and self.settings.reload(force=True)
+                if not error.temporary and not renewed:
+                    raise
+                channel.complain(heard, error)
+            finally:
+                channel.engine.post(reader.close)
+            await self.sleep(backoff.next())
+
+    async def _on_io_thread(self, coroutine: Coroutine[Any, Any, T], limit: float | None = None) -> T:
+        future: concurrent.futures.Future[T] = engine().submit(coroutine)
+        try:
+            if self._blocking:
+                return future.result(limit)
+            async with asyncio.timeout(limit):
+                return await asyncio.wrap_future(future)
+        finally:
+            future.cancel()
+
+
+def _resolve_soon(loop: asyncio.AbstractEventLoop, future: asyncio.Future[None]) -> None:
+    def resolve() -> None:
+        if not future.done():
+            future.set_result(None)
+
+    if not loop.is_closed():
+        loop.call_soon_threadsafe(resolve)

@@ -1,0 +1,181 @@
+"""The branches of a function. Each runs a coroutine, and the subclasses differ in the way in which they wait."""
+
+from __future__ import annotations
+
+import asyncio
+import contextvars
+import sys
+import threading
+import types
+from collections.abc import Awaitable, Callable, Generator
+from typing import TYPE_CHECKING, Any, NoReturn, Protocol
+
+from pawl._replay.records import Promise
+from pawl._threads import run_in_thread, run_to_end
+
+if TYPE_CHECKING:
+    from pawl._replay.machine import Machine
+
+Body = Callable[["Branch"], Awaitable[Any]]
+
+current_branch: contextvars.ContextVar[Branch | None] = contextvars.ContextVar("pawl.branch", default=None)
+
+# A branch that is unloaded may make this many calls before its exception handlers are skipped.
+_MAX_REFUSALS = 100
+
+
+class Stop(BaseException):
+    """Unwinds a branch that is canceled or unloaded. `except Exception` does not catch it."""
+
+
+class Runnable(Protocol):
+    """An item in the queue of a machine."""
+
+    inline: bool  # resume runs user code on the calling thread
+
+    def resume(self) -> None: ...
+
+
+class Branch:
+    inline = True
+    asynchronous = False  # The code of the branch awaits its calls.
+
+    def __init__(self, machine: Machine, body: Body | None, context: contextvars.Context) -> None:
+        self.machine = machine
+        self.promise = Promise(branch=self)
+        self.owned: dict[Promise, None] = {}
+        self.awaited: tuple[Promise, ...] = ()
+        self.started = False
+        self.canceled = False
+        self.interrupted = False  # The branch must stop when it runs next.
+        self.doomed = False  # The function has failed, so the branch stops at its next call.
+        self._queued = False
+        self._refusals = 0
+        self._body = body
+        self._context = context
+        context.run(current_branch.set, self)
+
+    def park(self) -> Awaitable[None]:
+        """Lets other branches run until this one is woken."""
+        raise NotImplementedError
+
+    def resume(self) -> None:
+        raise NotImplementedError
+
+    def wake(self) -> None:
+        if not self._queued:
+            self._queued = True
+            self.machine.runnable.append(self)
+
+    def interrupt(self) -> None:
+        """Makes a waiting branch raise its stop exception."""
+        self.stop_waiting()
+        self.wake()
+
+    def evict(self) -> None:
+        """Ends the branch while the function is unloaded. The machine has deleted all branches from its queue."""
+        self._queued = False
+        if self.started:
+            self.wake()
+        else:
+            self.machine.exit(self)
+
+    def stop_waiting(self) -> None:
+        for promise in self.awaited:
+            if self in promise.waiters:
+                promise.waiters.remove(self)
+        self.awaited = ()
+
+    def quit(self) -> NoReturn:
+        self.interrupted = False
+        self._refusals += self.machine.stopping
+        if self._refusals > _MAX_REFUSALS:
+            _skip_handlers()
+        raise asyncio.CancelledError if self.asynchronous else Stop
+
+    async def _main(self) -> None:
+        self.started = True
+        machine, promise, body, self._body = self.machine, self.promise, self._body, None
+        try:
+            try:
+                if machine.stopping or self.interrupted or body is None:
+                    self.quit()
+                promise.value = await body(self)
+            except (Stop, asyncio.CancelledError):
+                promise.dropped = True
+            except BaseException as error:
+                promise.error = error
+            if self.canceled and not machine.stopping:  # Wait for the clean-up code of the branches that it owns.
+                self.interrupted = False
+                for owned in [p for p in self.owned if p.branch is not None and p.branch.canceled]:
+                    await machine.wait(self, owned)
+        except (Stop, asyncio.CancelledError):
+            pass
+        finally:
+            machine.exit(self)
+
+
+def _skip_handlers() -> None:
+    """Ends a loop that catches BaseException and calls again, by raising Stop in the first line of its handler."""
+
+    def trace(frame: types.FrameType, event: str, argument: Any) -> Any:
+        if event == "line":
+            raise Stop
+        return trace
+
+    frame: types.FrameType | None = sys._getframe()
+    while frame is not None and frame.f_code is not Branch._main.__code__:
+        if not frame.f_globals.get("__name__", "").startswith("pawl."):
+            frame.f_trace = trace
+        frame = frame.f_back
+    sys.settrace(lambda *_: None)
+
+
+class ThreadBranch(Branch):
+    """A branch of a def function. It has a thread, which blocks while the branch waits."""
+
+    inline = False
+
+    def __init__(self, machine: Machine, body: Body, context: contextvars.Context) -> None:
+        super().__init__(machine, body, context)
+        self._turn = threading.Lock()
+        self._turn.acquire()
+
+    async def park(self) -> None:
+        if not self.machine.dispatch(self):
+            self._turn.acquire()
+        self._queued = False
+        self.machine.thread = threading.get_ident()
+
+    def resume(self) -> None:
+        if self.started:
+            self._turn.release()
+            return
+        try:
+            run_in_thread(self._run)
+        except RuntimeError as error:
+            self.machine.stall(f"the worker cannot start a thread for a branch: {error}; set a limit in pawl.each")
+            self.machine.dispatch()
+
+    def _run(self) -> None:
+        self._queued = False
+        self.machine.thread = threading.get_ident()
+        self._context.run(run_to_end, self._main())
+        self.machine.dispatch()
+
+
+class InlineBranch(Branch):
+    """A branch of a def function that runs only code of the SDK, and therefore needs no thread."""
+
+    @types.coroutine
+    def park(self) -> Generator[None, None, None]:
+        yield
+
+    def resume(self) -> None:
+        self._queued = False
+        if not self.started:
+            self._coroutine = self._main()
+        try:  # noqa: SIM105
+            self._context.run(self._coroutine.send, None)
+        except StopIteration:
+            pass

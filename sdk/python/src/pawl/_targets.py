@@ -1,0 +1,361 @@
+"""Steps, functions and the other things that a function can call or a client can start."""
+
+from __future__ import annotations
+
+import copy
+import functools
+import inspect
+from collections.abc import Callable, Coroutine, Iterable, Mapping
+from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, Self, TypeVar, cast, overload
+
+from pawl._errors import PayloadError
+from pawl._future import enter, invoke, perform
+from pawl._invocation import Code
+from pawl._payload import Decoder, Signature, decoder_of, digest_value, encode
+from pawl._replay.branches import Branch, current_branch
+from pawl._replay.records import CHILD, START, STEP, TASK, Call
+from pawl.api.v1.execution_pb2 import StartExecutionRequest
+from pawl.api.v1.function_pb2 import CallKind
+
+if TYPE_CHECKING:
+    from pawl._execution import AsyncExecution, Execution
+
+P = ParamSpec("P")
+R = TypeVar("R")
+T = TypeVar("T")
+
+_STRATEGIES = {
+    "fail": StartExecutionRequest.FAIL,
+    "return_existing": StartExecutionRequest.RETURN_EXISTING,
+    "fail_if_running": StartExecutionRequest.FAIL_ON_RUNNING,
+}
+
+# The steps and functions of this process, by the place of their definition, so that reloading a module replaces them.
+_declared: dict[tuple[str, str, str], Step[..., Any, Any] | Function[..., Any, Any]] = {}
+remote_steps: set[str] = set()
+
+
+class Target(Generic[P, T]):
+    """A step, function, JSON workflow or task type, with the parameters P and the result type T."""
+
+    name: str
+    version = 0
+    was: tuple[str, ...] = ()
+    _kind: CallKind
+    _wraps = True  # The other side knows how the SDKs wrap payloads.
+    _options: StartExecutionRequest | None = None
+
+    def options(
+        self,
+        *,
+        key: str = "",
+        on_conflict: Literal["fail", "return_existing", "fail_if_running"] = "fail",
+        correlation: str = "",
+        priority: int = 0,
+        domains: Mapping[str, str] | None = None,
+        created_by: str = "",
+    ) -> Self:
+        """Returns a copy with options for `start` and `run`. on_conflict applies if the idempotency key is in use."""
+        if on_conflict not in _STRATEGIES:
+            raise ValueError(f"on_conflict is {on_conflict!r}; the allowed values are {', '.join(_STRATEGIES)}")
+        other = copy.copy(self)
+        other._options = StartExecutionRequest(
+            key=key,
+            strategy=_STRATEGIES[on_conflict],
+            correlation=correlation,
+            priority=priority,
+            task_to_domain=domains,
+            created_by=created_by,
+        )
+        return other
+
+    def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Execution[T]:
+        """Starts an execution with the default client. A step runs as a job."""
+        return self._clients().default_client().start(self, *args, **kwargs)
+
+    def run(self, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        """Starts an execution with the default client, and waits for its result."""
+        return self._clients().default_client().run(self, *args, **kwargs)
+
+    async def start_async(self, /, *args: P.args, **kwargs: P.kwargs) -> AsyncExecution[T]:
+        """Like `start`, for asyncio."""
+        return await self._clients().default_async_client().start(self, *args, **kwargs)
+
+    async def run_async(self, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        """Like `run`, for asyncio."""
+        return await self._clients().default_async_client().run(self, *args, **kwargs)
+
+    def detach(self, /, *args: P.args, **kwargs: P.kwargs) -> Any:
+        """In a function, starts an execution that outlives the caller, and returns its id."""
+        branch = enter(f"{self.name}.detach")
+        if self._kind != CHILD:
+            raise TypeError(f"{self.name} cannot be detached, because it is not a function or a workflow")
+        call = self._new_call(branch, args, kwargs)
+        call.kind = START
+
+        async def started() -> Any:
+            return (await invoke(call, decoder_of(Any)))["workflowId"]
+
+        return perform(branch, self.name, started())
+
+    def __repr__(self) -> str:
+        return f"<pawl.{type(self).__name__} {self.name}>"
+
+    def _clients(self) -> _Clients:
+        if current_branch.get() is not None:
+            raise RuntimeError(f"a function cannot use a client; call {self.name}(...) or {self.name}.detach(...)")
+        from pawl import _client  # The two modules refer to each other.
+
+        return _client
+
+    def _input(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        raise NotImplementedError
+
+    @property
+    def _result(self) -> Decoder:
+        raise NotImplementedError
+
+    def _new_call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
+        if self._options is not None:
+            raise TypeError(f"{self.name}.options applies to start and run, and not to a call in a function")
+        value = self._input(args, kwargs)
+        try:
+            text = encode(value, self._wraps)
+        except PayloadError as error:
+            branch.machine.abort(branch, f"arguments of {self.name}: {error}")
+        return Call(self._kind, self.name, text, digest_value(value, text), self.was, self.version)
+
+    def _call(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        if current_branch.get() is None:
+            advice = f"use {self.name}.start(...) or {self.name}.run(...)"
+            raise RuntimeError(f"only a @pawl.function can call {self.name} directly; elsewhere, {advice}")
+        branch = enter(self.name)
+        return perform(branch, self.name, invoke(self._new_call(branch, args, kwargs), self._result))
+
+    def _start_request(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StartExecutionRequest:
+        if self._kind == TASK:
+            raise TypeError(f"the task type {self.name} can only be called in a function")
+        try:
+            text = encode(self._input(args, kwargs), self._wraps)
+        except PayloadError as error:
+            raise PayloadError(f"input of {self.name}: {error}") from None
+        request = StartExecutionRequest(name=self.name, version=self.version, input=text, job=self._kind == STEP)
+        if self._options is not None:
+            request.MergeFrom(self._options)
+        return request
+
+
+if TYPE_CHECKING:
+    from typing import Protocol
+
+    from pawl._client import AsyncClient, Client
+
+    class _Clients(Protocol):
+        def default_client(self) -> Client: ...
+        def default_async_client(self) -> AsyncClient: ...
+
+
+class _Declaration(Target[P, T]):
+    """A target whose code is in this process."""
+
+    queue: str
+
+    def __init__(self, body: Callable[..., Any], name: str | None) -> None:
+        if not callable(body):
+            raise TypeError(f"the decorator needs a function, but got {body!r}; to set the name, write name={body!r}")
+        if inspect.isgeneratorfunction(body) or inspect.isasyncgenfunction(body):
+            raise TypeError(f"{body.__name__} is a generator; return a value, and stream with pawl.emit in a step")
+        functools.update_wrapper(cast(Any, self), body, updated=())
+        self.name = name or body.__name__
+        self._body = body
+        self._asynchronous = inspect.iscoroutinefunction(body)
+        self._signatures: list[Signature] = []  # shared with the copies that options makes
+
+    @property
+    def _signature(self) -> Signature:
+        if not self._signatures:  # Annotations may name types that are defined after the function.
+            self._signatures.append(Signature(self._body, self.name))
+        return self._signatures[0]
+
+    @property
+    def _result(self) -> Decoder:
+        return self._signature.result
+
+    def _input(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        return self._signature.bind(args, kwargs)
+
+
+class Step(_Declaration[P, T], Generic[P, R, T]):
+    """A unit of work with effects, from `@pawl.step`. R is T, or a coroutine of T if the body is async."""
+
+    _kind = STEP
+
+    def __init__(self, body: Callable[P, R], name: str | None = None, was: str | Iterable[str] = ()) -> None:
+        super().__init__(body, name)
+        self.was = (was,) if isinstance(was, str) else tuple(was)
+        self.queue = self.name
+
+    def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
+        """In a function, makes a recorded call. Anywhere else, also in another step, only calls the body."""
+        result: R = self._body(*args, **kwargs) if current_branch.get() is None else self._call(args, kwargs)
+        return result
+
+
+class Function(_Declaration[P, T], Generic[P, R, T]):
+    """A durable function, from `@pawl.function`."""
+
+    _kind = CHILD
+
+    def __init__(
+        self, body: Callable[P, R], name: str | None = None, version: int = 1, dropped: str | Iterable[str] = ()
+    ) -> None:
+        super().__init__(body, name)
+        if version < 1:
+            raise ValueError(f"{self.name}: version is {version}; it must be at least 1")
+        self.version = version
+        self.dropped = frozenset((dropped,) if isinstance(dropped, str) else dropped)
+        self.queue = f"{self.name}.v{version}"
+
+    def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> R:
+        """In a function, runs this one as a child and returns its result."""
+        result: R = self._call(args, kwargs)
+        return result
+
+    def _code(self) -> Code:
+        return Code(self.name, self.version, self.dropped, self._body, self._signature, self._asynchronous)
+
+
+class Remote(Target[..., T]):
+    """A target that another program serves. It takes keyword arguments, or one positional value."""
+
+    def __init__(self, kind: CallKind, name: str, returns: Any, version: int = 0, wraps: bool = True) -> None:
+        self._kind, self.name, self._returns, self.version, self._wraps = kind, name, returns, version, wraps
+
+    def __call__(self, /, *args: Any, **kwargs: Any) -> T:
+        """In a def function, makes the call and returns its result."""
+        result: T = self._call(args, kwargs)
+        return result
+
+    async def call_async(self, /, *args: Any, **kwargs: Any) -> T:
+        """The same call with the type that an async def function needs."""
+        result: T = await self._call(args, kwargs)
+        return result
+
+    @property
+    def _result(self) -> Decoder:
+        return decoder_of(self._returns)
+
+    def _input(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
+        if len(args) + bool(kwargs) > 1:
+            raise TypeError(f"{self.name}() takes keyword arguments or one positional value, because it is remote")
+        return args[0] if args and (args[0] is not None or self._wraps) else kwargs
+
+
+def _declare(declaration: Any) -> Any:
+    body = declaration._body
+    _declared[declaration.queue, getattr(body, "__module__", ""), getattr(body, "__qualname__", "")] = declaration
+    return declaration
+
+
+def declared() -> list[Step[..., Any, Any] | Function[..., Any, Any]]:
+    """Returns all steps and functions that this process has declared so far."""
+    return list(_declared.values())
+
+
+class _StepDecorator:
+    def __init__(self, name: str | None, was: str | Iterable[str]) -> None:
+        self._name, self._was = name, was
+
+    @overload
+    def __call__(self, body: Callable[P, Coroutine[Any, Any, T]]) -> Step[P, Coroutine[Any, Any, T], T]: ...
+    @overload
+    def __call__(self, body: Callable[P, T]) -> Step[P, T, T]: ...
+    def __call__(self, body: Callable[..., Any]) -> Any:
+        return _declare(Step(body, self._name, self._was))
+
+
+class _FunctionDecorator:
+    def __init__(self, name: str | None, version: int, dropped: str | Iterable[str]) -> None:
+        self._name, self._version, self._dropped = name, version, dropped
+
+    @overload
+    def __call__(self, body: Callable[P, Coroutine[Any, Any, T]]) -> Function[P, Coroutine[Any, Any, T], T]: ...
+    @overload
+    def __call__(self, body: Callable[P, T]) -> Function[P, T, T]: ...
+    def __call__(self, body: Callable[..., Any]) -> Any:
+        return _declare(Function(body, self._name, self._version, self._dropped))
+
+
+@overload
+def step(body: Callable[P, Coroutine[Any, Any, T]], /) -> Step[P, Coroutine[Any, Any, T], T]: ...
+@overload
+def step(body: Callable[P, T], /) -> Step[P, T, T]: ...
+@overload
+def step(*, name: str | None = None, was: str | Iterable[str] = ()) -> _StepDecorator: ...
+def step(body: Callable[..., Any] | None = None, /, *, name: str | None = None, was: str | Iterable[str] = ()) -> Any:
+    """Declares a step, which runs at least once for each call. was lists the earlier names of a renamed step.
+
+    The name is a task type, which sets the step's retries, timeouts and limits.
+    """
+    decorate = _StepDecorator(name, was)
+    return decorate if body is None else decorate(body)
+
+
+@overload
+def function(body: Callable[P, Coroutine[Any, Any, T]], /) -> Function[P, Coroutine[Any, Any, T], T]: ...
+@overload
+def function(body: Callable[P, T], /) -> Function[P, T, T]: ...
+@overload
+def function(*, name: str | None = None, version: int = 1, dropped: str | Iterable[str] = ()) -> _FunctionDecorator: ...
+def function(
+    body: Callable[..., Any] | None = None,
+    /,
+    *,
+    name: str | None = None,
+    version: int = 1,
+    dropped: str | Iterable[str] = (),
+) -> Any:
+    """Declares a durable function. dropped lists steps that the function no longer calls.
+
+    The body may run again from its first line at any time, and calls that have ended then return their recorded
+    results. Effects, clocks and random numbers therefore belong in steps.
+    """
+    decorate = _FunctionDecorator(name, version, dropped)
+    return decorate if body is None else decorate(body)
+
+
+@overload
+def remote_step(name: str, returns: type[T]) -> Remote[T]: ...
+@overload
+def remote_step(name: str, returns: Any = ...) -> Remote[Any]: ...
+def remote_step(name: str, returns: Any = Any) -> Remote[Any]:
+    """Refers to a step that another program serves, in any language."""
+    remote_steps.add(name)
+    return Remote(STEP, name, returns)
+
+
+@overload
+def remote_function(name: str, returns: type[T], *, version: int = 0) -> Remote[T]: ...
+@overload
+def remote_function(name: str, returns: Any = ..., *, version: int = 0) -> Remote[Any]: ...
+def remote_function(name: str, returns: Any = Any, *, version: int = 0) -> Remote[Any]:
+    """Refers to a function that another program serves. Version 0 selects the highest."""
+    return Remote(CHILD, name, returns, version)
+
+
+@overload
+def workflow(name: str, returns: type[T], *, version: int = 0) -> Remote[T]: ...
+@overload
+def workflow(name: str, returns: Any = ..., *, version: int = 0) -> Remote[Any]: ...
+def workflow(name: str, returns: Any = dict, *, version: int = 0) -> Remote[Any]:
+    """Refers to a JSON workflow. Version 0 selects the highest."""
+    return Remote(CHILD, name, returns, version, wraps=False)
+
+
+@overload
+def task(name: str, returns: type[T]) -> Remote[T]: ...
+@overload
+def task(name: str, returns: Any = ...) -> Remote[Any]: ...
+def task(name: str, returns: Any = dict) -> Remote[Any]:
+    """Refers to the task type of any worker, or to a built-in type such as HTTP. It has Conductor's defaults."""
+    return Remote(TASK, name, returns, wraps=False)

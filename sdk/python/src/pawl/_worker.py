@@ -1,0 +1,336 @@
+"""Workers: registration, reconnects and shutdown."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+import logging
+import os
+import signal
+import socket
+import threading
+import time
+from collections.abc import Iterable
+from typing import Any, Self
+
+from pawl._channel import Channel
+from pawl._client import AsyncClient, Client
+from pawl._errors import ClusterError, Conflict, PermissionDenied, Unauthenticated, cluster_error
+from pawl._invocation import Code, silence_replays
+from pawl._job import StepCode
+from pawl._lane import MAX_LEASES, Lane, Options
+from pawl._nodes import Backoff
+from pawl._replay.results import Duration, to_seconds
+from pawl._targets import Function, Step, declared
+from pawl._threads import engine, log, start_loop
+from pawl.api.v1.function_pb2 import RegisterFunctionRequest
+from pawl.api.v1.worker_pb2 import WorkRequest, WorkResponse
+
+Declaration = Step[..., Any, Any] | Function[..., Any, Any]
+
+_MAX_QUEUES = 256
+_MAX_NAME = 50  # characters; nodes accept 255 bytes
+# After the drain timeout, steps have this long to react to `stopping`, and the last reports to be acknowledged.
+_STOP_SECONDS = 1.0
+_LAST_REPORTS_SECONDS = 4.0
+_CLOSE_SECONDS = 2.0
+# A worker with renewable credentials waits this long for new ones. A Kubernetes secret takes up to two minutes.
+_CREDENTIAL_SECONDS = 300.0
+_ACCEPTED_SECONDS = 12.0  # A node refuses a stream sooner, and sends no message to confirm one.
+_ENABLE_SECONDS = 3.0  # A new cluster refuses functions until its leader knows the versions of all nodes.
+_FATAL = ("malformed", "invalid_argument", "unimplemented", "tls", "tls_required", "wrong_cluster", "no_streams")
+
+
+def collect(declarations: Iterable[Declaration]) -> tuple[dict[str, StepCode], dict[str, Code]]:
+    """Returns the steps and the functions by their queues, and checks their annotations."""
+    steps: dict[str, StepCode] = {}
+    functions: dict[str, Code] = {}
+    for item in dict.fromkeys(declarations):
+        if not isinstance(item, Step | Function):
+            raise TypeError(f"{item!r} is not a @pawl.step or a @pawl.function")
+        for queue in (item.queue, *item.was):
+            if queue in steps or queue in functions:
+                raise ValueError(f"{queue} is declared twice; rename one with name=, or list the declarations to serve")
+            if isinstance(item, Function):
+                functions[queue] = item._code()
+            else:
+                steps[queue] = StepCode(item._body, item._signature, item._asynchronous)
+    return steps, functions
+
+
+class Worker:
+    """Serves steps and functions: the given ones, or else all that are declared when it starts.
+
+    Use `run` in a worker process, `with` to serve in the background, or `async with` to also run async def steps on
+    the caller's event loop. A worker can start again after it has stopped. It does not run in a forked child.
+
+    Args:
+        client: Provides the addresses and credentials. The default comes from the environment.
+        concurrency: The maximum number of steps that run at once, from 1 to 1,000. A waiting function uses no slot.
+        name: The display name. The default is the host name and the process id.
+        domain: Serve only tasks that are routed to this domain.
+        drain_timeout: How long running steps may take to finish during a shutdown.
+        lease_time: How soon the cluster retries the tasks of this worker if it dies, from 1 second to 1 hour. It
+            never lengthens a response timeout. The default is 15 seconds for task types without a response timeout.
+        keep_time: How long a waiting function stays in memory. The default depends on the duration of its replay.
+        eager_replay: For tests: unload and replay a function after every result.
+    """
+
+    def __init__(
+        self,
+        *declarations: Declaration,
+        client: Client | AsyncClient | None = None,
+        concurrency: int = 64,
+        name: str = "",
+        domain: str = "",
+        drain_timeout: Duration = 10,
+        lease_time: Duration | None = None,
+        keep_time: Duration | None = None,
+        eager_replay: bool = False,
+    ) -> None:
+        if not 1 <= concurrency <= MAX_LEASES:
+            raise ValueError(f"concurrency is {concurrency}; it must be from 1 to {MAX_LEASES}")
+        lease = None if lease_time is None else to_seconds(lease_time)
+        if lease and not 1 <= lease <= 3600:
+            raise ValueError(f"lease_time is {lease} seconds; it must be from 1 to 3600, or 0 for no short leases")
+        keep = (0 if eager_replay else None) if keep_time is None else to_seconds(keep_time)
+        self._declarations = declarations
+        self._client = client
+        self._name = name[:_MAX_NAME]
+        self._drain = to_seconds(drain_timeout)
+        self._options = Options(name, domain, concurrency, lease, eager_replay, keep)
+        self._service: _Service | None = None
+
+    def run(self) -> None:
+        """Serves until SIGTERM or SIGINT, and then shuts down gracefully. A second signal ends the process."""
+        service = self._start(None)
+        previous: dict[int, Any] = {}
+
+        def on_signal(*_: object) -> None:
+            for number in previous:
+                signal.signal(number, signal.SIG_DFL)
+            service.request_stop()
+
+        if threading.current_thread() is threading.main_thread():
+            for number in (signal.SIGTERM, signal.SIGINT):
+                previous[number] = signal.signal(number, on_signal)
+        try:
+            # Python runs signal handlers only on the main thread, and a signal for another thread does not wake it.
+            while not concurrent.futures.wait([service.ended], timeout=0.25).done:
+                pass
+        finally:
+            for restored, handler in previous.items():
+                signal.signal(restored, handler or signal.SIG_DFL)
+        service.ended.result()
+
+    def start(self) -> None:
+        """Starts serving in the background. It does not wait for the cluster. A fatal error is logged."""
+        self._start(None).log_failure()
+
+    def stop(self) -> None:
+        """Shuts down gracefully. Raises the error that has ended the worker, if there is one."""
+        if (service := self._stop()) is not None:
+            service.ended.result()
+
+    def __enter__(self) -> Self:
+        self.start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    async def __aenter__(self) -> Self:
+        self._start(asyncio.get_running_loop()).log_failure()
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        if (service := self._stop()) is not None:
+            await asyncio.shield(asyncio.wrap_future(service.ended))
+
+    def _collect(self) -> tuple[dict[str, StepCode], dict[str, Code]]:
+        return collect(self._declarations or declared())
+
+    def _start(self, loop: asyncio.AbstractEventLoop | None) -> _Service:
+        if self._service is not None and self._service.lane.engine is engine() and not self._service.ended.done():
+            raise RuntimeError("the worker is already running")
+        steps, functions = self._collect()
+        if not 0 < (count := len(steps) + len(functions)) <= _MAX_QUEUES:
+            advice = "import the modules that declare them first" if count == 0 else "divide them among several workers"
+            raise ValueError(f"a worker serves 1 to {_MAX_QUEUES} steps and functions, but has {count}; {advice}")
+        silence_replays()
+        self._options.name = self._name or f"{socket.gethostname()[: _MAX_NAME - 10]}:{os.getpid()}"
+        link = (self._client or Client())._link
+        channel = Channel(engine(), link.settings, link.timeout)
+        self._service = _Service(channel, self._options, steps, functions, loop, self._drain)
+        return self._service
+
+    def _stop(self) -> _Service | None:
+        if self._service is None or self._service.lane.engine is not engine():
+            return None
+        self._service.request_stop()
+        return self._service
+
+
+class _Service:
+    """One run of a worker, on the I/O thread."""
+
+    def __init__(
+        self,
+        channel: Channel,
+        options: Options,
+        steps: dict[str, StepCode],
+        functions: dict[str, Code],
+        loop: asyncio.AbstractEventLoop | None,
+        drain: float,
+    ) -> None:
+        self.lane = Lane(channel, options, steps, functions, self._step_loop)
+        self._channel = channel
+        self._loop, self._owns_loop = loop, loop is None
+        self._loop_lock = threading.Lock()
+        self._drain = drain
+        self._stopping = asyncio.Event()
+        self._refused_since = self._conflict_since = 0.0
+        self.ended = channel.engine.submit(self._run())
+
+    def request_stop(self) -> None:
+        self._channel.engine.post(self._stopping.set)
+
+    def kill(self) -> None:
+        self.lane.kill()
+        self._stopping.set()
+
+    def log_failure(self) -> None:
+        def report(ended: concurrent.futures.Future[None]) -> None:
+            if (error := ended.exception()) is not None:
+                log.error("the worker has stopped: %s", error)
+
+        self.ended.add_done_callback(report)
+
+    def _step_loop(self) -> asyncio.AbstractEventLoop:
+        with self._loop_lock:
+            self._loop = self._loop or start_loop("pawl-steps")
+            return self._loop
+
+    async def _run(self) -> None:
+        serving, stopping = asyncio.ensure_future(self._serve()), asyncio.ensure_future(self._stopping.wait())
+        try:
+            await asyncio.wait([serving, stopping], return_when=asyncio.FIRST_COMPLETED)
+            if serving.done():
+                serving.result()
+            await self._shut_down()
+        finally:
+            serving.cancel()
+            stopping.cancel()
+            self.lane.kill()
+            self._channel.close()
+            if self._owns_loop and self._loop is not None:
+                self._loop.call_soon_threadsafe(self._loop.call_later, _STOP_SECONDS, self._loop.stop)
+
+    async def _shut_down(self) -> None:
+        lane = self.lane
+        lane.leave()
+        if not await self._drained(self._drain):
+            for job in lane.jobs:
+                job.stop(lost=False)
+            if not await self._drained(_STOP_SECONDS):
+                log.warning("the drain timeout has passed; returning %d tasks to their queues", len(lane.jobs))
+                lane.abandon()
+                if not await self._drained(_LAST_REPORTS_SECONDS):
+                    log.warning("stopped with %d unacknowledged reports", len(lane.pending))
+        if (stream := lane.stream) is not None:  # The node returns the tasks that it has not sent.
+            stream.close_request()
+            await asyncio.wait([stream.ended], timeout=_CLOSE_SECONDS)
+            if lane.pending:  # Tasks have arrived since, and the next stream returns them.
+                await self._drained(_CLOSE_SECONDS)
+
+    async def _drained(self, seconds: float) -> bool:
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                while self.lane.jobs or self.lane.pending:
+                    self.lane.drained.clear()
+                    await self.lane.drained.wait()
+        return not self.lane.jobs and not self.lane.pending
+
+    async def _serve(self) -> None:
+        """Registers the functions, and opens one stream after another. It ends only with an error."""
+        unregistered = list(self.lane.functions.values())
+        backoff, healthy, announced = Backoff(0.02, 2), time.monotonic(), False
+        while True:
+            began = time.monotonic()
+            try:
+                while unregistered:
+                    await self._register(unregistered[-1])
+                    unregistered.pop()
+                if not announced:
+                    announced = True
+                    names = ", ".join(sorted([*self.lane.functions, *self.lane.steps]))
+                    log.info(
+                        "serving %s for %s", names, ", ".join(host for host, _ in self._channel.settings.addresses)
+                    )
+                await self._serve_stream()
+            except ClusterError as error:
+                if time.monotonic() - began > _ACCEPTED_SECONDS:
+                    self._refused_since = 0
+                if not self._tolerates(error, registering=bool(unregistered)):
+                    error.definite = True
+                    raise
+                self._channel.complain(
+                    healthy if time.monotonic() - began < _CLOSE_SECONDS else time.monotonic(), error
+                )
+            if time.monotonic() - began > _CLOSE_SECONDS:
+                backoff.reset()
+                healthy = time.monotonic()
+            await asyncio.sleep(backoff.next())
+
+    async def _register(self, code: Code) -> None:
+        try:
+            await self._channel.call(RegisterFunctionRequest(name=code.name, version=code.version))
+        except ClusterError as error:
+            if error.code == "unimplemented":
+                raise cluster_error(error.code, f"the cluster does not support functions: {error}") from None
+            error.message = f"register function {code.name}: {error.message}"
+            raise
+
+    async def _serve_stream(self) -> None:
+        lane = self.lane
+
+        def receive(response: WorkResponse) -> None:
+            lane.receive(response)
+            if response.HasField("go_elsewhere"):  # The node answers the reports that it has, and ends the stream.
+                lane.stream = None
+                stream.close_request()
+                lane.engine.loop.call_later(_CLOSE_SECONDS, stream.cancel)
+
+        node, stream = await self._channel.open(WorkRequest.DESCRIPTOR, receive, duplex=True)
+        try:
+            if not lane.killed:
+                lane.attach(stream)
+            error = await asyncio.shield(stream.ended)
+        finally:
+            lane.stream = None
+            stream.cancel()
+        if error is not None:
+            raise self._channel.note(node, error)
+
+    def _tolerates(self, error: ClusterError, registering: bool) -> bool:
+        if registering and isinstance(error, Conflict):
+            self._conflict_since = self._conflict_since or time.monotonic()
+            return time.monotonic() - self._conflict_since < _ENABLE_SECONDS
+        if not isinstance(error, Unauthenticated | PermissionDenied):
+            return error.temporary if registering else error.code not in _FATAL
+        if not self._channel.settings.renewable:
+            return False
+        self._channel.reload_credentials(force=True)
+        self._refused_since = self._refused_since or time.monotonic()
+        return time.monotonic() - self._refused_since < _CREDENTIAL_SECONDS
+
+
+def serve(*declarations: Declaration, **options: Any) -> None:
+    """Serves all declared steps and functions, or the given ones, until SIGTERM or SIGINT.
+
+    It connects to PAWL_ADDR, and takes the options of `Worker`. If the program has not configured logging, it logs
+    to standard error at level INFO.
+    """
+    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(name)s: %(message)s")
+    Worker(*declarations, **options).run()

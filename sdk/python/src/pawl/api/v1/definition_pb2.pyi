@@ -1,0 +1,248 @@
+from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from pawl.api.v1 import common_pb2 as _common_pb2
+from pawl.api.v1 import execution_pb2 as _execution_pb2
+from pawl.api.v1 import task_pb2 as _task_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class DefinitionKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    DEFINITION_KIND_UNSPECIFIED: _ClassVar[DefinitionKind]
+    WORKFLOW: _ClassVar[DefinitionKind]
+    TASK_TYPE: _ClassVar[DefinitionKind]
+DEFINITION_KIND_UNSPECIFIED: DefinitionKind
+WORKFLOW: DefinitionKind
+TASK_TYPE: DefinitionKind
+
+class Definition(_message.Message):
+    __slots__ = ("name", "version", "created", "updated", "source")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    CREATED_FIELD_NUMBER: _ClassVar[int]
+    UPDATED_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: int
+    created: _timestamp_pb2.Timestamp
+    updated: _timestamp_pb2.Timestamp
+    source: str
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[str] = ...) -> None: ...
+
+class TaskType(_message.Message):
+    __slots__ = ("name", "created", "updated", "source")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    CREATED_FIELD_NUMBER: _ClassVar[int]
+    UPDATED_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    created: _timestamp_pb2.Timestamp
+    updated: _timestamp_pb2.Timestamp
+    source: str
+    def __init__(self, name: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[str] = ...) -> None: ...
+
+class ApplyDefinitionRequest(_message.Message):
+    __slots__ = ("source", "overwrite", "request_id")
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    OVERWRITE_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    source: str
+    overwrite: bool
+    request_id: str
+    def __init__(self, source: _Optional[str] = ..., overwrite: bool = ..., request_id: _Optional[str] = ...) -> None: ...
+
+class ApplyDefinitionResponse(_message.Message):
+    __slots__ = ("name", "version", "kind", "position", "warnings")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: int
+    kind: DefinitionKind
+    position: str
+    warnings: _containers.RepeatedCompositeFieldContainer[_common_pb2.Problem]
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., kind: _Optional[_Union[DefinitionKind, str]] = ..., position: _Optional[str] = ..., warnings: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ...) -> None: ...
+
+class ValidateDefinitionRequest(_message.Message):
+    __slots__ = ("source",)
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    source: str
+    def __init__(self, source: _Optional[str] = ...) -> None: ...
+
+class ValidateDefinitionResponse(_message.Message):
+    __slots__ = ("problems", "kind", "name", "version", "warnings")
+    PROBLEMS_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    problems: _containers.RepeatedCompositeFieldContainer[_common_pb2.Problem]
+    kind: DefinitionKind
+    name: str
+    version: int
+    warnings: _containers.RepeatedCompositeFieldContainer[_common_pb2.Problem]
+    def __init__(self, problems: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ..., kind: _Optional[_Union[DefinitionKind, str]] = ..., name: _Optional[str] = ..., version: _Optional[int] = ..., warnings: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ...) -> None: ...
+
+class TestDefinitionRequest(_message.Message):
+    __slots__ = ("sources", "start", "mocks", "read")
+    SOURCES_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    MOCKS_FIELD_NUMBER: _ClassVar[int]
+    READ_FIELD_NUMBER: _ClassVar[int]
+    sources: _containers.RepeatedScalarFieldContainer[str]
+    start: _execution_pb2.StartExecutionRequest
+    mocks: TestMocks
+    read: _common_pb2.Read
+    def __init__(self, sources: _Optional[_Iterable[str]] = ..., start: _Optional[_Union[_execution_pb2.StartExecutionRequest, _Mapping]] = ..., mocks: _Optional[_Union[TestMocks, _Mapping]] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ...) -> None: ...
+
+class TestMocks(_message.Message):
+    __slots__ = ("tasks", "children")
+    class TasksEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: TestAttempts
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[TestAttempts, _Mapping]] = ...) -> None: ...
+    class ChildrenEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: TestMocks
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[TestMocks, _Mapping]] = ...) -> None: ...
+    TASKS_FIELD_NUMBER: _ClassVar[int]
+    CHILDREN_FIELD_NUMBER: _ClassVar[int]
+    tasks: _containers.MessageMap[str, TestAttempts]
+    children: _containers.MessageMap[str, TestMocks]
+    def __init__(self, tasks: _Optional[_Mapping[str, TestAttempts]] = ..., children: _Optional[_Mapping[str, TestMocks]] = ...) -> None: ...
+
+class TestAttempts(_message.Message):
+    __slots__ = ("attempts",)
+    ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    attempts: _containers.RepeatedCompositeFieldContainer[TestAttempt]
+    def __init__(self, attempts: _Optional[_Iterable[_Union[TestAttempt, _Mapping]]] = ...) -> None: ...
+
+class TestAttempt(_message.Message):
+    __slots__ = ("status", "output", "reason", "queue_millis", "work_millis")
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    QUEUE_MILLIS_FIELD_NUMBER: _ClassVar[int]
+    WORK_MILLIS_FIELD_NUMBER: _ClassVar[int]
+    status: _task_pb2.Task.Status
+    output: str
+    reason: str
+    queue_millis: int
+    work_millis: int
+    def __init__(self, status: _Optional[_Union[_task_pb2.Task.Status, str]] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., queue_millis: _Optional[int] = ..., work_millis: _Optional[int] = ...) -> None: ...
+
+class TestDefinitionResponse(_message.Message):
+    __slots__ = ("execution", "tasks", "waiting", "cut")
+    EXECUTION_FIELD_NUMBER: _ClassVar[int]
+    TASKS_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FIELD_NUMBER: _ClassVar[int]
+    CUT_FIELD_NUMBER: _ClassVar[int]
+    execution: _execution_pb2.Execution
+    tasks: _containers.RepeatedCompositeFieldContainer[_task_pb2.Task]
+    waiting: _containers.RepeatedCompositeFieldContainer[_task_pb2.Task]
+    cut: bool
+    def __init__(self, execution: _Optional[_Union[_execution_pb2.Execution, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[_task_pb2.Task, _Mapping]]] = ..., waiting: _Optional[_Iterable[_Union[_task_pb2.Task, _Mapping]]] = ..., cut: bool = ...) -> None: ...
+
+class GetDefinitionRequest(_message.Message):
+    __slots__ = ("name", "version", "read")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    READ_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: int
+    read: _common_pb2.Read
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ...) -> None: ...
+
+class GetDefinitionResponse(_message.Message):
+    __slots__ = ("definition", "position")
+    DEFINITION_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    definition: Definition
+    position: str
+    def __init__(self, definition: _Optional[_Union[Definition, _Mapping]] = ..., position: _Optional[str] = ...) -> None: ...
+
+class ListDefinitionsRequest(_message.Message):
+    __slots__ = ("read",)
+    READ_FIELD_NUMBER: _ClassVar[int]
+    read: _common_pb2.Read
+    def __init__(self, read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ...) -> None: ...
+
+class ListDefinitionsResponse(_message.Message):
+    __slots__ = ("definitions", "position")
+    DEFINITIONS_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    definitions: _containers.RepeatedCompositeFieldContainer[Definition]
+    position: str
+    def __init__(self, definitions: _Optional[_Iterable[_Union[Definition, _Mapping]]] = ..., position: _Optional[str] = ...) -> None: ...
+
+class DeleteDefinitionRequest(_message.Message):
+    __slots__ = ("name", "version", "request_id")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    version: int
+    request_id: str
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., request_id: _Optional[str] = ...) -> None: ...
+
+class DeleteDefinitionResponse(_message.Message):
+    __slots__ = ("position",)
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    position: str
+    def __init__(self, position: _Optional[str] = ...) -> None: ...
+
+class GetTaskTypeRequest(_message.Message):
+    __slots__ = ("name", "read")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    READ_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    read: _common_pb2.Read
+    def __init__(self, name: _Optional[str] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ...) -> None: ...
+
+class GetTaskTypeResponse(_message.Message):
+    __slots__ = ("task_type", "position")
+    TASK_TYPE_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    task_type: TaskType
+    position: str
+    def __init__(self, task_type: _Optional[_Union[TaskType, _Mapping]] = ..., position: _Optional[str] = ...) -> None: ...
+
+class ListTaskTypesRequest(_message.Message):
+    __slots__ = ("read",)
+    READ_FIELD_NUMBER: _ClassVar[int]
+    read: _common_pb2.Read
+    def __init__(self, read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ...) -> None: ...
+
+class ListTaskTypesResponse(_message.Message):
+    __slots__ = ("task_types", "position")
+    TASK_TYPES_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    task_types: _containers.RepeatedCompositeFieldContainer[TaskType]
+    position: str
+    def __init__(self, task_types: _Optional[_Iterable[_Union[TaskType, _Mapping]]] = ..., position: _Optional[str] = ...) -> None: ...
+
+class DeleteTaskTypeRequest(_message.Message):
+    __slots__ = ("name", "request_id")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    request_id: str
+    def __init__(self, name: _Optional[str] = ..., request_id: _Optional[str] = ...) -> None: ...
+
+class DeleteTaskTypeResponse(_message.Message):
+    __slots__ = ("position",)
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    position: str
+    def __init__(self, position: _Optional[str] = ...) -> None: ...

@@ -1,0 +1,163 @@
+from google.protobuf import timestamp_pb2 as _timestamp_pb2
+from pawl.api.v1 import common_pb2 as _common_pb2
+from pawl.api.v1 import function_pb2 as _function_pb2
+from pawl.api.v1 import task_pb2 as _task_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class ListWorkersRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ListWorkersResponse(_message.Message):
+    __slots__ = ("workers", "unreached")
+    WORKERS_FIELD_NUMBER: _ClassVar[int]
+    UNREACHED_FIELD_NUMBER: _ClassVar[int]
+    workers: _containers.RepeatedCompositeFieldContainer[Worker]
+    unreached: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, workers: _Optional[_Iterable[_Union[Worker, _Mapping]]] = ..., unreached: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class Worker(_message.Message):
+    __slots__ = ("name", "node", "queues", "polls", "free", "leased", "rate", "seen")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    NODE_FIELD_NUMBER: _ClassVar[int]
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    POLLS_FIELD_NUMBER: _ClassVar[int]
+    FREE_FIELD_NUMBER: _ClassVar[int]
+    LEASED_FIELD_NUMBER: _ClassVar[int]
+    RATE_FIELD_NUMBER: _ClassVar[int]
+    SEEN_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    node: str
+    queues: _containers.RepeatedScalarFieldContainer[str]
+    polls: bool
+    free: int
+    leased: int
+    rate: float
+    seen: _timestamp_pb2.Timestamp
+    def __init__(self, name: _Optional[str] = ..., node: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., polls: bool = ..., free: _Optional[int] = ..., leased: _Optional[int] = ..., rate: _Optional[float] = ..., seen: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ...) -> None: ...
+
+class WorkRequest(_message.Message):
+    __slots__ = ("hello", "credit", "reports")
+    HELLO_FIELD_NUMBER: _ClassVar[int]
+    CREDIT_FIELD_NUMBER: _ClassVar[int]
+    REPORTS_FIELD_NUMBER: _ClassVar[int]
+    hello: Hello
+    credit: int
+    reports: _containers.RepeatedCompositeFieldContainer[Report]
+    def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., credit: _Optional[int] = ..., reports: _Optional[_Iterable[_Union[Report, _Mapping]]] = ...) -> None: ...
+
+class Hello(_message.Message):
+    __slots__ = ("worker", "queues", "held", "return_others", "stream", "lease_millis", "lease_overrides")
+    WORKER_FIELD_NUMBER: _ClassVar[int]
+    QUEUES_FIELD_NUMBER: _ClassVar[int]
+    HELD_FIELD_NUMBER: _ClassVar[int]
+    RETURN_OTHERS_FIELD_NUMBER: _ClassVar[int]
+    STREAM_FIELD_NUMBER: _ClassVar[int]
+    LEASE_MILLIS_FIELD_NUMBER: _ClassVar[int]
+    LEASE_OVERRIDES_FIELD_NUMBER: _ClassVar[int]
+    worker: str
+    queues: _containers.RepeatedScalarFieldContainer[str]
+    held: _containers.RepeatedCompositeFieldContainer[HeldLease]
+    return_others: bool
+    stream: int
+    lease_millis: int
+    lease_overrides: bool
+    def __init__(self, worker: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., held: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ..., return_others: bool = ..., stream: _Optional[int] = ..., lease_millis: _Optional[int] = ..., lease_overrides: bool = ...) -> None: ...
+
+class HeldLease(_message.Message):
+    __slots__ = ("call", "task_id", "lease")
+    CALL_FIELD_NUMBER: _ClassVar[int]
+    TASK_ID_FIELD_NUMBER: _ClassVar[int]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    call: int
+    task_id: str
+    lease: int
+    def __init__(self, call: _Optional[int] = ..., task_id: _Optional[str] = ..., lease: _Optional[int] = ...) -> None: ...
+
+class Report(_message.Message):
+    __slots__ = ("call", "task_id", "lease", "complete", "fail", "progress", "extend", "advance", "read")
+    CALL_FIELD_NUMBER: _ClassVar[int]
+    TASK_ID_FIELD_NUMBER: _ClassVar[int]
+    LEASE_FIELD_NUMBER: _ClassVar[int]
+    COMPLETE_FIELD_NUMBER: _ClassVar[int]
+    FAIL_FIELD_NUMBER: _ClassVar[int]
+    PROGRESS_FIELD_NUMBER: _ClassVar[int]
+    EXTEND_FIELD_NUMBER: _ClassVar[int]
+    RETURN_FIELD_NUMBER: _ClassVar[int]
+    ADVANCE_FIELD_NUMBER: _ClassVar[int]
+    READ_FIELD_NUMBER: _ClassVar[int]
+    call: int
+    task_id: str
+    lease: int
+    complete: CompleteReport
+    fail: FailReport
+    progress: ProgressReport
+    extend: ExtendReport
+    advance: _function_pb2.AdvanceReport
+    read: _function_pb2.ReadReport
+    def __init__(self, call: _Optional[int] = ..., task_id: _Optional[str] = ..., lease: _Optional[int] = ..., complete: _Optional[_Union[CompleteReport, _Mapping]] = ..., fail: _Optional[_Union[FailReport, _Mapping]] = ..., progress: _Optional[_Union[ProgressReport, _Mapping]] = ..., extend: _Optional[_Union[ExtendReport, _Mapping]] = ..., advance: _Optional[_Union[_function_pb2.AdvanceReport, _Mapping]] = ..., read: _Optional[_Union[_function_pb2.ReadReport, _Mapping]] = ..., **kwargs) -> None: ...
+
+class CompleteReport(_message.Message):
+    __slots__ = ("output",)
+    OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    output: str
+    def __init__(self, output: _Optional[str] = ...) -> None: ...
+
+class FailReport(_message.Message):
+    __slots__ = ("reason", "terminal", "output")
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    TERMINAL_FIELD_NUMBER: _ClassVar[int]
+    OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    reason: str
+    terminal: bool
+    output: str
+    def __init__(self, reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ...) -> None: ...
+
+class ProgressReport(_message.Message):
+    __slots__ = ("output", "callback_seconds")
+    OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    CALLBACK_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    output: str
+    callback_seconds: int
+    def __init__(self, output: _Optional[str] = ..., callback_seconds: _Optional[int] = ...) -> None: ...
+
+class ExtendReport(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class ReturnReport(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class WorkResponse(_message.Message):
+    __slots__ = ("tasks", "results", "go_elsewhere", "journals", "journals_dropped")
+    TASKS_FIELD_NUMBER: _ClassVar[int]
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    GO_ELSEWHERE_FIELD_NUMBER: _ClassVar[int]
+    JOURNALS_FIELD_NUMBER: _ClassVar[int]
+    JOURNALS_DROPPED_FIELD_NUMBER: _ClassVar[int]
+    tasks: _containers.RepeatedCompositeFieldContainer[_task_pb2.LeasedTask]
+    results: _containers.RepeatedCompositeFieldContainer[ReportResult]
+    go_elsewhere: _common_pb2.GoElsewhere
+    journals: _containers.RepeatedCompositeFieldContainer[_function_pb2.Journal]
+    journals_dropped: bool
+    def __init__(self, tasks: _Optional[_Iterable[_Union[_task_pb2.LeasedTask, _Mapping]]] = ..., results: _Optional[_Iterable[_Union[ReportResult, _Mapping]]] = ..., go_elsewhere: _Optional[_Union[_common_pb2.GoElsewhere, _Mapping]] = ..., journals: _Optional[_Iterable[_Union[_function_pb2.Journal, _Mapping]]] = ..., journals_dropped: bool = ...) -> None: ...
+
+class ReportResult(_message.Message):
+    __slots__ = ("call", "position", "error", "advance", "journal")
+    CALL_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    ADVANCE_FIELD_NUMBER: _ClassVar[int]
+    JOURNAL_FIELD_NUMBER: _ClassVar[int]
+    call: int
+    position: str
+    error: _common_pb2.ErrorDetail
+    advance: _function_pb2.AdvanceResult
+    journal: _function_pb2.Journal
+    def __init__(self, call: _Optional[int] = ..., position: _Optional[str] = ..., error: _Optional[_Union[_common_pb2.ErrorDetail, _Mapping]] = ..., advance: _Optional[_Union[_function_pb2.AdvanceResult, _Mapping]] = ..., journal: _Optional[_Union[_function_pb2.Journal, _Mapping]] = ...) -> None: ...

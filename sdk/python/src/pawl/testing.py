@@ -1,0 +1,283 @@
+"""The test kit: real nodes with skipped time, mocked steps and injected crashes."""
+
+from __future__ import annotations
+
+import http.client
+import inspect
+import itertools
+import json
+import os
+import shutil
+import subprocess
+import threading
+from collections.abc import Callable
+from typing import Any, ParamSpec, Self, TypeVar, overload
+from urllib.parse import urlencode, urlsplit
+
+from pawl import _client
+from pawl._attempt import Attempt
+from pawl._client import AsyncClient, Client
+from pawl._execution import Execution
+from pawl._invocation import Code
+from pawl._job import StepCode
+from pawl._payload import Signature
+from pawl._replay.results import Duration, to_millis, to_seconds
+from pawl._targets import Step, Target, declared
+from pawl._threads import run_in_thread, run_to_end
+from pawl._worker import Declaration, Worker, collect
+
+__all__ = ["Mock", "Sandbox", "SandboxError"]
+
+_P = ParamSpec("_P")
+_T = TypeVar("_T")
+
+_START_SECONDS = 60
+_STOP_SECONDS = 10
+_MAX_SKIP_SECONDS = 600
+
+
+class SandboxError(AssertionError):
+    """The test cannot continue, for example because a function has stalled or waits for a signal."""
+
+
+class Mock:
+    """The replacement of a step."""
+
+    def __init__(self, results: tuple[Any, ...]) -> None:
+        self.calls: list[dict[str, Any]] = []
+        """The arguments of each attempt, by parameter name."""
+        self._results = results or (None,)
+        self._lock = threading.Lock()
+
+    def _run(self, /, **arguments: Any) -> Any:
+        with self._lock:
+            result = self._results[min(len(self.calls), len(self._results) - 1)]
+            self.calls.append(arguments)
+        if isinstance(result, BaseException) or (inspect.isclass(result) and issubclass(result, BaseException)):
+            raise result
+        return result(**arguments) if callable(result) else result
+
+
+def _any_arguments(**arguments: Any) -> Any:
+    """Describes the parameters of a step or task type that this process does not declare."""
+
+
+class _TestWorker(Worker):
+    steps: dict[str, StepCode]
+    functions: dict[str, Code]
+
+    def _collect(self) -> tuple[dict[str, StepCode], dict[str, Code]]:
+        return self.steps, self.functions
+
+
+class Sandbox:
+    """A temporary cluster with a worker for the given steps and functions, or else for all that are declared.
+
+    While it is open, it is the cluster of `function.start` and of new clients. The worker starts with the first
+    execution. It replays after every result, and a stalled or non-deterministic function fails the test.
+    The server binary is PAWL_BINARY, or else `pawl` on the PATH.
+
+    Args:
+        nodes: 1, 3 or 5.
+        replay: Whether to replay after every result. The cost grows with the square of the number of calls.
+        timeout: The real time in which an execution must end or a skip must finish.
+    """
+
+    address: str
+    client: Client
+
+    def __init__(self, *declarations: Declaration, nodes: int = 1, replay: bool = True, timeout: Duration = 30) -> None:
+        self._declarations, self._nodes, self._replay = declarations, nodes, replay
+        self._timeout = min(to_seconds(timeout), _MAX_SKIP_SECONDS)
+        self._lock = threading.RLock()
+        self._mocks: dict[str, StepCode] = {}
+        self._crashes: list[str] = []  # the steps after which the worker must still crash
+        self._stalls: list[str] = []  # not reported yet
+        self._worker: _TestWorker | None = None
+        self._numbers = itertools.count(1)
+        self._closed = False
+
+    def __enter__(self) -> Self:
+        binary = os.environ.get("PAWL_BINARY") or shutil.which("pawl")
+        if not binary:
+            raise SandboxError("the test kit needs the pawl binary; add it to the PATH, or set PAWL_BINARY")
+        command = [binary, "sandbox", "--skip-time", "--nodes", str(self._nodes)]
+        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        watchdog = threading.Timer(_START_SECONDS, self._process.kill)
+        watchdog.start()
+        line = self._process.stdout.readline() if self._process.stdout else b""
+        watchdog.cancel()
+        if not line.startswith(b"{"):
+            self._stop_process()
+            raise SandboxError(f"{' '.join(command)} did not start; see its standard error")
+        ready = json.loads(line)
+        self.address, self._control_host = ready["addr"], urlsplit(ready["control"]).netloc
+
+        # The credentials of a real cluster must not apply to the sandbox.
+        names = ["ADDR", "TOKEN", "TOKEN_FILE", "CA_FILE", "CLIENT_CERT_FILE", "CLIENT_KEY_FILE"]
+        self._environment = {f"PAWL_{name}": os.environ.pop(f"PAWL_{name}", None) for name in names}
+        os.environ["PAWL_ADDR"] = self.address
+        _forget_default_clients()
+        self.client = _client.default_client()
+        self._async_client: AsyncClient = _client.default_async_client()
+        for client in (self.client, self._async_client):
+            client._link.before_start, client._link.before_wait = self.serve, self._skip_to_end
+        return self
+
+    def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
+        with self._lock:
+            self._closed = True
+            self._kill_worker()
+        self.client.close()
+        self._async_client.close()
+        _forget_default_clients()
+        for name, value in self._environment.items():
+            os.environ.pop(name, None)
+            if value is not None:
+                os.environ[name] = value
+        self._stop_process()
+        if error is None:
+            self._raise_stall()
+            if self._crashes:
+                raise SandboxError(f"the worker never crashed, because it did not run {', '.join(self._crashes)}")
+
+    @overload
+    def start(self, target: Target[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> Execution[_T]: ...
+    @overload
+    def start(self, target: str, /, *args: Any, **kwargs: Any) -> Execution[Any]: ...
+    def start(self, target: Any, /, *args: Any, **kwargs: Any) -> Execution[Any]:
+        """Starts an execution. Its `result` skips time until the execution ends."""
+        return self.client.start(target, *args, **kwargs)
+
+    @overload
+    def run(self, target: Target[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> _T: ...
+    @overload
+    def run(self, target: str, /, *args: Any, **kwargs: Any) -> Any: ...
+    def run(self, target: Any, /, *args: Any, **kwargs: Any) -> Any:
+        """Starts an execution, skips time until it ends, and returns its result."""
+        return self.start(target, *args, **kwargs).result()
+
+    def advance(self, duration: Duration = 0) -> None:
+        """Skips time. Timers fire in order. Without a duration, it only waits until the worker has nothing to do."""
+        self._skip(by=f"{to_millis(duration)}ms")
+
+    def mock(self, step: Target[..., Any] | str, *results: Any) -> Mock:
+        """Replaces a step, a remote step or a task type. Each attempt takes the next result, and the last repeats.
+
+        An exception is raised, and a callable is called with the step's arguments by name.
+        """
+        name, mock = step if isinstance(step, str) else step.name, Mock(results)
+        known = (
+            [step] if isinstance(step, Step) else [d for d in self._served() if isinstance(d, Step) and d.name == name]
+        )
+        signature = known[0]._signature if known else Signature(_any_arguments, name)
+        with self._lock:
+            self._mocks[name] = StepCode(mock._run, signature, asynchronous=False)
+            if self._worker is not None and name in self._worker.steps:
+                self._worker.steps[name] = self._mocks[name]
+            elif self._worker is not None:  # A worker announces its queues only when it connects.
+                self._replace_worker()
+        return mock
+
+    def crash_after(self, step: Target[..., Any] | str) -> None:
+        """Kills the worker when the step next returns, before it reports the result. Another worker takes over."""
+        self._crashes.append(step if isinstance(step, str) else step.name)
+
+    def kill_leader(self) -> None:
+        """Kills the leader, waits for a new one, and restarts the killed node. A step or a mock may call it."""
+        self._control("/failover")
+
+    def serve(self) -> None:
+        """Starts the worker if it is not running. Call it before another program starts an execution."""
+        with self._lock:
+            if self._worker is not None or self._closed:
+                return
+            steps, functions = collect(self._served())
+            if not steps and not functions and not self._mocks:
+                return
+            name = f"test-worker-{next(self._numbers)}"
+            worker = _TestWorker(client=self.client, name=name, keep_time=0, eager_replay=self._replay)
+            worker.steps, worker.functions = steps | self._mocks, functions
+            options = worker._options
+            options.check_replay, options.on_stall = self._replay, self._on_stall
+            options.after_step = lambda attempt: self._after_step(worker, attempt)
+            for function in self._served():  # An execution may start before the worker has connected.
+                run_to_end(self.client._async._register(function))
+            self._worker = worker
+            worker.start()
+
+    def _served(self) -> list[Declaration]:
+        return list(self._declarations or declared())
+
+    def _skip_to_end(self, execution_id: str) -> None:
+        self._skip(execution=execution_id)
+
+    def _skip(self, **parameters: str) -> None:
+        self.serve()
+        try:
+            self._control("/skip", timeout=f"{to_millis(self._timeout)}ms", **parameters)
+        finally:
+            self._raise_stall()
+
+    def _raise_stall(self) -> None:
+        stalls, self._stalls = self._stalls, []
+        if stalls:
+            raise SandboxError(stalls[0]) from None
+
+    def _on_stall(self, execution_id: str, reason: str) -> None:
+        self._stalls.append(f"execution {execution_id} has stalled: {reason}")
+        self._in_background(lambda: self.client.execution(execution_id).terminate(reason[:1000]))
+
+    def _after_step(self, worker: _TestWorker, attempt: Attempt) -> None:
+        if attempt.step in self._crashes and worker._service is not None:
+            self._crashes.remove(attempt.step)
+            worker._service.kill()
+            self._in_background(self._replace_worker)
+
+    def _in_background(self, job: Callable[[], object]) -> None:
+        def run() -> None:
+            try:
+                job()
+            except Exception as error:
+                if not self._closed and not self._stalls:
+                    self._stalls.append(f"the test kit failed: {error}")
+
+        run_in_thread(run)
+
+    def _replace_worker(self) -> None:
+        with self._lock:
+            if (name := self._kill_worker()) and not self._closed:
+                self._control("/crashed", worker=name + "/")
+                self.serve()
+
+    def _kill_worker(self) -> str:
+        worker, self._worker = self._worker, None
+        if worker is None or (service := worker._service) is None:
+            return ""
+        service.lane.engine.post(service.kill)
+        service.ended.exception(_STOP_SECONDS)
+        return worker._name
+
+    def _control(self, path: str, **parameters: str) -> None:
+        connection = http.client.HTTPConnection(self._control_host, timeout=self._timeout + _START_SECONDS)
+        try:
+            connection.request("POST", f"{path}?{urlencode(parameters)}")
+            response = connection.getresponse()
+            body = json.load(response)
+        finally:
+            connection.close()
+        if response.status != 200:
+            raise SandboxError(body["message"])
+
+    def _stop_process(self) -> None:
+        self._process.terminate()  # A forked child may hold the pipe open.
+        try:
+            self._process.communicate(timeout=_STOP_SECONDS)
+        except subprocess.TimeoutExpired:
+            self._process.kill()
+            self._process.communicate()
+
+
+def _forget_default_clients() -> None:
+    _client.default_client.cache_clear()
+    _client.default_async_client.cache_clear()
