@@ -17,7 +17,7 @@ import (
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
-var quickStarts = flag.String("quickstarts", "go", "the quick starts to run, separated by spaces; make quickstarts installs what the others need")
+var quickStarts = flag.String("quickstarts", "go go-json", "the quick starts to run, separated by spaces; make quickstarts installs what the others need")
 
 const clone = "../.."
 

@@ -1,3 +1,3 @@
-module checkout
+module orders
 
 go 1.26.0

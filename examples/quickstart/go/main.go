@@ -1,49 +1,41 @@
-// Command checkout is the worker of the workflow in checkout.json.
+// Command orders serves the function process_order and its steps.
 package main
 
 import (
 	"context"
 	"errors"
 	"log"
-	"os"
-	"os/signal"
-	"syscall"
 
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-type order struct {
-	ID           string `json:"order"`
-	ReturnWithin string `json:"returnWithin"`
-}
+var (
+	validate = pawl.NewStep("validate", func(_ context.Context, o Order) (bool, error) {
+		if o.Cents <= 0 {
+			return false, pawl.Terminal(errors.New("the order is empty")) // not retried
+		}
+		return true, nil
+	})
+	addTax = pawl.NewStep("add_tax", func(_ context.Context, o Order) (int, error) { return o.Cents / 5, nil })
 
-type receipt struct {
-	Payment string `json:"payment,omitempty"`
-	Parcel  string `json:"parcel,omitempty"`
-}
+	chargeInvoice = pawl.NewStep("charge_invoice", func(ctx context.Context, o Order) (Invoice, error) {
+		if attempt, _ := pawl.AttemptOf(ctx); attempt.Number == 1 { // shows a retry
+			return Invoice{}, errors.New("the bank does not answer")
+		}
+		return Invoice{Number: "INV-" + o.ID, Cents: o.Cents}, nil
+	})
+	refund  = pawl.NewStep("refund", printed[Invoice]("refund"))
+	sendSMS = pawl.NewStep("send_sms", printed[Message]("SMS"))
+	notify  = pawl.NewStep("notify", printed[Message]("notification"))
+)
 
-func charge(_ context.Context, t *pawl.Task[order]) (receipt, error) {
-	if t.Attempt == 1 { // so that there is a retry to see
-		return receipt{}, errors.New("the bank does not answer")
-	}
-	return receipt{Payment: "paid-" + t.Input.ID}, nil
-}
-
-func newWorker(c *pawl.Client) *pawl.Worker {
-	w := pawl.NewWorker(c)
-	pawl.Handle(w, "charge", charge)
-	return w
+// printed stands in for a call to another service.
+func printed[T any](label string) func(context.Context, T) (bool, error) {
+	return func(_ context.Context, v T) (bool, error) { log.Println(label, v); return true, nil }
 }
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	c, err := pawl.Dial(ctx) // PAWL_ADDR, or 127.0.0.1:8080
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer c.Close()
-	if err := newWorker(c).Run(ctx); err != nil {
+	if err := pawl.Serve(context.Background()); err != nil { // connects to PAWL_ADDR, or 127.0.0.1:8080
 		log.Fatal(err)
 	}
 }

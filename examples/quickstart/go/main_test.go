@@ -1,38 +1,36 @@
 package main
 
 import (
-	_ "embed"
+	"context"
 	"testing"
-	"time"
 
-	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
-//go:embed checkout.json
-var definitions string
+var order = Order{ID: "A1", Phone: "+15550100", Cents: 1000}
 
-var checkout = pawl.Definition[order, receipt]{Name: "checkout"}
-
-func TestOrderIsChargedShippedAndClosed(t *testing.T) {
-	ctx := t.Context()
-	cluster := sdktest.Start(t, 1, definitions)
-	cluster.Work(newWorker(cluster.Client))
-
-	e, err := checkout.Start(ctx, cluster.Client, order{ID: "A1", ReturnWithin: "14 days"})
-	if err != nil {
+func TestOrderSurvivesCrashes(t *testing.T) {
+	cluster := sdktest.Serve(t)
+	cluster.CrashAfter(chargeInvoice)
+	run := sdktest.Begin(cluster, ProcessOrder, order)
+	cluster.KillLeader()
+	if err := run.Signal(t.Context(), "fulfilled", Parcel{Number: "P7"}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := e.WaitFor(ctx, "charge"); err != nil {
-		t.Fatal(err)
+	got, err := sdktest.Wait(cluster, run)
+	if want := (Invoice{"INV-A1", 1200}); err != nil || got != want {
+		t.Errorf("got %v, %v; want %v\n%s", got, err, want, cluster.Story(run.ID))
 	}
-	if err := e.Signal(ctx, "shipped", receipt{Parcel: "P7"}); err != nil {
-		t.Fatal(err)
-	}
-	cluster.Advance(14 * 24 * time.Hour)
+}
 
-	got, err := e.Wait(ctx)
-	if want := (receipt{Payment: "paid-A1", Parcel: "P7"}); err != nil || got != want {
-		t.Errorf("got %v, %v; want %v\n%s", got, err, want, cluster.Story(e.ID))
+func TestUnfulfilledOrderIsRefunded(t *testing.T) {
+	refunded := make(chan Invoice, 1)
+	cluster := sdktest.Serve(t, sdktest.Mock(refund, func(_ context.Context, i Invoice) (bool, error) {
+		refunded <- i
+		return true, nil
+	}))
+	_, err := sdktest.Run(cluster, ProcessOrder, order) // skips the 14 days
+	if err == nil || len(refunded) != 1 || (<-refunded).Cents != 1200 {
+		t.Errorf("got %v, want a timeout and a refund of 1200 cents", err)
 	}
 }
