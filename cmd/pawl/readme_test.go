@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +20,17 @@ func blocks(page string) map[string][]string {
 		out[info] = append(out[info], text)
 	}
 	return out
+}
+
+func TestReadmeShowsTheFunctionOfTheQuickStart(t *testing.T) {
+	page, err := os.ReadFile("../../README.md")
+	source, sourceErr := os.ReadFile("../../examples/quickstart/go/process_order.go")
+	if err := errors.Join(err, sourceErr); err != nil {
+		t.Fatal(err)
+	}
+	if shown := blocks(string(page))["go"]; len(shown) != 1 || !strings.Contains(string(source), shown[0]) {
+		t.Errorf("the README shows %q, want the function in process_order.go", shown)
+	}
 }
 
 func TestTourOfTheReadmeRuns(t *testing.T) {
