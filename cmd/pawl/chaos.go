@@ -247,7 +247,7 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 		ledger := filepath.Join(dir, "worker.ledger")
 		r.Orders = &orders.Run{
 			Fleet: servers, Executions: int(f.duration / chaosPace), Pace: chaosPace, Ledger: ledger, Talk: talk,
-			Worker: []string{"demo", "worker", "--ledger", ledger, "--seed", fmt.Sprint(f.seed)},
+			Worker: []string{"demo", "worker", "--functions", "--ledger", ledger, "--seed", fmt.Sprint(f.seed)},
 		}
 	}
 	if kinds := slices.DeleteFunc(slices.Clone(f.workload), func(name string) bool { return name == ordersWorkload }); len(kinds) > 0 || own != nil {

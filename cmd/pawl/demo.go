@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -29,12 +30,13 @@ type demoFlags struct {
 func newDemo(g *globals) *cobra.Command {
 	f := demoFlags{}
 	c := &cobra.Command{
-		Use: "demo", Short: "Demonstrate failover: run orders while leaders are killed",
-		Long: `Start three server processes on loopback with data on disk, register the order
-workflow, and start a worker process and the executions. While they run, kill
-the leader repeatedly with SIGKILL. Finally, read every execution from each node
-and compare it with the worker's own ledger. The exit code is 1 if any work was
-lost or completed twice.`,
+		Use: "demo", Short: "Demonstrate failover: run orders while leaders and workers are killed",
+		Long: `Start three server processes on loopback with data on disk, and a worker process.
+Run orders as a JSON workflow, and as many as the durable function process_order.
+Meanwhile, kill the leader and the worker repeatedly with SIGKILL. Finally, read
+every execution from each node, and compare it with the worker's ledger and with
+the planned result. The exit code is 1 if any work was lost or completed twice,
+or if a function has a wrong result.`,
 		Example: "  pawl demo\n  pawl demo --executions 1000 --kills 5 -o json", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.executions < 1 || f.kills < 0 {
@@ -43,8 +45,8 @@ lost or completed twice.`,
 			return runDemo(cmd, g, f)
 		},
 	}
-	c.Flags().IntVar(&f.executions, "executions", 200, "number of executions to start")
-	c.Flags().IntVar(&f.kills, "kills", 2, "number of leaders to kill")
+	c.Flags().IntVar(&f.executions, "executions", 200, "number of orders to start, of each kind")
+	c.Flags().IntVar(&f.kills, "kills", 2, "number of leaders to kill, and of workers; at least one worker is killed")
 	c.Flags().BoolVar(&f.keep, "keep", false, "leave the cluster running and print its addresses")
 	c.Flags().Uint64Var(&f.seed, "seed", 0, "random seed for the faults; 0 chooses one")
 	c.Flags().DurationVar(&f.pace, "pace", 40*time.Millisecond, "interval between execution starts")
@@ -68,18 +70,19 @@ func runDemo(cmd *cobra.Command, g *globals, f demoFlags) error {
 	talk, ledger := bare(cmd.ErrOrStderr()), filepath.Join(dir, "worker.ledger")
 	r := &orders.Run{
 		Fleet: servers, Executions: f.executions, Kills: f.kills, Pace: f.pace, Ledger: ledger, Talk: talk,
-		Worker: []string{"demo", "worker", "--ledger", ledger, "--seed", fmt.Sprint(f.seed)},
+		Worker: []string{"demo", "worker", "--functions", "--ledger", ledger, "--seed", fmt.Sprint(f.seed)},
 		Watch: func(ctx context.Context, count func() orders.Count) {
 			showProgress(ctx, talk, func() string {
 				n := count()
-				return fmt.Sprintf("%d started, %d ended, %d leaders killed", n.Started, n.Ended, n.Killed)
+				return fmt.Sprintf("%d of %d orders started, %d finished", n.Started, 2*f.executions, n.Ended)
 			})
 		},
+		Announce: func(kill string) { fmt.Fprintf(talk, "%-78s\n", kill+" with SIGKILL") }, // It overwrites the progress line.
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), f.limit)
 	defer cancel()
 	began := time.Now()
-	fmt.Fprintf(talk, "starting three servers (seed %d)\n", f.seed)
+	fmt.Fprintf(talk, "starting three servers and a worker for %d JSON workflows and %[1]d functions (seed %d)\n", f.executions, f.seed)
 	var v *judge.Verdict
 	if err = servers.Start(ctx); err == nil {
 		v, err = r.Judge(ctx)
@@ -113,7 +116,7 @@ func tellVerdict(cmd *cobra.Command, g *globals, v *judge.Verdict, more string) 
 		fmt.Fprintln(bare(cmd.ErrOrStderr()), f)
 	}
 	if !v.Good() {
-		return fmt.Errorf("%d lost, %d completed twice; %s", v.Lost, v.CompletedTwice, more)
+		return fmt.Errorf("%d lost, %d completed twice, %d wrong results; %s", v.Lost, v.CompletedTwice, v.Wrong(), more)
 	}
 	return nil
 }
@@ -121,19 +124,30 @@ func tellVerdict(cmd *cobra.Command, g *globals, v *judge.Verdict, more string) 
 // verdictText is the table that ends a demo.
 func verdictText(v *judge.Verdict) string {
 	var b strings.Builder
-	t := newTable(&b, "RESULT", "")
+	f := cmp.Or(v.Functions, &judge.FunctionVerdict{})
+	t := newTable(&b, "ORDERS", "JSON WORKFLOW", "FUNCTION", "")
+	t.row("started", fmt.Sprint(v.Started), fmt.Sprint(f.Started), "")
+	t.row("completed", fmt.Sprint(v.Completed), fmt.Sprint(f.Completed), "")
+	t.row("refunded", "-", fmt.Sprint(f.Refunded), "planned: canceled, or the last step fails")
+	t.row("failed", fmt.Sprint(v.Failed), fmt.Sprint(f.Failed-f.Refunded), "planned: invalid, so never charged")
+	_ = t.flush() // into memory
+	b.WriteString("\n")
+	t = newTable(&b, "RESULT", "")
 	for _, r := range []struct {
 		name  string
 		value any
 	}{
-		{"started", v.Started}, {"completed", v.Completed}, {"failed", v.Failed}, {"lost", v.Lost},
-		{"completed twice", v.CompletedTwice}, {"tasks completed", v.TasksCompleted}, {"redelivered", v.Redelivered},
-		{"stale completions refused", v.Stale}, {"leader kills", v.LeaderKills},
-		{"longest commit gap", time.Duration(v.LongestGap) * time.Millisecond}, {"seconds", fmt.Sprintf("%.1f", v.Seconds)},
+		{"leaders killed", v.LeaderKills}, {"workers killed", v.WorkerKills},
+		{"longest commit gap", time.Duration(v.LongestGap) * time.Millisecond},
+		{"tasks completed", v.TasksCompleted}, {"tasks run again", v.Redelivered}, {"stale results refused", v.Stale},
+		{"lost", v.Lost}, {"completed twice", v.CompletedTwice}, {"wrong results", v.Wrong()},
 	} {
 		t.row(r.name, fmt.Sprint(r.value))
 	}
 	_ = t.flush() // into memory
+	if v.Good() {
+		fmt.Fprintf(&b, "\nPassed in %.1f s: every node has all %d orders, and no step was completed twice.\n", v.Seconds, v.Started+f.Started)
+	}
 	return b.String()
 }
 
@@ -161,11 +175,12 @@ func showProgress(ctx context.Context, out io.Writer, tell func() string) {
 func newDemoWorker(g *globals) *cobra.Command {
 	var path string
 	var seed uint64
+	var functions bool
 	c := &cobra.Command{
 		Use: "worker", Short: "Process the demo's orders and write a ledger", Hidden: true,
 		Example: "  pawl demo worker --ledger FILE", Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return orders.Work(cmd.Context(), strings.Split(g.address, ","), path, seed, func(err error) {
+			return orders.Work(cmd.Context(), strings.Split(g.address, ","), path, seed, functions, func(err error) {
 				fmt.Fprintln(os.Stderr, "ledger:", err)
 				os.Exit(1)
 			})
@@ -173,5 +188,6 @@ func newDemoWorker(g *globals) *cobra.Command {
 	}
 	c.Flags().StringVar(&path, "ledger", "", "ledger file to append to")
 	c.Flags().Uint64Var(&seed, "seed", 1, "random seed for the faults")
+	c.Flags().BoolVar(&functions, "functions", false, "also serve the function process_order")
 	return c
 }

@@ -11,7 +11,7 @@ func TestVerdictOfALossEndsTheDemoWithAnError(t *testing.T) {
 	cmd := newRoot()
 	cmd.SetOut(&strings.Builder{})
 	cmd.SetErr(&strings.Builder{})
-	for _, v := range []*judge.Verdict{{Lost: 1}, {CompletedTwice: 1}} {
+	for _, v := range []*judge.Verdict{{Lost: 1}, {CompletedTwice: 1}, {Functions: &judge.FunctionVerdict{Wrong: 1}}} {
 		if err := tellVerdict(cmd, &globals{output: "json"}, v, "somewhere"); exitCode(err) != exitFailed {
 			t.Errorf("%+v ends with %v; want exit code 1", *v, err)
 		}

@@ -136,6 +136,9 @@ func TestDemoLosesNothingWhileLeadersAreKilled(t *testing.T) {
 	if v.Started != 40 || v.Completed+v.Failed != 40 || v.LeaderKills != 2 || v.TasksCompleted < 40 || !v.Good() {
 		t.Errorf("got %+v", v)
 	}
+	if want := (judge.FunctionVerdict{Started: 40, Completed: 28, Failed: 12, Refunded: 8}); v.Functions == nil || *v.Functions != want || v.WorkerKills != 2 {
+		t.Errorf("got the functions %+v and %d worker kills, want %+v and 2", v.Functions, v.WorkerKills, want)
+	}
 	if n := strings.Count(r.errs, "killed the leader"); n != 2 {
 		t.Errorf("it told of %d kills, want 2", n)
 	}
@@ -153,8 +156,8 @@ func TestDemoThatIsKeptStaysUp(t *testing.T) {
 	defer os.RemoveAll(dir)
 	defer stopFolders(t, dir)
 	s := shell{t, []string{"PAWL_ADDR=" + addrs}}
-	if list := s.want(0, "execution", "list").out; strings.Count(list, "\n") != 3 {
-		t.Errorf("executions of the kept cluster:\n%swant 2", list)
+	if list := s.want(0, "execution", "list").out; strings.Count(list, "\n") != 5 {
+		t.Errorf("executions of the kept cluster:\n%swant 4", list)
 	}
 }
 

@@ -68,7 +68,7 @@ func (r *Run) Progress() string {
 	var parts []string
 	if r.Orders != nil {
 		n := r.Orders.Progress()
-		parts = append(parts, fmt.Sprintf("%d of %d orders finished", n.Ended, r.Orders.Executions))
+		parts = append(parts, fmt.Sprintf("%d of %d orders finished", n.Ended, 2*r.Orders.Executions))
 	}
 	if r.Clients != nil {
 		parts = append(parts, fmt.Sprintf("%d calls", r.Clients.Count()))

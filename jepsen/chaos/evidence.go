@@ -118,7 +118,25 @@ func (e *Evidence) ordersFindings(v *judge.Verdict) []workload.Finding {
 		lied.Notes = append(slices.Clone(lied.Notes), again)
 		twice.Sharp = lied.Judge().CompletedTwice > v.CompletedTwice
 	}
-	return []workload.Finding{lost, twice}
+	if v.Functions == nil {
+		return []workload.Finding{lost, twice}
+	}
+	return []workload.Finding{lost, twice, e.orderFunctionsFinding(v)}
+}
+
+func (e *Evidence) orderFunctionsFinding(v *judge.Verdict) workload.Finding {
+	f := workload.Finding{Workload: "orders", Promise: "Each function has its planned result and refund", Checked: v.Functions.Started, Broken: []string{}}
+	if v.Wrong() > 0 {
+		f.Broken = v.Faults
+	}
+	lied := *e.Orders
+	lied.Expected = map[string]judge.Expected{}
+	for id, want := range e.Orders.Expected {
+		want.Steps = append(slices.Clip(want.Steps), "an injected false result")
+		lied.Expected[id] = want
+	}
+	f.Sharp = lied.Judge().Wrong() > 0
+	return f
 }
 
 // waits finds clients that waited too long while a quorum of nodes was healthy.

@@ -16,6 +16,8 @@ type Evidence struct {
 	Acks    []int64  `json:"acks"`    // when, in Unix milliseconds
 	Notes   []Note   `json:"notes"`   // of the workers
 	Seen    []Seen   `json:"seen"`    // each started execution, by each node; see Read
+	// Expected has the executions of functions, by id. Wanted, Started and Acks do not include them.
+	Expected map[string]Expected `json:"expected,omitempty"`
 }
 
 // Verdict is what became of a run. Lost and CompletedTwice come from the evidence and from
@@ -30,15 +32,27 @@ type Verdict struct {
 	Redelivered    int     `json:"redelivered"`
 	Stale          int     `json:"stale_completions_refused"`
 	LeaderKills    int     `json:"leader_kills"`
+	WorkerKills    int     `json:"worker_kills"`
 	LongestGap     int64   `json:"longest_commit_gap_ms"`
 	Seconds        float64 `json:"seconds"`
+
+	// Functions is nil if the run had none. Started, Completed and Failed count only JSON workflows.
+	Functions *FunctionVerdict `json:"functions,omitempty"`
 
 	// Faults says what was lost or twice, for people.
 	Faults []string `json:"faults"`
 }
 
-// Good says that nothing was lost and nothing completed twice.
-func (v *Verdict) Good() bool { return v.Lost == 0 && v.CompletedTwice == 0 }
+// Good reports that nothing was lost or completed twice, and that no function has a wrong result.
+func (v *Verdict) Good() bool { return v.Lost == 0 && v.CompletedTwice == 0 && v.Wrong() == 0 }
+
+// Wrong returns the number of functions that have a wrong result.
+func (v *Verdict) Wrong() int {
+	if v.Functions == nil {
+		return 0
+	}
+	return v.Functions.Wrong
+}
 
 // Judge compares what was acknowledged with what the nodes told. How many leaders were killed
 // and how long the run took is for the caller to fill in.
@@ -57,7 +71,7 @@ func (e *Evidence) Judge() *Verdict {
 		started[id] = true
 	}
 	for id, notes := range reports {
-		if !started[id] {
+		if _, function := e.Expected[id]; !started[id] && !function {
 			v.Lost += len(notes)
 			v.fault("execution %s is not among the started ones and has %d reports", id, len(notes))
 		}
@@ -73,6 +87,7 @@ func (e *Evidence) Judge() *Verdict {
 		v.judgeExecution(s, ends)
 		v.judgeTasks(s, reports[s.Execution])
 	}
+	e.checkFunctions(v, ends)
 	v.count(ends)
 	if len(e.Acks) > 0 {
 		last := slices.Max(e.Acks)

@@ -1,6 +1,6 @@
-// Package orders runs the example's orders on a fleet whose leaders are killed meanwhile, and
-// has it judged whether anything was lost or done twice. Run is one such run; Work is what
-// its worker process does, which is killed once too.
+// Package orders processes orders on a fleet while it kills leaders and workers, and checks that nothing
+// was lost or completed twice. Each order runs as a JSON workflow and as a durable function. Run drives one
+// such run, and Work is the body of its worker process.
 package orders
 
 import (
@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,14 +24,16 @@ import (
 // Run is one run. Its fields are set before Judge is called, once.
 type Run struct {
 	Fleet      *fleet.Fleet // runs, and is left up
-	Executions int          // to start
-	Kills      int          // of leaders
+	Executions int          // of the JSON workflow, and as many of the function
+	Kills      int          // of leaders; as many workers are killed, and at least one
 	Pace       time.Duration
 	Ledger     string // the worker's, a file
-	// Worker starts a process that calls Work until it is asked to end.
+	// Worker holds the arguments of a process that calls Work with functions, until it is asked to end.
 	Worker []string
-	// Talk is told what happens.
+	// Talk receives the error output of the worker.
 	Talk io.Writer
+	// Announce is called with a description of each kill. It may be nil.
+	Announce func(kill string)
 	// Watch is called while orders run, until its context ends, to show how far they are. It
 	// may be nil.
 	Watch func(ctx context.Context, count func() Count)
@@ -46,10 +50,12 @@ type Run struct {
 	acks    []int64 // of starts, Unix milliseconds
 	last    int64   // when the last start was acknowledged
 	count   Count
+
+	expected map[string]judge.Expected // the functions that were started
 }
 
-// Count is how far a run is.
-type Count struct{ Started, Ended, Killed int }
+// Count is the progress of a run. Started and Ended count executions of both kinds.
+type Count struct{ Started, Ended, Killed, WorkersKilled int }
 
 // quiet keeps what clients tell of nodes that are down out of the log.
 var quiet = pawl.WithLogger(slog.New(slog.DiscardHandler))
@@ -75,9 +81,12 @@ func (r *Run) Judge(ctx context.Context) (*judge.Verdict, error) {
 		return nil, err
 	}
 	defer c.Close()
-	r.client = c
+	r.client, r.expected = c, map[string]judge.Expected{}
 	if err := order.Register(ctx, c); err != nil {
 		return nil, fmt.Errorf("register the order workflow: %w", err)
+	}
+	if err := registerPolicies(ctx, c); err != nil {
+		return nil, err
 	}
 	workerCtx, stopWorker := context.WithCancel(ctx)
 	worker := r.superviseWorker(workerCtx)
@@ -101,10 +110,11 @@ func (r *Run) judge(ctx context.Context) (*judge.Verdict, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.Evidence = &judge.Evidence{Wanted: r.Executions, Started: r.started, Acks: r.acks, Notes: notes}
-	r.Evidence.Seen = judge.Read(ctx, r.customer.HTTP, r.Fleet.Addresses(), st.Position, r.started)
+	r.Evidence = &judge.Evidence{Wanted: r.Executions, Started: r.started, Acks: r.acks, Notes: notes, Expected: r.expected}
+	ids := slices.Concat(r.started, slices.Sorted(maps.Keys(r.expected)))
+	r.Evidence.Seen = judge.Read(ctx, r.customer.HTTP, r.Fleet.Addresses(), st.Position, ids)
 	v := r.Evidence.Judge()
-	v.LeaderKills = r.count.Killed
+	v.LeaderKills, v.WorkerKills = r.count.Killed, r.count.WorkersKilled
 	return v, nil
 }
 
@@ -114,7 +124,7 @@ func (r *Run) load(ctx context.Context) error {
 	killer := make(chan error, 1)
 	go func() { killer <- r.killLeaders(ctx) }()
 	var wg sync.WaitGroup
-	errs := make(chan error, r.Executions)
+	errs := make(chan error, 2*r.Executions)
 	pace := time.NewTicker(r.Pace)
 	defer pace.Stop()
 	for i := range r.Executions {
@@ -124,6 +134,7 @@ func (r *Run) load(ctx context.Context) error {
 		case <-pace.C:
 		}
 		wg.Go(func() { errs <- r.one(ctx, i) })
+		wg.Go(func() { errs <- r.runFunction(ctx, i) })
 	}
 	wg.Wait()
 	close(errs)
@@ -178,9 +189,14 @@ func (r *Run) one(ctx context.Context, i int) error {
 		go fulfil(ending, e)
 	}
 	_, err = e.Wait(ctx)
+	return r.ended(in.ID, err)
+}
+
+// ended counts an order whose wait returned err. It returns an error unless the execution has ended.
+func (r *Run) ended(order string, err error) error {
 	var failed *pawl.ExecutionError
 	if err != nil && !errors.As(err, &failed) {
-		return fmt.Errorf("wait for order %d: %w", i, err)
+		return fmt.Errorf("wait for order %s: %w", order, err)
 	}
 	r.mu.Lock()
 	r.count.Ended++
@@ -209,7 +225,7 @@ func fulfil(ctx context.Context, e *pawl.Execution[order.Receipt]) {
 func (r *Run) killLeaders(ctx context.Context) error {
 	for k := range r.Kills {
 		want := (k + 1) * r.Executions / (r.Kills + 1)
-		if err := r.until(ctx, func() bool { return r.count.Started >= want }); err != nil {
+		if err := r.until(ctx, func() bool { return len(r.started) >= want }); err != nil {
 			return err
 		}
 		p, err := r.Fleet.Leader(ctx)
@@ -222,7 +238,7 @@ func (r *Run) killLeaders(ctx context.Context) error {
 		r.mu.Lock()
 		r.count.Killed++
 		r.mu.Unlock()
-		fmt.Fprintf(r.Talk, "\nkilled the leader %s at %d of %d\n", p.Name, want, r.Executions)
+		r.announce("killed the leader " + p.Name)
 		if err := r.until(ctx, r.acknowledgedAfter(time.Now())); err != nil {
 			return err
 		}
@@ -233,9 +249,15 @@ func (r *Run) killLeaders(ctx context.Context) error {
 	return nil
 }
 
+func (r *Run) announce(kill string) {
+	if r.Announce != nil {
+		r.Announce(kill)
+	}
+}
+
 // acknowledgedAfter says whether the cluster goes on without the node that was killed.
 func (r *Run) acknowledgedAfter(at time.Time) func() bool {
-	return func() bool { return r.last > at.UnixMilli() || r.count.Started == r.Executions }
+	return func() bool { return r.last > at.UnixMilli() || len(r.started) == r.Executions }
 }
 
 // until waits for a condition on the run; it is asked with the lock held.

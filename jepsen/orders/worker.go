@@ -2,6 +2,7 @@ package orders
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"syscall"
 	"time"
@@ -14,8 +15,8 @@ import (
 
 // Work takes the tasks of orders until ctx ends, with faults from a seed, and writes into a
 // ledger what it sees. A ledger that cannot be written proves nothing: fail is told, and has
-// to end the process.
-func Work(ctx context.Context, addresses []string, ledger string, seed uint64, fail func(error)) error {
+// to end the process. Without functions, the worker also runs on a cluster that does not support them.
+func Work(ctx context.Context, addresses []string, ledger string, seed uint64, functions bool, fail func(error)) error {
 	l, err := judge.OpenLedger(ledger)
 	if err != nil {
 		return err
@@ -31,7 +32,7 @@ func Work(ctx context.Context, addresses []string, ledger string, seed uint64, f
 			fail(err)
 		}
 	}
-	w := pawl.NewWorker(c, pawl.WithConcurrency(32), pawl.WithCompletionHook(func(done pawl.Completion) {
+	w := pawl.NewWorker(c, pawl.WithConcurrency(64), pawl.WithLeaseTime(leaseTime), pawl.WithCompletionHook(func(done pawl.Completion) {
 		n := judge.Note{Task: done.Task, Execution: done.Execution, Type: done.Type, Lease: done.Lease}
 		switch {
 		case done.Outcome != pawl.Acknowledged:
@@ -50,35 +51,45 @@ func Work(ctx context.Context, addresses []string, ledger string, seed uint64, f
 		must(judge.Note{Kind: judge.Began, Task: task, Execution: execution, Lease: lease})
 	}
 	order.Handlers(w, o)
+	if functions {
+		addFunction(w, seed, o.Began)
+	}
 	return w.Run(ctx)
 }
 
-// superviseWorker keeps a worker process running until ctx ends, and kills it once in
-// the middle of the run: a worker that dies is part of it. The channel gives one error, or
-// nil.
+// errKilled reports that the run has killed a worker process.
+var errKilled = errors.New("killed")
+
+// superviseWorker keeps a worker process running until ctx ends. It kills and replaces the process at
+// even intervals of the starts. The channel returns one error, or nil.
 func (r *Run) superviseWorker(ctx context.Context) <-chan error {
-	out := make(chan error, 1)
+	out, kills := make(chan error, 1), max(r.Kills, 1)
 	go func() {
-		died := false
-		for {
-			err := r.runWorker(ctx, !died)
-			if ctx.Err() != nil {
+		for k := 0; ; k++ {
+			killAfter := r.Executions // never
+			if k < kills {
+				killAfter = (2*k + 1) * r.Executions / (2 * kills)
+			}
+			switch err := r.runWorker(ctx, killAfter); {
+			case ctx.Err() != nil:
 				out <- nil
 				return
-			}
-			if died {
+			case !errors.Is(err, errKilled):
 				out <- fmt.Errorf("the worker exited: %w", err)
 				return
 			}
-			died = true
+			r.mu.Lock()
+			r.count.WorkersKilled++
+			r.mu.Unlock()
+			r.announce("killed the worker")
 		}
 	}()
 	return out
 }
 
-// runWorker runs one worker process to its end; with dies it is killed when half of
-// the executions are started.
-func (r *Run) runWorker(ctx context.Context, dies bool) error {
+// runWorker runs one worker process to its end. It kills the process when more than killAfter JSON
+// workflows have started.
+func (r *Run) runWorker(ctx context.Context, killAfter int) error {
 	cmd := r.workerAccount.Command(r.Worker...)
 	cmd.Stderr = r.Talk
 	if err := cmd.Start(); err != nil {
@@ -88,22 +99,21 @@ func (r *Run) runWorker(ctx context.Context, dies bool) error {
 	defer r.setWorker(0)
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
-	half := make(chan struct{})
+	due := make(chan struct{})
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
-	if dies {
-		go func() {
-			if r.until(watching, func() bool { return r.count.Started > r.Executions/2 }) == nil {
-				close(half)
-			}
-		}()
-	}
+	go func() {
+		if r.until(watching, func() bool { return len(r.started) > killAfter }) == nil {
+			close(due)
+		}
+	}()
 	select {
 	case err := <-ended:
 		return err
-	case <-half:
+	case <-due:
 		_ = cmd.Process.Kill() // an error says that it has ended
-		return <-ended
+		<-ended
+		return errKilled
 	case <-ctx.Done():
 	}
 	_ = cmd.Process.Signal(syscall.SIGTERM)
