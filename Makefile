@@ -13,9 +13,9 @@ STAMP = -X main.commit=$(COMMIT)
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-demo: ## three servers, a worker, 200 orders, and two leaders killed on the way
+demo: ## three servers and a worker run 400 orders, while two leaders and two workers are killed
 	@echo "Building Pawl. The first time this takes some minutes; each package is named as it is compiled."
-	@echo "Then three servers and a worker run 200 orders, two leaders are killed, and every order is checked."
+	@echo "Then three servers run 400 orders, two leaders and two workers are killed, and every order is checked."
 	$(GO) build -v -ldflags='$(STAMP)' -o bin/pawl ./cmd/pawl
 	bin/pawl demo
 
@@ -134,7 +134,7 @@ CHAOS_DISKS = disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,clock-ahea
 # The clusters are secure and rotate their keys, unless SECURE=0.
 CHAOS_SECURE = $(if $(filter 0,$(SECURE)),,--secure)
 COMMA = ,
-CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists$(if $(CHAOS_SECURE),$(COMMA)access)
+CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,functions$(if $(CHAOS_SECURE),$(COMMA)access)
 
 # Promises about time depend on the machine, so that no build fails for them: clients may wait for
 # long, and timers are left out.

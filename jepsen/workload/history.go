@@ -210,11 +210,11 @@ func (o *Op) Patient() bool {
 	if o.Kind == AccessKind {
 		return o.Do != doGrant // a revocation waits for the nodes that are down, and a probe calls a single node
 	}
-	return slices.Contains([]string{doEnd, doRead, doAppend, doClose, doGet, doFind}, o.Do)
+	return slices.Contains([]string{doEnd, doRead, doAppend, doClose, doGet, doFind, doFollow}, o.Do)
 }
 
 // Call reports whether the operation was a request to the cluster as a whole. The other operations are records for a
 // checker, and reads that a node serves locally.
 func (o *Op) Call() bool {
-	return !o.Stale && (o.Kind != AccessKind || o.Do == doGrant || o.Do == doRevoke) && !slices.Contains([]string{doEffect, doFound, doWait, doExpect, doKeyed, doAbandon}, o.Do)
+	return !o.Stale && (o.Kind != AccessKind || o.Do == doGrant || o.Do == doRevoke) && !slices.Contains([]string{doEffect, doFound, doWait, doExpect, doKeyed, doAbandon, doPlan, doStep, doStall}, o.Do)
 }

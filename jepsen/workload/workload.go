@@ -36,6 +36,8 @@ type kind struct {
 	turn func(ctx context.Context, c *client) error
 	// handle, if set, registers the workload's task handlers with the worker of the run.
 	handle func(w *pawl.Worker)
+	// serve, if set, runs the workload's own workers until ctx ends, which is after the last turn.
+	serve func(ctx, load context.Context, c *client) error
 	// finish, if set, inspects the cluster after all turns.
 	finish func(ctx context.Context, c *client) error
 	// judge checks the operations of this workload and its executions on each node.
@@ -55,7 +57,7 @@ type check struct {
 }
 
 // kinds lists all workloads in display order.
-var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists, archived, accessControl}
+var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists, functions, archived, accessControl}
 
 // Kinds returns the names of all workloads.
 func Kinds() []string {
@@ -191,8 +193,17 @@ func (r *Run) clients(whole, load context.Context, c *pawl.Client, chosen []*kin
 	defer stop(nil)
 	late := errors.New("it did not finish in time")
 	defer context.AfterFunc(load, func() { time.AfterFunc(endWithin, func() { stop(late) }) })()
-	var all sync.WaitGroup
+	var all, workers sync.WaitGroup
+	serving, stopServing := context.WithCancel(ctx)
+	defer stopServing()
 	for i, k := range chosen {
+		if k.serve != nil {
+			workers.Go(func() {
+				if err := k.serve(serving, load, &client{Client: c, run: r, kind: k}); err != nil {
+					stop(fmt.Errorf("%s: %w", k.name, err))
+				}
+			})
+		}
 		for n := range k.clients {
 			one := &client{Client: c, run: r, kind: k, index: n, random: rand.New(rand.NewPCG(r.Seed, uint64(i*100+n)))}
 			all.Go(func() {
@@ -206,6 +217,8 @@ func (r *Run) clients(whole, load context.Context, c *pawl.Client, chosen []*kin
 		}
 	}
 	all.Wait()
+	stopServing()
+	workers.Wait()
 	if err := context.Cause(ctx); err != nil && !errors.Is(err, late) {
 		return err
 	}
