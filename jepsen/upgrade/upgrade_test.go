@@ -199,6 +199,7 @@ func upgradeFrom(t *testing.T, old, now program, archives bool) {
 	j.changeHistory(t, ctx)
 
 	j.to(t, ctx, now, f.Nodes[:2]...)
+	j.functionsRefused(t, ctx)
 	j.changeHistory(t, ctx)
 	j.to(t, ctx, old, f.Nodes[2]) // one of the upgraded nodes is the leader meanwhile
 	leader, err := f.Leader(ctx)
@@ -216,6 +217,7 @@ func upgradeFrom(t *testing.T, old, now program, archives bool) {
 
 	j.to(t, ctx, now, f.Nodes...)
 	j.version(t, ctx, fsm.Newest)
+	j.functionRuns(t, ctx)
 	until(t, ctx, "no snapshot of the newest version", func() bool { return written(t, f.Nodes[0]) })
 	for range 2 { // an operator may try again
 		j.refused(t, ctx, old)

@@ -1,0 +1,58 @@
+package upgrade
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+var (
+	double    = pawl.NewStep("upgrade_double", func(_ context.Context, n int) (int, error) { return 2 * n, nil })
+	quadruple = pawl.NewFunction("upgrade_quadruple", func(c *pawl.Context, n int) (int, error) {
+		return double.Call(c, double.Must(c, n))
+	})
+)
+
+// functionsRefused tries to start a function and a job on each node of a cluster that still has an old member.
+func (j *upgradeRun) functionsRefused(t *testing.T, ctx context.Context) {
+	t.Helper()
+	for _, n := range j.Nodes {
+		c, err := pawl.Dial(ctx, j.ClientOptions(pawl.WithAddresses(n.Client))...)
+		must(t, err)
+		_, err = quadruple.Start(ctx, c, 1)
+		if t.Logf("%s: %v", n.Name, err); err == nil || !strings.Contains(strings.ToLower(err.Error()), "upgrade ") {
+			t.Errorf("%s: got %v, want a refusal of the function that asks for an upgrade", n.Name, err)
+		}
+		if _, err := double.Start(ctx, c, 1); err == nil {
+			t.Errorf("%s accepted a job", n.Name)
+		}
+		c.Close()
+	}
+	j.load.more(t, ctx, between)
+	for _, n := range j.Nodes {
+		if !n.Running() {
+			t.Fatalf("%s stopped after a function was refused: %s", n.Name, n.LastLog())
+		}
+	}
+}
+
+// functionRuns runs a function on the upgraded cluster.
+func (j *upgradeRun) functionRuns(t *testing.T, ctx context.Context) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	c := dial(t, ctx, j.Fleet)
+	defer c.Close()
+	w, stopped := pawl.NewWorker(c), make(chan error, 1)
+	w.Add(quadruple, double)
+	go func() { stopped <- w.Run(ctx) }()
+	run, err := quadruple.Start(ctx, c, 3)
+	must(t, err)
+	if got, err := run.Wait(ctx); got != 12 || err != nil {
+		t.Errorf("the function returned %d, %v; want 12", got, err)
+	}
+	cancel()
+	must(t, <-stopped)
+}
