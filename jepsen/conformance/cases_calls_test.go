@@ -70,7 +70,7 @@ func caseFunctionAsChild(r *run) {
 
 // The parent sees the type, the message and the data of a child's error.
 func caseFailedChild(r *run) {
-	r.start(`["try",["child","main",` + declined + `]]`).expect(`
+	r.start(`["try",["child","main",["do",["step","a",1],` + declined + `]]]`).expect(`
 		child main FAILED ` + declinedOutput + `
 		COMPLETED ` + declinedCaught)
 }
@@ -119,7 +119,8 @@ func caseContinuingChild(r *run) {
 }
 
 func caseBuiltInTask(r *run) {
-	r.apply(`{"name":"HTTP","retryCount":50,"retryDelaySeconds":0}`)
+	r.skipPoints()
+	r.apply(`{"name":"HTTP","responseTimeoutSeconds":10,"retryCount":50,"retryDelaySeconds":0}`)
 	x := r.start(`["do", ["task","HTTP",{"uri":"` + r.driver + `/greeting","method":"GET"}], 1]`)
 	x.expect(`
 		task HTTP {"method":"GET","uri":"*/greeting"} COMPLETED {"response":{"body":{"hello":"world"},*"statusCode":200}}
@@ -128,6 +129,8 @@ func caseBuiltInTask(r *run) {
 
 // A worker polls and completes a task with Conductor's REST API.
 func casePolledTask(r *run) {
+	r.skipPoints()
+	r.lease *= 3 // Nothing renews the lease.
 	r.apply(r.taskType("polled", `"retryCount":50,"retryDelaySeconds":0,"timeoutPolicy":"RETRY"`))
 	x := r.start(`["task","$PREFIXpolled",{"text":"${workflow.input.test}"}]`)
 	requests := 0

@@ -107,3 +107,16 @@ func caseF18Deployments(r *run) {
 	r.deploy(fixed)
 	inParallel(len(changes), func(i int) { executions[i].expect(changes[i].want) })
 }
+
+// A step is renamed while one of its calls is open. The new code runs the next attempt from the old queue.
+func caseRenamedOpenStep(r *run) {
+	r.isolate()
+	r.lease, r.repeats = shortLease, true
+	w := r.deploy(code{Functions: []function{{Name: "main"}}, Steps: driven("old")})
+	r.hold("old")
+	x := r.start(`["repeat",2,["variant",["step","old",["index"]],["step","renamed",["index"]]]]`)
+	r.awaitStart("old")
+	w.kill()
+	r.deploy(code{Functions: []function{{Name: "main", Variant: 1}}, Steps: []step{{Name: "renamed", Kind: "driven", Was: []string{"old"}}}})
+	x.expect(echoes("old", 0, 1) + echoes("renamed", 1, 2) + `COMPLETED {"result":null}`)
+}

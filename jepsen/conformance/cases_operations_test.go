@@ -146,9 +146,11 @@ func caseRetryArchived(r *run) {
 	r.repeats = true
 	r.reply("a", declined)
 	r.reply("b", declined)
+	r.hold("a")
 	x := r.start(`["do", ["try",["step","a",1]], ["note",["wait","s",0]], ["note",["step","b",2]], ["note",["wait","s",0]], ["notes"]]`)
 	x.signal("s", "1")
 	x.signal("s", "3")
+	r.release("a")
 	const before = `step a {"arg":1} FAILED ` + declinedOutput + `
 		signal s COMPLETED {"result":1}
 		`
@@ -231,4 +233,57 @@ func caseUpgrade(r *run) {
 	x.fix()
 	r.release("a")
 	x.expect(echoes("a", 1, 2) + echoes("c", 3, 4) + `COMPLETED {"result":[1,3]}`)
+}
+
+// A cancellation arrives while the function is stalled. After the fix, it interrupts the first step.
+func caseCancelWhileStalled(r *run) {
+	x := r.startFunction("fragile", `["do", ["variant",["panic"],null], ["uuid"], ["compensate","undo",0], ["finally",["step","a",1],["step","b",2]]]`)
+	x.awaitStall("boom")
+	check(r, x.Cancel(r.ctx, "not needed"))
+	x.fix()
+	x.expect(`
+		value uuid COMPLETED {"result":"*"}
+		step a {"arg":1} CANCELED
+		step b {"arg":2} COMPLETED {"result":2}
+		compensation undo {"arg":0} COMPLETED {"result":0}
+		TERMINATED`)
+	r.expectCalls("b 2, undo 0")
+}
+
+// A cancellation interrupts the waits of all branches, and the compensation runs once.
+func caseCancelBranches(r *run) {
+	x := r.start(`["do", ["compensate","undo",0], ["all", ["sleep",3600000], ["wait","s",0], ["wait","s",3600000]]]`)
+	x.await(3, "* OPEN")
+	check(r, x.Cancel(r.ctx, "not needed"))
+	x.expect(`
+		sleep sleep CANCELED
+		signal s CANCELED
+		signal s CANCELED
+		compensation undo {"arg":0} COMPLETED {"result":0}
+		TERMINATED`)
+}
+
+// A retry repeats the failed branch, and continues a branch that was waiting when the execution failed.
+func caseRetryWithOpenBranch(r *run) {
+	r.repeats = true
+	r.reply("a", declined)
+	x := r.start(`["do", ["spawn","other",["wait","s",0]], ["list", ["step","a",1], ["await","other"]]]`)
+	x.expect(`
+		step a {"arg":1} FAILED ` + declinedOutput + `
+		signal s DROPPED
+		FAILED *`)
+	r.reply("a", "1")
+	check(r, x.Retry(r.ctx))
+	x.signal("s", "2")
+	x.awaitEnd()
+	x.await(1, `COMPLETED {"result":[1,2]}`)
+	r.expectCalls("a 1")
+}
+
+// A rerun gives a call other input. The replay uses that call's new result, although the code passes the old input.
+func caseRerunWithInput(r *run) {
+	x := r.start(`["step","b",["step","a",1]]`)
+	x.expect(echoes("a", 1, 2) + echoes("b", 1, 2) + `COMPLETED {"result":1}`)
+	check(r, x.Rerun(r.ctx, pawl.FromTask(x.task("a").Id), pawl.WithTaskInput(map[string]any{"test": r.name, "arg": 2})))
+	x.expect(echoes("a", 2, 3) + echoes("b", 2, 3) + `COMPLETED {"result":2}`)
 }

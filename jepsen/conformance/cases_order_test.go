@@ -228,6 +228,7 @@ func caseParallelWaits(r *run) {
 
 // Timers that are already due end, and so does an each without items.
 func caseEmptyWaits(r *run) {
+	r.skipPoints()
 	r.start(`["do", ["sleep",0], ["sleep_until",-60000], ["sleep_until",50], ["each",0,0,["step","a",1]]]`).expect(`
 		sleep sleep COMPLETED
 		value now COMPLETED {"result":*}

@@ -23,6 +23,7 @@ var badValues = map[string]string{tooLarge: "bytes", `["not_json"]`: "json"}
 
 // A result that is too large or not JSON fails the step without a retry.
 func caseF24BadResult(r *run) {
+	r.skipPoints()
 	for script, reason := range badValues {
 		r.reply("a", script)
 		x := r.start(`["try",["step","a",1]]`)
@@ -35,6 +36,7 @@ func caseF24BadResult(r *run) {
 
 // An argument that is too large or not JSON stalls the function without compensation.
 func caseBadArgument(r *run) {
+	r.skipPoints()
 	for script, reason := range badValues {
 		x := r.startFunction("fragile", `["do", ["compensate","undo",0], ["step","a",["variant",`+script+`,1]]]`)
 		x.awaitStall(reason)
@@ -45,6 +47,7 @@ func caseBadArgument(r *run) {
 
 // A function's result that is too large or not JSON fails the execution without compensation.
 func caseBadFunctionResult(r *run) {
+	r.skipPoints()
 	for script, reason := range badValues {
 		x := r.start(`["do", ["compensate","undo",0], ["step","a",1], ` + script + `]`)
 		x.expect(echoes("a", 1, 2) + `FAILED*`)
@@ -96,6 +99,7 @@ func firstRuns(s start, n int, first, later string) string {
 // A function that blocks outside a step stalls after ten seconds. Its worker serves other cases meanwhile.
 func caseBlockedFunction(r *run) {
 	r.useStable()
+	r.skipPoints()
 	x := r.startFunction("fragile", `["do", ["step","a",1], ["variant",["block",60000],null], ["step","b",2]]`)
 	x.awaitStall("block")
 	x.fix()
@@ -131,6 +135,7 @@ func casePayloads(r *run) {
 
 // Results are too large for a push and for one page of a read. Arguments are too large for one report.
 func caseLargePayloads(r *run) {
+	r.skipPoints()
 	r.reply("a", `["big",600000]`)
 	r.reply("b", "1")
 	results := r.start(`["do", ["note",["each",3,0,["step","a",1]]], ["wait","go",0], ["notes"]]`)

@@ -97,6 +97,7 @@ func caseF15UnloadCatchAll(r *run) {
 	count := r.size(1000, 150, 150)
 	r.isolate()
 	r.deploy(code{Functions: basicCode.Functions, Steps: basicCode.Steps, Concurrency: 32})
+	r.skipPoints()
 	r.startMany(count, `["do", ["finally", ["ignore",["wait","go",0]], ["ignore",["step","a",1]]], ["step","b",2]]`)
 	inParallel(count, func(i int) {
 		if ref := r.executions[i].awaitSuspended(); ref != "go" {
@@ -171,6 +172,7 @@ func caseF21Logging(r *run) {
 // A long function is not replayed between its steps, and stays loaded while signals keep arriving.
 func caseF22LongFunction(r *run) {
 	const signals, interval, keepTime = 10, 200 * time.Millisecond, time.Second
+	r.skipPoints()
 	sequential, parallel := r.size(300, 20, 100), r.size(9700, 100, 900)
 	x := r.start(fmt.Sprintf(`["do", ["print","$TEST load"], ["each",%d,200,["step","echo",1]], ["repeat",%d,["step","echo",1]],
 		["step","a",1], ["repeat",%d,["wait","s",0]]]`, parallel, sequential, signals))

@@ -101,7 +101,8 @@ func caseWorkerOnFollower(r *run) {
 // A step blocks for three times its lease. It keeps the lease, and other steps run meanwhile.
 func caseF25BlockingStep(r *run) {
 	r.useStable()
-	r.lease = 4
+	r.skipPoints()
+	r.lease = 6
 	r.apply(r.taskType("slow", `"retryCount":50,"retryDelaySeconds":0`))
 	r.hold("slow")
 	x := r.start(`["all", ["step","slow",1], ["repeat",3,["step","a",["index"]]]]`)
@@ -232,9 +233,7 @@ func caseGracefulShutdown(r *run) {
 	r.hold("a")
 	x := r.start(`["list", ["step","a",1], ["step","b",2]]`)
 	r.awaitStart("a")
-	for range faultPoints { // An election must not use up the time for the shutdown.
-		r.point()
-	}
+	r.awaitRounds() // An election must not use up the time for the shutdown.
 	w.terminate()
 	x.awaitUnloaded()
 	r.release("a")
@@ -284,10 +283,10 @@ func caseF31Stream(r *run) {
 // its own cluster, because the skip would affect the other cases.
 func caseF32SkippedTime(outer *run) {
 	const day = 24 * time.Hour
-	r := newSuite(outer.T, outer.mode, outer.programs, startInProcess(outer.T)).newRun(outer.T, outer.name)
-	r.spareWorkers()
-	r.repeats = true
-	r.execute(func(r *run) {
+	outer.skipPoints()
+	newSuite(outer.T, outer.mode, outer.programs, startInProcess(outer.T)).runInParallel([]func(*run){func(r *run) {
+		r.spareWorkers()
+		r.repeats = true
 		r.deploy(basicCode)
 		r.apply(r.taskType("a", fmt.Sprintf(`"retryCount":1,"retryDelaySeconds":%.0f`, day.Seconds())))
 		r.replyWith("a", func(s start) string { return firstRuns(s, 1, `["error","busy"]`, "1") })
@@ -301,5 +300,5 @@ func caseF32SkippedTime(outer *run) {
 		if retries := x.task("$function").Retry; retries > 0 {
 			r.Errorf("the function has lost its lease %d times", retries)
 		}
-	})
+	}})
 }

@@ -6,19 +6,11 @@ import (
 	"context"
 	"log/slog"
 	"path/filepath"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
-)
-
-const (
-	// faultGap is the time between two kills of the same target. It is longer than a lease or an
-	// election, so that the cases make progress.
-	faultGap = 3 * time.Second
 )
 
 // cluster is either three server processes, or one node of the test kit in the test's process.
@@ -78,27 +70,4 @@ func dial(ctx context.Context, t *testing.T, opts ...pawl.Option) *pawl.Client {
 	check(t, err)
 	t.Cleanup(client.Close)
 	return client
-}
-
-// fault serializes the kills of a target that many cases share.
-type fault struct {
-	mu           sync.Mutex
-	began, ended time.Time // of the last kill
-	count        int
-}
-
-// inject returns after a kill that began after the call. Concurrent callers share one kill.
-func (f *fault) inject(kill func() error) error {
-	asked := time.Now()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.began.After(asked) {
-		return nil
-	}
-	<-time.After(time.Until(f.ended.Add(faultGap)))
-	f.began = time.Now()
-	err := kill()
-	f.ended = time.Now()
-	f.count++
-	return err
 }

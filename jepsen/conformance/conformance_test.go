@@ -110,6 +110,7 @@ func selectCases(t *testing.T, pattern string) []func(*run) {
 // caseName returns the name of a case's function, without the prefix "case".
 func caseName(c func(*run)) string {
 	_, name, _ := strings.Cut(runtime.FuncForPC(reflect.ValueOf(c).Pointer()).Name(), ".case")
+	name, _, _ = strings.Cut(name, ".") // A function literal has the name of its case.
 	return name
 }
 

@@ -78,7 +78,6 @@ func (r *run) observe(e *pawl.Execution[any], err error) *execution {
 	r.mu.Lock()
 	r.executions = append(r.executions, x)
 	r.mu.Unlock()
-	r.point()
 	return x
 }
 
@@ -213,12 +212,9 @@ func (x *execution) awaitSuspended() (ref string) {
 	return ref
 }
 
-// awaitEnd waits for the end of the execution. Faults whose points the case has not reached occur first.
+// awaitEnd waits for the end of the execution.
 func (x *execution) awaitEnd() {
 	x.r.Helper()
-	for range faultPoints {
-		x.r.point()
-	}
 	_, err := x.Wait(x.r.ctx)
 	if _, failed := errors.AsType[*pawl.ExecutionError](err); !failed {
 		check(x.r, err)

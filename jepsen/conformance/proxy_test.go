@@ -21,11 +21,10 @@ import (
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
-// lossyProxy forwards a worker's requests to the nodes. It closes the connections instead of delivering
+// lossyProxy forwards a worker's requests to the nodes. It breaks the Work stream instead of delivering
 // the first response to each advance.
 type lossyProxy struct {
 	address string
-	server  *httptest.Server
 	seen    sync.Map // the responses that were lost, by their content
 	lost    atomic.Int32
 }
@@ -52,7 +51,6 @@ func (r *run) startLossyProxy() *lossyProxy {
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusServiceUnavailable) },
 	})
 	server.Config.Protocols = protocols
-	p.server = server
 	server.Start()
 	r.Cleanup(func() {
 		server.CloseClientConnections()
@@ -99,9 +97,14 @@ func (s *lossyStream) Read(p []byte) (int, error) {
 		}
 		var message apiv1.WorkResponse
 		if frame := s.pending.Bytes(); frame[0] == 0 && proto.Unmarshal(frame[headerSize:], &message) == nil && s.proxy.loses(&message) {
-			s.proxy.server.CloseClientConnections()
 			return 0, errors.New("the response is lost")
 		}
 	}
 	return s.pending.Read(p)
+}
+
+// Close does not wait, because the transport waits for the worker's next message before it closes a stream.
+func (s *lossyStream) Close() error {
+	go s.ReadCloser.Close()
+	return nil
 }

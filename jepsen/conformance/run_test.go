@@ -25,20 +25,21 @@ type run struct {
 	name string
 
 	// A case sets these fields before it starts an execution.
-	prefix                     string
-	lease                      int
-	killWorkerAt, killLeaderAt int  // the number of the point; -1 for never
-	repeats                    bool // steps may start again in every mode
+	prefix  string
+	lease   int
+	spared  bool // see spareWorkers
+	repeats bool // steps may start again in every mode
+
+	chosen []int // the point for each round
 
 	mu         sync.Mutex
 	executions []*execution
 	workers    []*worker
-	points     int
+	points     int // that the case has passed
+	joined     int // the rounds that the case has joined
 	starts     []start
 	gates      map[string]chan struct{}
 	replies    map[string]func(start) string
-	faults     sync.WaitGroup // the kills in flight
-	over       bool
 }
 
 // start is a step's report to the driver.
@@ -57,12 +58,11 @@ func (s start) matches(selector string) bool {
 	return name == s.Step && (!hasArg || arg == toJSON(s.Arg))
 }
 
-func (r *run) execute(c func(*run)) {
+func (r *run) execute(t *testing.T, c func(*run)) {
+	ctx, cancel := context.WithTimeout(t.Context(), *deadline)
+	t.Cleanup(cancel)
+	r.T, r.ctx = t, ctx
 	defer func() {
-		r.mu.Lock()
-		r.over = true
-		r.mu.Unlock()
-		r.faults.Wait()
 		if r.Failed() {
 			r.describe()
 		}
@@ -73,15 +73,16 @@ func (r *run) execute(c func(*run)) {
 
 // describe logs the state of a case that has failed.
 func (r *run) describe() {
-	var cancel context.CancelFunc
-	r.ctx, cancel = context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
+	reader := &run{T: r.T, suite: r.suite, ctx: ctx, name: r.name, prefix: r.prefix} // The case's context may have ended.
 	for _, w := range r.workers {
 		if w != r.shared && w != r.stable {
 			r.Logf("log of worker %d:\n%s", w.id, w.log.tail())
 		}
 	}
 	for _, x := range r.executions[:min(len(r.executions), 12)] {
+		x := &execution{Execution: x.Execution, r: reader, stalls: true}
 		lines := x.records()
 		r.Logf("execution %s:\n%s\nreasons: %.1500q", x.ID, strings.Join(lines[max(len(lines)-8, 0):], "\n"), slices.Compact(x.reasons()))
 	}
@@ -111,9 +112,6 @@ func (r *run) checkStarts() {
 // isolate gives the case its own queues. The case must then deploy its workers.
 func (r *run) isolate() { r.prefix, r.workers = strings.ToLower(r.name)+"_", nil }
 
-// spareWorkers turns off the seeded kills of workers. The leader is still killed.
-func (r *run) spareWorkers() { r.killWorkerAt, r.lease = -1, longLease }
-
 // useStable moves the case to the worker that is never killed.
 func (r *run) useStable() {
 	r.spareWorkers()
@@ -123,38 +121,6 @@ func (r *run) useStable() {
 // size returns the size of a long case in the run's mode.
 func (r *run) size(inPlain, inReplay, inFaults int) int {
 	return map[mode]int{plain: inPlain, replay: inReplay, faults: inFaults}[r.mode]
-}
-
-// point injects the faults that the seed has chosen for the next point. Each start of an execution or
-// a step, each signal and each release of a step is a point.
-func (r *run) point() {
-	r.mu.Lock()
-	n, workers := r.points, slices.Clone(r.workers)
-	if r.over {
-		r.mu.Unlock()
-		return
-	}
-	r.points++
-	r.faults.Add(1)
-	defer r.faults.Done()
-	r.mu.Unlock()
-	var all sync.WaitGroup
-	inject := func(f *fault, kill func() error) {
-		all.Go(func() {
-			if err := f.inject(kill); err != nil {
-				r.Errorf("inject a fault: %v", err)
-			}
-		})
-	}
-	if n == r.killLeaderAt {
-		inject(&r.leaderFault, func() error { return r.killLeader(r.ctx) })
-	}
-	if n == r.killWorkerAt {
-		for _, w := range workers {
-			inject(&w.fault, w.crash)
-		}
-	}
-	all.Wait()
 }
 
 // control records the start of a step, waits while the case holds the step, and returns its script.

@@ -6,8 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"hash/fnv"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -25,8 +23,6 @@ const (
 	// No lease expires by accident within longLease.
 	shortLease = 2
 	longLease  = 60
-	// faultPoints is the number of points at the start of a case among which the seed chooses.
-	faultPoints = 4
 )
 
 // suite runs the cases of one language and mode on one cluster.
@@ -43,9 +39,9 @@ type suite struct {
 	// kills shared. It does not kill stable, whose cases depend on the number of attempts.
 	shared, stable *worker
 
-	leaderFault fault
-	workerIDs   atomic.Int32
-	runs        sync.Map // *run by name
+	rounds    []*round // empty without faults
+	workerIDs atomic.Int32
+	runs      sync.Map // *run by name
 }
 
 // commonCode is the code of the shared workers. Version 2 of fragile is a second deployment.
@@ -71,47 +67,48 @@ func newSuite(t *testing.T, m mode, p programs, c cluster) *suite {
 }
 
 func (s *suite) runCases(cases []func(*run)) {
-	setup := s.newRun(s.t, "setup")
-	// Executions are archived after a second, so the cases also read and change archived executions.
-	_, err := s.client.Retention().SetMemory(setup.ctx, &apiv1.SetMemoryRequest{Seconds: 1})
-	check(s.t, err)
-	setup.prefix = "shared_"
-	s.shared = setup.deploy(commonCode)
-	setup.prefix, setup.lease = "stable_", longLease
-	s.stable = setup.deploy(commonCode)
-
-	var all sync.WaitGroup
-	for _, c := range cases {
-		all.Go(func() {
-			s.t.Run(caseName(c), func(t *testing.T) { s.newRun(t, caseName(c)).execute(c) })
-		})
-	}
-	all.Wait()
+	s.newRun("setup").execute(s.t, func(r *run) {
+		// Executions are archived after a second, so the cases also read and change archived executions.
+		_, err := s.client.Retention().SetMemory(r.ctx, &apiv1.SetMemoryRequest{Seconds: 1})
+		check(r, err)
+		s.shared = r.deploy(commonCode)
+		r.prefix, r.lease = "stable_", longLease
+		s.stable = r.deploy(commonCode)
+	})
+	s.runInParallel(cases)
 	for _, w := range []*worker{s.shared, s.stable} {
 		if !w.running() {
 			s.t.Errorf("a shared worker has exited:\n%s", w.log.tail())
 		}
 	}
-	if s.mode == faults {
-		s.t.Logf("killed the leader %d times and the shared worker %d times", s.leaderFault.count, s.shared.fault.count)
-	}
 }
 
-func (s *suite) newRun(t *testing.T, name string) *run {
-	ctx, cancel := context.WithTimeout(t.Context(), *deadline)
-	t.Cleanup(cancel)
+func (s *suite) runInParallel(cases []func(*run)) {
+	var all sync.WaitGroup
+	if s.mode == faults {
+		s.rounds = newRounds(len(cases))
+		all.Go(s.injectFaults)
+	}
+	for _, c := range cases {
+		all.Go(func() {
+			r := s.newRun(caseName(c))
+			defer r.skipPoints() // also if the flag -run excludes the case
+			s.t.Run(r.name, func(t *testing.T) { r.execute(t, c) })
+		})
+	}
+	all.Wait()
+}
+
+func (s *suite) newRun(name string) *run {
 	r := &run{
-		T: t, suite: s, ctx: ctx, name: name, prefix: "shared_", lease: longLease,
-		gates: map[string]chan struct{}{}, replies: map[string]func(start) string{}, killWorkerAt: -1, killLeaderAt: -1,
+		suite: s, name: name, prefix: "shared_", lease: longLease, chosen: s.choosePoints(name),
+		gates: map[string]chan struct{}{}, replies: map[string]func(start) string{},
 	}
 	if s.shared != nil {
 		r.workers = []*worker{s.shared}
 	}
 	if s.mode == faults {
-		hash := fnv.New64a()
-		hash.Write([]byte(name))
-		random := rand.New(rand.NewPCG(s.seed, hash.Sum64()))
-		r.lease, r.killWorkerAt, r.killLeaderAt = shortLease, random.IntN(faultPoints), random.IntN(faultPoints)
+		r.lease = shortLease
 	}
 	s.runs.Store(name, r)
 	return r

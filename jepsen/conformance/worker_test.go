@@ -55,12 +55,11 @@ type worker struct {
 	command string
 	env     []string
 	log     processLog
-	fault   fault
 
 	mu      sync.Mutex
 	cmd     *exec.Cmd
 	exited  chan struct{}
-	stopped bool // the case has stopped it, so a fault must not start it again
+	stopped bool // it is expected to exit, so a fault must not start it again
 }
 
 // deploy registers the task types of the code, and starts a worker.
@@ -91,7 +90,7 @@ func (r *run) register(c code) {
 // launch starts a worker, and waits until it has registered its functions.
 func (r *run) launch(c code) *worker {
 	r.Helper()
-	w := &worker{id: int(r.workerIDs.Add(1)), command: r.tested}
+	w := &worker{id: int(r.workerIDs.Add(1)), command: r.tested, stopped: c.Run != nil}
 	if c.reference {
 		w.command = r.reference
 	}
@@ -156,6 +155,7 @@ func (r *run) evaluate(c code, script string) string {
 // stop shuts a worker down gracefully.
 func (r *run) stop(w *worker) {
 	r.Helper()
+	r.awaitJoined()
 	w.terminate()
 	r.awaitExit(w)
 }
