@@ -21,10 +21,11 @@ var targets = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm
 type release struct {
 	goCommand, version, commit, dir string
 	talk                            io.Writer
+	sdks                            []sdk
 }
 
 func main() {
-	r := release{talk: os.Stderr}
+	r := release{talk: os.Stderr, sdks: sdks}
 	flag.StringVar(&r.goCommand, "go", "go", "the Go command")
 	flag.StringVar(&r.version, "version", "", "the version; the newest of CHANGELOG.md with the commit when empty")
 	flag.StringVar(&r.commit, "commit", "", "the commit that is built")
@@ -68,6 +69,13 @@ func (r release) write(chosen []string) (err error) {
 			return err
 		}
 		sums = fmt.Appendf(sums, "%x  %s\n", sha256.Sum256(archive), name)
+	}
+	for _, s := range r.sdks {
+		lines, err := r.writeSDK(s)
+		if err != nil {
+			return fmt.Errorf("build the %s SDK: %w", s.language, err)
+		}
+		sums = append(sums, lines...)
 	}
 	return r.save("pawl_"+r.version+"_checksums.txt", sums)
 }

@@ -1,15 +1,39 @@
 # The TypeScript SDK. Its targets need Node 20 with npm.
 TS_SDK = sdk/typescript
+TS_BIN = $(TS_SDK)/node_modules/.bin
+TS_CODE = $(TS_SDK) $(wildcard examples/functions/*/typescript) examples/quickstart/typescript jepsen/conformance/programs/typescript
+TS_FORMAT = $(TS_BIN)/prettier --log-level warn --config $(TS_SDK)/package.json \
+  $(foreach dir,$(TS_CODE),'$(dir)/**/*.{ts,cts,js,mjs}') '!**/{gen,dist,build}/**' --no-error-on-unmatched-pattern
 
-.PHONY: typescript-sdk-packages typescript-sdk-build typescript-sdk-generate
+.PHONY: typescript-sdk typescript-sdk-lint typescript-sdk-test typescript-sdk-format typescript-sdk-generate \
+  typescript-sdk-dist typescript-sdk-build typescript-sdk-packages
+
+typescript-sdk: typescript-sdk-lint typescript-sdk-test ## lint and test the TypeScript SDK, its examples and its tarball; needs Node 20 with npm
+
+typescript-sdk-lint: typescript-sdk-packages
+	node $(TS_SDK)/scripts/generate.js --check
+	$(TS_BIN)/eslint --config $(TS_SDK)/eslint.config.js $(TS_CODE)
+	$(TS_FORMAT) --check
+
+typescript-sdk-test: typescript-sdk-build program
+	rm -rf $(TS_SDK)/build
+	$(TS_BIN)/tsc --project $(TS_SDK)/test
+	PAWL_BINARY='$(CURDIR)/bin/pawl' node --test --test-concurrency=3 --test-timeout=300000 $(TS_SDK)/build/*.test.js
+
+typescript-sdk-format: typescript-sdk-packages
+	$(TS_FORMAT) --write
 
 typescript-sdk-generate: typescript-sdk-packages ## the TypeScript SDK's code from the schemas in proto
 	node $(TS_SDK)/scripts/generate.js
 
-typescript-sdk-build: typescript-sdk-packages
+typescript-sdk-dist: typescript-sdk-build ## only the TypeScript SDK's tarball in dist/
+	@node $(TS_SDK)/scripts/pack.js '$(or $(VERSION:v%=%),0.0.0)' '$(or $(DIST),dist)'
+
+typescript-sdk-build: $(TS_SDK)/dist/cjs/package.json
+$(TS_SDK)/dist/cjs/package.json: $(TS_SDK)/node_modules/ready $(TS_SDK)/tsconfig.json $(wildcard $(TS_SDK)/src/*.ts $(TS_SDK)/src/*/*ts)
 	node $(TS_SDK)/scripts/build.js
 
 typescript-sdk-packages: $(TS_SDK)/node_modules/ready
 $(TS_SDK)/node_modules/ready: $(TS_SDK)/package-lock.json
-	npm --prefix $(TS_SDK) ci --ignore-scripts
+	npm --prefix $(TS_SDK) ci --ignore-scripts --loglevel=error >&2
 	touch $@
