@@ -37,9 +37,10 @@ func newWorkerRun(g *globals) *cobra.Command {
 		Long: `Run a shell command for each task. The command reads the task's input as JSON on
 standard input and writes its result as a JSON object to standard output. A
 non-zero exit code fails the attempt, with the end of standard error as the
-reason. PAWL_TASK_ID, PAWL_EXECUTION_ID, PAWL_LEASE and PAWL_ATTEMPT are set in
-the command's environment. PAWL_TOKEN and the other credential variables are
-removed from it, unless you pass --inherit-credentials.
+reason. PAWL_TASK_ID, PAWL_EXECUTION_ID, PAWL_LEASE, PAWL_ATTEMPT and
+PAWL_IDEMPOTENCY_KEY are set in the command's environment. PAWL_TOKEN and the
+other credential variables are removed from it, unless you pass
+--inherit-credentials.
 
 The task ends when the command exits, even if the command started background
 processes. If the task is canceled or its lease is lost, the command's process
@@ -99,7 +100,7 @@ func runCommand(ctx context.Context, line string, environment []string, t *pawl.
 	c := taskProcess(ctx, line)
 	c.Stdin = bytes.NewReader(t.Input)
 	c.Env = append(slices.Clip(environment), "PAWL_TASK_ID="+t.ID, "PAWL_EXECUTION_ID="+t.Execution,
-		fmt.Sprintf("PAWL_LEASE=%d", t.Lease), fmt.Sprintf("PAWL_ATTEMPT=%d", t.Attempt))
+		fmt.Sprintf("PAWL_LEASE=%d", t.Lease), fmt.Sprintf("PAWL_ATTEMPT=%d", t.Attempt), "PAWL_IDEMPOTENCY_KEY="+t.IdempotencyKey)
 	var out beginning
 	c.Stdout = &out
 	if err := runProcess(c); err != nil {

@@ -70,3 +70,11 @@ func TestReasonEndsWithTheLastLineOfStandardError(t *testing.T) {
 		t.Errorf("got %q, want whole lines from the end", got)
 	}
 }
+
+func TestCommandReceivesTheIdempotencyKey(t *testing.T) {
+	t.Parallel()
+	got, err := runCommand(t.Context(), `printf '{"key":"%s"}' "$PAWL_IDEMPOTENCY_KEY"`, os.Environ(), &pawl.Task[json.RawMessage]{IdempotencyKey: "k1"})
+	if want := `{"key":"k1"}`; err != nil || string(got) != want {
+		t.Errorf("got %s, %v, want %s", got, err, want)
+	}
+}
