@@ -14,6 +14,7 @@ import (
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
+	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -196,4 +197,29 @@ func TestRenewalsOfOneMessageHaveTheirOwnResults(t *testing.T) {
 	if got, want := errorCodes(w.renew(stale, foreign, own)), "stale_lease,permission_denied,"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+func TestBlockedHandlerKeepsItsLeaseThroughAFailoverAndASkip(t *testing.T) {
+	t.Parallel()
+	c := sdktest.Start(t, 3, simple("pay", "charge"))
+	begun, finish := make(chan struct{}, 1), make(chan struct{})
+	w := pawl.NewWorker(c.Client)
+	pawl.Handle(w, "charge", func(context.Context, *pawl.Task[values]) (values, error) {
+		begun <- struct{}{}
+		<-finish
+		return values{}, nil
+	})
+	c.Work(w)
+	e := start(t, c, "pay")
+	<-begun
+	c.Kill(c.Leader())
+	c.Advance(30 * time.Minute)
+	close(finish)
+	if err := ends(t, e); err != nil {
+		t.Error(err)
+	}
+	same(t, c.Story(e.ID), `
+		pay version 1: COMPLETED
+		  charge charge attempt 1: COMPLETED
+		`)
 }
