@@ -57,6 +57,7 @@ func render(name string, source []byte) (*page, error) {
 	}
 	p.outline(doc, source)
 	p.passages = splitPassages(doc, source, p.Title, address(name))
+	groupTabs(doc, source)
 	var body strings.Builder
 	if err := md.Renderer().Render(&body, source, doc); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
@@ -156,9 +157,10 @@ func (p *page) anchor(title string) string {
 	return name
 }
 
-// RegisterFuncs overrides the rendering of code blocks.
+// RegisterFuncs overrides the rendering of code blocks, and adds that of tabs.
 func (*page) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
 	r.Register(ast.KindFencedCodeBlock, renderCode)
+	r.Register(kindTab, renderTab)
 }
 
 // renderCode shows a file's name above its text, and distinguishes commands from their output.
