@@ -1,0 +1,19 @@
+// Command functions is a worker that serves the Go versions of all four examples.
+package main
+
+import (
+	"context"
+	"log"
+
+	_ "github.com/pawlhq/pawl/examples/functions/agent/go" // Each import declares a function and its steps.
+	_ "github.com/pawlhq/pawl/examples/functions/approval/go"
+	_ "github.com/pawlhq/pawl/examples/functions/fanout/go"
+	_ "github.com/pawlhq/pawl/examples/functions/saga/go"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+func main() {
+	if err := pawl.Serve(context.Background()); err != nil {
+		log.Fatal(err)
+	}
+}
