@@ -93,10 +93,11 @@ var floors = map[string][]string{
 	"jepsen/workload": {"jepsen/judge", "sdk", "proto/gen"},
 
 	"jepsen/conformance": {"jepsen/fleet", "sdk", "proto/gen"},
+	"jepsen/peers":       {"cmd/pawl/ports", "sdk", "proto/gen"},
 
-	"jepsen/chaos":    {"fsm/access", "keyring", "sdk", "jepsen/breaker", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},
-	"tools":           nil,
-	"cmd/zonegen":     nil,
+	"jepsen/chaos": {"fsm/access", "keyring", "sdk", "jepsen/breaker", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},
+	"tools":        nil,
+	"cmd/zonegen":  nil,
 
 	"cmd/pawl/testcluster": {"builtin", "cmd/pawl/ports", "cmd/pawl/server", "fsm", "sdk"},
 

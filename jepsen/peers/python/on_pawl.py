@@ -1,0 +1,36 @@
+"""Measures the three-step function on Pawl."""
+
+import pawl
+import uvloop
+
+import load
+from load import Payload
+
+
+@pawl.step
+async def a(payload: Payload) -> Payload:
+    return load.step(payload, "a")
+
+
+@pawl.step
+async def b(payload: Payload) -> Payload:
+    return load.step(payload, "b")
+
+
+@pawl.step
+async def c(payload: Payload) -> Payload:
+    return load.step(payload, "c")
+
+
+@pawl.function
+async def chain(payload: Payload) -> Payload:
+    return await c(await b(await a(payload)))
+
+
+async def main() -> None:
+    client = pawl.AsyncClient(load.settings["address"])
+    async with pawl.Worker(client=client):
+        await load.measure_async(lambda payload: client.run(chain, payload))
+
+
+uvloop.run(main())
