@@ -36,13 +36,17 @@ var functions = kind{
 	clients:   6,
 	serve:     serveFunctions,
 	turn: func(ctx context.Context, c *client) error {
-		switch c.random.IntN(4) {
-		case 0:
+		switch c.index { // With fixed roles, even a short run exercises every guarantee.
+		case 0, 1:
 			return c.inboxTurn(ctx)
-		case 1:
+		case 2:
 			return c.streamTurn(ctx)
+		case 3:
+			return c.sagaTurn(ctx, endWait)
+		case 4:
+			return c.sagaTurn(ctx, endFail)
 		}
-		return c.sagaTurn(ctx)
+		return c.sagaTurn(ctx, endComplete)
 	},
 	checks: functionChecks,
 }
@@ -135,8 +139,8 @@ func (c *client) insist(ctx context.Context, o Op, call func() error) error {
 }
 
 // sagaTurn runs a saga that completes, fails or waits forever. It cancels all that wait, and some others.
-func (c *client) sagaTurn(ctx context.Context) error {
-	plan := functionPlan{Steps: 2 + c.random.IntN(4), End: []string{endComplete, endComplete, endFail, endWait}[c.random.IntN(4)]}
+func (c *client) sagaTurn(ctx context.Context, end string) error {
+	plan := functionPlan{Steps: 2 + c.random.IntN(4), End: end}
 	e, err := startFunction(ctx, c, chaosSaga, plan)
 	if err != nil {
 		return err
