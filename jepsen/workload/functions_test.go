@@ -1,0 +1,35 @@
+package workload
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pawlhq/pawl/sdk/sdktest"
+)
+
+// The load ends after a number of operations instead of a time, so a busy machine checks as many cases.
+func TestFunctionsKeepTheirGuarantees(t *testing.T) {
+	const operations = 600
+	c := sdktest.Start(t, 1)
+	r := &Run{Addresses: []string{c.Address(0)}, Kinds: []string{functions.name}, Seed: 1, HTTP: c.HTTPClient("")}
+	load, stop := context.WithTimeout(t.Context(), time.Minute)
+	defer stop()
+	go func() {
+		for r.Count() < operations && Pause(load, 10*time.Millisecond) == nil {
+		}
+		stop()
+	}()
+	h, err := r.Drive(t.Context(), load)
+	if err != nil {
+		t.Fatal(err)
+	}
+	found, err := h.Judge(r.Kinds, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range slices.DeleteFunc(found, func(f Finding) bool { return len(f.Broken) == 0 && f.Checked > 0 && f.Sharp }) {
+		t.Errorf("%s: %d checked, false result found %v, broken %q", f.Promise, f.Checked, f.Sharp, f.Broken)
+	}
+}
