@@ -57,6 +57,8 @@ ExecutionService/Terminate {"executionId":"ID","reason":"late"}
 ExecutionService/Terminate {"executionId":"CHILD"}
 ExecutionService/Restart {"executionId":"ID"}
 ExecutionService/Restart {"executionId":"CHILD"}
+ExecutionService/Cancel {"executionId":"ID"}
+FunctionService/Calls {"executionId":"ID"}
 ExecutionService/Retry {"executionId":"ID"}
 ExecutionService/Rerun {"executionId":"ID"}
 ExecutionService/Rerun {"executionId":"ID","taskId":"TASK"}
