@@ -91,8 +91,9 @@ func (n *node) wantRefusedWithoutKey() {
 	if err == nil {
 		n.stop()
 	}
-	if guard.Code(err) != 64 || !strings.Contains(fmt.Sprint(err), "--keys DIR") {
-		t.Errorf("a start without the key: got %v, want exit code 64 and the fix", err)
+	// The encrypted files would stop the node too, but only this error says that the cluster requires the key.
+	if guard.Code(err) != 64 || !strings.Contains(fmt.Sprint(err), "requires its cluster key, and this node has none: start it with --keys DIR") {
+		t.Errorf("a start without the key: got %v, want exit code 64, the reason and the fix", err)
 	}
 	if !maps.EqualFunc(before, filesIn(t, n.fs, "."), bytes.Equal) {
 		t.Error("the refused start changed the data directory")
