@@ -219,6 +219,30 @@ func TestRaceAndContinueLoseNoSignal(t *testing.T) {
 	})
 }
 
+func TestCancellationOfARaceLoserReachesTheFunction(t *testing.T) {
+	inBothModes(t, func(t *testing.T, s *site) {
+		waitFor := func(name string) func(*pawl.Context) (int, error) {
+			return func(c *pawl.Context) (int, error) { return pawl.WaitFor[int](c, name) }
+		}
+		f := pawl.NewFunction("decide", func(c *pawl.Context, _ int) (int, error) {
+			if _, _, err := pawl.Race(c, waitFor("yes"), waitFor("no")); err != nil {
+				return 0, err
+			}
+			return pawl.WaitFor[int](c, "never")
+		})
+		stop := s.serve(f)
+		e := start(s, f, 0)
+		s.until(e.ID, hasRef("no"))
+		stop()
+		s.must(e.Signal(s.ctx, "yes", 1))
+		s.must(e.Cancel(s.ctx, "too late"))
+		s.serve(f)
+		if _, err := e.Wait(s.ctx); err == nil || !strings.Contains(err.Error(), "too late") {
+			t.Errorf("got %v, want the cancellation", err)
+		}
+	})
+}
+
 func TestResultBetweenTwoReportsIsDeliveredBeforeTheSuspension(t *testing.T) {
 	s := newSite(t, 1)
 	f := pawl.NewFunction("split", func(c *pawl.Context, _ int) (int, error) {

@@ -121,14 +121,15 @@ func (m *Machine) Cancel(f *Future) {
 	}
 }
 
-// drop queues a drop if the server has something to undo: an open call, or a signal that was received.
+// drop queues a drop if the server has something to undo: an open call, a signal that was received, or an
+// interruption, after whose drop the cancellation interrupts the next call instead.
 func (m *Machine) drop(r *record) {
 	if r.dropped {
 		return
 	}
 	r.dropped = true
 	delete(m.open, r.Ref)
-	if r.Outcome == apiv1.RecordedCall_OPEN || r.holdsSignal() {
+	if r.Outcome == apiv1.RecordedCall_OPEN || r.Outcome == apiv1.RecordedCall_CANCELED || r.holdsSignal() {
 		m.outbox = append(m.outbox, operation{drop: r})
 	}
 }

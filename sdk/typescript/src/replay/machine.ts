@@ -243,12 +243,12 @@ export class Machine {
     return record
   }
 
-  /** Queues a drop if the server has something to undo: an open call, or a signal that was received. */
+  /** Queues a drop if the server has something to undo: an open or interrupted call, or a signal that was received. */
   private drop(record: CallRecord): void {
     if (record.dropped) return
     record.dropped = true
     this.journal.open.delete(record.ref)
-    if (record.outcome === Outcome.OPEN || holdsSignal(record)) this.outbox.drop(record)
+    if (record.outcome === Outcome.OPEN || record.outcome === Outcome.CANCELED || holdsSignal(record)) this.outbox.drop(record)
     if (record.slot) this.awaited.delete(record.slot)
   }
 

@@ -15,6 +15,7 @@ from pawl._replay.matcher import Matcher
 from pawl._replay.outbox import Ending, newest_first
 from pawl._replay.records import (
     AGAIN,
+    CANCELED,
     COMPLETED,
     DROPPED,
     EFFECTS,
@@ -311,7 +312,7 @@ class Machine:
         if not record.dropped:
             record.dropped = True
             self.journal.open.pop(record.ref, None)
-            if record.outcome == OPEN or record.holds_signal():
+            if record.outcome in (OPEN, CANCELED) or record.holds_signal():
                 self.outbox.append(record)
 
     def _unread_signals(self) -> list[Record]:
