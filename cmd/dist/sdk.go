@@ -12,6 +12,7 @@ import (
 type sdk struct{ language, tool string }
 
 var sdks = []sdk{
+	{"python", "python3"},
 	{"typescript", "npm"},
 }
 

@@ -1,11 +1,11 @@
 # The Python SDK. These targets need Python 3.11 with venv.
 PY_SDK = sdk/python
 PY_BIN = $(CURDIR)/$(PY_SDK)/.venv/bin
-PY_EXAMPLES = $(wildcard examples/functions/*/python) examples/quickstart/python
-PY_CODE = $(PY_SDK) $(PY_EXAMPLES) jepsen/conformance/programs/python
+PY_EXAMPLES = $(wildcard examples/functions/*/python)
+PY_CODE = $(PY_SDK) $(PY_EXAMPLES) examples/quickstart/python jepsen/conformance/programs/python
 PY_TEST = PAWL_BINARY='$(CURDIR)/bin/pawl' $(PY_BIN)/python -m pytest -q -c $(PY_SDK)/pyproject.toml
 
-.PHONY: python-sdk python-sdk-packages python-sdk-lint python-sdk-generate python-sdk-leak
+.PHONY: python-sdk python-sdk-packages python-sdk-lint python-sdk-generate python-sdk-dist python-sdk-leak
 
 python-sdk: python-sdk-lint program ## lint and test the Python SDK, its examples and its wheel; needs Python 3.11 with venv
 	$(PY_TEST) $(PY_SDK)/tests $(PY_EXAMPLES)
@@ -19,6 +19,9 @@ python-sdk-lint: python-sdk-packages
 
 python-sdk-generate: python-sdk-packages ## the Python SDK's code from the schemas in proto
 	$(PY_BIN)/python $(PY_SDK)/scripts/generate.py
+
+python-sdk-dist: python-sdk-packages ## only the Python SDK's wheel in dist/
+	@$(PY_BIN)/python $(PY_SDK)/scripts/build_wheel.py '$(or $(VERSION:v%=%),0.0.0)' '$(or $(DIST),dist)'
 
 python-sdk-leak: python-sdk-packages program
 	PAWL_LEAK_EXECUTIONS=100000 $(PY_TEST) -s $(PY_SDK)/tests/test_memory.py

@@ -19,6 +19,7 @@ from pawl._nodes import Backoff, Node, Nodes
 from pawl._settings import Settings
 from pawl._threads import Engine, log
 from pawl._version import __version__
+from pawl.api.v1 import execution_pb2, task_pb2
 from pawl.api.v1.cluster_pb2 import ClusterStatusRequest
 
 # The cluster remembers request ids for ten minutes, so all retries must happen well before that.
@@ -47,7 +48,8 @@ class Method:
 @functools.cache
 def method_of(request: Descriptor) -> Method:
     """Returns the RPC that takes this type of request."""
-    methods = [m for s in request.file.services_by_name.values() for m in s.methods if m.input_type == request]
+    files = request.file, execution_pb2.DESCRIPTOR, task_pb2.DESCRIPTOR  # stream.proto has no service of its own.
+    methods = [m for f in files for s in f.services_by_name.values() for m in s.methods if m.input_type == request]
     if not methods:
         raise TypeError(f"{request.full_name} is not the request of an RPC")
     method, level = methods[0], methods[0].GetOptions().idempotency_level

@@ -8,7 +8,7 @@ from contextlib import aclosing
 from typing import Any, Generic, Literal, TypeVar
 
 from pawl._blocking import blocking, iterating
-from pawl._errors import ExecutionFailed, PayloadError, Unavailable, cluster_error
+from pawl._errors import ClusterError, ExecutionFailed, PayloadError, cluster_error
 from pawl._link import Link
 from pawl._nodes import Backoff
 from pawl._payload import Decoder, encode, encode_object, error_details
@@ -240,7 +240,10 @@ class AsyncExecution(Generic[T]):
                 )
                 if response.ended or response.HasField("reached"):
                     return response
-            except (Unavailable, TimeoutError):
+            except ClusterError as error:
+                if not error.temporary:
+                    raise
+            except TimeoutError:
                 pass
             if deadline is not None and time.monotonic() >= deadline:
                 raise TimeoutError(f"execution {self.id} is still open after the timeout")

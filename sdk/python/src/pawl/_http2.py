@@ -36,7 +36,7 @@ _MAX_STREAMS = 100  # the usual limit of proxies
 # Silence is counted in ticks and not in seconds, so that a pause of this process does not count against the node.
 _TICK_SECONDS = 0.2
 _PING_TICKS = 2
-_DEAD_TICKS = 8
+_DEAD_TICKS = 7
 _BYTES_PER_TICK = 12 << 10  # Over a slow link, a response arrives only after the data that was sent before.
 _END_OF_STREAM = 2
 

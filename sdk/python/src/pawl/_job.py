@@ -89,9 +89,9 @@ def start_step(lane: Lane, job: Job, code: StepCode) -> None:
     async def run_async() -> None:
         current_attempt.set(job.attempt)
         try:
+            job.task = asyncio.current_task()
             if job.attempt.stopping:
                 raise asyncio.CancelledError
-            job.task = asyncio.current_task()
             verdict = _success(job, await code.body(**_arguments(job, code)))
         except BaseException as error:
             verdict = _failure(job, error)
@@ -104,7 +104,7 @@ def start_step(lane: Lane, job: Job, code: StepCode) -> None:
             loop.call_soon_threadsafe(lambda: loop.create_task(run_async()), context=contextvars.Context())
         else:
             run_in_thread(lambda: contextvars.Context().run(run))
-    except RuntimeError as error:  # There is no thread left, or the application has closed its event loop.
+    except RuntimeError as error:  # The application has closed its event loop.
         lane.engine.post(lane.finish, job, _failure(job, error))
 
 

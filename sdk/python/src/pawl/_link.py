@@ -4,6 +4,7 @@ import asyncio
 import concurrent.futures
 import threading
 import time
+import weakref
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from typing import Any, TypeVar
@@ -82,13 +83,14 @@ class Link:
         if self._open is None or self._open[0].engine is not current:  # The process may have forked.
             channel = Channel(current, self.settings, self.timeout)
             self._open = channel, Session(channel)
+            weakref.finalize(self, _close, channel).atexit = False
         return self._open
 
     def close(self) -> None:
         """Closes the connections, and fails the calls in flight. A later call connects again."""
         opened, self._open = self._open, None
-        if opened is not None and opened[0].engine is engine():
-            engine().post(opened[0].close)
+        if opened is not None:
+            _close(opened[0])
 
     async def call(self, request: Message, limit: float | None = None, unknown: bool = False) -> Any:
         """Sends a unary request. After limit seconds, it raises TimeoutError."""
@@ -158,6 +160,11 @@ class Link:
                 return await asyncio.wrap_future(future)
         finally:
             future.cancel()
+
+
+def _close(channel: Channel) -> None:
+    if channel.engine is engine():  # A forked child must not touch the connections of its parent.
+        channel.engine.post(channel.close)
 
 
 def _resolve_soon(loop: asyncio.AbstractEventLoop, future: asyncio.Future[None]) -> None:

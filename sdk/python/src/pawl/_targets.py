@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 import functools
 import inspect
+import os
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, Self, TypeVar, cast, overload
 
@@ -30,7 +31,7 @@ _STRATEGIES = {
     "fail_if_running": StartExecutionRequest.FAIL_ON_RUNNING,
 }
 
-# The steps and functions of this process, by the place of their definition, so that reloading a module replaces them.
+# The steps and functions of this process, by the place of their definition, so that a second import replaces them.
 _declared: dict[tuple[str, str, str], Step[..., Any, Any] | Function[..., Any, Any]] = {}
 remote_steps: set[str] = set()
 
@@ -252,8 +253,9 @@ class Remote(Target[..., T]):
 
 
 def _declare(declaration: Any) -> Any:
-    body = declaration._body
-    _declared[declaration.queue, getattr(body, "__module__", ""), getattr(body, "__qualname__", "")] = declaration
+    code = getattr(inspect.unwrap(declaration._body), "__code__", None)
+    place = (os.path.abspath(code.co_filename), code.co_qualname) if code else (repr(declaration._body), "")
+    _declared[declaration.queue, *place] = declaration
     return declaration
 
 

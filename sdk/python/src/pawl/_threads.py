@@ -74,40 +74,78 @@ class Engine:
         return task
 
 
-class _PoolThread:
-    def __init__(self, job: Callable[[], object]) -> None:
-        self.job: Callable[[], object] | None = job
-        self.wake = threading.Lock()
-        self.wake.acquire()
+class _Pool:
+    """Runs jobs on as many threads as necessary.
 
-    def launch(self) -> None:
+    Only one thread is woken at a time, and it wakes the next if jobs remain. A burst of short jobs therefore runs on
+    one thread, and a job that blocks delays no other job.
+    """
+
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._jobs: deque[tuple[Callable[[], object], Callable[[], object] | None]] = deque()
+        self._idle: dict[threading.Lock, None] = {}  # the locks on which idle threads wait, newest last
+        self._waking = False
+
+    def submit(self, job: Callable[[], object], refuse: Callable[[], object] | None) -> None:
+        with self._lock:
+            self._jobs.append((job, refuse))
+            self._wake_locked()
+
+    def _wake_locked(self) -> None:
+        if self._waking:
+            return
+        self._waking = True
+        if self._idle:
+            self._idle.popitem()[0].release()
+            return
+        try:  # Thread.start waits for the new thread, which takes long while other threads compute.
+            _thread.start_new_thread(self._launch, ())
+        except RuntimeError as error:
+            self._waking = False
+            log.error("failed to start a thread; %d jobs wait for a free one: %s", len(self._jobs), error)
+            for entry in list(self._jobs):
+                if entry[1] is not None:
+                    self._jobs.remove(entry)
+                    engine().post(entry[1])
+
+    def _launch(self) -> None:
         try:
-            threading.Thread(target=self.run, name="pawl-pool", daemon=True).start()
+            threading.Thread(target=self._work, name="pawl-pool", daemon=True).start()
         except RuntimeError:  # The process has reached its thread limit.
-            self.run()
+            self._work()
 
-    def run(self) -> None:
-        while self.job is not None:
-            self.job()
-            self.job = None
-            _idle[self] = None
-            if not self.wake.acquire(timeout=_IDLE_SECONDS) and _idle.pop(self, self) is self:
-                self.wake.acquire()  # run_in_thread has just taken this thread.
+    def _work(self) -> None:
+        wake, woken = threading.Lock(), True
+        wake.acquire()
+        while True:
+            with self._lock:
+                self._waking = self._waking and not woken
+                job = self._jobs.popleft()[0] if self._jobs else None
+                if self._jobs:
+                    self._wake_locked()
+                elif job is None:
+                    self._idle[wake] = None
+            woken = job is None
+            if job is not None:
+                job()
+            elif not wake.acquire(timeout=_IDLE_SECONDS):
+                with self._lock:
+                    if wake in self._idle:
+                        del self._idle[wake]
+                        return
+                wake.acquire()  # Another thread has just woken this one.
 
 
-_idle: dict[_PoolThread, None] = {}
+_pool = _Pool()
 
 
-def run_in_thread(job: Callable[[], object]) -> None:
-    """Runs a job, which must not raise an exception, on a pool thread. The caller never waits."""
-    try:
-        thread, _ = _idle.popitem()
-    except KeyError:
-        # Thread.start waits for the new thread, which takes long while other threads compute.
-        _thread.start_new_thread(_PoolThread(job).launch, ())
-    else:
-        thread.job = job
-        thread.wake.release()
+def run_in_thread(job: Callable[[], object], refuse: Callable[[], object] | None = None) -> None:
+    """Runs a job, which must not raise an exception, on a pool thread. The caller never waits.
+
+    If the process cannot start a thread, the I/O thread calls refuse instead. Without refuse, the job waits.
+    """
+    _pool.submit(job, refuse)
 
 
 def run_to_end(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -135,15 +173,14 @@ def engine() -> Engine:
 
 
 def _after_fork() -> None:
-    global _engine, _engine_lock
+    global _engine, _engine_lock, _pool
     if _engine is not None:
         null = os.open(os.devnull, os.O_RDWR)
         for descriptor in _engine.sockets:  # The child must not keep the parent's connections open.
             os.dup2(null, descriptor, inheritable=False)
         os.close(null)
         _inherited.append(_engine)
-    _engine, _engine_lock = None, threading.Lock()
-    _idle.clear()
+    _engine, _engine_lock, _pool = None, threading.Lock(), _Pool()
 
 
 if hasattr(os, "register_at_fork"):

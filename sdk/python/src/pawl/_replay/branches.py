@@ -150,12 +150,12 @@ class ThreadBranch(Branch):
     def resume(self) -> None:
         if self.started:
             self._turn.release()
-            return
-        try:
-            run_in_thread(self._run)
-        except RuntimeError as error:
-            self.machine.stall(f"the worker cannot start a thread for a branch: {error}; set a limit in pawl.each")
-            self.machine.dispatch()
+        else:
+            run_in_thread(self._run, self._refuse)
+
+    def _refuse(self) -> None:
+        self.machine.stall("the worker cannot start a thread for a branch; set a limit in pawl.each")
+        self.machine.dispatch()  # Unloading frees the threads of the other branches.
 
     def _run(self) -> None:
         self._queued = False

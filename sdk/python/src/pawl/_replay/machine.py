@@ -72,23 +72,12 @@ class Machine:
         """
         self._repeating = horizon is not None
         self.horizon = self.journal.known if horizon is None else horizon
-        if (item := self._next()) is None:
-            return False
-        if not item.inline:
-            item.resume()
-            return True
-        self.runnable.appendleft(item)
-        try:
-            run_in_thread(self.dispatch)
-        except RuntimeError as error:
-            self.stall(f"the worker cannot start a thread: {error}")
-            return False
-        return True
+        return self._start()
 
     def unload(self) -> bool:
         """Ends all branches. Their clean-up code runs, but cannot make calls. The result is that of run."""
         self.stopping = True
-        return bool(self._branches) and self.run()
+        return bool(self._branches) and self._start()
 
     def stall(self, reason: str) -> None:
         """Records the first fault, and makes all branches end. Any thread may call it."""
@@ -277,6 +266,16 @@ class Machine:
         self.thread = 0
         self.on_idle()
         return False
+
+    def _start(self) -> bool:
+        if (item := self._next()) is None:
+            return False
+        if item.inline:
+            self.runnable.appendleft(item)
+            run_in_thread(self.dispatch)
+        else:
+            item.resume()
+        return True
 
     async def _park(self, branch: Branch) -> None:
         self.turns += 1

@@ -1,0 +1,269 @@
+"""The replay core, without a server."""
+
+import asyncio
+import contextvars
+import logging
+import threading
+import time
+
+import pytest
+from support import DEADLINE
+
+import pawl
+from pawl._invocation import Invocation, silence_replays
+from pawl._payload import encode
+from pawl._replay import outbox
+from pawl.api.v1.function_pb2 import AdvanceReport, RecordedCall
+
+a, b, undo = (pawl.Step(lambda value=None: None, name) for name in ("a", "b", "undo"))
+
+
+class Execution:
+    """Keeps the records of one execution, and replays the function from its first line at every run."""
+
+    def __init__(self, body):
+        self.body, self.records, self.entries = body, {}, 0
+        self.run()
+
+    def run(self, body=None, declared=("a", "b", "undo")):
+        self.body = body or self.body
+        code, records = pawl.Function(self.body, "f")._code(), list(self.records.values())
+        machine = Invocation(code, "id", "{}", records, self.entries, declared.__contains__).machine
+        idle = threading.Semaphore(0)
+        machine.on_idle = idle.release
+        assert not machine.run() or idle.acquire(timeout=DEADLINE)
+        self.fault, self.ending, self.reports = machine.fault, machine.ending, []
+        while machine.outbox and not machine.fault:
+            self.reports.append(AdvanceReport())
+            outbox.fill(self.reports[-1], machine.outbox, 0, None)
+            self._record(self.reports[-1])
+        assert not machine.unload() or idle.acquire(timeout=DEADLINE)
+        assert self.fault or not machine.outbox, "the unload has queued a call"
+        assert not machine._branches
+        return self
+
+    def _record(self, report):
+        for call in report.calls:
+            record = self.records[call.ref] = RecordedCall(id=len(self.records) + 1)
+            for field in ("ref", "kind", "name", "digest", "compensation"):
+                setattr(record, field, getattr(call, field))
+            if call.name.startswith(("now", "uuid", "random", "since", "state")):
+                record.outcome, record.output = RecordedCall.COMPLETED, call.input
+        for ref in report.drops:
+            self.records[ref].outcome, self.records[ref].entry = RecordedCall.DROPPED, 0
+
+    def end(self, ref, value=None, outcome=RecordedCall.COMPLETED):
+        self.entries += 1
+        record = self.records[ref]
+        record.outcome, record.entry, record.output = outcome, self.entries, encode(value)
+        return self
+
+    def refs(self, outcome=RecordedCall.OPEN):
+        return [ref for ref, record in self.records.items() if record.outcome == outcome]
+
+    def returned(self, value):
+        return self.fault == "" and (self.ending.kind, self.ending.payload) == ("return", encode(value))
+
+
+def test_calls_are_matched_by_name_and_arguments():
+    run = Execution(lambda: pawl.each(a, [1, 2])).end("a", "one").end("a__2", "two")
+    assert run.run(lambda: [a(2), a(1)]).returned(["two", "one"])
+
+
+def test_results_are_delivered_in_the_order_of_the_journal():
+    def body():
+        order = []
+        pawl.each(lambda step: order.append(step()), [a, b])
+        return order
+
+    assert Execution(body).end("b", "b").end("a", "a").run().returned(["b", "a"])
+
+
+def test_a_renamed_step_stalls_until_it_lists_its_old_name():
+    run = Execution(lambda: a()).end("a", 1).run(lambda: b(), declared=["b"])
+    assert "new call b, but has not used the recorded call a" in run.fault
+    assert run.run(lambda: pawl.Step(lambda: None, "b", was="a")()).returned(1)
+
+
+def test_a_call_before_one_of_the_same_step_stalls_unless_it_is_guarded():
+    run = Execution(lambda: a(1)).end("a", "old")
+    assert "guard the added call with pawl.since" in run.run(lambda: [a(0), a(1)]).fault
+    assert run.run(lambda: [pawl.since("zero") and a(0), a(1)]).returned([False, "old"])
+
+
+def test_a_result_that_no_longer_fits_stalls():
+    typed = pawl.remote_step("a", dict[str, int])
+    assert "field total" in Execution(lambda: typed()).end("a", {"total": "many"}).run().fault
+
+
+def test_values_are_recorded():
+    seen = []
+    Execution(lambda: [seen.append((pawl.now(), pawl.uuid(), pawl.random())), a()]).run()
+    assert seen[0] == seen[1]
+
+
+def test_race_drops_the_calls_of_the_loser_and_runs_its_finally_block():
+    def loser():
+        try:
+            return pawl.wait_for("never")
+        finally:
+            undo()
+
+    run = Execution(lambda: pawl.race(loser, a)).end("a", "won").run()
+    assert (run.refs(RecordedCall.DROPPED), run.refs()) == (["never"], ["undo"])
+    assert run.end("undo").run().returned("won")
+
+
+def test_select_and_race_leave_futures_open():
+    def body():
+        timer, signal = pawl.after(60), pawl.receive("go")
+        assert pawl.select(timer, signal) is signal
+        return [pawl.race(timer, a), timer.done(), timer.result()]
+
+    run = Execution(body).end("go").run().end("a", 1).run()
+    assert run.end("sleep").run().returned([1, False, None])
+
+
+def test_a_failure_compensates_newest_first_and_a_bug_does_not():
+    def body():
+        pawl.compensate(undo, 1)
+        pawl.compensate(b, 2)
+        return a()["missing"]
+
+    buggy = Execution(body).end("a", {}).run()
+    assert "KeyError: 'missing'" in buggy.fault and "test_replay.py" in buggy.fault and not buggy.refs()
+    failed = Execution(body).end("a", outcome=RecordedCall.FAILED).run()
+    assert failed.refs() == ["b"]
+    assert failed.end("b", outcome=RecordedCall.FAILED).run().end("undo").run().ending.cause == "a"
+
+
+def test_each_with_a_step_needs_no_threads_and_splits_its_reports():
+    threads = threading.active_count()
+    run = Execution(lambda: pawl.each(a, range(600)))
+    assert [len(report.calls) for report in run.reports] == [256, 256, 88]
+    assert threading.active_count() <= threads + 2
+
+
+def test_a_loop_that_catches_everything_can_be_unloaded():
+    def blocking():
+        while True:
+            try:  # noqa: SIM105
+                a()
+            except BaseException:
+                pass
+
+    async def awaiting():
+        while True:
+            try:  # noqa: SIM105
+                await a()
+            except BaseException:
+                pass
+
+    assert Execution(blocking).refs() == Execution(awaiting).refs() == ["a"]
+
+
+def test_a_call_from_another_thread_stalls():
+    def body():
+        thread = threading.Thread(target=contextvars.copy_context().run, args=(pytest.raises, BaseException, a))
+        thread.start()
+        thread.join()
+
+    assert "a thread of its own" in Execution(body).fault
+
+
+def test_standard_loggers_are_silent_in_a_replay(caplog):
+    def body():
+        for step in (a, b):
+            logging.getLogger("shop").warning("before %s", step.name)
+            step()
+
+    silence_replays()
+    Execution(body).run().end("a").run().run()
+    assert caplog.messages == ["before a", "before b"]
+
+
+def test_ten_thousand_steps_replay_in_half_a_second():
+    run = Execution(lambda: pawl.each(a, range(10_000)))
+    for ref in run.refs():
+        run.end(ref, "x" * 256)
+    began = time.process_time()
+    assert run.run(lambda: sum(len(a(number)) for number in range(10_000))).returned(2_560_000)
+    assert time.process_time() - began < 0.5
+
+
+def test_asyncio_gather_and_sleep_are_durable():
+    async def body():
+        results = await asyncio.gather(a(), b())
+        await asyncio.sleep(3600)
+        return results
+
+    run = Execution(body).end("b", 2).end("a", 1).run()
+    assert run.reports[0].calls[0].millis == 3_600_000
+    assert run.end("sleep").run().returned([1, 2])
+
+
+def test_an_asyncio_timeout_drops_the_call_that_it_interrupts():
+    async def body():
+        try:
+            return await asyncio.wait_for(pawl.aio.wait_for("go"), 5)
+        except TimeoutError:
+            return await a()
+
+    late, early = Execution(body).end("sleep").run(), Execution(body).end("go", "signal").run()
+    assert (late.refs(RecordedCall.DROPPED), late.refs()) == (["go"], ["a"])
+    assert early.returned("signal") and early.refs(RecordedCall.DROPPED) == ["sleep"]
+
+
+def test_a_failure_in_a_task_group_compensates():
+    async def body():
+        pawl.compensate(undo)
+        async with asyncio.TaskGroup() as group:
+            group.create_task(a())
+            group.create_task(b())
+
+    run = Execution(body).end("b", outcome=RecordedCall.FAILED).run()
+    assert (run.refs(RecordedCall.DROPPED), run.refs()) == (["a"], ["undo"])
+    assert run.end("undo").run().ending.cause == "b"
+
+
+def test_asyncio_timers_do_not_swallow_a_cancellation():
+    async def sleeping():
+        await asyncio.sleep(5)
+
+    async def limited():
+        async with asyncio.timeout(5):
+            await a()
+        await b()
+
+    assert Execution(sleeping).end("sleep", outcome=RecordedCall.CANCELED).run().ending.kind == "canceled"
+    assert Execution(limited).end("sleep", outcome=RecordedCall.CANCELED).end("a").run().ending.kind == "canceled"
+
+
+async def forgets_await():
+    a()
+    await b()
+
+
+async def uses_a_thread():
+    await asyncio.to_thread(print)
+
+
+async def waits_forever():
+    await asyncio.Event().wait()
+
+
+@pytest.mark.parametrize(
+    ("body", "reason"),
+    [
+        (forgets_await, "calls a without await"),
+        (uses_a_thread, "move this code into a step"),
+        (waits_forever, "deadlock"),
+        (lambda: a(object()), "arguments of a: the value is not JSON"),
+        (lambda: pawl.each(a, {1, 2}), "pass sorted(items)"),
+        (lambda: pawl.race(a, 5), "pawl.race takes callables or futures"),
+        (lambda: pawl.spawn(waits_forever).result(), "make both def or both async def"),
+        (lambda: a.start(), "a function cannot use a client"),
+    ],
+)
+def test_mistakes_stall_with_advice(body, reason):
+    assert reason in Execution(body).fault

@@ -1,0 +1,46 @@
+"""Checks the types that users see. mypy reads this file, and nothing runs it."""
+
+from typing import assert_type
+
+import pawl
+
+
+@pawl.step
+def tax(total: int) -> int:
+    return total // 5
+
+
+@pawl.step(was="mail")
+async def send(text: str) -> bool:
+    return bool(text)
+
+
+@pawl.function
+def blocking(total: int) -> str:
+    assert_type(tax(total), int)
+    assert_type(pawl.each(tax, [1]), list[int])
+    assert_type(pawl.spawn(send, "hi").result(), bool)
+    assert_type(pawl.race(lambda: tax(1), pawl.spawn(tax, 2)), int)
+    assert_type(pawl.remote_step("go", float)(total=1), float)
+    tax("100")  # type: ignore[arg-type]
+    pawl.compensate(send, 1)  # type: ignore[arg-type]
+    return pawl.wait_for("name", str)
+
+
+@pawl.function(version=2)
+async def awaiting() -> bool:
+    assert_type(await pawl.spawn(tax, 1), int)
+    assert_type(await pawl.aio.each(send, ["a"]), list[bool])
+    assert_type(await pawl.aio.wait_for("name", str), str)
+    return await pawl.aio.race(send("a"), send("b"))
+
+
+async def clients(client: pawl.Client, async_client: pawl.AsyncClient) -> None:
+    assert_type(blocking.options(key="k").start(1).result(), str)
+    assert_type(client.run(awaiting), bool)
+    assert_type(client.start(tax, 1).tasks(), list[pawl.TaskInfo])
+    assert_type(next(client.search("status = FAILED", limit=1)), pawl.ExecutionInfo)
+    assert_type(await (await async_client.start(blocking, 1)).result(), str)
+    assert_type(await awaiting.run_async(), bool)
+    blocking.start("1")  # type: ignore[arg-type]
+    client.execution("id").cancel(1)  # type: ignore[arg-type]
