@@ -253,7 +253,8 @@ $(CLIENTS)/java/target/ready: $(CLIENTS)/java/pom.xml
 
 QUICK = examples/quickstart
 # TYPE_PAGES types what pages of docs/quickstart say. That of Pawl's own SDK is part of make test.
-TYPE_PAGES = PATH="$(CURDIR)/$(CLIENTS)/python/.venv/bin:$$PATH" $(GO) test -vet=off -count=1 -run QuickStartsRun ./cmd/pawl $(REWRITE) -quickstarts
+TYPE_PAGES = PATH="$(CURDIR)/$(CLIENTS)/python/.venv/bin:$$PATH" $(QUICK_TEST)
+QUICK_TEST = $(GO) test -vet=off -count=1 -run QuickStartsRun ./cmd/pawl $(REWRITE) -quickstarts
 
 quickstarts: quickstart-python quickstart-typescript quickstart-go quickstart-java ## the quick starts that download packages
 
@@ -271,11 +272,12 @@ quickstart-java-packages: conductor-java-packages
 	JAVA_HOME=$(JAVA_21) mvn -B -ntp -q -f $(QUICK)/conductor-java exec:help
 
 # Conductor's SDK for Python declares no types.
-quickstart-python: quickstart-python-packages ## those in Python, checked by mypy; needs Python 3.10 with venv
-	cd $(QUICK) && .venv/bin/mypy --strict python && .venv/bin/mypy --strict --ignore-missing-imports conductor-python
-	$(TYPE_PAGES) 'python conductor-python'
+quickstart-python: quickstart-python-packages ## those in Python; needs Python 3.11 with venv
+	cd $(QUICK) && .venv/bin/mypy --strict --ignore-missing-imports conductor-python
+	$(TYPE_PAGES) conductor-python
+	PATH="$(PY_BIN):$$PATH" $(QUICK_TEST) python
 
-quickstart-python-packages: conductor-python-packages $(QUICK)/.venv/ready
+quickstart-python-packages: conductor-python-packages python-sdk-packages $(QUICK)/.venv/ready
 $(QUICK)/.venv/ready: $(QUICK)/requirements.txt
 	$(PYTHON) -m venv --clear $(@D)
 	$(@D)/bin/pip install --quiet --disable-pip-version-check --no-compile -r $<

@@ -1,21 +1,8 @@
-import json
-import subprocess
-import threading
-import unittest
-
-from worker import call, charge, work
+from worker import calculate_tax, process_order
 
 
-class CheckoutTest(unittest.TestCase):
-    def test_order_is_charged_shipped_and_closed(self) -> None:
-        subprocess.run(["pawl", "definition", "apply", "checkout.json"], check=True)
-        threading.Thread(target=work, args=("charge", charge), daemon=True).start()
-
-        start = "/workflow/execute/checkout/1?waitUntilTaskRef=charge&waitForSeconds=60"
-        run = json.loads(call(start, {"input": {"order": "A1", "returnWithin": "14 days"}}))
-        tasks = f"/tasks/{run['workflowId']}"
-        call(f"{tasks}/shipped/COMPLETED", {"parcel": "P7"})
-        done = json.loads(call(f"{tasks}/returns/COMPLETED/sync", {}))  # ends the timer early
-
-        self.assertEqual(done["status"], "COMPLETED")
-        self.assertEqual(done["output"], {"payment": "paid-A1", "parcel": "P7"})
+def test_order_survives_a_crash(pawl_sandbox):
+    pawl_sandbox.crash_after(calculate_tax)
+    order = process_order.start(100)
+    order.signal("fulfilled", {"id": "P7"})
+    assert order.result() == {"tax": 20, "parcel": {"id": "P7"}}
