@@ -18,7 +18,7 @@ class Unencodable extends Error {
 /** Returns the JSON text of a value. It throws a PayloadError if JSON would lose data. */
 export function stringify(value: unknown): string {
   try {
-    return write(value, 0) ?? 'null'
+    return (isOrdinary(value, 0) ? JSON.stringify(value) : write(value, 0)) ?? 'null'
   } catch (error) {
     if (!(error instanceof Unencodable)) throw error
     throw new PayloadError(atPath(error.path.slice(0, 8), error.message))
@@ -28,6 +28,18 @@ export function stringify(value: unknown): string {
 /** Adds the name of a field to a message. */
 export function atPath(path: readonly PropertyKey[], message: string): string {
   return path.length > 0 ? `field ${path.map(String).join('.')}: ${message}` : message
+}
+
+/** Reports whether JSON.stringify, which is faster than write, preserves a value. */
+function isOrdinary(value: unknown, depth: number): boolean {
+  if (typeof value === 'number') return Math.abs(value) <= Number.MAX_SAFE_INTEGER
+  if (typeof value !== 'object') return typeof value === 'string' || typeof value === 'boolean' || value === undefined
+  if (value === null) return true
+  if (depth >= maxDepth || (!Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype)) return false
+  for (const member of Array.isArray(value) ? value : Object.values(value)) {
+    if (!isOrdinary(member, depth + 1)) return false
+  }
+  return true
 }
 
 function write(value: unknown, depth: number): string | undefined {
@@ -87,7 +99,7 @@ function isUnsafe(value: number): boolean {
   return size > Number.MAX_SAFE_INTEGER && size < floatFrom
 }
 
-const mayHaveLargeInteger = /\d{16}|\d[eE]\+?\d/
+const mayHaveLargeInteger = /(?:^|[:,[\s])-?\d(?:\d{15}|[\d.]*[eE])/
 const numberToken = /(-?\d+)(?:\.(\d+))?(?:[eE]([-+]?\d+))?/y
 const marker = randomUUID()
 

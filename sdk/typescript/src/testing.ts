@@ -7,11 +7,15 @@ import type { Execution } from './client/execution.js'
 import type { Startable, Step } from './declarations.js'
 import { type Duration, toMillis } from './duration.js'
 import { type Declaration, type Spec, spec } from './spec.js'
+import type { Json } from './types.js'
 import { Worker, type WorkerOptions } from './worker/worker.js'
 
 /** The context that node:test or Vitest passes to a test. */
 export type TestContext =
   { after(cleanUp: () => Promise<void>): void } | { onTestFinished(cleanUp: () => Promise<void>): void }
+
+/** Accepts the readonly type of a literal, which keeps a mock's 'tag' from widening to string. */
+type Frozen<T> = Json extends T ? T : T extends object ? { readonly [K in keyof T]: Frozen<T[K]> } : T
 
 export interface KitOptions extends Pick<WorkerOptions, 'serve' | 'concurrency' | 'logger'> {
   /** The number of nodes. The default is 1. */
@@ -101,7 +105,10 @@ export class Kit {
   }
 
   /** Replaces the body of a declared step. It returns the list of inputs, which grows with each attempt. */
-  mock<In, Out>(step: Step<In, Out>, body: (input: In) => NoInfer<Out> | Promise<NoInfer<Out>>): In[] {
+  mock<In, Out, const Mocked extends Frozen<Out>>(
+    step: Step<In, Out>,
+    body: (input: In) => Mocked | Promise<Mocked>,
+  ): In[] {
     if (!step[spec].body)
       throw new TypeError(`${step.name} is a remote step; declare a stand-in with pawl.step instead`)
     const inputs: In[] = []

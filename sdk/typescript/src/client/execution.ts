@@ -48,7 +48,8 @@ export class Execution<Out = JsonObject> {
     private readonly client: Client,
     readonly id: string,
     private readonly format: Format,
-    private readonly position = '',
+    /** The position of the latest start. A node that is behind it would report an earlier end. */
+    private position = '',
     /** The start returned an existing execution with the same key. */
     readonly existing = false,
   ) {}
@@ -133,12 +134,14 @@ export class Execution<Out = JsonObject> {
 
   /** Gives the failed steps of a finished execution another attempt. */
   async retry(options: OperationOptions & { resumeSubworkflows?: boolean } = {}): Promise<void> {
-    await this.api.retry({ ...this.request(options), resumeSubworkflows: options.resumeSubworkflows }, options)
+    this.position = (
+      await this.api.retry({ ...this.request(options), resumeSubworkflows: options.resumeSubworkflows }, options)
+    ).position
   }
 
   /** Runs a finished execution again from the start. latest selects the newest version of its definition. */
   async restart(options: OperationOptions & { latest?: boolean } = {}): Promise<void> {
-    await this.api.restart({ ...this.request(options), latest: options.latest }, options)
+    this.position = (await this.api.restart({ ...this.request(options), latest: options.latest }, options)).position
   }
 
   /** Runs a finished execution again from the task with the reference name in from, or else from the start. */
@@ -149,7 +152,7 @@ export class Execution<Out = JsonObject> {
       if (!taskId) throw new PawlError('not_found', `execution ${this.id} has no task ${options.from}`)
     }
     const inputs = { taskInput: optional(options.taskInput), workflowInput: optional(options.input) }
-    await this.api.rerun({ ...this.request(options), taskId, ...inputs }, options)
+    this.position = (await this.api.rerun({ ...this.request(options), taskId, ...inputs }, options)).position
   }
 
   /** Moves an unfinished execution to another version. The default is the highest. */

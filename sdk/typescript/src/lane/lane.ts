@@ -45,6 +45,12 @@ interface Report {
   backoff?: Backoff
 }
 
+export interface LaneStream {
+  send(message: Request): void
+  /** Closes the sending side. The node may still dispatch tasks until it has ended the stream. */
+  close(): void
+}
+
 /** Holds a worker's leases and unanswered reports, which outlive each stream. */
 export class Lane {
   private readonly drain = new AbortController()
@@ -55,7 +61,7 @@ export class Lane {
   private readonly reports = new Map<number, Report>()
   private readonly queue = new Set<Report>()
   private events: LaneEvent[] = []
-  private send: ((message: Request) => void) | undefined
+  private stream: LaneStream | undefined
   private lastHandle = 0
   private lastCall = 0
   private streams = 0
@@ -75,8 +81,8 @@ export class Lane {
   }
 
   /** Starts to use a new stream. It lists the leases, and sends all unanswered reports again. */
-  attach(send: (message: Request) => void): void {
-    this.send = send
+  attach(connected: LaneStream): void {
+    this.stream = connected
     this.queue.clear()
     for (const [call, report] of this.reports) {
       if (report.what.case === 'extend') this.reports.delete(call)
@@ -93,15 +99,22 @@ export class Lane {
     const { name: worker, queues, leaseMillis, leaseOverrides } = this.config
     const stream = BigInt(++this.streams)
     const hello = { worker, queues, held, stream, returnOthers: true, leaseMillis: BigInt(leaseMillis), leaseOverrides }
-    this.credit = 0
     this.credit = this.spareCredit()
-    send({ hello, credit: this.credit })
+    connected.send({ hello, credit: this.credit })
     this.events.push({ type: this.streams === 1 ? 'ready' : 'stale' })
     this.flush()
   }
 
-  detach(): void {
-    this.send = undefined
+  /** Stops sending. Later reports wait for the next stream. */
+  closeStream(): void {
+    this.stream?.close()
+    this.stream = undefined
+  }
+
+  streamEnded(): void {
+    this.stream = undefined
+    this.credit = 0
+    this.flush()
   }
 
   /** Handles a message of the main thread. */
@@ -126,6 +139,7 @@ export class Lane {
   private apply(command: Command): void {
     if (command.type === 'leave') {
       this.leaving = true
+      if (this.credit > 0) this.closeStream() // Credit cannot be revoked, but it ends with its stream.
       return
     }
     const lease = this.leases.get(command.handle)
@@ -278,12 +292,12 @@ export class Lane {
       this.post(this.events)
       this.events = []
     }
-    while (this.send && (this.queue.size > 0 || this.spareCredit() * creditFraction > this.credit)) {
+    while (this.stream && (this.queue.size > 0 || this.spareCredit() * creditFraction > this.credit)) {
       const credit = this.spareCredit()
       this.credit += credit
-      this.send({ credit, reports: this.takeBatch() })
+      this.stream.send({ credit, reports: this.takeBatch() })
     }
-    if (this.leaving && this.leases.size === 0) this.drain.abort()
+    if (this.leaving && this.leases.size + this.credit === 0) this.drain.abort()
   }
 
   private takeBatch(): Request['reports'] {

@@ -71,21 +71,20 @@ async function register(): Promise<void> {
 async function serve(): Promise<PawlError | undefined> {
   let timer: NodeJS.Timeout | undefined
   const close = () => {
-    lane.detach()
     stream.end()
     timer ??= setTimeout(() => stream.abort(), closeMillis)
   }
   const receive = (message: WorkResponse) => {
     lane.receive(message)
-    if (message.goElsewhere) close()
+    if (message.goElsewhere) lane.closeStream()
   }
   const stream = await connection.open(WorkerService.method.work, receive, lane.drained)
+  if (lane.drained.aborted) return undefined
   lane.drained.addEventListener('abort', close)
-  lane.attach((message) => stream.send(message))
-  if (lane.drained.aborted) close()
+  lane.attach({ send: stream.send, close })
   const error = await stream.ended
   lane.drained.removeEventListener('abort', close)
-  lane.detach()
+  lane.streamEnded()
   clearTimeout(timer)
   return error
 }

@@ -248,7 +248,8 @@ export class Machine {
     if (record.dropped) return
     record.dropped = true
     this.journal.open.delete(record.ref)
-    if (record.outcome === Outcome.OPEN || record.outcome === Outcome.CANCELED || holdsSignal(record)) this.outbox.drop(record)
+    if (record.outcome === Outcome.OPEN || record.outcome === Outcome.CANCELED || holdsSignal(record))
+      this.outbox.drop(record)
     if (record.slot) this.awaited.delete(record.slot)
   }
 

@@ -9,8 +9,8 @@ import type { TlsFiles } from './settings.js'
 // Silence is counted in ticks and not in elapsed time, so that a blocked event loop does not look like a dead node.
 const tickMillis = 200
 const ticksUntilPing = 2
-/** A node that is frozen or unplugged is abandoned after 1.6 to 1.8 seconds. */
-const ticksUntilDead = 9
+/** A node that is frozen or unplugged is abandoned after 1.4 to 1.6 seconds. */
+const ticksUntilDead = 8
 /** On a slow network, the response to a ping waits behind the data that was sent before it. */
 const leastBytesPerTick = 13_000
 const idleMillis = 60_000

@@ -1,0 +1,52 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createInterface } from 'node:readline'
+import { after, type TestContext } from 'node:test'
+import { setTimeout } from 'node:timers/promises'
+import * as pawl from '../dist/esm/index.js'
+
+export const binary = process.env.PAWL_BINARY || 'pawl'
+
+/** A logger that keeps its lines. */
+export function recorder(): pawl.Logger & { lines: string[] } {
+  const lines: string[] = []
+  const add = (line: unknown) => void lines.push(String(line))
+  return { lines, debug: add, info: add, warn: add, error: add }
+}
+
+/** Starts a cluster for all tests of a file, and returns its addresses. */
+export async function cluster(nodes = 1) {
+  const child = spawn(binary, ['sandbox', '--skip-time', '--nodes', String(nodes)], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  })
+  after(() => void child.stdin.end())
+  const [line] = (await once(createInterface(child.stdout), 'line')) as [string]
+  const { addr: address, control } = JSON.parse(line) as { addr: string; control: string }
+  return { address, control, client: new pawl.Client({ address, logger: recorder() }) }
+}
+
+/** Starts a worker that is killed when the test ends. */
+export function work(t: TestContext, options: pawl.WorkerOptions): pawl.Worker {
+  const worker = new pawl.Worker({ logger: recorder(), ...options })
+  t.after(() => worker.kill().catch(() => {}))
+  return worker
+}
+
+/** Waits for a condition, for at most a minute. */
+export async function until(condition: () => unknown): Promise<void> {
+  for (const deadline = Date.now() + 60_000; !(await condition()); await setTimeout(10)) {
+    if (Date.now() > deadline) throw new Error(`timed out: ${condition}`)
+  }
+}
+
+export async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const list = []
+  for await (const item of items) list.push(item)
+  return list
+}
+
+/** Returns a promise and the function that resolves it. */
+export function gate(): { opened: Promise<void>; open: () => void } {
+  let open!: () => void
+  return { opened: new Promise((resolve) => (open = resolve)), open }
+}

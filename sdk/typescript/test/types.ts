@@ -1,0 +1,68 @@
+// The compiler checks this file. It is never run.
+import { z } from 'zod'
+import * as pawl from '../dist/esm/index.js'
+import { testKit } from '../dist/esm/testing.js'
+
+type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false
+declare function typeOf<Actual>(value: Actual): { is<Expected>(same: Same<Actual, Expected>): void }
+
+interface Order {
+  id: number | bigint
+  note?: string
+  items: { sku: string }[]
+  parent?: Order
+}
+
+const tax = pawl.step('tax', (order: Order) => order.items.length)
+const find = pawl.step('find', async (sku: string) => (sku ? { sku } : undefined))
+const ping = pawl.step('ping', () => {})
+const anything = pawl.step('anything', { was: ['old'] }, (value: pawl.JsonObject) => value)
+const dated = z.object({ at: z.coerce.date(), count: z.number().default(1) })
+const year = pawl.step('year', { input: dated }, ({ at, count }) => at.getFullYear() + count)
+const stamp = pawl.step('stamp', { output: dated }, async () => ({ at: new Date() }))
+const both = pawl.fn('both', { version: 2, input: z.string(), output: z.number() }, async (text) => text.length)
+
+const checkout = pawl.fn('checkout', async (order: Order) => {
+  typeOf(await find('a')).is<{ sku: string } | null>(true)
+  typeOf(await year({ at: new Date() })).is<number>(true)
+  typeOf((await stamp()).at).is<Date>(true)
+  typeOf(await both('x')).is<number>(true)
+  typeOf(await anything({})).is<pawl.JsonObject>(true)
+  typeOf(await pawl.waitFor('s', { schema: z.boolean() })).is<boolean>(true)
+  typeOf(await pawl.each([order], tax)).is<number[]>(true)
+  typeOf(
+    await pawl.race(
+      () => tax(order),
+      () => pawl.waitFor<string>('s'),
+    ),
+  ).is<number | string>(true)
+  await ping()
+  // @ts-expect-error The argument has the wrong type.
+  await tax('order')
+  // @ts-expect-error So has that of the compensation.
+  pawl.compensate(tax, 5)
+  // @ts-expect-error Months have no fixed length.
+  await pawl.sleep('3 months')
+  return { tax: await tax(order) }
+})
+
+typeOf(await (await checkout.start({ id: 1, items: [] })).result()).is<{ tax: number }>(true)
+typeOf(await new pawl.Client().run(checkout, { id: 1n, items: [] })).is<{ tax: number }>(true)
+
+const kit = await testKit()
+const tagged = pawl.step('tagged', (): { kind: 'a' | 'b'; list: number[] } => ({ kind: 'a', list: [] }))
+kit.mock(tagged, () => ({ kind: 'b', list: [1] }))
+kit.mock(tagged, async () => ({ kind: 'b', list: [1] }))
+kit.mock(anything, () => ({ list: [{ a: 1 }] }))
+kit.mock(stamp, () => ({ at: new Date(), count: 1 }))
+// @ts-expect-error The mock has another result type.
+kit.mock(tax, () => 'text')
+
+// @ts-expect-error A Date would return as a string.
+pawl.step('date', async () => ({ at: new Date() }))
+// @ts-expect-error A Map is not JSON.
+pawl.fn('map', async (input: { names: Map<number, string> }) => input.names.size)
+// @ts-expect-error A small bigint would return as a number.
+pawl.step('big', () => 1n)
+// @ts-expect-error The result does not fit the schema.
+pawl.step('wrong', { output: z.number() }, () => 'text')
