@@ -286,7 +286,7 @@ $(QUICK)/.venv/ready: $(QUICK)/requirements.txt
 quickstart-typescript: quickstart-typescript-packages ## those in TypeScript, checked by tsc; needs Node 20 with npm
 	$(TYPE_PAGES) 'typescript conductor-typescript'
 
-quickstart-typescript-packages: conductor-js-packages $(QUICK)/typescript/node_modules/ready $(QUICK)/conductor-typescript/node_modules
+quickstart-typescript-packages: conductor-js-packages typescript-sdk-build $(QUICK)/typescript/node_modules/ready $(QUICK)/conductor-typescript/node_modules
 $(QUICK)/typescript/node_modules/ready: $(QUICK)/typescript/package-lock.json
 	npm --prefix $(QUICK)/typescript ci
 	touch $@

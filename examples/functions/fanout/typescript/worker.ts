@@ -1,0 +1,4 @@
+import { serve } from '@pawlhq/sdk'
+import './album.js'
+
+await serve()
