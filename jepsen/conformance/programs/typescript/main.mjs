@@ -21,7 +21,9 @@ const sample = {
       }
       const issues = Object.keys(valid).flatMap((key) => (valid[key] ? [] : { path: [key], message: 'invalid' }))
       if (issues.length > 0) return { issues }
-      return { value: { at: new Date(at), pair, names: new Map(Object.entries(names).map(([k, v]) => [Number(k), v])) } }
+      return {
+        value: { at: new Date(at), pair, names: new Map(Object.entries(names).map(([k, v]) => [Number(k), v])) },
+      }
     },
   },
 }
@@ -54,7 +56,8 @@ const operations = {
 
   emit: async (s, script) => pawl.emit(await evaluate(s, script)),
   threads: () => 0,
-  check: async () => Object.fromEntries((await pawl.check()).map((f) => [f.executionId, f.stalls ? 'stalls' : 'changes'])),
+  check: async () =>
+    Object.fromEntries((await pawl.check()).map((f) => [f.executionId, f.stalls ? 'stalls' : 'changes'])),
 
   task: (s, name, input) => pawl.task(name)(input),
   workflow: (s, name, input) => pawl.workflow(name)(input),
@@ -70,7 +73,8 @@ const operations = {
   random: () => pawl.random(),
   since: (s, tag, script) => (pawl.since(tag) ? evaluate(s, script) : null),
   state: (s, state) => pawl.setState(state),
-  compensate: async (s, name, script) => pawl.compensate(stepNamed(name), { test: s.test, arg: await evaluate(s, script) }),
+  compensate: async (s, name, script) =>
+    pawl.compensate(stepNamed(name), { test: s.test, arg: await evaluate(s, script) }),
   log: (s, text) => pawl.log.info(text),
 
   async repeat(s, count, script) {
@@ -87,7 +91,11 @@ const operations = {
     return values
   },
   race: (s, ...scripts) => pawl.race(...scripts.map((script) => () => evaluate(s, script))),
-  spawn: (s, name, script) => void s.futures.set(name, pawl.spawn(() => evaluate(s, script))),
+  spawn: (s, name, script) =>
+    void s.futures.set(
+      name,
+      pawl.spawn(() => evaluate(s, script)),
+    ),
   await: (s, name) => s.futures.get(name),
   note: async (s, script) => void s.notes.push(await evaluate(s, script)),
   notes: (s) => [...s.notes],
@@ -99,7 +107,11 @@ const operations = {
       await evaluate(s, cleanUp)
     }
   },
-  ignore: (s, script) => evaluate(s, script).then(() => null, () => null),
+  ignore: (s, script) =>
+    evaluate(s, script).then(
+      () => null,
+      () => null,
+    ),
   block: (s, millis) => setTimeout(millis),
   variant: (s, ...scripts) => evaluate(s, scripts[Math.min(s.variant, scripts.length - 1)]),
 }
