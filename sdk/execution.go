@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -49,6 +50,25 @@ type Execution[Out any] struct {
 
 	client  *Client
 	wrapped bool // a function or a job, whose payloads may be any JSON value
+	// reopened is the Position of the handle's latest restart, retry or rerun. A node that has not
+	// applied it yet would report the previous end.
+	reopened atomic.Value
+}
+
+// since returns the position from which a wait or a watch must read.
+func (e *Execution[Out]) since() Position {
+	if at, ok := e.reopened.Load().(Position); ok {
+		return at
+	}
+	return e.At
+}
+
+// reopen records the position of a restart, retry or rerun, and returns its error.
+func (e *Execution[Out]) reopen(resp interface{ GetPosition() string }, err error) error {
+	if err == nil {
+		e.reopened.Store(Position(resp.GetPosition()))
+	}
+	return err
 }
 
 // ExecutionError describes an execution that ended without completing.
@@ -193,7 +213,7 @@ func (e *Execution[Out]) WaitFor(ctx context.Context, refs ...string) (*Reached,
 // until waits for the end, or for a task of these names.
 func (e *Execution[Out]) until(ctx context.Context, refs []string) (*apiv1.WaitExecutionResponse, error) {
 	req := &apiv1.WaitExecutionRequest{
-		ExecutionId: e.ID, AtLeast: string(e.At), TimeoutMillis: int32(waitTime / time.Millisecond), UntilRefs: refs,
+		ExecutionId: e.ID, AtLeast: string(e.since()), TimeoutMillis: int32(waitTime / time.Millisecond), UntilRefs: refs,
 	}
 	pause := backoff{first: pauseFirst, most: pauseMost}
 	for {

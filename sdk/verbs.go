@@ -258,7 +258,7 @@ func (e *Execution[Out]) Restart(ctx context.Context, opts ...VerbOption) error 
 	o := optionsOf(RestartVerb, opts)
 	err := o.err
 	if err == nil {
-		_, err = e.client.executions.Restart(ctx, &apiv1.RestartExecutionRequest{ExecutionId: e.ID, Latest: o.Latest})
+		err = e.reopen(e.client.executions.Restart(ctx, &apiv1.RestartExecutionRequest{ExecutionId: e.ID, Latest: o.Latest}))
 	}
 	return e.did("restart", err)
 }
@@ -269,7 +269,7 @@ func (e *Execution[Out]) Retry(ctx context.Context, opts ...VerbOption) error {
 	o := optionsOf(RetryVerb, opts)
 	err := o.err
 	if err == nil {
-		_, err = e.client.executions.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: e.ID, ResumeSubworkflows: o.ResumeSubworkflows})
+		err = e.reopen(e.client.executions.Retry(ctx, &apiv1.RetryExecutionRequest{ExecutionId: e.ID, ResumeSubworkflows: o.ResumeSubworkflows}))
 	}
 	return e.did("retry", err)
 }
@@ -281,9 +281,9 @@ func (e *Execution[Out]) Rerun(ctx context.Context, opts ...VerbOption) error {
 	o := optionsOf(RerunVerb, opts)
 	err := o.err
 	if err == nil {
-		_, err = e.client.executions.Rerun(ctx, &apiv1.RerunExecutionRequest{
+		err = e.reopen(e.client.executions.Rerun(ctx, &apiv1.RerunExecutionRequest{
 			ExecutionId: e.ID, TaskId: o.task, TaskInput: o.taskInput, WorkflowInput: o.Input, Correlation: o.Correlation,
-		})
+		}))
 	}
 	return e.did("rerun", err)
 }

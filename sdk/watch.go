@@ -34,7 +34,7 @@ type Change struct {
 // ErrNotFound or the error of ctx.
 func (e *Execution[Out]) Watch(ctx context.Context) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
-		w := &watching{client: e.client, id: e.ID, at: e.At, tasks: make(map[string]apiv1.Task_Status), yield: yield}
+		w := &watching{client: e.client, id: e.ID, at: e.since(), tasks: make(map[string]apiv1.Task_Status), yield: yield}
 		err := e.client.reconnecting(ctx, func() (heard, done bool, err error) {
 			heard, err = w.follow(ctx)
 			return heard, w.over, err
