@@ -7,6 +7,8 @@ from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import aclosing
 from typing import Any, Generic, Literal, TypeVar
 
+from google.protobuf.message import Message
+
 from pawl._blocking import blocking, iterating
 from pawl._errors import ClusterError, ExecutionFailed, PayloadError, cluster_error
 from pawl._link import Link
@@ -122,29 +124,29 @@ class AsyncExecution(Generic[T]):
 
     async def cancel(self, reason: str = "") -> None:
         """Interrupts a function, which runs its compensations and ends. A JSON workflow is terminated."""
-        await self._link.call(pb.CancelExecutionRequest(execution_id=self.id, reason=reason))
+        await self._write(pb.CancelExecutionRequest(execution_id=self.id, reason=reason))
 
     async def terminate(self, reason: str = "", *, failure_workflow: bool = False) -> None:
         """Ends the execution and its children immediately, without compensation."""
-        await self._link.call(
+        await self._write(
             pb.TerminateExecutionRequest(execution_id=self.id, reason=reason, trigger_failure_workflow=failure_workflow)
         )
 
     async def pause(self, reason: str = "") -> None:
         """Stops the execution from starting tasks. Running tasks finish."""
-        await self._link.call(pb.PauseExecutionRequest(execution_id=self.id, reason=reason))
+        await self._write(pb.PauseExecutionRequest(execution_id=self.id, reason=reason))
 
     async def resume(self, reason: str = "") -> None:
         """Resumes a paused execution."""
-        await self._link.call(pb.ResumeExecutionRequest(execution_id=self.id, reason=reason))
+        await self._write(pb.ResumeExecutionRequest(execution_id=self.id, reason=reason))
 
     async def restart(self, reason: str = "", *, latest: bool = False) -> None:
         """Runs a finished execution again from its start, optionally with the latest version."""
-        await self._link.call(pb.RestartExecutionRequest(execution_id=self.id, reason=reason, latest=latest))
+        await self._write(pb.RestartExecutionRequest(execution_id=self.id, reason=reason, latest=latest))
 
     async def retry(self, reason: str = "", *, resume_children: bool = False) -> None:
         """Gives the tasks that failed the execution another attempt."""
-        await self._link.call(
+        await self._write(
             pb.RetryExecutionRequest(execution_id=self.id, reason=reason, resume_subworkflows=resume_children)
         )
 
@@ -154,11 +156,11 @@ class AsyncExecution(Generic[T]):
             from_task = next((task.id for task in reversed(await self.tasks()) if task.ref == from_task), from_task)
         request = pb.RerunExecutionRequest(execution_id=self.id, reason=reason, task_id=from_task)
         request.task_input, request.workflow_input = optional(task_input), optional(input)
-        await self._link.call(request)
+        await self._write(request)
 
     async def skip(self, ref: str, *, input: Any = None, output: Any = None, reason: str = "") -> None:
         """Skips a step of a JSON workflow that the execution has not reached yet."""
-        await self._link.call(
+        await self._write(
             pb.SkipExecutionRequest(
                 execution_id=self.id, ref=ref, input=optional(input), output=optional(output), reason=reason
             )
@@ -166,13 +168,11 @@ class AsyncExecution(Generic[T]):
 
     async def jump(self, ref: str, *, input: Any = None, reason: str = "") -> None:
         """Continues a JSON workflow at a later step."""
-        await self._link.call(
-            pb.JumpExecutionRequest(execution_id=self.id, ref=ref, input=optional(input), reason=reason)
-        )
+        await self._write(pb.JumpExecutionRequest(execution_id=self.id, ref=ref, input=optional(input), reason=reason))
 
     async def upgrade(self, version: int = 0, *, input: Any = None, outputs: Any = None, reason: str = "") -> None:
         """Moves the execution to another version; 0 selects the highest. outputs has the results of skipped steps."""
-        await self._link.call(
+        await self._write(
             pb.UpgradeExecutionRequest(
                 execution_id=self.id, version=version, input=optional(input), output=optional(outputs), reason=reason
             )
@@ -180,7 +180,7 @@ class AsyncExecution(Generic[T]):
 
     async def set_variables(self, variables: Mapping[str, Any], *, append: bool = False, reason: str = "") -> None:
         """Sets top-level variables. With append, it extends lists instead of replacing them."""
-        await self._link.call(
+        await self._write(
             pb.SetExecutionVariablesRequest(
                 execution_id=self.id, variables=encode_object(dict(variables)), append=append, reason=reason
             )
@@ -188,20 +188,20 @@ class AsyncExecution(Generic[T]):
 
     async def reset_callbacks(self, reason: str = "") -> None:
         """Makes delayed tasks ready now. It also retries a stalled function now."""
-        await self._link.call(pb.ResetExecutionCallbacksRequest(execution_id=self.id, reason=reason))
+        await self._write(pb.ResetExecutionCallbacksRequest(execution_id=self.id, reason=reason))
 
     async def decide(self) -> None:
         """Evaluates the execution. It exists only for compatibility with Conductor."""
-        await self._link.call(pb.DecideExecutionRequest(execution_id=self.id))
+        await self._write(pb.DecideExecutionRequest(execution_id=self.id))
 
     async def delete(self, *, force: bool = False, tree: bool = False) -> None:
         """Deletes a finished execution. force first terminates it, and tree also deletes its descendants."""
         request = pb.DeleteExecutionTreeRequest if tree else pb.DeleteExecutionRequest
-        await self._link.call(request(execution_id=self.id, force=force))
+        await self._write(request(execution_id=self.id, force=force))
 
     async def message(self, body: Any) -> str:
         """Sends an object to the PULL_WORKFLOW_MESSAGES tasks of a JSON workflow, and returns the message id."""
-        return str((await self._link.call(pb.PushMessageRequest(execution_id=self.id, body=optional(body)))).message_id)
+        return str((await self._write(pb.PushMessageRequest(execution_id=self.id, body=optional(body)))).message_id)
 
     async def update_task(
         self,
@@ -214,8 +214,14 @@ class AsyncExecution(Generic[T]):
         """Completes or fails the open task with this reference name, such as a HUMAN task, without a lease."""
         text = "" if output is None else encode(output, wrap_all=False)
         request = UpdateTaskRequest(execution_id=self.id, ref=ref, status=status, output=text, reason=reason)
-        if (await self._link.call(request)).ignored:
+        if (await self._write(request)).ignored:
             raise cluster_error("conflict", f"task {ref} has already ended")
+
+    async def _write(self, request: Message) -> Any:
+        """Remembers the position, so that a lagging node cannot report the end that preceded a retry or a rerun."""
+        response = await self._link.call(request)
+        self._position = response.position or self._position
+        return response
 
     def _outcome(self, end: pb.Execution | pb.SessionEnded) -> T:
         if end.status != pb.Execution.COMPLETED:

@@ -80,7 +80,7 @@ def start_step(lane: Lane, job: Job, code: StepCode) -> None:
         try:
             value = code.body(**_arguments(job, code))
             if inspect.iscoroutine(value):  # A decorator hides an async def body.
-                value = asyncio.run_coroutine_threadsafe(value, lane.step_loop()).result()
+                value = asyncio.run_coroutine_threadsafe(value, lane.step_loop().loop).result()
             verdict = _success(job, value)
         except BaseException as error:
             verdict = _failure(job, error)
@@ -98,14 +98,12 @@ def start_step(lane: Lane, job: Job, code: StepCode) -> None:
         job.task = None
         _conclude(lane, job, verdict)
 
-    try:
-        if code.asynchronous:
-            loop = lane.step_loop()
-            loop.call_soon_threadsafe(lambda: loop.create_task(run_async()), context=contextvars.Context())
-        else:
-            run_in_thread(lambda: contextvars.Context().run(run))
-    except RuntimeError as error:  # The application has closed its event loop.
-        lane.engine.post(lane.finish, job, _failure(job, error))
+    if not code.asynchronous:
+        run_in_thread(lambda: contextvars.Context().run(run))
+    elif (mailbox := lane.step_loop()).loop.is_closed():
+        lane.engine.post(lane.finish, job, _failure(job, RuntimeError("the worker's event loop is closed")))
+    else:
+        mailbox.post(mailbox.loop.create_task, run_async())
 
 
 def _arguments(job: Job, code: StepCode) -> dict[str, Any]:

@@ -23,7 +23,7 @@ from pawl._invocation import Code
 from pawl._job import Job, StepCode, Verdict, start_step
 from pawl._nodes import Backoff
 from pawl._targets import remote_steps
-from pawl._threads import log
+from pawl._threads import Mailbox, log
 from pawl.api.v1.task_pb2 import LeasedTask
 from pawl.api.v1.worker_pb2 import FailReport, Hello, ProgressReport, Report, ReportResult, WorkRequest, WorkResponse
 
@@ -82,7 +82,7 @@ class Lane:
         options: Options,
         steps: dict[str, StepCode],
         functions: dict[str, Code],
-        step_loop: Callable[[], asyncio.AbstractEventLoop],
+        step_loop: Callable[[], Mailbox],
     ) -> None:
         self.channel, self.engine, self.options = channel, channel.engine, options
         self.steps, self.functions, self.step_loop = steps, functions, step_loop

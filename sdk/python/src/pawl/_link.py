@@ -2,6 +2,7 @@
 
 import asyncio
 import concurrent.futures
+import functools
 import threading
 import time
 import weakref
@@ -18,7 +19,7 @@ from pawl._nodes import Backoff
 from pawl._replay.branches import current_branch
 from pawl._session import Run, Session
 from pawl._settings import Settings
-from pawl._threads import engine
+from pawl._threads import Mailbox, engine
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
 
 T = TypeVar("T")
@@ -72,6 +73,7 @@ class Link:
         self.timeout = timeout
         self._blocking = blocking
         self._open: tuple[Channel, Session] | None = None
+        self._mailbox: Mailbox | None = None  # of the event loop that called run last
         # Hooks of the test kit, which may block.
         self.before_start: Callable[[], None] | None = None
         self.before_wait: Callable[[str], None] | None = None
@@ -120,8 +122,10 @@ class Link:
             done.acquire()
             return run
         loop = asyncio.get_running_loop()
-        future = loop.create_future()
-        run = Run(start, lambda: _resolve_soon(loop, future))
+        future, mailbox = loop.create_future(), self._mailbox
+        if mailbox is None or mailbox.loop is not loop:
+            mailbox = self._mailbox = Mailbox(loop)
+        run = Run(start, functools.partial(mailbox.post, _resolve, future))
         channel.engine.post(session.add, run)
         await future
         return run
@@ -167,10 +171,6 @@ def _close(channel: Channel) -> None:
         channel.engine.post(channel.close)
 
 
-def _resolve_soon(loop: asyncio.AbstractEventLoop, future: asyncio.Future[None]) -> None:
-    def resolve() -> None:
-        if not future.done():
-            future.set_result(None)
-
-    if not loop.is_closed():
-        loop.call_soon_threadsafe(resolve)
+def _resolve(future: asyncio.Future[None]) -> None:
+    if not future.done():
+        future.set_result(None)

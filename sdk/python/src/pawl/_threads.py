@@ -7,6 +7,7 @@ demand, and a forked child starts its own.
 import _thread
 import asyncio
 import concurrent.futures
+import contextlib
 import contextvars
 import logging
 import os
@@ -36,23 +37,22 @@ def start_loop(name: str) -> asyncio.AbstractEventLoop:
     return loop
 
 
-class Engine:
-    """The I/O thread of a process. It owns all connections and the state of all workers, so they need no locks."""
+class Mailbox:
+    """Passes callbacks to an event loop. Unlike with call_soon_threadsafe, a burst needs only one system call."""
 
-    def __init__(self) -> None:
-        self.loop = start_loop("pawl-io")
-        self.sockets: set[int] = set()
+    def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
+        self.loop = loop
         self._posted: deque[tuple[Callable[..., object], tuple[Any, ...]]] = deque()
         self._woken = False
         self._context = contextvars.Context()  # Callbacks must not see the context of the code that posts them.
-        self._tasks: set[asyncio.Task[Any]] = set()
 
     def post(self, callback: Callable[..., object], *args: Any) -> None:
-        """Runs a callback on the I/O thread. Unlike call_soon_threadsafe, a burst needs only one system call."""
+        """Any thread may call it. If the loop is closed, the callback never runs."""
         self._posted.append((callback, args))
         if not self._woken:
             self._woken = True
-            self.loop.call_soon_threadsafe(self._run_posted, context=self._context)
+            with contextlib.suppress(RuntimeError):
+                self.loop.call_soon_threadsafe(self._run_posted, context=self._context)
 
     def _run_posted(self) -> None:
         self._woken = False
@@ -62,6 +62,15 @@ class Engine:
                 callback(*args)
             except Exception:
                 log.exception("internal error")
+
+
+class Engine(Mailbox):
+    """The I/O thread of a process. It owns all connections and the state of all workers, so they need no locks."""
+
+    def __init__(self) -> None:
+        super().__init__(start_loop("pawl-io"))
+        self.sockets: set[int] = set()
+        self._tasks: set[asyncio.Task[Any]] = set()
 
     def submit(self, coroutine: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
         return asyncio.run_coroutine_threadsafe(coroutine, self.loop)

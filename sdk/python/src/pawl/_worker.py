@@ -23,7 +23,7 @@ from pawl._lane import MAX_LEASES, Lane, Options
 from pawl._nodes import Backoff
 from pawl._replay.results import Duration, to_seconds
 from pawl._targets import Function, Step, declared
-from pawl._threads import engine, log, start_loop
+from pawl._threads import Mailbox, engine, log, start_loop
 from pawl.api.v1.function_pb2 import RegisterFunctionRequest
 from pawl.api.v1.worker_pb2 import WorkRequest, WorkResponse
 
@@ -186,7 +186,7 @@ class _Service:
     ) -> None:
         self.lane = Lane(channel, options, steps, functions, self._step_loop)
         self._channel = channel
-        self._loop, self._owns_loop = loop, loop is None
+        self._mailbox, self._owns_loop = None if loop is None else Mailbox(loop), loop is None
         self._loop_lock = threading.Lock()
         self._drain = drain
         self._stopping = asyncio.Event()
@@ -207,10 +207,10 @@ class _Service:
 
         self.ended.add_done_callback(report)
 
-    def _step_loop(self) -> asyncio.AbstractEventLoop:
+    def _step_loop(self) -> Mailbox:
         with self._loop_lock:
-            self._loop = self._loop or start_loop("pawl-steps")
-            return self._loop
+            self._mailbox = self._mailbox or Mailbox(start_loop("pawl-steps"))
+            return self._mailbox
 
     async def _run(self) -> None:
         serving, stopping = asyncio.ensure_future(self._serve()), asyncio.ensure_future(self._stopping.wait())
@@ -224,8 +224,8 @@ class _Service:
             stopping.cancel()
             self.lane.kill()
             self._channel.close()
-            if self._owns_loop and self._loop is not None:
-                self._loop.call_soon_threadsafe(self._loop.call_later, _STOP_SECONDS, self._loop.stop)
+            if self._owns_loop and (mailbox := self._mailbox) is not None:
+                mailbox.post(mailbox.loop.call_later, _STOP_SECONDS, mailbox.loop.stop)
 
     async def _shut_down(self) -> None:
         lane = self.lane
