@@ -31,7 +31,11 @@ func TestQuickStartsRun(t *testing.T) {
 func TestExamplesRun(t *testing.T) {
 	seed.SkipIfShort(t)
 	for _, name := range pagesIn(t, "examples") {
-		t.Run(name, func(t *testing.T) { typePage(t, "examples/"+name, "examples/"+name) })
+		dir := "." // The pages with functions use the root of the repository.
+		if example, ok := strings.CutSuffix(name, "-json"); ok {
+			dir = "examples/" + example
+		}
+		t.Run(name, func(t *testing.T) { typePage(t, "examples/"+name, dir) })
 	}
 }
 
@@ -69,7 +73,13 @@ func TestPagesShowTheFilesOfTheirExamples(t *testing.T) {
 				if file == "" {
 					return shown
 				}
-				source, err := os.ReadFile(filepath.Join(clone, sources, name, file))
+				path := filepath.Join(sources, name, file)
+				if strings.HasPrefix(file, "examples/") {
+					path = file
+				} else if pages == "examples" {
+					path = filepath.Join(sources, strings.TrimSuffix(name, "-json"), file)
+				}
+				source, err := os.ReadFile(filepath.Join(clone, path))
 				if err != nil || string(source) != shown+"\n" && !*rewrite {
 					t.Fatalf("docs/%s/%s.md does not show %s as it is (%v); -rewrite copies it", pages, name, file, err)
 				}
