@@ -24,12 +24,12 @@ func blocks(page string) map[string][]string {
 
 func TestReadmeShowsTheFunctionOfTheQuickStart(t *testing.T) {
 	page, err := os.ReadFile("../../README.md")
-	source, sourceErr := os.ReadFile("../../examples/quickstart/go/process_order.go")
+	source, sourceErr := os.ReadFile("../../examples/quickstart/python/worker.py")
 	if err := errors.Join(err, sourceErr); err != nil {
 		t.Fatal(err)
 	}
-	if shown := blocks(string(page))["go"]; len(shown) != 1 || !strings.Contains(string(source), shown[0]) {
-		t.Errorf("the README shows %q, want the function in process_order.go", shown)
+	if shown := blocks(string(page))["python"]; len(shown) != 1 || !strings.Contains(string(source), shown[0]) {
+		t.Errorf("the README shows %q, want the function in worker.py", shown)
 	}
 }
 
