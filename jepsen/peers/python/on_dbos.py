@@ -1,8 +1,7 @@
 """Measures the three-step function on DBOS."""
 
-from dbos import DBOS
-
 import load
+from dbos import DBOS
 from load import Payload
 
 

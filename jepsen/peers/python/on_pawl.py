@@ -1,10 +1,10 @@
 """Measures the three-step function on Pawl."""
 
-import pawl
-import uvloop
-
 import load
+import uvloop
 from load import Payload
+
+import pawl
 
 
 @pawl.step

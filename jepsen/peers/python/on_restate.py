@@ -4,12 +4,11 @@ import asyncio
 from typing import Any
 
 import aiohttp
+import load
 import restate
 import uvloop
 from granian.constants import HTTPModes, Interfaces
 from granian.server.embed import Server
-
-import load
 from load import Payload
 
 service = restate.Service("bench")
@@ -44,7 +43,7 @@ async def main() -> None:
         await post(load.settings["admin"] + "/deployments", {"uri": f"http://{host}:{port}"})
         url = load.settings["address"] + "/bench/chain"
         await load.measure_async(lambda payload: post(url, payload))
-    server.stop()
+    server.stop()  # type: ignore[no-untyped-call]
     await serving
 
 
