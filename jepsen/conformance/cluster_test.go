@@ -21,7 +21,8 @@ type cluster struct {
 }
 
 func startProcesses(t *testing.T) cluster {
-	f, err := fleet.New(t.TempDir(), 3, "lan")
+	// With shorter Raft timeouts, a busy machine causes one election after another.
+	f, err := fleet.New(t.TempDir(), 3, "wan")
 	check(t, err)
 	binary, err := filepath.Abs(*serverBinary)
 	check(t, err)

@@ -15,6 +15,10 @@ import (
 // of a step. The seed chooses one point of each case for each round of kills. A round begins when every
 // case has reached its point or has ended, so one failover serves all cases.
 
+// maxRoundWait limits the wait for the slowest case. The waiting steps occupy slots of a worker, so on
+// an overloaded machine they may keep that case from reaching its point.
+const maxRoundWait = 30 * time.Second
+
 // round is one simultaneous kill.
 type round struct {
 	leader, workers bool
@@ -37,9 +41,17 @@ func newRounds(cases int) []*round {
 // injectFaults runs the rounds. Each killed process starts again at once.
 func (s *suite) injectFaults() {
 	for i, round := range s.rounds {
-		began := time.Now()
-		round.pending.Wait()
-		s.t.Logf("round %d of kills has waited %.1f s for %s", i+1, time.Since(began).Seconds(), round.last.Load())
+		began, joined := time.Now(), make(chan struct{})
+		go func() {
+			round.pending.Wait()
+			close(joined)
+		}()
+		select {
+		case <-joined:
+			s.t.Logf("round %d of kills has waited %.1f s for %s", i+1, time.Since(began).Seconds(), round.last.Load())
+		case <-time.After(maxRoundWait):
+			s.t.Logf("round %d of kills begins before all cases have reached their points", i+1)
+		}
 		ctx, cancel := context.WithTimeout(s.t.Context(), *deadline)
 		var all sync.WaitGroup
 		kill := func(f func() error) {

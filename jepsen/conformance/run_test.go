@@ -48,8 +48,9 @@ type start struct {
 	Arg                             any
 	Attempt                         int
 
-	worker int
-	number int // counts the starts of the call, from 1
+	worker     int
+	superseded chan struct{} // closed when the next attempt starts
+	number     int           // counts the starts of the call, from 1
 }
 
 // matches reports whether the selector is the step's name, or its name and its argument, such as "a 1".
@@ -130,8 +131,12 @@ func (r *run) control(s start) string {
 	for _, earlier := range r.starts {
 		if earlier.Key == s.Key && earlier.Step == s.Step {
 			s.number++
+			if !isClosed(earlier.superseded) {
+				close(earlier.superseded)
+			}
 		}
 	}
+	s.superseded = make(chan struct{})
 	r.starts = append(r.starts, s)
 	gate := lookup(r.gates, s)
 	r.mu.Unlock()
@@ -139,6 +144,7 @@ func (r *run) control(s start) string {
 	if gate != nil {
 		select {
 		case <-gate:
+		case <-s.superseded: // Attempts that have lost their leases must not fill the worker's slots.
 		case <-r.ctx.Done():
 		}
 	}
