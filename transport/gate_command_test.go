@@ -72,8 +72,12 @@ func TestStarterSeesOnlyTheResultsOfItsDefinitions(t *testing.T) {
 	s.expect(t, token, wait, `{"executionId":"`+own+`","untilRefs":["v"]}`, 403, "execution.read")
 	s.expect(t, token, startAndWait, `{"start":{"name":"echo"},"untilRefs":["v"]}`, 403, "execution.read")
 	s.expect(t, token, "POST /api/workflow/execute/echo/1?returnStrategy=BLOCKING_TASK&waitUntilTaskRef=v", `{}`, 403, "execution.read")
-	if answer := s.expect(t, token, wait, `{"executionId":"`+foreign+`"}`, 403); strings.Contains(answer, "hold") {
+	if answer := s.expect(t, token, wait, `{"executionId":"`+foreign+`","timeoutMillis":1}`, 403); strings.Contains(answer, "hold") {
 		t.Errorf("the refusal names the definition: %s", answer)
+	}
+	if t.Failed() {
+		// A session's wait for the foreign execution would never end.
+		t.FailNow()
 	}
 	session := openSession(t, s.as(token))
 	session.send(&apiv1.SessionRequest{Waits: []*apiv1.SessionWait{{Call: 1, ExecutionId: own}, {Call: 2, ExecutionId: foreign}}})
