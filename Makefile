@@ -167,10 +167,12 @@ RELEASED = 897863e,6a53815
 upgrade: ## rolling upgrades from each release under load, and back: two minutes, and several more to build each release once
 	$(GO) test -vet=off -count=1 -v -timeout 40m -run Upgraded ./jepsen/upgrade -released $(RELEASED)
 
-.PHONY: conformance
+.PHONY: conformance conformance-packages
 conformance: program ## durable functions in every SDK, on real nodes; LANGUAGES=go needs only Go, MODES and CASES select less
 	$(GO) test -vet=off -count=1 -timeout 1h -run Conformance ./jepsen/conformance -args -pawl '$(CURDIR)/bin/pawl' \
 	  -languages '$(LANGUAGES)' -modes '$(MODES)' -cases '$(CASES)'
+
+conformance-packages: python-sdk-packages typescript-sdk-build
 
 planted: ## plant bugs, each in turn, and say which test finds it; BUGS="no-sync lose-a-join" for some
 	$(GO) run ./jepsen/planted $(BUGS)
