@@ -3,8 +3,8 @@ package fsm
 import (
 	"strings"
 
-	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/search"
 )
 
