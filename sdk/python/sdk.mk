@@ -3,12 +3,20 @@ PY_SDK = sdk/python
 PY_BIN = $(CURDIR)/$(PY_SDK)/.venv/bin
 PY_EXAMPLES = $(wildcard examples/functions/*/python)
 PY_CODE = $(PY_SDK) $(PY_EXAMPLES) examples/quickstart/python jepsen/conformance/programs/python jepsen/peers/python
-PY_TEST = PAWL_BINARY='$(CURDIR)/bin/pawl' $(PY_BIN)/python -m pytest -q -c $(PY_SDK)/pyproject.toml
+PY_TEST = PAWL_BINARY='$(CURDIR)/bin/pawl' $(PY_BIN)/python -m pytest -q -p no:cacheprovider -c $(PY_SDK)/pyproject.toml
 
-.PHONY: python-sdk python-sdk-packages python-sdk-lint python-sdk-generate python-sdk-dist python-sdk-leak
+.PHONY: python-sdk python-sdk-packages python-sdk-lint python-sdk-test python-sdk-install-test \
+  python-sdk-generate python-sdk-dist python-sdk-leak
 
-python-sdk: python-sdk-lint program ## lint and test the Python SDK, its examples and its wheel; needs Python 3.11 with venv
-	$(PY_TEST) $(PY_SDK)/tests $(PY_EXAMPLES)
+python-sdk: python-sdk-packages program ## lint and test the Python SDK, its examples and its wheel; needs Python 3.11 with venv
+	$(MAKE) --no-print-directory -j3 python-sdk-lint python-sdk-test python-sdk-install-test
+
+# These two need bin/pawl.
+python-sdk-test: python-sdk-packages
+	$(PY_TEST) $(PY_SDK)/tests $(PY_EXAMPLES) --ignore $(PY_SDK)/tests/test_packaging.py
+
+python-sdk-install-test: python-sdk-packages
+	$(PY_TEST) $(PY_SDK)/tests/test_packaging.py
 
 python-sdk-lint: python-sdk-packages
 	$(PY_BIN)/python $(PY_SDK)/scripts/generate.py --check

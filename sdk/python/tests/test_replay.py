@@ -1,5 +1,6 @@
 """The replay core, without a server."""
 
+import _thread
 import asyncio
 import contextvars
 import logging
@@ -142,6 +143,18 @@ def test_each_with_a_step_needs_no_threads_and_splits_its_reports():
     run = Execution(lambda: pawl.each(a, range(600)))
     assert [len(report.calls) for report in run.reports] == [256, 256, 88]
     assert threading.active_count() <= threads + 2
+
+
+def test_a_function_that_gets_no_thread_stalls_and_frees_its_threads(monkeypatch):
+    start, limit = _thread.start_new_thread, iter(range(5))
+
+    def limited(*args):
+        if next(limit, None) is None:
+            raise RuntimeError("can't start new thread")
+        return start(*args)
+
+    monkeypatch.setattr(_thread, "start_new_thread", limited)
+    assert "set a limit in pawl.each" in Execution(lambda: pawl.each(lambda item: a(item), range(1000))).fault
 
 
 def test_a_loop_that_catches_everything_can_be_unloaded():

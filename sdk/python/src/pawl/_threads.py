@@ -12,15 +12,18 @@ import contextvars
 import logging
 import os
 import threading
+import time
 from collections import deque
 from collections.abc import Callable, Coroutine
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 T = TypeVar("T")
 
 log = logging.getLogger("pawl")
 
 _IDLE_SECONDS = 2.0
+_LATE_SECONDS = 0.02
+_MAX_WAKING = 32
 
 
 def start_loop(name: str) -> asyncio.AbstractEventLoop:
@@ -83,40 +86,51 @@ class Engine(Mailbox):
         return task
 
 
+class _Job(NamedTuple):
+    run: Callable[[], object]
+    refuse: Callable[[], object] | None
+    submitted: float
+
+
 class _Pool:
     """Runs jobs on as many threads as necessary.
 
-    Only one thread is woken at a time, and it wakes the next if jobs remain. A burst of short jobs therefore runs on
-    one thread, and a job that blocks delays no other job.
+    Normally only one thread is woken at a time, and it wakes the next if jobs remain. A burst of short jobs therefore
+    runs on one thread. On a busy machine each wake-up is slow, so jobs that are late wake several threads at once.
     """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._jobs: deque[tuple[Callable[[], object], Callable[[], object] | None]] = deque()
+        self._jobs: deque[_Job] = deque()
         self._idle: dict[threading.Lock, None] = {}  # the locks on which idle threads wait, newest last
-        self._waking = False
+        self._waking = 0
 
-    def submit(self, job: Callable[[], object], refuse: Callable[[], object] | None) -> None:
+    def submit(self, run: Callable[[], object], refuse: Callable[[], object] | None) -> None:
         with self._lock:
-            self._jobs.append((job, refuse))
-            self._wake_locked()
+            self._jobs.append(_Job(run, refuse, time.monotonic()))
+            if not self._waking:
+                self._wake_locked()
 
     def _wake_locked(self) -> None:
-        if self._waking:
-            return
-        self._waking = True
-        if self._idle:
-            self._idle.popitem()[0].release()
-            return
+        late = time.monotonic() - self._jobs[0].submitted > _LATE_SECONDS
+        while self._waking < (min(len(self._jobs), _MAX_WAKING) if late else 1):
+            if self._idle:
+                self._idle.popitem()[0].release()
+            elif not self._grow_locked():
+                return
+            self._waking += 1
+
+    def _grow_locked(self) -> bool:
         try:  # Thread.start waits for the new thread, which takes long while other threads compute.
             _thread.start_new_thread(self._launch, ())
         except RuntimeError as error:
-            self._waking = False
             log.error("failed to start a thread; %d jobs wait for a free one: %s", len(self._jobs), error)
-            for entry in list(self._jobs):
-                if entry[1] is not None:
-                    self._jobs.remove(entry)
-                    engine().post(entry[1])
+            for job in list(self._jobs):
+                if job.refuse is not None:
+                    self._jobs.remove(job)
+                    engine().post(job.refuse)
+            return False
+        return True
 
     def _launch(self) -> None:
         try:
@@ -129,8 +143,8 @@ class _Pool:
         wake.acquire()
         while True:
             with self._lock:
-                self._waking = self._waking and not woken
-                job = self._jobs.popleft()[0] if self._jobs else None
+                self._waking -= woken
+                job = self._jobs.popleft().run if self._jobs else None
                 if self._jobs:
                     self._wake_locked()
                 elif job is None:
