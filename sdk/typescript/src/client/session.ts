@@ -11,6 +11,8 @@ const maxBatch = 1000
 const batchBytes = 1 << 20
 /** An unused stream is closed after this time, so that it does not keep the process alive. */
 const lingerMillis = 50
+/** A stream that has lasted this long was working, even if it had no message. */
+const healthyMillis = 15_000
 /** Limits the retries of a start. The cluster remembers a request id for ten minutes. */
 const maxStartMillis = 300_000
 
@@ -78,7 +80,9 @@ export class Session {
     }
     while (this.calls.size > 0) {
       const authorization = this.connection.credentials.authorization()
+      const began = performance.now()
       const error = await this.serve(receive).catch((thrown: unknown) => thrown)
+      if (performance.now() - began > healthyMillis) heardAt = performance.now()
       if (error instanceof PawlError && error.temporary) {
         this.connection.noteOutage(heardAt, error)
         this.fail(error, (pending) => expired(pending))

@@ -51,6 +51,7 @@ export class Http2Link implements Link {
   private quietTicks = 0
   private idleTicks = 0
   private sentBytes = 0
+  private bytesRead = 0
   private pinging = false
 
   constructor(
@@ -123,6 +124,10 @@ export class Http2Link implements Link {
       return
     }
     this.idleTicks = 0
+    // During a long upload, the only signs of life are window updates, for which Node has no event.
+    const bytesRead = this.responded && !this.session.destroyed ? this.session.socket.bytesRead : 0
+    if (bytesRead > this.bytesRead) this.heard()
+    this.bytesRead = bytesRead
     // A node that has never responded may be far away, so each new connection waits longer.
     const limit = ticksUntilDead * 2 ** Math.min(this.node.timeouts, 3) + this.sentBytes / leastBytesPerTick
     if (++this.quietTicks >= limit) {
