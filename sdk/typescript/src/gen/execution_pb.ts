@@ -2428,7 +2428,7 @@ export type WaitReason = Message<"pawl.api.v1.WaitReason"> & {
    * A stable word: ended, closing, paused, fault, stuck, sweep, agenda, due, held, quota,
    * delayed, backoff, callback, queue_paused, rate, limit, behind, no_worker, leased, job,
    * members, never, iteration, child, timer, signal, update, message, webhook,
-   * unread_messages, failure_workflow.
+   * calls, stalled, unread_messages, failure_workflow, canceling.
    *
    * @generated from field: string kind = 3;
    */

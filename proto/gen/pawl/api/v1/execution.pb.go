@@ -4335,7 +4335,7 @@ type WaitReason struct {
 	// A stable word: ended, closing, paused, fault, stuck, sweep, agenda, due, held, quota,
 	// delayed, backoff, callback, queue_paused, rate, limit, behind, no_worker, leased, job,
 	// members, never, iteration, child, timer, signal, update, message, webhook,
-	// unread_messages, failure_workflow.
+	// calls, stalled, unread_messages, failure_workflow, canceling.
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// A human-readable explanation.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
