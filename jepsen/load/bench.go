@@ -258,7 +258,8 @@ func Work(ctx context.Context, addresses []string, functions bool) error {
 		return err
 	}
 	defer c.Close()
-	w := pawl.NewWorker(c, pawl.WithConcurrency(1024))
+	// By default, the long function would stay in memory for up to a minute before each of its replays.
+	w := pawl.NewWorker(c, pawl.WithConcurrency(1024), pawl.WithKeepTime(time.Second))
 	for _, name := range []string{"bench_1", "bench_2", "bench_3"} {
 		pawl.Handle(w, name, func(_ context.Context, t *pawl.Task[json.RawMessage]) (json.RawMessage, error) { return t.Input, nil })
 	}
