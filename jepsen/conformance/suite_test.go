@@ -23,6 +23,9 @@ const (
 	// No lease expires by accident within longLease.
 	shortLease = 2
 	longLease  = 60
+
+	// Many cases start their own workers. Too many starts at once delay the cases that check timers and shutdowns.
+	maxParallelCases = 12
 )
 
 // suite runs the cases of one language and mode on one cluster.
@@ -85,12 +88,16 @@ func (s *suite) runCases(cases []func(*run)) {
 
 func (s *suite) runInParallel(cases []func(*run)) {
 	var all sync.WaitGroup
+	slots := make(chan struct{}, maxParallelCases)
 	if s.mode == faults {
+		slots = make(chan struct{}, len(cases)) // Each round of kills waits for every case.
 		s.rounds = newRounds(len(cases))
 		all.Go(s.injectFaults)
 	}
 	for _, c := range cases {
+		slots <- struct{}{}
 		all.Go(func() {
+			defer func() { <-slots }()
 			r := s.newRun(caseName(c))
 			defer r.skipPoints() // also if the flag -run excludes the case
 			s.t.Run(r.name, func(t *testing.T) { r.execute(t, c) })

@@ -67,7 +67,7 @@ func main() {
 		fmt.Printf("result %s\n", encode(value))
 		return
 	}
-	opts := []pawl.WorkerOption{pawl.WithConcurrency(config.Concurrency)}
+	opts := []pawl.WorkerOption{pawl.WithConcurrency(config.Concurrency), pawl.WithKeepTime(time.Second)}
 	if config.Eager {
 		opts = append(opts, pawl.WithEagerReplay())
 	}

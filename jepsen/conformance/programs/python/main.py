@@ -252,4 +252,4 @@ for step in CONFIG["steps"]:
 if CONFIG["run"] is not None:
     print("result", json.dumps(run_blocking(Scope().eval(CONFIG["run"]))))
 else:
-    pawl.serve(concurrency=CONFIG["concurrency"], eager_replay=CONFIG["eager"])
+    pawl.serve(concurrency=CONFIG["concurrency"], eager_replay=CONFIG["eager"], keep_time=0 if CONFIG["eager"] else 1)

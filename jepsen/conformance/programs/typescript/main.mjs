@@ -153,4 +153,4 @@ for (const { name, kind, was } of config.steps) {
 }
 
 if (config.run !== null) console.log(`result ${pawl.stringifyJson(await evaluate({ test: '' }, config.run))}`)
-else await pawl.serve({ concurrency: config.concurrency, hooks: { eagerReplay: config.eager } })
+else await pawl.serve({ concurrency: config.concurrency, hooks: { eagerReplay: config.eager, keepMillis: 1000 } })
