@@ -91,9 +91,12 @@ func (n *node) wantRefusedWithoutKey() {
 	if err == nil {
 		n.stop()
 	}
-	// The encrypted files would stop the node too, but only this error says that the cluster requires the key.
-	if guard.Code(err) != 64 || !strings.Contains(fmt.Sprint(err), "requires its cluster key, and this node has none: start it with --keys DIR") {
-		t.Errorf("a start without the key: got %v, want exit code 64, the reason and the fix", err)
+	if guard.Code(err) != 64 || !strings.Contains(fmt.Sprint(err), "--keys DIR") {
+		t.Errorf("a start without the key: got %v, want exit code 64 and the fix", err)
+	}
+	// The encrypted files stop the node first. The identity file must stop it without their help.
+	if err := checkKeyPresent(Config{FS: n.fs, Token: n.cfg.Token}); !strings.Contains(fmt.Sprint(err), "requires its cluster key") {
+		t.Errorf("the check of the identity file: got %v, want a refusal", err)
 	}
 	if !maps.EqualFunc(before, filesIn(t, n.fs, "."), bytes.Equal) {
 		t.Error("the refused start changed the data directory")
