@@ -111,11 +111,12 @@ func TestNodesFindEachOther(t *testing.T) {
 // A node that is asked by another before its own seed is up still finds the seed, which
 // knows nobody.
 func TestASeedThatComesLateIsFound(t *testing.T) {
-	free, err := net.ListenPacket("udp", "127.0.0.1:0")
+	// Gossip needs the port for TCP and UDP. Other tests occupy far more TCP ports.
+	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	port := portOf(free.(*net.UDPConn))
+	port := free.Addr().(*net.TCPAddr).Port
 	if err := free.Close(); err != nil {
 		t.Fatal(err)
 	}
