@@ -177,6 +177,9 @@ type tables struct {
 
 	pages       *store.Records[pageKey, streamPage, *streamPage] // the streams of executions
 	chunkCounts *store.Rows[TaskID, uint64]                      // chunks that current leases have appended
+
+	revisions *store.Rows[revisionKey, revision]
+	policies  *store.Records[string, policy, *policy]
 }
 
 func newTables(log *store.Log) tables {
@@ -268,6 +271,8 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 63, &t.audit, compareAudit, auditRowFields)
 	store.AddRecords(set, 64, &t.pages, comparePage)
 	store.AddRows(set, 65, &t.chunkCounts, TaskID.Compare, chunkCountFields)
+	store.AddRows(set, 66, &t.revisions, compareRevision, revisionFields)
+	store.AddRecords(set, 67, &t.policies, cmp.Compare)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered

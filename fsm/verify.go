@@ -72,7 +72,7 @@ func (s *State) verifyAll() error {
 		}
 	}
 	return cmp.Or(s.verifyFragments(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
-		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess())
+		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess(), s.verifyRevisions())
 }
 
 // recounted is what the records of an execution add up to.

@@ -20,9 +20,10 @@ const (
 	Version8  // State lists the history that must exist; ids differ between clusters
 	Version9  // access control and the audit log
 	Version10 // durable functions, streams, short leases and idempotency keys of steps
+	Version11 // policies, revisions, kept signals and compensations of JSON steps
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version10
+	Newest = Version11
 )
 
 // since reports whether State is at v or above, so that what came with v holds.

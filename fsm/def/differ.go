@@ -57,6 +57,8 @@ func formOf(s Shape) *form {
 			action.within[body.kind] = &form{fields: body.fields}
 		}
 		return &form{fields: handlerFields, within: map[string]*form{"actions": action}, absent: [][2]string{{"evaluatorType", "javascript"}}}
+	case ShapePolicy: // compared as data, because a concurrency of 0 differs from none
+		return nil
 	case ShapeIntegration:
 		return &form{fields: integrationFields, absent: [][2]string{{"enabled", "true"}}}
 	}

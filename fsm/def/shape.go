@@ -22,6 +22,7 @@ const (
 	ShapeSchedule           // a schedule
 	ShapeIntegration        // an integration
 	ShapeSchema             // a schema
+	ShapePolicy             // a policy
 )
 
 // String returns what messages call the shape.
@@ -45,6 +46,8 @@ func (s Shape) String() string {
 		return "integration"
 	case ShapeSchema:
 		return "schema"
+	case ShapePolicy:
+		return "policy"
 	}
 	return "unknown document"
 }
@@ -82,6 +85,8 @@ func sniffOne(raw []byte) Shape {
 		return false
 	}
 	switch {
+	case !has("name") && has("policy", "taskTypes", "workflows"):
+		return ShapePolicy
 	case has("startWorkflowRequest", "cronExpression", "cronSchedules"):
 		return ShapeSchedule
 	case has("event") && has("actions"):
@@ -137,6 +142,8 @@ func (s Shape) Problems(src []byte) []Problem {
 		_, problems = ParseIntegration(src)
 	case ShapeSchema:
 		_, problems = ParseSchema(src)
+	case ShapePolicy:
+		_, problems = ParsePolicy(src)
 	default:
 		return unknownDocument(src)
 	}
@@ -148,7 +155,7 @@ func unknownDocument(src []byte) []Problem {
 	var r report
 	if r.document(src) != nil {
 		r.add(nil, "the document must be a workflow definition (name, tasks), task definition (name), event handler (name, event, actions), "+
-			"schedule (name, cronExpression, startWorkflowRequest), integration (name, type, configuration), schema (name, type, data) or start request (name, input or workflowDef)")
+			"schedule (name, cronExpression, startWorkflowRequest), integration (name, type, configuration), schema (name, type, data), policy (policy, taskTypes or workflows) or start request (name, input or workflowDef)")
 	}
 	return r.problems
 }

@@ -1,0 +1,79 @@
+package fsm
+
+import (
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// PutTaskType registers or replaces a task type. From DocumentsHaveRevisions on, Result.Version is its revision.
+type PutTaskType struct {
+	Source []byte
+	Change Change
+}
+
+func (c *PutTaskType) fields(f *store.Codec) {
+	f.Bytes(1, &c.Source)
+	change(f, 2, &c.Change)
+}
+
+func (c *PutTaskType) validate() *Rejection { return first(checkSource(c.Source), c.Change.validate()) }
+
+func (c *PutTaskType) do(s *State) (Result, *Rejection) {
+	parsed, problems := def.ParseTaskType(c.Source)
+	if parsed != nil && !s.since(Version2) && len(parsed.Newer) > 0 {
+		parsed, problems = nil, parsed.Newer
+	}
+	if parsed == nil {
+		return Result{}, Invalid(problems)
+	}
+	ignored, rej := s.checkChange(DocumentTaskType, parsed.Name, &c.Change)
+	if rej != nil {
+		return Result{}, rej
+	}
+	old, exists := s.taskTypes.Get(parsed.Name)
+	same := exists && s.since(Version2) && s.same(def.ShapeTaskType, old.parsed.Source, parsed.Source) // version 1 registered it again
+	if same || ignored {
+		return s.unchangedResult(DocumentTaskType, parsed.Name, same), nil
+	}
+	revision := s.addRevision(DocumentTaskType, parsed.Name, parsed.Source, &c.Change)
+	if exists {
+		t := s.taskTypes.Mut(old)
+		t.parsed, t.updated = parsed, s.now
+	} else {
+		s.taskTypes.Insert(&taskType{name: parsed.Name, parsed: parsed, created: s.now, updated: s.now})
+	}
+	s.retune(parsed.Name)
+	s.emit(Event{Kind: TaskTypePut, Ref: parsed.Name})
+	return Result{Version: revision}, nil
+}
+
+// DeleteTaskType removes a task type; its tasks continue with the defaults.
+type DeleteTaskType struct {
+	Name   string
+	Change Change
+}
+
+func (c *DeleteTaskType) fields(f *store.Codec) {
+	store.Str(f, 1, &c.Name)
+	change(f, 2, &c.Change)
+}
+
+func (c *DeleteTaskType) validate() *Rejection {
+	return first(checkName("name", c.Name, true), c.Change.validate())
+}
+
+func (c *DeleteTaskType) do(s *State) (Result, *Rejection) {
+	t, ok := s.taskTypes.Get(c.Name)
+	if !ok {
+		return Result{}, notFound("task type ", quote(c.Name), " not found").
+			inConductor("No such task definition: ", c.Name)
+	}
+	if _, rej := s.checkChange(DocumentTaskType, c.Name, &c.Change); rej != nil {
+		return Result{}, rej
+	}
+	revision := s.addRevision(DocumentTaskType, c.Name, nil, &c.Change)
+	s.taskTypes.Remove(t)
+	s.retune(c.Name)
+	s.emit(Event{Kind: TaskTypeDeleted, Ref: c.Name})
+	return Result{Version: revision}, nil
+}
