@@ -43,7 +43,7 @@ var admittedRoles = map[string]string{
 	"monitor": `
 		ClusterService Activity; GET /api/metrics; GET /api/actuator/prometheus; GET /api/admin/config`,
 	"viewer operator developer": `
-		DefinitionService Validate Get List GetTaskType ListTaskTypes; SchemaService Get List Check
+		DefinitionService Validate Get List GetTaskType ListTaskTypes History; SchemaService Get List Check; PolicyService List Get ListKeys
 		EventService GetHandler ListHandlers ListHandled ListWebhooks; IntegrationService Get List; ListenerService Get List
 		ScheduleService Get List Next Runs; SettingService ListSecrets ListVariables; RetentionService List
 		QueueService List Get; WorkerService List; HumanService List; TaskService List
@@ -85,7 +85,7 @@ var admittedRoles = map[string]string{
 		POST /api/queue/update/{workflowId}/{taskRefName}/{status}; POST /api/queue/update/{workflowId}/task/{taskId}/{status}`,
 	"operator developer": `
 		ExecutionService Signal PushMessage Pause Resume Terminate Cancel Restart Retry Rerun Skip Jump Upgrade SetVariables ResetCallbacks Decide Bulk
-		HumanService Assign Escalate; QueueService Pause Resume; ScheduleService Pause Resume Run
+		HumanService Assign Escalate; QueueService Pause Resume; ScheduleService Pause Resume Run; PolicyService Open Close
 		POST /api/tasks/{workflowId}/{status}/signal; POST /api/tasks/{workflowId}/{status}/signal/sync
 		POST /api/tasks/{workflowId}/{taskRefName}/{status}/sync; POST /api/tasks/queue/requeue/{taskType}
 		DELETE /api/workflow/{workflowId}; PUT /api/workflow/{workflowId}/pause; PUT /api/workflow/{workflowId}/resume
@@ -98,7 +98,7 @@ var admittedRoles = map[string]string{
 		GET PUT /api/scheduler/schedules/{name}/pause; GET PUT /api/scheduler/schedules/{name}/resume
 		PUT /api/scheduler/bulk/pause; PUT /api/scheduler/bulk/resume; GET /api/scheduler/admin/pause; GET /api/scheduler/admin/resume`,
 	"developer": `
-		DefinitionService Apply Test Delete DeleteTaskType; SchemaService Put Delete; ScheduleService Put Delete
+		DefinitionService Apply Test Delete DeleteTaskType Rollback; SchemaService Put Delete; ScheduleService Put Delete; PolicyService Delete
 		EventService PutHandler DeleteHandler PutWebhook DeleteWebhook; IntegrationService Put Delete Check; ListenerService Put Delete Drop
 		SettingService PutSecret DeleteSecret PutVariable DeleteVariable; ExecutionService Delete DeleteTree; RetentionService Set Remove Erase
 		POST PUT /api/metadata/workflow; DELETE /api/metadata/workflow/{name}/{version}; PUT DELETE /api/metadata/workflow/{name}/rate-limit

@@ -65,6 +65,12 @@ export interface Calls {
   'Execution.Bulk': [BulkExecutionsRequest, BulkExecutionsResponse]
   'Execution.Explain': [ExplainExecutionRequest, ExplainExecutionResponse]
   'Execution.Inspect': [InspectExecutionRequest, InspectExecutionResponse]
+  'Policy.List': [ListPoliciesRequest, ListPoliciesResponse]
+  'Policy.Get': [GetPolicyRequest, GetPolicyResponse]
+  'Policy.Delete': [DeletePolicyRequest, DeletePolicyResponse]
+  'Policy.ListKeys': [ListPolicyKeysRequest, ListPolicyKeysResponse]
+  'Policy.Open': [OpenPolicyRequest, OpenPolicyResponse]
+  'Policy.Close': [ClosePolicyRequest, ClosePolicyResponse]
   'Definition.Apply': [ApplyDefinitionRequest, ApplyDefinitionResponse]
   'Definition.Validate': [ValidateDefinitionRequest, ValidateDefinitionResponse]
   'Definition.Test': [TestDefinitionRequest, TestDefinitionResponse]
@@ -74,6 +80,8 @@ export interface Calls {
   'Definition.GetTaskType': [GetTaskTypeRequest, GetTaskTypeResponse]
   'Definition.ListTaskTypes': [ListTaskTypesRequest, ListTaskTypesResponse]
   'Definition.DeleteTaskType': [DeleteTaskTypeRequest, DeleteTaskTypeResponse]
+  'Definition.History': [DefinitionHistoryRequest, DefinitionHistoryResponse]
+  'Definition.Rollback': [RollbackDefinitionRequest, RollbackDefinitionResponse]
   'Event.PutHandler': [PutHandlerRequest, PutHandlerResponse]
   'Event.GetHandler': [GetHandlerRequest, GetHandlerResponse]
   'Event.ListHandlers': [ListHandlersRequest, ListHandlersResponse]
@@ -225,7 +233,7 @@ export interface ListTasksResponse { tasks?: FoundTask[]; next?: string; total?:
 export interface FoundTask { task?: Task; definition?: string; correlation?: string; priority?: number; }
 export interface CompleteTaskRequest { taskId?: string; lease?: string; output?: string; worker?: string; requestId?: string; }
 export interface CompleteTaskResponse { position?: string; }
-export interface FailTaskRequest { taskId?: string; lease?: string; reason?: string; terminal?: boolean; output?: string; worker?: string; requestId?: string; }
+export interface FailTaskRequest { taskId?: string; lease?: string; reason?: string; terminal?: boolean; output?: string; worker?: string; requestId?: string; retryAfterMillis?: string; }
 export interface FailTaskResponse { position?: string; }
 export interface UpdateTaskRequest { taskId?: string; executionId?: string; ref?: string; status?: TaskStatus; output?: string; reason?: string; worker?: string; requestId?: string; replace?: boolean; extendLease?: boolean; callbackSeconds?: number; }
 export interface UpdateTaskResponse { taskId?: string; position?: string; ignored?: boolean; }
@@ -233,7 +241,7 @@ export interface ExtendTaskRequest { taskId?: string; lease?: string; requestId?
 export interface ExtendTaskResponse { position?: string; }
 export interface PollTasksRequest { worker?: string; types?: string[]; domain?: string; count?: number; timeoutMillis?: number; }
 export interface PollTasksResponse { tasks?: LeasedTask[]; }
-export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; function?: boolean; canceling?: boolean; }
+export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; function?: boolean; canceling?: boolean; supersededBy?: string; policy?: string; policyKey?: string; }
 export type ExecutionStatus = 'STATUS_UNSPECIFIED' | 'RUNNING' | 'PAUSED' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'TERMINATED'
 export interface UnreadMessage { id?: string; received?: string; body?: string; name?: string; }
 export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; job?: boolean; }
@@ -290,7 +298,7 @@ export interface BulkExecutionsResponse { results?: BulkResult[]; position?: str
 export interface BulkResult { executionId?: string; error?: ErrorDetail; warning?: string; }
 export interface ExplainExecutionRequest { id?: string; read?: Read; ref?: string; }
 export interface ExplainExecutionResponse { status?: ExecutionStatus; reasons?: WaitReason[]; position?: string; more?: boolean; }
-export interface WaitReason { taskId?: string; ref?: string; kind?: string; text?: string; depth?: number; until?: string; count?: string; queue?: string; taskType?: string; of?: string[]; names?: string[]; }
+export interface WaitReason { taskId?: string; ref?: string; kind?: string; text?: string; depth?: number; until?: string; count?: string; queue?: string; taskType?: string; of?: string[]; names?: string[]; policy?: string; key?: string; }
 export interface InspectExecutionRequest { executionId?: string; read?: Read; }
 export interface InspectExecutionResponse { execution?: Execution; position?: string; now?: string; definition?: string; tasks?: Task[]; folds?: Fold[]; more?: boolean; reasons?: WaitReason[]; interventions?: Intervention[]; unreadMessages?: UnreadMessage[]; lastCursor?: string; }
 export interface Fold { serial?: number; counts?: Record<string, number>; hidden?: number; }
@@ -303,11 +311,31 @@ export interface SessionStarted { call?: string; executionId?: string; position?
 export interface SessionEnded { call?: string; executionId?: string; status?: ExecutionStatus; output?: string; reason?: string; position?: string; error?: ErrorDetail; }
 export interface ExportExecutionsRequest { behind?: string; }
 export interface ExportExecutionsResponse { data?: string; next?: string; left?: string; }
-export type DefinitionKind = 'DEFINITION_KIND_UNSPECIFIED' | 'WORKFLOW' | 'TASK_TYPE'
+export interface Policy { name?: string; revision?: number; created?: string; updated?: string; source?: string; taskTypes?: string[]; workflows?: string[]; key?: string; rules?: string[]; hold?: PolicyHold; recounting?: boolean; usage?: PolicyUsage; description?: string; }
+export interface PolicyUsage { running?: number; waiting?: number; keys?: number; openBreakers?: number; oldestWaitingMillis?: string; }
+export interface PolicyHold { until?: string; by?: string; reason?: string; }
+export interface PolicyKey { key?: string; running?: number; waiting?: number; oldestWaitingMillis?: string; concurrency?: number; rate?: number; rateSeconds?: number; weight?: number; blocked?: string; until?: string; breaker?: PolicyKeyBreaker; failures?: number; results?: number; lastFailedWorker?: string; hold?: PolicyHold; }
+export type PolicyKeyBreaker = 'NONE' | 'CLOSED' | 'OPEN' | 'HALF_OPEN'
+export interface FieldChange { path?: string; oldValue?: string; newValue?: string; }
+export interface ChangePreview { diff?: FieldChange[]; diffTruncated?: boolean; tasks?: number; held?: number; released?: number; timedOut?: number; missingKey?: number; truncated?: boolean; keys?: PolicyKey[]; }
+export interface ListPoliciesRequest { read?: Read; }
+export interface ListPoliciesResponse { policies?: Policy[]; position?: string; }
+export interface GetPolicyRequest { name?: string; read?: Read; }
+export interface GetPolicyResponse { policy?: Policy; position?: string; }
+export interface DeletePolicyRequest { name?: string; requestId?: string; ifRevision?: number; reason?: string; dryRun?: boolean; }
+export interface DeletePolicyResponse { position?: string; revision?: number; preview?: ChangePreview; }
+export interface ListPolicyKeysRequest { name?: string; key?: string; limit?: number; read?: Read; }
+export interface ListPolicyKeysResponse { keys?: PolicyKey[]; more?: boolean; position?: string; }
+export interface OpenPolicyRequest { name?: string; key?: string; holdMillis?: string; reason?: string; requestId?: string; }
+export interface OpenPolicyResponse { position?: string; }
+export interface ClosePolicyRequest { name?: string; key?: string; reason?: string; requestId?: string; }
+export interface ClosePolicyResponse { position?: string; }
+export type DefinitionKind = 'DEFINITION_KIND_UNSPECIFIED' | 'WORKFLOW' | 'TASK_TYPE' | 'POLICY'
 export interface Definition { name?: string; version?: number; created?: string; updated?: string; source?: string; }
-export interface TaskType { name?: string; created?: string; updated?: string; source?: string; }
-export interface ApplyDefinitionRequest { source?: string; overwrite?: boolean; requestId?: string; }
-export interface ApplyDefinitionResponse { name?: string; version?: number; kind?: DefinitionKind; position?: string; warnings?: Problem[]; }
+export interface TaskType { name?: string; created?: string; updated?: string; source?: string; revision?: number; }
+export interface Revision { revision?: number; created?: string; by?: string; reason?: string; asDefault?: boolean; deleted?: boolean; source?: string; diff?: FieldChange[]; diffTruncated?: boolean; }
+export interface ApplyDefinitionRequest { source?: string; overwrite?: boolean; requestId?: string; ifRevision?: number; ifAbsent?: boolean; asDefault?: boolean; reason?: string; dryRun?: boolean; }
+export interface ApplyDefinitionResponse { name?: string; version?: number; kind?: DefinitionKind; position?: string; warnings?: Problem[]; revision?: number; unchanged?: boolean; skipped?: boolean; preview?: ChangePreview; }
 export interface ValidateDefinitionRequest { source?: string; }
 export interface ValidateDefinitionResponse { problems?: Problem[]; kind?: DefinitionKind; name?: string; version?: number; warnings?: Problem[]; }
 export interface TestDefinitionRequest { sources?: string[]; start?: StartExecutionRequest; mocks?: TestMocks; read?: Read; }
@@ -325,8 +353,12 @@ export interface GetTaskTypeRequest { name?: string; read?: Read; }
 export interface GetTaskTypeResponse { taskType?: TaskType; position?: string; }
 export interface ListTaskTypesRequest { read?: Read; }
 export interface ListTaskTypesResponse { taskTypes?: TaskType[]; position?: string; }
-export interface DeleteTaskTypeRequest { name?: string; requestId?: string; }
-export interface DeleteTaskTypeResponse { position?: string; }
+export interface DeleteTaskTypeRequest { name?: string; requestId?: string; ifRevision?: number; reason?: string; dryRun?: boolean; }
+export interface DeleteTaskTypeResponse { position?: string; revision?: number; preview?: ChangePreview; }
+export interface DefinitionHistoryRequest { kind?: DefinitionKind; name?: string; read?: Read; }
+export interface DefinitionHistoryResponse { revisions?: Revision[]; position?: string; }
+export interface RollbackDefinitionRequest { kind?: DefinitionKind; name?: string; toRevision?: number; ifRevision?: number; reason?: string; dryRun?: boolean; requestId?: string; }
+export interface RollbackDefinitionResponse { position?: string; revision?: number; unchanged?: boolean; preview?: ChangePreview; }
 export type PutMode = 'PUT_ALWAYS' | 'PUT_NEW' | 'PUT_REPLACE'
 export interface EventHandler { name?: string; event?: string; active?: boolean; source?: string; created?: string; updated?: string; }
 export interface PutHandlerRequest { source?: string; mode?: PutMode; requestId?: string; }
@@ -474,7 +506,7 @@ export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[];
 export interface HeldLease { call?: string; taskId?: string; lease?: string; }
 export interface Report { call?: string; taskId?: string; lease?: string; complete?: CompleteReport; fail?: FailReport; progress?: ProgressReport; extend?: ExtendReport; return?: ReturnReport; advance?: AdvanceReport; read?: ReadReport; }
 export interface CompleteReport { output?: string; }
-export interface FailReport { reason?: string; terminal?: boolean; output?: string; }
+export interface FailReport { reason?: string; terminal?: boolean; output?: string; retryAfterMillis?: string; }
 export interface ProgressReport { output?: string; callbackSeconds?: number; }
 export interface ExtendReport { }
 export interface ReturnReport { }

@@ -10,6 +10,8 @@ import type { Problem, Read } from "./common_pb.js";
 import { file_pawl_api_v1_common } from "./common_pb.js";
 import type { Execution, StartExecutionRequest } from "./execution_pb.js";
 import { file_pawl_api_v1_execution } from "./execution_pb.js";
+import type { ChangePreview, FieldChange } from "./policy_pb.js";
+import { file_pawl_api_v1_policy } from "./policy_pb.js";
 import type { Task, Task_Status } from "./task_pb.js";
 import { file_pawl_api_v1_task } from "./task_pb.js";
 import type { Message } from "@bufbuild/protobuf";
@@ -18,7 +20,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/definition.proto.
  */
 export const file_pawl_api_v1_definition: GenFile = /*@__PURE__*/
-  fileDesc("ChxwYXdsL2FwaS92MS9kZWZpbml0aW9uLnByb3RvEgtwYXdsLmFwaS52MSKVAQoKRGVmaW5pdGlvbhIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKAUSKwoHY3JlYXRlZBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHdXBkYXRlZBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGc291cmNlGAUgASgJIoIBCghUYXNrVHlwZRIMCgRuYW1lGAEgASgJEisKB2NyZWF0ZWQYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEisKB3VwZGF0ZWQYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnNvdXJjZRgEIAEoCSJPChZBcHBseURlZmluaXRpb25SZXF1ZXN0Eg4KBnNvdXJjZRgBIAEoCRIRCglvdmVyd3JpdGUYAiABKAgSEgoKcmVxdWVzdF9pZBgDIAEoCSKdAQoXQXBwbHlEZWZpbml0aW9uUmVzcG9uc2USDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFEikKBGtpbmQYAyABKA4yGy5wYXdsLmFwaS52MS5EZWZpbml0aW9uS2luZBIQCghwb3NpdGlvbhgEIAEoCRImCgh3YXJuaW5ncxgFIAMoCzIULnBhd2wuYXBpLnYxLlByb2JsZW0iKwoZVmFsaWRhdGVEZWZpbml0aW9uUmVxdWVzdBIOCgZzb3VyY2UYASABKAkitgEKGlZhbGlkYXRlRGVmaW5pdGlvblJlc3BvbnNlEiYKCHByb2JsZW1zGAEgAygLMhQucGF3bC5hcGkudjEuUHJvYmxlbRIpCgRraW5kGAIgASgOMhsucGF3bC5hcGkudjEuRGVmaW5pdGlvbktpbmQSDAoEbmFtZRgDIAEoCRIPCgd2ZXJzaW9uGAQgASgFEiYKCHdhcm5pbmdzGAUgAygLMhQucGF3bC5hcGkudjEuUHJvYmxlbSKjAQoVVGVzdERlZmluaXRpb25SZXF1ZXN0Eg8KB3NvdXJjZXMYASADKAkSMQoFc3RhcnQYAiABKAsyIi5wYXdsLmFwaS52MS5TdGFydEV4ZWN1dGlvblJlcXVlc3QSJQoFbW9ja3MYAyABKAsyFi5wYXdsLmFwaS52MS5UZXN0TW9ja3MSHwoEcmVhZBgEIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQihwIKCVRlc3RNb2NrcxIwCgV0YXNrcxgBIAMoCzIhLnBhd2wuYXBpLnYxLlRlc3RNb2Nrcy5UYXNrc0VudHJ5EjYKCGNoaWxkcmVuGAIgAygLMiQucGF3bC5hcGkudjEuVGVzdE1vY2tzLkNoaWxkcmVuRW50cnkaRwoKVGFza3NFbnRyeRILCgNrZXkYASABKAkSKAoFdmFsdWUYAiABKAsyGS5wYXdsLmFwaS52MS5UZXN0QXR0ZW1wdHM6AjgBGkcKDUNoaWxkcmVuRW50cnkSCwoDa2V5GAEgASgJEiUKBXZhbHVlGAIgASgLMhYucGF3bC5hcGkudjEuVGVzdE1vY2tzOgI4ASI6CgxUZXN0QXR0ZW1wdHMSKgoIYXR0ZW1wdHMYASADKAsyGC5wYXdsLmFwaS52MS5UZXN0QXR0ZW1wdCKCAQoLVGVzdEF0dGVtcHQSKAoGc3RhdHVzGAEgASgOMhgucGF3bC5hcGkudjEuVGFzay5TdGF0dXMSDgoGb3V0cHV0GAIgASgJEg4KBnJlYXNvbhgDIAEoCRIUCgxxdWV1ZV9taWxsaXMYBCABKAMSEwoLd29ya19taWxsaXMYBSABKAMilgEKFlRlc3REZWZpbml0aW9uUmVzcG9uc2USKQoJZXhlY3V0aW9uGAEgASgLMhYucGF3bC5hcGkudjEuRXhlY3V0aW9uEiAKBXRhc2tzGAIgAygLMhEucGF3bC5hcGkudjEuVGFzaxIiCgd3YWl0aW5nGAMgAygLMhEucGF3bC5hcGkudjEuVGFzaxILCgNjdXQYBCABKAgiVgoUR2V0RGVmaW5pdGlvblJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFEh8KBHJlYWQYAyABKAsyES5wYXdsLmFwaS52MS5SZWFkIlYKFUdldERlZmluaXRpb25SZXNwb25zZRIrCgpkZWZpbml0aW9uGAEgASgLMhcucGF3bC5hcGkudjEuRGVmaW5pdGlvbhIQCghwb3NpdGlvbhgCIAEoCSI5ChZMaXN0RGVmaW5pdGlvbnNSZXF1ZXN0Eh8KBHJlYWQYASABKAsyES5wYXdsLmFwaS52MS5SZWFkIlkKF0xpc3REZWZpbml0aW9uc1Jlc3BvbnNlEiwKC2RlZmluaXRpb25zGAEgAygLMhcucGF3bC5hcGkudjEuRGVmaW5pdGlvbhIQCghwb3NpdGlvbhgCIAEoCSJMChdEZWxldGVEZWZpbml0aW9uUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKAUSEgoKcmVxdWVzdF9pZBgDIAEoCSIsChhEZWxldGVEZWZpbml0aW9uUmVzcG9uc2USEAoIcG9zaXRpb24YASABKAkiQwoSR2V0VGFza1R5cGVSZXF1ZXN0EgwKBG5hbWUYASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiUQoTR2V0VGFza1R5cGVSZXNwb25zZRIoCgl0YXNrX3R5cGUYASABKAsyFS5wYXdsLmFwaS52MS5UYXNrVHlwZRIQCghwb3NpdGlvbhgCIAEoCSI3ChRMaXN0VGFza1R5cGVzUmVxdWVzdBIfCgRyZWFkGAEgASgLMhEucGF3bC5hcGkudjEuUmVhZCJUChVMaXN0VGFza1R5cGVzUmVzcG9uc2USKQoKdGFza190eXBlcxgBIAMoCzIVLnBhd2wuYXBpLnYxLlRhc2tUeXBlEhAKCHBvc2l0aW9uGAIgASgJIjkKFURlbGV0ZVRhc2tUeXBlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkiKgoWRGVsZXRlVGFza1R5cGVSZXNwb25zZRIQCghwb3NpdGlvbhgBIAEoCSpOCg5EZWZpbml0aW9uS2luZBIfChtERUZJTklUSU9OX0tJTkRfVU5TUEVDSUZJRUQQABIMCghXT1JLRkxPVxABEg0KCVRBU0tfVFlQRRACMrAGChFEZWZpbml0aW9uU2VydmljZRJSCgVBcHBseRIjLnBhd2wuYXBpLnYxLkFwcGx5RGVmaW5pdGlvblJlcXVlc3QaJC5wYXdsLmFwaS52MS5BcHBseURlZmluaXRpb25SZXNwb25zZRJgCghWYWxpZGF0ZRImLnBhd2wuYXBpLnYxLlZhbGlkYXRlRGVmaW5pdGlvblJlcXVlc3QaJy5wYXdsLmFwaS52MS5WYWxpZGF0ZURlZmluaXRpb25SZXNwb25zZSIDkAIBElQKBFRlc3QSIi5wYXdsLmFwaS52MS5UZXN0RGVmaW5pdGlvblJlcXVlc3QaIy5wYXdsLmFwaS52MS5UZXN0RGVmaW5pdGlvblJlc3BvbnNlIgOQAgESUQoDR2V0EiEucGF3bC5hcGkudjEuR2V0RGVmaW5pdGlvblJlcXVlc3QaIi5wYXdsLmFwaS52MS5HZXREZWZpbml0aW9uUmVzcG9uc2UiA5ACARJWCgRMaXN0EiMucGF3bC5hcGkudjEuTGlzdERlZmluaXRpb25zUmVxdWVzdBokLnBhd2wuYXBpLnYxLkxpc3REZWZpbml0aW9uc1Jlc3BvbnNlIgOQAgESVQoGRGVsZXRlEiQucGF3bC5hcGkudjEuRGVsZXRlRGVmaW5pdGlvblJlcXVlc3QaJS5wYXdsLmFwaS52MS5EZWxldGVEZWZpbml0aW9uUmVzcG9uc2USVQoLR2V0VGFza1R5cGUSHy5wYXdsLmFwaS52MS5HZXRUYXNrVHlwZVJlcXVlc3QaIC5wYXdsLmFwaS52MS5HZXRUYXNrVHlwZVJlc3BvbnNlIgOQAgESWwoNTGlzdFRhc2tUeXBlcxIhLnBhd2wuYXBpLnYxLkxpc3RUYXNrVHlwZXNSZXF1ZXN0GiIucGF3bC5hcGkudjEuTGlzdFRhc2tUeXBlc1Jlc3BvbnNlIgOQAgESWQoORGVsZXRlVGFza1R5cGUSIi5wYXdsLmFwaS52MS5EZWxldGVUYXNrVHlwZVJlcXVlc3QaIy5wYXdsLmFwaS52MS5EZWxldGVUYXNrVHlwZVJlc3BvbnNlQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_execution, file_pawl_api_v1_task]);
+  fileDesc("ChxwYXdsL2FwaS92MS9kZWZpbml0aW9uLnByb3RvEgtwYXdsLmFwaS52MSKVAQoKRGVmaW5pdGlvbhIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKAUSKwoHY3JlYXRlZBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKwoHdXBkYXRlZBgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGc291cmNlGAUgASgJIpQBCghUYXNrVHlwZRIMCgRuYW1lGAEgASgJEisKB2NyZWF0ZWQYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEisKB3VwZGF0ZWQYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnNvdXJjZRgEIAEoCRIQCghyZXZpc2lvbhgFIAEoBSLaAQoIUmV2aXNpb24SEAoIcmV2aXNpb24YASABKAUSKwoHY3JlYXRlZBgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASCgoCYnkYAyABKAkSDgoGcmVhc29uGAQgASgJEhIKCmFzX2RlZmF1bHQYBSABKAgSDwoHZGVsZXRlZBgGIAEoCBIOCgZzb3VyY2UYByABKAkSJgoEZGlmZhgIIAMoCzIYLnBhd2wuYXBpLnYxLkZpZWxkQ2hhbmdlEhYKDmRpZmZfdHJ1bmNhdGVkGAkgASgIIqwBChZBcHBseURlZmluaXRpb25SZXF1ZXN0Eg4KBnNvdXJjZRgBIAEoCRIRCglvdmVyd3JpdGUYAiABKAgSEgoKcmVxdWVzdF9pZBgDIAEoCRITCgtpZl9yZXZpc2lvbhgEIAEoBRIRCglpZl9hYnNlbnQYBSABKAgSEgoKYXNfZGVmYXVsdBgGIAEoCBIOCgZyZWFzb24YByABKAkSDwoHZHJ5X3J1bhgIIAEoCCKAAgoXQXBwbHlEZWZpbml0aW9uUmVzcG9uc2USDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFEikKBGtpbmQYAyABKA4yGy5wYXdsLmFwaS52MS5EZWZpbml0aW9uS2luZBIQCghwb3NpdGlvbhgEIAEoCRImCgh3YXJuaW5ncxgFIAMoCzIULnBhd2wuYXBpLnYxLlByb2JsZW0SEAoIcmV2aXNpb24YBiABKAUSEQoJdW5jaGFuZ2VkGAcgASgIEg8KB3NraXBwZWQYCCABKAgSKwoHcHJldmlldxgJIAEoCzIaLnBhd2wuYXBpLnYxLkNoYW5nZVByZXZpZXciKwoZVmFsaWRhdGVEZWZpbml0aW9uUmVxdWVzdBIOCgZzb3VyY2UYASABKAkitgEKGlZhbGlkYXRlRGVmaW5pdGlvblJlc3BvbnNlEiYKCHByb2JsZW1zGAEgAygLMhQucGF3bC5hcGkudjEuUHJvYmxlbRIpCgRraW5kGAIgASgOMhsucGF3bC5hcGkudjEuRGVmaW5pdGlvbktpbmQSDAoEbmFtZRgDIAEoCRIPCgd2ZXJzaW9uGAQgASgFEiYKCHdhcm5pbmdzGAUgAygLMhQucGF3bC5hcGkudjEuUHJvYmxlbSKjAQoVVGVzdERlZmluaXRpb25SZXF1ZXN0Eg8KB3NvdXJjZXMYASADKAkSMQoFc3RhcnQYAiABKAsyIi5wYXdsLmFwaS52MS5TdGFydEV4ZWN1dGlvblJlcXVlc3QSJQoFbW9ja3MYAyABKAsyFi5wYXdsLmFwaS52MS5UZXN0TW9ja3MSHwoEcmVhZBgEIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQihwIKCVRlc3RNb2NrcxIwCgV0YXNrcxgBIAMoCzIhLnBhd2wuYXBpLnYxLlRlc3RNb2Nrcy5UYXNrc0VudHJ5EjYKCGNoaWxkcmVuGAIgAygLMiQucGF3bC5hcGkudjEuVGVzdE1vY2tzLkNoaWxkcmVuRW50cnkaRwoKVGFza3NFbnRyeRILCgNrZXkYASABKAkSKAoFdmFsdWUYAiABKAsyGS5wYXdsLmFwaS52MS5UZXN0QXR0ZW1wdHM6AjgBGkcKDUNoaWxkcmVuRW50cnkSCwoDa2V5GAEgASgJEiUKBXZhbHVlGAIgASgLMhYucGF3bC5hcGkudjEuVGVzdE1vY2tzOgI4ASI6CgxUZXN0QXR0ZW1wdHMSKgoIYXR0ZW1wdHMYASADKAsyGC5wYXdsLmFwaS52MS5UZXN0QXR0ZW1wdCKCAQoLVGVzdEF0dGVtcHQSKAoGc3RhdHVzGAEgASgOMhgucGF3bC5hcGkudjEuVGFzay5TdGF0dXMSDgoGb3V0cHV0GAIgASgJEg4KBnJlYXNvbhgDIAEoCRIUCgxxdWV1ZV9taWxsaXMYBCABKAMSEwoLd29ya19taWxsaXMYBSABKAMilgEKFlRlc3REZWZpbml0aW9uUmVzcG9uc2USKQoJZXhlY3V0aW9uGAEgASgLMhYucGF3bC5hcGkudjEuRXhlY3V0aW9uEiAKBXRhc2tzGAIgAygLMhEucGF3bC5hcGkudjEuVGFzaxIiCgd3YWl0aW5nGAMgAygLMhEucGF3bC5hcGkudjEuVGFzaxILCgNjdXQYBCABKAgiVgoUR2V0RGVmaW5pdGlvblJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgd2ZXJzaW9uGAIgASgFEh8KBHJlYWQYAyABKAsyES5wYXdsLmFwaS52MS5SZWFkIlYKFUdldERlZmluaXRpb25SZXNwb25zZRIrCgpkZWZpbml0aW9uGAEgASgLMhcucGF3bC5hcGkudjEuRGVmaW5pdGlvbhIQCghwb3NpdGlvbhgCIAEoCSI5ChZMaXN0RGVmaW5pdGlvbnNSZXF1ZXN0Eh8KBHJlYWQYASABKAsyES5wYXdsLmFwaS52MS5SZWFkIlkKF0xpc3REZWZpbml0aW9uc1Jlc3BvbnNlEiwKC2RlZmluaXRpb25zGAEgAygLMhcucGF3bC5hcGkudjEuRGVmaW5pdGlvbhIQCghwb3NpdGlvbhgCIAEoCSJMChdEZWxldGVEZWZpbml0aW9uUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3ZlcnNpb24YAiABKAUSEgoKcmVxdWVzdF9pZBgDIAEoCSIsChhEZWxldGVEZWZpbml0aW9uUmVzcG9uc2USEAoIcG9zaXRpb24YASABKAkiQwoSR2V0VGFza1R5cGVSZXF1ZXN0EgwKBG5hbWUYASABKAkSHwoEcmVhZBgCIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiUQoTR2V0VGFza1R5cGVSZXNwb25zZRIoCgl0YXNrX3R5cGUYASABKAsyFS5wYXdsLmFwaS52MS5UYXNrVHlwZRIQCghwb3NpdGlvbhgCIAEoCSI3ChRMaXN0VGFza1R5cGVzUmVxdWVzdBIfCgRyZWFkGAEgASgLMhEucGF3bC5hcGkudjEuUmVhZCJUChVMaXN0VGFza1R5cGVzUmVzcG9uc2USKQoKdGFza190eXBlcxgBIAMoCzIVLnBhd2wuYXBpLnYxLlRhc2tUeXBlEhAKCHBvc2l0aW9uGAIgASgJIm8KFURlbGV0ZVRhc2tUeXBlUmVxdWVzdBIMCgRuYW1lGAEgASgJEhIKCnJlcXVlc3RfaWQYAiABKAkSEwoLaWZfcmV2aXNpb24YAyABKAUSDgoGcmVhc29uGAQgASgJEg8KB2RyeV9ydW4YBSABKAgiaQoWRGVsZXRlVGFza1R5cGVSZXNwb25zZRIQCghwb3NpdGlvbhgBIAEoCRIQCghyZXZpc2lvbhgCIAEoBRIrCgdwcmV2aWV3GAMgASgLMhoucGF3bC5hcGkudjEuQ2hhbmdlUHJldmlldyJ0ChhEZWZpbml0aW9uSGlzdG9yeVJlcXVlc3QSKQoEa2luZBgBIAEoDjIbLnBhd2wuYXBpLnYxLkRlZmluaXRpb25LaW5kEgwKBG5hbWUYAiABKAkSHwoEcmVhZBgDIAEoCzIRLnBhd2wuYXBpLnYxLlJlYWQiVwoZRGVmaW5pdGlvbkhpc3RvcnlSZXNwb25zZRIoCglyZXZpc2lvbnMYASADKAsyFS5wYXdsLmFwaS52MS5SZXZpc2lvbhIQCghwb3NpdGlvbhgCIAEoCSKzAQoZUm9sbGJhY2tEZWZpbml0aW9uUmVxdWVzdBIpCgRraW5kGAEgASgOMhsucGF3bC5hcGkudjEuRGVmaW5pdGlvbktpbmQSDAoEbmFtZRgCIAEoCRITCgt0b19yZXZpc2lvbhgDIAEoBRITCgtpZl9yZXZpc2lvbhgEIAEoBRIOCgZyZWFzb24YBSABKAkSDwoHZHJ5X3J1bhgGIAEoCBISCgpyZXF1ZXN0X2lkGAcgASgJIoABChpSb2xsYmFja0RlZmluaXRpb25SZXNwb25zZRIQCghwb3NpdGlvbhgBIAEoCRIQCghyZXZpc2lvbhgCIAEoBRIRCgl1bmNoYW5nZWQYAyABKAgSKwoHcHJldmlldxgEIAEoCzIaLnBhd2wuYXBpLnYxLkNoYW5nZVByZXZpZXcqWgoORGVmaW5pdGlvbktpbmQSHwobREVGSU5JVElPTl9LSU5EX1VOU1BFQ0lGSUVEEAASDAoIV09SS0ZMT1cQARINCglUQVNLX1RZUEUQAhIKCgZQT0xJQ1kQAzLsBwoRRGVmaW5pdGlvblNlcnZpY2USUgoFQXBwbHkSIy5wYXdsLmFwaS52MS5BcHBseURlZmluaXRpb25SZXF1ZXN0GiQucGF3bC5hcGkudjEuQXBwbHlEZWZpbml0aW9uUmVzcG9uc2USYAoIVmFsaWRhdGUSJi5wYXdsLmFwaS52MS5WYWxpZGF0ZURlZmluaXRpb25SZXF1ZXN0GicucGF3bC5hcGkudjEuVmFsaWRhdGVEZWZpbml0aW9uUmVzcG9uc2UiA5ACARJUCgRUZXN0EiIucGF3bC5hcGkudjEuVGVzdERlZmluaXRpb25SZXF1ZXN0GiMucGF3bC5hcGkudjEuVGVzdERlZmluaXRpb25SZXNwb25zZSIDkAIBElEKA0dldBIhLnBhd2wuYXBpLnYxLkdldERlZmluaXRpb25SZXF1ZXN0GiIucGF3bC5hcGkudjEuR2V0RGVmaW5pdGlvblJlc3BvbnNlIgOQAgESVgoETGlzdBIjLnBhd2wuYXBpLnYxLkxpc3REZWZpbml0aW9uc1JlcXVlc3QaJC5wYXdsLmFwaS52MS5MaXN0RGVmaW5pdGlvbnNSZXNwb25zZSIDkAIBElUKBkRlbGV0ZRIkLnBhd2wuYXBpLnYxLkRlbGV0ZURlZmluaXRpb25SZXF1ZXN0GiUucGF3bC5hcGkudjEuRGVsZXRlRGVmaW5pdGlvblJlc3BvbnNlElUKC0dldFRhc2tUeXBlEh8ucGF3bC5hcGkudjEuR2V0VGFza1R5cGVSZXF1ZXN0GiAucGF3bC5hcGkudjEuR2V0VGFza1R5cGVSZXNwb25zZSIDkAIBElsKDUxpc3RUYXNrVHlwZXMSIS5wYXdsLmFwaS52MS5MaXN0VGFza1R5cGVzUmVxdWVzdBoiLnBhd2wuYXBpLnYxLkxpc3RUYXNrVHlwZXNSZXNwb25zZSIDkAIBElkKDkRlbGV0ZVRhc2tUeXBlEiIucGF3bC5hcGkudjEuRGVsZXRlVGFza1R5cGVSZXF1ZXN0GiMucGF3bC5hcGkudjEuRGVsZXRlVGFza1R5cGVSZXNwb25zZRJdCgdIaXN0b3J5EiUucGF3bC5hcGkudjEuRGVmaW5pdGlvbkhpc3RvcnlSZXF1ZXN0GiYucGF3bC5hcGkudjEuRGVmaW5pdGlvbkhpc3RvcnlSZXNwb25zZSIDkAIBElsKCFJvbGxiYWNrEiYucGF3bC5hcGkudjEuUm9sbGJhY2tEZWZpbml0aW9uUmVxdWVzdBonLnBhd2wuYXBpLnYxLlJvbGxiYWNrRGVmaW5pdGlvblJlc3BvbnNlQjRaMmdpdGh1Yi5jb20vcGF3bGhxL3Bhd2wvcHJvdG8vZ2VuL3Bhd2wvYXBpL3YxO2FwaXYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_pawl_api_v1_common, file_pawl_api_v1_execution, file_pawl_api_v1_policy, file_pawl_api_v1_task]);
 
 /**
  * Definition is a registered workflow definition.
@@ -88,6 +90,11 @@ export type TaskType = Message<"pawl.api.v1.TaskType"> & {
    * @generated from field: string source = 4;
    */
   source: string;
+
+  /**
+   * @generated from field: int32 revision = 5;
+   */
+  revision: number;
 };
 
 /**
@@ -96,6 +103,80 @@ export type TaskType = Message<"pawl.api.v1.TaskType"> & {
  */
 export const TaskTypeSchema: GenMessage<TaskType> = /*@__PURE__*/
   messageDesc(file_pawl_api_v1_definition, 1);
+
+/**
+ * Revision is one version of a policy or a task type.
+ *
+ * @generated from message pawl.api.v1.Revision
+ */
+export type Revision = Message<"pawl.api.v1.Revision"> & {
+  /**
+   * Counts from 1, also across deletions.
+   *
+   * @generated from field: int32 revision = 1;
+   */
+  revision: number;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp created = 2;
+   */
+  created?: Timestamp | undefined;
+
+  /**
+   * The authenticated subject; empty in a cluster without a key.
+   *
+   * @generated from field: string by = 3;
+   */
+  by: string;
+
+  /**
+   * @generated from field: string reason = 4;
+   */
+  reason: string;
+
+  /**
+   * The revision was applied with as_default.
+   *
+   * @generated from field: bool as_default = 5;
+   */
+  asDefault: boolean;
+
+  /**
+   * The revision deleted the document.
+   *
+   * @generated from field: bool deleted = 6;
+   */
+  deleted: boolean;
+
+  /**
+   * The JSON document; empty for a deletion.
+   *
+   * @generated from field: string source = 7;
+   */
+  source: string;
+
+  /**
+   * The differences to the previous revision, ordered by path; at most 200. Empty if the previous
+   * revision is no longer kept.
+   *
+   * @generated from field: repeated pawl.api.v1.FieldChange diff = 8;
+   */
+  diff: FieldChange[];
+
+  /**
+   * Some differences were omitted.
+   *
+   * @generated from field: bool diff_truncated = 9;
+   */
+  diffTruncated: boolean;
+};
+
+/**
+ * Describes the message pawl.api.v1.Revision.
+ * Use `create(RevisionSchema)` to create a new message.
+ */
+export const RevisionSchema: GenMessage<Revision> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_definition, 2);
 
 /**
  * @generated from message pawl.api.v1.ApplyDefinitionRequest
@@ -119,6 +200,43 @@ export type ApplyDefinitionRequest = Message<"pawl.api.v1.ApplyDefinitionRequest
    * @generated from field: string request_id = 3;
    */
   requestId: string;
+
+  /**
+   * Reject the request unless this is the current revision; 0 accepts any. The source must be one
+   * policy or one task type.
+   *
+   * @generated from field: int32 if_revision = 4;
+   */
+  ifRevision: number;
+
+  /**
+   * Skip a policy or a task type that is already registered. Other documents are applied as usual.
+   *
+   * @generated from field: bool if_absent = 5;
+   */
+  ifAbsent: boolean;
+
+  /**
+   * Mark a policy or a task type as a program's default. A default replaces an earlier default, but
+   * is skipped while the current revision is an edit, that is, a revision without this mark.
+   *
+   * @generated from field: bool as_default = 6;
+   */
+  asDefault: boolean;
+
+  /**
+   * Stored with the revision of a policy or a task type.
+   *
+   * @generated from field: string reason = 7;
+   */
+  reason: string;
+
+  /**
+   * Change nothing, and return a preview. The source must be one policy or one task type.
+   *
+   * @generated from field: bool dry_run = 8;
+   */
+  dryRun: boolean;
 };
 
 /**
@@ -126,7 +244,7 @@ export type ApplyDefinitionRequest = Message<"pawl.api.v1.ApplyDefinitionRequest
  * Use `create(ApplyDefinitionRequestSchema)` to create a new message.
  */
 export const ApplyDefinitionRequestSchema: GenMessage<ApplyDefinitionRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 2);
+  messageDesc(file_pawl_api_v1_definition, 3);
 
 /**
  * @generated from message pawl.api.v1.ApplyDefinitionResponse
@@ -138,7 +256,7 @@ export type ApplyDefinitionResponse = Message<"pawl.api.v1.ApplyDefinitionRespon
   name: string;
 
   /**
-   * 0 for a task type.
+   * 0 for a task type or a policy.
    *
    * @generated from field: int32 version = 2;
    */
@@ -161,6 +279,35 @@ export type ApplyDefinitionResponse = Message<"pawl.api.v1.ApplyDefinitionRespon
    * @generated from field: repeated pawl.api.v1.Problem warnings = 5;
    */
   warnings: Problem[];
+
+  /**
+   * The current revision of a policy or a task type. After a dry run, pass it as if_revision to apply
+   * exactly the previewed change.
+   *
+   * @generated from field: int32 revision = 6;
+   */
+  revision: number;
+
+  /**
+   * The document is identical to the registered one, so nothing changed.
+   *
+   * @generated from field: bool unchanged = 7;
+   */
+  unchanged: boolean;
+
+  /**
+   * The document differs from the registered one, but if_absent or as_default kept that one.
+   *
+   * @generated from field: bool skipped = 8;
+   */
+  skipped: boolean;
+
+  /**
+   * Only set in a dry run.
+   *
+   * @generated from field: pawl.api.v1.ChangePreview preview = 9;
+   */
+  preview?: ChangePreview | undefined;
 };
 
 /**
@@ -168,7 +315,7 @@ export type ApplyDefinitionResponse = Message<"pawl.api.v1.ApplyDefinitionRespon
  * Use `create(ApplyDefinitionResponseSchema)` to create a new message.
  */
 export const ApplyDefinitionResponseSchema: GenMessage<ApplyDefinitionResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 3);
+  messageDesc(file_pawl_api_v1_definition, 4);
 
 /**
  * @generated from message pawl.api.v1.ValidateDefinitionRequest
@@ -185,7 +332,7 @@ export type ValidateDefinitionRequest = Message<"pawl.api.v1.ValidateDefinitionR
  * Use `create(ValidateDefinitionRequestSchema)` to create a new message.
  */
 export const ValidateDefinitionRequestSchema: GenMessage<ValidateDefinitionRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 4);
+  messageDesc(file_pawl_api_v1_definition, 5);
 
 /**
  * @generated from message pawl.api.v1.ValidateDefinitionResponse
@@ -226,7 +373,7 @@ export type ValidateDefinitionResponse = Message<"pawl.api.v1.ValidateDefinition
  * Use `create(ValidateDefinitionResponseSchema)` to create a new message.
  */
 export const ValidateDefinitionResponseSchema: GenMessage<ValidateDefinitionResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 5);
+  messageDesc(file_pawl_api_v1_definition, 6);
 
 /**
  * @generated from message pawl.api.v1.TestDefinitionRequest
@@ -265,7 +412,7 @@ export type TestDefinitionRequest = Message<"pawl.api.v1.TestDefinitionRequest">
  * Use `create(TestDefinitionRequestSchema)` to create a new message.
  */
 export const TestDefinitionRequestSchema: GenMessage<TestDefinitionRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 6);
+  messageDesc(file_pawl_api_v1_definition, 7);
 
 /**
  * TestMocks holds the mocked task results of one execution.
@@ -293,7 +440,7 @@ export type TestMocks = Message<"pawl.api.v1.TestMocks"> & {
  * Use `create(TestMocksSchema)` to create a new message.
  */
 export const TestMocksSchema: GenMessage<TestMocks> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 7);
+  messageDesc(file_pawl_api_v1_definition, 8);
 
 /**
  * TestAttempts lists mocked results. Each attempt and each iteration consumes the next one.
@@ -312,7 +459,7 @@ export type TestAttempts = Message<"pawl.api.v1.TestAttempts"> & {
  * Use `create(TestAttemptsSchema)` to create a new message.
  */
 export const TestAttemptsSchema: GenMessage<TestAttempts> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 8);
+  messageDesc(file_pawl_api_v1_definition, 9);
 
 /**
  * @generated from message pawl.api.v1.TestAttempt
@@ -355,7 +502,7 @@ export type TestAttempt = Message<"pawl.api.v1.TestAttempt"> & {
  * Use `create(TestAttemptSchema)` to create a new message.
  */
 export const TestAttemptSchema: GenMessage<TestAttempt> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 9);
+  messageDesc(file_pawl_api_v1_definition, 10);
 
 /**
  * @generated from message pawl.api.v1.TestDefinitionResponse
@@ -395,7 +542,7 @@ export type TestDefinitionResponse = Message<"pawl.api.v1.TestDefinitionResponse
  * Use `create(TestDefinitionResponseSchema)` to create a new message.
  */
 export const TestDefinitionResponseSchema: GenMessage<TestDefinitionResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 10);
+  messageDesc(file_pawl_api_v1_definition, 11);
 
 /**
  * @generated from message pawl.api.v1.GetDefinitionRequest
@@ -424,7 +571,7 @@ export type GetDefinitionRequest = Message<"pawl.api.v1.GetDefinitionRequest"> &
  * Use `create(GetDefinitionRequestSchema)` to create a new message.
  */
 export const GetDefinitionRequestSchema: GenMessage<GetDefinitionRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 11);
+  messageDesc(file_pawl_api_v1_definition, 12);
 
 /**
  * @generated from message pawl.api.v1.GetDefinitionResponse
@@ -446,7 +593,7 @@ export type GetDefinitionResponse = Message<"pawl.api.v1.GetDefinitionResponse">
  * Use `create(GetDefinitionResponseSchema)` to create a new message.
  */
 export const GetDefinitionResponseSchema: GenMessage<GetDefinitionResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 12);
+  messageDesc(file_pawl_api_v1_definition, 13);
 
 /**
  * @generated from message pawl.api.v1.ListDefinitionsRequest
@@ -463,7 +610,7 @@ export type ListDefinitionsRequest = Message<"pawl.api.v1.ListDefinitionsRequest
  * Use `create(ListDefinitionsRequestSchema)` to create a new message.
  */
 export const ListDefinitionsRequestSchema: GenMessage<ListDefinitionsRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 13);
+  messageDesc(file_pawl_api_v1_definition, 14);
 
 /**
  * @generated from message pawl.api.v1.ListDefinitionsResponse
@@ -485,7 +632,7 @@ export type ListDefinitionsResponse = Message<"pawl.api.v1.ListDefinitionsRespon
  * Use `create(ListDefinitionsResponseSchema)` to create a new message.
  */
 export const ListDefinitionsResponseSchema: GenMessage<ListDefinitionsResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 14);
+  messageDesc(file_pawl_api_v1_definition, 15);
 
 /**
  * @generated from message pawl.api.v1.DeleteDefinitionRequest
@@ -514,7 +661,7 @@ export type DeleteDefinitionRequest = Message<"pawl.api.v1.DeleteDefinitionReque
  * Use `create(DeleteDefinitionRequestSchema)` to create a new message.
  */
 export const DeleteDefinitionRequestSchema: GenMessage<DeleteDefinitionRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 15);
+  messageDesc(file_pawl_api_v1_definition, 16);
 
 /**
  * @generated from message pawl.api.v1.DeleteDefinitionResponse
@@ -531,7 +678,7 @@ export type DeleteDefinitionResponse = Message<"pawl.api.v1.DeleteDefinitionResp
  * Use `create(DeleteDefinitionResponseSchema)` to create a new message.
  */
 export const DeleteDefinitionResponseSchema: GenMessage<DeleteDefinitionResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 16);
+  messageDesc(file_pawl_api_v1_definition, 17);
 
 /**
  * @generated from message pawl.api.v1.GetTaskTypeRequest
@@ -553,7 +700,7 @@ export type GetTaskTypeRequest = Message<"pawl.api.v1.GetTaskTypeRequest"> & {
  * Use `create(GetTaskTypeRequestSchema)` to create a new message.
  */
 export const GetTaskTypeRequestSchema: GenMessage<GetTaskTypeRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 17);
+  messageDesc(file_pawl_api_v1_definition, 18);
 
 /**
  * @generated from message pawl.api.v1.GetTaskTypeResponse
@@ -575,7 +722,7 @@ export type GetTaskTypeResponse = Message<"pawl.api.v1.GetTaskTypeResponse"> & {
  * Use `create(GetTaskTypeResponseSchema)` to create a new message.
  */
 export const GetTaskTypeResponseSchema: GenMessage<GetTaskTypeResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 18);
+  messageDesc(file_pawl_api_v1_definition, 19);
 
 /**
  * @generated from message pawl.api.v1.ListTaskTypesRequest
@@ -592,7 +739,7 @@ export type ListTaskTypesRequest = Message<"pawl.api.v1.ListTaskTypesRequest"> &
  * Use `create(ListTaskTypesRequestSchema)` to create a new message.
  */
 export const ListTaskTypesRequestSchema: GenMessage<ListTaskTypesRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 19);
+  messageDesc(file_pawl_api_v1_definition, 20);
 
 /**
  * @generated from message pawl.api.v1.ListTaskTypesResponse
@@ -614,7 +761,7 @@ export type ListTaskTypesResponse = Message<"pawl.api.v1.ListTaskTypesResponse">
  * Use `create(ListTaskTypesResponseSchema)` to create a new message.
  */
 export const ListTaskTypesResponseSchema: GenMessage<ListTaskTypesResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 20);
+  messageDesc(file_pawl_api_v1_definition, 21);
 
 /**
  * @generated from message pawl.api.v1.DeleteTaskTypeRequest
@@ -629,6 +776,27 @@ export type DeleteTaskTypeRequest = Message<"pawl.api.v1.DeleteTaskTypeRequest">
    * @generated from field: string request_id = 2;
    */
   requestId: string;
+
+  /**
+   * Reject the request unless this is the current revision; 0 accepts any.
+   *
+   * @generated from field: int32 if_revision = 3;
+   */
+  ifRevision: number;
+
+  /**
+   * Stored with the revision.
+   *
+   * @generated from field: string reason = 4;
+   */
+  reason: string;
+
+  /**
+   * Change nothing, and return a preview.
+   *
+   * @generated from field: bool dry_run = 5;
+   */
+  dryRun: boolean;
 };
 
 /**
@@ -636,7 +804,7 @@ export type DeleteTaskTypeRequest = Message<"pawl.api.v1.DeleteTaskTypeRequest">
  * Use `create(DeleteTaskTypeRequestSchema)` to create a new message.
  */
 export const DeleteTaskTypeRequestSchema: GenMessage<DeleteTaskTypeRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 21);
+  messageDesc(file_pawl_api_v1_definition, 22);
 
 /**
  * @generated from message pawl.api.v1.DeleteTaskTypeResponse
@@ -646,6 +814,20 @@ export type DeleteTaskTypeResponse = Message<"pawl.api.v1.DeleteTaskTypeResponse
    * @generated from field: string position = 1;
    */
   position: string;
+
+  /**
+   * The revision that records the deletion; in a dry run, the current revision.
+   *
+   * @generated from field: int32 revision = 2;
+   */
+  revision: number;
+
+  /**
+   * Only set in a dry run.
+   *
+   * @generated from field: pawl.api.v1.ChangePreview preview = 3;
+   */
+  preview?: ChangePreview | undefined;
 };
 
 /**
@@ -653,7 +835,153 @@ export type DeleteTaskTypeResponse = Message<"pawl.api.v1.DeleteTaskTypeResponse
  * Use `create(DeleteTaskTypeResponseSchema)` to create a new message.
  */
 export const DeleteTaskTypeResponseSchema: GenMessage<DeleteTaskTypeResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_definition, 22);
+  messageDesc(file_pawl_api_v1_definition, 23);
+
+/**
+ * @generated from message pawl.api.v1.DefinitionHistoryRequest
+ */
+export type DefinitionHistoryRequest = Message<"pawl.api.v1.DefinitionHistoryRequest"> & {
+  /**
+   * POLICY or TASK_TYPE.
+   *
+   * @generated from field: pawl.api.v1.DefinitionKind kind = 1;
+   */
+  kind: DefinitionKind;
+
+  /**
+   * @generated from field: string name = 2;
+   */
+  name: string;
+
+  /**
+   * @generated from field: pawl.api.v1.Read read = 3;
+   */
+  read?: Read | undefined;
+};
+
+/**
+ * Describes the message pawl.api.v1.DefinitionHistoryRequest.
+ * Use `create(DefinitionHistoryRequestSchema)` to create a new message.
+ */
+export const DefinitionHistoryRequestSchema: GenMessage<DefinitionHistoryRequest> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_definition, 24);
+
+/**
+ * @generated from message pawl.api.v1.DefinitionHistoryResponse
+ */
+export type DefinitionHistoryResponse = Message<"pawl.api.v1.DefinitionHistoryResponse"> & {
+  /**
+   * @generated from field: repeated pawl.api.v1.Revision revisions = 1;
+   */
+  revisions: Revision[];
+
+  /**
+   * @generated from field: string position = 2;
+   */
+  position: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.DefinitionHistoryResponse.
+ * Use `create(DefinitionHistoryResponseSchema)` to create a new message.
+ */
+export const DefinitionHistoryResponseSchema: GenMessage<DefinitionHistoryResponse> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_definition, 25);
+
+/**
+ * @generated from message pawl.api.v1.RollbackDefinitionRequest
+ */
+export type RollbackDefinitionRequest = Message<"pawl.api.v1.RollbackDefinitionRequest"> & {
+  /**
+   * POLICY or TASK_TYPE.
+   *
+   * @generated from field: pawl.api.v1.DefinitionKind kind = 1;
+   */
+  kind: DefinitionKind;
+
+  /**
+   * @generated from field: string name = 2;
+   */
+  name: string;
+
+  /**
+   * The revision to restore. Required.
+   *
+   * @generated from field: int32 to_revision = 3;
+   */
+  toRevision: number;
+
+  /**
+   * Reject the request unless this is the current revision; 0 accepts any.
+   *
+   * @generated from field: int32 if_revision = 4;
+   */
+  ifRevision: number;
+
+  /**
+   * Stored with the new revision, after "rollback to revision N".
+   *
+   * @generated from field: string reason = 5;
+   */
+  reason: string;
+
+  /**
+   * Change nothing, and return a preview.
+   *
+   * @generated from field: bool dry_run = 6;
+   */
+  dryRun: boolean;
+
+  /**
+   * @generated from field: string request_id = 7;
+   */
+  requestId: string;
+};
+
+/**
+ * Describes the message pawl.api.v1.RollbackDefinitionRequest.
+ * Use `create(RollbackDefinitionRequestSchema)` to create a new message.
+ */
+export const RollbackDefinitionRequestSchema: GenMessage<RollbackDefinitionRequest> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_definition, 26);
+
+/**
+ * @generated from message pawl.api.v1.RollbackDefinitionResponse
+ */
+export type RollbackDefinitionResponse = Message<"pawl.api.v1.RollbackDefinitionResponse"> & {
+  /**
+   * @generated from field: string position = 1;
+   */
+  position: string;
+
+  /**
+   * The current revision.
+   *
+   * @generated from field: int32 revision = 2;
+   */
+  revision: number;
+
+  /**
+   * The restored revision is identical to the current one, so nothing changed.
+   *
+   * @generated from field: bool unchanged = 3;
+   */
+  unchanged: boolean;
+
+  /**
+   * Only set in a dry run.
+   *
+   * @generated from field: pawl.api.v1.ChangePreview preview = 4;
+   */
+  preview?: ChangePreview | undefined;
+};
+
+/**
+ * Describes the message pawl.api.v1.RollbackDefinitionResponse.
+ * Use `create(RollbackDefinitionResponseSchema)` to create a new message.
+ */
+export const RollbackDefinitionResponseSchema: GenMessage<RollbackDefinitionResponse> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_definition, 27);
 
 /**
  * DefinitionKind identifies the type of a document.
@@ -675,6 +1003,11 @@ export enum DefinitionKind {
    * @generated from enum value: TASK_TYPE = 2;
    */
   TASK_TYPE = 2,
+
+  /**
+   * @generated from enum value: POLICY = 3;
+   */
+  POLICY = 3,
 }
 
 /**
@@ -684,20 +1017,21 @@ export const DefinitionKindSchema: GenEnum<DefinitionKind> = /*@__PURE__*/
   enumDesc(file_pawl_api_v1_definition, 0);
 
 /**
- * DefinitionService manages workflow definitions and task types.
+ * DefinitionService manages workflow definitions and task types, and registers policies.
  *
  * @generated from service pawl.api.v1.DefinitionService
  */
 export const DefinitionService: GenService<{
   /**
    * Apply registers a document. A document with "tasks" is a workflow definition. Task types,
-   * schemas, integrations, event handlers and schedules are accepted too. A list of documents is
-   * applied in order, and the response describes the last one.
+   * policies, schemas, integrations, event handlers and schedules are accepted too. A list of
+   * documents is applied in order, and the response describes the last one.
    *
-   * A task type replaces the one with the same name. An existing version of a definition is rejected
-   * (already_exists), unless overwrite is set or the document is identical. Running executions keep
-   * the definition that they started with. Errors: invalid_definition with problems, already_exists,
-   * too_large.
+   * A task type or a policy replaces the one with the same name, creates a revision, and applies to
+   * open work too. An existing version of a definition is rejected (already_exists), unless overwrite
+   * is set or the document is identical. Running executions keep the definition that they started
+   * with. Errors: invalid_definition with problems, already_exists, too_large, conflict if if_revision
+   * is not the current revision.
    *
    * @generated from rpc pawl.api.v1.DefinitionService.Apply
    */
@@ -788,6 +1122,28 @@ export const DefinitionService: GenService<{
     methodKind: "unary";
     input: typeof DeleteTaskTypeRequestSchema;
     output: typeof DeleteTaskTypeResponseSchema;
+  },
+  /**
+   * History returns the last 20 revisions of a policy or a task type, newest first. A deleted
+   * document has revisions too. Errors: not_found.
+   *
+   * @generated from rpc pawl.api.v1.DefinitionService.History
+   */
+  history: {
+    methodKind: "unary";
+    input: typeof DefinitionHistoryRequestSchema;
+    output: typeof DefinitionHistoryResponseSchema;
+  },
+  /**
+   * Rollback restores an earlier revision of a policy or a task type as a new revision. If that
+   * revision is a deletion, it deletes the document. Errors: not_found, conflict.
+   *
+   * @generated from rpc pawl.api.v1.DefinitionService.Rollback
+   */
+  rollback: {
+    methodKind: "unary";
+    input: typeof RollbackDefinitionRequestSchema;
+    output: typeof RollbackDefinitionResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_pawl_api_v1_definition, 0);

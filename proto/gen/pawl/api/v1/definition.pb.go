@@ -29,6 +29,7 @@ const (
 	DefinitionKind_DEFINITION_KIND_UNSPECIFIED DefinitionKind = 0
 	DefinitionKind_WORKFLOW                    DefinitionKind = 1
 	DefinitionKind_TASK_TYPE                   DefinitionKind = 2
+	DefinitionKind_POLICY                      DefinitionKind = 3
 )
 
 // Enum value maps for DefinitionKind.
@@ -37,11 +38,13 @@ var (
 		0: "DEFINITION_KIND_UNSPECIFIED",
 		1: "WORKFLOW",
 		2: "TASK_TYPE",
+		3: "POLICY",
 	}
 	DefinitionKind_value = map[string]int32{
 		"DEFINITION_KIND_UNSPECIFIED": 0,
 		"WORKFLOW":                    1,
 		"TASK_TYPE":                   2,
+		"POLICY":                      3,
 	}
 )
 
@@ -158,6 +161,7 @@ type TaskType struct {
 	Updated *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=updated,proto3" json:"updated,omitempty"`
 	// The JSON document as registered; empty in lists.
 	Source        string `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
+	Revision      int32  `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -220,20 +224,156 @@ func (x *TaskType) GetSource() string {
 	return ""
 }
 
+func (x *TaskType) GetRevision() int32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+// Revision is one version of a policy or a task type.
+type Revision struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Counts from 1, also across deletions.
+	Revision int32                  `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	Created  *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=created,proto3" json:"created,omitempty"`
+	// The authenticated subject; empty in a cluster without a key.
+	By     string `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The revision was applied with as_default.
+	AsDefault bool `protobuf:"varint,5,opt,name=as_default,json=asDefault,proto3" json:"as_default,omitempty"`
+	// The revision deleted the document.
+	Deleted bool `protobuf:"varint,6,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// The JSON document; empty for a deletion.
+	Source string `protobuf:"bytes,7,opt,name=source,proto3" json:"source,omitempty"`
+	// The differences to the previous revision, ordered by path; at most 200. Empty if the previous
+	// revision is no longer kept.
+	Diff []*FieldChange `protobuf:"bytes,8,rep,name=diff,proto3" json:"diff,omitempty"`
+	// Some differences were omitted.
+	DiffTruncated bool `protobuf:"varint,9,opt,name=diff_truncated,json=diffTruncated,proto3" json:"diff_truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revision) Reset() {
+	*x = Revision{}
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revision) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revision) ProtoMessage() {}
+
+func (x *Revision) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revision.ProtoReflect.Descriptor instead.
+func (*Revision) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Revision) GetRevision() int32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Revision) GetCreated() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Created
+	}
+	return nil
+}
+
+func (x *Revision) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Revision) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Revision) GetAsDefault() bool {
+	if x != nil {
+		return x.AsDefault
+	}
+	return false
+}
+
+func (x *Revision) GetDeleted() bool {
+	if x != nil {
+		return x.Deleted
+	}
+	return false
+}
+
+func (x *Revision) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *Revision) GetDiff() []*FieldChange {
+	if x != nil {
+		return x.Diff
+	}
+	return nil
+}
+
+func (x *Revision) GetDiffTruncated() bool {
+	if x != nil {
+		return x.DiffTruncated
+	}
+	return false
+}
+
 type ApplyDefinitionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The JSON document.
 	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	// Replace an existing definition with the same name and version.
-	Overwrite     bool   `protobuf:"varint,2,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
-	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Overwrite bool   `protobuf:"varint,2,opt,name=overwrite,proto3" json:"overwrite,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Reject the request unless this is the current revision; 0 accepts any. The source must be one
+	// policy or one task type.
+	IfRevision int32 `protobuf:"varint,4,opt,name=if_revision,json=ifRevision,proto3" json:"if_revision,omitempty"`
+	// Skip a policy or a task type that is already registered. Other documents are applied as usual.
+	IfAbsent bool `protobuf:"varint,5,opt,name=if_absent,json=ifAbsent,proto3" json:"if_absent,omitempty"`
+	// Mark a policy or a task type as a program's default. A default replaces an earlier default, but
+	// is skipped while the current revision is an edit, that is, a revision without this mark.
+	AsDefault bool `protobuf:"varint,6,opt,name=as_default,json=asDefault,proto3" json:"as_default,omitempty"`
+	// Stored with the revision of a policy or a task type.
+	Reason string `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Change nothing, and return a preview. The source must be one policy or one task type.
+	DryRun        bool `protobuf:"varint,8,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyDefinitionRequest) Reset() {
 	*x = ApplyDefinitionRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -245,7 +385,7 @@ func (x *ApplyDefinitionRequest) String() string {
 func (*ApplyDefinitionRequest) ProtoMessage() {}
 
 func (x *ApplyDefinitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[2]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -258,7 +398,7 @@ func (x *ApplyDefinitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyDefinitionRequest.ProtoReflect.Descriptor instead.
 func (*ApplyDefinitionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{2}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ApplyDefinitionRequest) GetSource() string {
@@ -282,23 +422,67 @@ func (x *ApplyDefinitionRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *ApplyDefinitionRequest) GetIfRevision() int32 {
+	if x != nil {
+		return x.IfRevision
+	}
+	return 0
+}
+
+func (x *ApplyDefinitionRequest) GetIfAbsent() bool {
+	if x != nil {
+		return x.IfAbsent
+	}
+	return false
+}
+
+func (x *ApplyDefinitionRequest) GetAsDefault() bool {
+	if x != nil {
+		return x.AsDefault
+	}
+	return false
+}
+
+func (x *ApplyDefinitionRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *ApplyDefinitionRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 type ApplyDefinitionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// 0 for a task type.
+	// 0 for a task type or a policy.
 	Version  int32          `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	Kind     DefinitionKind `protobuf:"varint,3,opt,name=kind,proto3,enum=pawl.api.v1.DefinitionKind" json:"kind,omitempty"`
 	Position string         `protobuf:"bytes,4,opt,name=position,proto3" json:"position,omitempty"`
 	// Probable mistakes that do not prevent registration, such as a failureWorkflow that is not
 	// registered.
-	Warnings      []*Problem `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []*Problem `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// The current revision of a policy or a task type. After a dry run, pass it as if_revision to apply
+	// exactly the previewed change.
+	Revision int32 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The document is identical to the registered one, so nothing changed.
+	Unchanged bool `protobuf:"varint,7,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	// The document differs from the registered one, but if_absent or as_default kept that one.
+	Skipped bool `protobuf:"varint,8,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	// Only set in a dry run.
+	Preview       *ChangePreview `protobuf:"bytes,9,opt,name=preview,proto3" json:"preview,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyDefinitionResponse) Reset() {
 	*x = ApplyDefinitionResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -310,7 +494,7 @@ func (x *ApplyDefinitionResponse) String() string {
 func (*ApplyDefinitionResponse) ProtoMessage() {}
 
 func (x *ApplyDefinitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[3]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -323,7 +507,7 @@ func (x *ApplyDefinitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyDefinitionResponse.ProtoReflect.Descriptor instead.
 func (*ApplyDefinitionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{3}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ApplyDefinitionResponse) GetName() string {
@@ -361,6 +545,34 @@ func (x *ApplyDefinitionResponse) GetWarnings() []*Problem {
 	return nil
 }
 
+func (x *ApplyDefinitionResponse) GetRevision() int32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ApplyDefinitionResponse) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
+}
+
+func (x *ApplyDefinitionResponse) GetSkipped() bool {
+	if x != nil {
+		return x.Skipped
+	}
+	return false
+}
+
+func (x *ApplyDefinitionResponse) GetPreview() *ChangePreview {
+	if x != nil {
+		return x.Preview
+	}
+	return nil
+}
+
 type ValidateDefinitionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
@@ -370,7 +582,7 @@ type ValidateDefinitionRequest struct {
 
 func (x *ValidateDefinitionRequest) Reset() {
 	*x = ValidateDefinitionRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -382,7 +594,7 @@ func (x *ValidateDefinitionRequest) String() string {
 func (*ValidateDefinitionRequest) ProtoMessage() {}
 
 func (x *ValidateDefinitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[4]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -395,7 +607,7 @@ func (x *ValidateDefinitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateDefinitionRequest.ProtoReflect.Descriptor instead.
 func (*ValidateDefinitionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{4}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ValidateDefinitionRequest) GetSource() string {
@@ -420,7 +632,7 @@ type ValidateDefinitionResponse struct {
 
 func (x *ValidateDefinitionResponse) Reset() {
 	*x = ValidateDefinitionResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -432,7 +644,7 @@ func (x *ValidateDefinitionResponse) String() string {
 func (*ValidateDefinitionResponse) ProtoMessage() {}
 
 func (x *ValidateDefinitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[5]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -445,7 +657,7 @@ func (x *ValidateDefinitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ValidateDefinitionResponse.ProtoReflect.Descriptor instead.
 func (*ValidateDefinitionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{5}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ValidateDefinitionResponse) GetProblems() []*Problem {
@@ -499,7 +711,7 @@ type TestDefinitionRequest struct {
 
 func (x *TestDefinitionRequest) Reset() {
 	*x = TestDefinitionRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -511,7 +723,7 @@ func (x *TestDefinitionRequest) String() string {
 func (*TestDefinitionRequest) ProtoMessage() {}
 
 func (x *TestDefinitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[6]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -524,7 +736,7 @@ func (x *TestDefinitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestDefinitionRequest.ProtoReflect.Descriptor instead.
 func (*TestDefinitionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{6}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TestDefinitionRequest) GetSources() []string {
@@ -568,7 +780,7 @@ type TestMocks struct {
 
 func (x *TestMocks) Reset() {
 	*x = TestMocks{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -580,7 +792,7 @@ func (x *TestMocks) String() string {
 func (*TestMocks) ProtoMessage() {}
 
 func (x *TestMocks) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[7]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -593,7 +805,7 @@ func (x *TestMocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestMocks.ProtoReflect.Descriptor instead.
 func (*TestMocks) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{7}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TestMocks) GetTasks() map[string]*TestAttempts {
@@ -620,7 +832,7 @@ type TestAttempts struct {
 
 func (x *TestAttempts) Reset() {
 	*x = TestAttempts{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -632,7 +844,7 @@ func (x *TestAttempts) String() string {
 func (*TestAttempts) ProtoMessage() {}
 
 func (x *TestAttempts) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -645,7 +857,7 @@ func (x *TestAttempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestAttempts.ProtoReflect.Descriptor instead.
 func (*TestAttempts) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TestAttempts) GetAttempts() []*TestAttempt {
@@ -671,7 +883,7 @@ type TestAttempt struct {
 
 func (x *TestAttempt) Reset() {
 	*x = TestAttempt{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -683,7 +895,7 @@ func (x *TestAttempt) String() string {
 func (*TestAttempt) ProtoMessage() {}
 
 func (x *TestAttempt) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -696,7 +908,7 @@ func (x *TestAttempt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestAttempt.ProtoReflect.Descriptor instead.
 func (*TestAttempt) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TestAttempt) GetStatus() Task_Status {
@@ -750,7 +962,7 @@ type TestDefinitionResponse struct {
 
 func (x *TestDefinitionResponse) Reset() {
 	*x = TestDefinitionResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +974,7 @@ func (x *TestDefinitionResponse) String() string {
 func (*TestDefinitionResponse) ProtoMessage() {}
 
 func (x *TestDefinitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +987,7 @@ func (x *TestDefinitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestDefinitionResponse.ProtoReflect.Descriptor instead.
 func (*TestDefinitionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TestDefinitionResponse) GetExecution() *Execution {
@@ -818,7 +1030,7 @@ type GetDefinitionRequest struct {
 
 func (x *GetDefinitionRequest) Reset() {
 	*x = GetDefinitionRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -830,7 +1042,7 @@ func (x *GetDefinitionRequest) String() string {
 func (*GetDefinitionRequest) ProtoMessage() {}
 
 func (x *GetDefinitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -843,7 +1055,7 @@ func (x *GetDefinitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDefinitionRequest.ProtoReflect.Descriptor instead.
 func (*GetDefinitionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetDefinitionRequest) GetName() string {
@@ -877,7 +1089,7 @@ type GetDefinitionResponse struct {
 
 func (x *GetDefinitionResponse) Reset() {
 	*x = GetDefinitionResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -889,7 +1101,7 @@ func (x *GetDefinitionResponse) String() string {
 func (*GetDefinitionResponse) ProtoMessage() {}
 
 func (x *GetDefinitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -902,7 +1114,7 @@ func (x *GetDefinitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDefinitionResponse.ProtoReflect.Descriptor instead.
 func (*GetDefinitionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GetDefinitionResponse) GetDefinition() *Definition {
@@ -928,7 +1140,7 @@ type ListDefinitionsRequest struct {
 
 func (x *ListDefinitionsRequest) Reset() {
 	*x = ListDefinitionsRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -940,7 +1152,7 @@ func (x *ListDefinitionsRequest) String() string {
 func (*ListDefinitionsRequest) ProtoMessage() {}
 
 func (x *ListDefinitionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -953,7 +1165,7 @@ func (x *ListDefinitionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDefinitionsRequest.ProtoReflect.Descriptor instead.
 func (*ListDefinitionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListDefinitionsRequest) GetRead() *Read {
@@ -973,7 +1185,7 @@ type ListDefinitionsResponse struct {
 
 func (x *ListDefinitionsResponse) Reset() {
 	*x = ListDefinitionsResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -985,7 +1197,7 @@ func (x *ListDefinitionsResponse) String() string {
 func (*ListDefinitionsResponse) ProtoMessage() {}
 
 func (x *ListDefinitionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -998,7 +1210,7 @@ func (x *ListDefinitionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDefinitionsResponse.ProtoReflect.Descriptor instead.
 func (*ListDefinitionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListDefinitionsResponse) GetDefinitions() []*Definition {
@@ -1027,7 +1239,7 @@ type DeleteDefinitionRequest struct {
 
 func (x *DeleteDefinitionRequest) Reset() {
 	*x = DeleteDefinitionRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1251,7 @@ func (x *DeleteDefinitionRequest) String() string {
 func (*DeleteDefinitionRequest) ProtoMessage() {}
 
 func (x *DeleteDefinitionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1264,7 @@ func (x *DeleteDefinitionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDefinitionRequest.ProtoReflect.Descriptor instead.
 func (*DeleteDefinitionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeleteDefinitionRequest) GetName() string {
@@ -1085,7 +1297,7 @@ type DeleteDefinitionResponse struct {
 
 func (x *DeleteDefinitionResponse) Reset() {
 	*x = DeleteDefinitionResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1309,7 @@ func (x *DeleteDefinitionResponse) String() string {
 func (*DeleteDefinitionResponse) ProtoMessage() {}
 
 func (x *DeleteDefinitionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1322,7 @@ func (x *DeleteDefinitionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteDefinitionResponse.ProtoReflect.Descriptor instead.
 func (*DeleteDefinitionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeleteDefinitionResponse) GetPosition() string {
@@ -1130,7 +1342,7 @@ type GetTaskTypeRequest struct {
 
 func (x *GetTaskTypeRequest) Reset() {
 	*x = GetTaskTypeRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1354,7 @@ func (x *GetTaskTypeRequest) String() string {
 func (*GetTaskTypeRequest) ProtoMessage() {}
 
 func (x *GetTaskTypeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1367,7 @@ func (x *GetTaskTypeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTaskTypeRequest.ProtoReflect.Descriptor instead.
 func (*GetTaskTypeRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{17}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetTaskTypeRequest) GetName() string {
@@ -1182,7 +1394,7 @@ type GetTaskTypeResponse struct {
 
 func (x *GetTaskTypeResponse) Reset() {
 	*x = GetTaskTypeResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1194,7 +1406,7 @@ func (x *GetTaskTypeResponse) String() string {
 func (*GetTaskTypeResponse) ProtoMessage() {}
 
 func (x *GetTaskTypeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1207,7 +1419,7 @@ func (x *GetTaskTypeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTaskTypeResponse.ProtoReflect.Descriptor instead.
 func (*GetTaskTypeResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{18}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetTaskTypeResponse) GetTaskType() *TaskType {
@@ -1233,7 +1445,7 @@ type ListTaskTypesRequest struct {
 
 func (x *ListTaskTypesRequest) Reset() {
 	*x = ListTaskTypesRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1457,7 @@ func (x *ListTaskTypesRequest) String() string {
 func (*ListTaskTypesRequest) ProtoMessage() {}
 
 func (x *ListTaskTypesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1470,7 @@ func (x *ListTaskTypesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskTypesRequest.ProtoReflect.Descriptor instead.
 func (*ListTaskTypesRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{19}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListTaskTypesRequest) GetRead() *Read {
@@ -1278,7 +1490,7 @@ type ListTaskTypesResponse struct {
 
 func (x *ListTaskTypesResponse) Reset() {
 	*x = ListTaskTypesResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1502,7 @@ func (x *ListTaskTypesResponse) String() string {
 func (*ListTaskTypesResponse) ProtoMessage() {}
 
 func (x *ListTaskTypesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[20]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1515,7 @@ func (x *ListTaskTypesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTaskTypesResponse.ProtoReflect.Descriptor instead.
 func (*ListTaskTypesResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{20}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListTaskTypesResponse) GetTaskTypes() []*TaskType {
@@ -1321,16 +1533,22 @@ func (x *ListTaskTypesResponse) GetPosition() string {
 }
 
 type DeleteTaskTypeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	RequestId     string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	RequestId string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Reject the request unless this is the current revision; 0 accepts any.
+	IfRevision int32 `protobuf:"varint,3,opt,name=if_revision,json=ifRevision,proto3" json:"if_revision,omitempty"`
+	// Stored with the revision.
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Change nothing, and return a preview.
+	DryRun        bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteTaskTypeRequest) Reset() {
 	*x = DeleteTaskTypeRequest{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1560,7 @@ func (x *DeleteTaskTypeRequest) String() string {
 func (*DeleteTaskTypeRequest) ProtoMessage() {}
 
 func (x *DeleteTaskTypeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[21]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1573,7 @@ func (x *DeleteTaskTypeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTaskTypeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTaskTypeRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{21}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DeleteTaskTypeRequest) GetName() string {
@@ -1372,16 +1590,41 @@ func (x *DeleteTaskTypeRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *DeleteTaskTypeRequest) GetIfRevision() int32 {
+	if x != nil {
+		return x.IfRevision
+	}
+	return 0
+}
+
+func (x *DeleteTaskTypeRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *DeleteTaskTypeRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 type DeleteTaskTypeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// The revision that records the deletion; in a dry run, the current revision.
+	Revision int32 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Only set in a dry run.
+	Preview       *ChangePreview `protobuf:"bytes,3,opt,name=preview,proto3" json:"preview,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteTaskTypeResponse) Reset() {
 	*x = DeleteTaskTypeResponse{}
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1393,7 +1636,7 @@ func (x *DeleteTaskTypeResponse) String() string {
 func (*DeleteTaskTypeResponse) ProtoMessage() {}
 
 func (x *DeleteTaskTypeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_definition_proto_msgTypes[22]
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1406,7 +1649,7 @@ func (x *DeleteTaskTypeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTaskTypeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTaskTypeResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{22}
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeleteTaskTypeResponse) GetPosition() string {
@@ -1416,34 +1659,352 @@ func (x *DeleteTaskTypeResponse) GetPosition() string {
 	return ""
 }
 
+func (x *DeleteTaskTypeResponse) GetRevision() int32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *DeleteTaskTypeResponse) GetPreview() *ChangePreview {
+	if x != nil {
+		return x.Preview
+	}
+	return nil
+}
+
+type DefinitionHistoryRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// POLICY or TASK_TYPE.
+	Kind          DefinitionKind `protobuf:"varint,1,opt,name=kind,proto3,enum=pawl.api.v1.DefinitionKind" json:"kind,omitempty"`
+	Name          string         `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Read          *Read          `protobuf:"bytes,3,opt,name=read,proto3" json:"read,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DefinitionHistoryRequest) Reset() {
+	*x = DefinitionHistoryRequest{}
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DefinitionHistoryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DefinitionHistoryRequest) ProtoMessage() {}
+
+func (x *DefinitionHistoryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DefinitionHistoryRequest.ProtoReflect.Descriptor instead.
+func (*DefinitionHistoryRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *DefinitionHistoryRequest) GetKind() DefinitionKind {
+	if x != nil {
+		return x.Kind
+	}
+	return DefinitionKind_DEFINITION_KIND_UNSPECIFIED
+}
+
+func (x *DefinitionHistoryRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DefinitionHistoryRequest) GetRead() *Read {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+type DefinitionHistoryResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revisions     []*Revision            `protobuf:"bytes,1,rep,name=revisions,proto3" json:"revisions,omitempty"`
+	Position      string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DefinitionHistoryResponse) Reset() {
+	*x = DefinitionHistoryResponse{}
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DefinitionHistoryResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DefinitionHistoryResponse) ProtoMessage() {}
+
+func (x *DefinitionHistoryResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DefinitionHistoryResponse.ProtoReflect.Descriptor instead.
+func (*DefinitionHistoryResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *DefinitionHistoryResponse) GetRevisions() []*Revision {
+	if x != nil {
+		return x.Revisions
+	}
+	return nil
+}
+
+func (x *DefinitionHistoryResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
+type RollbackDefinitionRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// POLICY or TASK_TYPE.
+	Kind DefinitionKind `protobuf:"varint,1,opt,name=kind,proto3,enum=pawl.api.v1.DefinitionKind" json:"kind,omitempty"`
+	Name string         `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// The revision to restore. Required.
+	ToRevision int32 `protobuf:"varint,3,opt,name=to_revision,json=toRevision,proto3" json:"to_revision,omitempty"`
+	// Reject the request unless this is the current revision; 0 accepts any.
+	IfRevision int32 `protobuf:"varint,4,opt,name=if_revision,json=ifRevision,proto3" json:"if_revision,omitempty"`
+	// Stored with the new revision, after "rollback to revision N".
+	Reason string `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Change nothing, and return a preview.
+	DryRun        bool   `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	RequestId     string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RollbackDefinitionRequest) Reset() {
+	*x = RollbackDefinitionRequest{}
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RollbackDefinitionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RollbackDefinitionRequest) ProtoMessage() {}
+
+func (x *RollbackDefinitionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RollbackDefinitionRequest.ProtoReflect.Descriptor instead.
+func (*RollbackDefinitionRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *RollbackDefinitionRequest) GetKind() DefinitionKind {
+	if x != nil {
+		return x.Kind
+	}
+	return DefinitionKind_DEFINITION_KIND_UNSPECIFIED
+}
+
+func (x *RollbackDefinitionRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *RollbackDefinitionRequest) GetToRevision() int32 {
+	if x != nil {
+		return x.ToRevision
+	}
+	return 0
+}
+
+func (x *RollbackDefinitionRequest) GetIfRevision() int32 {
+	if x != nil {
+		return x.IfRevision
+	}
+	return 0
+}
+
+func (x *RollbackDefinitionRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *RollbackDefinitionRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *RollbackDefinitionRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type RollbackDefinitionResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// The current revision.
+	Revision int32 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// The restored revision is identical to the current one, so nothing changed.
+	Unchanged bool `protobuf:"varint,3,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	// Only set in a dry run.
+	Preview       *ChangePreview `protobuf:"bytes,4,opt,name=preview,proto3" json:"preview,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RollbackDefinitionResponse) Reset() {
+	*x = RollbackDefinitionResponse{}
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RollbackDefinitionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RollbackDefinitionResponse) ProtoMessage() {}
+
+func (x *RollbackDefinitionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_definition_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RollbackDefinitionResponse.ProtoReflect.Descriptor instead.
+func (*RollbackDefinitionResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_definition_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *RollbackDefinitionResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
+func (x *RollbackDefinitionResponse) GetRevision() int32 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *RollbackDefinitionResponse) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
+}
+
+func (x *RollbackDefinitionResponse) GetPreview() *ChangePreview {
+	if x != nil {
+		return x.Preview
+	}
+	return nil
+}
+
 var File_pawl_api_v1_definition_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_definition_proto_rawDesc = "" +
 	"\n" +
-	"\x1cpawl/api/v1/definition.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1bpawl/api/v1/execution.proto\x1a\x16pawl/api/v1/task.proto\"\xbe\x01\n" +
+	"\x1cpawl/api/v1/definition.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x1bpawl/api/v1/execution.proto\x1a\x18pawl/api/v1/policy.proto\x1a\x16pawl/api/v1/task.proto\"\xbe\x01\n" +
 	"\n" +
 	"Definition\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x124\n" +
 	"\acreated\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x124\n" +
 	"\aupdated\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aupdated\x12\x16\n" +
-	"\x06source\x18\x05 \x01(\tR\x06source\"\xa2\x01\n" +
+	"\x06source\x18\x05 \x01(\tR\x06source\"\xbe\x01\n" +
 	"\bTaskType\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x124\n" +
 	"\acreated\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x124\n" +
 	"\aupdated\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aupdated\x12\x16\n" +
-	"\x06source\x18\x04 \x01(\tR\x06source\"m\n" +
+	"\x06source\x18\x04 \x01(\tR\x06source\x12\x1a\n" +
+	"\brevision\x18\x05 \x01(\x05R\brevision\"\xaa\x02\n" +
+	"\bRevision\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x05R\brevision\x124\n" +
+	"\acreated\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12\x0e\n" +
+	"\x02by\x18\x03 \x01(\tR\x02by\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1d\n" +
+	"\n" +
+	"as_default\x18\x05 \x01(\bR\tasDefault\x12\x18\n" +
+	"\adeleted\x18\x06 \x01(\bR\adeleted\x12\x16\n" +
+	"\x06source\x18\a \x01(\tR\x06source\x12,\n" +
+	"\x04diff\x18\b \x03(\v2\x18.pawl.api.v1.FieldChangeR\x04diff\x12%\n" +
+	"\x0ediff_truncated\x18\t \x01(\bR\rdiffTruncated\"\xfb\x01\n" +
 	"\x16ApplyDefinitionRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1c\n" +
 	"\toverwrite\x18\x02 \x01(\bR\toverwrite\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"\xc6\x01\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12\x1f\n" +
+	"\vif_revision\x18\x04 \x01(\x05R\n" +
+	"ifRevision\x12\x1b\n" +
+	"\tif_absent\x18\x05 \x01(\bR\bifAbsent\x12\x1d\n" +
+	"\n" +
+	"as_default\x18\x06 \x01(\bR\tasDefault\x12\x16\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\x12\x17\n" +
+	"\adry_run\x18\b \x01(\bR\x06dryRun\"\xd0\x02\n" +
 	"\x17ApplyDefinitionResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12/\n" +
 	"\x04kind\x18\x03 \x01(\x0e2\x1b.pawl.api.v1.DefinitionKindR\x04kind\x12\x1a\n" +
 	"\bposition\x18\x04 \x01(\tR\bposition\x120\n" +
-	"\bwarnings\x18\x05 \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings\"3\n" +
+	"\bwarnings\x18\x05 \x03(\v2\x14.pawl.api.v1.ProblemR\bwarnings\x12\x1a\n" +
+	"\brevision\x18\x06 \x01(\x05R\brevision\x12\x1c\n" +
+	"\tunchanged\x18\a \x01(\bR\tunchanged\x12\x18\n" +
+	"\askipped\x18\b \x01(\bR\askipped\x124\n" +
+	"\apreview\x18\t \x01(\v2\x1a.pawl.api.v1.ChangePreviewR\apreview\"3\n" +
 	"\x19ValidateDefinitionRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\"\xdf\x01\n" +
 	"\x1aValidateDefinitionResponse\x120\n" +
@@ -1513,17 +2074,48 @@ const file_pawl_api_v1_definition_proto_rawDesc = "" +
 	"\x15ListTaskTypesResponse\x124\n" +
 	"\n" +
 	"task_types\x18\x01 \x03(\v2\x15.pawl.api.v1.TaskTypeR\ttaskTypes\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"J\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\x9c\x01\n" +
 	"\x15DeleteTaskTypeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\"4\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\x12\x1f\n" +
+	"\vif_revision\x18\x03 \x01(\x05R\n" +
+	"ifRevision\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"\x86\x01\n" +
 	"\x16DeleteTaskTypeResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition*N\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x05R\brevision\x124\n" +
+	"\apreview\x18\x03 \x01(\v2\x1a.pawl.api.v1.ChangePreviewR\apreview\"\x86\x01\n" +
+	"\x18DefinitionHistoryRequest\x12/\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1b.pawl.api.v1.DefinitionKindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12%\n" +
+	"\x04read\x18\x03 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"l\n" +
+	"\x19DefinitionHistoryResponse\x123\n" +
+	"\trevisions\x18\x01 \x03(\v2\x15.pawl.api.v1.RevisionR\trevisions\x12\x1a\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xf2\x01\n" +
+	"\x19RollbackDefinitionRequest\x12/\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1b.pawl.api.v1.DefinitionKindR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1f\n" +
+	"\vto_revision\x18\x03 \x01(\x05R\n" +
+	"toRevision\x12\x1f\n" +
+	"\vif_revision\x18\x04 \x01(\x05R\n" +
+	"ifRevision\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x17\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\a \x01(\tR\trequestId\"\xa8\x01\n" +
+	"\x1aRollbackDefinitionResponse\x12\x1a\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x05R\brevision\x12\x1c\n" +
+	"\tunchanged\x18\x03 \x01(\bR\tunchanged\x124\n" +
+	"\apreview\x18\x04 \x01(\v2\x1a.pawl.api.v1.ChangePreviewR\apreview*Z\n" +
 	"\x0eDefinitionKind\x12\x1f\n" +
 	"\x1bDEFINITION_KIND_UNSPECIFIED\x10\x00\x12\f\n" +
 	"\bWORKFLOW\x10\x01\x12\r\n" +
-	"\tTASK_TYPE\x10\x022\xb0\x06\n" +
+	"\tTASK_TYPE\x10\x02\x12\n" +
+	"\n" +
+	"\x06POLICY\x10\x032\xec\a\n" +
 	"\x11DefinitionService\x12R\n" +
 	"\x05Apply\x12#.pawl.api.v1.ApplyDefinitionRequest\x1a$.pawl.api.v1.ApplyDefinitionResponse\x12`\n" +
 	"\bValidate\x12&.pawl.api.v1.ValidateDefinitionRequest\x1a'.pawl.api.v1.ValidateDefinitionResponse\"\x03\x90\x02\x01\x12T\n" +
@@ -1533,7 +2125,9 @@ const file_pawl_api_v1_definition_proto_rawDesc = "" +
 	"\x06Delete\x12$.pawl.api.v1.DeleteDefinitionRequest\x1a%.pawl.api.v1.DeleteDefinitionResponse\x12U\n" +
 	"\vGetTaskType\x12\x1f.pawl.api.v1.GetTaskTypeRequest\x1a .pawl.api.v1.GetTaskTypeResponse\"\x03\x90\x02\x01\x12[\n" +
 	"\rListTaskTypes\x12!.pawl.api.v1.ListTaskTypesRequest\x1a\".pawl.api.v1.ListTaskTypesResponse\"\x03\x90\x02\x01\x12Y\n" +
-	"\x0eDeleteTaskType\x12\".pawl.api.v1.DeleteTaskTypeRequest\x1a#.pawl.api.v1.DeleteTaskTypeResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
+	"\x0eDeleteTaskType\x12\".pawl.api.v1.DeleteTaskTypeRequest\x1a#.pawl.api.v1.DeleteTaskTypeResponse\x12]\n" +
+	"\aHistory\x12%.pawl.api.v1.DefinitionHistoryRequest\x1a&.pawl.api.v1.DefinitionHistoryResponse\"\x03\x90\x02\x01\x12[\n" +
+	"\bRollback\x12&.pawl.api.v1.RollbackDefinitionRequest\x1a'.pawl.api.v1.RollbackDefinitionResponseB4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
 var (
 	file_pawl_api_v1_definition_proto_rawDescOnce sync.Once
@@ -1548,95 +2142,115 @@ func file_pawl_api_v1_definition_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_definition_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pawl_api_v1_definition_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_pawl_api_v1_definition_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_pawl_api_v1_definition_proto_goTypes = []any{
 	(DefinitionKind)(0),                // 0: pawl.api.v1.DefinitionKind
 	(*Definition)(nil),                 // 1: pawl.api.v1.Definition
 	(*TaskType)(nil),                   // 2: pawl.api.v1.TaskType
-	(*ApplyDefinitionRequest)(nil),     // 3: pawl.api.v1.ApplyDefinitionRequest
-	(*ApplyDefinitionResponse)(nil),    // 4: pawl.api.v1.ApplyDefinitionResponse
-	(*ValidateDefinitionRequest)(nil),  // 5: pawl.api.v1.ValidateDefinitionRequest
-	(*ValidateDefinitionResponse)(nil), // 6: pawl.api.v1.ValidateDefinitionResponse
-	(*TestDefinitionRequest)(nil),      // 7: pawl.api.v1.TestDefinitionRequest
-	(*TestMocks)(nil),                  // 8: pawl.api.v1.TestMocks
-	(*TestAttempts)(nil),               // 9: pawl.api.v1.TestAttempts
-	(*TestAttempt)(nil),                // 10: pawl.api.v1.TestAttempt
-	(*TestDefinitionResponse)(nil),     // 11: pawl.api.v1.TestDefinitionResponse
-	(*GetDefinitionRequest)(nil),       // 12: pawl.api.v1.GetDefinitionRequest
-	(*GetDefinitionResponse)(nil),      // 13: pawl.api.v1.GetDefinitionResponse
-	(*ListDefinitionsRequest)(nil),     // 14: pawl.api.v1.ListDefinitionsRequest
-	(*ListDefinitionsResponse)(nil),    // 15: pawl.api.v1.ListDefinitionsResponse
-	(*DeleteDefinitionRequest)(nil),    // 16: pawl.api.v1.DeleteDefinitionRequest
-	(*DeleteDefinitionResponse)(nil),   // 17: pawl.api.v1.DeleteDefinitionResponse
-	(*GetTaskTypeRequest)(nil),         // 18: pawl.api.v1.GetTaskTypeRequest
-	(*GetTaskTypeResponse)(nil),        // 19: pawl.api.v1.GetTaskTypeResponse
-	(*ListTaskTypesRequest)(nil),       // 20: pawl.api.v1.ListTaskTypesRequest
-	(*ListTaskTypesResponse)(nil),      // 21: pawl.api.v1.ListTaskTypesResponse
-	(*DeleteTaskTypeRequest)(nil),      // 22: pawl.api.v1.DeleteTaskTypeRequest
-	(*DeleteTaskTypeResponse)(nil),     // 23: pawl.api.v1.DeleteTaskTypeResponse
-	nil,                                // 24: pawl.api.v1.TestMocks.TasksEntry
-	nil,                                // 25: pawl.api.v1.TestMocks.ChildrenEntry
-	(*timestamppb.Timestamp)(nil),      // 26: google.protobuf.Timestamp
-	(*Problem)(nil),                    // 27: pawl.api.v1.Problem
-	(*StartExecutionRequest)(nil),      // 28: pawl.api.v1.StartExecutionRequest
-	(*Read)(nil),                       // 29: pawl.api.v1.Read
-	(Task_Status)(0),                   // 30: pawl.api.v1.Task.Status
-	(*Execution)(nil),                  // 31: pawl.api.v1.Execution
-	(*Task)(nil),                       // 32: pawl.api.v1.Task
+	(*Revision)(nil),                   // 3: pawl.api.v1.Revision
+	(*ApplyDefinitionRequest)(nil),     // 4: pawl.api.v1.ApplyDefinitionRequest
+	(*ApplyDefinitionResponse)(nil),    // 5: pawl.api.v1.ApplyDefinitionResponse
+	(*ValidateDefinitionRequest)(nil),  // 6: pawl.api.v1.ValidateDefinitionRequest
+	(*ValidateDefinitionResponse)(nil), // 7: pawl.api.v1.ValidateDefinitionResponse
+	(*TestDefinitionRequest)(nil),      // 8: pawl.api.v1.TestDefinitionRequest
+	(*TestMocks)(nil),                  // 9: pawl.api.v1.TestMocks
+	(*TestAttempts)(nil),               // 10: pawl.api.v1.TestAttempts
+	(*TestAttempt)(nil),                // 11: pawl.api.v1.TestAttempt
+	(*TestDefinitionResponse)(nil),     // 12: pawl.api.v1.TestDefinitionResponse
+	(*GetDefinitionRequest)(nil),       // 13: pawl.api.v1.GetDefinitionRequest
+	(*GetDefinitionResponse)(nil),      // 14: pawl.api.v1.GetDefinitionResponse
+	(*ListDefinitionsRequest)(nil),     // 15: pawl.api.v1.ListDefinitionsRequest
+	(*ListDefinitionsResponse)(nil),    // 16: pawl.api.v1.ListDefinitionsResponse
+	(*DeleteDefinitionRequest)(nil),    // 17: pawl.api.v1.DeleteDefinitionRequest
+	(*DeleteDefinitionResponse)(nil),   // 18: pawl.api.v1.DeleteDefinitionResponse
+	(*GetTaskTypeRequest)(nil),         // 19: pawl.api.v1.GetTaskTypeRequest
+	(*GetTaskTypeResponse)(nil),        // 20: pawl.api.v1.GetTaskTypeResponse
+	(*ListTaskTypesRequest)(nil),       // 21: pawl.api.v1.ListTaskTypesRequest
+	(*ListTaskTypesResponse)(nil),      // 22: pawl.api.v1.ListTaskTypesResponse
+	(*DeleteTaskTypeRequest)(nil),      // 23: pawl.api.v1.DeleteTaskTypeRequest
+	(*DeleteTaskTypeResponse)(nil),     // 24: pawl.api.v1.DeleteTaskTypeResponse
+	(*DefinitionHistoryRequest)(nil),   // 25: pawl.api.v1.DefinitionHistoryRequest
+	(*DefinitionHistoryResponse)(nil),  // 26: pawl.api.v1.DefinitionHistoryResponse
+	(*RollbackDefinitionRequest)(nil),  // 27: pawl.api.v1.RollbackDefinitionRequest
+	(*RollbackDefinitionResponse)(nil), // 28: pawl.api.v1.RollbackDefinitionResponse
+	nil,                                // 29: pawl.api.v1.TestMocks.TasksEntry
+	nil,                                // 30: pawl.api.v1.TestMocks.ChildrenEntry
+	(*timestamppb.Timestamp)(nil),      // 31: google.protobuf.Timestamp
+	(*FieldChange)(nil),                // 32: pawl.api.v1.FieldChange
+	(*Problem)(nil),                    // 33: pawl.api.v1.Problem
+	(*ChangePreview)(nil),              // 34: pawl.api.v1.ChangePreview
+	(*StartExecutionRequest)(nil),      // 35: pawl.api.v1.StartExecutionRequest
+	(*Read)(nil),                       // 36: pawl.api.v1.Read
+	(Task_Status)(0),                   // 37: pawl.api.v1.Task.Status
+	(*Execution)(nil),                  // 38: pawl.api.v1.Execution
+	(*Task)(nil),                       // 39: pawl.api.v1.Task
 }
 var file_pawl_api_v1_definition_proto_depIdxs = []int32{
-	26, // 0: pawl.api.v1.Definition.created:type_name -> google.protobuf.Timestamp
-	26, // 1: pawl.api.v1.Definition.updated:type_name -> google.protobuf.Timestamp
-	26, // 2: pawl.api.v1.TaskType.created:type_name -> google.protobuf.Timestamp
-	26, // 3: pawl.api.v1.TaskType.updated:type_name -> google.protobuf.Timestamp
-	0,  // 4: pawl.api.v1.ApplyDefinitionResponse.kind:type_name -> pawl.api.v1.DefinitionKind
-	27, // 5: pawl.api.v1.ApplyDefinitionResponse.warnings:type_name -> pawl.api.v1.Problem
-	27, // 6: pawl.api.v1.ValidateDefinitionResponse.problems:type_name -> pawl.api.v1.Problem
-	0,  // 7: pawl.api.v1.ValidateDefinitionResponse.kind:type_name -> pawl.api.v1.DefinitionKind
-	27, // 8: pawl.api.v1.ValidateDefinitionResponse.warnings:type_name -> pawl.api.v1.Problem
-	28, // 9: pawl.api.v1.TestDefinitionRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
-	8,  // 10: pawl.api.v1.TestDefinitionRequest.mocks:type_name -> pawl.api.v1.TestMocks
-	29, // 11: pawl.api.v1.TestDefinitionRequest.read:type_name -> pawl.api.v1.Read
-	24, // 12: pawl.api.v1.TestMocks.tasks:type_name -> pawl.api.v1.TestMocks.TasksEntry
-	25, // 13: pawl.api.v1.TestMocks.children:type_name -> pawl.api.v1.TestMocks.ChildrenEntry
-	10, // 14: pawl.api.v1.TestAttempts.attempts:type_name -> pawl.api.v1.TestAttempt
-	30, // 15: pawl.api.v1.TestAttempt.status:type_name -> pawl.api.v1.Task.Status
-	31, // 16: pawl.api.v1.TestDefinitionResponse.execution:type_name -> pawl.api.v1.Execution
-	32, // 17: pawl.api.v1.TestDefinitionResponse.tasks:type_name -> pawl.api.v1.Task
-	32, // 18: pawl.api.v1.TestDefinitionResponse.waiting:type_name -> pawl.api.v1.Task
-	29, // 19: pawl.api.v1.GetDefinitionRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 20: pawl.api.v1.GetDefinitionResponse.definition:type_name -> pawl.api.v1.Definition
-	29, // 21: pawl.api.v1.ListDefinitionsRequest.read:type_name -> pawl.api.v1.Read
-	1,  // 22: pawl.api.v1.ListDefinitionsResponse.definitions:type_name -> pawl.api.v1.Definition
-	29, // 23: pawl.api.v1.GetTaskTypeRequest.read:type_name -> pawl.api.v1.Read
-	2,  // 24: pawl.api.v1.GetTaskTypeResponse.task_type:type_name -> pawl.api.v1.TaskType
-	29, // 25: pawl.api.v1.ListTaskTypesRequest.read:type_name -> pawl.api.v1.Read
-	2,  // 26: pawl.api.v1.ListTaskTypesResponse.task_types:type_name -> pawl.api.v1.TaskType
-	9,  // 27: pawl.api.v1.TestMocks.TasksEntry.value:type_name -> pawl.api.v1.TestAttempts
-	8,  // 28: pawl.api.v1.TestMocks.ChildrenEntry.value:type_name -> pawl.api.v1.TestMocks
-	3,  // 29: pawl.api.v1.DefinitionService.Apply:input_type -> pawl.api.v1.ApplyDefinitionRequest
-	5,  // 30: pawl.api.v1.DefinitionService.Validate:input_type -> pawl.api.v1.ValidateDefinitionRequest
-	7,  // 31: pawl.api.v1.DefinitionService.Test:input_type -> pawl.api.v1.TestDefinitionRequest
-	12, // 32: pawl.api.v1.DefinitionService.Get:input_type -> pawl.api.v1.GetDefinitionRequest
-	14, // 33: pawl.api.v1.DefinitionService.List:input_type -> pawl.api.v1.ListDefinitionsRequest
-	16, // 34: pawl.api.v1.DefinitionService.Delete:input_type -> pawl.api.v1.DeleteDefinitionRequest
-	18, // 35: pawl.api.v1.DefinitionService.GetTaskType:input_type -> pawl.api.v1.GetTaskTypeRequest
-	20, // 36: pawl.api.v1.DefinitionService.ListTaskTypes:input_type -> pawl.api.v1.ListTaskTypesRequest
-	22, // 37: pawl.api.v1.DefinitionService.DeleteTaskType:input_type -> pawl.api.v1.DeleteTaskTypeRequest
-	4,  // 38: pawl.api.v1.DefinitionService.Apply:output_type -> pawl.api.v1.ApplyDefinitionResponse
-	6,  // 39: pawl.api.v1.DefinitionService.Validate:output_type -> pawl.api.v1.ValidateDefinitionResponse
-	11, // 40: pawl.api.v1.DefinitionService.Test:output_type -> pawl.api.v1.TestDefinitionResponse
-	13, // 41: pawl.api.v1.DefinitionService.Get:output_type -> pawl.api.v1.GetDefinitionResponse
-	15, // 42: pawl.api.v1.DefinitionService.List:output_type -> pawl.api.v1.ListDefinitionsResponse
-	17, // 43: pawl.api.v1.DefinitionService.Delete:output_type -> pawl.api.v1.DeleteDefinitionResponse
-	19, // 44: pawl.api.v1.DefinitionService.GetTaskType:output_type -> pawl.api.v1.GetTaskTypeResponse
-	21, // 45: pawl.api.v1.DefinitionService.ListTaskTypes:output_type -> pawl.api.v1.ListTaskTypesResponse
-	23, // 46: pawl.api.v1.DefinitionService.DeleteTaskType:output_type -> pawl.api.v1.DeleteTaskTypeResponse
-	38, // [38:47] is the sub-list for method output_type
-	29, // [29:38] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	31, // 0: pawl.api.v1.Definition.created:type_name -> google.protobuf.Timestamp
+	31, // 1: pawl.api.v1.Definition.updated:type_name -> google.protobuf.Timestamp
+	31, // 2: pawl.api.v1.TaskType.created:type_name -> google.protobuf.Timestamp
+	31, // 3: pawl.api.v1.TaskType.updated:type_name -> google.protobuf.Timestamp
+	31, // 4: pawl.api.v1.Revision.created:type_name -> google.protobuf.Timestamp
+	32, // 5: pawl.api.v1.Revision.diff:type_name -> pawl.api.v1.FieldChange
+	0,  // 6: pawl.api.v1.ApplyDefinitionResponse.kind:type_name -> pawl.api.v1.DefinitionKind
+	33, // 7: pawl.api.v1.ApplyDefinitionResponse.warnings:type_name -> pawl.api.v1.Problem
+	34, // 8: pawl.api.v1.ApplyDefinitionResponse.preview:type_name -> pawl.api.v1.ChangePreview
+	33, // 9: pawl.api.v1.ValidateDefinitionResponse.problems:type_name -> pawl.api.v1.Problem
+	0,  // 10: pawl.api.v1.ValidateDefinitionResponse.kind:type_name -> pawl.api.v1.DefinitionKind
+	33, // 11: pawl.api.v1.ValidateDefinitionResponse.warnings:type_name -> pawl.api.v1.Problem
+	35, // 12: pawl.api.v1.TestDefinitionRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
+	9,  // 13: pawl.api.v1.TestDefinitionRequest.mocks:type_name -> pawl.api.v1.TestMocks
+	36, // 14: pawl.api.v1.TestDefinitionRequest.read:type_name -> pawl.api.v1.Read
+	29, // 15: pawl.api.v1.TestMocks.tasks:type_name -> pawl.api.v1.TestMocks.TasksEntry
+	30, // 16: pawl.api.v1.TestMocks.children:type_name -> pawl.api.v1.TestMocks.ChildrenEntry
+	11, // 17: pawl.api.v1.TestAttempts.attempts:type_name -> pawl.api.v1.TestAttempt
+	37, // 18: pawl.api.v1.TestAttempt.status:type_name -> pawl.api.v1.Task.Status
+	38, // 19: pawl.api.v1.TestDefinitionResponse.execution:type_name -> pawl.api.v1.Execution
+	39, // 20: pawl.api.v1.TestDefinitionResponse.tasks:type_name -> pawl.api.v1.Task
+	39, // 21: pawl.api.v1.TestDefinitionResponse.waiting:type_name -> pawl.api.v1.Task
+	36, // 22: pawl.api.v1.GetDefinitionRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 23: pawl.api.v1.GetDefinitionResponse.definition:type_name -> pawl.api.v1.Definition
+	36, // 24: pawl.api.v1.ListDefinitionsRequest.read:type_name -> pawl.api.v1.Read
+	1,  // 25: pawl.api.v1.ListDefinitionsResponse.definitions:type_name -> pawl.api.v1.Definition
+	36, // 26: pawl.api.v1.GetTaskTypeRequest.read:type_name -> pawl.api.v1.Read
+	2,  // 27: pawl.api.v1.GetTaskTypeResponse.task_type:type_name -> pawl.api.v1.TaskType
+	36, // 28: pawl.api.v1.ListTaskTypesRequest.read:type_name -> pawl.api.v1.Read
+	2,  // 29: pawl.api.v1.ListTaskTypesResponse.task_types:type_name -> pawl.api.v1.TaskType
+	34, // 30: pawl.api.v1.DeleteTaskTypeResponse.preview:type_name -> pawl.api.v1.ChangePreview
+	0,  // 31: pawl.api.v1.DefinitionHistoryRequest.kind:type_name -> pawl.api.v1.DefinitionKind
+	36, // 32: pawl.api.v1.DefinitionHistoryRequest.read:type_name -> pawl.api.v1.Read
+	3,  // 33: pawl.api.v1.DefinitionHistoryResponse.revisions:type_name -> pawl.api.v1.Revision
+	0,  // 34: pawl.api.v1.RollbackDefinitionRequest.kind:type_name -> pawl.api.v1.DefinitionKind
+	34, // 35: pawl.api.v1.RollbackDefinitionResponse.preview:type_name -> pawl.api.v1.ChangePreview
+	10, // 36: pawl.api.v1.TestMocks.TasksEntry.value:type_name -> pawl.api.v1.TestAttempts
+	9,  // 37: pawl.api.v1.TestMocks.ChildrenEntry.value:type_name -> pawl.api.v1.TestMocks
+	4,  // 38: pawl.api.v1.DefinitionService.Apply:input_type -> pawl.api.v1.ApplyDefinitionRequest
+	6,  // 39: pawl.api.v1.DefinitionService.Validate:input_type -> pawl.api.v1.ValidateDefinitionRequest
+	8,  // 40: pawl.api.v1.DefinitionService.Test:input_type -> pawl.api.v1.TestDefinitionRequest
+	13, // 41: pawl.api.v1.DefinitionService.Get:input_type -> pawl.api.v1.GetDefinitionRequest
+	15, // 42: pawl.api.v1.DefinitionService.List:input_type -> pawl.api.v1.ListDefinitionsRequest
+	17, // 43: pawl.api.v1.DefinitionService.Delete:input_type -> pawl.api.v1.DeleteDefinitionRequest
+	19, // 44: pawl.api.v1.DefinitionService.GetTaskType:input_type -> pawl.api.v1.GetTaskTypeRequest
+	21, // 45: pawl.api.v1.DefinitionService.ListTaskTypes:input_type -> pawl.api.v1.ListTaskTypesRequest
+	23, // 46: pawl.api.v1.DefinitionService.DeleteTaskType:input_type -> pawl.api.v1.DeleteTaskTypeRequest
+	25, // 47: pawl.api.v1.DefinitionService.History:input_type -> pawl.api.v1.DefinitionHistoryRequest
+	27, // 48: pawl.api.v1.DefinitionService.Rollback:input_type -> pawl.api.v1.RollbackDefinitionRequest
+	5,  // 49: pawl.api.v1.DefinitionService.Apply:output_type -> pawl.api.v1.ApplyDefinitionResponse
+	7,  // 50: pawl.api.v1.DefinitionService.Validate:output_type -> pawl.api.v1.ValidateDefinitionResponse
+	12, // 51: pawl.api.v1.DefinitionService.Test:output_type -> pawl.api.v1.TestDefinitionResponse
+	14, // 52: pawl.api.v1.DefinitionService.Get:output_type -> pawl.api.v1.GetDefinitionResponse
+	16, // 53: pawl.api.v1.DefinitionService.List:output_type -> pawl.api.v1.ListDefinitionsResponse
+	18, // 54: pawl.api.v1.DefinitionService.Delete:output_type -> pawl.api.v1.DeleteDefinitionResponse
+	20, // 55: pawl.api.v1.DefinitionService.GetTaskType:output_type -> pawl.api.v1.GetTaskTypeResponse
+	22, // 56: pawl.api.v1.DefinitionService.ListTaskTypes:output_type -> pawl.api.v1.ListTaskTypesResponse
+	24, // 57: pawl.api.v1.DefinitionService.DeleteTaskType:output_type -> pawl.api.v1.DeleteTaskTypeResponse
+	26, // 58: pawl.api.v1.DefinitionService.History:output_type -> pawl.api.v1.DefinitionHistoryResponse
+	28, // 59: pawl.api.v1.DefinitionService.Rollback:output_type -> pawl.api.v1.RollbackDefinitionResponse
+	49, // [49:60] is the sub-list for method output_type
+	38, // [38:49] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_definition_proto_init() }
@@ -1646,6 +2260,7 @@ func file_pawl_api_v1_definition_proto_init() {
 	}
 	file_pawl_api_v1_common_proto_init()
 	file_pawl_api_v1_execution_proto_init()
+	file_pawl_api_v1_policy_proto_init()
 	file_pawl_api_v1_task_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1653,7 +2268,7 @@ func file_pawl_api_v1_definition_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_definition_proto_rawDesc), len(file_pawl_api_v1_definition_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   25,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -273,7 +273,12 @@ type Execution struct {
 	// The execution is a durable function.
 	Function bool `protobuf:"varint,25,opt,name=function,proto3" json:"function,omitempty"`
 	// The function was canceled, and has not ended yet.
-	Canceling     bool `protobuf:"varint,26,opt,name=canceling,proto3" json:"canceling,omitempty"`
+	Canceling bool `protobuf:"varint,26,opt,name=canceling,proto3" json:"canceling,omitempty"`
+	// The id of the newer execution that replaced this one under a policy's start rules.
+	SupersededBy string `protobuf:"bytes,27,opt,name=superseded_by,json=supersededBy,proto3" json:"superseded_by,omitempty"`
+	// The policy whose start rules apply to the execution, and the execution's key in it.
+	Policy        string `protobuf:"bytes,28,opt,name=policy,proto3" json:"policy,omitempty"`
+	PolicyKey     string `protobuf:"bytes,29,opt,name=policy_key,json=policyKey,proto3" json:"policy_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -488,6 +493,27 @@ func (x *Execution) GetCanceling() bool {
 		return x.Canceling
 	}
 	return false
+}
+
+func (x *Execution) GetSupersededBy() string {
+	if x != nil {
+		return x.SupersededBy
+	}
+	return ""
+}
+
+func (x *Execution) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *Execution) GetPolicyKey() string {
+	if x != nil {
+		return x.PolicyKey
+	}
+	return ""
 }
 
 // UnreadMessage is a message that an execution has accepted and that no task has read yet.
@@ -4335,7 +4361,8 @@ type WaitReason struct {
 	// A stable word: ended, closing, paused, fault, stuck, sweep, agenda, due, held, quota,
 	// delayed, backoff, callback, queue_paused, rate, limit, behind, no_worker, leased, job,
 	// members, never, iteration, child, timer, signal, update, message, webhook,
-	// calls, stalled, unread_messages, failure_workflow, canceling.
+	// calls, stalled, unread_messages, failure_workflow, canceling,
+	// breaker, retry_after, debounce, hold.
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// A human-readable explanation.
 	Text string `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
@@ -4353,7 +4380,10 @@ type WaitReason struct {
 	// resource; at most 10.
 	Of []string `protobuf:"bytes,10,rep,name=of,proto3" json:"of,omitempty"`
 	// The reference names of the awaited steps (at most 10), or the key of a concurrency limit.
-	Names         []string `protobuf:"bytes,11,rep,name=names,proto3" json:"names,omitempty"`
+	Names []string `protobuf:"bytes,11,rep,name=names,proto3" json:"names,omitempty"`
+	// The policy that causes the wait, and the key in it.
+	Policy        string `protobuf:"bytes,12,opt,name=policy,proto3" json:"policy,omitempty"`
+	Key           string `protobuf:"bytes,13,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4463,6 +4493,20 @@ func (x *WaitReason) GetNames() []string {
 		return x.Names
 	}
 	return nil
+}
+
+func (x *WaitReason) GetPolicy() string {
+	if x != nil {
+		return x.Policy
+	}
+	return ""
+}
+
+func (x *WaitReason) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
 }
 
 type InspectExecutionRequest struct {
@@ -5329,7 +5373,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\x9f\b\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xfb\b\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -5363,7 +5407,11 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"started_by\x18\x18 \x01(\tR\tstartedBy\x12\x1a\n" +
 	"\bfunction\x18\x19 \x01(\bR\bfunction\x12\x1c\n" +
-	"\tcanceling\x18\x1a \x01(\bR\tcanceling\"s\n" +
+	"\tcanceling\x18\x1a \x01(\bR\tcanceling\x12#\n" +
+	"\rsuperseded_by\x18\x1b \x01(\tR\fsupersededBy\x12\x16\n" +
+	"\x06policy\x18\x1c \x01(\tR\x06policy\x12\x1d\n" +
+	"\n" +
+	"policy_key\x18\x1d \x01(\tR\tpolicyKey\"s\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +
@@ -5720,7 +5768,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06status\x18\x01 \x01(\x0e2\x1d.pawl.api.v1.Execution.StatusR\x06status\x121\n" +
 	"\areasons\x18\x02 \x03(\v2\x17.pawl.api.v1.WaitReasonR\areasons\x12\x1a\n" +
 	"\bposition\x18\x03 \x01(\tR\bposition\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\x96\x02\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xc0\x02\n" +
 	"\n" +
 	"WaitReason\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x10\n" +
@@ -5734,7 +5782,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\ttask_type\x18\t \x01(\tR\btaskType\x12\x0e\n" +
 	"\x02of\x18\n" +
 	" \x03(\tR\x02of\x12\x14\n" +
-	"\x05names\x18\v \x03(\tR\x05names\"c\n" +
+	"\x05names\x18\v \x03(\tR\x05names\x12\x16\n" +
+	"\x06policy\x18\f \x01(\tR\x06policy\x12\x10\n" +
+	"\x03key\x18\r \x01(\tR\x03key\"c\n" +
 	"\x17InspectExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12%\n" +
 	"\x04read\x18\x02 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"\xfa\x03\n" +

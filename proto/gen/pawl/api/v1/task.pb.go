@@ -1312,11 +1312,14 @@ type FailTaskRequest struct {
 	// Do not retry the task.
 	Terminal bool `protobuf:"varint,4,opt,name=terminal,proto3" json:"terminal,omitempty"`
 	// JSON object.
-	Output        string `protobuf:"bytes,5,opt,name=output,proto3" json:"output,omitempty"`
-	Worker        string `protobuf:"bytes,6,opt,name=worker,proto3" json:"worker,omitempty"`
-	RequestId     string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Output    string `protobuf:"bytes,5,opt,name=output,proto3" json:"output,omitempty"`
+	Worker    string `protobuf:"bytes,6,opt,name=worker,proto3" json:"worker,omitempty"`
+	RequestId string `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The delay that the task's provider asked for, as in a Retry-After header. A policy with
+	// retryAfter pauses the task's key for this time.
+	RetryAfterMillis int64 `protobuf:"varint,8,opt,name=retry_after_millis,json=retryAfterMillis,proto3" json:"retry_after_millis,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *FailTaskRequest) Reset() {
@@ -1396,6 +1399,13 @@ func (x *FailTaskRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *FailTaskRequest) GetRetryAfterMillis() int64 {
+	if x != nil {
+		return x.RetryAfterMillis
+	}
+	return 0
 }
 
 type FailTaskResponse struct {
@@ -1996,7 +2006,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x05 \x01(\tR\trequestId\"2\n" +
 	"\x14CompleteTaskResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\xc3\x01\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\xf1\x01\n" +
 	"\x0fFailTaskRequest\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\x04R\x05lease\x12\x16\n" +
@@ -2005,7 +2015,8 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06output\x18\x05 \x01(\tR\x06output\x12\x16\n" +
 	"\x06worker\x18\x06 \x01(\tR\x06worker\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\a \x01(\tR\trequestId\".\n" +
+	"request_id\x18\a \x01(\tR\trequestId\x12,\n" +
+	"\x12retry_after_millis\x18\b \x01(\x03R\x10retryAfterMillis\".\n" +
 	"\x10FailTaskResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\"\xe2\x02\n" +
 	"\x11UpdateTaskRequest\x12\x17\n" +

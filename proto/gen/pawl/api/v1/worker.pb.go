@@ -688,12 +688,14 @@ func (x *CompleteReport) GetOutput() string {
 // FailReport fails the task. The task is retried if its task type allows that and terminal is not
 // set.
 type FailReport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Reason        string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	Terminal      bool                   `protobuf:"varint,2,opt,name=terminal,proto3" json:"terminal,omitempty"`
-	Output        string                 `protobuf:"bytes,3,opt,name=output,proto3" json:"output,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Reason   string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	Terminal bool                   `protobuf:"varint,2,opt,name=terminal,proto3" json:"terminal,omitempty"`
+	Output   string                 `protobuf:"bytes,3,opt,name=output,proto3" json:"output,omitempty"`
+	// See FailTaskRequest.retry_after_millis.
+	RetryAfterMillis int64 `protobuf:"varint,4,opt,name=retry_after_millis,json=retryAfterMillis,proto3" json:"retry_after_millis,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *FailReport) Reset() {
@@ -745,6 +747,13 @@ func (x *FailReport) GetOutput() string {
 		return x.Output
 	}
 	return ""
+}
+
+func (x *FailReport) GetRetryAfterMillis() int64 {
+	if x != nil {
+		return x.RetryAfterMillis
+	}
+	return 0
 }
 
 // ProgressReport releases the lease and stores partial output. The same attempt becomes ready
@@ -1084,12 +1093,13 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	" \x01(\v2\x17.pawl.api.v1.ReadReportH\x00R\x04readB\x06\n" +
 	"\x04what\"(\n" +
 	"\x0eCompleteReport\x12\x16\n" +
-	"\x06output\x18\x01 \x01(\tR\x06output\"X\n" +
+	"\x06output\x18\x01 \x01(\tR\x06output\"\x86\x01\n" +
 	"\n" +
 	"FailReport\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1a\n" +
 	"\bterminal\x18\x02 \x01(\bR\bterminal\x12\x16\n" +
-	"\x06output\x18\x03 \x01(\tR\x06output\"S\n" +
+	"\x06output\x18\x03 \x01(\tR\x06output\x12,\n" +
+	"\x12retry_after_millis\x18\x04 \x01(\x03R\x10retryAfterMillis\"S\n" +
 	"\x0eProgressReport\x12\x16\n" +
 	"\x06output\x18\x01 \x01(\tR\x06output\x12)\n" +
 	"\x10callback_seconds\x18\x02 \x01(\x05R\x0fcallbackSeconds\"\x0e\n" +

@@ -56,18 +56,25 @@ const (
 	// DefinitionServiceDeleteTaskTypeProcedure is the fully-qualified name of the DefinitionService's
 	// DeleteTaskType RPC.
 	DefinitionServiceDeleteTaskTypeProcedure = "/pawl.api.v1.DefinitionService/DeleteTaskType"
+	// DefinitionServiceHistoryProcedure is the fully-qualified name of the DefinitionService's History
+	// RPC.
+	DefinitionServiceHistoryProcedure = "/pawl.api.v1.DefinitionService/History"
+	// DefinitionServiceRollbackProcedure is the fully-qualified name of the DefinitionService's
+	// Rollback RPC.
+	DefinitionServiceRollbackProcedure = "/pawl.api.v1.DefinitionService/Rollback"
 )
 
 // DefinitionServiceClient is a client for the pawl.api.v1.DefinitionService service.
 type DefinitionServiceClient interface {
 	// Apply registers a document. A document with "tasks" is a workflow definition. Task types,
-	// schemas, integrations, event handlers and schedules are accepted too. A list of documents is
-	// applied in order, and the response describes the last one.
+	// policies, schemas, integrations, event handlers and schedules are accepted too. A list of
+	// documents is applied in order, and the response describes the last one.
 	//
-	// A task type replaces the one with the same name. An existing version of a definition is rejected
-	// (already_exists), unless overwrite is set or the document is identical. Running executions keep
-	// the definition that they started with. Errors: invalid_definition with problems, already_exists,
-	// too_large.
+	// A task type or a policy replaces the one with the same name, creates a revision, and applies to
+	// open work too. An existing version of a definition is rejected (already_exists), unless overwrite
+	// is set or the document is identical. Running executions keep the definition that they started
+	// with. Errors: invalid_definition with problems, already_exists, too_large, conflict if if_revision
+	// is not the current revision.
 	Apply(context.Context, *v1.ApplyDefinitionRequest) (*v1.ApplyDefinitionResponse, error)
 	// Validate checks a document like Apply, but does not register it. Problems in the document are
 	// returned in the response, not as an error.
@@ -88,6 +95,12 @@ type DefinitionServiceClient interface {
 	ListTaskTypes(context.Context, *v1.ListTaskTypesRequest) (*v1.ListTaskTypesResponse, error)
 	// DeleteTaskType deletes a task type. Its tasks continue with the default settings.
 	DeleteTaskType(context.Context, *v1.DeleteTaskTypeRequest) (*v1.DeleteTaskTypeResponse, error)
+	// History returns the last 20 revisions of a policy or a task type, newest first. A deleted
+	// document has revisions too. Errors: not_found.
+	History(context.Context, *v1.DefinitionHistoryRequest) (*v1.DefinitionHistoryResponse, error)
+	// Rollback restores an earlier revision of a policy or a task type as a new revision. If that
+	// revision is a deletion, it deletes the document. Errors: not_found, conflict.
+	Rollback(context.Context, *v1.RollbackDefinitionRequest) (*v1.RollbackDefinitionResponse, error)
 }
 
 // NewDefinitionServiceClient constructs a client for the pawl.api.v1.DefinitionService service. By
@@ -161,6 +174,19 @@ func NewDefinitionServiceClient(httpClient connect.HTTPClient, baseURL string, o
 			connect.WithSchema(definitionServiceMethods.ByName("DeleteTaskType")),
 			connect.WithClientOptions(opts...),
 		),
+		history: connect.NewClient[v1.DefinitionHistoryRequest, v1.DefinitionHistoryResponse](
+			httpClient,
+			baseURL+DefinitionServiceHistoryProcedure,
+			connect.WithSchema(definitionServiceMethods.ByName("History")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		rollback: connect.NewClient[v1.RollbackDefinitionRequest, v1.RollbackDefinitionResponse](
+			httpClient,
+			baseURL+DefinitionServiceRollbackProcedure,
+			connect.WithSchema(definitionServiceMethods.ByName("Rollback")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -175,6 +201,8 @@ type definitionServiceClient struct {
 	getTaskType    *connect.Client[v1.GetTaskTypeRequest, v1.GetTaskTypeResponse]
 	listTaskTypes  *connect.Client[v1.ListTaskTypesRequest, v1.ListTaskTypesResponse]
 	deleteTaskType *connect.Client[v1.DeleteTaskTypeRequest, v1.DeleteTaskTypeResponse]
+	history        *connect.Client[v1.DefinitionHistoryRequest, v1.DefinitionHistoryResponse]
+	rollback       *connect.Client[v1.RollbackDefinitionRequest, v1.RollbackDefinitionResponse]
 }
 
 // Apply calls pawl.api.v1.DefinitionService.Apply.
@@ -258,16 +286,35 @@ func (c *definitionServiceClient) DeleteTaskType(ctx context.Context, req *v1.De
 	return nil, err
 }
 
+// History calls pawl.api.v1.DefinitionService.History.
+func (c *definitionServiceClient) History(ctx context.Context, req *v1.DefinitionHistoryRequest) (*v1.DefinitionHistoryResponse, error) {
+	response, err := c.history.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Rollback calls pawl.api.v1.DefinitionService.Rollback.
+func (c *definitionServiceClient) Rollback(ctx context.Context, req *v1.RollbackDefinitionRequest) (*v1.RollbackDefinitionResponse, error) {
+	response, err := c.rollback.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // DefinitionServiceHandler is an implementation of the pawl.api.v1.DefinitionService service.
 type DefinitionServiceHandler interface {
 	// Apply registers a document. A document with "tasks" is a workflow definition. Task types,
-	// schemas, integrations, event handlers and schedules are accepted too. A list of documents is
-	// applied in order, and the response describes the last one.
+	// policies, schemas, integrations, event handlers and schedules are accepted too. A list of
+	// documents is applied in order, and the response describes the last one.
 	//
-	// A task type replaces the one with the same name. An existing version of a definition is rejected
-	// (already_exists), unless overwrite is set or the document is identical. Running executions keep
-	// the definition that they started with. Errors: invalid_definition with problems, already_exists,
-	// too_large.
+	// A task type or a policy replaces the one with the same name, creates a revision, and applies to
+	// open work too. An existing version of a definition is rejected (already_exists), unless overwrite
+	// is set or the document is identical. Running executions keep the definition that they started
+	// with. Errors: invalid_definition with problems, already_exists, too_large, conflict if if_revision
+	// is not the current revision.
 	Apply(context.Context, *v1.ApplyDefinitionRequest) (*v1.ApplyDefinitionResponse, error)
 	// Validate checks a document like Apply, but does not register it. Problems in the document are
 	// returned in the response, not as an error.
@@ -288,6 +335,12 @@ type DefinitionServiceHandler interface {
 	ListTaskTypes(context.Context, *v1.ListTaskTypesRequest) (*v1.ListTaskTypesResponse, error)
 	// DeleteTaskType deletes a task type. Its tasks continue with the default settings.
 	DeleteTaskType(context.Context, *v1.DeleteTaskTypeRequest) (*v1.DeleteTaskTypeResponse, error)
+	// History returns the last 20 revisions of a policy or a task type, newest first. A deleted
+	// document has revisions too. Errors: not_found.
+	History(context.Context, *v1.DefinitionHistoryRequest) (*v1.DefinitionHistoryResponse, error)
+	// Rollback restores an earlier revision of a policy or a task type as a new revision. If that
+	// revision is a deletion, it deletes the document. Errors: not_found, conflict.
+	Rollback(context.Context, *v1.RollbackDefinitionRequest) (*v1.RollbackDefinitionResponse, error)
 }
 
 // NewDefinitionServiceHandler builds an HTTP handler from the service implementation. It returns
@@ -357,6 +410,19 @@ func NewDefinitionServiceHandler(svc DefinitionServiceHandler, opts ...connect.H
 		connect.WithSchema(definitionServiceMethods.ByName("DeleteTaskType")),
 		connect.WithHandlerOptions(opts...),
 	)
+	definitionServiceHistoryHandler := connect.NewUnaryHandlerSimple(
+		DefinitionServiceHistoryProcedure,
+		svc.History,
+		connect.WithSchema(definitionServiceMethods.ByName("History")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	definitionServiceRollbackHandler := connect.NewUnaryHandlerSimple(
+		DefinitionServiceRollbackProcedure,
+		svc.Rollback,
+		connect.WithSchema(definitionServiceMethods.ByName("Rollback")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/pawl.api.v1.DefinitionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case DefinitionServiceApplyProcedure:
@@ -377,6 +443,10 @@ func NewDefinitionServiceHandler(svc DefinitionServiceHandler, opts ...connect.H
 			definitionServiceListTaskTypesHandler.ServeHTTP(w, r)
 		case DefinitionServiceDeleteTaskTypeProcedure:
 			definitionServiceDeleteTaskTypeHandler.ServeHTTP(w, r)
+		case DefinitionServiceHistoryProcedure:
+			definitionServiceHistoryHandler.ServeHTTP(w, r)
+		case DefinitionServiceRollbackProcedure:
+			definitionServiceRollbackHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -420,4 +490,12 @@ func (UnimplementedDefinitionServiceHandler) ListTaskTypes(context.Context, *v1.
 
 func (UnimplementedDefinitionServiceHandler) DeleteTaskType(context.Context, *v1.DeleteTaskTypeRequest) (*v1.DeleteTaskTypeResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.DefinitionService.DeleteTaskType is not implemented"))
+}
+
+func (UnimplementedDefinitionServiceHandler) History(context.Context, *v1.DefinitionHistoryRequest) (*v1.DefinitionHistoryResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.DefinitionService.History is not implemented"))
+}
+
+func (UnimplementedDefinitionServiceHandler) Rollback(context.Context, *v1.RollbackDefinitionRequest) (*v1.RollbackDefinitionResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.DefinitionService.Rollback is not implemented"))
 }

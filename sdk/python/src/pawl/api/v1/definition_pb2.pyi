@@ -1,6 +1,7 @@
 from google.protobuf import timestamp_pb2 as _timestamp_pb2
 from pawl.api.v1 import common_pb2 as _common_pb2
 from pawl.api.v1 import execution_pb2 as _execution_pb2
+from pawl.api.v1 import policy_pb2 as _policy_pb2
 from pawl.api.v1 import task_pb2 as _task_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
@@ -15,9 +16,11 @@ class DefinitionKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     DEFINITION_KIND_UNSPECIFIED: _ClassVar[DefinitionKind]
     WORKFLOW: _ClassVar[DefinitionKind]
     TASK_TYPE: _ClassVar[DefinitionKind]
+    POLICY: _ClassVar[DefinitionKind]
 DEFINITION_KIND_UNSPECIFIED: DefinitionKind
 WORKFLOW: DefinitionKind
 TASK_TYPE: DefinitionKind
+POLICY: DefinitionKind
 
 class Definition(_message.Message):
     __slots__ = ("name", "version", "created", "updated", "source")
@@ -34,40 +37,82 @@ class Definition(_message.Message):
     def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[str] = ...) -> None: ...
 
 class TaskType(_message.Message):
-    __slots__ = ("name", "created", "updated", "source")
+    __slots__ = ("name", "created", "updated", "source", "revision")
     NAME_FIELD_NUMBER: _ClassVar[int]
     CREATED_FIELD_NUMBER: _ClassVar[int]
     UPDATED_FIELD_NUMBER: _ClassVar[int]
     SOURCE_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
     name: str
     created: _timestamp_pb2.Timestamp
     updated: _timestamp_pb2.Timestamp
     source: str
-    def __init__(self, name: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[str] = ...) -> None: ...
+    revision: int
+    def __init__(self, name: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., source: _Optional[str] = ..., revision: _Optional[int] = ...) -> None: ...
+
+class Revision(_message.Message):
+    __slots__ = ("revision", "created", "by", "reason", "as_default", "deleted", "source", "diff", "diff_truncated")
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    CREATED_FIELD_NUMBER: _ClassVar[int]
+    BY_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    AS_DEFAULT_FIELD_NUMBER: _ClassVar[int]
+    DELETED_FIELD_NUMBER: _ClassVar[int]
+    SOURCE_FIELD_NUMBER: _ClassVar[int]
+    DIFF_FIELD_NUMBER: _ClassVar[int]
+    DIFF_TRUNCATED_FIELD_NUMBER: _ClassVar[int]
+    revision: int
+    created: _timestamp_pb2.Timestamp
+    by: str
+    reason: str
+    as_default: bool
+    deleted: bool
+    source: str
+    diff: _containers.RepeatedCompositeFieldContainer[_policy_pb2.FieldChange]
+    diff_truncated: bool
+    def __init__(self, revision: _Optional[int] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., by: _Optional[str] = ..., reason: _Optional[str] = ..., as_default: bool = ..., deleted: bool = ..., source: _Optional[str] = ..., diff: _Optional[_Iterable[_Union[_policy_pb2.FieldChange, _Mapping]]] = ..., diff_truncated: bool = ...) -> None: ...
 
 class ApplyDefinitionRequest(_message.Message):
-    __slots__ = ("source", "overwrite", "request_id")
+    __slots__ = ("source", "overwrite", "request_id", "if_revision", "if_absent", "as_default", "reason", "dry_run")
     SOURCE_FIELD_NUMBER: _ClassVar[int]
     OVERWRITE_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    IF_REVISION_FIELD_NUMBER: _ClassVar[int]
+    IF_ABSENT_FIELD_NUMBER: _ClassVar[int]
+    AS_DEFAULT_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     source: str
     overwrite: bool
     request_id: str
-    def __init__(self, source: _Optional[str] = ..., overwrite: bool = ..., request_id: _Optional[str] = ...) -> None: ...
+    if_revision: int
+    if_absent: bool
+    as_default: bool
+    reason: str
+    dry_run: bool
+    def __init__(self, source: _Optional[str] = ..., overwrite: bool = ..., request_id: _Optional[str] = ..., if_revision: _Optional[int] = ..., if_absent: bool = ..., as_default: bool = ..., reason: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
 
 class ApplyDefinitionResponse(_message.Message):
-    __slots__ = ("name", "version", "kind", "position", "warnings")
+    __slots__ = ("name", "version", "kind", "position", "warnings", "revision", "unchanged", "skipped", "preview")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    UNCHANGED_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    PREVIEW_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     kind: DefinitionKind
     position: str
     warnings: _containers.RepeatedCompositeFieldContainer[_common_pb2.Problem]
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., kind: _Optional[_Union[DefinitionKind, str]] = ..., position: _Optional[str] = ..., warnings: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ...) -> None: ...
+    revision: int
+    unchanged: bool
+    skipped: bool
+    preview: _policy_pb2.ChangePreview
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., kind: _Optional[_Union[DefinitionKind, str]] = ..., position: _Optional[str] = ..., warnings: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ..., revision: _Optional[int] = ..., unchanged: bool = ..., skipped: bool = ..., preview: _Optional[_Union[_policy_pb2.ChangePreview, _Mapping]] = ...) -> None: ...
 
 class ValidateDefinitionRequest(_message.Message):
     __slots__ = ("source",)
@@ -234,15 +279,73 @@ class ListTaskTypesResponse(_message.Message):
     def __init__(self, task_types: _Optional[_Iterable[_Union[TaskType, _Mapping]]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class DeleteTaskTypeRequest(_message.Message):
-    __slots__ = ("name", "request_id")
+    __slots__ = ("name", "request_id", "if_revision", "reason", "dry_run")
     NAME_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    IF_REVISION_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     name: str
     request_id: str
-    def __init__(self, name: _Optional[str] = ..., request_id: _Optional[str] = ...) -> None: ...
+    if_revision: int
+    reason: str
+    dry_run: bool
+    def __init__(self, name: _Optional[str] = ..., request_id: _Optional[str] = ..., if_revision: _Optional[int] = ..., reason: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
 
 class DeleteTaskTypeResponse(_message.Message):
-    __slots__ = ("position",)
+    __slots__ = ("position", "revision", "preview")
     POSITION_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    PREVIEW_FIELD_NUMBER: _ClassVar[int]
     position: str
-    def __init__(self, position: _Optional[str] = ...) -> None: ...
+    revision: int
+    preview: _policy_pb2.ChangePreview
+    def __init__(self, position: _Optional[str] = ..., revision: _Optional[int] = ..., preview: _Optional[_Union[_policy_pb2.ChangePreview, _Mapping]] = ...) -> None: ...
+
+class DefinitionHistoryRequest(_message.Message):
+    __slots__ = ("kind", "name", "read")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    READ_FIELD_NUMBER: _ClassVar[int]
+    kind: DefinitionKind
+    name: str
+    read: _common_pb2.Read
+    def __init__(self, kind: _Optional[_Union[DefinitionKind, str]] = ..., name: _Optional[str] = ..., read: _Optional[_Union[_common_pb2.Read, _Mapping]] = ...) -> None: ...
+
+class DefinitionHistoryResponse(_message.Message):
+    __slots__ = ("revisions", "position")
+    REVISIONS_FIELD_NUMBER: _ClassVar[int]
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    revisions: _containers.RepeatedCompositeFieldContainer[Revision]
+    position: str
+    def __init__(self, revisions: _Optional[_Iterable[_Union[Revision, _Mapping]]] = ..., position: _Optional[str] = ...) -> None: ...
+
+class RollbackDefinitionRequest(_message.Message):
+    __slots__ = ("kind", "name", "to_revision", "if_revision", "reason", "dry_run", "request_id")
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    TO_REVISION_FIELD_NUMBER: _ClassVar[int]
+    IF_REVISION_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    kind: DefinitionKind
+    name: str
+    to_revision: int
+    if_revision: int
+    reason: str
+    dry_run: bool
+    request_id: str
+    def __init__(self, kind: _Optional[_Union[DefinitionKind, str]] = ..., name: _Optional[str] = ..., to_revision: _Optional[int] = ..., if_revision: _Optional[int] = ..., reason: _Optional[str] = ..., dry_run: bool = ..., request_id: _Optional[str] = ...) -> None: ...
+
+class RollbackDefinitionResponse(_message.Message):
+    __slots__ = ("position", "revision", "unchanged", "preview")
+    POSITION_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    UNCHANGED_FIELD_NUMBER: _ClassVar[int]
+    PREVIEW_FIELD_NUMBER: _ClassVar[int]
+    position: str
+    revision: int
+    unchanged: bool
+    preview: _policy_pb2.ChangePreview
+    def __init__(self, position: _Optional[str] = ..., revision: _Optional[int] = ..., unchanged: bool = ..., preview: _Optional[_Union[_policy_pb2.ChangePreview, _Mapping]] = ...) -> None: ...

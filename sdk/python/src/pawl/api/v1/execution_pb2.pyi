@@ -11,7 +11,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Execution(_message.Message):
-    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling")
+    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Execution.Status]
@@ -54,6 +54,9 @@ class Execution(_message.Message):
     STARTED_BY_FIELD_NUMBER: _ClassVar[int]
     FUNCTION_FIELD_NUMBER: _ClassVar[int]
     CANCELING_FIELD_NUMBER: _ClassVar[int]
+    SUPERSEDED_BY_FIELD_NUMBER: _ClassVar[int]
+    POLICY_FIELD_NUMBER: _ClassVar[int]
+    POLICY_KEY_FIELD_NUMBER: _ClassVar[int]
     id: str
     definition: str
     version: int
@@ -80,7 +83,10 @@ class Execution(_message.Message):
     started_by: str
     function: bool
     canceling: bool
-    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ...) -> None: ...
+    superseded_by: str
+    policy: str
+    policy_key: str
+    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ...) -> None: ...
 
 class UnreadMessage(_message.Message):
     __slots__ = ("id", "received", "body", "name")
@@ -791,7 +797,7 @@ class ExplainExecutionResponse(_message.Message):
     def __init__(self, status: _Optional[_Union[Execution.Status, str]] = ..., reasons: _Optional[_Iterable[_Union[WaitReason, _Mapping]]] = ..., position: _Optional[str] = ..., more: bool = ...) -> None: ...
 
 class WaitReason(_message.Message):
-    __slots__ = ("task_id", "ref", "kind", "text", "depth", "until", "count", "queue", "task_type", "of", "names")
+    __slots__ = ("task_id", "ref", "kind", "text", "depth", "until", "count", "queue", "task_type", "of", "names", "policy", "key")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     REF_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -803,6 +809,8 @@ class WaitReason(_message.Message):
     TASK_TYPE_FIELD_NUMBER: _ClassVar[int]
     OF_FIELD_NUMBER: _ClassVar[int]
     NAMES_FIELD_NUMBER: _ClassVar[int]
+    POLICY_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     ref: str
     kind: str
@@ -814,7 +822,9 @@ class WaitReason(_message.Message):
     task_type: str
     of: _containers.RepeatedScalarFieldContainer[str]
     names: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, task_id: _Optional[str] = ..., ref: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., depth: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., count: _Optional[int] = ..., queue: _Optional[str] = ..., task_type: _Optional[str] = ..., of: _Optional[_Iterable[str]] = ..., names: _Optional[_Iterable[str]] = ...) -> None: ...
+    policy: str
+    key: str
+    def __init__(self, task_id: _Optional[str] = ..., ref: _Optional[str] = ..., kind: _Optional[str] = ..., text: _Optional[str] = ..., depth: _Optional[int] = ..., until: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., count: _Optional[int] = ..., queue: _Optional[str] = ..., task_type: _Optional[str] = ..., of: _Optional[_Iterable[str]] = ..., names: _Optional[_Iterable[str]] = ..., policy: _Optional[str] = ..., key: _Optional[str] = ...) -> None: ...
 
 class InspectExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "read")

@@ -267,7 +267,7 @@ class CompleteTaskResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ...) -> None: ...
 
 class FailTaskRequest(_message.Message):
-    __slots__ = ("task_id", "lease", "reason", "terminal", "output", "worker", "request_id")
+    __slots__ = ("task_id", "lease", "reason", "terminal", "output", "worker", "request_id", "retry_after_millis")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
@@ -275,6 +275,7 @@ class FailTaskRequest(_message.Message):
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
     WORKER_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    RETRY_AFTER_MILLIS_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     lease: int
     reason: str
@@ -282,7 +283,8 @@ class FailTaskRequest(_message.Message):
     output: str
     worker: str
     request_id: str
-    def __init__(self, task_id: _Optional[str] = ..., lease: _Optional[int] = ..., reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., worker: _Optional[str] = ..., request_id: _Optional[str] = ...) -> None: ...
+    retry_after_millis: int
+    def __init__(self, task_id: _Optional[str] = ..., lease: _Optional[int] = ..., reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., worker: _Optional[str] = ..., request_id: _Optional[str] = ..., retry_after_millis: _Optional[int] = ...) -> None: ...
 
 class FailTaskResponse(_message.Message):
     __slots__ = ("position",)

@@ -109,14 +109,16 @@ class CompleteReport(_message.Message):
     def __init__(self, output: _Optional[str] = ...) -> None: ...
 
 class FailReport(_message.Message):
-    __slots__ = ("reason", "terminal", "output")
+    __slots__ = ("reason", "terminal", "output", "retry_after_millis")
     REASON_FIELD_NUMBER: _ClassVar[int]
     TERMINAL_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    RETRY_AFTER_MILLIS_FIELD_NUMBER: _ClassVar[int]
     reason: str
     terminal: bool
     output: str
-    def __init__(self, reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ...) -> None: ...
+    retry_after_millis: int
+    def __init__(self, reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., retry_after_millis: _Optional[int] = ...) -> None: ...
 
 class ProgressReport(_message.Message):
     __slots__ = ("output", "callback_seconds")
