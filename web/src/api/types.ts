@@ -284,7 +284,7 @@ export interface UpgradeExecutionRequest { executionId?: string; version?: numbe
 export interface UpgradeExecutionResponse { version?: number; skipped?: string[]; position?: string; }
 export interface SetExecutionVariablesRequest { executionId?: string; variables?: string; append?: boolean; requestId?: string; reason?: string; }
 export interface SetExecutionVariablesResponse { position?: string; }
-export interface ResetExecutionCallbacksRequest { executionId?: string; requestId?: string; reason?: string; }
+export interface ResetExecutionCallbacksRequest { executionId?: string; requestId?: string; reason?: string; retriesOnly?: boolean; taskType?: string; }
 export interface ResetExecutionCallbacksResponse { position?: string; }
 export interface DecideExecutionRequest { executionId?: string; requestId?: string; }
 export interface DecideExecutionResponse { position?: string; }
@@ -292,7 +292,7 @@ export interface DeleteExecutionRequest { executionId?: string; force?: boolean;
 export interface DeleteExecutionResponse { position?: string; }
 export interface DeleteExecutionTreeRequest { executionId?: string; force?: boolean; dryRun?: boolean; requestId?: string; }
 export interface DeleteExecutionTreeResponse { deleted?: number; executionIds?: string[]; position?: string; }
-export interface BulkExecutionsRequest { verb?: BulkExecutionsRequestVerb; executionIds?: string[]; reason?: string; triggerFailureWorkflow?: boolean; latest?: boolean; resumeSubworkflows?: boolean; force?: boolean; ref?: string; input?: string; output?: string; append?: boolean; correlation?: string; requestId?: string; version?: number; dryRun?: boolean; }
+export interface BulkExecutionsRequest { verb?: BulkExecutionsRequestVerb; executionIds?: string[]; reason?: string; triggerFailureWorkflow?: boolean; latest?: boolean; resumeSubworkflows?: boolean; force?: boolean; ref?: string; input?: string; output?: string; append?: boolean; correlation?: string; requestId?: string; version?: number; dryRun?: boolean; retriesOnly?: boolean; taskType?: string; }
 export type BulkExecutionsRequestVerb = 'VERB_UNSPECIFIED' | 'PAUSE' | 'RESUME' | 'RESTART' | 'RETRY' | 'TERMINATE' | 'DELETE' | 'TERMINATE_DELETE' | 'RERUN' | 'SKIP' | 'JUMP' | 'SET_VARIABLES' | 'RESET_CALLBACKS' | 'DECIDE' | 'UPGRADE' | 'CANCEL'
 export interface BulkExecutionsResponse { results?: BulkResult[]; position?: string; }
 export interface BulkResult { executionId?: string; error?: ErrorDetail; warning?: string; }
@@ -335,7 +335,7 @@ export interface Definition { name?: string; version?: number; created?: string;
 export interface TaskType { name?: string; created?: string; updated?: string; source?: string; revision?: number; }
 export interface Revision { revision?: number; created?: string; by?: string; reason?: string; asDefault?: boolean; deleted?: boolean; source?: string; diff?: FieldChange[]; diffTruncated?: boolean; }
 export interface ApplyDefinitionRequest { source?: string; overwrite?: boolean; requestId?: string; ifRevision?: number; ifAbsent?: boolean; asDefault?: boolean; reason?: string; dryRun?: boolean; }
-export interface ApplyDefinitionResponse { name?: string; version?: number; kind?: DefinitionKind; position?: string; warnings?: Problem[]; revision?: number; unchanged?: boolean; skipped?: boolean; preview?: ChangePreview; }
+export interface ApplyDefinitionResponse { name?: string; version?: number; kind?: DefinitionKind; position?: string; warnings?: Problem[]; revision?: number; unchanged?: boolean; skipped?: boolean; preview?: ChangePreview; skippedDocuments?: string[]; }
 export interface ValidateDefinitionRequest { source?: string; }
 export interface ValidateDefinitionResponse { problems?: Problem[]; kind?: DefinitionKind; name?: string; version?: number; warnings?: Problem[]; }
 export interface TestDefinitionRequest { sources?: string[]; start?: StartExecutionRequest; mocks?: TestMocks; read?: Read; }

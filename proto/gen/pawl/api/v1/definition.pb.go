@@ -475,9 +475,11 @@ type ApplyDefinitionResponse struct {
 	// The document differs from the registered one, but if_absent or as_default kept that one.
 	Skipped bool `protobuf:"varint,8,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	// Only set in a dry run.
-	Preview       *ChangePreview `protobuf:"bytes,9,opt,name=preview,proto3" json:"preview,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Preview *ChangePreview `protobuf:"bytes,9,opt,name=preview,proto3" json:"preview,omitempty"`
+	// All skipped documents of the request, such as "task type charge" or "policy tenants".
+	SkippedDocuments []string `protobuf:"bytes,10,rep,name=skipped_documents,json=skippedDocuments,proto3" json:"skipped_documents,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ApplyDefinitionResponse) Reset() {
@@ -569,6 +571,13 @@ func (x *ApplyDefinitionResponse) GetSkipped() bool {
 func (x *ApplyDefinitionResponse) GetPreview() *ChangePreview {
 	if x != nil {
 		return x.Preview
+	}
+	return nil
+}
+
+func (x *ApplyDefinitionResponse) GetSkippedDocuments() []string {
+	if x != nil {
+		return x.SkippedDocuments
 	}
 	return nil
 }
@@ -1994,7 +2003,7 @@ const file_pawl_api_v1_definition_proto_rawDesc = "" +
 	"\n" +
 	"as_default\x18\x06 \x01(\bR\tasDefault\x12\x16\n" +
 	"\x06reason\x18\a \x01(\tR\x06reason\x12\x17\n" +
-	"\adry_run\x18\b \x01(\bR\x06dryRun\"\xd0\x02\n" +
+	"\adry_run\x18\b \x01(\bR\x06dryRun\"\xfd\x02\n" +
 	"\x17ApplyDefinitionResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12/\n" +
@@ -2004,7 +2013,9 @@ const file_pawl_api_v1_definition_proto_rawDesc = "" +
 	"\brevision\x18\x06 \x01(\x05R\brevision\x12\x1c\n" +
 	"\tunchanged\x18\a \x01(\bR\tunchanged\x12\x18\n" +
 	"\askipped\x18\b \x01(\bR\askipped\x124\n" +
-	"\apreview\x18\t \x01(\v2\x1a.pawl.api.v1.ChangePreviewR\apreview\"3\n" +
+	"\apreview\x18\t \x01(\v2\x1a.pawl.api.v1.ChangePreviewR\apreview\x12+\n" +
+	"\x11skipped_documents\x18\n" +
+	" \x03(\tR\x10skippedDocuments\"3\n" +
 	"\x19ValidateDefinitionRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\"\xdf\x01\n" +
 	"\x1aValidateDefinitionResponse\x120\n" +

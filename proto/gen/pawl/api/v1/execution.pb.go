@@ -3494,7 +3494,12 @@ type ResetExecutionCallbacksRequest struct {
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	RequestId   string                 `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Recorded in the execution's interventions.
-	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	// End only retry delays, including those of sub-workflow steps and of a stalled function. Start
+	// delays and the callback delays of workers continue.
+	RetriesOnly bool `protobuf:"varint,4,opt,name=retries_only,json=retriesOnly,proto3" json:"retries_only,omitempty"`
+	// With retries_only: end only the delays of steps with this name.
+	TaskType      string `protobuf:"bytes,5,opt,name=task_type,json=taskType,proto3" json:"task_type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3546,6 +3551,20 @@ func (x *ResetExecutionCallbacksRequest) GetRequestId() string {
 func (x *ResetExecutionCallbacksRequest) GetReason() string {
 	if x != nil {
 		return x.Reason
+	}
+	return ""
+}
+
+func (x *ResetExecutionCallbacksRequest) GetRetriesOnly() bool {
+	if x != nil {
+		return x.RetriesOnly
+	}
+	return false
+}
+
+func (x *ResetExecutionCallbacksRequest) GetTaskType() string {
+	if x != nil {
+		return x.TaskType
 	}
 	return ""
 }
@@ -3959,7 +3978,10 @@ type BulkExecutionsRequest struct {
 	// UPGRADE.
 	Version int32 `protobuf:"varint,14,opt,name=version,proto3" json:"version,omitempty"`
 	// Only report the outcome; change nothing.
-	DryRun        bool `protobuf:"varint,15,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,15,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// RESET_CALLBACKS.
+	RetriesOnly   bool   `protobuf:"varint,16,opt,name=retries_only,json=retriesOnly,proto3" json:"retries_only,omitempty"`
+	TaskType      string `protobuf:"bytes,17,opt,name=task_type,json=taskType,proto3" json:"task_type,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4097,6 +4119,20 @@ func (x *BulkExecutionsRequest) GetDryRun() bool {
 		return x.DryRun
 	}
 	return false
+}
+
+func (x *BulkExecutionsRequest) GetRetriesOnly() bool {
+	if x != nil {
+		return x.RetriesOnly
+	}
+	return false
+}
+
+func (x *BulkExecutionsRequest) GetTaskType() string {
+	if x != nil {
+		return x.TaskType
+	}
+	return ""
 }
 
 type BulkExecutionsResponse struct {
@@ -4770,7 +4806,7 @@ func (x *Fold) GetHidden() int32 {
 type Intervention struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A stable name: pause, resume, cancel, terminate, restart, retry, rerun, skip, jump, upgrade,
-	// set_variables, reset_callbacks, assign, escalate, signal or update. A signal is recorded only if
+	// set_variables, reset_callbacks, retry_now, assign, escalate, signal or update. A signal is recorded only if
 	// it has a reason. An update is recorded if it ends a task or has a reason, except when it
 	// replaces the output of a polled task, because Conductor's workers report that way.
 	Verb string `protobuf:"bytes,1,opt,name=verb,proto3" json:"verb,omitempty"`
@@ -5681,12 +5717,14 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"request_id\x18\x04 \x01(\tR\trequestId\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\";\n" +
 	"\x1dSetExecutionVariablesResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"z\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\xba\x01\n" +
 	"\x1eResetExecutionCallbacksRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x02 \x01(\tR\trequestId\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"=\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12!\n" +
+	"\fretries_only\x18\x04 \x01(\bR\vretriesOnly\x12\x1b\n" +
+	"\ttask_type\x18\x05 \x01(\tR\btaskType\"=\n" +
 	"\x1fResetExecutionCallbacksResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\"Z\n" +
 	"\x16DecideExecutionRequest\x12!\n" +
@@ -5711,7 +5749,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x1bDeleteExecutionTreeResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\rR\adeleted\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x1a\n" +
-	"\bposition\x18\x03 \x01(\tR\bposition\"\xe1\x05\n" +
+	"\bposition\x18\x03 \x01(\tR\bposition\"\xa1\x06\n" +
 	"\x15BulkExecutionsRequest\x12;\n" +
 	"\x04verb\x18\x01 \x01(\x0e2'.pawl.api.v1.BulkExecutionsRequest.VerbR\x04verb\x12#\n" +
 	"\rexecution_ids\x18\x02 \x03(\tR\fexecutionIds\x12\x16\n" +
@@ -5729,7 +5767,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\r \x01(\tR\trequestId\x12\x18\n" +
 	"\aversion\x18\x0e \x01(\x05R\aversion\x12\x17\n" +
-	"\adry_run\x18\x0f \x01(\bR\x06dryRun\"\xe8\x01\n" +
+	"\adry_run\x18\x0f \x01(\bR\x06dryRun\x12!\n" +
+	"\fretries_only\x18\x10 \x01(\bR\vretriesOnly\x12\x1b\n" +
+	"\ttask_type\x18\x11 \x01(\tR\btaskType\"\xe8\x01\n" +
 	"\x04Verb\x12\x14\n" +
 	"\x10VERB_UNSPECIFIED\x10\x00\x12\t\n" +
 	"\x05PAUSE\x10\x01\x12\n" +

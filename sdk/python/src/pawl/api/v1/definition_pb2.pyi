@@ -93,7 +93,7 @@ class ApplyDefinitionRequest(_message.Message):
     def __init__(self, source: _Optional[str] = ..., overwrite: bool = ..., request_id: _Optional[str] = ..., if_revision: _Optional[int] = ..., if_absent: bool = ..., as_default: bool = ..., reason: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
 
 class ApplyDefinitionResponse(_message.Message):
-    __slots__ = ("name", "version", "kind", "position", "warnings", "revision", "unchanged", "skipped", "preview")
+    __slots__ = ("name", "version", "kind", "position", "warnings", "revision", "unchanged", "skipped", "preview", "skipped_documents")
     NAME_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -103,6 +103,7 @@ class ApplyDefinitionResponse(_message.Message):
     UNCHANGED_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
     PREVIEW_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_DOCUMENTS_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     kind: DefinitionKind
@@ -112,7 +113,8 @@ class ApplyDefinitionResponse(_message.Message):
     unchanged: bool
     skipped: bool
     preview: _policy_pb2.ChangePreview
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., kind: _Optional[_Union[DefinitionKind, str]] = ..., position: _Optional[str] = ..., warnings: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ..., revision: _Optional[int] = ..., unchanged: bool = ..., skipped: bool = ..., preview: _Optional[_Union[_policy_pb2.ChangePreview, _Mapping]] = ...) -> None: ...
+    skipped_documents: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., kind: _Optional[_Union[DefinitionKind, str]] = ..., position: _Optional[str] = ..., warnings: _Optional[_Iterable[_Union[_common_pb2.Problem, _Mapping]]] = ..., revision: _Optional[int] = ..., unchanged: bool = ..., skipped: bool = ..., preview: _Optional[_Union[_policy_pb2.ChangePreview, _Mapping]] = ..., skipped_documents: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ValidateDefinitionRequest(_message.Message):
     __slots__ = ("source",)

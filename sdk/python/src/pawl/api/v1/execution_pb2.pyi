@@ -621,14 +621,18 @@ class SetExecutionVariablesResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ...) -> None: ...
 
 class ResetExecutionCallbacksRequest(_message.Message):
-    __slots__ = ("execution_id", "request_id", "reason")
+    __slots__ = ("execution_id", "request_id", "reason", "retries_only", "task_type")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    RETRIES_ONLY_FIELD_NUMBER: _ClassVar[int]
+    TASK_TYPE_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     request_id: str
     reason: str
-    def __init__(self, execution_id: _Optional[str] = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
+    retries_only: bool
+    task_type: str
+    def __init__(self, execution_id: _Optional[str] = ..., request_id: _Optional[str] = ..., reason: _Optional[str] = ..., retries_only: bool = ..., task_type: _Optional[str] = ...) -> None: ...
 
 class ResetExecutionCallbacksResponse(_message.Message):
     __slots__ = ("position",)
@@ -689,7 +693,7 @@ class DeleteExecutionTreeResponse(_message.Message):
     def __init__(self, deleted: _Optional[int] = ..., execution_ids: _Optional[_Iterable[str]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class BulkExecutionsRequest(_message.Message):
-    __slots__ = ("verb", "execution_ids", "reason", "trigger_failure_workflow", "latest", "resume_subworkflows", "force", "ref", "input", "output", "append", "correlation", "request_id", "version", "dry_run")
+    __slots__ = ("verb", "execution_ids", "reason", "trigger_failure_workflow", "latest", "resume_subworkflows", "force", "ref", "input", "output", "append", "correlation", "request_id", "version", "dry_run", "retries_only", "task_type")
     class Verb(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         VERB_UNSPECIFIED: _ClassVar[BulkExecutionsRequest.Verb]
@@ -739,6 +743,8 @@ class BulkExecutionsRequest(_message.Message):
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    RETRIES_ONLY_FIELD_NUMBER: _ClassVar[int]
+    TASK_TYPE_FIELD_NUMBER: _ClassVar[int]
     verb: BulkExecutionsRequest.Verb
     execution_ids: _containers.RepeatedScalarFieldContainer[str]
     reason: str
@@ -754,7 +760,9 @@ class BulkExecutionsRequest(_message.Message):
     request_id: str
     version: int
     dry_run: bool
-    def __init__(self, verb: _Optional[_Union[BulkExecutionsRequest.Verb, str]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., trigger_failure_workflow: bool = ..., latest: bool = ..., resume_subworkflows: bool = ..., force: bool = ..., ref: _Optional[str] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., append: bool = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., version: _Optional[int] = ..., dry_run: bool = ...) -> None: ...
+    retries_only: bool
+    task_type: str
+    def __init__(self, verb: _Optional[_Union[BulkExecutionsRequest.Verb, str]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., trigger_failure_workflow: bool = ..., latest: bool = ..., resume_subworkflows: bool = ..., force: bool = ..., ref: _Optional[str] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., append: bool = ..., correlation: _Optional[str] = ..., request_id: _Optional[str] = ..., version: _Optional[int] = ..., dry_run: bool = ..., retries_only: bool = ..., task_type: _Optional[str] = ...) -> None: ...
 
 class BulkExecutionsResponse(_message.Message):
     __slots__ = ("results", "position")
