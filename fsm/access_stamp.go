@@ -99,6 +99,8 @@ func (s *State) checkQueues(b Body, patterns []string) *Rejection {
 	case *UpdateTask:
 		if t, _ := s.taskToUpdate(c); t != nil && !s.taskAllowed(t, patterns) {
 			return forbiddenTask(t.id)
+		} else if t == nil && s.keepsUpdate(c) && !slices.Contains(patterns, WaitingTasks) {
+			return reject(Forbidden, "step ", quote(c.Ref), " is not in a queue that the caller may work on")
 		}
 	case *ExtendLeases:
 		for _, x := range c.Items {

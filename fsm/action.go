@@ -169,6 +169,8 @@ func (s *State) reportByMessage(d *delivery, q *request, status TaskStatus) ([]b
 		return nil, rej
 	case res.Ignored:
 		return noted("error", join("The task ", res.Task.String(), " had ended before")), nil
+	case res.Task.IsZero():
+		return expr.SetKey(noted("workflowId", res.Exec.String()), "kept", []byte("true")), nil
 	}
 	return expr.SetKey(noted("workflowId", res.Exec.String()), "taskId", expr.AppendString(nil, res.Task.String())), nil
 }

@@ -41,7 +41,7 @@ const itemBuffered itemKind = 40
 const itemDeliver itemKind = 43 // let event handlers act on a message
 const itemJoined itemKind = 50  // tell a record how an execution has ended that it did not start
 
-// itemCancel cancels an execution. With done set, it interrupts a function's calls from serial on.
+// itemCancel cancels an execution. With done set, it interrupts its calls or steps from serial on.
 const itemCancel itemKind = 70
 
 // item is a piece of unfinished work. The agenda is part of State, so no leader can
@@ -235,9 +235,11 @@ func (s *State) goOn(e *execution) (again bool) {
 }
 
 func (s *State) expandMore(e *execution, i item) (again bool) {
-	switch e.status {
-	case Running:
-	case Paused: // a paused execution makes no records
+	switch {
+	case e.compensating():
+		return false
+	case e.status == Running:
+	case e.status == Paused: // a paused execution makes no records
 		s.held.Put(heldKey{exec: e.id, list: heldExpand, serial: i.serial}, none{})
 		return false
 	default:
@@ -278,11 +280,11 @@ func (s *State) closeMore(e *execution, i item) (again bool) {
 
 // endChild ends one execution below a parent that has ended, unless it has ended meanwhile.
 func (s *State) endChild(e *execution, reason string) {
-	if e.status.Terminal() {
+	if e.status.Terminal() || s.cancelOrphan(e, reason) {
 		return
 	}
 	r := s.enter(e)
-	s.end(r, Terminated, reason, ending{asked: true})
+	s.end(r, Terminated, reason, ending{asked: true, immediate: s.parentWasTerminated(e)})
 	s.leave(r)
 }
 

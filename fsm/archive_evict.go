@@ -268,6 +268,9 @@ func (r *remains) sizes() (all, large int) {
 	for _, p := range r.pages {
 		add(p.batches.size())
 	}
+	for _, c := range r.compensations {
+		add(int(c.size()))
+	}
 	return all, large
 }
 

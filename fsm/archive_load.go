@@ -102,12 +102,16 @@ func (r *remains) split() []*remains {
 		p.logs = append(p.logs, l)
 	}
 	for _, m := range r.messages {
-		p := takes(64 + m.body.size())
+		p := takes(64 + m.body.size() + len(m.reason))
 		p.messages = append(p.messages, m)
 	}
 	for _, x := range r.pages {
 		p := takes(64 + x.batches.size())
 		p.pages = append(p.pages, x)
+	}
+	for _, c := range r.compensations {
+		p := takes(64 + len(c.ref) + len(c.failure) + int(c.size()))
+		p.compensations = append(p.compensations, c)
 	}
 	part.fragments, part.latest = r.fragments, r.latest
 	return all
@@ -142,7 +146,7 @@ func (c *RecallExecution) do(s *State) (Result, *Rejection) {
 			return Result{}, badField("shared", err.Error())
 		}
 	}
-	s.spend(len(r.tasks) + len(r.logs) + len(r.messages) + len(r.pages))
+	s.spend(len(r.tasks) + len(r.logs) + len(r.messages) + len(r.pages) + len(r.compensations))
 	e = s.executions.Mut(e)
 	e.parts++
 	if !e.loaded() {

@@ -167,6 +167,9 @@ func (s *State) putRecords(e *execution, r *remains) {
 	for _, m := range r.messages {
 		s.inbox.Put(m.inboxKey, m.message)
 	}
+	for _, c := range r.compensations {
+		s.compensations.Put(c.key, c.recordedCompensation)
+	}
 	for _, p := range r.pages {
 		own := *p
 		own.Meta = store.Meta{}

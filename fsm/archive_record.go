@@ -39,6 +39,8 @@ type remains struct {
 	queues    []namedQueue // queues that the tasks have been in
 	messages  []inboxRow   // unread messages
 	pages     []*streamPage
+
+	compensations []compensationRow // recorded and not started
 }
 
 type loggedLine struct {
@@ -69,6 +71,7 @@ func (r *remains) fields(f *store.Codec) {
 	store.List(f, 6, &r.queues, (*namedQueue).fields)
 	store.List(f, 7, &r.messages, (*inboxRow).fields)
 	recordFields(f, 8, &r.pages, (*streamPage).Fields)
+	store.List(f, 9, &r.compensations, (*compensationRow).fields)
 }
 
 // recordFields encodes or decodes a repeated field with one element per record.
@@ -111,7 +114,7 @@ func (s *State) remainsOf(e *execution) remains {
 		}
 		r.logs = append(r.logs, loggedLine{k, l})
 	}
-	r.messages = s.messagesOf(e)
+	r.messages, r.compensations = s.messagesOf(e), s.compensationRows(e)
 	for p := range s.pagesFrom(e.id, 0) {
 		r.pages = append(r.pages, p)
 	}

@@ -17,6 +17,8 @@ type attempt struct {
 	name        string // what the DYNAMIC step of the record in its place was resolved to
 	keep        bool   // input is given and not evaluated
 	input       Data
+	// compensation is the number of the recorded compensation that the attempt replaces when it ends.
+	compensation uint32
 }
 
 // remakeTask is newTask for the attempt that r asks for.
@@ -35,6 +37,7 @@ func (s *State) remakeTask(r *run, ref nodeRef, n *def.Node, loop, iteration uin
 		r.e.nextSeq++
 	}
 	s.setKey(t, as.key)
+	t.inheritCompensation(as.compensation)
 	if as.keep {
 		t.input, r.given = as.input, t.id.Serial
 	}
@@ -44,7 +47,7 @@ func (s *State) remakeTask(r *run, ref nodeRef, n *def.Node, loop, iteration uin
 // tryAgain makes a further attempt of a step that did not succeed.
 func (s *State) tryAgain(r *run, t *task) {
 	before := r.e.nextSerial
-	r.as = &attempt{retry: t.retry + 1, retriedOf: t.id.Serial, key: s.idempotencyKey(t)}
+	r.as = &attempt{retry: t.retry + 1, retriedOf: t.id.Serial, key: s.idempotencyKey(t), compensation: t.rareState().compensation}
 	if t.passedOn { // the flow has gone on since: what its input was made of may be another now
 		s.keepInput(r, t, t.input)
 	}
@@ -59,10 +62,10 @@ func (s *State) tryAgain(r *run, t *task) {
 func (s *State) remake(r *run, t *task, retry uint32, input Data) {
 	as := &attempt{
 		serial: t.id.Serial, seq: t.seq, retry: retry, retriedOf: t.retriedOf, last: t.last,
-		rare: s.supersede(t), key: s.idempotencyKey(t),
+		rare: s.supersede(t), key: s.idempotencyKey(t), compensation: t.rareState().compensation,
 	}
 	if r.e.runsAgain(t) { // unfinished steps in other branches only continue, so they keep their keys
-		as.key = s.uniqueKey(t.id)
+		as.key, as.compensation = s.uniqueKey(t.id), 0
 	}
 	st := step{node: s.base(r.e, t.node), ref: t.ref, member: t.member, loop: t.loop, iteration: t.iteration}
 	s.emit(Event{Kind: TaskReopened, Exec: r.e.id, Serial: as.serial, Ref: visibleRef(s, t), Retry: retry})

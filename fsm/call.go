@@ -133,5 +133,8 @@ func (s *State) called(t *task, p report) (Result, *Rejection) {
 	t.place = placeWaiting
 	s.enterPlace(t)
 	s.emitTask(TaskProgressed, t)
+	if s.execOf(t).compensating() {
+		s.interruptReleased(t)
+	}
 	return Result{Exec: t.id.Exec, Task: t.id}, nil
 }

@@ -153,6 +153,9 @@ func (s *State) planOfSource(source []byte) (*plan, string) {
 	if compiled != nil && !s.since(Version2) && len(compiled.Newer) > 0 {
 		compiled, problems = nil, compiled.Newer
 	}
+	if compiled != nil && s.since(StepOptions) && len(compiled.Options.Problems) > 0 {
+		compiled, problems = nil, compiled.Options.Problems
+	}
 	if compiled == nil {
 		return nil, join("sub-workflow: its workflowDefinition is not valid: ", problems[0].Path, ": ", problems[0].LegacyMessage())
 	}

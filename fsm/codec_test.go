@@ -222,6 +222,8 @@ func lived(t *testing.T) *twin {
 	for _, b := range accessSetUp() {
 		w.apply(&Entry{Commands: []*Command{{Body: b}}})
 	}
+	w.apply(&Entry{Commands: []*Command{{Body: &StartExecution{Definition: []byte(workflow("saga",
+		stepWithUndo("n", `"type":"NOOP"`, ""), `{"name":"w","taskReferenceName":"w","type":"WAIT"}`))}}}})
 	for k, lease := range w.a.View().s().leases.All() {
 		w.apply(&Entry{Commands: []*Command{{Body: &AppendChunks{Task: k.task, Lease: lease, Number: 1, Chunks: chunksOf(`"a"`, `{}`)}}}})
 	}

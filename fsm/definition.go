@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -87,7 +88,11 @@ func (s *State) compileAsked(source []byte, compile func([]byte) (*def.Plan, []d
 	if !s.since(DurableFunctions) {
 		problems = append(problems, compiled.InCode...)
 	}
-	for _, a := range compiled.Asks {
+	asks := compiled.Asks
+	if s.since(StepOptions) {
+		problems, asks = append(problems, compiled.Options.Problems...), slices.Concat(asks, compiled.Options.Asks)
+	}
+	for _, a := range asks {
 		if t, ok := s.taskTypes.Get(a.Name); !ok || !a.Given(t.parsed) {
 			problems = append(problems, a.Problem)
 		}

@@ -19,6 +19,9 @@ func (s *State) makeDynamicFork(r *run, t *task, n *def.Node, depth int) {
 	f := &fragment{id: t.id, prefixed: s.otherForks(r.e, t, n)}
 	m, failure := s.forked(r.e, s.planFor(r.e, t.node), n, t.ref, t.input.bytes(), f.prefixed)
 	s.spend(len(t.input.bytes()) / payloadUnit)
+	if failure == "" {
+		failure = s.adoptOptions(r.e, m.Plan)
+	}
 	if failure != "" {
 		s.end(r, Failed, failure, ending{})
 		return

@@ -57,12 +57,19 @@ type ending struct {
 	output *Data
 	fixed  bool // output stands whatever the definition says
 	asked  bool // by a verb or a parent's end: no failure workflow follows
+	// immediate skips the compensations, also those of children. compensated means that they have run.
+	immediate, compensated bool
+	canceled               bool
 }
 
 // end ends the execution at once for every reader. Records that are still open are
 // swept behind it.
 func (s *State) end(r *run, status Status, reason string, how ending) {
+	if s.deferEnd(r, status, reason, how) {
+		return
+	}
 	e := r.e
+	e.terminatesChildren = how.immediate && e.openAll > 0 && s.since(StepOptions)
 	if e.status == Paused && s.since(Version2) { // version 1 told nobody
 		e.before = Paused
 	}
@@ -80,6 +87,7 @@ func (s *State) end(r *run, status Status, reason string, how ending) {
 		e.reason = cut(failure)
 	}
 	e.output = output
+	s.closeSaga(e)
 	r.stop = true
 	r.batch, r.fin, r.joins, r.loops = r.batch[:0], r.fin[:0], r.joins[:0], r.loops[:0]
 	s.emit(Event{Kind: endKind(status), Exec: e.id, Status: status, Reason: e.reason})
@@ -204,6 +212,11 @@ func (s *State) swept(e *execution) {
 	case s.since(Version3):
 		s.rests(e, s.now)
 	}
+	s.releaseParent(e)
+}
+
+// releaseParent tells the cleanup of a parent that has ended not to wait for e any longer.
+func (s *State) releaseParent(e *execution) {
 	if !e.counted {
 		return
 	}
@@ -274,6 +287,7 @@ func (s *State) cancel(e *execution, t *task) {
 		l.loops.open = count(l.loops.open, -1)
 	}
 	s.emitTask(TaskCanceled, t)
+	s.recordCompensation(e, t)
 	if t.child.IsZero() {
 		return
 	}

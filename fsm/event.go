@@ -100,6 +100,12 @@ const (
 	MessageHandled // an action of an event handler is over; Reason is how
 )
 
+// The events of compensations.
+const (
+	ExecutionCompensating EventKind = 140 + iota // Reason is the cause
+	CompensationFailed                           // it has no attempt left; follows the event of its last attempt
+)
+
 // Event tells one thing that an entry did. Events order by (index, position in the
 // entry); fields that do not belong to the kind are zero.
 type Event struct {

@@ -23,6 +23,8 @@ type execution struct {
 	bulky      bool // a task of it has had a payload above largePayload
 	keyShared  bool // a newer execution may have its idempotency key, and may be archived
 	quotaState quotaState
+	// terminatesChildren means that it was terminated, so its children end without their compensations.
+	terminatesChildren bool
 
 	// Counters of records, equal to a recount but while uncounted says otherwise.
 	open    uint32 // open records in the root scope
@@ -76,6 +78,8 @@ type execution struct {
 	startedBy string
 	// function is nil unless its plan is a durable function.
 	function *functionState
+	// saga is nil until the execution needs it for compensations.
+	saga *saga
 }
 
 // sweep is background work on an execution that other verbs wait for. Stored.
@@ -100,6 +104,10 @@ func (e *execution) detach() {
 	if e.function != nil {
 		x := *e.function
 		e.function = &x
+	}
+	if e.saga != nil {
+		x := *e.saga
+		e.saga = &x
 	}
 }
 
@@ -174,4 +182,6 @@ func (e *execution) Fields(f *store.Codec) {
 	store.Optional(f, 63, &e.links, (*links).fields)
 	store.Str(f, 64, &e.startedBy)
 	store.Optional(f, 65, &e.function, (*functionState).fields)
+	store.Optional(f, 66, &e.saga, (*saga).fields)
+	f.Flag(67, &e.terminatesChildren)
 }

@@ -88,7 +88,7 @@ func (x *explainer) ended(e *execution, t *task, st TaskStatus) {
 	x.say(WhyEnded, "The task is ", st.String(), ".")
 	n := x.s.nodeOf(e, t.node)
 	switch {
-	case e.status.Terminal():
+	case e.status.Terminal(), e.compensating():
 	case unexpanded(t, n):
 		x.expanding(t, n)
 	case !t.passedOn && !t.retried && t.id.Serial >= e.jumped:

@@ -18,7 +18,7 @@ func (v View) ExplainExecution(id ExecID) (Explanation, bool) {
 // notes adds the unread messages and the failure workflow of an execution.
 func (x *explainer) notes(e *execution) {
 	x.at, x.ref = TaskID{Exec: e.id}, ""
-	if n := x.s.unread(e); n > 0 {
+	if n := x.s.unread(e) - x.s.keptSignals(e.id); n > 0 {
 		next := "The next PULL_WORKFLOW_MESSAGES task receives unread messages."
 		if e.function != nil {
 			next = "The function receives each of these signals when it waits for that name."
@@ -28,7 +28,8 @@ func (x *explainer) notes(e *execution) {
 		}
 		x.add(Reason{Kind: WhyUnreadMessages, Count: n, Text: join("The execution has ", plural(n, "unread message", "unread messages"), ". ", next)})
 	}
-	if e.canceling() && !e.status.Terminal() {
+	x.keptSignals(e)
+	if e.function != nil && e.canceled() {
 		x.say(WhyCanceling, "The execution was canceled. It ends after its running steps and its compensations.")
 	}
 	l := e.linked()
@@ -170,6 +171,9 @@ func (x *explainer) execution(e *execution) {
 	}
 	if e.counted {
 		x.say(WhyClosing, "The parent execution has ended, so this execution is about to be terminated.")
+	}
+	if e.compensating() {
+		x.compensating(e)
 	}
 	agenda := x.s.agenda.Len()
 	switch {

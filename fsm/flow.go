@@ -14,13 +14,14 @@ type run struct {
 	fin   []uint32 // terminal and not yet finished
 	joins []uint32 // their last member has settled
 	loops []uint32 // something inside has ended
-	stop  bool     // the execution has ended
+	ended []uint32 // terminal, and their compensations are not recorded yet
+	stop  bool     // the execution has ended, or has started to compensate
 	as    *attempt // how the next record is made, when not as a step's first
 	given uint32   // serial of the record whose input is not evaluated
 }
 
 func (r *run) reset() {
-	*r = run{batch: r.batch[:0], fin: r.fin[:0], joins: r.joins[:0], loops: r.loops[:0]}
+	*r = run{batch: r.batch[:0], fin: r.fin[:0], joins: r.joins[:0], loops: r.loops[:0], ended: r.ended[:0]}
 }
 
 func (r *run) idle() bool { return len(r.batch)+len(r.fin)+len(r.joins)+len(r.loops) == 0 }
@@ -39,8 +40,11 @@ func (s *State) enter(e *execution) *run {
 
 // leave ends a run: it goes on as far as it may, and what is left is held.
 func (s *State) leave(r *run) {
-	if s.mayRun(r.e) {
+	if s.mayRun(r.e) && !r.e.compensating() {
 		s.advance(r)
+	}
+	if s.recordEnded(r); r.e.compensating() {
+		s.compensate(r)
 	}
 	if !r.idle() && !r.e.status.Terminal() {
 		s.hold(r)
@@ -211,6 +215,7 @@ func (s *State) endTask(r *run, t *task, status TaskStatus, reason string) *task
 		s.bad.Put(t.id, none{})
 	}
 	r.fin = addSorted(r.fin, t.id.Serial)
+	r.noteEnded(t)
 	return t
 }
 
@@ -234,6 +239,12 @@ func (s *State) continueFrom(r *run, t *task) {
 	if r.e.isCall(t) {
 		s.finishCall(r, t)
 		return
+	}
+	if len(r.ended) > 0 || r.e.saga != nil {
+		if s.failIfTooManyCompensations(r) {
+			return
+		}
+		t = s.taskAt(r.e, t.id.Serial)
 	}
 	if !t.status.Successful() && !s.recover(r, &t) {
 		return

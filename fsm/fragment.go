@@ -6,7 +6,7 @@ import (
 )
 
 // fragment is steps that an execution has besides those of its plan: the members of a
-// dynamic fork, what a DYNAMIC step was resolved to, or a function's call. The steps themselves are not
+// dynamic fork, what a DYNAMIC step was resolved to, a function's call, or a compensation. The steps themselves are not
 // stored: they follow from the record that brings them.
 type fragment struct {
 	store.Meta
@@ -15,6 +15,8 @@ type fragment struct {
 	name     string  // DYNAMIC: the task it was resolved to
 	of       nodeRef // DYNAMIC: the step itself
 	call     callInfo
+	// compensation is the source of a compensation's step.
+	compensation Data
 
 	compiled *def.Plan
 	members  *def.Members // of a dynamic fork
@@ -30,6 +32,7 @@ func (x *fragment) Fields(f *store.Codec) {
 	if f.Has(7) || !f.Reading() && x.call.kind != 0 {
 		f.Message(7, x.call.fields)
 	}
+	data(f, 8, &x.compensation)
 }
 
 // deriveFragments makes the steps of all fragments again. One may be of a step in
@@ -46,6 +49,12 @@ func (s *State) deriveFragments() error {
 func (s *State) deriveFragment(f *fragment) error {
 	if f.call.kind != 0 {
 		f.compiled = s.callPlan(&f.call)
+		return nil
+	}
+	if f.compensation.size() > 0 {
+		if f.compiled = def.CompensationPlan(f.compensation.raw); f.compiled == nil {
+			return ErrCorrupt
+		}
 		return nil
 	}
 	t, ok := s.tasks.Get(f.id)

@@ -184,6 +184,9 @@ func RequiredVersion(b Body) Version {
 			return DurableFunctions
 		}
 	}
+	if UsesStepOptions(b) {
+		return StepOptions
+	}
 	return 0
 }
 

@@ -318,16 +318,24 @@ func (s *State) dropCall(r *run, ref string) *Rejection {
 
 // finishCall handles an attempt that has ended: it schedules a retry, or gives the call its journal entry.
 func (s *State) finishCall(r *run, t *task) {
-	n := s.nodeOf(r.e, t.node)
-	tt := s.typeOf(n)
-	if !t.status.Retriable() || s.totalUsedUp(t, tt) || int64(t.retry) >= int64(s.allowed(n, tt)) {
+	if !s.retryIfAllowed(r, t) {
 		s.journal(r, t)
 		return
 	}
-	s.retryTask(r, t, n, tt)
 	if next := s.taskAt(r.e, r.e.nextSerial-1); next.open() && s.interruptible(r.e, next) {
 		s.interrupt(r, next)
 	}
+}
+
+// retryIfAllowed schedules another attempt of a call or a compensation that has ended, and reports whether it did.
+func (s *State) retryIfAllowed(r *run, t *task) bool {
+	n := s.nodeOf(r.e, t.node)
+	tt := s.typeOf(n)
+	if !t.status.Retriable() || s.totalUsedUp(t, tt) || int64(t.retry) >= int64(s.allowed(n, tt)) {
+		return false
+	}
+	s.retryTask(r, t, n, tt)
+	return true
 }
 
 // childOfCall returns the plan and the arguments of a function's child. The child gets exactly the call's input.

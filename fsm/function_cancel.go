@@ -7,9 +7,9 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// CancelExecution asks a function to stop. It interrupts the open calls, except for attempts that a worker is
-// running, and the function then runs its compensations. Any other execution is terminated, and its failure
-// workflow starts.
+// CancelExecution asks a function, or a JSON execution with compensations, to stop. It interrupts the open calls or
+// steps, except for attempts that a worker is running, and the execution then runs its compensations. Any other
+// execution is terminated, and its failure workflow starts.
 type CancelExecution struct {
 	Exec   ExecID
 	Reason string
@@ -42,8 +42,26 @@ func (c *CancelExecution) do(s *State) (Result, *Rejection) {
 	return Result{Exec: e.id}, nil
 }
 
-// canceling reports whether e is a function that was asked to stop.
-func (e *execution) canceling() bool { return e.function != nil && e.function.cancelBelow != 0 }
+// canceling reports whether e is a function that was asked to stop, or a JSON execution that is compensating.
+func (e *execution) canceling() bool {
+	return e.function != nil && e.function.cancelBelow != 0 || e.compensating()
+}
+
+// canceled reports whether e is still running although it was asked to stop.
+func (e *execution) canceled() bool {
+	return e.canceling() && !e.status.Terminal() && (e.function != nil || e.saga.canceled)
+}
+
+// cancelReason returns the reason that a canceling execution gives to its tasks and children.
+func (e *execution) cancelReason() string {
+	if e.function != nil {
+		return cancelText(e.function.cancelReason)
+	}
+	if e.saga.canceled {
+		return e.saga.reason
+	}
+	return cut(join("execution ", e.id.String(), " is compensating: ", e.saga.reason))
+}
 
 func cancelText(reason string) string { return cmp.Or(reason, "the execution was canceled") }
 
@@ -51,6 +69,7 @@ func cancelText(reason string) string { return cmp.Or(reason, "the execution was
 func (s *State) beginCancel(e *execution, reason string, how ending) {
 	if e.function == nil || e.parkedTask != 0 || e.nextSerial == 1 {
 		r := s.enter(e)
+		how.canceled = true
 		s.end(r, Terminated, cancelText(reason), how)
 		s.leave(r)
 		return
@@ -78,7 +97,9 @@ func (s *State) cancelMore(e *execution, i item) (again bool) {
 	r := s.enter(e)
 	next, done := s.walkRecords(r.e, i.serial, func(t *task) {
 		running := t.place == placeLeased && t.job == jobNone
-		if t.open() && !running && s.interruptible(r.e, t) && !s.cancelChild(t, cancelText(r.e.function.cancelReason)) {
+		if r.e.compensating() {
+			s.stopStep(r, t)
+		} else if t.open() && !running && s.interruptible(r.e, t) && !s.cancelChild(t, r.e.cancelReason()) {
 			s.interrupt(r, t)
 		}
 	})
@@ -86,6 +107,8 @@ func (s *State) cancelMore(e *execution, i item) (again bool) {
 	if !done {
 		i.serial = next
 		s.push(i)
+	} else if e, _ = s.executions.Get(e.id); e.compensating() && s.mayRun(e) {
+		s.goOn(e) // takes back the tasks that the flow was holding
 	}
 	return !done
 }
@@ -97,7 +120,7 @@ func (s *State) interruptible(e *execution, t *task) bool {
 
 // interrupt ends an open attempt because its execution is canceled.
 func (s *State) interrupt(r *run, t *task) *task {
-	t = s.endTask(r, t, TaskStatusCanceled, cancelText(r.e.function.cancelReason))
+	t = s.endTask(r, t, TaskStatusCanceled, r.e.cancelReason())
 	s.emitTask(TaskCanceled, t)
 	return t
 }
@@ -105,7 +128,7 @@ func (s *State) interrupt(r *run, t *task) *task {
 // interruptReleased interrupts an attempt that a cancellation has spared because it was running, once its worker
 // returns it to the queue. Otherwise a step that polls would delay the cancellation indefinitely.
 func (s *State) interruptReleased(t *task) {
-	if e := s.execOf(t); s.interruptible(e, t) {
+	if e := s.execOf(t); s.interruptible(e, t) || e.stopped(t) && !e.uncounted() {
 		r := s.enter(e)
 		s.interrupt(r, t)
 		s.leave(r)

@@ -50,7 +50,7 @@ func (s *State) newestVisible(e *execution, t *task) (*task, bool) {
 
 // over says whether a record takes no report any more: it or its execution has ended.
 func (e *execution) over(t *task) bool {
-	return t.status.Terminal() || e.status.Terminal() || t.id.Serial < e.cutTo
+	return t.status.Terminal() || e.status.Terminal() || t.id.Serial < e.cutTo || e.stopped(t)
 }
 
 // removeTask deletes a terminal record with all rows that hang on it. The attempt that

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"iter"
+	"slices"
 
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
@@ -29,7 +30,7 @@ const messagesOutliveEnd = Version8
 type UnreadMessage struct {
 	ID       TaskID
 	Received Millis
-	Name     string // of a function's signal
+	Name     string // of a function's signal, or of the WAIT step that a signal is kept for
 	Body     []byte // read only, with the definition's maskedFields hidden
 }
 
@@ -66,22 +67,32 @@ func (s *State) messagesOf(e *execution) (rows []inboxRow) {
 		}
 		rows = append(rows, inboxRow{k, m})
 	}
+	for k, m := range s.inbox.From(inboxKey{exec: e.id, list: inboxSignals}) {
+		if k.exec != e.id {
+			break
+		}
+		rows = append(rows, inboxRow{k, m})
+	}
+	slices.SortFunc(rows, func(a, b inboxRow) int { return cmp.Compare(a.n, b.n) })
 	return rows
 }
 
-// unread counts the messages that readers see.
+// unread counts the messages and kept signals that readers see.
 func (s *State) unread(e *execution) int {
 	if e.inboxBytes == 0 || e.status.Terminal() && !s.since(messagesOutliveEnd) {
 		return 0
 	}
-	return s.messages(e.id)
+	return s.messages(e.id) + s.keptSignals(e.id)
 }
 
 // message is one that an execution was given and no step has taken.
 type message struct {
 	at   Millis // when it came
 	body Data
-	name string // of a function's signal, and of the signal that a call waits for
+	name string // of a signal, and of the signal that a call waits for
+	// status and reason are those of a signal that is kept for a WAIT step.
+	status TaskStatus
+	reason string
 }
 
 // inboxKey orders the messages of an execution by when they came, and the records that
@@ -98,6 +109,7 @@ type inboxList uint8
 const (
 	inboxMessages inboxList = 1 + iota
 	inboxPulls              // records that wait; their messages are empty
+	inboxSignals            // signals that are kept for WAIT steps
 )
 
 func compareInbox(a, b inboxKey) int {
@@ -111,6 +123,8 @@ func inboxFields(f *store.Codec, k *inboxKey, m *message) {
 	store.Signed(f, 4, &m.at)
 	data(f, 5, &m.body)
 	store.Str(f, 6, &m.name)
+	store.Num(f, 7, &m.status)
+	store.Str(f, 8, &m.reason)
 }
 
 // pullKey is the row of a record that waits for messages.
@@ -187,7 +201,7 @@ func (c *PushMessage) do(s *State) (Result, *Rejection) {
 // fullInbox says why an execution cannot keep another message of a size.
 func (s *State) fullInbox(e *execution, size int) string {
 	switch {
-	case s.messages(e.id) >= MaxMessages:
+	case s.messages(e.id)+s.keptSignals(e.id) >= MaxMessages:
 		return join("execution ", e.id.String(), " has reached the limit of ", itoa(MaxMessages), " unread messages")
 	case int(e.inboxBytes)+size > MaxMessageBytes:
 		return join("execution ", e.id.String(), " has ", itoa(int64(e.inboxBytes)), " bytes of unread messages; this message would raise that to ",
@@ -270,6 +284,9 @@ func (s *State) dropMessages(e *execution) (some bool) {
 	for {
 		k, m, ok := s.firstRow(e.id, inboxMessages)
 		if !ok {
+			k, m, ok = s.firstRow(e.id, inboxSignals)
+		}
+		if !ok {
 			return some
 		}
 		s.spend(1)
@@ -287,9 +304,14 @@ func (s *State) verifyInbox() error {
 		if !ok || e.status.Terminal() && e.sweep == sweepNone && (k.list == inboxPulls || !s.since(messagesOutliveEnd)) {
 			return broken("inbox of ", k.exec.String(), ": its execution is over")
 		}
-		if k.list == inboxMessages {
+		if k.list == inboxSignals {
+			if err := s.verifyKeptSignal(e, m); err != nil {
+				return err
+			}
+		}
+		if k.list != inboxPulls {
 			bytes[k.exec] += uint32(len(m.body.raw))
-			if k.n > e.received || s.messages(e.id) > MaxMessages && e.function == nil { // returned signals may exceed the limit
+			if k.n > e.received || s.messages(e.id)+s.keptSignals(e.id) > MaxMessages && e.function == nil { // returned signals may exceed the limit
 				return broken("inbox of ", k.exec.String(), ": more messages than there can be")
 			}
 			continue

@@ -49,8 +49,11 @@ type ExecutionInfo struct {
 	Domains []Domain
 	Event   string
 	Revived Millis
-	// Function is set for a durable function, and Canceling while a canceled function is still running.
+	// Function is set for a durable function, and Canceling while a canceled execution is still running.
 	Function, Canceling bool
+	// Compensating is set while a JSON execution that has failed, timed out or was canceled undoes its steps.
+	// Compensated is set once one of its compensations has started.
+	Compensating, Compensated bool
 }
 
 // TaskInfo is one attempt at one step as readers see it. An open task of an execution
@@ -89,7 +92,7 @@ type TaskInfo struct {
 	Due             Millis // when its timer fires, 0 when none
 	// After is the highest journal number at the time of a function's call, and Entry is the call's own.
 	After, Entry uint32
-	Compensation bool // a call that compensates for an earlier one
+	Compensation bool // it undoes an earlier call or step
 	Suspended    bool // a function that waits for its calls without a worker
 }
 

@@ -31,7 +31,7 @@ func (c *JumpTo) validate() *Rejection {
 func (c *JumpTo) do(s *State) (Result, *Rejection) {
 	e, rej := s.idle(c.Exec)
 	if rej == nil {
-		rej = refusedForFunction(e, "jump to a step")
+		rej = first(refusedForFunction(e, "jump to a step"), refusedByCompensation(e, "jump to a step"))
 	}
 	if rej != nil {
 		return Result{}, rej
@@ -109,7 +109,7 @@ func (s *State) leftBehind(r *run, t *task) bool {
 	if !t.behind() {
 		return false
 	}
-	r.as = &attempt{retry: t.retry + 1, retriedOf: t.id.Serial, key: s.idempotencyKey(t)}
+	r.as = &attempt{retry: t.retry + 1, retriedOf: t.id.Serial, key: s.idempotencyKey(t), compensation: t.rareState().compensation}
 	return true
 }
 
@@ -169,6 +169,7 @@ func (s *State) leaveBehind(r *run, t *task) {
 	s.bad.Put(t.id, none{})
 	s.scope(r, t, -1)
 	s.emitTask(TaskCanceled, t)
+	r.noteEnded(t)
 	if c, runs := s.runsBelow(t); runs {
 		s.push(item{kind: itemOrphan, exec: c.id, reason: "Parent workflow has gone on without it"})
 	}

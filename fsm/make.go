@@ -357,8 +357,11 @@ func (s *State) retryTask(r *run, old *task, n *def.Node, tt *def.TaskType) {
 	if s.retriesAtOnce(old) {
 		delay, jitter = 0, 0
 	}
+	t.inheritCompensation(old.rareState().compensation)
 	if r.e.function != nil { // the arguments of a call are no template
 		t.input, r.given = old.input, t.id.Serial
+	} else if r.e.isCompensation(old) {
+		s.leaveInput(r, t, n, old.input)
 	} else if first, ok := s.tasks.Get(TaskID{Exec: r.e.id, Serial: old.retriedOf}); ok && first.passedOn {
 		old.passedOn = true // the flow had gone on from it before a verb tried it again
 		s.leaveInput(r, t, n, old.input)

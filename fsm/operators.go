@@ -49,7 +49,7 @@ func (s *State) execute(r *run, t *task) {
 	case def.Human:
 		s.armHuman(t)
 	case def.Yield:
-		s.block(r, t)
+		s.waitFor(r, t, 0)
 	case def.AwaitWebhook:
 		s.awaitWebhook(r, t)
 	case def.PullMessages:
@@ -305,6 +305,9 @@ func (s *State) beginWait(r *run, t *task, n *def.Node) {
 
 // waitFor lets a WAIT end at a time; 0 is when somebody ends it.
 func (s *State) waitFor(r *run, t *task, until Millis) {
+	if s.takeKeptSignal(r, t) {
+		return
+	}
 	if until != 0 && until <= s.now {
 		s.completeInline(r, t, nil)
 		return

@@ -40,7 +40,7 @@ func (c *DeleteExecution) do(s *State) (Result, *Rejection) {
 				inConductor("Cannot archive workflow: ", e.id.String(), " with status: ", e.status.String())
 		}
 		r := s.enter(e)
-		s.end(r, Terminated, "", ending{asked: true})
+		s.end(r, Terminated, "", ending{asked: true, immediate: true})
 		s.leave(r)
 	}
 	e, _ = s.executions.Get(c.Exec)
@@ -108,7 +108,7 @@ func (s *State) purge(e *execution, i item) (again bool) {
 		return false
 	}
 	s.dropHeld(e)
-	if s.removeLast(e, 0) || s.heldAny(e) || s.purgeStream(e.id) {
+	if s.removeLast(e, 0) || s.heldAny(e) || s.purgeStream(e.id) || s.deleteCompensations(e) {
 		s.push(i)
 		return true
 	}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/def"
@@ -69,12 +70,17 @@ type chaos struct {
 	past     *outside
 	// functionShare is the percentage of commands that concern functions.
 	functionShare int
+	// optionShare is the percentage of random steps that have the member "pawl".
+	optionShare int
+	// acyclic keeps definitions from starting each other, which can create executions without end.
+	acyclic bool
 }
 
 func newChaos(t testing.TB, seed uint64, met *coverage) *chaos {
 	c := &chaos{twin: newTwin(t), r: rand.New(rand.NewPCG(seed, 1)), met: met,
 		accepted: map[TaskID]bool{}, slots: map[Slot]bool{}, last: map[TaskID]Lease{}, rates: map[string][]Millis{}}
 	c.lax, c.functionShare = true, 8
+	c.optionShare = [...]int{0, 0, 30}[seed%3]
 	c.past = &outside{kept: map[ExecID]*Kept{}}
 	c.told = c.past.take
 	c.restoreEvery = uint64(5 + c.r.IntN(40))
@@ -126,7 +132,7 @@ func (c *chaos) setUp() {
 		name := fmt.Sprintf("d%d", i)
 		o := model.Options{Name: name, Depth: 1 + c.r.IntN(3), Width: 1 + c.r.IntN(4), Steps: 4 + c.r.IntN(16),
 			Children: append([]string{"nobody"}, c.names...), Timing: c.r.IntN(2) == 0, Scripts: true, Kinds: chaosKinds()}
-		c.apply(&Entry{Commands: []*Command{{Body: &PutDefinition{Source: model.Random(c.r, o)}}}})
+		c.apply(&Entry{Commands: []*Command{{Body: &PutDefinition{Source: c.withOptions(model.Random(c.r, o))}}}})
 		c.names = append(c.names, name)
 	}
 	c.must(&PutDefinition{Source: []byte(`{"name":"wait","version":1,"schemaVersion":2,"failureWorkflow":"d0","restartable":false,"tasks":[
@@ -560,7 +566,10 @@ func (c *chaos) definition() Body {
 		return &PutDefinition{Source: []byte(`{"name":"bad"}`)}
 	}
 	o := model.Options{Name: name, Depth: 2, Width: 3, Steps: 10, Children: c.names, Timing: true, Scripts: true, Kinds: chaosKinds()}
-	return &PutDefinition{Source: model.Random(c.r, o), Overwrite: c.r.IntN(2) == 0}
+	if c.acyclic {
+		o.Children = c.names[:slices.Index(c.names, name)]
+	}
+	return &PutDefinition{Source: c.withOptions(model.Random(c.r, o)), Overwrite: c.r.IntN(2) == 0}
 }
 
 // rest ends everything: nothing stays behind, and the whole State is sound.

@@ -57,10 +57,14 @@ const (
 	WhyCalls       = "calls"        // one of a suspended function's calls to end
 	WhyStalled     = "stalled"      // the next attempt of a function whose code has failed
 
+	// WhyCompensating waits for the compensations of a JSON execution that has failed, timed out or was canceled.
+	WhyCompensating = "compensating"
+
 	// These are notes about an execution; it does not wait for them.
 	WhyUnreadMessages  = "unread_messages"  // it has messages that no task has read
 	WhyFailureWorkflow = "failure_workflow" // its failure workflow was started, or could not be
 	WhyCanceling       = "canceling"        // it is a function that was asked to stop
+	WhyKeptSignals     = "kept_signals"     // it has signals for WAIT steps that have not started
 )
 
 // Explanation says what an execution waits for.

@@ -50,7 +50,7 @@ func (c *RerunExecution) do(s *State) (Result, *Rejection) {
 		if _, rej = s.again(c.Task.Exec, "rerun"); rej != nil {
 			return Result{}, rej
 		}
-		if rej = s.refuseFunctionRerun(t, c.TaskInput); rej != nil {
+		if rej = first(s.refuseFunctionRerun(t, c.TaskInput), refusedByCompensation(s.execOf(t), "rerun from a task")); rej != nil {
 			return Result{}, rej
 		}
 	}

@@ -77,5 +77,6 @@ func (s *State) beginAgain(e *execution, mode revivalMode) *execution {
 	e.hideFrom, e.hideTo = 1, e.nextSerial
 	e.nextSeq, e.jumped, e.function = 1, 0, newFunctionState(s.planOf(e))
 	e.open, e.openAll, e.permBad = 0, 0, 0
+	e.restartSaga()
 	return e
 }

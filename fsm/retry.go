@@ -31,6 +31,8 @@ func (c *RetryExecution) do(s *State) (Result, *Rejection) {
 		return Result{}, rej
 	}
 	switch {
+	case e.compensating(), e.compensated():
+		return Result{}, refusedByCompensation(e, "retry")
 	case !e.status.Terminal():
 		return Result{}, reject(Conflict, "cannot retry execution ", e.id.String(), ": it is still ", e.status.String()).
 			inConductor("Workflow is still running.  status=", e.status.String())
@@ -101,7 +103,7 @@ func (s *State) deepestFailed(e *execution) (*execution, *Rejection) {
 
 // retriable says whether a retry of an execution has something to do.
 func (s *State) retriable(e *execution, left *int) bool {
-	if !e.status.Terminal() || e.status == Completed {
+	if !e.status.Terminal() || e.status == Completed || e.compensated() {
 		return false
 	}
 	_, found := s.scanFailed(e, left, anyFailed)

@@ -83,7 +83,7 @@ func (s *State) revive(e *execution, mode revivalMode, phase revivalPhase) *exec
 	}
 	e.updated, e.endTime, e.endIndex = s.now, 0, 0
 	e.reason, e.failedTask, e.output, e.ended, e.before = "", 0, Data{}, false, 0
-	e.begun, e.turn = 0, 0
+	e.begun, e.turn, e.terminatesChildren = 0, 0, false
 	if x := e.function; x != nil && mode != reviveRestart {
 		x.cancelBelow, x.interrupted, x.cancelReason = 0, false, ""
 	}
@@ -125,9 +125,16 @@ func (s *State) reviveMore(e *execution, i item) (again bool) {
 
 func (s *State) revivePhase(e *execution) {
 	v := e.revival
+	if e.compensating() && !e.uncounted() && v.phase != phaseCancel { // the remaining phases continue the flow
+		r := s.enter(e)
+		r.stop = true
+		s.revived(r)
+		return
+	}
 	switch v.phase {
 	case phaseDelete:
 		switch p, _ := s.plans.Get(e.plan); {
+		case e.saga != nil && e.saga.obsolete && s.deleteCompensations(e):
 		case s.deleteHidden(e):
 		case v.mode == reviveRerun && p.over != 0: // steps that an upgrade skipped may be among them
 			s.nextPhase(e, phaseOvertake)
@@ -409,7 +416,7 @@ func (s *State) reopen(r *run, t *task) {
 // goOnBelow lets the child of a record go on instead of starting another one.
 func (s *State) goOnBelow(r *run, t *task) bool {
 	c, ok := s.find(t.child)
-	if !ok || c.parent != t.id {
+	if !ok || c.parent != t.id || c.compensating() || c.compensated() {
 		return false
 	}
 	s.openAgain(r.e, t, t.retry)
@@ -433,7 +440,7 @@ func (s *State) retryChild(e *execution, i item) (again bool) {
 	case e.sweep != sweepNone:
 		s.push(i)
 		return true
-	case s.keyConflict(e) != nil, s.refuseFunctionRetry(e) != nil: // it cannot continue, so its parent sees it fail again
+	case s.keyConflict(e) != nil, s.refuseFunctionRetry(e) != nil, e.compensated(): // it cannot continue, so its parent sees it fail again
 		s.push(item{kind: itemReport, exec: e.id})
 	default:
 		s.emit(Event{Kind: ExecutionRetried, Exec: e.id, Status: Running})
@@ -460,6 +467,10 @@ func (s *State) reviveAbove(e *execution, completedToo bool) *Rejection {
 			return nil // the parent does not wait for it
 		}
 		switch {
+		case p.isCompensation(t) && (t.passedOn || p.status.Terminal()):
+			return nil
+		case !p.isCompensation(t) && (p.compensating() || p.compensated()):
+			return refusedByCompensation(p, "continue a child")
 		case !p.status.Terminal() && !t.passedOn: // its failure has not been judged
 			s.reopenUnjudged(p, t)
 			return nil

@@ -180,6 +180,8 @@ type tables struct {
 
 	revisions *store.Rows[revisionKey, revision]
 	policies  *store.Records[string, policy, *policy]
+
+	compensations *store.Rows[compensationKey, recordedCompensation]
 }
 
 func newTables(log *store.Log) tables {
@@ -273,6 +275,7 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 65, &t.chunkCounts, TaskID.Compare, chunkCountFields)
 	store.AddRows(set, 66, &t.revisions, compareRevision, revisionFields)
 	store.AddRecords(set, 67, &t.policies, cmp.Compare)
+	store.AddRows(set, 76, &t.compensations, TaskID.Compare, compensationFields)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered

@@ -173,6 +173,12 @@ func (t *task) Fields(f *store.Codec) {
 	store.Num(f, 40, &t.doneIndex)
 	t.structure(f)
 	t.leaseFields(f)
+	if t.rare == nil && f.Has(96) {
+		t.rare = &rareState{}
+	}
+	if t.rare != nil {
+		store.Num(f, 96, &t.rare.compensation)
+	}
 }
 
 // head is the fields that say which attempt at which step it is, and how it stands.
@@ -246,6 +252,8 @@ type rareState struct {
 	superseded []string    // workers that had the task before a rerun and never reported on it
 	key        keyOrigin
 	items      *loopItems // DO_WHILE: nil unless it iterates over a list
+	// compensation is the number of the compensation that this attempt or an earlier one has recorded.
+	compensation uint32
 }
 
 func (t *task) rareState() rareState {

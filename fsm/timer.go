@@ -135,7 +135,7 @@ func (s *State) disarm(t *task) {
 // armExecution sets the timer of an execution's own time limit.
 func (s *State) armExecution(e *execution) {
 	p := s.planOf(e)
-	if p.TimeoutSeconds <= 0 || p.TimeoutPolicy == def.AlertOnly {
+	if p.TimeoutSeconds <= 0 || p.TimeoutPolicy == def.AlertOnly || e.compensating() {
 		return
 	}
 	s.disarmExecution(e)
@@ -302,8 +302,8 @@ func (s *State) timeOut(e *execution, t *task, n *def.Node, what deadlineKind) {
 	t.lost = what == dueShortLease
 	s.emitTask(TaskTimedOut, t)
 	ends := what != dueResponse && what != dueShortLease && what != dueLease && what != dueAnswer && tt.TimeoutPolicy == def.TimeOutWorkflow
-	ends = ends && (n.Called == 0 || tt.EndsFunction())
-	s.timeOutBelow(r.e, t, reason, ends)
+	ends = ends && (n.Called == 0 || tt.EndsFunction()) && !r.e.compensating()
+	s.timeOutBelow(r.e, t, reason, ends && !s.hasCompensations(r.e))
 	if ends {
 		r.e.failedTask = t.id.Serial
 		s.end(r, TimedOut, reason, ending{output: &t.output})

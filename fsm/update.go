@@ -6,7 +6,8 @@ import (
 )
 
 // UpdateTask reports from outside, without a lease: by task id, or by execution and
-// reference name. A running lease is revoked by it.
+// reference name. A running lease is revoked by it. A result for a WAIT with keepSignals
+// that has not started is kept like a Signal; Result.Task is zero then.
 type UpdateTask struct {
 	Task   TaskID
 	Exec   ExecID
@@ -68,7 +69,9 @@ func (c *UpdateTask) do(s *State) (Result, *Rejection) { return s.updateTask(c, 
 // itself tells it, and nobody has checked its output.
 func (s *State) updateTask(c *UpdateTask, own bool) (Result, *Rejection) {
 	t, rej := s.taskToUpdate(c)
-	if rej != nil {
+	if rej != nil && s.keepsUpdate(c) {
+		return s.keepForStep(c.Exec, message{name: c.Ref, body: raw(c.Output), status: c.Status, reason: c.Reason}, rej)
+	} else if rej != nil {
 		return Result{}, rej
 	}
 	e := s.execOf(t)

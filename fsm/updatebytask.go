@@ -23,6 +23,9 @@ func (s *State) updateByTask(e *execution, t *task) {
 		return
 	}
 	out := expr.AppendString([]byte(`{"updatedTaskId":`), res.Task.String())
+	if res.Task.IsZero() {
+		out = []byte(`{"kept":true`)
+	}
 	if len(c.Output) > 0 {
 		out = append(append(out, `,"taskOutput":`...), c.Output...)
 	}

@@ -159,7 +159,7 @@ func (c *TerminateExecution) do(s *State) (Result, *Rejection) {
 		return Result{Exec: e.id}, nil
 	}
 	r := s.enter(e)
-	s.end(r, Terminated, c.Reason, ending{asked: !c.TriggerFailureWorkflow})
+	s.end(r, Terminated, c.Reason, ending{asked: !c.TriggerFailureWorkflow, immediate: true})
 	s.leave(r)
 	return Result{Exec: c.Exec}, nil
 }
@@ -168,7 +168,8 @@ func (c *TerminateExecution) do(s *State) (Result, *Rejection) {
 const maxSignalWalk = 1000
 
 // Signal ends the first open WAIT of an execution, or of its running children. A function receives it by
-// its name in Ref, and keeps it if no call waits for that name; Result.Task is zero then.
+// its name in Ref, and keeps it if no call waits for that name. A WAIT with keepSignals also keeps a signal that
+// names it. Result.Task is zero if the signal was kept.
 type Signal struct {
 	Exec   ExecID
 	Ref    string     // only a WAIT of this reference name; empty: any
@@ -199,7 +200,9 @@ func (c *Signal) do(s *State) (Result, *Rejection) {
 		return s.signalFunction(e, c)
 	}
 	t, rej := s.signaled(c)
-	if rej != nil {
+	if rej != nil && rej.Code == NothingWaits {
+		return s.keepEarlySignal(c, rej)
+	} else if rej != nil {
 		return Result{}, rej
 	}
 	p := report{status: c.ends(), output: c.Output, unfenced: true, reason: c.Reason}
@@ -230,11 +233,14 @@ func (s *State) signaled(c *Signal) (*task, *Rejection) {
 	}
 	left := maxSignalWalk
 	t, ok := s.findWait(e, func(x *execution, t *task) bool {
-		return x.function == nil && (c.Ref == "" || t.ref == c.Ref || visibleRef(s, t) == c.Ref)
+		return x.function == nil && !x.stopped(t) && (c.Ref == "" || t.ref == c.Ref || visibleRef(s, t) == c.Ref)
 	}, &left, new([]ExecID))
 	if !ok {
+		t, ok = s.keepingWait(e, c.Ref)
+	}
+	if !ok {
 		return nil, reject(NothingWaits, "execution ", c.Exec.String(), " has no WAIT task that is waiting for this signal; ",
-			"if the signal can arrive early, send a message to a PULL_WORKFLOW_MESSAGES task instead").
+			"if the signal can arrive early, set pawl.keepSignals in the WAIT step and name that step in the signal").
 			inConductor("Found no blocked task in workflow ", c.Exec.String(), " to signal")
 	}
 	return t, nil

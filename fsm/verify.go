@@ -71,7 +71,7 @@ func (s *State) verifyAll() error {
 			return err
 		}
 	}
-	return cmp.Or(s.verifyFragments(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
+	return cmp.Or(s.verifyFragments(), s.verifyCompensations(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
 		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess(), s.verifyRevisions())
 }
 
@@ -129,7 +129,7 @@ func (s *State) verifyExecution(e *execution) error {
 	if c.jobs != e.jobs {
 		return broken(name, "jobs is ", itoa(int64(e.jobs)), ", recounted ", itoa(int64(c.jobs)))
 	}
-	if err := cmp.Or(s.verifyStructure(e, &c), s.verifyFunction(e)); err != nil {
+	if err := cmp.Or(s.verifyStructure(e, &c), s.verifyFunction(e), s.verifySaga(e)); err != nil {
 		return broken(name, err.Error())
 	}
 	if err := s.verifyLife(e); err != nil {
@@ -210,7 +210,7 @@ func (s *State) verifyPlace(e *execution, t *task, n *def.Node) error {
 		return broken(id, ": is assigned and cannot be")
 	}
 	if t.due.at == 0 {
-		if t.place == placeDelayed && e.status != Paused && !e.status.Terminal() {
+		if t.place == placeDelayed && e.status != Paused && !e.status.Terminal() && !e.stopped(t) {
 			return broken(id, ": is delayed and has no timer")
 		}
 		if _, count := s.deadlines(t, n, s.typeOf(n)); count > 0 && n.Embedded != nil && e.status == Running && e.sweep == sweepNone && !e.over(t) {
@@ -301,11 +301,11 @@ func (s *State) verifyLife(e *execution) error {
 		}
 	}
 	switch {
-	case e.status == Running && e.sweep == sweepNone && e.open == 0 && items == 0 && !s.asked(e):
+	case e.status == Running && e.sweep == sweepNone && e.open == 0 && (e.openAll == 0 || !e.compensating()) && items == 0 && !s.asked(e):
 		return broken("runs and nothing will move it")
 	case e.faulted && e.status == Running || s.heldFault(e) && !e.faulted:
 		return broken("is at fault, and nobody can resume it")
-	case e.status == Running && e.sweep == sweepNone && s.holds(e) && !e.advancing && !s.asked(e):
+	case e.status == Running && e.sweep == sweepNone && s.holds(e) && !e.advancing && !s.asked(e) && !(e.compensating() && s.hasItem(e, itemCancel)):
 		return broken("holds records back without an item to take them up")
 	case e.status.Terminal() && e.openAll > 0 && !closing && e.sweep != sweepReviving && !e.faulted:
 		return broken("has ended with open records and no sweep")

@@ -25,7 +25,7 @@ func (s *State) verifyFork(e *execution, t *task, n *def.Node) error {
 	if t.done == t.width {
 		return nil
 	}
-	if e.status == Running && e.sweep == sweepNone && !s.expands(t) {
+	if e.status == Running && e.sweep == sweepNone && !e.compensating() && !s.expands(t) {
 		return broken(id, ": lacks members and nothing will make them")
 	}
 	if t.first == 0 {
@@ -75,7 +75,7 @@ func (s *State) verifyFragments() error {
 		switch {
 		case !ok:
 			return broken("fragment of ", id.String(), " has no record")
-		case (f.name != "" || f.call.kind != 0) && t.node.fragment != id.Serial, f.members != nil && int(t.width) != f.members.Len():
+		case (f.name != "" || f.call.kind != 0 || f.compensation.size() > 0) && t.node.fragment != id.Serial, f.members != nil && int(t.width) != f.members.Len():
 			return broken("fragment of ", id.String(), " is not that of its record")
 		}
 	}

@@ -106,7 +106,7 @@ func (v View) summary(e *execution) ExecutionInfo {
 		Created: e.created, Updated: e.updated, Ended: e.endTime, Correlation: e.corr, Priority: e.priority,
 		CreatedBy: e.createdBy, Key: e.idempotencyKey, Parent: e.parent, Tasks: v.records(e), Jobs: int(e.jobs),
 		Source: p.Source, Domains: e.domains, Event: e.event, Revived: e.lastRetried, StartedBy: e.startedBy,
-		Function: e.function != nil, Canceling: e.canceling() && !e.status.Terminal(),
+		Function: e.function != nil, Canceling: e.canceled(), Compensating: e.compensating(), Compensated: e.compensated(),
 	}
 	if e.quota != "" {
 		i.Quota, i.Parked = e.quota[len(quotaPrefix(p.Name)):], e.quotaState == quotaWaits
@@ -230,6 +230,7 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 		c := &v.s().callOf(t).call
 		i.After, i.Entry, i.Compensation = c.after, t.entry, c.compensation
 	}
+	i.Compensation = i.Compensation || e.isCompensation(t)
 	if evaluates(n.Kind) { // leases of internal jobs are hidden from clients
 		i.Lease, i.DoneLease = 0, 0
 	}

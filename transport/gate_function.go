@@ -58,6 +58,9 @@ func (g *gate) checkVersion(ctx context.Context, body fsm.Body) error {
 			return err
 		}
 	}
+	if v.Version() < needed && fsm.UsesStepOptions(body) {
+		return fsm.StepOptionsUnavailable()
+	}
 	if v.Version() < needed {
 		return fsm.FunctionsUnavailable()
 	}

@@ -144,6 +144,7 @@ func (p *parser) finish(plan *Plan, root branch) (*Plan, []Problem) {
 		return nil, p.problems
 	}
 	plan.Asks, plan.Newer = p.asks, p.newer
+	plan.Options, plan.Compensates = p.options, len(p.compensations) > 0
 	c := compiler{plan: plan, byRef: p.byRef}
 	plan.Nodes = make([]Node, 0, len(p.all))
 	plan.ByRef = make(map[string]int32, len(p.all))
@@ -228,6 +229,7 @@ func (s *step) makeNode(around Node) Node {
 		OnState:    s.told,
 		Written:    s.written,
 	}
+	n.KeepSignals, n.Compensation = s.keepSignals, s.compensation
 	switch s.kind {
 	case DoWhile:
 		n.Bare = !s.captures()

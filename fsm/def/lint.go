@@ -65,7 +65,7 @@ func lint(source []byte, check func(p *parser, found *report)) []Problem {
 	p.compile(source, true)
 	var found report
 	check(p, &found)
-	for _, s := range p.all {
+	for _, s := range slices.Concat(p.all, p.compensations) {
 		if s.sub.inline != nil {
 			found.under(s.at.member("subWorkflowParam").member("workflowDefinition"), &report{problems: lint(s.sub.inline, check)})
 		}

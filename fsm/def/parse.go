@@ -36,6 +36,9 @@ type step struct {
 	sink       *expr.Template
 	written    []byte
 
+	keepSignals  bool
+	compensation *Compensation
+
 	cases    []branch // of a SWITCH, in order
 	fallback *branch  // its defaultCase, nil when absent
 	forks    []branch // of a FORK_JOIN
@@ -72,6 +75,8 @@ type parser struct {
 	// allowsCode permits the step types $function and $step, and code lists the steps that have them.
 	allowsCode bool
 	code       []*step
+	// compensations lists the steps that undo others. They are not in all.
+	compensations []*step
 }
 
 func newParser() *parser { return &parser{byRef: map[string]*step{}} }
@@ -160,6 +165,7 @@ func (p *parser) step(at *place, raw []byte) *step {
 	p.stateEvents(s)
 	p.noops(s)
 	p.rules(s)
+	p.stepOptions(s)
 	if !p.fragment { // whose steps run at once
 		p.inputProgram(s)
 	}

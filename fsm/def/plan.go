@@ -88,6 +88,9 @@ type Plan struct {
 	Function bool
 	// InCode has a problem for each function and declared step, for State versions that refuse them.
 	InCode []Problem
+	// Options summarizes the member "pawl" of its steps, and Compensates is set if a step has a compensation.
+	Options     Options
+	Compensates bool
 	// Rules selects meanings that changed between releases; 0 is the first set.
 	Rules uint16
 }
@@ -124,6 +127,10 @@ type Node struct {
 	Embedded *TaskType
 	Cache    *Cache // nil when its outputs are not kept
 	OnState  []StateEvent
+
+	// The options in the step's member "pawl".
+	KeepSignals  bool
+	Compensation *Compensation
 
 	// Heads are the first nodes of the lists in a step that are not empty: branches
 	// of a FORK_JOIN, cases and default of a SWITCH, the body of a DO_WHILE.

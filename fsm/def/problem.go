@@ -36,6 +36,7 @@ type report struct {
 	lenient  bool        // no unknown field is a problem
 	strict   bool        // each one is, slip or not
 	compared int         // unknown fields that were looked at for slips
+	options  Options
 }
 
 func (r *report) add(at *place, message string) { r.addReworded(at, message, "") }

@@ -87,6 +87,7 @@ func (r *report) javaScript(at *place, source, of string, function bool) {
 
 // under adds what was found in a document that stands inside this one.
 func (r *report) under(at *place, inner *report) {
+	r.addOptions(at, inner.options)
 	for _, p := range inner.problems {
 		r.addUnder(at, p.Path, p.Message, p.Legacy)
 	}

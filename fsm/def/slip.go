@@ -1,6 +1,7 @@
 package def
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,7 +23,7 @@ func Slips(source []byte, registered func(taskType string) bool) []Problem {
 }
 
 func (p *parser) slips(found *report, registered func(taskType string) bool) {
-	for _, s := range p.all {
+	for _, s := range slices.Concat(p.all, p.compensations) {
 		if s.kind == Worker && dotSegment(s.queue()) {
 			found.add(s.at.member("name"), dotSegmentText)
 		}

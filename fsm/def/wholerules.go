@@ -4,6 +4,7 @@ package def
 // end.
 func (p *parser) wholeRules() {
 	p.codeWholeRules()
+	p.compensationReferences()
 	for _, s := range p.all {
 		switch s.typ {
 		case "FORK_JOIN":

@@ -1,0 +1,226 @@
+package fsm
+
+import (
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// The table compensations has one row for each step that may have had an effect, in the order in which the steps
+// ended. A row holds everything that its compensation needs, so it survives keepLastN, a rerun and an upgrade. The
+// rows of an execution that ends without compensating stay with it, because a retry or a rerun may still need them.
+
+// An execution that exceeds one of these limits fails, and so runs all its compensations.
+const (
+	// MaxCompensations limits the recorded compensations of an execution. It allows two dynamic forks of full width.
+	MaxCompensations = 2 * def.MaxFork
+	// MaxCompensationBytes limits their size, because they stay in memory.
+	MaxCompensationBytes = 64 << 20
+)
+
+// compensationKey orders the compensations of an execution by the time at which they were recorded.
+type compensationKey = TaskID
+
+// recordedCompensation is a compensation that has not started.
+type recordedCompensation struct {
+	ref     string // of the step that it undoes, with the suffix of the iteration
+	step    Data   // def.Compensation.Step
+	input   Data
+	failure string // the reason why the input could not be evaluated
+}
+
+func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensation) {
+	taskID(f, 1, k)
+	store.Str(f, 2, &c.ref)
+	data(f, 3, &c.step)
+	data(f, 4, &c.input)
+	store.Str(f, 5, &c.failure)
+}
+
+func (c *recordedCompensation) size() uint64 { return uint64(c.step.size() + c.input.size()) }
+
+// compensationRow is a recorded compensation with its key, as the archive stores it.
+type compensationRow struct {
+	key compensationKey
+	recordedCompensation
+}
+
+func (c *compensationRow) fields(f *store.Codec) {
+	compensationFields(f, &c.key, &c.recordedCompensation)
+}
+
+func (s *State) compensationRows(e *execution) (rows []compensationRow) {
+	if e.saga == nil {
+		return nil
+	}
+	for k, c := range s.compensations.From(compensationKey{Exec: e.id}) {
+		if k.Exec != e.id {
+			break
+		}
+		rows = append(rows, compensationRow{k, c})
+	}
+	return rows
+}
+
+// pendingCompensations counts the recorded compensations of an execution.
+func (s *State) pendingCompensations(e *execution) int {
+	if e.saga == nil || e.saga.obsolete {
+		return 0
+	}
+	return s.compensations.Rank(compensationKey{Exec: e.id, Serial: 1<<32 - 1}) - s.compensations.Rank(compensationKey{Exec: e.id})
+}
+
+// noteEnded remembers an attempt that has ended until its output is set, and recordEnded records its compensation.
+func (r *run) noteEnded(t *task) {
+	if r.p.Compensates || r.e.saga != nil {
+		r.ended = append(r.ended, t.id.Serial)
+	}
+}
+
+func (s *State) recordEnded(r *run) {
+	for _, serial := range r.ended {
+		if t, ok := s.tasks.Get(TaskID{Exec: r.e.id, Serial: serial}); ok {
+			s.recordCompensation(r.e, t)
+		}
+	}
+	r.ended = r.ended[:0]
+}
+
+// recordCompensation records the compensation of an attempt that has ended. It replaces the row of an earlier
+// attempt, so a step is undone once. The caller must be allowed to change e.
+func (s *State) recordCompensation(e *execution, t *task) {
+	if !s.hasCompensations(e) || e.isCompensation(t) {
+		return
+	}
+	c, name := s.compensationOf(e, t)
+	if c == nil || !s.mayHaveEffect(e, t) || c.OnlyIfCompleted && t.status != TaskStatusCompleted {
+		return
+	}
+	x, rare := e.mutSaga(), t.rareState()
+	if old, ok := s.compensations.Get(compensationKey{Exec: e.id, Serial: rare.compensation}); ok {
+		s.dropCompensation(e, compensationKey{Exec: e.id, Serial: rare.compensation}, old)
+	}
+	row := recordedCompensation{ref: visibleRef(s, t), step: raw(c.Step)}
+	row.input, row.failure = s.compensationInput(e, t, c, name)
+	x.last, x.bytes = x.last+1, x.bytes+row.size()
+	e.bulky = e.bulky || row.size() > largePayload
+	s.compensations.Put(compensationKey{Exec: e.id, Serial: x.last}, row)
+	s.spend(1 + int(row.size())/payloadUnit)
+	rare.compensation = x.last
+	s.tasks.Mut(t).rare = &rare
+}
+
+// inheritCompensation lets a new attempt replace the compensation that an earlier attempt of its step has recorded.
+func (t *task) inheritCompensation(number uint32) {
+	if rare := t.rareState(); number != 0 {
+		rare.compensation = number
+		t.rare = &rare
+	}
+}
+
+// compensationOf returns the compensation of a task's step, or nil, and the name by which its input refers to the task.
+func (s *State) compensationOf(e *execution, t *task) (*def.Compensation, string) {
+	n := s.nodeOf(e, s.base(e, t.node))
+	switch {
+	case n.Kind == def.DynamicFork:
+		return nil, ""
+	case n.Compensation != nil || t.member == 0 || !n.Kind.Compensable():
+		return n.Compensation, t.ref
+	}
+	fork := s.forkOf(e, t)
+	return s.nodeOf(e, fork.node).Compensation, fork.ref
+}
+
+// mayHaveEffect reports whether an attempt that has ended was leased, started a child, published an event, or
+// completed without the cache.
+func (s *State) mayHaveEffect(e *execution, t *task) bool {
+	switch n := s.nodeOf(e, t.node); {
+	case t.last != 0 || !t.child.IsZero():
+		return true
+	case n.Cache != nil && !t.unfenced:
+		return false
+	default:
+		return t.status == TaskStatusCompleted || n.Kind == def.Call && t.output.size() > 0
+	}
+}
+
+// compensationInput evaluates the input of a compensation. If that fails, the compensation fails when its turn comes.
+func (s *State) compensationInput(e *execution, t *task, c *def.Compensation, name string) (input Data, failure string) {
+	b := expr.Budget{Steps: expr.MaxEvalSteps, Names: s.names(e), Large: true}
+	in, err := c.Input.Append(nil, expr.Composite(&compensationEnv{rootEnv{s: s, e: e}, name, t}), &b)
+	s.spend((expr.MaxEvalSteps - b.Steps) / 1024)
+	switch {
+	case err != nil:
+		return Data{}, cut(expressionFailure(err))
+	case len(in) > MaxPayload:
+		return Data{}, join("the input of the compensation has ", itoa(int64(len(in))), " bytes; at most ", itoa(MaxPayload), " are allowed")
+	}
+	return raw(in), ""
+}
+
+// compensationEnv is the environment of a compensation's input. One name refers to the attempt that is undone.
+type compensationEnv struct {
+	rootEnv
+	name   string
+	undone *task
+}
+
+// Get returns the attempt that is undone, or a member of the execution's environment.
+func (v *compensationEnv) Get(key string) (expr.Value, bool) {
+	if key == v.name && key != "workflow" {
+		return expr.Composite(&taskEnv{s: v.s, e: v.e, t: v.undone}), true
+	}
+	return v.rootEnv.Get(key)
+}
+
+// failIfTooManyCompensations records the compensations of a run, and fails an execution that exceeds their limits.
+func (s *State) failIfTooManyCompensations(r *run) (failed bool) {
+	s.recordEnded(r)
+	if r.e.saga == nil || r.e.saga.bytes <= MaxCompensationBytes && s.pendingCompensations(r.e) <= MaxCompensations {
+		return false
+	}
+	s.end(r, Failed, join("the execution has exceeded the limit of ", itoa(MaxCompensations), " recorded compensations or ",
+		itoa(MaxCompensationBytes), " bytes of their inputs"), ending{})
+	return true
+}
+
+// takeCompensation removes the newest recorded compensation of an execution and returns it.
+func (s *State) takeCompensation(e *execution) (recordedCompensation, bool) {
+	for k, c := range s.compensations.Before(compensationKey{Exec: e.id, Serial: 1<<32 - 1}) {
+		if k.Exec != e.id {
+			break
+		}
+		s.dropCompensation(e, k, c)
+		return c, true
+	}
+	return recordedCompensation{}, false
+}
+
+func (s *State) dropCompensation(e *execution, k compensationKey, c recordedCompensation) {
+	s.compensations.Drop(k)
+	e.saga.bytes -= c.size()
+}
+
+// deleteCompensations deletes up to a quantum of an execution's recorded compensations, and reports whether more
+// may be left.
+func (s *State) deleteCompensations(e *execution) (more bool) {
+	if e.saga == nil {
+		return false
+	}
+	e = s.executions.Mut(e)
+	for range min(quantum, max(1, s.scratch.steps)) {
+		if _, ok := s.takeCompensation(e); !ok {
+			e.saga.obsolete = false
+			return false
+		}
+		s.spend(1)
+	}
+	return true
+}
+
+// restartSaga marks the recorded compensations of an execution for deletion, because it starts from the beginning.
+func (e *execution) restartSaga() {
+	if x := e.saga; x != nil {
+		*x = saga{last: x.last, bytes: x.bytes, obsolete: true}
+	}
+}

@@ -1,0 +1,168 @@
+package fsm
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
+
+// TestRandomSagaHistories is TestRandomHistories with options in most steps, and with workers that make progress. It
+// also checks the explanations, and that a failed execution has undone every leased step, newest first.
+func TestRandomSagaHistories(t *testing.T) {
+	first, runs := seed.Of(t), seed.Runs(t, 20)
+	met := &coverage{done: map[string]int{}, refused: map[Code]int{}}
+	seen := map[string]int{}
+	for i := range runs {
+		sagaHistory(t, first+i, met, seen)
+	}
+	t.Logf("%d runs: seen %v, ended %v", runs, seen, met.ended)
+	for _, what := range []string{"undone", "in order", WhyCompensating, WhyKeptSignals} {
+		if seen[what] == 0 && runs >= 20 {
+			t.Errorf("no history had %q", what)
+		}
+	}
+}
+
+func sagaHistory(t *testing.T, seed uint64, met *coverage, seen map[string]int) {
+	c := newChaos(t, seed, met)
+	defer func() {
+		if v := recover(); v != nil || t.Failed() {
+			t.Logf("PAWL_SEED=%d PAWL_RUNS=1, index %d", seed, c.index)
+			if v != nil {
+				panic(v)
+			}
+		}
+	}()
+	if c.a.Version() < Newest {
+		c.must(&RaiseVersion{To: Newest})
+	}
+	c.optionShare, c.acyclic, c.restoreEvery = 80, true, 41
+	c.setUp()
+	c.names = c.names[:4] // the random definitions
+	for n := range 100 {
+		c.step()
+		c.workOnSagas()
+		if n%10 == 0 {
+			c.checkSagas(seen)
+		}
+		if n%25 == 24 {
+			(&prober{chaos: c, v: c.a.View(), met: seen}).probe()
+		}
+	}
+	c.checkSagas(seen)
+	c.rest()
+}
+
+// withOptions adds the member "pawl" to some steps of a definition.
+func (c *chaos) withOptions(source []byte) []byte {
+	if c.optionShare == 0 {
+		return source
+	}
+	var document map[string]any
+	decoder := json.NewDecoder(strings.NewReader(string(source)))
+	decoder.UseNumber()
+	if err := decoder.Decode(&document); err != nil {
+		c.t.Fatal(err)
+	}
+	c.addOptions(document["tasks"])
+	source, _ = json.Marshal(document)
+	return source
+}
+
+func (c *chaos) addOptions(value any) {
+	switch x := value.(type) {
+	case []any:
+		for _, element := range x {
+			c.addOptions(element)
+		}
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(x)) {
+			if key != "inputParameters" {
+				c.addOptions(x[key])
+			}
+		}
+		if ref, ok := x["taskReferenceName"].(string); ok && c.r.IntN(100) < c.optionShare {
+			c.addOptionsToStep(x, ref)
+		}
+	}
+}
+
+func (c *chaos) addOptionsToStep(step map[string]any, ref string) {
+	typ, _ := step["type"].(string)
+	if slices.Contains([]string{"SWITCH", "DECISION", "FORK_JOIN", "JOIN", "EXCLUSIVE_JOIN", "DO_WHILE", "TERMINATE"}, typ) {
+		return
+	}
+	undo := map[string]any{"name": "hot", "onlyIfCompleted": c.r.IntN(4) == 0, "inputParameters": map[string]any{"ended": "${" + ref + ".endTime}"}}
+	switch c.r.IntN(10) {
+	case 0:
+		undo["type"], undo["subWorkflowParam"] = "SUB_WORKFLOW", map[string]any{"name": []string{"wait", "fn", "nobody"}[c.r.IntN(3)]}
+	case 1:
+		undo["type"], undo["sink"] = "EVENT", "conductor:undone"
+	case 2:
+		undo["name"], undo["startDelay"] = "s1", 1
+	}
+	step["pawl"] = map[string]any{"compensation": undo, "keepSignals": typ == "WAIT" || typ == "YIELD"}
+}
+
+// workOnSagas leases and completes some tasks, and sometimes cancels an execution or signals one of its steps.
+func (c *chaos) workOnSagas() {
+	e := &Entry{Work: [...]uint32{0, 3, MaxWork}[c.r.IntN(3)]}
+	for range min(3, len(c.leased)) {
+		t, l := c.held()
+		e.Commands = append(e.Commands, c.prove(&Command{Body: &CompleteTask{Task: t, Lease: l, Output: c.output()}}))
+	}
+	id := c.pick(func(e *execution) bool { return !e.status.Terminal() })
+	if c.r.IntN(8) == 0 {
+		e.Commands = append(e.Commands, &Command{Body: &CancelExecution{Exec: id}})
+	}
+	if x, ok := c.a.find(id); ok {
+		for _, n := range c.a.planOf(x).Nodes {
+			if n.KeepSignals && c.r.IntN(4) == 0 {
+				e.Commands = append(e.Commands, &Command{Body: &Signal{Exec: id, Ref: n.Ref, Output: c.output()}})
+			}
+		}
+	}
+	for _, q := range c.a.queues.All() {
+		if q.ready > 0 && len(e.Offers) < 3 && c.r.IntN(2) == 0 {
+			c.slot++
+			e.Offers = append(e.Offers, Offer{Slot: Slot{Node: testNode, Boot: 1 + c.boot, N: c.slot}, Queue: q.name, Worker: "w"})
+		}
+	}
+	c.note(e, c.apply(e))
+}
+
+// checkSagas compares the compensations of each failed execution with the tasks that readers see.
+func (c *chaos) checkSagas(seen map[string]int) {
+	for id, e := range c.a.executions.All() {
+		if p, _ := c.a.plans.Get(e.plan); c.a.hidden(e) || e.status != Failed && e.status != TimedOut || p.over != 0 {
+			continue
+		}
+		owed, ended := map[string]bool{}, int64(1<<62)
+		for t := range c.a.View().Tasks(id, 0) {
+			if !t.Compensation {
+				x, _ := c.a.compensationOf(e, c.a.taskAt(e, t.ID.Serial))
+				if x != nil && t.Polls > 0 && (!x.OnlyIfCompleted || t.Status == TaskStatusCompleted) {
+					owed[t.Ref] = true
+				}
+				continue
+			}
+			seen["undone"]++
+			delete(owed, strings.TrimSuffix(t.Ref, "_compensation"))
+			value, _ := expr.Get(t.Input, "ended")
+			if at, ok := atoi(value); ok && at > ended {
+				c.t.Fatalf("index %d: %s of %s is out of order: %q", c.index, t.Ref, id, c.table(id))
+			} else if ok {
+				ended = at
+				seen["in order"]++
+			}
+		}
+		if len(owed) > 0 || c.a.pendingCompensations(e) > 0 {
+			c.t.Fatalf("index %d: %s is %s and has not undone %v: %q", c.index, id, e.status, owed, c.table(id))
+		}
+	}
+}
