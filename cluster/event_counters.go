@@ -12,7 +12,7 @@ import (
 // one node only, and not again when a restart replays the log.
 type eventCounters struct {
 	commit, dispatch meter.Histogram
-	events           [fsm.TaskSkipped + 1]atomic.Int64
+	events           [1 << 8]atomic.Int64
 	expired          atomic.Int64
 }
 
@@ -40,6 +40,7 @@ func (t *eventCounters) metrics() []meter.Sample {
 	of := func(k fsm.EventKind) float64 { return float64(t.events[k].Load()) }
 	all := []meter.Sample{
 		meter.Started.Is(of(fsm.ExecutionStarted)), meter.Expired.Is(float64(t.expired.Load())),
+		meter.CompensationsFailed.Is(of(fsm.CompensationFailed)),
 		meter.Commit.Took(&t.commit), meter.Dispatch.Took(&t.dispatch),
 	}
 	for k, s := range map[fsm.EventKind]fsm.Status{

@@ -41,7 +41,9 @@ var (
 	Oldest    = figure(Gauge, "pawl_tasks_oldest_waiting_seconds", "Age of the oldest task that is waiting for a worker; 0 if the queue is empty.", "queue")
 	Dispatch  = figure(Durations, "pawl_dispatch_seconds", "Dispatch latency: time from when a task is ready until a worker receives it.")
 	Expired   = figure(Counter, "pawl_leases_expired_total", "Task leases that expired because the worker did not respond.")
-	Late      = figure(Counter, "pawl_late_task_updates_total", "Task reports that this node rejected because they arrived too late.")
+
+	CompensationsFailed = figure(Counter, "pawl_compensations_failed_total", "Compensations of JSON steps that failed permanently. Each left an effect that was not undone.")
+	Late                = figure(Counter, "pawl_late_task_updates_total", "Task reports that this node rejected because they arrived too late.")
 )
 
 // The metrics of clients and workers.

@@ -131,6 +131,8 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		UnreadMessageCount:   int32(x.Messages),
 		Function:             x.Function,
 		Canceling:            x.Canceling,
+		Compensating:         x.Compensating,
+		Compensated:          x.Compensated,
 		FailureWorkflowId:    taskIDText(fsm.TaskID{Exec: x.FailureWorkflow}),
 		FailureWorkflowError: validText(x.FailureWorkflowError),
 		FailedExecutionId:    taskIDText(fsm.TaskID{Exec: x.FailedExecution}),

@@ -40,7 +40,7 @@ func (f *functions) Calls(ctx context.Context, req *apiv1.ListCallsRequest) (*ap
 	return &apiv1.ListCallsResponse{Journal: wireJournal("", &page), Position: position(v).String()}, nil
 }
 
-// Cancel asks a function to stop, and terminates any other execution.
+// Cancel asks a function or an execution with compensations to stop, and terminates any other execution.
 func (x *executions) Cancel(ctx context.Context, req *apiv1.CancelExecutionRequest) (*apiv1.CancelExecutionResponse, error) {
 	id, err := execID("executionId", req.ExecutionId)
 	if err != nil {

@@ -172,6 +172,7 @@ func (t *tasks) Update(ctx context.Context, req *apiv1.UpdateTaskRequest) (*apiv
 	}
 	return &apiv1.UpdateTaskResponse{
 		TaskId:   taskIDText(out.Result.Task),
+		Kept:     out.Result.Task.IsZero(),
 		Position: out.Position.String(),
 		Ignored:  out.Result.Ignored,
 	}, nil

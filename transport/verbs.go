@@ -23,7 +23,7 @@ func (x *executions) Signal(ctx context.Context, req *apiv1.SignalExecutionReque
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.SignalExecutionResponse{TaskId: taskIDText(out.Result.Task), Position: out.Position.String()}, nil
+	return &apiv1.SignalExecutionResponse{TaskId: taskIDText(out.Result.Task), Position: out.Position.String(), Kept: out.Result.Task.IsZero()}, nil
 }
 
 // PushMessage gives a message to an execution.

@@ -186,6 +186,8 @@ var words = [...]string{
 	fsm.TaskSkipped:             "task_skipped",
 	fsm.TaskReopened:            "task_reopened",
 	fsm.ExecutionParked:         "execution_parked",
+	fsm.ExecutionCompensating:   "execution_compensating",
+	fsm.CompensationFailed:      "compensation_failed",
 }
 
 // word is empty for an event that is of no execution.

@@ -74,6 +74,9 @@ func wouldSignal(ctx context.Context, c *pawl.Client, r *apiv1.SignalExecutionRe
 	if res.More {
 		return "end the first task that waits for the signal, if there is one; too many tasks are open to check them all", nil
 	}
+	if keepsSignals(ctx, c, r.ExecutionId, r.Ref) {
+		return fmt.Sprintf("keep the signal until step %q starts, unless the step has ended or already has a signal", r.Ref), nil
+	}
 	return "", refusalf("nothing_waits", "no task of execution %s is waiting for this signal", r.ExecutionId)
 }
 
@@ -82,6 +85,9 @@ func wouldReport(ctx context.Context, c *pawl.Client, lease uint64, r *apiv1.Upd
 	task := r.TaskId
 	if task == "" {
 		_, res, err := openWaits(ctx, c, r.ExecutionId, r.Ref)
+		if err != nil && res == nil && r.Status != apiv1.Task_IN_PROGRESS && keepsSignals(ctx, c, r.ExecutionId, r.Ref) {
+			return fmt.Sprintf("keep the result until step %q starts, unless the step already has a signal", r.Ref), nil
+		}
 		if err = cmp.Or(err, checkRef(r.Ref)); err != nil {
 			return "", err
 		}

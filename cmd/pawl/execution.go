@@ -187,6 +187,8 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 	}
 	if e.Canceling {
 		status += ", canceling"
+	} else if e.Compensating {
+		status += ", compensating"
 	}
 	fmt.Fprintf(out, "id          %s\n%-12s%s %d\nstatus      %s\n", e.Id, kind, e.Definition, e.Version, status)
 	failed := ""
@@ -290,7 +292,8 @@ func newExecutionGet(g *globals) *cobra.Command {
 				if g.json() {
 					return printJSON(cmd, res)
 				}
-				reason := cmp.Or(functionActivity(ctx, c, res.Execution), failureText(res.Execution, failedTaskOf(ctx, c, res.Execution)))
+				reason := cmp.Or(functionActivity(ctx, c, res.Execution), compensationActivity(ctx, c, res.Execution),
+					failureText(res.Execution, failedTaskOf(ctx, c, res.Execution)))
 				if err := printExecution(g, cmd, res.Execution, reason); err != nil {
 					return err
 				}
@@ -314,7 +317,7 @@ func newExecutionGet(g *globals) *cobra.Command {
 		},
 	}
 	c.Flags().BoolVar(&tasks, "tasks", false, "also list the tasks")
-	c.Flags().BoolVar(&messages, "messages", false, "also list the unread messages, or the unread signals of a function")
+	c.Flags().BoolVar(&messages, "messages", false, "also list the unread messages and the kept signals")
 	c.Flags().Bool("full", false, fullUsage)
 	return c
 }
@@ -438,8 +441,8 @@ func newExecutionSignal(g *globals) *cobra.Command {
 Name the task with --ref, so that a duplicate signal is rejected. Without --ref,
 a duplicate would also complete the next WAIT.
 
-A signal that arrives before the WAIT is rejected. For callbacks that may arrive
-early, use "pawl execution message" and a PULL_WORKFLOW_MESSAGES task.
+A signal that arrives before the WAIT is rejected, unless the step has
+"pawl": {"keepSignals": true} and --ref names it. The signal is then kept.
 
 A function receives the signal by the name in --ref. It keeps a signal that
 arrives early. Send a value that is not an object as {"result": VALUE}.`,
@@ -459,7 +462,7 @@ arrives early. Send a value that is not an object as {"result": VALUE}.`,
 				if err != nil {
 					return err
 				}
-				return done(g, cmd, res, cmp.Or(res.TaskId, fmt.Sprintf("kept until the function waits for %q", req.Ref)))
+				return done(g, cmd, res, cmp.Or(res.TaskId, keptText(req.Ref)))
 			})
 		},
 	}

@@ -53,7 +53,7 @@ func TestCommandsForFunctions(t *testing.T) {
 	d.want(0, "__complete execution signal $executionId --ref ''", "paid\n")
 	d.want(exitRefused, "execution signal $executionId --dry-run", "receives signals by name")
 	d.want(0, "execution signal $executionId --ref rated --dry-run", `keep the signal until the function waits for "rated"`)
-	d.want(0, `execution signal $executionId --ref rated --payload '{"stars":5}'`, `kept until the function waits for "rated"`)
+	d.want(0, `execution signal $executionId --ref rated --payload '{"stars":5}'`, `kept until the execution waits for "rated"`)
 	d.want(0, "execution get $executionId --messages --tasks", "function    trip 1", "is suspended", `state       {"stage":"booked"}`,
 		"signals     1 unread", ` rated {"stars":5}`, "SUSPENDED")
 	bars := regexp.MustCompile(`(?s)function +SUSPENDED .*│·*░.*\nbook__2 +COMPLETED .*│ *█.*\npaid +IN_PROGRESS .*│ *░`)

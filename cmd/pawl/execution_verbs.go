@@ -326,7 +326,7 @@ func verbsOfFlow() []verb {
 		},
 	}, {
 		name: "terminate", short: "Terminate executions and their sub-workflows",
-		long:    `The compensations of a function do not run; "pawl execution cancel" runs them.`,
+		long:    `Compensations do not run; "pawl execution cancel" runs them.`,
 		example: "  pawl execution terminate 3f-05c2-a71 --reason 'ordered twice'\n  pawl execution terminate --query 'correlationId = batch7' --dry-run",
 		done:    "terminated", kind: apiv1.BulkExecutionsRequest_TERMINATE, oldest: true,
 		flags: func(f *pflag.FlagSet, s *steering) {

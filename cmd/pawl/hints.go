@@ -101,6 +101,11 @@ func (h *hints) forReal() {
 func (h *hints) ofAnswer(answer any) {
 	switch a := answer.(type) {
 	case *apiv1.Execution:
+		if a.GetCompensated() && hasFailed(a) { // a retry would be refused
+			h.add("execution get --tasks", a.Id)
+			h.add("execution restart", a.Id)
+			return
+		}
 		h.ofExecution(a.GetId(), a.GetStatus(), a.GetFailedTaskId())
 	case interface{ GetExecution() *apiv1.Execution }:
 		h.ofAnswer(a.GetExecution())
@@ -171,7 +176,8 @@ func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 			h.add("worker run --help")
 		case r.Kind == fsm.WhyQueuePaused:
 			h.add("queue resume", r.Queue)
-		case r.Kind == fsm.WhyCalls, r.Kind == fsm.WhyCanceling, r.Kind == fsm.WhyUnreadMessages: // other reasons name the open tasks
+		case r.Kind == fsm.WhyCalls, r.Kind == fsm.WhyCanceling, r.Kind == fsm.WhyUnreadMessages,
+			r.Kind == fsm.WhyCompensating, r.Kind == fsm.WhyKeptSignals: // other reasons name the open tasks
 		case r.Kind == fsm.WhyStalled:
 			h.add("execution history", id)
 			h.add("execution reset-callbacks", id)

@@ -169,6 +169,8 @@ func updateTask(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Cli
 	line := "updated"
 	if res.Ignored {
 		line = "ignored: the task has already finished"
+	} else if res.Kept {
+		line = keptText(req.Ref)
 	}
 	return done(g, cmd, res, line)
 }

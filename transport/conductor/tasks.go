@@ -177,7 +177,7 @@ func (a *API) removed(c *call, id fsm.TaskID) bool {
 }
 
 // updateByRef reports on the newest open task of a reference name. Without one nothing
-// happens, and the answer is empty.
+// happens, and the answer is empty. The answer is "kept" if a WAIT step keeps the report until it starts.
 func (a *API) updateByRef(c *call, output Object) (any, error) {
 	out, err := a.reportByRef(c, output)
 	var rejected *fsm.Rejection
@@ -186,6 +186,9 @@ func (a *API) updateByRef(c *call, output Object) (any, error) {
 	}
 	if err != nil {
 		return nil, err
+	}
+	if out.Result.Task.IsZero() {
+		return plain("kept"), nil
 	}
 	return plain(out.Result.Task.String()), nil
 }

@@ -272,13 +272,17 @@ type Execution struct {
 	StartedBy string `protobuf:"bytes,24,opt,name=started_by,json=startedBy,proto3" json:"started_by,omitempty"`
 	// The execution is a durable function.
 	Function bool `protobuf:"varint,25,opt,name=function,proto3" json:"function,omitempty"`
-	// The function was canceled, and has not ended yet.
+	// The execution was canceled, and has not ended yet.
 	Canceling bool `protobuf:"varint,26,opt,name=canceling,proto3" json:"canceling,omitempty"`
 	// The id of the newer execution that replaced this one under a policy's start rules.
 	SupersededBy string `protobuf:"bytes,27,opt,name=superseded_by,json=supersededBy,proto3" json:"superseded_by,omitempty"`
 	// The policy whose start rules apply to the execution, and the execution's key in it.
-	Policy        string `protobuf:"bytes,28,opt,name=policy,proto3" json:"policy,omitempty"`
-	PolicyKey     string `protobuf:"bytes,29,opt,name=policy_key,json=policyKey,proto3" json:"policy_key,omitempty"`
+	Policy    string `protobuf:"bytes,28,opt,name=policy,proto3" json:"policy,omitempty"`
+	PolicyKey string `protobuf:"bytes,29,opt,name=policy_key,json=policyKey,proto3" json:"policy_key,omitempty"`
+	// The JSON execution has failed, timed out or was canceled, and is undoing its steps.
+	Compensating bool `protobuf:"varint,32,opt,name=compensating,proto3" json:"compensating,omitempty"`
+	// A compensation of a JSON step has started, so the execution can be restarted but not retried.
+	Compensated   bool `protobuf:"varint,33,opt,name=compensated,proto3" json:"compensated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -516,6 +520,20 @@ func (x *Execution) GetPolicyKey() string {
 	return ""
 }
 
+func (x *Execution) GetCompensating() bool {
+	if x != nil {
+		return x.Compensating
+	}
+	return false
+}
+
+func (x *Execution) GetCompensated() bool {
+	if x != nil {
+		return x.Compensated
+	}
+	return false
+}
+
 // UnreadMessage is a message that an execution has accepted and that no task has read yet.
 type UnreadMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -524,7 +542,7 @@ type UnreadMessage struct {
 	Received *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=received,proto3" json:"received,omitempty"`
 	// JSON object.
 	Body string `protobuf:"bytes,3,opt,name=body,proto3" json:"body,omitempty"`
-	// The name of a signal that a function has kept; empty for a message.
+	// The name of a function's signal, or the WAIT step that a signal is kept for; empty for a message.
 	Name          string `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1724,7 +1742,7 @@ type ExecutionChange struct {
 	// A stable word: execution_paused, execution_resumed, execution_completed,
 	// execution_failed, execution_timed_out, execution_terminated, execution_restarted,
 	// execution_retried, execution_reran, execution_revived, execution_jumped,
-	// execution_upgraded,
+	// execution_upgraded, execution_compensating, compensation_failed,
 	// execution_blocked, execution_parked, execution_faulted, execution_deleted,
 	// execution_started, variables_set, signal_received, loop_iteration; of its tasks:
 	// task_scheduled, task_ready, task_leased, task_progressed, task_returned,
@@ -1946,9 +1964,11 @@ func (x *SignalExecutionRequest) GetRequestId() string {
 
 type SignalExecutionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The task that was ended; empty if a function has kept the signal.
-	TaskId        string `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
-	Position      string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	// The task that was ended; empty if the signal was kept.
+	TaskId   string `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
+	Position string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	// Nothing waits for the signal yet, so the execution keeps it.
+	Kept          bool `protobuf:"varint,3,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1995,6 +2015,13 @@ func (x *SignalExecutionResponse) GetPosition() string {
 		return x.Position
 	}
 	return ""
+}
+
+func (x *SignalExecutionResponse) GetKept() bool {
+	if x != nil {
+		return x.Kept
+	}
+	return false
 }
 
 type PushMessageRequest struct {
@@ -4397,7 +4424,7 @@ type WaitReason struct {
 	// A stable word: ended, closing, paused, fault, stuck, sweep, agenda, due, held, quota,
 	// delayed, backoff, callback, queue_paused, rate, limit, behind, no_worker, leased, job,
 	// members, never, iteration, child, timer, signal, update, message, webhook,
-	// calls, stalled, unread_messages, failure_workflow, canceling,
+	// calls, stalled, unread_messages, failure_workflow, canceling, compensating, kept_signals,
 	// breaker, retry_after, debounce, hold.
 	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// A human-readable explanation.
@@ -5409,7 +5436,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xfb\b\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xc1\t\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -5447,7 +5474,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\rsuperseded_by\x18\x1b \x01(\tR\fsupersededBy\x12\x16\n" +
 	"\x06policy\x18\x1c \x01(\tR\x06policy\x12\x1d\n" +
 	"\n" +
-	"policy_key\x18\x1d \x01(\tR\tpolicyKey\"s\n" +
+	"policy_key\x18\x1d \x01(\tR\tpolicyKey\x12\"\n" +
+	"\fcompensating\x18  \x01(\bR\fcompensating\x12 \n" +
+	"\vcompensated\x18! \x01(\bR\vcompensated\"s\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +
@@ -5602,10 +5631,11 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x06output\x18\x04 \x01(\tR\x06output\x12\x16\n" +
 	"\x06reason\x18\x05 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x06 \x01(\tR\trequestId\"N\n" +
+	"request_id\x18\x06 \x01(\tR\trequestId\"b\n" +
 	"\x17SignalExecutionResponse\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"j\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\x12\x12\n" +
+	"\x04kept\x18\x03 \x01(\bR\x04kept\"j\n" +
 	"\x12PushMessageRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\tR\x04body\x12\x1d\n" +

@@ -153,7 +153,7 @@ type Task struct {
 	Entry uint32 `protobuf:"varint,35,opt,name=entry,proto3" json:"entry,omitempty"`
 	// The task is a function that waits for its calls without a worker.
 	Suspended bool `protobuf:"varint,36,opt,name=suspended,proto3" json:"suspended,omitempty"`
-	// The task is a call that compensates for an earlier one.
+	// The task undoes an earlier call or step.
 	Compensation  bool `protobuf:"varint,37,opt,name=compensation,proto3" json:"compensation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1588,7 +1588,9 @@ type UpdateTaskResponse struct {
 	TaskId   string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
 	Position string                 `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
 	// The task had already ended, so nothing changed.
-	Ignored       bool `protobuf:"varint,3,opt,name=ignored,proto3" json:"ignored,omitempty"`
+	Ignored bool `protobuf:"varint,3,opt,name=ignored,proto3" json:"ignored,omitempty"`
+	// The WAIT step in ref has not started and has pawl.keepSignals, so the execution keeps the result.
+	Kept          bool `protobuf:"varint,4,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1640,6 +1642,13 @@ func (x *UpdateTaskResponse) GetPosition() string {
 func (x *UpdateTaskResponse) GetIgnored() bool {
 	if x != nil {
 		return x.Ignored
+	}
+	return false
+}
+
+func (x *UpdateTaskResponse) GetKept() bool {
+	if x != nil {
+		return x.Kept
 	}
 	return false
 }
@@ -2032,11 +2041,12 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\areplace\x18\t \x01(\bR\areplace\x12!\n" +
 	"\fextend_lease\x18\n" +
 	" \x01(\bR\vextendLease\x12)\n" +
-	"\x10callback_seconds\x18\v \x01(\x05R\x0fcallbackSeconds\"c\n" +
+	"\x10callback_seconds\x18\v \x01(\x05R\x0fcallbackSeconds\"w\n" +
 	"\x12UpdateTaskResponse\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12\x18\n" +
-	"\aignored\x18\x03 \x01(\bR\aignored\"a\n" +
+	"\aignored\x18\x03 \x01(\bR\aignored\x12\x12\n" +
+	"\x04kept\x18\x04 \x01(\bR\x04kept\"a\n" +
 	"\x11ExtendTaskRequest\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\x04R\x05lease\x12\x1d\n" +

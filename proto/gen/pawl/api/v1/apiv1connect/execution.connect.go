@@ -134,8 +134,9 @@ type ExecutionServiceClient interface {
 	// cursor of the last chunk. Errors: not_found; malformed if the cursor is beyond the last chunk.
 	Stream(context.Context, *v1.StreamExecutionRequest) (*connect.ServerStreamForClient[v1.StreamExecutionResponse], error)
 	// Signal ends the first open WAIT task of an execution or of its running sub-workflows. A function
-	// receives the signal by its name in ref, and keeps a signal that it does not wait for yet. Errors:
-	// nothing_waits; exhausted if a function already holds 1,000 unread signals or 4 MiB.
+	// receives the signal by its name in ref, and keeps a signal that it does not wait for yet. So does a
+	// WAIT step with pawl.keepSignals. Errors:
+	// nothing_waits; exhausted if the execution already holds 1,000 unread signals or 4 MiB.
 	Signal(context.Context, *v1.SignalExecutionRequest) (*v1.SignalExecutionResponse, error)
 	// PushMessage sends a message to an execution that has not ended. A waiting
 	// PULL_WORKFLOW_MESSAGES task receives it; otherwise it is kept until a task reads it or the
@@ -150,7 +151,7 @@ type ExecutionServiceClient interface {
 	// Terminate terminates an execution and its sub-workflows. A failed or timed-out execution becomes
 	// terminated, and a terminated one is unchanged. Errors: conflict if it has completed.
 	Terminate(context.Context, *v1.TerminateExecutionRequest) (*v1.TerminateExecutionResponse, error)
-	// Cancel asks a function to stop. Its waits and queued steps are canceled, running steps may
+	// Cancel asks a function, or a JSON execution with compensations, to stop. Its waits and queued steps are canceled, running steps may
 	// finish, and its compensations run; it then ends as TERMINATED. Any other execution is terminated,
 	// and its failure workflow starts. Repeating the call succeeds. Errors: conflict if it has ended in
 	// another way, busy.
@@ -710,8 +711,9 @@ type ExecutionServiceHandler interface {
 	// cursor of the last chunk. Errors: not_found; malformed if the cursor is beyond the last chunk.
 	Stream(context.Context, *v1.StreamExecutionRequest, *connect.ServerStream[v1.StreamExecutionResponse]) error
 	// Signal ends the first open WAIT task of an execution or of its running sub-workflows. A function
-	// receives the signal by its name in ref, and keeps a signal that it does not wait for yet. Errors:
-	// nothing_waits; exhausted if a function already holds 1,000 unread signals or 4 MiB.
+	// receives the signal by its name in ref, and keeps a signal that it does not wait for yet. So does a
+	// WAIT step with pawl.keepSignals. Errors:
+	// nothing_waits; exhausted if the execution already holds 1,000 unread signals or 4 MiB.
 	Signal(context.Context, *v1.SignalExecutionRequest) (*v1.SignalExecutionResponse, error)
 	// PushMessage sends a message to an execution that has not ended. A waiting
 	// PULL_WORKFLOW_MESSAGES task receives it; otherwise it is kept until a task reads it or the
@@ -726,7 +728,7 @@ type ExecutionServiceHandler interface {
 	// Terminate terminates an execution and its sub-workflows. A failed or timed-out execution becomes
 	// terminated, and a terminated one is unchanged. Errors: conflict if it has completed.
 	Terminate(context.Context, *v1.TerminateExecutionRequest) (*v1.TerminateExecutionResponse, error)
-	// Cancel asks a function to stop. Its waits and queued steps are canceled, running steps may
+	// Cancel asks a function, or a JSON execution with compensations, to stop. Its waits and queued steps are canceled, running steps may
 	// finish, and its compensations run; it then ends as TERMINATED. Any other execution is terminated,
 	// and its failure workflow starts. Repeating the call succeeds. Errors: conflict if it has ended in
 	// another way, busy.

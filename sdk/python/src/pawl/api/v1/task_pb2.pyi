@@ -319,14 +319,16 @@ class UpdateTaskRequest(_message.Message):
     def __init__(self, task_id: _Optional[str] = ..., execution_id: _Optional[str] = ..., ref: _Optional[str] = ..., status: _Optional[_Union[Task.Status, str]] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., worker: _Optional[str] = ..., request_id: _Optional[str] = ..., replace: bool = ..., extend_lease: bool = ..., callback_seconds: _Optional[int] = ...) -> None: ...
 
 class UpdateTaskResponse(_message.Message):
-    __slots__ = ("task_id", "position", "ignored")
+    __slots__ = ("task_id", "position", "ignored", "kept")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     IGNORED_FIELD_NUMBER: _ClassVar[int]
+    KEPT_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     position: str
     ignored: bool
-    def __init__(self, task_id: _Optional[str] = ..., position: _Optional[str] = ..., ignored: bool = ...) -> None: ...
+    kept: bool
+    def __init__(self, task_id: _Optional[str] = ..., position: _Optional[str] = ..., ignored: bool = ..., kept: bool = ...) -> None: ...
 
 class ExtendTaskRequest(_message.Message):
     __slots__ = ("task_id", "lease", "request_id")
