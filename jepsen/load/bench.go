@@ -182,16 +182,21 @@ func (b *Bench) run(ctx context.Context, name string, inFlight int, one func(con
 	return b.runWhile(ctx, name, inFlight, b.seconds, one)
 }
 
+// runWhile is like run, but measures until lasts returns. The load continues until the executions that overlap
+// the measured interval have ended, so that they do not end faster than the others.
 func (b *Bench) runWhile(ctx context.Context, name string, inFlight int, lasts func(context.Context), one func(context.Context) error) (Load, error) {
-	var measuring atomic.Bool
+	var measuring, over atomic.Bool
 	var mu sync.Mutex
-	var took []time.Duration
+	var spans []span
 	ending, stop := context.WithCancel(ctx)
 	defer stop()
-	var wg sync.WaitGroup
+	var callers, overlapping sync.WaitGroup
+	overlapping.Add(inFlight)
 	errs := make(chan error, inFlight)
 	for range inFlight {
-		wg.Go(func() {
+		callers.Go(func() {
+			done := sync.OnceFunc(overlapping.Done)
+			defer done()
 			for ending.Err() == nil {
 				began := time.Now()
 				if err := one(ctx); err != nil {
@@ -200,21 +205,25 @@ func (b *Bench) runWhile(ctx context.Context, name string, inFlight int, lasts f
 				}
 				if measuring.Load() {
 					mu.Lock()
-					took = append(took, time.Since(began))
+					spans = append(spans, span{began, time.Now()})
 					mu.Unlock()
+				}
+				if over.Load() {
+					done()
 				}
 			}
 		})
 	}
 	wait(ctx, warmUp)
-	before, began := b.meter(), time.Now()
 	measuring.Store(true)
+	before, began := b.meter(), time.Now()
 	profiled := b.profileNodes(ctx, name+strconv.Itoa(inFlight))
 	lasts(ctx)
-	measuring.Store(false)
-	after, elapsed := b.meter(), time.Since(began)
+	after, interval := b.meter(), span{began, time.Now()}
+	over.Store(true)
+	overlapping.Wait()
 	stop()
-	wg.Wait()
+	callers.Wait()
 	if err := <-profiled; err != nil {
 		return Load{}, err
 	}
@@ -223,7 +232,7 @@ func (b *Bench) runWhile(ctx context.Context, name string, inFlight int, lasts f
 		return Load{}, err
 	default:
 	}
-	return summary(inFlight, took, elapsed, before, after), nil
+	return summary(inFlight, spans, interval, before, after), nil
 }
 
 // carry takes one execution from start to end, and gives its id.

@@ -54,19 +54,39 @@ type Load struct {
 	Flushes float64 `json:"flushes_per_execution"`
 }
 
-func summary(inFlight int, took []time.Duration, elapsed time.Duration, before, after meter) Load {
+// span is the time from the start to the end of an execution or a measurement.
+type span struct{ start, end time.Time }
+
+func (s span) duration() time.Duration { return s.end.Sub(s.start) }
+
+// overlap returns the time that both spans share. It is negative if there is a gap between them.
+func (s span) overlap(other span) time.Duration {
+	return min(s.duration(), other.end.Sub(s.start)) - max(0, other.start.Sub(s.start))
+}
+
+// summary counts each execution with the fraction of its time that lies in the interval. Executions tend to
+// end in waves, so a count of their ends would depend on where the interval cuts a wave.
+func summary(inFlight int, spans []span, interval span, before, after meter) Load {
+	var took []time.Duration
+	var executions float64
+	for _, s := range spans {
+		if inside := s.overlap(interval); inside > 0 {
+			took = append(took, s.duration())
+			executions += inside.Seconds() / s.duration().Seconds()
+		}
+	}
 	slices.Sort(took)
 	if len(took) == 0 {
 		return Load{InFlight: inFlight, Flushes: -1}
 	}
-	steps := float64(3 * len(took))
-	l := Load{InFlight: inFlight, Executions: len(took), StepsPerSec: steps / elapsed.Seconds()}
+	steps := 3 * executions
+	l := Load{InFlight: inFlight, Executions: len(took), StepsPerSec: steps / interval.duration().Seconds()}
 	l.Millis.P50, l.Millis.P99 = quantile(took, 0.5), quantile(took, 0.99)
 	l.NodesCPU = 1000 * (after.nodes - before.nodes).Seconds() / steps
 	l.OthersCPU = 1000 * (after.others - before.others).Seconds() / steps
 	l.Flushes = -1
 	if before.flushes >= 0 {
-		l.Flushes = float64(after.flushes-before.flushes) / float64(len(took))
+		l.Flushes = float64(after.flushes-before.flushes) / executions
 	}
 	return l
 }
