@@ -186,14 +186,15 @@ func (t *Task) refresh() {
 	t.exec.recall(t)
 }
 
-// revive brings the parents of an execution back that lives again, to wait for it.
-// One that has passed it has gone on, and one that is complete waits only for a
-// child that began anew.
+// revive reopens the ancestors of a reopened execution, so that they wait for it. A running parent
+// that has passed the child's task does not wait, and neither does a parent that has jumped since
+// that task. A completed parent waits only after a rerun or a restart.
 func (w *World) revive(e *Exec, anew bool) {
 	for e.parent != nil {
 		t := e.parent
 		p := t.exec
-		if !p.has(t) || !t.present() || t.step.Optional || t.retried || t.Child != e || !p.Ended() && t.executed || p.Status == "COMPLETED" && !anew {
+		if !p.has(t) || !t.present() || t.step.Optional || t.retried || t.Child != e || t.Seq < p.jumped ||
+			!p.Ended() && t.executed || p.Status == "COMPLETED" && !anew {
 			return
 		}
 		t.Status, t.Reason, t.executed = "IN_PROGRESS", "", false
