@@ -282,17 +282,17 @@ func (e *Execution[Out]) Message(ctx context.Context, body any) (string, error) 
 
 // object encodes v as a JSON object; nil is the empty one.
 func object(v any) (string, error) {
-	raw, err := json.Marshal(v)
+	text, err := marshal(v)
 	if err != nil {
 		return "", err
 	}
 	switch {
-	case string(raw) == "null":
+	case text == "null":
 		return "{}", nil
-	case raw[0] != '{':
+	case text[0] != '{':
 		return "", fmt.Errorf("%T is not a JSON object", v)
 	}
-	return validText(string(raw)), nil
+	return text, nil
 }
 
 // fit decodes a JSON object into v and names the field that does not fit.

@@ -16,11 +16,10 @@ import (
 
 // encodeValue returns the payload for v. Unless wrapAll is set, only non-objects are wrapped.
 func encodeValue(v any, wrapAll bool) (string, error) {
-	raw, err := json.Marshal(v)
+	text, err := marshal(v)
 	if err != nil {
 		return "", err
 	}
-	text := validText(string(raw))
 	if _, sole := soleResult(text); text[0] != '{' || sole && wrapAll {
 		text = `{"result":` + text + "}"
 	}
@@ -28,6 +27,47 @@ func encodeValue(v any, wrapAll bool) (string, error) {
 		return "", fmt.Errorf("the JSON has %d bytes; at most %d are allowed", len(text), maxOutput)
 	}
 	return text, nil
+}
+
+// marshal returns the result of json.Marshal as valid UTF-8.
+func marshal(v any) (string, error) {
+	if raw, ok := v.(json.RawMessage); ok && isPlainJSON(raw) {
+		return string(raw), nil
+	}
+	raw, err := json.Marshal(v)
+	return validText(string(raw)), err
+}
+
+// plainBytes marks the ASCII characters that json.Marshal copies into a string without an escape.
+var plainBytes = func() (plain [256]bool) {
+	for c := ' '; c <= '~'; c++ {
+		plain[c] = !strings.ContainsRune(`"\<>&`, c)
+	}
+	return plain
+}()
+
+// isPlainJSON reports whether raw is valid, compact JSON whose strings have only plainBytes, so that json.Marshal
+// would not change it. It removes the contents of strings before the validation, which is slow for each byte.
+func isPlainJSON(raw []byte) bool {
+	outline := make([]byte, 0, 256)
+	for i := 0; i < len(raw); i++ {
+		if raw[i] <= ' ' {
+			return false
+		}
+		outline = append(outline, raw[i])
+		if raw[i] != '"' {
+			continue
+		}
+		i++
+		for i < len(raw) && plainBytes[raw[i]] {
+			i++
+		}
+		if i == len(raw) || raw[i] != '"' {
+			return false
+		}
+		outline = append(outline, '"')
+	}
+	return json.Valid(outline)
 }
 
 // decodeValue decodes a payload from encodeValue, or an object from a JSON workflow or another worker.

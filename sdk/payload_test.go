@@ -1,6 +1,7 @@
 package pawl
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -68,6 +69,30 @@ func TestErrorsAreDescribed(t *testing.T) {
 		if got := describeError(err); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	}
+}
+
+// The digest of a call depends on its text, so the fast path must return exactly the same text.
+func TestRawMessagesAreEncodedLikeJSONMarshal(t *testing.T) {
+	check := func(text string) {
+		want, wantErr := json.Marshal(json.RawMessage(text))
+		if got, err := marshal(json.RawMessage(text)); got != validText(string(want)) || (err == nil) != (wantErr == nil) {
+			t.Errorf("%q: got %q and %v, want %q and %v", text, got, err, want, wantErr)
+		}
+	}
+	const sample = `{"a b":[1.5,true,null,"","x\"y"],"c":{"d":"e"}}`
+	for _, valid := range []string{sample, strings.Replace(sample, `\"`, "", 1)} {
+		for i := range valid {
+			check(valid[:i])
+			check(valid[:i] + valid[i+1:])
+			check(valid[:i] + "\u2028" + valid[i:])
+			for c := range 256 {
+				check(valid[:i] + string([]byte{byte(c)}) + valid[i:])
+			}
+		}
+	}
+	if !isPlainJSON([]byte(`{"a b":[1,"c"]}`)) {
+		t.Error("compact JSON without escapes does not take the fast path")
 	}
 }
 
