@@ -92,7 +92,8 @@ func (f *Function[In, Out]) Start(ctx context.Context, c *Client, in In, opts ..
 		return e, err
 	}
 	if refusal := c.register(ctx, f.code); refusal != nil {
-		return nil, fmt.Errorf("%w (%v)", err, refusal) //nolint:errorlint // The error of the start decides the outcome.
+		// Only the error of the start is wrapped, because it tells the caller that no execution exists.
+		return nil, fmt.Errorf("%v; %w", refusal, err)
 	}
 	return startExecution[Out](ctx, c, req, true)
 }

@@ -40,7 +40,7 @@ func (c *Context) newCall(t target, in any) *apiv1.NewCall {
 	if !t.wrapAll && input == `{"result":null}` {
 		input = "{}"
 	}
-	return &apiv1.NewCall{Kind: t.kind, Name: t.name, Input: input, Digest: digest(input), Version: int32(t.version)} //nolint:gosec // checked by the cluster
+	return &apiv1.NewCall{Kind: t.kind, Name: t.name, Input: input, Digest: digest(input), Version: int32(t.version)}
 }
 
 // launch makes a call.

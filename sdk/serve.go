@@ -160,7 +160,7 @@ var errNoFunctions = errors.New("the cluster does not support durable functions;
 func (c *Client) register(ctx context.Context, f *functionCode) error {
 	ctx, cancel := context.WithTimeout(ctx, registerTime)
 	defer cancel()
-	_, err := c.functions.Register(ctx, &apiv1.RegisterFunctionRequest{Name: f.name, Version: int32(f.version)}) //nolint:gosec // checked by the cluster
+	_, err := c.functions.Register(ctx, &apiv1.RegisterFunctionRequest{Name: f.name, Version: int32(f.version)})
 	if err != nil && strings.Contains(err.Error(), notImplemented) {
 		err = errNoFunctions
 	}
