@@ -5,6 +5,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/fsm/store"
 )
 
 // CallOutcome is the state of a call as its function sees it.
@@ -125,6 +126,17 @@ func (s *State) newestAttempt(e *execution, f *fragment) *task {
 	return t
 }
 
+// result reads only the fields that recordedCall needs. Most calls of a long function are packed.
+func (t *task) result(f *store.Codec) {
+	t.head(f)
+	f.Flag(12, &t.passedOn)
+	f.SkipTo(37)
+	data(f, 37, &t.output)
+	store.Str(f, 38, &t.reason)
+	f.SkipTo(83)
+	store.Num(f, 83, &t.entry)
+}
+
 // Calls returns a page of the calls of a function's execution.
 func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
 	s := v.s()
@@ -138,11 +150,15 @@ func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
 		return CallPage{}, busy(e)
 	}
 	page, size, scanned := CallPage{Entries: e.function.entries}, 0, 0
+	attempt := store.Peek(s.tasks, (*task).result)
 	for id, f := range s.fragments.From(TaskID{Exec: e.id, Serial: q.From}) {
 		if id.Exec != e.id {
 			break
 		}
-		t := s.newestAttempt(e, f)
+		t := attempt(id)
+		if t.retried {
+			t = s.newestAttempt(e, f)
+		}
 		if q.AboveEntry == 0 || t.entry > q.AboveEntry {
 			size += callOverhead + len(t.ref) + len(f.call.name) + len(t.reason) + t.output.size()
 		}
