@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,6 +37,9 @@ func resolveTask(ctx context.Context, x apiv1connect.ExecutionServiceClient, exe
 		return text, nil
 	}
 	res, err := x.Explain(ctx, &apiv1.ExplainExecutionRequest{Id: execution, Ref: text})
+	if errors.Is(err, pawl.ErrNotFound) { // A bad --from is a refusal, as it was when the flag accepted only ids.
+		return "", refusalf("malformed", "taskId: not the id of a task, and execution %s has no task with the reference name %q", execution, text)
+	}
 	if err != nil {
 		return "", err
 	}

@@ -64,7 +64,7 @@ func TestCommandsForFunctions(t *testing.T) {
 	d.want(0, "execution signal $executionId --ref paid")
 	d.until("execution get $executionId", `output      {"stars":5}`)
 
-	d.want(exitNotFound, "execution rerun $executionId --from nothing", "task nothing not found")
+	d.want(exitRefused, "execution rerun $executionId --from nothing", `no task with the reference name "nothing"`)
 	d.want(0, "execution rerun $executionId --from book__2")
 	d.until("execution get $executionId", "COMPLETED")
 	if booked.Load() != 3 {

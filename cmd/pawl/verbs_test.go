@@ -285,7 +285,7 @@ func TestMistakesAreNamedAndNothingIsHalfDone(t *testing.T) {
 		{"dry run of nobody", exitNotFound, "not found", []string{"execution", "retry", nobody, "--dry-run"}},
 		{"rerun of many from one task", exitUsage, "one execution", []string{"execution", "rerun", nobody, nobody, "--from", nobody}},
 		{"task input alone", exitUsage, "requires --from", []string{"execution", "rerun", nobody, "--task-input", "{}"}},
-		{"rerun from no task", exitRefused, "taskId: not the id of a task", []string{"execution", "rerun", nobody, "--from", nobody}},
+		{"rerun from no task", exitRefused, "taskId: not the id of a task", []string{"execution", "rerun", nobody, "--from", "xyz"}},
 		{"skip of nothing", exitRefused, "ref: must not be empty", []string{"execution", "skip", nobody}},
 		{"no variables", exitRefused, "variables: must not be empty", []string{"execution", "set-variables", nobody}},
 		{"no variables of many", exitRefused, "input: must contain the variables", []string{"execution", "set-variables", nobody, nobody}},
