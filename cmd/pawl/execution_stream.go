@@ -28,29 +28,20 @@ execution does not complete successfully, and 1 after Ctrl-C.`,
 		Example: "  pawl execution stream 3f-05c2-a71\n  pawl execution stream 3f-05c2-a71 --text\n  pawl execution stream 3f-05c2-a71 --after 120 -o json",
 		Args:    wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := g.connect(cmd.Context(), quiet)
-			if err != nil {
+			return g.following(cmd, func(ctx context.Context, c *pawl.Client) error {
+				p := &chunkPrinter{cmd: cmd, json: g.json(), text: text}
+				err := p.follow(ctx, pawl.Definition[any, any]{}.Execution(c, args[0]), after)
+				var ended *pawl.ExecutionError
+				switch {
+				case errors.As(err, &ended):
+					return &codedError{exitExecution, fmt.Errorf("execution %s is %s", args[0], ended.Status)}
+				case errors.Is(ctx.Err(), context.Canceled):
+					return errInterrupted
+				case err != nil && ctx.Err() != nil:
+					return &codedError{exitUnknown, fmt.Errorf("execution %s did not finish within %s", args[0], g.timeout)}
+				}
 				return err
-			}
-			defer c.Close()
-			ctx := cmd.Context()
-			if cmd.Flags().Changed("timeout") {
-				var cancel context.CancelFunc
-				ctx, cancel = context.WithTimeout(ctx, g.timeout)
-				defer cancel()
-			}
-			p := &chunkPrinter{cmd: cmd, json: g.json(), text: text}
-			err = p.follow(ctx, pawl.Definition[any, any]{}.Execution(c, args[0]), after)
-			var ended *pawl.ExecutionError
-			switch {
-			case errors.As(err, &ended):
-				return &codedError{exitExecution, fmt.Errorf("execution %s is %s", args[0], ended.Status)}
-			case errors.Is(ctx.Err(), context.Canceled):
-				return errInterrupted
-			case err != nil && ctx.Err() != nil:
-				return &codedError{exitUnknown, fmt.Errorf("execution %s did not finish within %s", args[0], g.timeout)}
-			}
-			return err
+			})
 		},
 	}
 	cmd.Flags().Uint64Var(&after, "after", 0, "start after the chunk with this `cursor`")

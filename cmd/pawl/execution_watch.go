@@ -22,20 +22,25 @@ The exit code is 7 if the execution does not complete successfully, and 1 after
 Ctrl-C.`,
 		Example: "  pawl execution watch 3f-05c2-a71\n  pawl execution watch 3f-05c2-a71 -o json", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := g.connect(cmd.Context(), quiet)
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			ctx := cmd.Context()
-			if cmd.Flags().Changed("timeout") {
-				var cancel context.CancelFunc
-				ctx, cancel = context.WithTimeout(ctx, g.timeout)
-				defer cancel()
-			}
-			return watch(ctx, g, cmd, c, args[0])
+			return g.following(cmd, func(ctx context.Context, c *pawl.Client) error { return watch(ctx, g, cmd, c, args[0]) })
 		},
 	}
+}
+
+// following connects to the cluster and calls follow. Its context has a deadline only if the user passed --timeout.
+func (g *globals) following(cmd *cobra.Command, follow func(context.Context, *pawl.Client) error) error {
+	ctx := cmd.Context()
+	c, err := g.connect(ctx, quiet)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if cmd.Flags().Changed("timeout") {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, g.timeout)
+		defer cancel()
+	}
+	return follow(ctx, c)
 }
 
 // told is a change as it is printed with -o json: one object on a line.
