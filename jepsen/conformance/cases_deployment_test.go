@@ -2,7 +2,10 @@
 
 package conformance_test
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // change is a change of the code before a wait. The script has three variants: the original code, the
 // changed code, and the code with a fix for the stall.
@@ -10,6 +13,7 @@ type change struct {
 	script  string
 	finding string   // of the SDK's check
 	stall   []string // the patterns of the reason
+	warns   bool     // the worker logs a warning about other arguments
 	want    string
 }
 
@@ -25,8 +29,8 @@ var changes = []change{
 		want:   echoes("a", 1, 3) + "sleep sleep DROPPED\n" + echoes("b", 3, 4) + resumed + `COMPLETED {"result":[3,0]}`,
 	},
 	{ // A call has other arguments.
-		script: `["step","a",["variant",1,2]]`,
-		want:   echoes("a", 1, 2) + resumed + `COMPLETED {"result":[1,0]}`,
+		script: `["step","a",["variant",1,2]]`, warns: true,
+		want: echoes("a", 1, 2) + resumed + `COMPLETED {"result":[1,0]}`,
 	},
 	{ // A call is added.
 		script: `["list", ["variant",null,["step","b",2]], ["step","a",1]]`, finding: "changes",
@@ -99,6 +103,12 @@ func caseF18Deployments(r *run) {
 		}
 		executions[i].awaitStall(c.stall...)
 		executions[i].expectNow(strings.SplitAfter(c.want, resumed)[0] + "RUNNING")
+	})
+	warned := slices.IndexFunc(changes, func(c change) bool { return c.warns })
+	r.until("the warning about other arguments", func() bool {
+		return slices.ContainsFunc(strings.Split(w.log.text(), "\n"), func(line string) bool {
+			return strings.Contains(line, "has other arguments than its record") && strings.Contains(line, executions[warned].ID)
+		})
 	})
 	r.startFunction("fragile", guarded).expect(`value since.new COMPLETED {"result":true}
 		` + echoes("b", 2, 3) + echoes("a", 1, 2) + `COMPLETED {"result":[2,1]}`)
