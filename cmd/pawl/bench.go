@@ -17,7 +17,7 @@ type benchFlags struct {
 	nodes, seconds, kills, waiting, ended, timers, size int
 	soak                                                time.Duration
 	flood                                               bool
-	secure, functions                                   bool
+	secure, functions, brief                            bool
 	profile, profiles, only                             string
 }
 
@@ -52,6 +52,8 @@ an idle machine.`,
 	c.Flags().BoolVar(&f.functions, "functions", false, "compare durable functions with JSON workflows instead; --waiting sets the number of suspended functions")
 	c.Flags().StringVar(&f.profile, "profile", "fast", "Raft timing profile: lan, fast or wan")
 	c.Flags().StringVar(&f.profiles, "profiles", "", "directory for the CPU profiles of the nodes")
+	c.Flags().BoolVar(&f.brief, "brief", false, "shorten the workloads, to test the benchmark itself")
+	c.Flags().Lookup("brief").Hidden = true
 	c.AddCommand(newBenchWorker(g))
 	return c
 }
@@ -82,7 +84,7 @@ func runBench(cmd *cobra.Command, g *globals, f benchFlags) error {
 	b := &load.Bench{
 		Fleet: servers, Worker: []string{"bench", "worker"}, Talk: cmd.ErrOrStderr(),
 		Seconds: f.seconds, Only: f.only, Kills: f.kills, Waiting: f.waiting, Timers: f.timers, Flood: f.flood, Profiles: f.profiles,
-		Size: f.size, Ended: f.ended, Soak: f.soak, Functions: f.functions,
+		Size: f.size, Ended: f.ended, Soak: f.soak, Functions: f.functions, Brief: f.brief,
 	}
 	if f.functions {
 		b.Worker = append(b.Worker, "--functions")

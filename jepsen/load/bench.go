@@ -41,6 +41,9 @@ type Bench struct {
 	Talk     io.Writer     // is told what is measured
 	// Functions measures durable functions instead of the other workloads. The worker must serve them.
 	Functions bool
+	// Brief shortens the loads, the long function and the wait for stable memory. It tests the benchmark
+	// itself, and its results are meaningless.
+	Brief bool
 
 	admin *fleet.Account
 	// tls configures the connections of REST callers. It is nil for an open fleet.
@@ -161,7 +164,19 @@ func (b *Bench) load(ctx context.Context, inFlight int) (Load, error) {
 }
 
 // seconds is how long a load usually lasts.
-func (b *Bench) seconds(ctx context.Context) { wait(ctx, time.Duration(b.Seconds)*time.Second) }
+func (b *Bench) seconds(ctx context.Context) {
+	wait(ctx, b.shortened(time.Duration(b.Seconds)*time.Second))
+}
+
+// briefFactor is how many times shorter a Brief benchmark is.
+const briefFactor = 100
+
+func (b *Bench) shortened(d time.Duration) time.Duration {
+	if b.Brief {
+		return d / briefFactor
+	}
+	return d
+}
 
 // loadWhile is load for as long as lasts takes.
 func (b *Bench) loadWhile(ctx context.Context, inFlight int, lasts func(context.Context)) (Load, error) {
@@ -214,7 +229,7 @@ func (b *Bench) runWhile(ctx context.Context, name string, inFlight int, lasts f
 			}
 		})
 	}
-	wait(ctx, warmUp)
+	wait(ctx, b.shortened(warmUp))
 	measuring.Store(true)
 	before, began := b.meter(), time.Now()
 	profiled := b.profileNodes(ctx, name+strconv.Itoa(inFlight))

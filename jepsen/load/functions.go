@@ -77,15 +77,16 @@ func benchFunctions() []pawl.Declaration {
 			chain(c, p, 1)
 			return pawl.WaitFor[json.RawMessage](c, "go", pawl.Timeout(30*24*time.Hour))
 		}),
-		pawl.NewFunction("bench_long", func(c *pawl.Context, p json.RawMessage) (LongFunction, error) {
+		pawl.NewFunction("bench_long", func(c *pawl.Context, steps int) (LongFunction, error) {
+			p := json.RawMessage(input())
 			millis := func(n int) float64 {
 				began := pawl.Now(c)
 				chain(c, p, n)
 				return float64(pawl.Now(c).Sub(began).Milliseconds())
 			}
-			out := LongFunction{Steps: longSteps, FirstMillis: millis(longSteps / 10)}
-			chain(c, p, longSteps*8/10)
-			out.LastMillis = millis(longSteps / 10)
+			out := LongFunction{Steps: steps, FirstMillis: millis(steps / 10)}
+			chain(c, p, steps*8/10)
+			out.LastMillis = millis(steps / 10)
 			for i := range replays {
 				if _, err := pawl.WaitFor[struct{}](c, fmt.Sprint("go", i)); err != nil {
 					return out, err
@@ -171,8 +172,12 @@ func mean(a, b Load, steps int) Load {
 
 // long runs one execution with longSteps steps, and then makes it replay them several times.
 func (b *Bench) long(ctx context.Context) (LongFunction, error) {
-	fmt.Fprintf(b.Talk, "one execution with %d steps\n", longSteps)
-	run, err := pawl.RemoteFunction[json.RawMessage, LongFunction]("bench_long").Start(ctx, b.client, input())
+	steps := longSteps
+	if b.Brief {
+		steps /= briefFactor
+	}
+	fmt.Fprintf(b.Talk, "one execution with %d steps\n", steps)
+	run, err := pawl.RemoteFunction[int, LongFunction]("bench_long").Start(ctx, b.client, steps)
 	if err != nil {
 		return LongFunction{}, err
 	}
@@ -234,6 +239,8 @@ func (b *Bench) suspended(ctx context.Context) (*Suspended, error) {
 		}
 		*part.worker = megabytes(residentOf(b.worker.Process.Pid))
 	}
+	// A node compacts idle records and releases their memory about 30 s after the last start.
+	fmt.Fprintf(b.Talk, "waiting up to %.0f s until the memory of the nodes is stable\n", longestRest.Seconds())
 	out.NodeBytes = (b.stableMemory(ctx) - bare) / int64(b.Waiting)
 	return out, nil
 }

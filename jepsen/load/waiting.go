@@ -156,7 +156,7 @@ func started(ctx context.Context, pending []*pawl.Pending) error {
 // stableMemory waits until the memory of a node is stable, and returns it.
 func (b *Bench) stableMemory(ctx context.Context) int64 {
 	last := b.resident()
-	for began, moved := time.Now(), time.Now(); time.Since(moved) < calm && time.Since(began) < longestRest && ctx.Err() == nil; wait(ctx, time.Second) {
+	for began, moved := time.Now(), time.Now(); time.Since(moved) < b.shortened(calm) && time.Since(began) < longestRest && ctx.Err() == nil; wait(ctx, time.Second) {
 		if now := b.resident(); max(now-last, last-now) > last/20 {
 			last, moved = now, time.Now()
 		}
