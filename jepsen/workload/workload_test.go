@@ -55,7 +55,7 @@ func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := len(kinds) + len(archiveChecks) + len(accessControl.checks) + len(functionChecks) - 2; len(found) != want {
+	if want := len(kinds) + len(archiveChecks) + len(accessControl.checks) + len(functionChecks) + len(sagas.checks) - 3; len(found) != want {
 		t.Errorf("%d promises were judged, want %d", len(found), want)
 	}
 	for _, f := range found {
