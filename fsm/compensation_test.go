@@ -119,7 +119,7 @@ func TestFailureRunsCompensationsNewestFirstAndThenTheFailureWorkflow(t *testing
 	if x := g.execution(g.id); x.Status != Running || !x.Compensating || x.Canceling || !x.FailureWorkflow.IsZero() {
 		t.Fatalf("got %+v, want a running execution that is compensating", x)
 	}
-	g.wantWhy(WhyCompensating, "will end as FAILED. 1 compensation has not started. Cause: Task")
+	g.wantWhy(WhyCompensating, "will end as FAILED. 1 compensation is pending. Cause: Task")
 	g.wantUndone("b", "a")
 	g.wantStatus(Failed, `'sold out'{"left":0,"conductor.failure_workflow"`)
 	g.wantTable(g.id, "1 a COMPLETED", "2 b COMPLETED", "3 c FAILED_WITH_TERMINAL_ERROR", "4 b_compensation COMPLETED", "5 a_compensation COMPLETED")
@@ -165,7 +165,7 @@ func TestFailedCompensationStopsNoOtherAndIsListedInTheOutput(t *testing.T) {
 		t.Fatalf("got the second attempt %+v after %+v", second, first)
 	}
 	g.failLease(second, false)
-	g.wantWhy(WhyCompensating, "and 1 has failed")
+	g.wantWhy(WhyCompensating, "1 compensation has failed")
 	g.wantUndone("a")
 	g.wantStatus(Failed, `{"status":"FAILED","pawl.failed_compensations":[{"taskReferenceName":"b_compensation","taskId":"`+second.Task.String()+`","reason":"down"}]}`)
 	if n := len(slices.DeleteFunc(g.events, func(e Event) bool { return e.Kind != CompensationFailed })); n != 1 {

@@ -9,11 +9,13 @@ func (x *explainer) compensating(e *execution) {
 	if !e.compensated() && e.openAll > 0 {
 		text = join(text, "The compensations start when its running steps and children have ended. ")
 	}
-	text = join(text, plural(left, "compensation has", "compensations have"), " not started")
-	if n := int(e.saga.failed); n > 0 {
-		text = join(text, ", and ", plural(n, "has", "have"), " failed")
+	if left > 0 {
+		text = join(text, plural(left, "compensation is", "compensations are"), " pending. ")
 	}
-	x.add(Reason{Kind: WhyCompensating, Count: left, Text: join(text, ". Cause: ", e.saga.reason)})
+	if n := int(e.saga.failed); n > 0 {
+		text = join(text, plural(n, "compensation has", "compensations have"), " failed. ")
+	}
+	x.add(Reason{Kind: WhyCompensating, Count: left, Text: join(text, "Cause: ", e.saga.reason)})
 }
 
 // keptSignals adds the signals that an execution keeps for its WAIT steps.

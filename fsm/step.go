@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/pawlhq/pawl/fsm/def"
+import (
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
+)
 
 // StepInfo is what is defined of the step that a task is an attempt at.
 type StepInfo struct {
@@ -42,6 +45,9 @@ func (v View) Step(id TaskID) (StepInfo, bool) {
 // written is the step of a record as written. Members of a dynamic fork that are alike
 // share a node, so each is written out for itself.
 func (s *State) written(e *execution, t *task, n *def.Node) []byte {
+	if e.isCompensation(t) {
+		return expr.SetKey(n.Written, "taskReferenceName", expr.AppendString(nil, t.ref))
+	}
 	if n.Called != 0 {
 		return def.ConductorCall(n, t.ref, s.callOf(t).call.version)
 	}

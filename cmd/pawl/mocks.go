@@ -173,8 +173,11 @@ func strayMocks(req *apiv1.TestDefinitionRequest, res *apiv1.TestDefinitionRespo
 	known := map[string]bool{}
 	for _, source := range req.Sources {
 		if plan, _ := def.Compile([]byte(source)); plan != nil && plan.Name == req.Start.Name {
-			for ref := range plan.ByRef {
+			for ref, number := range plan.ByRef {
 				known[ref] = true
+				if plan.Nodes[number].Compensation != nil {
+					known[ref+"_compensation"] = true
+				}
 			}
 		}
 	}

@@ -48,6 +48,10 @@ func (s *scanner) steps(path string, list []byte) {
 		at := path + "[" + strconv.Itoa(i) + "]."
 		i++
 		s.step(at, step)
+		if undo := member(step, "pawl", "compensation"); undo != nil {
+			s.step(at+"pawl.compensation.", undo)
+			s.steps(at+"pawl.compensation.subWorkflowParam.workflowDefinition.tasks", member(undo, "subWorkflowParam", "workflowDefinition", "tasks"))
+		}
 		for _, nested := range []string{"loopOver", "defaultCase", "subWorkflowParam.workflowDefinition.tasks"} {
 			s.steps(at+nested, member(step, strings.Split(nested, ".")...))
 		}

@@ -15,6 +15,7 @@ const leakingStep = `{"type":"HTTP","inputParameters":{"uri":"DATA","headers":{"
 // stepPaths maps a step to the path of its warning, which is empty for a safe step.
 var stepPaths = map[string]string{
 	leakingStep: "inputParameters.uri",
+	`{"pawl":{"compensation":` + leakingStep + `}}`:                                                                     "pawl.compensation.inputParameters.uri",
 	`{"type":"HTTP_POLL","inputParameters":{"http_request":{"uri":"https://DATA/a","body":"SECRET"}}}`:                  "inputParameters.http_request.uri",
 	`{"type":"HTTP","inputParameters":{"uri":"${workflow.env.BASE}DATA","body":"SECRET"}}`:                              "inputParameters.uri",
 	`{"type":"HTTP","inputParameters":{"uri":"https://${a.output['x/y']}/?key=SECRET"}}`:                                "inputParameters.uri",

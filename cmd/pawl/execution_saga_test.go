@@ -1,0 +1,56 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+const sagaDefinition = `{"name":"checkout","tasks":[
+ {"name":"charge","taskReferenceName":"pay","pawl":{"compensation":{"name":"refund","inputParameters":{"id":"${pay.output.id}"}}}},
+ {"name":"ok","taskReferenceName":"ok","type":"WAIT","pawl":{"keepSignals":true}},
+ {"name":"packed","taskReferenceName":"packed","type":"WAIT","pawl":{"keepSignals":true}},
+ {"name":"sent","taskReferenceName":"sent","type":"WAIT","pawl":{"keepSignals":true}},
+ {"name":"ship","taskReferenceName":"ship"}]}`
+
+func TestCommandsAndRoutesForSagas(t *testing.T) {
+	d := newDesk(t)
+	route := func(method, path, want string) {
+		t.Helper()
+		req, _ := http.NewRequestWithContext(t.Context(), method, "http://"+d.cluster.Address(0)+path, strings.NewReader(`{}`))
+		req.Header.Set("Content-Type", "application/json")
+		res, err := d.cluster.HTTPClient("").Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer res.Body.Close()
+		if body, _ := io.ReadAll(res.Body); !strings.Contains(string(body), want) {
+			t.Errorf("%s %s: got %d %.2000s, want %q", method, path, res.StatusCode, body, want)
+		}
+	}
+	if err := d.cluster.Client.Apply(t.Context(), []byte(sagaDefinition)); err != nil {
+		t.Fatal(err)
+	}
+	id := strings.TrimSpace(d.want(0, "execution start checkout").out)
+	d.want(0, "execution signal "+id+" --ref ok --dry-run", `keep the signal until step "ok" starts`)
+	d.want(0, "execution signal "+id+" --ref ok -o json", `"kept":true`)
+	d.want(exitRefused, "execution signal "+id+" --ref ok", "already has one")
+	d.want(0, "task update --execution "+id+" --ref packed --status COMPLETED --dry-run", `keep the result until step "packed" starts`)
+	d.want(0, "task update --execution "+id+" --ref packed --status COMPLETED", `kept until the execution waits for "packed"`)
+	route("POST", "/api/tasks/"+id+"/sent/COMPLETED", "kept")
+	d.want(0, "execution why "+id, "3 early signals for ok, packed, sent")
+	d.want(0, "execution get --messages "+id, "3 unread", " packed {}")
+
+	d.want(0, "task update --execution "+id+` --ref pay --status COMPLETED --result '{"id":7}'`)
+	d.want(0, "task update --execution "+id+" --ref ship --status FAILED_WITH_TERMINAL_ERROR --reason 'sold out'")
+	d.want(0, "execution get --tasks "+id, "RUNNING, compensating", "sold out", "pay_compensation")
+	d.want(0, "execution why "+id, "compensating", "pay_compensation")
+	route("GET", "/api/workflow/"+id, `"taskReferenceName":"pay_compensation"`)
+	d.want(0, "task update --execution "+id+" --ref pay_compensation --status FAILED_WITH_TERMINAL_ERROR --reason 'account closed'")
+	d.want(0, "execution get "+id, "FAILED", "Step ship failed: sold out", "pawl.failed_compensations", "account closed")
+	d.want(0, "execution get -o json "+id, `"compensated":true`, "pawl execution restart")
+	d.want(0, "execution history --waterfall "+id, "pay_compensation")
+	d.want(exitRefused, "execution retry "+id, "restart it")
+	route("GET", "/metrics", "\npawl_compensations_failed_total 1\n")
+}
