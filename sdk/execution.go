@@ -239,7 +239,7 @@ func (e *Execution[Out]) until(ctx context.Context, refs []string) (*apiv1.WaitE
 // Signal ends the first open WAIT task with the reference name ref, in the execution or its
 // running sub-workflows. An empty ref matches any WAIT. Prefer to set ref, because a duplicate
 // signal without it also ends the next WAIT. payload becomes the task's output; nil means {}.
-// Signal returns ErrConflict if no such task is waiting.
+// Signal returns ErrConflict if no such task is waiting, unless ref names a step with pawl.keepSignals.
 //
 // For a function, ref is the signal's name, and the execution keeps a signal that it does not wait for
 // yet. If the handle comes from a Function, payload may be any value that encodes as JSON.

@@ -234,7 +234,8 @@ func (e *Execution[Out]) Terminate(ctx context.Context, reason string, opts ...V
 
 // Cancel asks a function to stop. Its waiting calls fail with ErrCanceled, and steps that are running may
 // finish. If the function returns that error, its compensations run and the execution ends as Terminated.
-// Cancel does not wait for that. It terminates a JSON workflow, and starts its failure workflow.
+// Cancel does not wait for that. A JSON workflow runs the compensations of its steps, if it has any, ends as
+// Terminated, and starts its failure workflow.
 func (e *Execution[Out]) Cancel(ctx context.Context, reason string) error {
 	_, err := e.client.executions.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: e.ID, Reason: reason})
 	return e.did("cancel", err)

@@ -1,4 +1,4 @@
-// Command saga books the parts of a trip, and cancels them when one cannot be had.
+// Command saga books the parts of a trip, and undoes the bookings and the deposit if one part is unavailable.
 package main
 
 import (
@@ -18,7 +18,11 @@ type booking struct {
 	State string `json:"state"`
 }
 
-// agency stands for the services that are booked with. It has the state of each part.
+type receipt struct {
+	Payment string `json:"payment"`
+}
+
+// agency simulates the booking and payment services. It stores the state of each part and payment.
 var agency sync.Map
 
 func book(_ context.Context, t *pawl.Task[part]) (booking, error) {
@@ -32,7 +36,7 @@ func book(_ context.Context, t *pawl.Task[part]) (booking, error) {
 }
 
 func cancel(_ context.Context, t *pawl.Task[part]) (booking, error) {
-	// The mark keeps out an attempt to book that is still on its way.
+	// The mark blocks a booking attempt that is still in flight.
 	if state, _ := agency.LoadOrStore(t.Input.key(), "not booked"); state == "not booked" {
 		return booking{"not booked"}, nil
 	}
@@ -40,9 +44,22 @@ func cancel(_ context.Context, t *pawl.Task[part]) (booking, error) {
 	return booking{"canceled"}, nil
 }
 
+func charge(_ context.Context, t *pawl.Task[part]) (receipt, error) {
+	payment := "deposit/" + t.Input.Trip
+	agency.LoadOrStore(payment, "charged")
+	return receipt{payment}, nil
+}
+
+func refund(_ context.Context, t *pawl.Task[receipt]) (booking, error) {
+	agency.Store(t.Input.Payment, "refunded")
+	return booking{"refunded"}, nil
+}
+
 func main() {
 	program.Work(func(w *pawl.Worker) {
 		pawl.Handle(w, "book", book)
 		pawl.Handle(w, "cancel", cancel)
+		pawl.Handle(w, "charge", charge)
+		pawl.Handle(w, "refund", refund)
 	})
 }
