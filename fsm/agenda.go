@@ -134,6 +134,9 @@ func (s *State) quarantineItem(i item) {
 		s.settlePublished(i.message, 1)
 		return
 	}
+	if i.kind == itemOpenSweep { // the next change starts it again
+		s.openSweep = nil
+	}
 	id := i.exec
 	e, ok := s.executions.Get(i.exec)
 	switch {
@@ -155,6 +158,14 @@ func (s *State) doItem(i item) (again bool) {
 	switch i.kind {
 	case itemQuota:
 		return s.retuneMore(i)
+	case itemWakeLimits:
+		return s.wakeMoreLimits(i)
+	case itemFailWaiting:
+		return s.failMoreWaiting(i)
+	case itemOpenSweep:
+		return s.sweepMore(i)
+	case itemAdmitMore:
+		return s.admitMore(i)
 	case itemBuffered:
 		return s.runBuffered(i)
 	case itemLetGo:

@@ -46,6 +46,11 @@ func (s *State) work(e *Entry) {
 	s.out.Worked = int(min(e.Work, MaxWork)) - s.scratch.work
 	s.archiveDue(s.out.Spent + before - s.scratch.work)
 	s.dispatch(e.Offers)
+	for _, i := range s.scratch.soon { // a probe can make waiting tasks fail
+		s.push(i)
+	}
+	s.scratch.soon = s.scratch.soon[:0]
+	s.settleLimits()
 }
 
 func (s *State) begin(index uint64, e *Entry) {
@@ -143,10 +148,13 @@ func (s *State) reportQueues(out *Applied) {
 	slices.Sort(s.scratch.limits)
 	s.scratch.limits = slices.Compact(s.scratch.limits)
 	for _, name := range s.scratch.limits {
+		if name.kind() != limitOfType {
+			break
+		}
 		if l, ok := s.limits.Get(name); ok {
 			s.scratch.queues = append(s.scratch.queues, l.lanes...)
 		}
-		out.Permits = append(out.Permits, s.permits(name))
+		out.Permits = append(out.Permits, s.typePermits(string(name)))
 	}
 	slices.Sort(s.scratch.queues)
 	for _, id := range slices.Compact(s.scratch.queues) {

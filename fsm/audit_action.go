@@ -247,6 +247,12 @@ func registryAction(b Body) string {
 		return "integration.put"
 	case *DeleteIntegration:
 		return "integration.delete"
+	case *PutPolicy:
+		return "policy.put"
+	case *DeletePolicy:
+		return "policy.delete"
+	case *HoldKey:
+		return "policy.hold"
 	case *PutListener:
 		return "listener.put"
 	case *DeleteListener:

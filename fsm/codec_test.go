@@ -81,7 +81,11 @@ func everyCommand() []*Command {
 		&Command{Body: &Piece{Upload: RequestID{1}, N: 1, Of: 2, Bytes: []byte{1}}},
 		&Command{Body: &AcceptLoss{From: 3, To: 4}}, &Command{Body: &ResolveKeys{At: 3, Holders: []KeyHolder{{Key: 4, Exec: id}}}},
 		&Command{Body: &DeleteExecution{Exec: id}, Outside: Outside{At: 8, Key: 7, Left: 6, LeftAt: 5, Definition: "w", Status: Failed}},
-		&Command{Body: &AppendChunks{Task: task, Lease: 7, Number: 3, Chunks: chunksOf(`"a"`, `{}`)}})
+		&Command{Body: &AppendChunks{Task: task, Lease: 7, Number: 3, Chunks: chunksOf(`"a"`, `{}`)}},
+		&Command{Body: &PutPolicy{Source: []byte(`{"policy":"p"}`), Change: Change{IfRevision: 2, Default: true, Reason: "r"}}},
+		&Command{Body: &DeletePolicy{Name: "p", Change: Change{IfAbsent: true}}},
+		&Command{Body: &HoldKey{Policy: "p", Key: "k", Release: true, Millis: 5, Reason: "r"}},
+		&Command{Body: &FailTask{Task: task, Lease: 7, RetryAfter: 5, Neutral: true}})
 	call := Call{Ref: "a__2", Kind: 1, Name: "a", Digest: 5, Input: []byte(`{}`), Local: true, Compensation: true, Version: 2, Millis: 3, Until: 4}
 	return append(append(out, everyAccessCommand(id)...),
 		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Known: 1, Done: &StepResult{Task: task, Lease: 8, Output: []byte(`{}`)},
@@ -227,6 +231,7 @@ func lived(t *testing.T) *twin {
 	for k, lease := range w.a.View().s().leases.All() {
 		w.apply(&Entry{Commands: []*Command{{Body: &AppendChunks{Task: k.task, Lease: lease, Number: 1, Chunks: chunksOf(`"a"`, `{}`)}}}})
 	}
+	livePolicies(w)
 	return w
 }
 

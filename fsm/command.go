@@ -135,6 +135,9 @@ var commands = [...]func() Body{
 	88: empty[RegisterFunction],
 
 	89: empty[AppendChunks],
+	90: empty[PutPolicy],
+	91: empty[DeletePolicy],
+	92: empty[HoldKey],
 
 	100: empty[RequireKey],
 	101: empty[SetAccessMode],

@@ -154,6 +154,9 @@ func (c *PutDefinition) do(s *State) (Result, *Rejection) {
 			return Result{}, rej
 		}
 	}
+	if rej := s.refuseSecondLimit(compiled); rej != nil {
+		return Result{}, rej
+	}
 	p := s.intern(compiled)
 	s.plans.Mut(p).refs++
 	if exists {

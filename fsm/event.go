@@ -100,6 +100,19 @@ const (
 	MessageHandled // an action of an event handler is over; Reason is how
 )
 
+// The events of policies. Ref is the name of the policy. They name no execution, because they only feed metrics and
+// the audit log.
+const (
+	PolicyPut EventKind = 130 + iota
+	PolicyDeleted
+	KeyHeld
+	KeyReleased
+	BreakerTripped
+	BreakerReset
+	ExecutionSuperseded
+	PolicyKeyMissing // the key of a task or an execution has no value
+)
+
 // The events of compensations.
 const (
 	ExecutionCompensating EventKind = 140 + iota // Reason is the cause

@@ -59,7 +59,7 @@ type execution struct {
 	revival    *revival
 	before     Status   // what it was when it ended, if that is Paused
 	joiners    []TaskID // records of others that wait for its end; never changed in place
-	quota      string   // limit that it counts against, empty without a quota
+	quota      limitKey // limit that it counts against, empty without a quota
 	quotaTurn  uint64   // of its row
 	// dormant is since when it rests, having ended, until it leaves State; 0 while it does not.
 	dormant Millis

@@ -230,17 +230,19 @@ func (x *explainer) parked(e *execution, t *task) {
 		}
 	}
 	ahead := x.s.aheadOf(e)
-	p := x.s.planOf(e)
-	key := e.quota[len(quotaPrefix(p.Name)):]
-	text := join("The limit of ", itoa(int64(x.s.quotaOf(p))), " for key ", quote(key), " is reached. ")
-	if ahead == 0 {
-		text = join(text, "This execution is next.")
-	} else {
-		text = join(text, plural(ahead, "execution is", "executions are"), " ahead of this one.")
+	text := "This execution is next."
+	if ahead > 0 {
+		text = join(plural(ahead, "execution is", "executions are"), " ahead of this one.")
 	}
 	if list.text != "" {
 		text = join(text, " Running: ", list.text, ".")
 	}
+	if e.quota.ofPolicy() {
+		x.parkedByPolicy(e, holders, text)
+		return
+	}
+	key := x.s.quotaKey(e)
+	text = join("The limit of ", itoa(int64(max(0, x.s.startRule(e.quota, e).concurrency))), " for key ", quote(key), " is reached. ", text)
 	x.add(Reason{Kind: WhyQuota, Count: ahead, Of: holders, Names: []string{key}, Text: text})
 }
 

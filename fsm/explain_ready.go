@@ -37,8 +37,16 @@ func (x *explainer) ready(t *task) {
 	if q.paused {
 		x.add(Reason{Kind: WhyQueuePaused, Queue: q.name, Text: join("Queue ", quote(string(q.name)), " is paused.")})
 	}
+	blocked := x.policies(t)
+	if t.limits().hasKey() {
+		blocked = x.limited(q, t, 0) || blocked
+		if !x.behindKeyed(q, t, blocked) && !blocked && !q.paused {
+			x.add(Reason{Kind: WhyNoWorker, Queue: q.name, Text: x.noWorker(q)})
+		}
+		return
+	}
 	own, others := x.ahead(q, t)
-	blocked := x.limited(q, t, own)
+	blocked = x.limited(q, t, own) || blocked
 	ahead := own + others
 	if ahead > 0 {
 		x.add(Reason{Kind: WhyBehind, Queue: q.name, Count: ahead, Text: join(plural(ahead, "task is", "tasks are"), " ahead of this one in queue ",
@@ -124,20 +132,17 @@ func (x *explainer) limited(q *queue, t *task, ahead int) bool {
 	if name == "" {
 		return false
 	}
-	most, _ := x.s.rateOf(name)
-	rate, next := x.s.rateFree(name)
-	all := x.s.permits(name).Free
-	full := false
+	l, r := x.s.limitOrUnused(typeLimit(name)), x.s.ruleOf(typeLimit(name))
+	window := x.s.ratePermits(l, r)
+	most, rate, next := r.rate, window.free, window.until
+	all := x.s.freeUnder(l, r).free
 	if rate == 0 {
 		x.add(Reason{Kind: WhyRate, Type: name, Until: next, Count: most, Text: join("Task type ", quote(name), " has reached its rate limit of ",
 			plural(most, "task", "tasks"), " per window. The next task is dispatched", x.in(next), ".")})
 	}
-	if tt, ok := x.s.taskTypes.Get(name); ok && tt.parsed.ConcurrentLimit > 0 {
-		l, known := x.s.limits.Get(name)
-		full = known && l.inflight >= uint32(tt.parsed.ConcurrentLimit)
-		if full {
-			x.holders(name, int(tt.parsed.ConcurrentLimit))
-		}
+	full := r.concurrency >= 0 && int(l.inflight) >= r.concurrency
+	if full {
+		x.holders(name, r.concurrency)
 	}
 	switch {
 	case rate == 0 || full:
@@ -191,18 +196,23 @@ type tally struct {
 // Of types with a limit those count that may be leased now.
 func (x *explainer) ahead(q *queue, t *task) (own, others int) {
 	name := x.s.limitOf(t, q)
-	lanes := []lane{{limit: name}}
+	lanes := append([]lane{{limit: name}}, q.lanes...)
 	if q.shared {
-		lanes = append([]lane{{}}, q.lanes...)
+		lanes[0].limit = ""
 	}
 	var list []tally
 	for _, l := range lanes {
 		list = x.before(list, q, l, t)
+		if front, ok := x.s.firstOfLane(q, l); l.n != t.lane && l.n != 0 && ok && x.s.lanePermits(l.limit) != 0 {
+			if turns := x.s.lanesTakeTurns(q); turns || l.keyed > 0 && beforeInQueue(front, t.readyKey()) {
+				others++ // at least; the order of keys is decided at dispatch
+			}
+		}
 	}
 	for _, c := range list {
 		if c.limit == name {
 			own += c.n
-		} else if free := x.s.permits(c.limit).Free; free >= 0 {
+		} else if free := x.s.lanePermits(c.limit); free >= 0 {
 			others += min(c.n, free)
 		} else {
 			others += c.n

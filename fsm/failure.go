@@ -56,6 +56,7 @@ func (s *State) startFailure(e *execution) {
 	p, _ := s.plans.Get(d.plan)
 	input, omitted := s.failureInput(e)
 	x := &execution{input: raw(input), corr: e.corr, domains: e.domains, createdBy: e.createdBy, startedBy: e.startedBy}
+	s.link(x, func(l *links) { l.failed, l.truncated = e.id, omitted != omittedNothing })
 	why := s.refusedByQuota(p, x)
 	if omitted == omittedTasks && bytes.Contains(p.compiled.Source, []byte("failedWorkflow.tasks")) {
 		why = join("workflow ", quote(name), " reads failedWorkflow.tasks, but the failed execution has too many tasks to fit into its input")
@@ -65,7 +66,6 @@ func (s *State) startFailure(e *execution) {
 		s.link(e, func(l *links) { l.failureError = cut(why) })
 		return
 	}
-	s.link(x, func(l *links) { l.failed, l.truncated = e.id, omitted != omittedNothing })
 	c := s.addExecution(p, x)
 	s.link(e, func(l *links) { l.failureWorkflow, l.failureName, l.failureError = c.id, name, "" })
 	s.askInput(c)

@@ -201,6 +201,9 @@ func count(c uint32, n int) uint32 {
 // endTask makes an open record terminal; continueFrom follows in its pass.
 func (s *State) endTask(r *run, t *task, status TaskStatus, reason string) *task {
 	t = s.tasks.Mut(t)
+	if status == TaskStatusCompleted && t.limits() != "" && t.place != placeReady {
+		s.recordResult(t, false)
+	}
 	s.retire(t)
 	t.status = status
 	t.end, t.updated = s.now, s.now
@@ -288,7 +291,7 @@ func (s *State) recover(r *run, at **task) bool {
 		s.failTotal(r, t, tt)
 		return false
 	}
-	if t.status.Retriable() && retried(n.Kind) && int64(t.retry-r.e.retryBase(t)) < int64(s.allowed(n, tt)) {
+	if t.status.Retriable() && retried(n.Kind) && s.hasAttemptLeft(r.e, t, n, tt) {
 		s.retryTask(r, t, n, tt)
 		return false
 	}

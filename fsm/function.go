@@ -57,10 +57,11 @@ func (s *State) functionTask(e *execution) (*task, bool) { return s.latestOf(e, 
 
 // retryBase returns the number of earlier attempts that do not count against the retries of t.
 func (e *execution) retryBase(t *task) uint32 {
-	if !e.isFunctionTask(t) {
-		return 0
+	base := uint32(t.rareState().spared.earlier)
+	if e.isFunctionTask(t) {
+		base += e.function.retryBase
 	}
-	return min(e.function.retryBase, t.retry)
+	return min(base, t.retry)
 }
 
 // inputOfTask returns a task's input. Functions and jobs do not store a second copy of the execution's input.

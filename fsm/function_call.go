@@ -259,7 +259,9 @@ func (s *State) leaseLocally(r *run, t *task, n *def.Node, fn *task, lease Lease
 		return false
 	case len(s.scratch.queuePatterns) > 0 && !access.MatchAny(s.scratch.queuePatterns, string(q.name)):
 		return false
-	case (tt.ConcurrentLimit > 0 || tt.RateLimit > 0) && (q.ready > 0 || s.permits(n.Name).Free == 0):
+	case (tt.ConcurrentLimit > 0 || tt.RateLimit > 0) && (q.ready > 0 || s.typePermits(n.Name).Free == 0):
+		return false
+	case !s.passesPolicies(r.e, t, q, n.Name):
 		return false
 	}
 	t.status, t.queue, t.ready = TaskStatusScheduled, q.id, s.now
@@ -331,7 +333,7 @@ func (s *State) finishCall(r *run, t *task) {
 func (s *State) retryIfAllowed(r *run, t *task) bool {
 	n := s.nodeOf(r.e, t.node)
 	tt := s.typeOf(n)
-	if !t.status.Retriable() || s.totalUsedUp(t, tt) || int64(t.retry) >= int64(s.allowed(n, tt)) {
+	if !t.status.Retriable() || s.totalUsedUp(t, tt) || !s.hasAttemptLeft(r.e, t, n, tt) {
 		return false
 	}
 	s.retryTask(r, t, n, tt)

@@ -31,6 +31,9 @@ type ExecutionInfo struct {
 	// says that the execution waits for its part.
 	Quota  string
 	Parked bool
+	// Policy is the policy that Quota is a key of, and SupersededBy is the newer execution that replaced this one.
+	Policy       string
+	SupersededBy ExecID
 	// Jobs counts its open tasks that wait for work of the server itself, such as a
 	// script: at 0 all that a report has led to is there to see.
 	Jobs int

@@ -15,6 +15,8 @@ type links struct {
 	truncated bool   // of a failure workflow: its input lacks large values of that execution
 
 	schedule string // the schedule that started this execution
+
+	supersededBy ExecID // the newer execution that replaced it before its first step
 }
 
 func (l *links) fields(f *store.Codec) {
@@ -24,6 +26,7 @@ func (l *links) fields(f *store.Codec) {
 	execID(f, 4, &l.failed)
 	f.Flag(5, &l.truncated)
 	store.Str(f, 6, &l.schedule)
+	execID(f, 7, &l.supersededBy)
 }
 
 // linked returns a copy of the links of an execution.

@@ -354,7 +354,7 @@ func (s *State) retryTask(r *run, old *task, n *def.Node, tt *def.TaskType) {
 	t.last = 0
 	s.setKey(t, s.idempotencyKey(old))
 	delay, jitter := def.RetryDelay(tt, old.retry-r.e.retryBase(old)), drawJitter(t.id, tt.BackoffJitter)
-	if s.retriesAtOnce(old) {
+	if t.inheritSparing(old) || s.retriesAtOnce(old) {
 		delay, jitter = 0, 0
 	}
 	t.inheritCompensation(old.rareState().compensation)

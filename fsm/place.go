@@ -25,11 +25,7 @@ func (s *State) enterPlace(t *task) {
 	t = s.tasks.Mut(t)
 	switch t.place {
 	case placeReady:
-		s.enterLane(s.mutQueue(t.queue), t)
-		if !t.returned {
-			t.rank = int64(s.turn(t) - Millis(s.execOf(t).priority)*ageStep)
-		}
-		s.ready.Put(t.readyKey(), none{})
+		s.enterReady(t)
 	case placeDelayed:
 		if t.queue != 0 {
 			s.mutQueue(t.queue).delayed++
@@ -37,10 +33,12 @@ func (s *State) enterPlace(t *task) {
 	case placeLeased:
 		s.mutQueue(t.queue).leased++
 		s.leases.Put(t.leaseKey(), t.lease)
-		s.takePermit(t, 1)
+		s.acquirePermits(t)
 	case placeWaiting:
 		if t.awaited() {
-			s.takePermit(t, 1)
+			q, _ := s.queues.Get(t.queue)
+			s.assignLimits(t, q)
+			s.acquirePermits(t)
 		}
 	}
 	s.arm(t)
@@ -50,6 +48,7 @@ func (s *State) enterPlace(t *task) {
 func (s *State) leavePlace(t *task) {
 	s.unfile(t)
 	s.dropJob(t)
+	s.setLimits(t, "")
 	t.place, t.grants, t.granted = placeNone, 0, 0
 }
 
@@ -64,8 +63,7 @@ func (s *State) retire(t *task) {
 func (s *State) unfile(t *task) {
 	switch t.place {
 	case placeReady:
-		s.ready.Drop(t.readyKey())
-		s.leaveLane(s.mutQueue(t.queue), t)
+		s.leaveReady(t, false)
 	case placeDelayed:
 		if t.queue != 0 {
 			s.mutQueue(t.queue).delayed--
@@ -74,7 +72,7 @@ func (s *State) unfile(t *task) {
 		s.mutQueue(t.queue).leased--
 		s.leases.Drop(t.leaseKey())
 		s.chunkCounts.Drop(t.id)
-		s.takePermit(t, -1)
+		s.releasePermits(t)
 		t.lease, t.holder = 0, Slot{}
 		if t.shortLease != 0 {
 			t.shortLease, t.granted = 0, 0
@@ -84,7 +82,7 @@ func (s *State) unfile(t *task) {
 		s.inbox.Drop(pullKey(t.id))
 		s.dropHook(t)
 		if t.awaited() {
-			s.takePermit(t, -1)
+			s.releasePermits(t)
 		}
 	}
 }
@@ -101,43 +99,6 @@ func (t *task) leaseKey() leaseKey {
 // is in progress and keeps its permit.
 func (t *task) awaited() bool {
 	return t.place == placeWaiting && t.queue != 0 && t.status == TaskStatusInProgress && !t.suspended
-}
-
-// takePermit takes or gives back the permit of a task in progress.
-func (s *State) takePermit(t *task, n int) {
-	q, _ := s.queues.Get(t.queue)
-	name := s.limitOf(t, q)
-	if name == "" {
-		return
-	}
-	l := s.mutLimit(name)
-	l.inflight = count(l.inflight, n)
-	if n > 0 && t.place == placeLeased {
-		s.noteGrant(l, q.id)
-	}
-	s.touchLimit(name)
-}
-
-func (s *State) mutLimit(name string) *limit {
-	if l, ok := s.limits.Get(name); ok {
-		return s.limits.Mut(l)
-	}
-	return s.limits.Insert(&limit{name: name})
-}
-
-// permits tells how many more tasks of a type may be leased now.
-func (s *State) permits(name string) LimitFree {
-	free := -1
-	if t, ok := s.taskTypes.Get(name); ok && t.parsed.ConcurrentLimit > 0 {
-		free = int(t.parsed.ConcurrentLimit)
-		if l, held := s.limits.Get(name); held {
-			free = max(0, free-int(l.inflight))
-		}
-	}
-	if rate, _ := s.rateFree(name); rate >= 0 && (free < 0 || rate < free) {
-		free = rate
-	}
-	return LimitFree{Type: name, Free: free}
 }
 
 // mutQueue makes a queue ours to change and notes that its counts are to be told.
@@ -351,6 +312,7 @@ func (s *State) setAside(id TaskID) {
 	}
 	t = s.tasks.Mut(t)
 	s.unfile(t)
+	s.setLimits(t, "")
 	t.place = placeWaiting
 	s.held.Put(heldKey{exec: id.Exec, list: heldAside, serial: id.Serial}, none{})
 	s.quarantine(id.Exec)
@@ -365,7 +327,7 @@ func (s *State) offer(o Offer) bool {
 	if !ok || q.paused {
 		return false
 	}
-	for ; s.scratch.skips < maxSkips; s.scratch.skips++ {
+	for s.scratch.retags = 0; s.scratch.skips < maxSkips; s.scratch.skips++ {
 		q, _ = s.queues.Get(q.id)
 		k, ok, again := s.pick(q)
 		if again {
@@ -379,19 +341,25 @@ func (s *State) offer(o Offer) bool {
 		e := s.execOf(t)
 		switch {
 		case e.over(t):
+			s.skipEnded(t)
+		case s.openSweep != nil && s.hasStaleLimits(t):
+			s.reassignLimits(s.tasks.Mut(t))
 		case t.job == jobNone:
 			s.grant(e, t, o)
 			return true
 		default:
 			return s.grantJob(e, t, o)
 		}
-		// Ended already: readers see it canceled, and the sweep only stores that.
-		t = s.tasks.Mut(t)
-		s.leavePlace(t)
-		t.place = placeWaiting
-		s.arm(t)
 	}
 	return false
+}
+
+// skipEnded removes the task of an ended execution from its queue. Readers already see it as canceled.
+func (s *State) skipEnded(t *task) {
+	t = s.tasks.Mut(t)
+	s.leavePlace(t)
+	t.place = placeWaiting
+	s.arm(t)
 }
 
 // firstReady is the first task of a lane.
@@ -405,7 +373,7 @@ func (s *State) firstReady(id queueID, lane uint32) (readyKey, bool) {
 // grant leases a task to a slot.
 func (s *State) grant(e *execution, t *task, o Offer) {
 	t = s.tasks.Mut(t)
-	s.unfile(t)
+	s.leaveReady(t, true)
 	silence := s.startLease(e, t, o)
 	n, p := s.nodeOf(e, t.node), s.planOf(e)
 	tt, reach := s.typeOf(n), n.Reach
@@ -416,7 +384,7 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 		Slot: o.Slot, Task: t.id, Lease: t.lease, Queue: o.Queue, Type: shownType(n), Ref: visibleRef(s, t),
 		Definition: p.Name, Retry: t.retry, Iteration: t.iteration, Priority: e.priority, Correlation: e.corr,
 		Worker: o.Worker, Input: inputOfTask(e, t, n).bytes(), Scheduled: t.scheduled,
-		ResponseMillis: silence, Hints: s.hints(e, reach), Index: s.index, Wants: tt.RuntimeMetadata,
+		ResponseMillis: silence, Hints: s.withOwnQueue(s.hints(e, reach), t, o.Queue), Index: s.index, Wants: tt.RuntimeMetadata,
 		Schema: s.enforced(tt.InputSchema), Replay: e.isFunctionTask(t) && s.needsReplay(e),
 		Step: n.Type == def.StepType, Key: s.idempotencyKey(t),
 	})
@@ -456,9 +424,19 @@ func (s *State) startLease(e *execution, t *task, o Offer) (silence Millis) {
 // ready and slots were offered.
 func (s *State) addGrant(l Leased) {
 	if grants := s.out.Grants; len(grants) == cap(grants) {
-		s.out.Grants = slices.Grow(grants, min(s.scratch.offers, s.ready.Len()+1))
+		s.out.Grants = slices.Grow(grants, min(s.scratch.offers, s.ready.Len()+s.lineMembers.Len()+1))
 	}
 	s.out.Grants = append(s.out.Grants, l)
+}
+
+// withOwnQueue adds a task's queue to its hints if other tasks wait for its permits.
+func (s *State) withOwnQueue(hints []Queue, t *task, own Queue) []Queue {
+	for x := range t.limits().all() {
+		if l, _ := s.limits.Get(x.name); l.waiting > 0 && !slices.Contains(hints, own) {
+			return append(hints, own)
+		}
+	}
+	return hints
 }
 
 // hints names the queues that can become ready when a task is finished.

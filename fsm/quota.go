@@ -2,14 +2,13 @@ package fsm
 
 import (
 	"cmp"
-	"strings"
 
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// A definition may say how many of its executions run at a time for each value of a
+// A definition or a policy may say how many executions run at a time for each value of a
 // key. Executions of one key share a limit; each stands in the table of parked rows,
 // holding a part of the limit or waiting for one in the order in which they came.
 //
@@ -29,13 +28,13 @@ const (
 // parkedKey orders the executions of a key: those that wait, in turn, then those that
 // hold a part.
 type parkedKey struct {
-	limit string
+	limit limitKey
 	holds bool
 	turn  uint64
 }
 
 func compareParked(a, b parkedKey) int {
-	if c := strings.Compare(a.limit, b.limit); c != 0 || a.holds == b.holds {
+	if c := cmp.Compare(a.limit, b.limit); c != 0 || a.holds == b.holds {
 		return cmp.Or(c, cmp.Compare(a.turn, b.turn))
 	}
 	if a.holds {
@@ -51,13 +50,17 @@ func parkedFields(f *store.Codec, k *parkedKey, e *ExecID) {
 	execID(f, 4, e)
 }
 
-// quotaPrefix begins the names of all limits of a definition's quota. No task type has
-// such a name, as it is no UTF-8.
-func quotaPrefix(definition string) string { return join("\xff", definition, ":") }
-
-// quotaName names the limit that an execution counts against by its key.
-func (s *State) quotaName(e *execution) string {
+// startLimitOf returns the limit that an execution counts against, or "" if its workflow has none.
+func (s *State) startLimitOf(e *execution) limitKey {
 	p := s.planOf(e)
+	switch policy := s.startPolicy(p.Name); {
+	case policy != nil:
+		return s.policyStartLimit(policy, e)
+	case p.Quota == nil:
+		return ""
+	case e.quota.kind() == limitOfWorkflow:
+		return e.quota
+	}
 	b := expr.Budget{Steps: expr.MaxEvalSteps}
 	v, err := p.Quota.Key.Eval(expr.Composite(&rootEnv{s: s, e: e}), &b)
 	var text []byte
@@ -68,62 +71,87 @@ func (s *State) quotaName(e *execution) string {
 	if len(text) > MaxName {
 		text = []byte(join("#", store.HashRow(text).String()))
 	}
-	return join(quotaPrefix(p.Name), string(text))
+	return workflowLimit(p.Name, string(text))
 }
 
-// quotaOf is how many executions of a definition's key may run now: what the newest
-// registered version says, else the execution's own; 0 means as many as like.
-func (s *State) quotaOf(p *def.Plan) uint32 {
+// quotaKey returns the key of an execution's limit as the user wrote it.
+func (s *State) quotaKey(e *execution) string {
+	if e.quota.ofPolicy() {
+		_, key := e.quota.split()
+		return key
+	}
+	return string(e.quota[len(workflowLimit(s.planOf(e).Name, "")):])
+}
+
+// startRule returns the rule of the limit k of an execution. A rateLimitConfig is that of the newest registered
+// version, or else the execution's own.
+func (s *State) startRule(k limitKey, e *execution) rule {
+	if k.ofPolicy() {
+		return s.ruleOf(k)
+	}
+	p := s.planOf(e)
 	if d, ok := s.lookup(p.Name, 0); ok {
 		newest, _ := s.plans.Get(d.plan)
 		p = newest.compiled
 	}
 	if p.Quota == nil {
-		return 0
+		return rule{concurrency: def.Unlimited}
 	}
-	return uint32(p.Quota.Limit)
+	return rule{concurrency: int(p.Quota.Limit)}
 }
 
 // refusedByQuota says why an execution may not be started, empty if it may.
 func (s *State) refusedByQuota(p *plan, e *execution) string {
-	q := p.compiled.Quota
-	if q == nil || !q.Reject {
-		return ""
-	}
 	e.plan = p.id
-	name := s.quotaName(e)
-	most := s.quotaOf(p.compiled)
-	if l, ok := s.limits.Get(name); !ok || most == 0 || l.inflight < most {
+	if policy := s.startPolicy(p.compiled.Name); policy != nil {
+		return s.refusedByPolicy(policy, p.compiled, e)
+	}
+	if q := p.compiled.Quota; q == nil || !q.Reject {
 		return ""
 	}
-	key, limit := name[len(quotaPrefix(p.compiled.Name)):], itoa(int64(most))
+	k := s.startLimitOf(e)
+	r := s.startRule(k, e)
+	if l, ok := s.limits.Get(k); !ok || s.freeUnder(l, r).free != 0 {
+		return ""
+	}
+	key, limit := string(k[len(workflowLimit(p.compiled.Name, "")):]), itoa(int64(r.concurrency))
 	return s.wording(join("workflow ", quote(p.compiled.Name), " has reached its limit of ", limit, " running executions for key ", quote(key)),
 		join("definition ", p.compiled.Name, " has ", limit, " executions of the key ", key, " running, and no more are allowed"))
 }
 
 // acquireQuota takes an execution's part, or a place in the line.
 func (s *State) acquireQuota(e *execution) bool {
-	p := s.planOf(e)
-	if p.Quota == nil {
+	k := s.startLimitOf(e)
+	if k == "" || k != e.quota {
 		s.releaseQuota(e)
+		if k != "" || e.quota.ofPolicy() {
+			e.quota = k
+		}
+	}
+	if k == "" {
 		return true
 	}
-	if e.quota == "" {
-		e.quota = s.quotaName(e)
+	r, l := s.startRule(k, e), s.mutLimit(k)
+	if r.policy != nil && r.policy.parsed.Key != nil && s.quotaKey(e) == "" {
+		s.emit(Event{Kind: PolicyKeyMissing, Ref: r.policy.name})
 	}
-	most, l := s.quotaOf(p), s.mutLimit(e.quota)
-	if e.quotaState == quotaHolds { // revived, and to begin anew
-		if most == 0 || l.inflight <= most {
+	_, waiting := s.firstParked(k)
+	switch {
+	case e.quotaState != quotaHolds:
+		if r.policy == nil && r.concurrency < 0 || !waiting && s.startPermits(l, r, e.id).free != 0 {
+			s.noteGrant(l, r)
+			s.holdQuota(e, l)
 			return true
 		}
-		s.releaseQuota(e)
-	} else if _, waiting := s.firstParked(e.quota); most == 0 || l.inflight < most && !waiting {
-		s.holdQuota(e, l)
+	case r.concurrency < 0 || int(l.inflight) <= r.concurrency: // it was revived, and begins again
 		return true
+	default:
+		s.releaseQuota(e)
 	}
 	s.nextTie++
-	e.quotaState, e.quotaTurn = quotaWaits, s.nextTie
-	s.parked.Put(e.parkedKey(), e.id)
+	if s.parkAt(e, s.nextTie); k.ofPolicy() {
+		s.admitLater(k)
+	}
 	return false
 }
 
@@ -131,16 +159,34 @@ func (e *execution) parkedKey() parkedKey {
 	return parkedKey{limit: e.quota, holds: e.quotaState == quotaHolds, turn: e.quotaTurn}
 }
 
+// parkAt lets an execution wait at its limit.
+func (s *State) parkAt(e *execution, turn uint64) {
+	s.mutLimit(e.quota)
+	e.quotaState, e.quotaTurn = quotaWaits, turn
+	s.parked.Put(e.parkedKey(), e.id)
+	s.touchLimit(e.quota)
+}
+
 func (s *State) holdQuota(e *execution, l *limit) {
 	s.nextTie++
 	l.inflight++
 	e.quotaState, e.quotaTurn = quotaHolds, s.nextTie
 	s.parked.Put(e.parkedKey(), e.id)
+	s.leaveBurst(e)
 }
 
-// regainQuota takes the part of an execution that runs again.
+// regainQuota takes the part of an execution that runs again. Its policy may have changed since it ended.
 func (s *State) regainQuota(e *execution) {
-	if e.quota != "" && e.quotaState == quotaNone {
+	if e.quotaState != quotaNone {
+		return
+	}
+	if e.quota.ofPolicy() || s.startPolicy(s.planOf(e).Name) != nil {
+		e.quota = s.startLimitOf(e)
+	}
+	if !e.linked().supersededBy.IsZero() {
+		s.link(e, func(l *links) { l.supersededBy = ExecID{} })
+	}
+	if e.quota != "" {
 		s.holdQuota(e, s.mutLimit(e.quota))
 	}
 }
@@ -154,34 +200,45 @@ func (s *State) releaseQuota(e *execution) {
 	s.parked.Drop(e.parkedKey())
 	held := e.quotaState == quotaHolds
 	e.quotaState, e.quotaTurn = quotaNone, 0
-	if !held {
-		return
+	if held {
+		l := s.mutLimit(e.quota)
+		l.inflight = count(l.inflight, -1)
 	}
-	l := s.mutLimit(e.quota)
-	l.inflight = count(l.inflight, -1)
-	s.admitNext(e.quota)
+	switch s.touchLimit(e.quota); {
+	case e.quota.ofPolicy():
+		s.leaveBurst(e)
+		s.admitLater(e.quota)
+	case held:
+		s.admitNext(e.quota)
+	}
 }
 
-func (s *State) firstParked(limit string) (ExecID, bool) {
+func (s *State) firstParked(limit limitKey) (ExecID, bool) {
 	for k, id := range s.parked.From(parkedKey{limit: limit}) {
 		return id, k.limit == limit && !k.holds
 	}
 	return ExecID{}, false
 }
 
+// parkedCount returns the number of executions that wait at a limit.
+func (s *State) parkedCount(limit limitKey) int {
+	return s.parked.Rank(parkedKey{limit: limit, holds: true}) - s.parked.Rank(parkedKey{limit: limit})
+}
+
 // admitNext gives the next in line its part if there is one, and says whether it did.
-func (s *State) admitNext(limit string) bool {
+func (s *State) admitNext(limit limitKey) bool {
 	id, ok := s.firstParked(limit)
 	if !ok {
 		return false
 	}
 	e, _ := s.executions.Get(id)
-	l := s.mutLimit(limit)
-	if most := s.quotaOf(s.planOf(e)); most != 0 && l.inflight >= most {
+	l, r := s.mutLimit(limit), s.startRule(limit, e)
+	if s.startPermits(l, r, id).free == 0 {
 		return false
 	}
 	e = s.executions.Mut(e)
 	s.parked.Drop(e.parkedKey())
+	s.noteGrant(l, r)
 	s.holdQuota(e, l)
 	s.scratch.soon = append(s.scratch.soon, item{kind: itemAdmit, exec: e.id})
 	return true
@@ -253,9 +310,9 @@ func (s *State) dropParked(e *execution) {
 
 // retuneQuota lets executions begin that a changed definition has room for.
 func (s *State) retuneQuota(definition string) {
-	prefix := quotaPrefix(definition)
+	prefix := workflowLimit(definition, "")
 	for k := range s.parked.From(parkedKey{limit: prefix}) {
-		if strings.HasPrefix(k.limit, prefix) {
+		if k.limit.hasPrefix(prefix) {
 			s.scratch.soon = append(s.scratch.soon, item{kind: itemQuota, reason: definition})
 		}
 		return
@@ -265,15 +322,15 @@ func (s *State) retuneQuota(definition string) {
 // retuneMore goes through the keys of a definition, one unit each, from the one where
 // it stopped.
 func (s *State) retuneMore(i item) (again bool) {
-	prefix := quotaPrefix(i.reason)
-	at := parkedKey{limit: join(prefix, i.cursor)}
+	prefix := workflowLimit(i.reason, "")
+	at := parkedKey{limit: workflowLimit(i.reason, i.cursor)}
 	for {
-		var limit string
+		var limit limitKey
 		for k := range s.parked.From(at) {
 			limit = k.limit
 			break
 		}
-		if !strings.HasPrefix(limit, prefix) {
+		if !limit.hasPrefix(prefix) {
 			return false
 		}
 		for s.scratch.steps > 0 && s.admitNext(limit) {
@@ -281,7 +338,7 @@ func (s *State) retuneMore(i item) (again bool) {
 		}
 		s.spend(1)
 		if s.scratch.steps <= 0 {
-			i.cursor = limit[len(prefix):]
+			i.cursor = string(limit[len(prefix):])
 			s.push(i)
 			return true
 		}

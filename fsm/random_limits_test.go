@@ -60,14 +60,17 @@ func (c *chaos) quotaDefinition() Body {
 // is let in, by a start or from the line, finds a part free. Only what was revived
 // stands above, and what had begun before a definition lowered the limit.
 func (c *chaos) checkQuotas(e *Entry, events []Event) {
-	before, held := c.holders, map[string][]ExecID{}
+	before, held := c.holders, map[limitKey][]ExecID{}
 	for k, id := range c.a.parked.All() {
 		if k.holds {
 			held[k.limit] = append(held[k.limit], id)
 		}
 	}
 	c.holders = held
-	if slices.ContainsFunc(e.Commands, func(c *Command) bool { _, ok := c.Body.(*PutDefinition); return ok }) {
+	if slices.ContainsFunc(e.Commands, func(c *Command) bool { return changesStartLimits(c.Body) }) {
+		return
+	}
+	if c.swept {
 		return
 	}
 	revived := map[ExecID]bool{}
@@ -87,7 +90,7 @@ func (c *chaos) checkQuotas(e *Entry, events []Event) {
 			}
 		}
 		x, _ := c.a.executions.Get(ids[0])
-		if most := int(c.a.quotaOf(c.a.planOf(x))); most > 0 && begun > 0 && len(ids)-again > most {
+		if most := c.a.startRule(name, x).concurrency; most > 0 && begun > 0 && len(ids)-again > most {
 			c.t.Fatalf("index %d: %d executions hold a part of quota %q, %d of them revived now and %d let in, %d allowed",
 				c.index, len(ids), name, again, begun, most)
 		}

@@ -65,11 +65,13 @@ type chaos struct {
 	slots    map[Slot]bool
 	last     map[TaskID]Lease
 	rates    map[string][]Millis
-	holders  map[string][]ExecID // by quota, after the entry before
-	handled  int                 // records of what handlers did, likewise
+	swept    bool                  // the sweep over open work ran before the entry at hand
+	holders  map[limitKey][]ExecID // by quota, after the entry before
+	handled  int                   // records of what handlers did, likewise
 	past     *outside
 	// functionShare is the percentage of commands that concern functions.
 	functionShare int
+	policyShare   int // likewise
 	// optionShare is the percentage of random steps that have the member "pawl".
 	optionShare int
 	// acyclic keeps definitions from starting each other, which can create executions without end.
@@ -79,7 +81,7 @@ type chaos struct {
 func newChaos(t testing.TB, seed uint64, met *coverage) *chaos {
 	c := &chaos{twin: newTwin(t), r: rand.New(rand.NewPCG(seed, 1)), met: met,
 		accepted: map[TaskID]bool{}, slots: map[Slot]bool{}, last: map[TaskID]Lease{}, rates: map[string][]Millis{}}
-	c.lax, c.functionShare = true, 8
+	c.lax, c.functionShare, c.policyShare = true, 8, 3
 	c.optionShare = [...]int{0, 0, 30}[seed%3]
 	c.past = &outside{kept: map[ExecID]*Kept{}}
 	c.told = c.past.take
@@ -128,6 +130,7 @@ func (c *chaos) setUp() {
 	}
 	c.setUpAccess()
 	c.setUpFunctions()
+	c.setUpPolicies()
 	for i := range 4 {
 		name := fmt.Sprintf("d%d", i)
 		o := model.Options{Name: name, Depth: 1 + c.r.IntN(3), Width: 1 + c.r.IntN(4), Steps: 4 + c.r.IntN(16),
@@ -271,6 +274,8 @@ func (c *chaos) note(e *Entry, out *Applied) {
 	c.checkLimits(out.Grants)
 	c.checkQuotas(e, out.Events)
 	c.checkHandled(out.Events)
+	c.checkPolicies(out.Grants)
+	c.swept = c.a.openSweep != nil
 }
 
 // fence lets each task be finished once, whoever says so.
@@ -313,8 +318,8 @@ func (c *chaos) checkLimits(grants []Leased) {
 		}
 	}
 	for name, l := range c.a.limits.All() {
-		if name[0] != '\xff' && leased[name] != int(l.inflight) {
-			c.t.Fatalf("index %d: %d tasks of %s are leased, %d counted", c.index, leased[name], name, l.inflight)
+		if name.kind() == limitOfType && leased[string(name)] != int(l.inflight) {
+			c.t.Fatalf("index %d: %d tasks of %s are leased, %d counted", c.index, leased[string(name)], name, l.inflight)
 		}
 	}
 	for _, g := range grants {
@@ -440,6 +445,9 @@ func (c *chaos) body() Body {
 	if c.a.since(DurableFunctions) && c.r.IntN(100) < c.functionShare {
 		return c.functionBody()
 	}
+	if c.a.since(Policies) && c.r.IntN(100) < c.policyShare {
+		return c.policyCommand()
+	}
 	switch x := c.r.IntN(100); {
 	case x < 3:
 		return c.schema()
@@ -460,7 +468,7 @@ func (c *chaos) body() Body {
 		return &CompleteTask{Task: t, Lease: l, Output: c.output(), Worker: "w"}
 	case x < 51:
 		t, l := c.held()
-		return &FailTask{Task: t, Lease: l, Output: c.output(), Reason: "down", Terminal: c.r.IntN(4) == 0}
+		return &FailTask{Task: t, Lease: l, Output: c.output(), Reason: "down", Terminal: c.r.IntN(4) == 0, RetryAfter: Millis(c.r.IntN(4) / 3 * 2000)}
 	case x < 55:
 		t, l := c.held()
 		return &ProgressTask{Task: t, Lease: l, Output: c.output(), CallbackSeconds: int32(c.r.IntN(3))}
@@ -591,7 +599,7 @@ func (c *chaos) rest() {
 			waiting++
 		}
 	}
-	if n := c.a.ready.Len() + c.a.leases.Len() + c.a.agenda.Len() + c.a.held.Len() + c.a.waits.Len() + waiting + c.a.questions.Len() + c.a.hooks.Len(); n != 0 {
+	if n := c.a.ready.Len() + c.a.lineMembers.Len() + c.a.leases.Len() + c.a.agenda.Len() + c.a.held.Len() + c.a.waits.Len() + waiting + c.a.questions.Len() + c.a.hooks.Len(); n != 0 {
 		for _, e := range c.a.executions.All() {
 			if !e.status.Terminal() {
 				return // a failure workflow started behind the walk

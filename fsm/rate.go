@@ -26,25 +26,15 @@ func (g *granted) fields(f *store.Codec) {
 	store.Num(f, 2, &g.n)
 }
 
-// rateOf is how many leases of a type a window of time may have; 0: any number.
-func (s *State) rateOf(name string) (most int, window Millis) {
-	t, ok := s.taskTypes.Get(name)
-	if !ok || t.parsed.RateLimit <= 0 {
-		return 0, 0
-	}
-	return int(t.parsed.RateLimit), addSeconds(0, int64(t.parsed.RateWindow))
-}
-
-// noteGrant remembers a lease that is given now and, if it was the last that its
-// window allows, arms the time at which there is another.
-func (s *State) noteGrant(l *limit, from queueID) {
-	most, window := s.rateOf(l.name)
-	if most == 0 {
+// noteGrant records a lease or a start in the window of a policy's limit.
+func (s *State) noteGrant(l *limit, r rule) {
+	if r.rate == 0 {
 		return
 	}
-	l.grants = addGrant(l.grants, s.now, most, window)
-	l.queue = from
-	s.armWake(l)
+	for len(l.grants) > 0 && l.grants[0].at <= s.now-r.window {
+		l.grants = l.grants[1:]
+	}
+	l.grants = addGrant(l.grants, s.now, r.rate, r.window)
 }
 
 // addGrant adds a lease at now. The list it is given is left as it was: a View may
@@ -73,61 +63,19 @@ func sameSlice(a, b Millis, most int, window Millis) bool {
 	return a == b || int64(a)*maxExact/int64(window) == int64(b)*maxExact/int64(window)
 }
 
-// rateFree tells how many more leases of a type the window that ends now allows, and
-// when there is another if there is none; free is negative when any number is.
-func (s *State) rateFree(name string) (free int, next Millis) {
-	most, window := s.rateOf(name)
-	if most == 0 {
-		return -1, 0
+// ratePermits returns the permits that the window that ends now has left.
+func (s *State) ratePermits(l *limit, r rule) permits {
+	if r.rate == 0 {
+		return unlimited
 	}
-	l, ok := s.limits.Get(name)
-	if !ok {
-		return most, 0
-	}
-	free = most
+	free := r.rate
 	for _, g := range slices.Backward(l.grants) {
-		if g.at <= s.now-window {
+		if g.at <= s.now-r.window {
 			break
 		}
 		if free -= int(g.n); free <= 0 {
-			return 0, g.at + window
+			return permits{why: WhyRate, until: g.at + r.window}
 		}
 	}
-	return free, 0
+	return permits{free: free}
 }
-
-// armWake sets the time at which a type whose window is full has a permit again. The
-// next task is then leased without anybody asking.
-func (s *State) armWake(l *limit) {
-	if l.due.at != 0 {
-		s.due.Drop(l.due)
-		l.due = dueKey{}
-	}
-	if _, next := s.rateFree(l.name); next != 0 {
-		l.due = s.nextDue(next)
-		s.due.Put(l.due, owner{kind: ownerLimit, limit: l.name})
-	}
-}
-
-// fireWake tells that a type may be leased again.
-func (s *State) fireWake(k dueKey, name string) {
-	l, ok := s.limits.Get(name)
-	if !ok || l.due != k {
-		panic("fsm: timer of a limit that did not set it")
-	}
-	l = s.limits.Mut(l)
-	l.due = dueKey{}
-	s.armWake(l)
-	s.touchLimit(name)
-}
-
-// retune takes note of a task type that was changed: its limits hold at once.
-func (s *State) retune(name string) {
-	if l, ok := s.limits.Get(name); ok {
-		s.armWake(s.limits.Mut(l))
-	}
-	s.touchLimit(name)
-}
-
-// touchLimit notes that the free permits of a type are to be told.
-func (s *State) touchLimit(name string) { s.scratch.limits = append(s.scratch.limits, name) }

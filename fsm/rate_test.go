@@ -29,7 +29,7 @@ func TestRateHoldsInEveryWindow(t *testing.T) {
 			for range 6 * most {
 				s.now += Millis(r.IntN(int(3*window/Millis(most)) + 2))
 				for r.IntN(4) > 0 {
-					free := s.permits("a").Free
+					free := s.typePermits("a").Free
 					exact := most - within(given, s.now-window)
 					loose := most - within(given, s.now-window-late)
 					if free > exact || free < loose {
@@ -38,7 +38,9 @@ func TestRateHoldsInEveryWindow(t *testing.T) {
 					if free == 0 {
 						break
 					}
-					s.noteGrant(s.mutLimit("a"), 1)
+					l := s.mutLimit("a")
+					l.grants = addGrant(l.grants, s.now, most, window)
+					s.armTypeLimit(l)
 					given = append(given, s.now)
 				}
 			}

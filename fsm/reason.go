@@ -15,6 +15,8 @@ type Reason struct {
 	Count int    // how many are ahead, missing, open, allowed or left to do; tries of a job
 	Queue Queue
 	Type  string // the task type whose limit holds
+	// Policy and Key name the policy whose rule holds, and its key. Key is empty if the policy has none.
+	Policy, Key string
 	// Of are tasks, or with serial 0 executions: the child that is waited for, those that
 	// hold what is waited for; at most maxNamed.
 	Of []TaskID
@@ -56,6 +58,10 @@ const (
 	WhyWebhook     = "webhook"      // what a webhook brings, or an update from outside
 	WhyCalls       = "calls"        // one of a suspended function's calls to end
 	WhyStalled     = "stalled"      // the next attempt of a function whose code has failed
+	WhyBreaker     = "breaker"      // the circuit breaker of its key to close, or to allow a probe
+	WhyRetryAfter  = "retry_after"  // the end of the pause that a Retry-After caused for its key
+	WhyDebounce    = "debounce"     // a time without further starts of its key
+	WhyHold        = "hold"         // an operator to close the key or the policy that was opened by hand
 
 	// WhyCompensating waits for the compensations of a JSON execution that has failed, timed out or was canceled.
 	WhyCompensating = "compensating"

@@ -109,6 +109,10 @@ type FailTask struct {
 	Terminal bool
 	Output   []byte
 	Worker   string
+	// RetryAfter pauses the task's keys under policies that have retryAfter.
+	RetryAfter Millis
+	// Neutral keeps the failure out of circuit breakers, because it says nothing about the health of the provider.
+	Neutral bool
 }
 
 func (c *FailTask) fields(f *store.Codec) {
@@ -118,9 +122,14 @@ func (c *FailTask) fields(f *store.Codec) {
 	f.Flag(4, &c.Terminal)
 	f.Bytes(5, &c.Output)
 	store.Str(f, 6, &c.Worker)
+	store.Signed(f, 7, &c.RetryAfter)
+	f.Flag(8, &c.Neutral)
 }
 
 func (c *FailTask) validate() *Rejection {
+	if c.RetryAfter < 0 {
+		return badField("retry_after_millis", "must not be negative")
+	}
 	return first(checkTask("task", c.Task), checkLease(c.Lease), checkObject("output", c.Output),
 		checkText("reason", c.Reason), checkName("worker", c.Worker, false))
 }
@@ -137,7 +146,7 @@ func (c *FailTask) do(s *State) (Result, *Rejection) {
 	if c.Terminal {
 		status = TaskStatusFailedTerminal
 	}
-	return s.report(t, report{status: status, output: c.Output, reason: c.Reason, worker: c.Worker})
+	return s.report(t, report{status: status, output: c.Output, reason: c.Reason, worker: c.Worker, retryAfter: c.RetryAfter, neutral: c.Neutral})
 }
 
 // report is what somebody says of a task.
@@ -147,6 +156,9 @@ type report struct {
 	reason   string
 	worker   string
 	unfenced bool // told without a lease
+	// As in FailTask.
+	retryAfter Millis
+	neutral    bool
 }
 
 // report ends a task as told and lets its execution go on. A lease that runs meanwhile
@@ -168,6 +180,9 @@ func (s *State) report(t *task, p report) (Result, *Rejection) {
 	}
 	t.reason = ""
 	t.output = output
+	if !p.status.Successful() && t.limits() != "" {
+		s.noteFailure(t, p.neutral || p.status != TaskStatusFailed, max(p.retryAfter, retryAfterOf(p.output)))
+	}
 	t = s.endTask(r, t, p.status, p.reason)
 	s.keepOutput(t, s.nodeOf(r.e, t.node))
 	s.emitTask(endOfTask(p.status), t)
@@ -207,6 +222,7 @@ type ProgressTask struct {
 	Output          []byte
 	CallbackSeconds int32
 	Worker          string
+	RetryAfter      Millis // as in FailTask
 }
 
 func (c *ProgressTask) fields(f *store.Codec) {
@@ -215,6 +231,7 @@ func (c *ProgressTask) fields(f *store.Codec) {
 	f.Bytes(3, &c.Output)
 	store.Signed(f, 4, &c.CallbackSeconds)
 	store.Str(f, 5, &c.Worker)
+	store.Signed(f, 6, &c.RetryAfter)
 }
 
 func (c *ProgressTask) validate() *Rejection {
@@ -234,6 +251,7 @@ func (c *ProgressTask) do(s *State) (Result, *Rejection) {
 	if done {
 		return again(t), nil
 	}
+	s.pauseKeys(t, c.RetryAfter)
 	return s.callBack(t, report{output: c.Output, worker: c.Worker}, int64(c.CallbackSeconds))
 }
 

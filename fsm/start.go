@@ -252,6 +252,9 @@ func (s *State) beginExecution(e *execution) {
 	if s.asked(e) {
 		return
 	}
+	if s.scopes.Len() > 0 && s.planOf(e).First != def.EndRoot {
+		s.joinBurst(e)
+	}
 	r := s.enter(e)
 	if r.p.First == def.EndRoot {
 		s.end(r, Completed, "No tasks found to be executed", ending{})

@@ -61,6 +61,8 @@ type scalars struct {
 	access *accessSettings
 	// noShortExpiryBefore protects short leases after an election.
 	noShortExpiryBefore Millis
+	scopeRevision       uint32     // the newest scope.revision
+	openSweep           *openSweep // nil unless one is running
 }
 
 // scratch is what one entry needs while it is applied. It is empty between entries.
@@ -70,13 +72,14 @@ type scratch struct {
 	offers     int    // not yet looked at
 	offered    TaskID // looked at by an offer
 	skips      int    // tasks of ended executions passed over by offers
+	retags     int    // of subqueues, by the current offer
 	jobBytes   int    // in the inputs of jobs that were leased
 	work       int    // units of background work left
 	left       int    // units that commands may still spend
 	steps      int    // of them or of work: what the item at hand may still spend
 	soon       []item
-	queues     []queueID // touched, for Applied.Ready
-	limits     []string  // touched, for Applied.Permits
+	queues     []queueID  // touched, for Applied.Ready
+	limits     []limitKey // touched, for Applied.Permits
 	answers    answerList
 	events     []Event // room for those of Applied, as the next
 	ends       []End
@@ -224,6 +227,8 @@ func (s *scalars) fields(f *store.Codec) {
 	store.Num(f, 30, &s.evidenceFrom)
 	store.Optional(f, 31, &s.access, (*accessSettings).fields)
 	store.Signed(f, 32, &s.noShortExpiryBefore)
+	store.Num(f, 33, &s.scopeRevision)
+	store.Optional(f, 34, &s.openSweep, (*openSweep).fields)
 }
 
 // planOf is the compiled plan of an execution.

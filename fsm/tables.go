@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/def"
@@ -40,7 +41,7 @@ type (
 	}
 	readyKey struct {
 		queue queueID
-		lane  uint32 // 0: fair shares between keys would number lanes here
+		lane  uint32
 		rank  int64
 		task  TaskID
 	}
@@ -110,7 +111,7 @@ type tables struct {
 	definitions *store.Records[definitionKey, definition, *definition]
 	taskTypes   *store.Records[string, taskType, *taskType]
 	queues      *store.Records[queueID, queue, *queue]
-	limits      *store.Records[string, limit, *limit]
+	limits      *store.Records[limitKey, limit, *limit]
 	executions  *store.Records[ExecID, execution, *execution]
 	tasks       *store.Records[TaskID, task, *task]
 	fragments   *store.Records[TaskID, fragment, *fragment]
@@ -180,6 +181,13 @@ type tables struct {
 
 	revisions *store.Rows[revisionKey, revision]
 	policies  *store.Records[string, policy, *policy]
+	scopes    *store.Rows[scopeKey, scope]
+	// These tables hold the ready tasks that have keyed limits; see line.go.
+	fronts         *store.Rows[orderKey, limitKey]
+	lineMembers    *store.Rows[orderKey, none]
+	subqueued      *store.Rows[subqueuedKey, none]
+	movedSubqueues *store.Rows[subqueueKey, subqueuePlace]
+	failFast       *store.Rows[failFastKey, none]
 
 	compensations *store.Rows[compensationKey, recordedCompensation]
 }
@@ -188,7 +196,7 @@ func newTables(log *store.Log) tables {
 	t := tables{Set: store.NewSet(log), opened: table.New[openKey, none](compareOpen)}
 	t.openTasks = &t.opened.Tree
 	t.enter(t.Set)
-	t.executions.Detach = (*execution).detach
+	t.setDetach()
 	return t
 }
 
@@ -197,8 +205,12 @@ func (t *tables) fork(log *store.Log) tables {
 	f := tables{Set: t.Set.Fork(log), opened: table.Fork(t.openTasks)}
 	f.openTasks = &f.opened.Tree
 	f.enter(f.Set)
-	f.executions.Detach = (*execution).detach
+	f.setDetach()
 	return f
+}
+
+func (t *tables) setDetach() {
+	t.executions.Detach, t.queues.Detach, t.limits.Detach = (*execution).detach, (*queue).detach, (*limit).detach
 }
 
 // view is the tables as of now, for any goroutine to read.
@@ -273,8 +285,19 @@ func (t *tables) enter(set *store.Set) {
 	store.AddRows(set, 63, &t.audit, compareAudit, auditRowFields)
 	store.AddRecords(set, 64, &t.pages, comparePage)
 	store.AddRows(set, 65, &t.chunkCounts, TaskID.Compare, chunkCountFields)
+	t.enterFlowControl(set)
+}
+
+// enterFlowControl makes the tables of policies and compensations.
+func (t *tables) enterFlowControl(set *store.Set) {
 	store.AddRows(set, 66, &t.revisions, compareRevision, revisionFields)
 	store.AddRecords(set, 67, &t.policies, cmp.Compare)
+	store.AddRows(set, 68, &t.scopes, compareScope, scopeFields)
+	store.AddRows(set, 69, &t.fronts, compareOrder, frontFields)
+	store.AddRows(set, 70, &t.lineMembers, compareOrder, memberRowFields)
+	store.AddRows(set, 71, &t.subqueued, compareSubqueued, subqueuedFields)
+	store.AddRows(set, 72, &t.movedSubqueues, compareSubqueue, subqueuePlaceFields)
+	store.AddRows(set, 73, &t.failFast, compareFailFast, failFastFields)
 	store.AddRows(set, 76, &t.compensations, TaskID.Compare, compensationFields)
 }
 
@@ -341,16 +364,17 @@ func (t *taskType) Fields(f *store.Codec) {
 // queue is an interned queue name with its counts.
 type queue struct {
 	store.Meta
-	id      queueID
-	name    Queue
-	limit   string // task type whose limit its tasks count against
-	shared  bool   // its tasks count against the limits of several types
-	lanes   []lane // of a shared queue: types with a limit that have ready tasks
-	ready   uint32
-	delayed uint32
-	leased  uint32
-	paused  bool
-	seen    Millis // last time a worker is known to have asked, kept for domains
+	id       queueID
+	name     Queue
+	limit    string // task type whose limit its tasks count against
+	shared   bool   // its tasks count against the limits of several types
+	lanes    []lane // types with ready tasks that have a policy, or a limit in a shared queue
+	nextLane uint32 // the lowest lane number that is served next while the lanes take turns
+	ready    uint32
+	delayed  uint32
+	leased   uint32
+	paused   bool
+	seen     Millis // last time a worker is known to have asked, kept for domains
 }
 
 func (q *queue) Key() queueID { return q.id }
@@ -365,27 +389,8 @@ func (q *queue) Fields(f *store.Codec) {
 	store.Signed(f, 8, &q.seen)
 	f.Flag(9, &q.shared)
 	store.List(f, 10, &q.lanes, (*lane).fields)
+	store.Num(f, 11, &q.nextLane)
 }
 
-// limit counts the leased tasks of a type over all its queues and domains, or the
-// executions that hold a quota.
-type limit struct {
-	store.Meta
-	name     string
-	inflight uint32
-	grants   []granted // the last leases, ascending, while the type has a rate
-	due      dueKey    // armed for the time at which a full window allows another lease
-	lanes    []queueID // shared queues with a lane for it
-	queue    queueID   // that the last lease was from, while the type has a rate
-}
-
-func (l *limit) Key() string { return l.name }
-func (l *limit) Fields(f *store.Codec) {
-	store.Str(f, 1, &l.name)
-	store.Num(f, 2, &l.inflight)
-	store.List(f, 3, &l.grants, (*granted).fields)
-	store.Signed(f, 4, &l.due.at)
-	store.Num(f, 5, &l.due.tie)
-	store.Each(f, 6, &l.lanes, store.Num)
-	store.Num(f, 7, &l.queue)
-}
+// detach gives a copy of a queue its own lanes.
+func (q *queue) detach() { q.lanes = slices.Clone(q.lanes) }

@@ -173,6 +173,7 @@ func (t *task) Fields(f *store.Codec) {
 	store.Num(f, 40, &t.doneIndex)
 	t.structure(f)
 	t.leaseFields(f)
+	t.policyFields(f)
 	if t.rare == nil && f.Has(96) {
 		t.rare = &rareState{}
 	}
@@ -254,6 +255,25 @@ type rareState struct {
 	items      *loopItems // DO_WHILE: nil unless it iterates over a list
 	// compensation is the number of the compensation that this attempt or an earlier one has recorded.
 	compensation uint32
+	limits       taskLimits // set only while the task is ready, leased or awaited
+	spared       sparing
+}
+
+func (r *rareState) empty() bool {
+	return r.assigned == nil && r.superseded == nil && r.key == keyOrigin{} && r.items == nil && r.limits == "" && r.spared == sparing{} &&
+		r.compensation == 0
+}
+
+// policyFields continues the fields of a task with its limits and its spared attempts.
+func (t *task) policyFields(f *store.Codec) {
+	if t.rare == nil && (f.Has(90) || f.Has(91) || f.Has(92)) {
+		t.rare = &rareState{}
+	}
+	if r := t.rare; r != nil {
+		store.Str(f, 90, &r.limits)
+		store.Num(f, 91, &r.spared.earlier)
+		store.Num(f, 92, &r.spared.role)
+	}
 }
 
 func (t *task) rareState() rareState {

@@ -42,7 +42,7 @@ func (c *PutTaskType) do(s *State) (Result, *Rejection) {
 	} else {
 		s.taskTypes.Insert(&taskType{name: parsed.Name, parsed: parsed, created: s.now, updated: s.now})
 	}
-	s.retune(parsed.Name)
+	s.wakeLimit(typeLimit(parsed.Name))
 	s.emit(Event{Kind: TaskTypePut, Ref: parsed.Name})
 	return Result{Version: revision}, nil
 }
@@ -73,7 +73,7 @@ func (c *DeleteTaskType) do(s *State) (Result, *Rejection) {
 	}
 	revision := s.addRevision(DocumentTaskType, c.Name, nil, &c.Change)
 	s.taskTypes.Remove(t)
-	s.retune(c.Name)
+	s.wakeLimit(typeLimit(c.Name))
 	s.emit(Event{Kind: TaskTypeDeleted, Ref: c.Name})
 	return Result{Version: revision}, nil
 }

@@ -6,7 +6,7 @@ import "github.com/pawlhq/pawl/fsm/def"
 type owner struct {
 	kind  ownerKind
 	task  TaskID // serial 0 for an execution
-	limit string // task type whose window is full, or schedule
+	limit string // the limitKey, or the name of the schedule or policy
 }
 
 // ownerKind numbers are stored.
@@ -17,6 +17,7 @@ const (
 	ownerExecution
 	ownerLimit
 	ownerSchedule
+	ownerPolicy
 )
 
 // deadline is one time limit of a record.
@@ -61,7 +62,7 @@ func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [4]deadl
 	switch t.place {
 	case placeReady:
 		if tt.PollTimeout > 0 && enforced && !ownWorker(t.worker) { // which has polled in time
-			add(addSeconds(t.waitingSince(), t.startDelay+tt.PollTimeout+t.callback), duePoll)
+			add(max(addSeconds(t.waitingSince(), t.startDelay+tt.PollTimeout+t.callback), addSeconds(s.lastBlocked(t), tt.PollTimeout)), duePoll)
 		}
 	case placeLeased:
 		if ownWorker(t.worker) {
@@ -203,7 +204,11 @@ func (s *State) quarantineTimer(k dueKey, o owner) {
 		s.faultSchedule(o.limit)
 		return
 	}
-	if l, ok := s.limits.Get(o.limit); ok && l.due == k {
+	if o.kind == ownerPolicy {
+		s.policies.Mut(s.policyNamed(o.limit)).due = dueKey{} // it stays held until it is closed
+		return
+	}
+	if l, ok := s.limits.Get(limitKey(o.limit)); ok && l.due == k {
 		s.limits.Mut(l).due = dueKey{} // armed anew by the next lease
 		return
 	}
@@ -220,7 +225,10 @@ func (s *State) fire(k dueKey, o owner) {
 	s.due.Drop(k)
 	switch o.kind {
 	case ownerLimit:
-		s.fireWake(k, o.limit)
+		s.fireLimit(k, limitKey(o.limit))
+		return
+	case ownerPolicy:
+		s.firePolicy(o.limit)
 		return
 	case ownerSchedule:
 		s.fireSchedule(o.limit)
@@ -298,6 +306,7 @@ func (s *State) timeOut(e *execution, t *task, n *def.Node, what deadlineKind) {
 	tt := s.typeOf(n)
 	r := s.enter(e)
 	reason := s.timeOutReason(t, n, tt, what)
+	s.noteFailure(t, what != dueAttempt && what != dueResponse, 0)
 	t = s.endTask(r, t, TaskStatusTimedOut, reason)
 	t.lost = what == dueShortLease
 	s.emitTask(TaskTimedOut, t)
@@ -389,7 +398,7 @@ func (s *State) dueHints() []Queue {
 			break
 		}
 		if o.kind == ownerLimit {
-			out = s.wakeHints(out, o.limit)
+			out = s.wakeHints(out, limitKey(o.limit))
 			continue
 		}
 		if o.kind != ownerTask {

@@ -24,7 +24,7 @@ func urgency(b Body) (urgent, listed bool) {
 		*PauseExecution, *ResumeExecution, *TerminateExecution, *RestartExecution, *RetryExecution, *RerunExecution,
 		*SkipTask, *JumpTo, *UpgradeExecution, *SetVariables, *ResetCallbacks, *Decide, *DeleteExecution, *Bulk,
 		*AssignTask, *EscalateTask, *PauseQueue, *ResumeQueue, *PauseSchedule, *ResumeSchedule, *HoldSchedules,
-		*CancelExecution, *SetStay, *SetRetention, *CutRetention,
+		*PutPolicy, *DeletePolicy, *HoldKey, *CancelExecution, *SetStay, *SetRetention, *CutRetention,
 		// Cluster management.
 		*BeginTerm, *RaiseIncarnation, *RaiseVersion, *PutToken, *AdmitMember, *ChangeMember, *AcceptLoss,
 		// Access control. A revocation must not wait for the load that the token causes.

@@ -72,7 +72,7 @@ func (s *State) verifyAll() error {
 		}
 	}
 	return cmp.Or(s.verifyFragments(), s.verifyCompensations(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
-		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess(), s.verifyRevisions())
+		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess(), s.verifyRevisions(), s.verifyPolicies())
 }
 
 // recounted is what the records of an execution add up to.
@@ -185,7 +185,7 @@ func (s *State) verifyPlace(e *execution, t *task, n *def.Node) error {
 	if t.open() == (t.place == placeNone) {
 		return broken(id, ": ", t.status.String(), " does not go with its place")
 	}
-	if (t.place == placeReady) != s.ready.Has(t.readyKey()) {
+	if (t.place == placeReady && !t.limits().hasKey()) != s.ready.Has(t.readyKey()) {
 		return broken(id, ": ready row does not match its place")
 	}
 	row, leased := s.leases.Get(t.leaseKey())
@@ -355,8 +355,8 @@ func (s *State) verifyQueues() error {
 		}
 	}
 	for name, l := range s.limits.All() {
-		if name[0] != '\xff' && limits[name] != l.inflight {
-			return broken("limit ", name, ": inflight is ", itoa(int64(l.inflight)), ", recounted ", itoa(int64(limits[name])))
+		if n := limits[string(name)]; name.kind() == limitOfType && n != l.inflight {
+			return broken("limit ", name.String(), ": inflight is ", itoa(int64(l.inflight)), ", recounted ", itoa(int64(n)))
 		}
 	}
 	return cmp.Or(s.verifyLanes(), s.verifyRates(), s.verifyParked(), s.verifyCache(), s.verifyInbox(),
@@ -377,8 +377,12 @@ func (s *State) verifyRows() error {
 	}
 	for k, o := range s.due.All() {
 		if o.kind == ownerLimit {
-			if l, ok := s.limits.Get(o.limit); !ok || l.due != k {
+			if l, ok := s.limits.Get(limitKey(o.limit)); !ok || l.due != k {
 				return broken("timer row has no limit")
+			}
+		} else if o.kind == ownerPolicy {
+			if p, ok := s.policies.Get(o.limit); !ok || p.due != k {
+				return broken("timer row has no policy")
 			}
 		} else if o.kind == ownerSchedule {
 			if x, ok := s.schedules.Get(o.limit); !ok || x.due != k {

@@ -14,7 +14,7 @@ func (s *State) verifyLanes() error {
 	for id, q := range s.queues.All() {
 		rest := q.ready
 		for _, l := range q.lanes {
-			if l.ready == 0 || counted[laneOf{id, l.n}] != l.ready || l.n == 0 {
+			if l.ready == 0 || counted[laneOf{id, l.n}]+l.keyed != l.ready || l.n == 0 {
 				return broken("queue ", string(q.name), ": lane of ", l.limit, " differs from a recount")
 			}
 			rest -= l.ready
@@ -27,8 +27,8 @@ func (s *State) verifyLanes() error {
 	for name, l := range s.limits.All() {
 		for _, id := range l.lanes {
 			q, ok := s.queues.Get(id)
-			if !ok || !q.hasLane(name) {
-				return broken("limit ", name, ": names a queue without a lane of it")
+			if !ok || !q.hasLane(string(name)) {
+				return broken("limit ", name.String(), ": names a queue without a lane of it")
 			}
 			known++
 		}
@@ -53,19 +53,20 @@ func (q *queue) hasLane(name string) bool {
 func (s *State) verifyRates() error {
 	for name, l := range s.limits.All() {
 		if len(l.grants) > maxGrants {
-			return broken("limit ", name, ": remembers too many leases")
+			return broken("limit ", name.String(), ": remembers too many leases")
 		}
 		for i := 1; i < len(l.grants); i++ {
 			if l.grants[i].at <= l.grants[i-1].at {
-				return broken("limit ", name, ": leases do not ascend")
+				return broken("limit ", name.String(), ": leases do not ascend")
 			}
 		}
-		free, next := s.rateFree(name)
-		switch {
+		window := s.ratePermits(l, s.ruleOf(name))
+		switch free, next := window.free, window.until; {
+		case name.kind() != limitOfType: // see verifyLimitIsSettled
 		case free == 0 && l.due.at != next:
-			return broken("limit ", name, ": is blocked and its timer is not at ", itoa(int64(next)))
+			return broken("limit ", name.String(), ": is blocked and its timer is not at ", itoa(int64(next)))
 		case free != 0 && l.due.at > s.now:
-			return broken("limit ", name, ": is free and has a timer")
+			return broken("limit ", name.String(), ": is free and has a timer")
 		}
 	}
 	return nil
@@ -73,7 +74,7 @@ func (s *State) verifyRates() error {
 
 // verifyParked matches executions and their rows, and recounts the parts that are held.
 func (s *State) verifyParked() error {
-	held := map[string]uint32{}
+	held := map[limitKey]uint32{}
 	n := 0
 	for id, e := range s.executions.All() {
 		if e.quotaState == quotaNone {
@@ -81,11 +82,14 @@ func (s *State) verifyParked() error {
 		}
 		n++
 		row, ok := s.parked.Get(e.parkedKey())
+		_, counted := s.limits.Get(e.quota)
 		switch {
 		case !ok || row != id:
 			return broken("execution ", id.String(), ": its quota has no row of it")
 		case e.status.Terminal():
 			return broken("execution ", id.String(), ": has ended and stands in a quota")
+		case !counted:
+			return broken("execution ", id.String(), ": counts against a limit without a row")
 		case e.quotaState == quotaHolds:
 			held[e.quota]++
 		case e.parkedTask == 0:
@@ -96,8 +100,8 @@ func (s *State) verifyParked() error {
 		return broken("a row of a quota has no execution")
 	}
 	for name, l := range s.limits.All() {
-		if name[0] == '\xff' && held[name] != l.inflight {
-			return broken("quota ", name[1:], ": inflight is ", itoa(int64(l.inflight)), ", recounted ", itoa(int64(held[name])))
+		if name.countsExecutions() && held[name] != l.inflight {
+			return broken("quota ", name.String(), ": inflight is ", itoa(int64(l.inflight)), ", recounted ", itoa(int64(held[name])))
 		}
 	}
 	return nil

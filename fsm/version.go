@@ -67,6 +67,9 @@ func (c *RaiseVersion) do(s *State) (Result, *Rejection) {
 	if s.version < historyManifest && c.To >= historyManifest {
 		s.beginManifest()
 	}
+	if s.version < idleLimitsAreRemoved && c.To >= idleLimitsAreRemoved {
+		s.wakeLimits("")
+	}
 	s.version = c.To
 	if s.since(IDsAreSeeded) {
 		s.seedIDs(c.Seed)

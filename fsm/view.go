@@ -109,11 +109,15 @@ func (v View) summary(e *execution) ExecutionInfo {
 		Function: e.function != nil, Canceling: e.canceled(), Compensating: e.compensating(), Compensated: e.compensated(),
 	}
 	if e.quota != "" {
-		i.Quota, i.Parked = e.quota[len(quotaPrefix(p.Name)):], e.quotaState == quotaWaits
+		i.Quota, i.Parked = v.s().quotaKey(e), e.quotaState == quotaWaits
+	}
+	if e.quota.ofPolicy() {
+		i.Policy, _ = e.quota.split()
 	}
 	i.Messages = v.s().unread(e)
 	l := e.linked()
 	i.FailureWorkflow, i.FailureWorkflowError, i.FailedExecution = l.failureWorkflow, l.failureError, l.failed
+	i.SupersededBy = l.supersededBy
 	if e.failedTask != 0 {
 		i.FailedTask = TaskID{Exec: e.id, Serial: e.failedTask}
 	}
@@ -299,7 +303,10 @@ func (v View) Queue(name Queue) (QueueInfo, bool) {
 
 func (v View) queue(q *queue) QueueInfo {
 	i := QueueInfo{Queue: q.name, Type: q.limit, Ready: int(q.ready), Delayed: int(q.delayed), Leased: int(q.leased), Paused: q.paused,
-		Permits: v.s().permits(q.limit).Free}
+		Permits: v.s().typePermits(q.limit).Free}
+	if q.ready > 0 && v.s().leasable(q) == 0 {
+		i.Permits = 0
+	}
 	if t, ok := v.s().taskTypes.Get(q.limit); ok {
 		i.Concurrency = int(t.parsed.ConcurrentLimit)
 		if i.Rate = int(t.parsed.RateLimit); i.Rate > 0 {
@@ -331,7 +338,7 @@ func (v View) Ready() iter.Seq[QueueReady] {
 func (v View) Permits() iter.Seq[LimitFree] {
 	return func(yield func(LimitFree) bool) {
 		for _, t := range v.s().taskTypes.All() {
-			if p := v.s().permits(t.name); p.Free >= 0 && !yield(p) {
+			if p := v.s().typePermits(t.name); p.Free >= 0 && !yield(p) {
 				return
 			}
 		}

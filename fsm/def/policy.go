@@ -35,6 +35,7 @@ type Policy struct {
 	Name   string
 	// Exactly one of TaskTypes and Workflows is set. It is sorted.
 	TaskTypes, Workflows []string
+	written              []string // the same in the order of the document
 	// Key is a string over the task's input and its execution. It is nil if all work shares one count.
 	Key *expr.Template
 	KeyLimits
@@ -106,6 +107,9 @@ func (p *Policy) Targets() []string {
 	}
 	return p.TaskTypes
 }
+
+// Position returns the index of a target in the document's list.
+func (p *Policy) Position(target string) int { return slices.Index(p.written, target) }
 
 // FailsFast reports whether tasks fail while the policy's breaker is open.
 func (p *Policy) FailsFast() bool { return p.Breaker != nil && p.Breaker.FailsFast }
@@ -199,6 +203,7 @@ func (r *policyParser) targets(rec record) {
 			r.add(rootField(name), "applies only to a policy with "+other)
 		}
 	}
+	r.p.written = slices.Clone(names)
 	if slices.Sort(names); field == "workflows" {
 		r.p.Workflows = names
 	} else {

@@ -1,0 +1,337 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// idleLimitsAreRemoved is the State version from which a limit's row exists only while it is needed.
+const idleLimitsAreRemoved = Version11
+
+// limit counts the leases or the executions of one limitKey. Task types, rateLimitConfig and policies all use it.
+// The rule is not part of the row: it is read from its document at each use, so a change applies at once.
+type limit struct {
+	store.Meta
+	name     limitKey
+	inflight uint32    // leased or awaited tasks, or executions that hold a permit
+	waiting  uint32    // ready tasks; only for limitOfTasks
+	grants   []granted // the most recent leases or starts, ascending, while the rule has a rate
+	// due is armed for the time at which waiting work gets a permit, or at which an unused row expires.
+	due   dueKey
+	lanes []queueID // the queues with a lane for the task type; never changed in place
+	queue queueID   // the queue of the last lease, while the task type has a rate
+	lines []line    // one for each lane in which tasks wait at this limit
+	gate  *gate     // nil unless the key had a failure, a pause, a hold or a burst of starts
+}
+
+func (l *limit) Key() limitKey { return l.name }
+
+func (l *limit) Fields(f *store.Codec) {
+	store.Str(f, 1, &l.name)
+	store.Num(f, 2, &l.inflight)
+	store.List(f, 3, &l.grants, (*granted).fields)
+	store.Signed(f, 4, &l.due.at)
+	store.Num(f, 5, &l.due.tie)
+	store.Each(f, 6, &l.lanes, store.Num)
+	store.Num(f, 7, &l.queue)
+	store.Num(f, 8, &l.waiting)
+	store.List(f, 9, &l.lines, (*line).fields)
+	store.Optional(f, 10, &l.gate, (*gate).fields)
+}
+
+// detach gives a copy of a limit its own lines.
+func (l *limit) detach() { l.lines = slices.Clone(l.lines) }
+
+// rule holds the current settings of one limit.
+type rule struct {
+	concurrency int // or def.Unlimited
+	rate        int // 0 for no rate limit
+	window      Millis
+	weight      int32
+	policy      *policy // nil unless the limit belongs to a policy that exists
+}
+
+// ruleOf returns the rule of a task type's or a policy's limit.
+func (s *State) ruleOf(k limitKey) rule {
+	r := rule{concurrency: def.Unlimited, weight: 1}
+	if k.ofPolicy() {
+		name, key := k.split()
+		if p, ok := s.policies.Get(name); ok && (p.parsed.Workflows != nil) == k.countsExecutions() {
+			l := p.parsed.LimitsOf(key)
+			r = rule{concurrency: int(l.Concurrency), rate: int(l.Rate.Limit), window: seconds(l.Rate.Seconds), weight: l.Weight, policy: p}
+		}
+	} else if t, ok := s.taskTypes.Get(string(k)); ok {
+		if t.parsed.ConcurrentLimit > 0 {
+			r.concurrency = int(t.parsed.ConcurrentLimit)
+		}
+		if t.parsed.RateLimit > 0 {
+			r.rate, r.window = int(t.parsed.RateLimit), addSeconds(0, int64(t.parsed.RateWindow))
+		}
+	}
+	return r
+}
+
+func seconds(n int32) Millis { return Millis(n) * 1000 }
+
+// permits is the number of further leases or starts that a limit allows now.
+type permits struct {
+	free int // or def.Unlimited
+	// If free is 0, why is the Why word of the cause, and until is the time at which that cause ends by itself, or 0.
+	why   string
+	until Millis
+}
+
+var unlimited = permits{free: def.Unlimited}
+
+// and combines two limits. The first one that has no permit names the cause.
+func (p permits) and(o permits) permits {
+	if p.free != 0 && o.free >= 0 && (p.free < 0 || o.free < p.free) {
+		return o
+	}
+	return p
+}
+
+// limitOrUnused returns the row of a limit for reading, or an empty one if it has none.
+func (s *State) limitOrUnused(k limitKey) *limit {
+	if l, ok := s.limits.Get(k); ok {
+		return l
+	}
+	return &limit{name: k}
+}
+
+// free returns the permits of a task type's or a policy's limit. It ignores policyPermits.
+func (s *State) free(k limitKey) permits {
+	r := s.ruleOf(k)
+	if r.policy == nil && r.concurrency < 0 && r.rate == 0 {
+		return unlimited
+	}
+	if l, ok := s.limits.Get(k); ok {
+		return s.freeUnder(l, r)
+	}
+	return s.freeUnder(&limit{}, r)
+}
+
+func (s *State) freeUnder(l *limit, r rule) permits {
+	p := s.gatePermits(l, r.policy).and(s.ratePermits(l, r))
+	if r.concurrency >= 0 {
+		p = p.and(permits{free: max(0, r.concurrency-int(l.inflight)), why: WhyLimit})
+	}
+	return p
+}
+
+// typePermits returns the permits of a task type in the form that the scheduler reads.
+func (s *State) typePermits(name string) LimitFree {
+	return LimitFree{Type: name, Free: s.free(typeLimit(name)).free}
+}
+
+func (s *State) mutLimit(k limitKey) *limit {
+	if l, ok := s.limits.Get(k); ok {
+		return s.limits.Mut(l)
+	}
+	return s.limits.Insert(&limit{name: k})
+}
+
+// touchLimit marks a limit as changed. The end of the entry updates its timer and reports it to the scheduler.
+func (s *State) touchLimit(k limitKey) {
+	if n := len(s.scratch.limits); n == 0 || s.scratch.limits[n-1] != k {
+		s.scratch.limits = append(s.scratch.limits, k)
+	}
+}
+
+// acquirePermits takes all permits of a task that is leased or awaited. The caller has checked that they are free.
+func (s *State) acquirePermits(t *task) {
+	q, _ := s.queues.Get(t.queue)
+	name := s.limitOf(t, q)
+	if name == "" {
+		return
+	}
+	l := s.mutLimit(typeLimit(name))
+	l.inflight++
+	if r := s.ruleOf(l.name); t.place == placeLeased && r.rate > 0 {
+		l.grants, l.queue = addGrant(l.grants, s.now, r.rate, r.window), q.id
+		s.armTypeLimit(l)
+	}
+	s.touchLimit(l.name)
+	for x := range t.limits().all() {
+		l, r := s.mutLimit(x.name), s.ruleOf(x.name)
+		l.inflight++
+		if t.place == placeLeased {
+			s.noteGrant(l, r)
+			s.beginProbe(l, r.policy, t.lease)
+		}
+		s.refreshLimit(l, r)
+	}
+}
+
+// releasePermits is the reverse of acquirePermits.
+func (s *State) releasePermits(t *task) {
+	q, _ := s.queues.Get(t.queue)
+	name := s.limitOf(t, q)
+	if name == "" {
+		return
+	}
+	l := s.mutLimit(typeLimit(name))
+	l.inflight = count(l.inflight, -1)
+	s.touchLimit(l.name)
+	for x := range t.limits().all() {
+		l, r := s.mutLimit(x.name), s.ruleOf(x.name)
+		l.inflight = count(l.inflight, -1)
+		s.abandonProbe(l, r.policy, t.lease)
+		s.refreshLimit(l, r)
+	}
+}
+
+// refreshLimit opens or closes the lines of a limit after a change of its permits.
+func (s *State) refreshLimit(l *limit, r rule) {
+	if len(l.lines) > 0 {
+		free := s.freeUnder(l, r).free
+		for i := range l.lines {
+			if x := &l.lines[i]; x.offered != x.leasable(free) {
+				s.offerLine(l, x, s.frontOf(x), free)
+			}
+		}
+	}
+	s.touchLimit(l.name)
+}
+
+// wakeLimit applies a change of a limit's rule or gate, or the passing of time, to the work that waits for it.
+func (s *State) wakeLimit(k limitKey) {
+	l, ok := s.limits.Get(k)
+	switch s.touchLimit(k); {
+	case !ok:
+	case k.kind() == limitOfType:
+		s.armTypeLimit(s.limits.Mut(l))
+	case k.kind() == limitOfTasks:
+		l, r := s.limits.Mut(l), s.ruleOf(k)
+		s.refreshLimit(l, r)
+		s.failWaiting(l, r.policy)
+	case k.kind() == limitOfStarts:
+		s.admitLater(k)
+	}
+}
+
+// fireLimit handles the timer of a limit.
+func (s *State) fireLimit(due dueKey, k limitKey) {
+	l, ok := s.limits.Get(k)
+	if !ok || l.due != due {
+		panic("fsm: timer of a limit that did not set it")
+	}
+	s.limits.Mut(l).due = dueKey{}
+	s.wakeLimit(k)
+}
+
+// armLimit replaces the timer of a limit. The time 0 only removes it.
+func (s *State) armLimit(l *limit, at Millis) {
+	if l.due.at != 0 {
+		s.due.Drop(l.due)
+		l.due = dueKey{}
+	}
+	if at != 0 {
+		l.due = s.nextDue(at)
+		s.due.Put(l.due, owner{kind: ownerLimit, limit: string(l.name)})
+	}
+}
+
+// armTypeLimit sets the time at which a task type whose window is full has a permit again.
+func (s *State) armTypeLimit(l *limit) { s.armLimit(l, s.ratePermits(l, s.ruleOf(l.name)).until) }
+
+// settleLimits runs at the end of an entry. It removes the changed limits that are no longer needed, and sets the
+// timers of the others. A limit that is released and taken again within the entry thus keeps its row.
+func (s *State) settleLimits() {
+	if !s.since(idleLimitsAreRemoved) {
+		return
+	}
+	slices.Sort(s.scratch.limits)
+	s.scratch.limits = slices.Compact(s.scratch.limits)
+	for _, k := range s.scratch.limits { // the task types that the loop appends need no visit
+		l, ok := s.limits.Get(k)
+		if !ok {
+			continue
+		}
+		r := s.ruleOf(k)
+		if r.policy != nil && r.policy.parsed.Key == nil {
+			s.touchTypes(r.policy.parsed)
+		}
+		switch at, needed := s.nextLimitEvent(l, r); {
+		case !needed:
+			s.due.Drop(l.due)
+			s.limits.Remove(l)
+		case at != 0 && (l.due.at == 0 || at < l.due.at): // a timer that fires early is harmless
+			s.armLimit(s.limits.Mut(l), at)
+		}
+	}
+}
+
+// nextLimitEvent reports whether a limit needs its row, and returns the time for which it needs a timer, or 0.
+func (s *State) nextLimitEvent(l *limit, r rule) (at Millis, needed bool) {
+	var next ExecID
+	parked := false
+	if l.name.countsExecutions() {
+		next, parked = s.firstParked(l.name)
+	}
+	switch {
+	case !l.name.ofPolicy():
+		return 0, l.inflight > 0 || parked || len(l.lanes) > 0 || r.rate > 0 && len(l.grants) > 0
+	case parked:
+		return s.startPermits(l, r, next).until, true
+	case l.waiting > 0:
+		return s.freeUnder(l, r).until, true
+	case l.inflight > 0:
+		return 0, true
+	}
+	at, held := s.gateExpiry(l, r.policy)
+	if n := len(l.grants); n > 0 && r.rate > 0 {
+		at = max(at, l.grants[n-1].at+r.window)
+	}
+	if held {
+		return 0, true
+	}
+	return at, at > s.now
+}
+
+// touchTypes reports the queues of a policy's task types to the scheduler again.
+func (s *State) touchTypes(p *def.Policy) {
+	for _, name := range p.TaskTypes {
+		s.touchLimit(typeLimit(name))
+	}
+}
+
+// itemWakeLimits wakes the limits whose keys start with the item's reason, from its cursor on.
+const itemWakeLimits itemKind = 80
+
+// wakeLimits starts an itemWakeLimits, if any limit has the prefix.
+func (s *State) wakeLimits(prefix limitKey) {
+	for k := range s.limits.From(prefix) {
+		if k.hasPrefix(prefix) {
+			s.scratch.soon = append(s.scratch.soon, item{kind: itemWakeLimits, reason: string(prefix), cursor: string(prefix)})
+		}
+		return
+	}
+}
+
+func (s *State) wakeMoreLimits(i item) (again bool) {
+	var batch []limitKey
+	for k := range s.limits.From(limitKey(i.cursor)) {
+		if !k.hasPrefix(limitKey(i.reason)) {
+			break
+		}
+		if again = len(batch) >= s.batchSize(); again {
+			i.cursor = string(k)
+			break
+		}
+		batch = append(batch, k)
+	}
+	s.spend(len(batch))
+	for _, k := range batch {
+		s.wakeLimit(k)
+	}
+	if again {
+		s.push(i)
+	}
+	return again
+}
+
+// batchSize returns the number of rows that the current agenda item may process. It is at least 1.
+func (s *State) batchSize() int { return max(1, min(quantum, s.scratch.steps)) }

@@ -1,0 +1,256 @@
+package fsm
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// A ready task with a keyed limit is not in the ready table. It waits in the line of one of its limits, and the lane
+// lists only the front of each line whose limit has a permit. A key that is blocked therefore costs a dispatch
+// nothing, whatever its backlog, and waking it changes one row.
+//
+// A task with one keyed limit is a member of that limit's line. Tasks with several keyed limits form a subqueue for
+// each combination of keys, and only the first task of a subqueue is a member. A subqueue starts in the line of its
+// first limit. If it reaches the front while another of its limits has no permit, it moves to that limit's line.
+//
+// Fairness is self-clocked fair queueing. A fair key gets the tag clock + tagScale/weight when it gets its first ready
+// task and after each lease. The lowest tag is served next and sets the lane's clock. An idle key thus needs no row
+// and earns no credit.
+
+const (
+	tagScale = 1 << 20
+	// maxRetags limits the subqueues whose outdated tag one offer corrects. Beyond that, their order is approximate.
+	maxRetags = 16
+)
+
+// line holds the tasks of one lane that wait at one limit.
+type line struct {
+	queue queueID
+	lane  uint32
+	id    uint64 // numbers its rows in members
+	tag   uint64 // of a fair key with ready tasks, otherwise 0
+	ready uint32 // tasks in the line, including all tasks of its subqueues
+	own   uint32 // ready tasks of the fair key, in whichever line they wait
+	// offered is the number of its tasks that the limit has permits for. The line has a row in fronts if it is above 0.
+	offered uint32
+}
+
+func (x *line) fields(f *store.Codec) {
+	store.Num(f, 1, &x.queue)
+	store.Num(f, 2, &x.lane)
+	store.Num(f, 3, &x.id)
+	store.Num(f, 4, &x.tag)
+	store.Num(f, 5, &x.ready)
+	store.Num(f, 6, &x.own)
+	store.Num(f, 7, &x.offered)
+}
+
+func (x *line) leasable(free int) uint32 {
+	if free < 0 {
+		return x.ready
+	}
+	return uint32(min(int(x.ready), free))
+}
+
+func (l *limit) lineIndex(queue queueID, lane uint32) int {
+	return slices.IndexFunc(l.lines, func(x line) bool { return x.queue == queue && x.lane == lane })
+}
+
+// orderKey orders the members of a line, and the fronts of a lane.
+type orderKey struct {
+	// group is the id of the line for a member, and laneGroup for a front.
+	group uint64
+	// tag is that of the task's fair key. It is 0 for a member of its fair key's own line, which has the tag itself.
+	tag  uint64
+	rank int64
+	task TaskID
+}
+
+func laneGroup(queue queueID, lane uint32) uint64 { return uint64(queue)<<32 | uint64(lane) }
+
+func compareOrder(a, b orderKey) int {
+	switch {
+	case a.group != b.group:
+		return cmp.Compare(a.group, b.group)
+	case a.tag != b.tag:
+		return cmp.Compare(a.tag, b.tag)
+	case a.rank != b.rank:
+		return cmp.Compare(a.rank, b.rank)
+	}
+	return a.task.Compare(b.task)
+}
+
+func memberRowFields(f *store.Codec, k *orderKey, _ *none) {
+	store.Num(f, 1, &k.group)
+	store.Num(f, 2, &k.tag)
+	store.Signed(f, 3, &k.rank)
+	taskID(f, 4, &k.task)
+}
+
+func frontFields(f *store.Codec, k *orderKey, limit *limitKey) {
+	memberRowFields(f, k, nil)
+	store.Str(f, 5, limit)
+}
+
+// groupStart returns the key before all rows of a group.
+func groupStart(group uint64) orderKey { return orderKey{group: group, rank: -1 << 63} }
+
+func (s *State) firstMember(x *line) (orderKey, bool) {
+	for k := range s.lineMembers.From(groupStart(x.id)) {
+		return k, k.group == x.id
+	}
+	return orderKey{}, false
+}
+
+// firstFront returns the first row of a lane in fronts, and the limit of its line.
+func (s *State) firstFront(queue queueID, lane uint32) (orderKey, limitKey, bool) {
+	group := laneGroup(queue, lane)
+	for k, limit := range s.fronts.From(groupStart(group)) {
+		return k, limit, k.group == group
+	}
+	return orderKey{}, "", false
+}
+
+// frontOf returns the key of a line's row in fronts, or the zero key if it has none.
+func (s *State) frontOf(x *line) orderKey {
+	if x.offered == 0 {
+		return orderKey{}
+	}
+	k, _ := s.firstMember(x)
+	k.group, k.tag = laneGroup(x.queue, x.lane), cmp.Or(k.tag, x.tag)
+	return k
+}
+
+// offerLine updates the front of a line and the count of its lane. before is its front before the change.
+func (s *State) offerLine(l *limit, x *line, before orderKey, free int) {
+	if offered := x.leasable(free); offered != x.offered {
+		lane := s.mutQueue(x.queue).lane(x.lane)
+		lane.offered = lane.offered - x.offered + offered
+		x.offered = offered
+	}
+	if after := s.frontOf(x); after != before {
+		if before.group != 0 {
+			s.fronts.Drop(before)
+		}
+		if after.group != 0 {
+			s.fronts.Put(after, l.name)
+		}
+	}
+}
+
+// lineEdit is a change of one line, between beginEdit and endEdit.
+type lineEdit struct {
+	*line
+	limit *limit
+	rule  rule
+	front orderKey
+}
+
+// beginEdit returns the line of a limit in the lane of a task, and creates it if necessary.
+func (s *State) beginEdit(k limitKey, t *task) lineEdit {
+	l := s.mutLimit(k)
+	i := l.lineIndex(t.queue, t.lane)
+	if i < 0 {
+		s.nextTie++
+		i, l.lines = len(l.lines), append(l.lines, line{queue: t.queue, lane: t.lane, id: s.nextTie})
+	}
+	return lineEdit{line: &l.lines[i], limit: l, rule: s.ruleOf(k), front: s.frontOf(&l.lines[i])}
+}
+
+func (s *State) endEdit(e lineEdit) {
+	if e.own == 0 {
+		e.tag = 0
+	}
+	s.offerLine(e.limit, e.line, e.front, s.freeUnder(e.limit, e.rule).free)
+	if e.ready == 0 && e.own == 0 {
+		i := e.limit.lineIndex(e.queue, e.lane)
+		if e.limit.lines = slices.Delete(e.limit.lines, i, i+1); len(e.limit.lines) == 0 {
+			e.limit.lines = nil
+		}
+	}
+	s.touchLimit(e.limit.name)
+}
+
+// nextTag gives a fair key its next turn. If the key was just served, its tag first advances the lane's clock.
+func (s *State) nextTag(e lineEdit, served bool) {
+	lane := s.mutQueue(e.queue).lane(e.lane)
+	if served {
+		lane.clock = max(lane.clock, e.tag)
+	}
+	e.tag = lane.clock + tagScale/uint64(e.rule.weight)
+}
+
+// enterLine adds a ready task that has a keyed limit.
+func (s *State) enterLine(t *task) {
+	home, keyed := t.limits().home()
+	e := s.beginEdit(home.name, t)
+	if home.fair {
+		if e.own++; e.own == 1 {
+			s.nextTag(e, false)
+		}
+	}
+	if keyed > 1 {
+		s.enterSubqueue(t, e)
+		return
+	}
+	s.lineMembers.Put(orderKey{group: e.id, rank: t.rank, task: t.id}, none{})
+	e.ready++
+	s.endEdit(e)
+}
+
+// leaveLine is the reverse of enterLine. served says that the task is being leased.
+func (s *State) leaveLine(t *task, served bool) {
+	home, keyed := t.limits().home()
+	e := s.beginEdit(home.name, t)
+	if home.fair {
+		if e.own = count(e.own, -1); served {
+			s.nextTag(e, true)
+		}
+	}
+	if keyed > 1 {
+		s.leaveSubqueue(t, e)
+		return
+	}
+	s.lineMembers.Drop(orderKey{group: e.id, rank: t.rank, task: t.id})
+	e.ready = count(e.ready, -1)
+	s.endEdit(e)
+}
+
+// pickKeyed returns the next task from the lines of a lane. If the first front cannot be leased, it closes that line
+// or moves that subqueue, and reports again.
+func (s *State) pickKeyed(queue queueID, lane uint32) (k readyKey, ok, again bool) {
+	front, at, ok := s.firstFront(queue, lane)
+	if !ok {
+		return readyKey{}, false, false
+	}
+	s.scratch.offered = front.task
+	if s.free(at).free == 0 { // its rule has changed, and the background job has not reached it yet
+		s.refreshLimit(s.mutLimit(at), s.ruleOf(at))
+		return readyKey{}, false, true
+	}
+	t, _ := s.tasks.Get(front.task)
+	for x := range t.limits().all() {
+		if x.keyed && x.name != at && s.free(x.name).free == 0 {
+			s.moveSubqueue(t, x.name)
+			return readyKey{}, false, true
+		}
+	}
+	if home, _ := t.limits().home(); home.fair && home.name != at && s.scratch.retags < maxRetags && s.fairTag(t) != front.tag {
+		s.scratch.retags++
+		s.moveSubqueue(t, at)
+		return readyKey{}, false, true
+	}
+	return t.readyKey(), true, false
+}
+
+// fairTag returns the tag of a ready task's fair key, or 0 if it has none.
+func (s *State) fairTag(t *task) uint64 {
+	home, _ := t.limits().home()
+	if !home.fair {
+		return 0
+	}
+	l, _ := s.limits.Get(home.name)
+	return l.lines[l.lineIndex(t.queue, t.lane)].tag
+}
