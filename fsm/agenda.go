@@ -220,7 +220,7 @@ func (s *State) doSweep(e *execution, i item) (again bool) {
 		s.endChild(e, i.reason)
 	case itemPurge:
 		return s.purge(e, i)
-	case itemCallbacks:
+	case itemCallbacks, itemRetryNow:
 		return s.moreCallbacks(e, i)
 	default:
 		panic("fsm: agenda item of unknown kind")

@@ -27,6 +27,8 @@ type Bulk struct {
 	Output      []byte // that of SkipTask and UpgradeExecution
 	Correlation string // BulkRerun
 	Version     int32  // BulkUpgrade
+	RetriesOnly bool   // BulkResetCallbacks
+	TaskType    string // BulkResetCallbacks
 }
 
 // BulkVerb is what Bulk does. Numbers are stored.
@@ -66,6 +68,8 @@ func (c *Bulk) fields(f *store.Codec) {
 	f.Bytes(11, &c.Output)
 	store.Str(f, 12, &c.Correlation)
 	store.Signed(f, 13, &c.Version)
+	f.Flag(14, &c.RetriesOnly)
+	store.Str(f, 15, &c.TaskType)
 }
 
 func (c *Bulk) validate() *Rejection {
@@ -85,7 +89,7 @@ func (c *Bulk) validate() *Rejection {
 	if c.Verb == BulkSetVariables && len(c.Input) == 0 {
 		return badField("input", "must contain the variables to set")
 	}
-	if rej := first(checkText("reason", c.Reason), checkObject("input", c.Input)); rej != nil {
+	if rej := first(checkText("reason", c.Reason), checkObject("input", c.Input), checkName("task_type", c.TaskType, false)); rej != nil {
 		return rej
 	}
 	return c.one(c.IDs[0]).validate()
@@ -96,6 +100,9 @@ func (c *Bulk) validate() *Rejection {
 func (c *Bulk) do(s *State) (Result, *Rejection) {
 	if c.Verb == BulkCancel && !s.since(DurableFunctions) { // as a whole, because older nodes reject it too
 		return Result{}, FunctionsUnavailable()
+	}
+	if SelectsRetries(c) && !s.since(RetryNow) {
+		return Result{}, RetryNowUnavailable()
 	}
 	res := Result{Items: make([]BulkItem, 0, len(c.IDs))}
 	for _, id := range c.IDs {
@@ -138,7 +145,7 @@ func (c *Bulk) one(id ExecID) Body {
 	case BulkSetVariables:
 		return &SetVariables{Exec: id, Variables: c.Input, Append: c.Append}
 	case BulkResetCallbacks:
-		return &ResetCallbacks{Exec: id}
+		return &ResetCallbacks{Exec: id, RetriesOnly: c.RetriesOnly, TaskType: c.TaskType}
 	case BulkDecide:
 		return &Decide{Exec: id}
 	case BulkCancel:

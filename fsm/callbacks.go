@@ -2,16 +2,54 @@ package fsm
 
 import "github.com/pawlhq/pawl/fsm/store"
 
-// ResetCallbacks makes the tasks of an execution that wait for their callback time
-// ready at once.
-type ResetCallbacks struct{ Exec ExecID }
+// RetryNow is the State version from which ResetCallbacks can select retries.
+const RetryNow = Version11
 
-func (c *ResetCallbacks) fields(f *store.Codec) { execID(f, 1, &c.Exec) }
+// itemRetryNow ends the retry delays of an execution from serial on. Its cursor is ResetCallbacks.TaskType.
+const itemRetryNow itemKind = 85
 
-func (c *ResetCallbacks) validate() *Rejection { return checkExec("execution", c.Exec) }
+// ResetCallbacks ends the start delays, retry delays and callback delays of an execution's queued tasks.
+type ResetCallbacks struct {
+	Exec ExecID
+	// RetriesOnly ends only retry delays, but also those of steps that use no queue, such as sub-workflows.
+	RetriesOnly bool
+	// TaskType restricts RetriesOnly to the steps with this name.
+	TaskType string
+}
 
-// do makes the tasks ready that wait for their callback time.
+func (c *ResetCallbacks) fields(f *store.Codec) {
+	execID(f, 1, &c.Exec)
+	f.Flag(2, &c.RetriesOnly)
+	store.Str(f, 3, &c.TaskType)
+}
+
+func (c *ResetCallbacks) validate() *Rejection {
+	if c.TaskType != "" && !c.RetriesOnly {
+		return badField("task_type", "requires retries_only")
+	}
+	return first(checkExec("execution", c.Exec), checkName("task_type", c.TaskType, false))
+}
+
+// SelectsRetries reports whether a command needs RetryNow.
+func SelectsRetries(b Body) bool {
+	switch c := b.(type) {
+	case *ResetCallbacks:
+		return c.RetriesOnly
+	case *Bulk:
+		return c.RetriesOnly || c.TaskType != ""
+	}
+	return false
+}
+
+// RetryNowUnavailable returns the rejection of a command that needs RetryNow in an older State.
+func RetryNowUnavailable() *Rejection {
+	return reject(Conflict, "retry-now is unavailable until all nodes are upgraded; reset-callbacks ends all delays of an execution")
+}
+
 func (c *ResetCallbacks) do(s *State) (Result, *Rejection) {
+	if c.RetriesOnly && !s.since(RetryNow) {
+		return Result{}, RetryNowUnavailable()
+	}
 	e, rej := s.idle(c.Exec)
 	if rej != nil {
 		return Result{}, rej
@@ -20,27 +58,51 @@ func (c *ResetCallbacks) do(s *State) (Result, *Rejection) {
 		return Result{}, reject(Conflict, "execution ", e.id.String(), " is ", e.status.String(), " and has no delayed tasks").
 			inConductor("Workflow is in terminal state. Status = ", e.status.String())
 	}
-	s.scratch.soon = append(s.scratch.soon, item{kind: itemCallbacks, exec: e.id, serial: 1})
+	i := item{kind: itemCallbacks, exec: e.id, serial: 1}
+	if c.RetriesOnly {
+		i.kind, i.cursor = itemRetryNow, c.TaskType
+	}
+	s.scratch.soon = append(s.scratch.soon, i)
 	return Result{Exec: e.id}, nil
 }
 
 // moreCallbacks looks at a quantum of records.
 func (s *State) moreCallbacks(e *execution, i item) (again bool) {
 	next, done := s.walkRecords(e, i.serial, func(t *task) {
-		if t.place != placeDelayed || t.queue == 0 || t.callback == 0 || e.over(t) {
-			return
+		switch {
+		case t.place != placeDelayed || e.over(t):
+		case i.kind == itemCallbacks:
+			if t.queue != 0 && t.callback != 0 {
+				s.endDelay(t)
+			}
+		case t.inRetryDelay() && (i.cursor == "" || i.cursor == s.nodeOf(e, t.node).Name):
+			s.endDelay(t)
 		}
-		t = s.tasks.Mut(t)
-		s.leavePlace(t)
-		t.place, t.ready, t.callback = placeReady, s.now, 0
-		s.enterPlace(t)
-		s.emitTask(TaskReady, t)
 	})
 	if !done {
 		i.serial = next
 		s.push(i)
 	}
 	return !done
+}
+
+// inRetryDelay reports whether t is a further attempt that has not become ready yet.
+func (t *task) inRetryDelay() bool {
+	return t.place == placeDelayed && t.retry > 0 && t.polls == 0 && t.updated == 0
+}
+
+// endDelay makes a delayed task ready. A task without a queue continues through its timer.
+func (s *State) endDelay(t *task) {
+	t = s.tasks.Mut(t)
+	t.ready, t.callback = s.now, 0
+	if t.queue == 0 {
+		s.arm(t)
+		return
+	}
+	s.leavePlace(t)
+	t.place = placeReady
+	s.enterPlace(t)
+	s.emitTask(TaskReady, t)
 }
 
 // walkRecords gives f the records of an execution from a serial on that are not

@@ -76,6 +76,8 @@ func everyCommand() []*Command {
 	}
 	out[len(out)-1].Outside = Outside{At: 8, Holder: id, Left: 9}
 	out = append(out, &Command{Body: &BeginTerm{Node: NodeID{15: 1}, Seed: 9}}, &Command{Body: &RaiseVersion{To: Version8, Seed: 9}})
+	out = append(out, &Command{Body: &ResetCallbacks{Exec: id, RetriesOnly: true, TaskType: "t"}},
+		&Command{Body: &Bulk{Verb: BulkResetCallbacks, IDs: []ExecID{id}, RetriesOnly: true, TaskType: "t"}})
 	out = append(out, &Command{Body: &AssignTask{Task: task, Assignee: "a"}, Reason: "r"}, &Command{Body: &EscalateTask{Task: task}},
 		&Command{Body: &PlanSchedule{Name: "s", Last: true, Missed: Missed{Count: 2, Last: 5}}},
 		&Command{Body: &Piece{Upload: RequestID{1}, N: 1, Of: 2, Bytes: []byte{1}}},

@@ -121,6 +121,9 @@ func (x *explainer) delayed(t *task) {
 		r.Queue = q.name
 	}
 	r.Text = join(r.Text, x.in(t.ready), ".")
+	if t.inRetryDelay() {
+		r.Text = join(r.Text, " `pawl execution retry-now` ends the delay.")
+	}
 	x.add(r)
 	x.due(t.ready)
 }

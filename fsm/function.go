@@ -188,6 +188,9 @@ func RequiredVersion(b Body) Version {
 	if UsesStepOptions(b) {
 		return StepOptions
 	}
+	if SelectsRetries(b) {
+		return RetryNow
+	}
 	return 0
 }
 

@@ -114,6 +114,9 @@ func (s *State) describe(b Body, i *Intervention) (id ExecID, t *task) {
 		i.Verb, id = "set_variables", c.Exec
 	case *ResetCallbacks:
 		i.Verb, id = "reset_callbacks", c.Exec
+		if c.RetriesOnly {
+			i.Verb = "retry_now"
+		}
 	case *AssignTask:
 		i.Verb, i.Assignee = "assign", c.Assignee
 		t, _ = s.findTask(c.Task)

@@ -34,7 +34,8 @@ func (c *RetryExecution) do(s *State) (Result, *Rejection) {
 	case e.compensating(), e.compensated():
 		return Result{}, refusedByCompensation(e, "retry")
 	case !e.status.Terminal():
-		return Result{}, reject(Conflict, "cannot retry execution ", e.id.String(), ": it is still ", e.status.String()).
+		return Result{}, reject(Conflict, "cannot retry execution ", e.id.String(), ": it is still ", e.status.String(),
+			"; to end the delay of a waiting retry, use `pawl execution retry-now`").
 			inConductor("Workflow is still running.  status=", e.status.String())
 	case s.empty(e):
 		return Result{}, reject(Conflict, "cannot retry execution ", e.id.String(), ": it ended before its first task; restart it instead").
