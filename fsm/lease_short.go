@@ -50,7 +50,7 @@ func (t *task) renewalTime(tt *def.TaskType) Millis {
 	if t.shortLease != 0 {
 		return Millis(t.shortLease)
 	}
-	return addSeconds(0, tt.ResponseTimeout)
+	return addSeconds(0, t.responseTimeout(tt))
 }
 
 // shortLeaseExpiry returns the deadline of a task that has a short lease.
@@ -109,6 +109,9 @@ func (v View) ShortLeases(renewedBefore Millis) iter.Seq[Leased] {
 func (s *State) verifyShortLease(t *task) error {
 	if t.shortLease != 0 && (t.place != placeLeased || ownWorker(t.worker) || !s.since(ShortLeases)) {
 		return broken(t.id.String(), ": has a short lease, but is not leased to an external worker")
+	}
+	if t.response != 0 && t.place != placeLeased {
+		return broken(t.id.String(), ": has the response timeout of a lease, but is not leased")
 	}
 	if t.lost && t.open() {
 		return broken(t.id.String(), ": is open although its worker was lost")

@@ -160,11 +160,11 @@ func (s *State) addTask(r *run, t *task, n *def.Node) {
 	}
 	switch {
 	case byWorker(t, n):
-		t.startDelay, t.callback = int64(n.StartDelay), int64(n.StartDelay)
-		s.placeWorker(r, t, n, tt, t.startDelay, 0)
+		t.startDelay, t.callback = n.StartDelay, int64(n.StartDelay)
+		s.placeWorker(r, t, n, tt, t.callback, 0)
 	case begins(n.Kind), n.Kind.Leased():
-		t.startDelay, t.callback = int64(n.StartDelay), int64(n.StartDelay)
-		s.delayOther(t, n, t.startDelay, 0)
+		t.startDelay, t.callback = n.StartDelay, int64(n.StartDelay)
+		s.delayOther(t, n, t.callback, 0)
 	default:
 		t.start, t.updated = s.now, s.now
 		t.place = placeWaiting
@@ -353,8 +353,8 @@ func (s *State) retryTask(r *run, old *task, n *def.Node, tt *def.TaskType) {
 	t.reason = old.reason
 	t.last = 0
 	s.setKey(t, s.idempotencyKey(old))
-	delay, jitter := def.RetryDelay(tt, old.retry-r.e.retryBase(old)), drawJitter(t.id, tt.BackoffJitter)
-	if t.inheritSparing(old) || s.retriesAtOnce(old) {
+	delay, jitter := s.retryDelay(r.e, old, t.id, tt)
+	if t.inheritSparing(old) {
 		delay, jitter = 0, 0
 	}
 	t.inheritCompensation(old.rareState().compensation)
@@ -370,7 +370,7 @@ func (s *State) retryTask(r *run, old *task, n *def.Node, tt *def.TaskType) {
 	if failure == "" && s.completeFromCache(r, t, n) {
 		return
 	}
-	t.startDelay, t.callback = delay, delay
+	t.startDelay, t.callback = int32(delay), delay //nolint:gosec // RetryDelay fits
 	if byWorker(t, n) {
 		s.placeWorker(r, t, n, tt, delay, jitter)
 	} else {
@@ -386,6 +386,14 @@ func (s *State) retryTask(r *run, old *task, n *def.Node, tt *def.TaskType) {
 	if t.place != placeDelayed || byWorker(t, n) {
 		r.batch = addSorted(r.batch, t.id.Serial)
 	}
+}
+
+// retryDelay returns the delay in seconds, and the jitter, of the attempt next that follows the failed attempt old.
+func (s *State) retryDelay(e *execution, old *task, next TaskID, tt *def.TaskType) (int64, Millis) {
+	if s.retriesAtOnce(old) {
+		return 0, 0
+	}
+	return def.RetryDelay(tt, old.retry-e.retryBase(old)), drawJitter(next, tt.BackoffJitter)
 }
 
 // delayOther places a further attempt of a step that no worker does: it acts only

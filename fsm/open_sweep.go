@@ -50,6 +50,8 @@ func (s *State) beginSweep() {
 	s.openSweep = &openSweep{index: s.index}
 }
 
+func (s *State) sweeping() bool { return s.openSweep != nil }
+
 func (s *State) sweepMore(i item) (again bool) {
 	w := *s.openSweep
 	for w.phase != sweepDone {
@@ -160,7 +162,7 @@ func (s *State) revisit(t *task) {
 		s.reassignLimits(t)
 	}
 	if t.place != placeParked {
-		s.arm(t)
+		s.arm(s.retime(t))
 	}
 }
 

@@ -73,7 +73,7 @@ func (s *State) unfile(t *task) {
 		s.leases.Drop(t.leaseKey())
 		s.chunkCounts.Drop(t.id)
 		s.releasePermits(t)
-		t.lease, t.holder = 0, Slot{}
+		t.lease, t.holder, t.response = 0, Slot{}, 0
 		if t.shortLease != 0 {
 			t.shortLease, t.granted = 0, 0
 		}
@@ -404,12 +404,14 @@ func (s *State) startLease(e *execution, t *task, o Offer) (silence Millis) {
 	t.callback, t.worker, t.returned, t.suspended, t.local = 0, o.Worker, false, false, false
 	t.polls++
 	s.noteBegun(e, t)
+	tt := s.typeOf(s.nodeOf(e, t.node))
+	s.keepResponseTimeout(t, tt)
 	silence = ownLease
 	if ownWorker(o.Worker) {
 		t.granted = s.now
 		t.grants++
 	} else {
-		silence = s.shortenLease(t, s.typeOf(s.nodeOf(e, t.node)), o.Lease)
+		silence = s.shortenLease(t, tt, o.Lease)
 	}
 	s.enterPlace(t)
 	s.emit(Event{Kind: TaskLeased, Exec: e.id, Serial: t.id.Serial, Ref: visibleRef(s, t), Task: t.status, Retry: t.retry,

@@ -57,7 +57,9 @@ type task struct {
 	granted  Millis // when the last of grants was given, or its worker gave a sign of life; also ExtendLeases.SkipUntil
 
 	scheduled, firstScheduled, start, end, updated Millis
-	startDelay, callback                           int64  // seconds
+	callback                                       int64  // seconds
+	startDelay                                     int32  // seconds
+	response                                       uint32 // the least response timeout of the lease; see responseTimeout
 	ready                                          Millis // delayed: when it becomes ready; waiting: when the wait ends
 	// due is the row of its one timer, armed for the earliest of its deadlines; zero when
 	// none is armed, and always when it is terminal.
@@ -174,6 +176,7 @@ func (t *task) Fields(f *store.Codec) {
 	t.structure(f)
 	t.leaseFields(f)
 	t.policyFields(f)
+	store.Num(f, 93, &t.response)
 	if t.rare == nil && f.Has(96) {
 		t.rare = &rareState{}
 	}

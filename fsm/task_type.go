@@ -35,6 +35,7 @@ func (c *PutTaskType) do(s *State) (Result, *Rejection) {
 	if same || ignored {
 		return s.unchangedResult(DocumentTaskType, parsed.Name, same), nil
 	}
+	before, firstRecorded := s.typeVariants(parsed.Name), exists && !s.hasRevisions(parsed.Name)
 	revision := s.addRevision(DocumentTaskType, parsed.Name, parsed.Source, &c.Change)
 	if exists {
 		t := s.taskTypes.Mut(old)
@@ -43,6 +44,7 @@ func (c *PutTaskType) do(s *State) (Result, *Rejection) {
 		s.taskTypes.Insert(&taskType{name: parsed.Name, parsed: parsed, created: s.now, updated: s.now})
 	}
 	s.wakeLimit(typeLimit(parsed.Name))
+	s.retimeOpenTasks(parsed.Name, before, firstRecorded)
 	s.emit(Event{Kind: TaskTypePut, Ref: parsed.Name})
 	return Result{Version: revision}, nil
 }
@@ -71,9 +73,11 @@ func (c *DeleteTaskType) do(s *State) (Result, *Rejection) {
 	if _, rej := s.checkChange(DocumentTaskType, c.Name, &c.Change); rej != nil {
 		return Result{}, rej
 	}
+	before, firstRecorded := s.typeVariants(c.Name), !s.hasRevisions(c.Name)
 	revision := s.addRevision(DocumentTaskType, c.Name, nil, &c.Change)
 	s.taskTypes.Remove(t)
 	s.wakeLimit(typeLimit(c.Name))
+	s.retimeOpenTasks(c.Name, before, firstRecorded)
 	s.emit(Event{Kind: TaskTypeDeleted, Ref: c.Name})
 	return Result{Version: revision}, nil
 }

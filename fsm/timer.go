@@ -51,7 +51,7 @@ func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [4]deadl
 		add(addSeconds(t.firstScheduled, tt.TotalTimeout), dueTotal)
 	}
 	if tt.Timeout > 0 && enforced && t.start != 0 { // also while it waits to be called back
-		add(addSeconds(t.start, tt.Timeout+t.startDelay), dueAttempt)
+		add(addSeconds(t.start, tt.Timeout+int64(t.startDelay)), dueAttempt)
 	}
 	if t.job != jobNone {
 		if t.place == placeLeased {
@@ -62,7 +62,7 @@ func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [4]deadl
 	switch t.place {
 	case placeReady:
 		if tt.PollTimeout > 0 && enforced && !ownWorker(t.worker) { // which has polled in time
-			add(max(addSeconds(t.waitingSince(), t.startDelay+tt.PollTimeout+t.callback), addSeconds(s.lastBlocked(t), tt.PollTimeout)), duePoll)
+			add(max(addSeconds(t.waitingSince(), int64(t.startDelay)+tt.PollTimeout+t.callback), addSeconds(s.lastBlocked(t), tt.PollTimeout)), duePoll)
 		}
 	case placeLeased:
 		if ownWorker(t.worker) {
@@ -70,8 +70,8 @@ func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [4]deadl
 		} else if t.shortLease != 0 {
 			add(s.shortLeaseExpiry(t), dueShortLease)
 		}
-		if tt.ResponseTimeout > 0 {
-			add(max(addSeconds(t.updated, tt.ResponseTimeout+t.callback), s.noExpiryBefore), dueResponse)
+		if limit := t.responseTimeout(tt); limit > 0 {
+			add(max(addSeconds(t.updated, limit+t.callback), s.noExpiryBefore), dueResponse)
 		}
 	case placeDelayed, placeWaiting:
 		if t.ready > 0 && (t.place == placeDelayed || n.Kind == def.Wait) {
@@ -342,10 +342,10 @@ func (s *State) timeOutReason(t *task, n *def.Node, tt *def.TaskType, what deadl
 			" seconds (elapsed ", itoa(int64(s.now-t.firstScheduled)/1000),
 			" seconds across all attempts including retry delays). Timeout policy: ", policy)
 	case dueAttempt:
-		return join("Task timed out after ", itoa(int64(s.now-t.start)/1000-t.startDelay), " seconds. Timeout configured as ",
+		return join("Task timed out after ", itoa(int64(s.now-t.start)/1000-int64(t.startDelay)), " seconds. Timeout configured as ",
 			itoa(tt.Timeout), " seconds. Timeout policy configured to ", policy)
 	case duePoll:
-		return join("Task poll timed out after ", itoa(int64(s.now-t.waitingSince())/1000-t.startDelay), " seconds. Poll timeout configured as ",
+		return join("Task poll timed out after ", itoa(int64(s.now-t.waitingSince())/1000-int64(t.startDelay)), " seconds. Poll timeout configured as ",
 			itoa(tt.PollTimeout), " seconds. Timeout policy configured to ", policy)
 	case dueAnswer:
 		return "nobody answered before the time of its last assignment was over"
@@ -354,7 +354,7 @@ func (s *State) timeOutReason(t *task, n *def.Node, tt *def.TaskType, what deadl
 	case dueLease:
 		return join("the nodes that worked on it were lost, ", itoa(maxTries), " times in a row")
 	}
-	return join("responseTimeout: ", itoa(tt.ResponseTimeout), " exceeded for the taskId: ", t.id.String(),
+	return join("responseTimeout: ", itoa(t.responseTimeout(tt)), " exceeded for the taskId: ", t.id.String(),
 		" with Task Definition: ", n.Name)
 }
 

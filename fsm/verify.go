@@ -213,7 +213,7 @@ func (s *State) verifyPlace(e *execution, t *task, n *def.Node) error {
 		if t.place == placeDelayed && e.status != Paused && !e.status.Terminal() && !e.stopped(t) {
 			return broken(id, ": is delayed and has no timer")
 		}
-		if _, count := s.deadlines(t, n, s.typeOf(n)); count > 0 && n.Embedded != nil && e.status == Running && e.sweep == sweepNone && !e.over(t) {
+		if _, count := s.deadlines(t, n, s.typeOf(n)); count > 0 && s.timersAreExact(n) && t.place != placeParked && e.status == Running && e.sweep == sweepNone && !e.over(t) {
 			return broken(id, ": has a limit and no timer")
 		}
 		return nil
@@ -223,11 +223,12 @@ func (s *State) verifyPlace(e *execution, t *task, n *def.Node) error {
 	}
 	list, count := s.deadlines(t, n, s.typeOf(n))
 	for _, d := range list[:count] {
-		if t.due.at > d.at {
-			// Types are read live, so a limit may have become shorter since.
-			if _, registered := s.taskTypes.Get(n.Name); !registered && n.Embedded == nil || d.what == dueReady || d.what == dueAnswer {
-				return broken(id, ": timer is later than its limit")
-			}
+		if t.due.at <= d.at {
+			continue
+		}
+		// Types are read live, so a limit may have become shorter, and the background pass may not have reached the task.
+		if s.nobodys(n) && !s.hasRevisions(n.Name) || s.timersAreExact(n) || d.what == dueReady || d.what == dueAnswer {
+			return broken(id, ": timer is later than its limit")
 		}
 	}
 	return nil

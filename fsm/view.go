@@ -227,7 +227,7 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 		Status: effective(e, t), Seq: t.seq, Retry: t.retry, Iteration: shownIteration(n, t), Retried: t.retried,
 		Executed: t.passedOn, Scheduled: t.scheduled, Started: t.start, Ended: t.end, Updated: t.updated,
 		Reason: t.reason, Worker: t.worker, Lease: t.lease,
-		DoneLease: t.doneLease, Unfenced: t.unfenced, Child: t.child, Polls: t.polls, StartDelay: t.startDelay,
+		DoneLease: t.doneLease, Unfenced: t.unfenced, Child: t.child, Polls: t.polls, StartDelay: int64(t.startDelay),
 		CallbackSeconds: t.callback, Due: t.due.at, Step: t.ref, Within: v.s().within(e, t), Suspended: t.suspended && t.place == placeWaiting && !e.over(t),
 	}
 	if n.Called != 0 {
