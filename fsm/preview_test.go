@@ -1,0 +1,141 @@
+package fsm
+
+import (
+	"fmt"
+	"reflect"
+	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
+
+// previewShop has a running task of tenant a, 3 ready tasks of a, 2 of b, and 1 without a tenant.
+func previewShop(t *testing.T, step string) *twin {
+	w := newTwin(t)
+	w.taskType(`{"name":"pay","retryDelaySeconds":300}`)
+	w.define(`{"name":"bill","tasks":[{"name":"pay","taskReferenceName":"pay"`+step+`}]}`,
+		`{"name":"other","tasks":[{"name":"audit","taskReferenceName":"audit"}]}`)
+	w.start("other", `{}`)
+	for _, input := range []string{`"a"`, `"a"`, `"a"`, `"a"`, `"b"`, `"b"`, `null`} {
+		w.start("bill", `{"tenant":`+input+`}`)
+		w.tick(1000)
+	}
+	return w
+}
+
+// wantPreview compares the counts of a preview, and checks that the preview has changed nothing.
+func (w *twin) wantPreview(b Body, want Preview) []KeyInfo {
+	w.t.Helper()
+	got, rej := PreviewChange(w.a.View(), b)
+	keys := got.Keys
+	if got.Keys = nil; rej != nil || !reflect.DeepEqual(got, want) {
+		w.t.Fatalf("got %+v, %v; want %+v", got, rej, want)
+	}
+	w.tick(0)
+	if err := w.a.Verify(Full); err != nil {
+		w.t.Fatal(err)
+	}
+	return keys
+}
+
+func (w *twin) leaseAll(q Queue) (n int) {
+	for w.tick(0); ; n++ {
+		if _, ok := w.poll(q); !ok {
+			return n
+		}
+	}
+}
+
+func tenantPolicy(targets string, concurrency int) *PutPolicy {
+	return &PutPolicy{Source: fmt.Appendf(nil, `{"policy":"tenants",%s,"key":"${workflow.input.tenant}","concurrency":%d}`, targets, concurrency)}
+}
+
+func TestPreviewOfAPolicyMatchesItsEffect(t *testing.T) {
+	for q, step := range map[Queue]string{"pay": ``, "$http": `,"type":"HTTP","inputParameters":{"uri":"http://127.0.0.1:1","method":"GET"}`} {
+		w := previewShop(t, step)
+		w.mustPoll(q)
+		put := tenantPolicy(`"taskTypes":["pay"]`, 1)
+		keys := w.wantPreview(put, Preview{Tasks: 7, Held: 4, MissingKey: 1})
+		if len(keys) != 3 || keys[0].Key != "a" || keys[0].Running != 1 || keys[0].Waiting != 3 || keys[0].Blocked != WhyLimit {
+			t.Errorf("got the keys %+v, want a first, at its limit", keys)
+		}
+		w.must(put)
+		if got := w.leaseAll(q); got != 6-4 {
+			t.Errorf("got %d leases, want 2", got)
+		}
+		w.wantPreview(put, Preview{Tasks: 7, MissingKey: 1})
+		w.wantPreview(&DeletePolicy{Name: "tenants"}, Preview{Tasks: 7, Released: 4})
+		put = tenantPolicy(`"taskTypes":["pay"]`, 3)
+		w.wantPreview(put, Preview{Tasks: 7, Released: 3, MissingKey: 1})
+		w.must(put)
+		if got := w.leaseAll(q); got != 3 {
+			t.Errorf("got %d leases, want 3", got)
+		}
+	}
+}
+
+func TestPreviewOfATaskTypeMatchesItsEffect(t *testing.T) {
+	w := previewShop(t, ``)
+	w.failTask(w.mustPoll("pay"))
+	put := func(settings string) Body { return &PutTaskType{Source: []byte(`{"name":"pay"` + settings + `}`)} }
+	w.wantPreview(put(`,"retryDelaySeconds":0`), Preview{Tasks: 7, Released: 1})
+	w.wantPreview(put(`,"concurrentExecLimit":2`), Preview{Tasks: 7, Held: 4})
+	w.wantPreview(&DeleteTaskType{Name: "pay"}, Preview{Tasks: 7})
+	change := put(`,"retryDelaySeconds":300,"pollTimeoutSeconds":4`)
+	w.wantPreview(change, Preview{Tasks: 7, TimedOut: 3})
+	w.must(change)
+	if w.tick(0); w.a.View().Count(TimedOut, "") != 3 {
+		t.Errorf("got %d timeouts, want 3", w.a.View().Count(TimedOut, ""))
+	}
+}
+
+func TestPreviewOfAPolicyForStarts(t *testing.T) {
+	w := previewShop(t, ``)
+	put := tenantPolicy(`"workflows":["bill"]`, 2)
+	if keys := w.wantPreview(put, Preview{Tasks: 7, MissingKey: 1}); len(keys) != 3 || keys[0].Key != "a" || keys[0].Running != 4 {
+		t.Errorf("got the keys %+v, want a first, with 4 executions", keys)
+	}
+	w.must(put)
+	for _, tenant := range []string{"a", "b", "b"} {
+		w.start("bill", `{"tenant":"`+tenant+`"}`)
+	}
+	w.wantPreview(tenantPolicy(`"workflows":["bill"]`, 3), Preview{Tasks: 10, Released: 1, MissingKey: 1})
+	w.wantPreview(&DeletePolicy{Name: "tenants"}, Preview{Tasks: 10, Released: 3})
+}
+
+func TestPreviewReturnsTheRejectionOfTheCommand(t *testing.T) {
+	w := previewShop(t, ``)
+	for b, want := range map[Body]Code{
+		&DeletePolicy{Name: "none"}:                                 NotFound,
+		&DeleteTaskType{Name: "pay", Change: Change{IfRevision: 7}}: Conflict,
+		&PutPolicy{Source: []byte(`{"policy":"p","limit":1}`)}:      InvalidDefinition,
+		&DeleteTaskType{}: Malformed,
+	} {
+		if _, rej := PreviewChange(w.a.View(), b); rej == nil || rej.Code != want {
+			t.Errorf("%+v: got %v, want %s", b, rej, want)
+		}
+	}
+}
+
+func TestPreviewExaminesABoundedNumberOfTasks(t *testing.T) {
+	seed.SkipIfShort(t)
+	s := New(1)
+	apply := func(bodies ...Body) {
+		e := &Entry{Time: 1000, Work: MaxWork}
+		for _, b := range bodies {
+			e.Commands = append(e.Commands, &Command{Body: b})
+		}
+		s.Apply(s.Index()+1, e)
+	}
+	apply(&PutDefinition{Source: []byte(`{"name":"bill","tasks":[{"name":"pay","taskReferenceName":"pay"}]}`)})
+	for range MaxPreviewed/500 + 1 {
+		starts := make([]Body, 500)
+		for i := range starts {
+			starts[i] = &StartExecution{Name: "bill", Input: fmt.Appendf(nil, `{"tenant":%d}`, i)}
+		}
+		apply(starts...)
+	}
+	got, rej := PreviewChange(s.View(), tenantPolicy(`"taskTypes":["pay"]`, 10))
+	if rej != nil || !got.Truncated || got.Tasks != MaxPreviewed || got.Held != MaxPreviewed-500*10 || len(got.Keys) != previewKeys {
+		t.Errorf("got %+v, %v", got, rej)
+	}
+}
