@@ -120,3 +120,10 @@ def test_error_data_that_is_not_json_is_omitted():
     class Declined(pawl.Terminal): ...
 
     assert json.loads(describe_error(Declined("no", data=object()))) == {"error": {"type": "Declined", "message": "no"}}
+
+
+def test_a_circular_value_is_rejected():
+    circular = []
+    circular.append(circular)
+    with pytest.raises(pawl.PayloadError, match="not JSON"):
+        encode(circular)

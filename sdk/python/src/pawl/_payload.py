@@ -39,8 +39,20 @@ def _ordered(value: Any) -> Any:
     return _jsonable(value)
 
 
-_dumps = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_jsonable).encode
-_canonical = json.JSONEncoder(sort_keys=True, separators=(",", ":"), default=_ordered).encode
+def _encoder(default: Callable[[Any], Any], canonical: bool) -> Callable[[Any], str]:
+    """Returns a JSON encoder. It reuses CPython's C encoder, which JSONEncoder.encode creates again in each call."""
+    if (make := getattr(json.encoder, "c_make_encoder", None)) is None:
+        return json.JSONEncoder(
+            ensure_ascii=canonical, allow_nan=canonical, sort_keys=canonical, separators=(",", ":"), default=default
+        ).encode
+    quote = json.encoder.encode_basestring_ascii if canonical else json.encoder.encode_basestring
+    # The arguments are markers, default, encoder, indent, two separators, sort_keys, skipkeys and allow_nan.
+    chunks = make(None, default, quote, None, ":", ",", canonical, False, canonical)
+    return lambda value: "".join(chunks(value, 0))
+
+
+_dumps = _encoder(_jsonable, canonical=False)
+_canonical = _encoder(_ordered, canonical=True)
 
 
 def to_json(value: Any) -> str:

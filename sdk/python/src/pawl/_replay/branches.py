@@ -22,6 +22,7 @@ current_branch: contextvars.ContextVar[Branch | None] = contextvars.ContextVar("
 
 # A branch that is unloaded may make this many calls before its exception handlers are skipped.
 _MAX_REFUSALS = 100
+_NO_CONTEXT = contextvars.Context()
 
 
 class Stop(BaseException):
@@ -79,6 +80,10 @@ class Branch:
             self.wake()
         else:
             self.machine.exit(self)
+
+    def release(self) -> None:
+        """Breaks the reference cycles of a branch that has ended."""
+        self.promise.branch, self._context = None, _NO_CONTEXT
 
     def stop_waiting(self) -> None:
         for promise in self.awaited:

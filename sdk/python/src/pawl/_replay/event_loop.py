@@ -20,7 +20,7 @@ class TaskBranch(Branch):
     """A branch of an async def function: an asyncio task."""
 
     asynchronous = True
-    task: asyncio.Task[Any]
+    task: asyncio.Task[Any] | None = None  # None after the branch has ended
 
     def __init__(self, loop: EventLoop, body: Body | None, context: contextvars.Context) -> None:
         super().__init__(loop.machine, body, context)
@@ -42,11 +42,15 @@ class TaskBranch(Branch):
             self._parked.set_result(None)
 
     def interrupt(self) -> None:
-        if self.started:  # Otherwise it stops at its start.
+        if self.started and self.task is not None:  # Otherwise it stops at its start.
             self.interrupted = False
             self.task.cancel()
 
     evict = interrupt
+
+    def release(self) -> None:
+        super().release()
+        self.task = None
 
 
 class _Callback(asyncio.Handle):

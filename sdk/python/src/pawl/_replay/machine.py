@@ -34,6 +34,8 @@ from pawl.api.v1.function_pb2 import RecordedCall
 _MAX_RECORDS = 1_000_000
 # An asyncio task may ignore its cancellation this many times during an unload.
 _MAX_EVICTIONS = 100
+# Replaces the promise of a record, so that the two do not form a cycle that only the garbage collector frees.
+_DELIVERED = Promise()
 
 
 class Machine:
@@ -77,7 +79,11 @@ class Machine:
     def unload(self) -> bool:
         """Ends all branches. Their clean-up code runs, but cannot make calls. The result is that of run."""
         self.stopping = True
-        return bool(self._branches) and self._start()
+        if self._branches:
+            return self._start()
+        # Without these cycles, reference counting frees the run, and the garbage collector has less work.
+        self.on_idle, self._loop, self.matcher.on_change = _ignore, None, None
+        return False
 
     def stall(self, reason: str) -> None:
         """Records the first fault, and makes all branches end. Any thread may call it."""
@@ -188,6 +194,7 @@ class Machine:
     def exit(self, branch: Branch) -> None:
         """Ends the promise of a branch. Its owner inherits its open calls and branches."""
         self._branches.pop(branch, None)
+        branch.release()
         if self.stopping:
             return
         heir = branch.promise.owner
@@ -367,6 +374,8 @@ class Machine:
             self._replaying = self._replaying and self.matcher.loaded[-1].future is None
             self.turns += 1
             self._finish(record.future)
+            if record.outcome == COMPLETED and record.kind != SIGNAL:  # It can never be dropped.
+                record.future = _DELIVERED
             return True
         return False
 
