@@ -8,7 +8,8 @@ import { Backoff, pause } from '../rpc/backoff.js'
 import { Connection } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
 import { Lane } from './lane.js'
-import type { Commands, LaneConfig, LaneEvent } from './messages.js'
+import type { LaneConfig, LaneEvent } from './messages.js'
+import { type PackedCommand, packEvent, unpackCommand } from './packing.js'
 
 /** How long a node may take to answer the remaining reports after the lane has closed its side. */
 const closeMillis = 2000
@@ -18,13 +19,15 @@ const credentialMillis = 300_000
 const acceptedMillis = 12_000
 
 const config = workerData as LaneConfig
-const post = (events: LaneEvent[]) => parentPort?.postMessage(events)
+const post = (events: LaneEvent[]) => parentPort?.postMessage(events.map(packEvent))
 const warn = (message: string) => post([{ type: 'warning', message }])
 const connection = new Connection(config.settings, warn)
 const lane = new Lane(config, post)
 let deniedAt: number | undefined
 
-parentPort?.on('message', (commands: Commands) => lane.execute(commands))
+parentPort?.on('message', ([capacity, commands]: [number, PackedCommand[]]) =>
+  lane.execute({ capacity, commands: commands.map(unpackCommand) }),
+)
 run().then(
   () => post([{ type: 'stopped' }]),
   (error: unknown) => {

@@ -6,6 +6,7 @@ import { messageOf } from '../errors.js'
 import { ClusterService } from '../gen/cluster_pb.js'
 import type { GoElsewhere } from '../gen/common_pb.js'
 import { Backoff, pause } from './backoff.js'
+import { encodeMessage } from './encoder.js'
 import { fromResponse, fromWire, PawlError, type WireError } from './error.js'
 import { frame, FrameReader } from './frames.js'
 import { type Headers, Http1Link, Http2Link, type Receiver, type Sender } from './link.js'
@@ -124,9 +125,8 @@ export class Connection {
     const { sender, done } = this.request(node, method, 'application/connect+proto', (chunk) => reader.push(chunk))
     return {
       send: (message) => {
-        const framed = frame(toBinary(method.input, create<I>(method.input, message)))
-        if (method.methodKind === 'bidi_streaming') sender.write(framed)
-        else sender.end(framed)
+        if (method.methodKind === 'bidi_streaming') sender.write(frame(encodeMessage(method.input, message)))
+        else sender.end(frame(toBinary(method.input, create<I>(method.input, message))))
       },
       end: () => sender.end(),
       abort: () => sender.abort(new PawlError('canceled', 'the stream was closed', false)),

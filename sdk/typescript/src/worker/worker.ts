@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { Worker as Thread } from 'node:worker_threads'
 import { type Duration, toMillis } from '../duration.js'
 import { directory } from '../lane/location.cjs'
-import type { LaneConfig, LaneEvent } from '../lane/messages.js'
+import type { Commands, LaneConfig } from '../lane/messages.js'
+import { packCommand, type PackedEvent, unpackEvent } from '../lane/packing.js'
 import { type Logger, warner } from '../log.js'
 import { Connection } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
@@ -61,7 +62,7 @@ export class Worker {
     // The thread runs no user code, so it needs neither loaders nor preloaded modules.
     const env = { ...process.env, NODE_OPTIONS: process.env.NODE_OPTIONS?.match(/--use-\S+-ca/g)?.join(' ') ?? '' }
     this.thread = new Thread(join(directory, 'thread.js'), { workerData: config, execArgv: [], env })
-    const post = this.thread.postMessage.bind(this.thread)
+    const post = ({ capacity, commands }: Commands) => this.thread.postMessage([capacity, commands.map(packCommand)])
     this.dispatcher = new Dispatcher(catalog, connection, { concurrency, logger, hooks }, post)
 
     let connected!: () => void
@@ -82,8 +83,8 @@ export class Worker {
     })
     this.ready = new Promise((resolve) => (connected = resolve))
     this.thread.on('error', this.finish)
-    this.thread.on('message', (events: LaneEvent[]) => {
-      for (const event of events) {
+    this.thread.on('message', (events: PackedEvent[]) => {
+      for (const event of events.map(unpackEvent)) {
         if (event.type === 'ready') connected()
         else if (event.type === 'stopped')
           this.finish(event.error && new PawlError(event.error.code, event.error.message))

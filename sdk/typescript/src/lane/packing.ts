@@ -1,0 +1,48 @@
+// postMessage copies and looks up the name of every property, so the most frequent messages travel as arrays.
+import type { Command, LaneEvent, NewCall, Receipt } from './messages.js'
+
+export type PackedCommand = ReturnType<typeof packCommand>
+export type PackedEvent = ReturnType<typeof packEvent>
+
+export function packCommand(command: Command) {
+  if (command.type !== 'advance') return command
+  const { known, done, calls, drops, ending } = command.advance
+  return [command.handle, known, done?.handle, done?.output, calls.map(packCall), drops, ending] as const
+}
+
+export function unpackCommand(packed: PackedCommand): Command {
+  if ('type' in packed) return packed
+  const [handle, known, step, output = '', calls, drops, ending] = packed
+  const done = step === undefined ? undefined : { handle: step, output }
+  return { type: 'advance', handle, advance: { known, done, calls: calls.map(unpackCall), drops, ending } }
+}
+
+function packCall(c: NewCall) {
+  return [c.ref, c.kind, c.name, c.digest, c.input, c.local, c.compensation, c.version, c.millis, c.until] as const
+}
+
+function unpackCall(packed: ReturnType<typeof packCall>): NewCall {
+  const [ref, kind, name, digest, input, local, compensation, version, millis, until] = packed
+  return { ref, kind, name, digest, input, local, compensation, version, millis, until }
+}
+
+export function packEvent(event: LaneEvent) {
+  if (event.type !== 'advanced') return event
+  return [event.handle, event.entries, event.released, event.receipts.map(packReceipt)] as const
+}
+
+export function unpackEvent(packed: PackedEvent): LaneEvent {
+  if ('type' in packed) return packed
+  const [handle, entries, released, receipts] = packed
+  return { type: 'advanced', handle, entries, released, receipts: receipts.map(unpackReceipt) }
+}
+
+function packReceipt({ id, local }: Receipt) {
+  return local ? ([id, local.handle, local.taskId, local.lease, local.idempotencyKey] as const) : id
+}
+
+function unpackReceipt(packed: ReturnType<typeof packReceipt>): Receipt {
+  if (typeof packed === 'number') return { id: packed }
+  const [id, handle, taskId, lease, idempotencyKey] = packed
+  return { id, local: { handle, taskId, lease, idempotencyKey } }
+}
