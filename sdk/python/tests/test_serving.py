@@ -113,3 +113,16 @@ def test_mistakes_in_the_declarations_are_reported_before_connecting(client):
         pawl.Worker(print, client=client).start()
     with pytest.raises(TypeError, match="write name='tax'"):
         pawl.step("tax")
+
+
+def test_the_warnings_of_a_failing_step_are_limited_and_do_not_hide_others(client, caplog):
+    def fail() -> None:
+        raise pawl.Terminal("the database is down")
+
+    noisy, rare = pawl.Step(fail, "noisy"), pawl.Step(fail, "rare")
+    with pawl.Worker(noisy, rare, client=client):
+        for step in [noisy] * 25 + [rare]:
+            with pytest.raises(pawl.ExecutionFailed):
+                client.run(step)
+    lines = [line.partition(" failed")[0] for line in caplog.messages if "noisy" in line or "rare" in line]
+    assert lines == ["step noisy"] * 10 + ["step rare", "suppressed 15 further warnings about noisy"]

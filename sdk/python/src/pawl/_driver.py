@@ -142,7 +142,7 @@ class Driver:
     def _stall(self, reason: str) -> None:
         attempt, reason = self.job.attempt, shorten(reason)
         details = self._code.name, attempt.execution_id, attempt.number, reason
-        log.warning("function %s stalled in execution %s, attempt %d: %s", *details)
+        self._lane.step_log.warn(self._code.name, "function %s stalled in execution %s, attempt %d: %s", *details)
         self._lane.options.on_stall(attempt.execution_id, reason)
         self.close(FailReport(reason=reason))
 

@@ -14,7 +14,7 @@ from pawl._attempt import Attempt, current_attempt
 from pawl._errors import ClusterError, Failure, LeaseLost, PayloadError, Snooze, Terminal, cluster_error
 from pawl._invocation import Code
 from pawl._payload import Signature, describe_error, encode, explain, message_of
-from pawl._threads import log, run_in_thread
+from pawl._threads import run_in_thread
 from pawl.api.v1.worker_pb2 import CompleteReport, FailReport, ProgressReport, Report
 
 if TYPE_CHECKING:
@@ -83,7 +83,7 @@ def start_step(lane: Lane, job: Job, code: StepCode) -> None:
                 value = asyncio.run_coroutine_threadsafe(value, lane.step_loop().loop).result()
             verdict = _success(job, value)
         except BaseException as error:
-            verdict = _failure(job, error)
+            verdict = _failure(lane, job, error)
         _conclude(lane, job, verdict)
 
     async def run_async() -> None:
@@ -94,14 +94,14 @@ def start_step(lane: Lane, job: Job, code: StepCode) -> None:
                 raise asyncio.CancelledError
             verdict = _success(job, await code.body(**_arguments(job, code)))
         except BaseException as error:
-            verdict = _failure(job, error)
+            verdict = _failure(lane, job, error)
         job.task = None
         _conclude(lane, job, verdict)
 
     if not code.asynchronous:
         run_in_thread(lambda: contextvars.Context().run(run))
     elif (mailbox := lane.step_loop()).loop.is_closed():
-        lane.engine.post(lane.finish, job, _failure(job, RuntimeError("the worker's event loop is closed")))
+        lane.engine.post(lane.finish, job, _failure(lane, job, RuntimeError("the worker's event loop is closed")))
     else:
         mailbox.post(mailbox.loop.create_task, run_async())
 
@@ -120,7 +120,7 @@ def _success(job: Job, value: Any) -> Verdict:
         raise Terminal(f"output: {error}") from None
 
 
-def _failure(job: Job, error: BaseException) -> Verdict:
+def _failure(lane: Lane, job: Job, error: BaseException) -> Verdict:
     attempt = job.attempt
     if isinstance(error, Snooze):
         return ProgressReport(callback_seconds=math.ceil(min(max(error.seconds, 0), 2**31 - 1)))
@@ -128,7 +128,8 @@ def _failure(job: Job, error: BaseException) -> Verdict:
         return ProgressReport()  # The step was interrupted, which does not use an attempt.
     expected = isinstance(error, Failure)
     details = attempt.step, attempt.execution_id, attempt.number, message_of(error)
-    log.warning("step %s failed in execution %s, attempt %d: %s", *details, exc_info=None if expected else error)
+    text = "step %s failed in execution %s, attempt %d: %s"
+    lane.step_log.warn(attempt.step, text, *details, error=None if expected else error)
     reason = (message_of(error) or type(error).__name__) if expected else explain(error)
     return FailReport(reason=reason, terminal=isinstance(error, Terminal), output=describe_error(error))
 
@@ -142,7 +143,8 @@ def _conclude(lane: Lane, job: Job, verdict: Verdict) -> None:
 
     def flushed(error: BaseException | None) -> None:
         if isinstance(error, ClusterError) and not isinstance(error, LeaseLost):
-            log.warning("failed to store the stream chunks of task %s: %s", job.attempt.task_id, error)
+            text = "failed to store the stream chunks of task %s: %s"
+            lane.step_log.warn(job.attempt.step, text, job.attempt.task_id, error)
         lane.engine.post(lane.finish, job, verdict)
 
     emitter.flush().add_done_callback(lambda future: flushed(future.exception()))

@@ -22,6 +22,7 @@ from pawl._http2 import Stream
 from pawl._invocation import Code
 from pawl._job import Job, StepCode, Verdict, start_step
 from pawl._nodes import Backoff
+from pawl._step_log import StepLog
 from pawl._targets import remote_steps
 from pawl._threads import Mailbox, log
 from pawl.api.v1.task_pb2 import LeasedTask
@@ -34,6 +35,7 @@ _MAX_BATCH_BYTES = 1 << 20
 # Credit gets a message of its own only if it exceeds this fraction of the outstanding credit.
 _CREDIT_FRACTION = 16
 _TICK_SECONDS = 0.1
+_REPORTS_TAG = WorkRequest.REPORTS_FIELD_NUMBER << 3 | 2  # a length-delimited field
 
 
 def _ignore(*_: object) -> None:
@@ -87,6 +89,7 @@ class Lane:
         self.channel, self.engine, self.options = channel, channel.engine, options
         self.steps, self.functions, self.step_loop = steps, functions, step_loop
         self.name = f"{options.name}/{os.urandom(4).hex()}"  # Nodes identify the holder of a lease by this name.
+        self.step_log = StepLog(self.engine)
         self.stream: Stream | None = None
         self.leaving = False
         self.killed = False
@@ -173,14 +176,13 @@ class Lane:
             return
         now = time.monotonic()
         while self._queue or self._room() * _CREDIT_FRACTION > self._credit:
-            request, size = WorkRequest(credit=self._grant()), 0
-            reports = request.reports
-            while self._queue and size < _MAX_BATCH_BYTES and len(reports) < _MAX_BATCH:
+            request, count = bytearray(WorkRequest(credit=self._grant()).SerializeToString()), 0
+            while self._queue and len(request) < _MAX_BATCH_BYTES and count < _MAX_BATCH:
                 pending = self._queue.popleft()
                 pending.queued, pending.first_sent, pending.last_sent = False, pending.first_sent or now, now
-                size += pending.report.ByteSize()
-                reports.append(pending.report)
-            self.stream.send(request.SerializeToString())
+                _append_report(request, pending.report)
+                count += 1
+            self.stream.send(bytes(request))
 
     def _room(self) -> int:
         """Returns the credit that the lane could grant."""
@@ -257,9 +259,8 @@ class Lane:
                 if job.driver is not None:
                     job.driver.pump()
         elif error is not None and pending.report.HasField("complete"):
-            log.warning(
-                "the result of step %s in task %s was rejected: %s", job.attempt.step, job.attempt.task_id, error
-            )
+            step, text = job.attempt.step, "the result of step %s in task %s was rejected: %s"
+            self.step_log.warn(step, text, step, job.attempt.task_id, error)
             if not stale and error.code != "permission_denied":  # Otherwise the task would be dispatched forever.
                 self.report(job, FailReport(reason=f"output refused: {error}", terminal=True))
 
@@ -427,6 +428,18 @@ class Lane:
         self.drained.set()
         if self.stream is not None:
             self.stream.cancel()
+
+
+def _append_report(request: bytearray, report: Report) -> None:
+    """Adds a report to an encoded WorkRequest. ByteSize and a copy into a message would each encode it again."""
+    data = report.SerializeToString()
+    request.append(_REPORTS_TAG)
+    size = len(data)
+    while size > 0x7F:
+        request.append(size & 0x7F | 0x80)
+        size >>= 7
+    request.append(size)
+    request += data
 
 
 def _leases_too_old(pending: Pending, result: ReportResult) -> bool:

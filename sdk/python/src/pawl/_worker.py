@@ -223,6 +223,7 @@ class _Service:
             serving.cancel()
             stopping.cancel()
             self.lane.kill()
+            self.lane.step_log.flush()
             self._channel.close()
             if self._owns_loop and (mailbox := self._mailbox) is not None:
                 mailbox.post(mailbox.loop.call_later, _STOP_SECONDS, mailbox.loop.stop)
