@@ -1,12 +1,11 @@
 import asyncio
-import http.server
 import inspect
 import socket
-import threading
 from dataclasses import dataclass
 
 import pytest
-from support import DEADLINE, Cluster, Relay, eventually
+from proxies import downgrading_proxy, http1_proxy
+from support import DEADLINE, Cluster, Relay, eventually, request
 
 import pawl
 from pawl.api.v1.setting_pb2 import ListVariablesRequest, PutVariableRequest
@@ -203,15 +202,21 @@ def test_an_unreachable_cluster_fails_after_the_timeout():
     assert caught.value.definite
 
 
-def test_an_http1_server_gets_advice_for_the_proxy():
-    class Handler(http.server.BaseHTTPRequestHandler):
-        default_request_version = "HTTP/1.1"
+def test_behind_an_http1_proxy_the_client_and_the_worker_name_the_requirement(cluster):
+    with http1_proxy(cluster.address) as address:
+        assert isinstance(request(address, "GET", "/api/metadata/workflow"), list)
+        client = pawl.Client(address, discovery=False)
+        worker = pawl.Worker(speak, client=client)
+        for use in (lambda: client.start(speak, []), lambda: client.run(speak, []), worker.run):
+            with pytest.raises(pawl.Misconfigured, match=r"needs HTTP/2.*grpc_pass.*h2c://"):
+                use()
 
-    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-        client = pawl.Client(f"127.0.0.1:{server.server_port}")
-        with pytest.raises(pawl.Misconfigured, match="grpc_pass"):
-            client.start("anything")
-        with pytest.raises(pawl.Misconfigured, match="grpc_pass"):
-            pawl.Worker(speak, client=client).run()
-        server.shutdown()
+
+def test_if_only_the_node_is_reached_over_http1_the_client_works_and_the_worker_names_the_requirement(cluster, client):
+    increment = pawl.Step(lambda number: number + 1, "proxied_increment")
+    with downgrading_proxy(cluster.address) as address, pawl.Client(address, discovery=False) as proxied:
+        with pawl.Worker(increment, client=client):
+            assert proxied.run(increment, 1) == 2
+            assert list(proxied.start(increment, 1).watch())
+        with pytest.raises(pawl.Misconfigured, match=r"reaches the node over HTTP/1.*grpc_pass"):
+            pawl.Worker(increment, client=proxied).run()

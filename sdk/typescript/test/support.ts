@@ -1,5 +1,8 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { after, type TestContext } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
@@ -30,6 +33,13 @@ export function work(t: TestContext, options: pawl.WorkerOptions): pawl.Worker {
   const worker = new pawl.Worker({ logger: recorder(), ...options })
   t.after(() => worker.kill().catch(() => {}))
   return worker
+}
+
+/** Creates a directory that is deleted when the test ends. */
+export function temporaryDirectory(t: TestContext): string {
+  const directory = mkdtempSync(join(tmpdir(), 'pawl-test-'))
+  t.after(() => rmSync(directory, { recursive: true }))
+  return directory
 }
 
 /** Waits for a condition, for at most a minute. */

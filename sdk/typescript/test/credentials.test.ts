@@ -1,0 +1,83 @@
+// Client certificates and token files, on a node that enforces access control. It needs the openssl command.
+import assert from 'node:assert/strict'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { after, test } from 'node:test'
+import * as pawl from '../dist/esm/index.js'
+import { binary, recorder, work } from './support.js'
+
+const cwd = mkdtempSync(join(tmpdir(), 'pawl-credentials-'))
+
+/** Writes NAME.pem and NAME.key. Without an issuer, the certificate is a CA. */
+function certificate(name: string, issuer?: string) {
+  const key = `-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout ${name}.key`
+  const leaf = `-addext subjectAltName=DNS:${name} -addext basicConstraints=CA:FALSE`
+  const signed = issuer ? ` -CA ${issuer}.pem -CAkey ${issuer}.key ${leaf}` : ''
+  const args = `req -x509 -subj /CN=${name} -out ${name}.pem ${key}${signed}`
+  execFileSync('openssl', args.split(' '), { cwd, stdio: 'pipe' })
+  return { certFile: join(cwd, `${name}.pem`), keyFile: join(cwd, `${name}.key`) }
+}
+
+const clientCa = certificate('clients').certFile
+const report = 'echo "$PAWL_ADDR $PAWL_CA_FILE $PAWL_TOKEN"; read line; true'
+const sandbox = spawn(binary, ['sandbox', '--secure', '--nodes', '1', '--', 'sh', '-c', report], {
+  env: { ...process.env, PAWL_TLS_CLIENT_CA_FILE: clientCa },
+  stdio: ['pipe', 'pipe', 'inherit'],
+})
+after(() => {
+  sandbox.stdin.end()
+  rmSync(cwd, { recursive: true })
+})
+const [line] = (await once(createInterface(sandbox.stdout), 'line')) as [string]
+const [address = '', caFile = '', adminToken = ''] = line.split(' ')
+const base = { address, caFile, token: '', logger: recorder() }
+
+function administer(...args: string[]): string {
+  const env = { ...process.env, PAWL_ADDR: address, PAWL_CA_FILE: caFile, PAWL_TOKEN: adminToken }
+  return execFileSync(binary, args, { env, encoding: 'utf8', stdio: 'pipe' })
+}
+
+const double = pawl.step('double', (n: number) => 2 * n)
+const doubled = pawl.fn('doubled', (n: number) => double(n))
+const serve = [double, doubled]
+
+test('a client certificate authenticates a client and a worker', async (t) => {
+  const options = { ...base, ...certificate('mailer', 'clients') }
+  await assert.rejects(new pawl.Client(options).run(doubled, 1), { code: 'permission_denied', message: /cert:mailer/ })
+  administer('grant', 'admin', 'cert:mailer')
+  await work(t, { ...options, serve }).ready
+  assert.equal(await new pawl.Client(options).run(doubled, 2), 4)
+})
+
+test('a certificate of another CA is refused with advice', async () => {
+  certificate('others')
+  const options = { ...base, ...certificate('stranger', 'others') }
+  const refusal = { code: 'tls', message: /client certificate/ }
+  await assert.rejects(new pawl.Client(options).run(doubled, 1), refusal)
+  await assert.rejects(pawl.serve({ ...options, serve }), refusal)
+})
+
+test('a client and a worker continue with a rotated token file', async (t) => {
+  const tokenFile = join(cwd, 'token')
+  const rotate = (account: string) => {
+    const output = administer('account', 'create', account, '--role', 'admin')
+    writeFileSync(`${tokenFile}.new`, `${/pawl_\S+/.exec(output)?.[0]}\n`)
+    renameSync(`${tokenFile}.new`, tokenFile)
+  }
+  rotate('first')
+  const options = { address, caFile, tokenFile, logger: recorder() }
+  const client = new pawl.Client(options)
+  const waiting = pawl.fn('waiting', async () => double(await pawl.waitFor<number>('go')))
+  await work(t, { ...options, serve: [...serve, waiting] }).ready
+  assert.equal(await client.run(doubled, 1), 2)
+  const run = await client.start(waiting, undefined)
+
+  rotate('second')
+  administer('account', 'delete', 'first')
+  await run.signal('go', 4)
+  assert.deepEqual(await Promise.all([run.result(), client.run(doubled, 2)]), [8, 4])
+})
