@@ -48,6 +48,7 @@ from pawl._execution import AsyncExecution, Execution
 from pawl._future import Future
 from pawl._parallel import each, race, select, spawn
 from pawl._records import Change, Chunk, ExecutionInfo, ScheduleInfo, TaskInfo, WaitReason
+from pawl._sealed import PayloadKeys, Sealed
 from pawl._targets import (
     Function,
     Remote,
@@ -68,8 +69,9 @@ __all__ = [
     "AlreadyExists", "AsyncClient", "AsyncExecution", "Attempt", "BadSignal", "CallError", "Canceled", "Change",
     "Chunk", "Client", "ClusterError", "Conflict", "Dropped", "Execution", "ExecutionFailed", "ExecutionInfo",
     "Failure", "Finding", "Function", "Future", "LeaseLost", "Misconfigured", "NotFound", "Overloaded", "PawlError",
-    "PayloadError", "PermissionDenied", "Remote", "ScheduleInfo", "Snooze", "Step", "StepFailed", "Target",
-    "TaskInfo", "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "WaitReason", "Worker", "__version__",
+    "PayloadError", "PayloadKeys", "PermissionDenied", "Remote", "ScheduleInfo", "Sealed", "Snooze", "Step",
+    "StepFailed", "Target", "TaskInfo", "Terminal", "TimedOut", "Unauthenticated", "Unavailable", "WaitReason",
+    "Worker", "__version__",
     "after", "aio", "attempt", "check", "compensate", "continue_with", "declared", "each", "emit", "execution_id",
     "flush", "function", "now", "race", "random", "receive", "remote_function", "remote_step", "replaying", "select",
     "serve", "set_state", "since", "sleep", "sleep_until", "spawn", "step", "task", "uuid", "wait_for", "workflow",
