@@ -214,7 +214,7 @@ func executionTarget(b Body, res Result) string {
 
 // registryAction returns the action of a command that changes a named object.
 func registryAction(b Body) string {
-	switch b.(type) {
+	switch b := b.(type) {
 	case *PutDefinition, *RegisterFunction:
 		return "definition.put"
 	case *DeleteDefinition:
@@ -252,7 +252,10 @@ func registryAction(b Body) string {
 	case *DeletePolicy:
 		return "policy.delete"
 	case *HoldKey:
-		return "policy.hold"
+		if b.Release {
+			return "policy.close"
+		}
+		return "policy.open"
 	case *PutListener:
 		return "listener.put"
 	case *DeleteListener:
@@ -310,6 +313,12 @@ func registryTarget(b Body, res Result, events []Event) string {
 		return string(c.Queue)
 	case *RunSchedule:
 		return c.Name
+	case *HoldKey:
+		if c.Key != "" {
+			return join(c.Policy, " key ", c.Key)
+		}
+	case *PutPolicy, *DeletePolicy, *PutTaskType, *DeleteTaskType:
+		res.Version = 0 // it is a revision, which the history shows
 	case *SetRetention:
 		return cmp.Or(c.Definition, "all definitions")
 	case *CutRetention:

@@ -190,7 +190,7 @@ func (r *policyParser) targets(rec record) {
 	}
 	for i, name := range names[:min(len(names), MaxPolicyTargets)] {
 		switch at := rootField(field).element(i); {
-		case name == "" || len(name) > maxPolicyKey || strings.TrimSpace(name) != name:
+		case name == "" || len(name) > maxPolicyKey || strings.Trim(name, " \t\r\n") != name:
 			r.add(at, "found "+quote(name)+", allowed is a name of 1 to "+strconv.Itoa(maxPolicyKey)+" bytes without surrounding spaces")
 		case name == "*" || name[0] == '$':
 			r.add(at, "found "+quote(name)+", allowed is the exact name of a task type or workflow; patterns and internal queues are not supported")

@@ -17,7 +17,7 @@
 // of what the language lays down.
 //
 // [Functions] is a separate model of durable functions. It also covers their leases, limits,
-// signals and cancellation.
+// signals and cancellation. [Dispatcher] is a separate model of policies, which chooses each lease by scanning.
 //
 // [Random] writes definitions in this language. Nothing here may be used by
 // several goroutines at once.

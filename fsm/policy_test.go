@@ -1,0 +1,571 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
+
+// policyRig is a twin with one workflow of one step for each of the task types a and b.
+type policyRig struct{ *twin }
+
+func newPolicyRig(t testing.TB, policies ...string) policyRig {
+	w := policyRig{newTwin(t)}
+	for _, name := range []string{"a", "b"} {
+		w.taskType(fmt.Sprintf(`{"name":%q,"retryCount":2,"retryDelaySeconds":0,"responseTimeoutSeconds":100000}`, name))
+		w.define(fmt.Sprintf(`{"name":%q,"schemaVersion":2,"tasks":[{"name":%q,"taskReferenceName":"t","inputParameters":{"k":"${workflow.input.k}"}}]}`, name, name))
+	}
+	for _, p := range policies {
+		w.policy(p)
+	}
+	return w
+}
+
+// policy registers the policy p with the given members, unless they name another one.
+func (w policyRig) policy(members string) {
+	w.t.Helper()
+	if !strings.Contains(members, `"policy"`) {
+		members = `"policy":"p",` + members
+	}
+	w.must(&PutPolicy{Source: []byte("{" + members + "}")})
+}
+
+const keyedA = `"taskTypes":["a"],"key":"${input.k}",`
+
+func (w policyRig) startKey(name, key string) ExecID {
+	w.t.Helper()
+	return w.start(name, fmt.Sprintf(`{"k":%q}`, key))
+}
+
+// startMany starts n executions in large entries. A %d in key is replaced by the number of the start.
+func (w policyRig) startMany(name, key string, n int, priority int32) {
+	w.restoreEvery = 1 << 62
+	for i := 0; i < n; {
+		e := &Entry{Work: MaxWork}
+		for ; i < n && len(e.Commands) < 500; i++ {
+			input := fmt.Appendf(nil, `{"k":%q}`, strings.ReplaceAll(key, "%d", fmt.Sprint(i)))
+			e.Commands = append(e.Commands, &Command{Body: &StartExecution{Name: name, Input: input, Priority: priority}})
+		}
+		w.apply(e)
+	}
+}
+
+// leaseAll offers up to most slots to a queue, and returns the leases.
+func (w policyRig) leaseAll(q Queue, most int) (leases []Leased) {
+	for len(leases) < most {
+		e := &Entry{Work: MaxWork}
+		for range min(most-len(leases), 256) {
+			w.slot++
+			e.Offers = append(e.Offers, Offer{Slot: Slot{Node: testNode, Boot: 1, N: w.slot}, Queue: q, Worker: "w"})
+		}
+		out := w.apply(e)
+		if leases = append(leases, out.Grants...); len(out.Unused) > 0 {
+			break
+		}
+	}
+	return leases
+}
+
+func (w policyRig) wantLeases(q Queue, n int) []Leased {
+	w.t.Helper()
+	leases := w.leaseAll(q, n+1)
+	if len(leases) != n {
+		w.t.Fatalf("got %d leases of %s, want %d", len(leases), q, n)
+	}
+	return leases
+}
+
+func keyOfLease(l Leased) string {
+	return strings.TrimSuffix(strings.TrimPrefix(string(l.Input), `{"k":"`), `"}`)
+}
+
+func (w policyRig) fail(l Leased) {
+	w.t.Helper()
+	w.must(&FailTask{Task: l.Task, Lease: l.Lease, Reason: "down"})
+}
+
+func (w policyRig) key(key string) KeyInfo {
+	i, _ := w.a.View().PolicyKey("p", key)
+	return i
+}
+
+func (w policyRig) wantWhy(id ExecID, kind, text string) Reason {
+	w.t.Helper()
+	x, _ := w.a.View().ExplainExecution(id)
+	for _, r := range x.Reasons {
+		if r.Kind == kind && strings.Contains(r.Text, text) {
+			return r
+		}
+	}
+	w.t.Fatalf("got the reasons %+v, want %s with %q", x.Reasons, kind, text)
+	return Reason{}
+}
+
+func (w policyRig) wantStatus(id ExecID, want Status) {
+	w.t.Helper()
+	if got := w.execution(id); got.Status != want {
+		w.t.Fatalf("execution %s is %s (%s), want %s", id, got.Status, got.Reason, want)
+	}
+}
+
+// restart continues with States that were loaded from a snapshot.
+func (w policyRig) restart() {
+	w.t.Helper()
+	load := func() *State {
+		v := w.a.View()
+		s, err := Load(copyTables(v), v.Digest(), Loading{Spill: aside})
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		return s
+	}
+	w.begin(load(), load())
+}
+
+func (w policyRig) wantNoLimits() {
+	w.t.Helper()
+	for k := range w.a.limits.All() {
+		w.t.Fatalf("limit %s still has a row", k)
+	}
+	if err := w.a.Verify(Full); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// large returns the size of a large State. It is smaller in short runs.
+func large(n int) int {
+	if testing.Short() {
+		return n / 20
+	}
+	return n
+}
+
+// L1
+func TestBacklogOfABlockedKeyDoesNotDelayOtherKeys(t *testing.T) {
+	for name, second := range map[string][]string{"one key": nil, "two keys": {`"policy":"o","taskTypes":["a"],"key":"${workflow.workflowType}"`}} {
+		t.Run(name, func(t *testing.T) {
+			w := newPolicyRig(t, append(second, keyedA+`"concurrency":1`)...)
+			w.blind = true
+			w.startMany("a", "big", large(20_000), MaxPriority)
+			w.mustPoll("a")
+			small := w.startKey("a", "small")
+			if l := w.mustPoll("a"); l.Task.Exec != small {
+				t.Fatalf("got a task of key %s, want the one of the other key", keyOfLease(l))
+			}
+			if w.a.scratch.skips > 1 {
+				t.Errorf("the offer passed over %d rows, want at most 1", w.a.scratch.skips)
+			}
+		})
+	}
+}
+
+// L2
+func TestKeyedLimitHoldsAcrossElectionsAndTypes(t *testing.T) {
+	w := newPolicyRig(t, `"taskTypes":["a","b"],"key":"${input.k}","concurrency":2`)
+	for range 3 {
+		w.startKey("a", "x")
+		w.startKey("b", "x")
+	}
+	first := w.mustPoll("a")
+	w.must(&BeginTerm{Node: NodeID{2}, Boot: 1, Gap: 500})
+	w.wantLeases("b", 1)
+	w.restart()
+	w.must(&BeginTerm{Node: NodeID{3}, Boot: 1, Gap: 500})
+	w.wantLeases("a", 0)
+	waiting := w.startKey("b", "x")
+	if r := w.wantWhy(waiting, WhyLimit, "2 tasks are running, and the next one starts when one of them ends"); r.Policy != "p" || r.Key != "x" {
+		t.Errorf("got policy %q and key %q, want p and x", r.Policy, r.Key)
+	}
+	w.complete(first, "{}")
+	w.wantLeases("b", 1)
+}
+
+// L3
+func TestEveryEndOfATaskReturnsItsPermits(t *testing.T) {
+	ends := map[string]func(w policyRig, l Leased){
+		"complete":  func(w policyRig, l Leased) { w.complete(l, "{}") },
+		"fail":      func(w policyRig, l Leased) { w.must(&FailTask{Task: l.Task, Lease: l.Lease, Terminal: true}) },
+		"update":    func(w policyRig, l Leased) { w.must(&UpdateTask{Task: l.Task, Status: TaskStatusCompleted}) },
+		"terminate": func(w policyRig, l Leased) { w.must(&TerminateExecution{Exec: l.Task.Exec}) },
+		"cancel":    func(w policyRig, l Leased) { w.must(&CancelExecution{Exec: l.Task.Exec}) },
+		"delete": func(w policyRig, l Leased) {
+			w.must(&Bulk{Verb: BulkTerminateDelete, IDs: []ExecID{l.Task.Exec}})
+		},
+		"callback": func(w policyRig, l Leased) {
+			w.must(&ProgressTask{Task: l.Task, Lease: l.Lease, CallbackSeconds: 500})
+		},
+	}
+	for name, end := range ends {
+		t.Run(name, func(t *testing.T) {
+			w := newPolicyRig(t, keyedA+`"concurrency":1`, `"policy":"o","taskTypes":["a"],"key":"${workflow.workflowType}","fair":true`)
+			var ids []ExecID
+			for range 4 {
+				ids = append(ids, w.startKey("a", "x"))
+			}
+			l := w.wantLeases("a", 1)[0]
+			w.must(&TerminateExecution{Exec: ids[1]}) // while it is queued
+			end(w, l)
+			w.must(&TerminateExecution{Exec: ids[2]}) // after it was woken
+			if l = w.wantLeases("a", 1)[0]; l.Task.Exec != ids[3] {
+				t.Fatalf("got a task of %s, want the next waiter %s", l.Task.Exec, ids[3])
+			}
+			w.complete(l, "{}")
+			w.wantNoLimits()
+		})
+	}
+}
+
+// L4
+func TestTaskThatWaitsForARateHoldsNoOtherPermit(t *testing.T) {
+	w := newPolicyRig(t, `"taskTypes":["a","b"],"key":"${input.k}","concurrency":1`, `"policy":"rate",`+keyedA+`"rate":{"limit":1,"seconds":10}`)
+	w.startKey("a", "x")
+	w.complete(w.mustPoll("a"), "{}")
+	waiting := w.startKey("a", "x")
+	w.wantLeases("a", 0)
+	w.startKey("b", "x")
+	w.complete(w.mustPoll("b"), "{}")
+	w.restart()
+	until := w.wantWhy(waiting, WhyRate, `Policy "rate", key "x": the rate limit of 1 per 10 s`).Until
+	if v := w.a.View(); v.NextDue() > until || !slices.Contains(v.DueHints(), "a") {
+		t.Errorf("got an alarm at %d for %v, want one by %d for a", v.NextDue(), v.DueHints(), until)
+	}
+	w.tick(9_999)
+	w.wantLeases("a", 0)
+	w.tick(1)
+	w.wantLeases("a", 1)
+}
+
+// L5
+func TestUncontendedStepTakesOneEntry(t *testing.T) {
+	w := newPolicyRig(t)
+	var steps []string
+	for i := range MaxPoliciesOfType {
+		w.policy(fmt.Sprintf(`"policy":"p%d","taskTypes":["a"],"key":"${workflow.input.k}-%d","concurrency":1,"rate":{"limit":9,"seconds":1},"fair":%t`, i, i, i == 0))
+		steps = append(steps, fmt.Sprintf(`{"name":"a","taskReferenceName":"t%d"}`, i))
+	}
+	w.define(`{"name":"four","schemaVersion":2,"tasks":[` + strings.Join(steps, ",") + `]}`)
+	var body Body = &StartExecution{Name: "four", Input: []byte(`{"k":"x"}`)}
+	for i := range steps {
+		out := w.apply(&Entry{Commands: []*Command{{Body: body}}, Offers: []Offer{{Slot: Slot{Node: testNode, Boot: 1, N: uint64(i + 1)}, Queue: "a"}}})
+		if len(out.Grants) != 1 || out.More {
+			t.Fatalf("step %d: got %d leases and more work: %t, want one lease in the same entry", i, len(out.Grants), out.More)
+		}
+		body = &CompleteTask{Task: out.Grants[0].Task, Lease: out.Grants[0].Lease}
+	}
+}
+
+// L6
+func TestRateIsRememberedForEveryKey(t *testing.T) {
+	w, keys := newPolicyRig(t, keyedA+`"rate":{"limit":1,"seconds":3600}`), large(10_000)
+	w.blind = true
+	finish := func() {
+		for leases := range slices.Chunk(w.wantLeases("a", keys), 500) {
+			e := &Entry{Work: MaxWork}
+			for _, l := range leases {
+				e.Commands = append(e.Commands, &Command{Body: &CompleteTask{Task: l.Task, Lease: l.Lease}})
+			}
+			w.apply(e)
+		}
+	}
+	w.startMany("a", "k%d", keys, 0)
+	finish()
+	w.tick(3_599_999)
+	w.startMany("a", "k%d", keys, 0)
+	w.wantLeases("a", 0)
+	w.tick(1)
+	finish()
+	w.tick(3_600_000)
+	w.wantNoLimits()
+}
+
+// L7
+func TestMissingAndNullKeysShareTheEmptyKey(t *testing.T) {
+	w := newPolicyRig(t, `"taskTypes":["a"],"key":"${workflow.input.k}","concurrency":1`)
+	w.keep = true
+	w.start("a", `{}`)
+	null := w.start("a", `{"k":null}`)
+	w.fail(w.wantLeases("a", 1)[0])
+	w.wantLeases("a", 1)
+	w.wantWhy(null, WhyLimit, "empty key")
+	missing := len(slices.DeleteFunc(w.events, func(e Event) bool { return e.Kind != PolicyKeyMissing }))
+	if k := w.key(""); k.Running != 1 || k.Waiting != 1 || missing != 3 {
+		t.Errorf("got %+v and %d missing keys, want 1 running, 1 waiting and 3 missing", k, missing)
+	}
+}
+
+func TestLongKeysAreHashedAndNumbersAreText(t *testing.T) {
+	w := newPolicyRig(t, keyedA+`"concurrency":1,"overrides":{"7":{"concurrency":2}}`)
+	for range 3 {
+		w.startKey("a", strings.Repeat("x", 200_000))
+		w.start("a", `{"k":7}`)
+	}
+	w.wantLeases("a", 3)
+	keys := w.a.View().PolicyKeys("p", 10)
+	if len(keys) != 2 || keys[0].Key[0] != '#' || len(keys[0].Key) > MaxName || keys[1].Key != "7" || keys[1].Running != 2 {
+		t.Errorf("got the keys %+v, want a hash and 7", keys)
+	}
+}
+
+// L8
+func TestQueueWithoutWorkersDoesNotBlockASharedLimit(t *testing.T) {
+	for _, key := range []string{``, `"key":"${input.k}",`} {
+		w := newPolicyRig(t, `"taskTypes":["a","b"],`+key+`"concurrency":1`)
+		w.startMany("a", "x", 50, MaxPriority)
+		w.startMany("b", "x", 3, 0)
+		for i := range 3 {
+			if i == 2 {
+				w.must(&PauseQueue{Queue: "a"})
+			}
+			l := w.wantLeases("b", 1)[0]
+			if v := w.a.View(); v.More() || len(slices.Collect(v.Ready())) > 0 {
+				t.Fatalf("the full limit still asks for entries: %v", slices.Collect(v.Ready()))
+			}
+			w.complete(l, "{}")
+		}
+	}
+}
+
+// L9
+func TestSingleTenantUsesEverySlot(t *testing.T) {
+	w := newPolicyRig(t, keyedA+`"fair":true`)
+	w.startMany("a", "x", 100, 0)
+	if ready := slices.Collect(w.a.View().Ready()); len(ready) != 1 || ready[0].Ready != 100 {
+		t.Fatalf("the scheduler sees %+v, want 100 ready tasks", ready)
+	}
+	w.wantLeases("a", 100)
+}
+
+func TestSmallTenantPassesTheBacklogOfALargeOne(t *testing.T) {
+	for name, other := range map[string][]string{
+		"alone":           nil,
+		"unkeyed limit":   {`"policy":"o","taskTypes":["a"],"concurrency":1`},
+		"limit by a key":  {`"policy":"o","taskTypes":["a"],"key":"${workflow.workflowType}","concurrency":1`},
+		"two other rules": {`"policy":"o","taskTypes":["a"],"key":"${workflow.workflowType}","concurrency":1`, `"policy":"q","taskTypes":["a"],"concurrency":1`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newPolicyRig(t, append(other, keyedA+`"fair":true`)...)
+			w.startMany("a", "big", 500, MaxPriority)
+			w.complete(w.leaseAll("a", 2)[0], "{}")
+			w.startMany("a", "small", 10, 0)
+			small := 0
+			for range 21 {
+				l := w.mustPoll("a")
+				if w.poll("b"); keyOfLease(l) == "small" {
+					small++
+				}
+				w.complete(l, "{}")
+			}
+			if small != 10 {
+				t.Errorf("got %d of the small tenant's tasks among 21 leases, want 10", small)
+			}
+		})
+	}
+}
+
+func TestWeightsDivideTheLeases(t *testing.T) {
+	w := newPolicyRig(t, keyedA+`"fair":true,"overrides":{"two":{"weight":2},"four":{"weight":4}}`)
+	w.blind = true
+	weights := map[string]int{"one": 1, "two": 2, "four": 4}
+	for _, key := range []string{"one", "two", "four"} {
+		w.startMany("a", key, 150*weights[key], 0)
+	}
+	got := map[string]int{}
+	for _, l := range w.leaseAll("a", 700) {
+		got[keyOfLease(l)]++
+	}
+	for key, weight := range weights {
+		if d := got[key] - 100*weight; d < -1 || d > 1 {
+			t.Errorf("key %s got %d of 700 leases, want %d", key, got[key], 100*weight)
+		}
+	}
+}
+
+// L10
+func TestLoweredLimitAndChangedKeyRevokeNothing(t *testing.T) {
+	w := newPolicyRig(t, keyedA+`"concurrency":100`)
+	w.startMany("a", "x", 60, 0)
+	leases := w.leaseAll("a", 50)
+	w.policy(keyedA + `"concurrency":10`)
+	w.wantLeases("a", 0)
+	w.policy(`"taskTypes":["a"],"key":"${workflow.workflowType}","concurrency":10`)
+	for _, l := range leases[:40] {
+		w.complete(l, "{}")
+		w.wantLeases("a", 0)
+	}
+	w.complete(leases[40], "{}")
+	w.wantLeases("a", 1)
+	w.must(&DeletePolicy{Name: "p"})
+	w.wantLeases("a", 9)
+}
+
+func TestNewPolicyGrantsNothingUntilRunningTasksAreCounted(t *testing.T) {
+	seed.SkipIfShort(t)
+	w := newPolicyRig(t)
+	w.blind = true
+	w.startMany("a", "x", MaxSteps+2000, 0)
+	w.leaseAll("a", MaxSteps+1000)
+	put := &Command{Body: &PutPolicy{Source: fmt.Appendf(nil, `{"policy":"p",%s"concurrency":%d}`, keyedA, MaxSteps+1005)}}
+	late := &Command{Body: &StartExecution{Name: "a", Input: []byte(`{"k":"x"}`)}}
+	out := w.apply(&Entry{Commands: []*Command{late, put}, Offers: []Offer{{Slot: Slot{Node: testNode, Boot: 2, N: 1}, Queue: "a"}}})
+	if p, _ := w.a.View().PolicyByName("p"); len(out.Grants) > 0 || !p.Recounting {
+		t.Fatalf("got %d leases and recounting %t, want none while the policy recounts", len(out.Grants), p.Recounting)
+	}
+	w.restart()
+	w.tick(0)
+	w.wantLeases("a", 5)
+	if err := w.a.Verify(Full); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestPolicyReachesTasksOfItsOwnEntry(t *testing.T) {
+	w := newPolicyRig(t)
+	start := &Command{Body: &StartExecution{Name: "a", Input: []byte(`{"k":"x"}`)}}
+	w.apply(&Entry{Commands: []*Command{start, start, {Body: &PutPolicy{Source: []byte(`{"policy":"p",` + keyedA + `"concurrency":1}`)}}}})
+	w.wantLeases("a", 1)
+}
+
+func TestPoliciesApplyToBuiltInTasksAndTypesTakeTurns(t *testing.T) {
+	w := newPolicyRig(t, `"taskTypes":["big"],"key":"${workflow.input.k}","fair":true,"concurrency":50`)
+	for _, name := range []string{"big", "other"} {
+		w.define(fmt.Sprintf(`{"name":%q,"schemaVersion":2,"tasks":[{"name":%q,"taskReferenceName":"t","type":"HTTP",
+			"inputParameters":{"http_request":{"uri":"http://127.0.0.1:1/","method":"GET"}}}]}`, name, name))
+	}
+	w.startMany("big", "x", 100, MaxPriority)
+	other := w.startKey("other", "x")
+	if leases := w.leaseAll("$http", 2); leases[0].Task.Exec != other && leases[1].Task.Exec != other {
+		t.Error("the backlog of a fair type kept another type waiting")
+	}
+	w.wantLeases("$http", 49)
+}
+
+func TestIdleQuotaRowsAreRemovedByTheUpgrade(t *testing.T) {
+	w := policyRig{newTwin(t)}
+	w.begin(Blank(1), Blank(1))
+	w.must(&RaiseVersion{To: Version10})
+	w.define(`{"name":"q","schemaVersion":2,"rateLimitConfig":{"rateLimitKey":"${workflow.input.k}","concurrentExecLimit":1},"tasks":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}`)
+	w.startMany("q", "k%d", 50, 0)
+	if rej := w.do(&PutPolicy{Source: []byte(`{"policy":"p","taskTypes":["a"]}`)}).Rejection; rej == nil || w.a.limits.Len() != 50 {
+		t.Fatalf("version 10 got the rejection %v and %d rows, want a rejection and 50", rej, w.a.limits.Len())
+	}
+	w.must(&RaiseVersion{To: Version11})
+	w.wantNoLimits()
+	w.startMany("q", "k%d", 50, 0)
+	w.wantNoLimits()
+}
+
+func TestPolicyThatCannotWorkIsRefusedWithItsPath(t *testing.T) {
+	w := newPolicyRig(t, keyedA+`"fair":true`, `"policy":"w","workflows":["a"],"concurrency":1`)
+	w.define(`{"name":"q","schemaVersion":2,"rateLimitConfig":{"rateLimitKey":"k","concurrentExecLimit":1},"tasks":[{"name":"a","taskReferenceName":"t"}]}`)
+	for members, want := range map[string]string{
+		`"taskTypes":["b"],"concurency":1`:                                    `concurency: unknown field "concurency"; the nearest known one is "concurrency"`,
+		`"taskTypes":["b"],"key":"${workflow.variables.v}"`:                   `key: ${workflow.variables.v} can change`,
+		`"taskTypes":["b"],"key":"${t.output.v}"`:                             `key: ${t.output.v} can change`,
+		`"taskTypes":["b"],"key":"tenant"`:                                    `key: found the constant`,
+		`"workflows":["b"],"key":"${input.k}"`:                                `key: ${input.k} can change or is not available`,
+		`"taskTypes":["b"],"workflows":["b"]`:                                 `workflows: a policy has taskTypes or workflows`,
+		`"concurrency":1`:                                                     `taskTypes: is required`,
+		`"taskTypes":["b"],"fair":true`:                                       `fair: needs a key`,
+		`"taskTypes":["b"],"concurrency":-1`:                                  `concurrency: found`,
+		`"taskTypes":["b"],"rate":{"limit":1}`:                                `rate.seconds: is required, allowed are 1 to 86400`,
+		`"taskTypes":["b"],"debounce":{"seconds":1}`:                          `debounce: applies only to a policy with workflows`,
+		`"taskTypes":["b"],"circuitBreaker":{"failures":9,"of":5}`:            `circuitBreaker.of: found`,
+		`"taskTypes":["b"],"key":"${input.k}","overrides":{"x":{"weight":2}}`: `overrides.x.weight: has no effect`,
+		`"workflows":["b"],"onLimit":"DROP"`:                                  `onLimit: found "DROP", allowed are QUEUE, KEEP_NEWEST`,
+		`"workflows":["b"],"onLimit":"CANCEL_RUNNING"`:                        `onLimit: CANCEL_RUNNING needs a concurrency`,
+		keyedA + `"fair":true`:                                                `fair: task type "a" already has the fair policy "p"`,
+		`"workflows":["b","a"]`:                                               `workflows[1]: workflow "a" already has the policy "w"`,
+		`"workflows":["q"]`:                                                   `workflows[0]: workflow "q" has a rateLimitConfig`,
+	} {
+		rej := w.do(&PutPolicy{Source: []byte(`{"policy":"x",` + members + `}`)}).Rejection
+		if rej == nil || len(rej.Problems) != 1 || !strings.HasPrefix(rej.Problems[0].Path+": "+rej.Problems[0].Message, want) {
+			t.Errorf("%s: got %+v, want %s", members, rej, want)
+		}
+	}
+	source := `{"name":"a","version":2,"schemaVersion":2,"rateLimitConfig":{"rateLimitKey":"k","concurrentExecLimit":1},"tasks":[{"name":"a","taskReferenceName":"t"}]}`
+	if rej := w.do(&PutDefinition{Source: []byte(source)}).Rejection; rej == nil || rej.Problems[0].Path != "rateLimitConfig" {
+		t.Errorf("a rateLimitConfig beside a policy: got %+v, want a problem", rej)
+	}
+}
+
+func TestPolicyWarnsOfUnusedTypesAndMaskedKeys(t *testing.T) {
+	w := newPolicyRig(t)
+	w.define(`{"name":"m","schemaVersion":2,"maskedFields":["card"],"tasks":[{"name":"charge","taskReferenceName":"t"}]}`)
+	w.policy(`"taskTypes":["charge","chargee"],"key":"${input.card}"`)
+	p, _ := w.a.View().PolicyByName("p")
+	got := fmt.Sprint(w.a.View().PolicyWarnings(p.Policy))
+	for _, want := range []string{`key workflow "m" masks the field "card"`, `taskTypes[1] no registered workflow uses`, `did you mean "charge"`, "has no rule"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("got the warnings %s, want one with %s", got, want)
+		}
+	}
+}
+
+func TestRevisionsRecordChangesAndProtectEdits(t *testing.T) {
+	w := newPolicyRig(t)
+	put := func(concurrency int, c Change) Result {
+		return w.do(&PutPolicy{Source: fmt.Appendf(nil, `{"policy":"p","taskTypes":["a"],"concurrency":%d}`, concurrency), Change: c})
+	}
+	for i, step := range []struct {
+		concurrency int
+		change      Change
+		want        string
+	}{
+		{1, Change{Default: true}, "1 false false false"},
+		{1, Change{}, "1 true false false"},
+		{2, Change{Default: true}, "2 false false false"},
+		{0, Change{IfRevision: 1}, "0 false false true"},
+		{0, Change{IfRevision: 2, Reason: "outage"}, "3 false false false"},
+		{2, Change{Default: true}, "3 false true false"},
+		{2, Change{IfAbsent: true}, "3 false true false"},
+		{2, Change{Default: true, IfRevision: 3}, "4 false false false"},
+	} {
+		r := put(step.concurrency, step.change)
+		if got := fmt.Sprint(r.Version, r.Repeated, r.Ignored, r.Rejection != nil); got != step.want {
+			t.Errorf("step %d: got revision, repeated, ignored and rejected %s, want %s", i, got, step.want)
+		}
+	}
+	if list := slices.Collect(w.a.View().Revisions(DocumentPolicy, "p")); len(list) != 4 || list[1].Reason != "outage" || list[1].At != w.now {
+		t.Errorf("got the revisions %+v, want 4 with the reason in the third", list)
+	}
+	for i := range MaxRevisions {
+		put(10+i, Change{})
+	}
+	w.must(&DeletePolicy{Name: "p"})
+	if list := slices.Collect(w.a.View().Revisions(DocumentPolicy, "p")); len(list) != MaxRevisions || list[0].Number != 25 || list[0].Source != nil {
+		t.Errorf("got %d revisions, the newest %+v; want %d, the newest a deletion", len(list), list[0], MaxRevisions)
+	}
+	w.restoreEvery = 1 << 62
+	for i := range maxDeletedDocuments {
+		w.taskType(fmt.Sprintf(`{"name":"t%d"}`, i))
+		w.must(&DeleteTaskType{Name: fmt.Sprint("t", i)})
+	}
+	if list := slices.Collect(w.a.View().Revisions(DocumentPolicy, "p")); len(list) != 0 {
+		t.Errorf("got %d revisions of the oldest deleted document, want none", len(list))
+	}
+}
+
+func TestLocalStepsOfFunctionsObeyPolicies(t *testing.T) {
+	w := newPolicyRig(t, keyedA+`"concurrency":1,"circuitBreaker":{"failures":1,"openSeconds":10}`)
+	w.must(&RegisterFunction{Name: "f", Version: 1})
+	step := func(f *functionRun, key string) CallReceipt {
+		return f.call(Call{Ref: "a", Kind: def.CallStep, Name: "a", Local: true, Input: fmt.Appendf(nil, `{"k":%q}`, key)})[0]
+	}
+	first, second, other := w.startFunction("f"), w.startFunction("f"), w.startFunction("f")
+	running := step(first, "x")
+	if running.Lease == 0 || step(second, "x").Lease != 0 || step(other, "y").Lease == 0 {
+		t.Fatal("want a local lease for the first step of each key, and none for the second")
+	}
+	first.failStep(running, false)
+	w.wantWhy(second.id, WhyBreaker, `key "x"`)
+	w.tick(10_000)
+	if step(w.startFunction("f"), "x").Lease != 0 {
+		t.Fatal("a local step passed the tasks that wait for its key")
+	}
+	w.complete(w.mustPoll("a"), "{}")
+	w.wantBreaker(BreakerClosed)
+}
