@@ -232,7 +232,7 @@ func strip(v any) {
 		if v["error"] != nil {
 			v["error"] = "told"
 		}
-		if v["failureStatus"] != nil {
+		if v["failureStatus"] != nil || v["taskId"] != nil {
 			v["reason"] = "told"
 		}
 		for _, inner := range v {

@@ -16,7 +16,8 @@ import (
 // pair is the machine and the model side by side.
 type pair struct {
 	r       *rand.Rand
-	unlucky int // one in so many reports is a failure
+	cancels bool // CancelExecution is among the operations
+	unlucky int  // one in so many reports is a failure
 	// frugal says that entries may do little work each. That may change which of
 	// several limits that pass in one step is felt first, and whether a child of an
 	// ended parent has begun.

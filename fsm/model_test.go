@@ -37,6 +37,7 @@ func TestFlowAgreesWithModel(t *testing.T) {
 type modelCase struct {
 	definitions [][]byte
 	events      uint64
+	sagas       bool // fail more often, and cancel
 }
 
 // modelKinds are the further kinds of steps that are written.
@@ -126,6 +127,11 @@ func (c modelCase) run(counts map[string]int) error {
 	}
 	for _, e := range p.world.Execs() {
 		counts["ended "+e.Status]++
+		for _, t := range e.Tasks() {
+			if strings.Contains(t.Ref(), "_compensation") {
+				counts["compensation"]++
+			}
+		}
 	}
 	return nil
 }
@@ -165,7 +171,7 @@ func (c modelCase) smaller(deadline time.Time) (modelCase, error) {
 			if !ok {
 				break
 			}
-			less := modelCase{definitions: slices.Clone(c.definitions), events: c.events}
+			less := modelCase{definitions: slices.Clone(c.definitions), events: c.events, sagas: c.sagas}
 			less.definitions[part] = definition
 			for range 12 {
 				err := less.run(map[string]int{})
@@ -217,6 +223,9 @@ func newPair(c modelCase) *pair {
 		r: r, state: fsm.New(0), unlucky: []int{4, 20, 60}[r.IntN(3)], frugal: r.IntN(3) == 0,
 		execs: map[string]fsm.ExecID{}, tasks: map[string]fsm.TaskID{}, leases: map[fsm.TaskID]fsm.Lease{}, names: map[string]string{},
 		kept: map[fsm.ExecID]*fsm.Kept{},
+	}
+	if p.cancels = c.sagas; c.sagas {
+		p.unlucky = min(p.unlucky, 5)
 	}
 	p.watchFaults()
 	if r.IntN(4) == 0 {

@@ -16,6 +16,8 @@ func (p *pair) verb() (string, error) {
 	e := all[p.r.IntN(len(all))]
 	defer p.watch(e)()
 	switch x := p.r.IntN(100); {
+	case p.cancels && x%4 == 0:
+		return "cancel " + e.Key(), p.both(p.world.Cancel(e, "stop"), &fsm.CancelExecution{Exec: p.execs[e.Key()], Reason: "stop"})
 	case e.Status == "PAUSED" && x < 70:
 		return p.verbOn(e, "resume")
 	case e.Ended() && x < 80:

@@ -54,6 +54,7 @@ type step struct {
 	Async         bool               `json:"asyncComplete"`
 	Sink          string             `json:"sink"`
 	Cache         *cacheParam        `json:"cacheConfig"`
+	Options       options            `json:"pawl"`
 
 	owner *step   // whose list this step stands in, nil for the root list
 	list  []*step // that list

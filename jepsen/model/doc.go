@@ -8,7 +8,7 @@
 // else of this module, so that both cannot share a mistake.
 //
 // The model covers the worker and system kinds that stay inside the machine, with
-// retries, delays, time limits, output cache, and every verb of an execution's life.
+// retries, delays, time limits, output cache, compensations of worker tasks, and every verb of an execution's life.
 // Each verb is whole when it returns: whatever it does to parents and children has
 // been done. Templates are limited to dotted paths, whole or within a text; scripts
 // are left to a function of the caller, or to an answer that comes later. Queues,

@@ -40,6 +40,9 @@ func (e *Exec) complete() {
 
 // end ends the execution by its own flow: if it fails, its failure workflow starts.
 func (e *Exec) end(status, reason string, because *Task) {
+	if e.deferEnd(outcome{status: status, reason: reason, blamed: because, rescue: true}) {
+		return
+	}
 	e.stop(status, reason, because)
 	if e.def.FailureWorkflow != "" && status != "COMPLETED" {
 		e.startFailure(because)
@@ -68,6 +71,10 @@ func (e *Exec) stop(status, reason string, because *Task) {
 	default:
 		e.Output = copyOf(because.output()).(map[string]any)
 	}
+	if e.outcome != nil {
+		e.outcome = nil
+		e.listFailedCompensations()
+	}
 	if e.parent != nil {
 		e.tell()
 	}
@@ -83,6 +90,7 @@ func (e *Exec) tell() {
 // cancel ends a record with what it started.
 func (e *Exec) cancel(t *Task) {
 	t.Status, t.waits = "CANCELED", false
+	t.owe()
 	reason := "Parent workflow has been terminated with reason: " + e.Reason
 	switch {
 	case !e.Ended():
@@ -100,8 +108,13 @@ func (e *Exec) abandon(t *Task, reason string) {
 		return
 	}
 	e.world.cleanup = append(e.world.cleanup, func() {
-		if !c.Ended() && !c.gone && !c.awaited() {
+		switch {
+		case c.Ended() || c.gone || c.awaited():
+		case e.terminated:
+			c.terminated = true
 			c.stop("TERMINATED", reason, nil)
+		default:
+			c.cancelChild(reason)
 		}
 	})
 }

@@ -50,6 +50,10 @@ type Exec struct {
 	number    int
 	gone      bool
 	variables map[string]any
+
+	owed       []*owed  // oldest first
+	outcome    *outcome // nil unless it is compensating
+	terminated bool     // its children end without their compensations
 }
 
 // Task is one record, that is one attempt.
@@ -74,6 +78,9 @@ type Task struct {
 	retried  bool
 	executed bool
 	jumped   bool  // SKIPPED by a jump: the flow has passed it
+	polled   bool  // a worker has had it
+	undoes   bool  // it is a compensation
+	owed     *owed // the compensation that this attempt or an earlier one has recorded
 	lost     bool  // its short lease has expired
 	short    int64 // milliseconds of its last lease, if that was a short one
 

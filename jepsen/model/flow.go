@@ -9,14 +9,18 @@ import (
 // decide looks at everything until nothing changes: first what runs by itself,
 // then what follows on finished records, then joins, then loops.
 func (e *Exec) decide() {
-	for e.Status == "RUNNING" {
+	if e.outcome != nil {
+		e.compensate()
+		return
+	}
+	for e.flowing() {
 		e.execute()
-		if e.Status == "RUNNING" && (e.finishAll() || e.closeJoins() || e.turnLoops()) {
+		if e.flowing() && (e.finishAll() || e.closeJoins() || e.turnLoops()) {
 			continue
 		}
 		break
 	}
-	if e.Status == "RUNNING" && e.reached(e.def.Tasks, nil) && !slices.ContainsFunc(e.tasks, (*Task).Open) {
+	if e.flowing() && e.reached(e.def.Tasks, nil) && !slices.ContainsFunc(e.tasks, (*Task).Open) {
 		e.complete()
 	}
 }
@@ -24,7 +28,7 @@ func (e *Exec) decide() {
 // make makes the record of a step in the present round of a loop record, and
 // with a fork and a SWITCH what belongs to it, depth first.
 func (e *Exec) make(s *step, loop *Task) {
-	if e.Status != "RUNNING" {
+	if !e.flowing() {
 		return // a step before it in the same batch could not be made
 	}
 	iteration, retry := 0, 0
@@ -155,7 +159,7 @@ func (e *Exec) finishAll() bool {
 		}
 	}
 	for _, t := range finished {
-		if e.Status == "RUNNING" {
+		if e.flowing() {
 			e.finish(t)
 		}
 	}
@@ -223,7 +227,7 @@ func (e *Exec) attempt(t *Task) *Task {
 		n.fresh()
 		e.recall(n)
 	}
-	n.Of, n.first = t, t.first
+	n.Of, n.first, n.owed = t, t.first, t.owed
 	return n
 }
 

@@ -59,7 +59,7 @@ func (e *Exec) spread(t *Task) {
 func (e *Exec) spreadAgain(t *Task) {
 	e.makeJoin(t)
 	for _, m := range t.members {
-		if e.last(m.Ref, t.loop, t.Iteration) == nil && e.Status == "RUNNING" {
+		if e.last(m.Ref, t.loop, t.Iteration) == nil && e.flowing() {
 			e.unfold(e.makeMember(t, m))
 		}
 	}

@@ -66,6 +66,7 @@ func (w *World) closeTask(key, status, reason string, output []byte) error {
 	if status == "COMPLETED" {
 		t.exec.keep(t)
 	}
+	t.owe()
 	t.exec.decide()
 	w.settle()
 	return nil
@@ -109,6 +110,7 @@ func (w *World) Called(key string, output []byte) error {
 	}
 	t.Status, t.called = "IN_PROGRESS", true
 	maps.Copy(t.own, object(output))
+	t.exec.later()
 	w.settle()
 	return nil
 }
@@ -148,7 +150,7 @@ func (w *World) PollWith(key string, r LeaseRequest) error {
 	if !t.leased() || t.Status != "SCHEDULED" || w.Now < t.ready {
 		return fmt.Errorf("record %s is not to be polled: %w", key, ErrRefused)
 	}
-	t.Status, t.callback, t.updated = "IN_PROGRESS", 0, w.Now
+	t.Status, t.callback, t.updated, t.polled = "IN_PROGRESS", 0, w.Now, true
 	if t.start == 0 {
 		t.start = w.Now
 	}
@@ -169,6 +171,7 @@ func (w *World) Progress(key string, output []byte, callbackSeconds int64) error
 	t.Status, t.callback, t.updated = "SCHEDULED", callbackSeconds, w.Now
 	maps.Copy(t.own, object(output))
 	t.ready = w.Now + 1000*callbackSeconds
+	t.exec.later()
 	w.settle()
 	return nil
 }
@@ -196,6 +199,7 @@ func (w *World) Return(key string) error {
 	t, err := w.held(key)
 	if err == nil {
 		t.Status, t.updated = "SCHEDULED", w.Now
+		t.exec.later()
 		w.settle()
 	}
 	return err
@@ -232,6 +236,7 @@ func (w *World) Terminate(e *Exec, reason string, failure bool) error {
 		e.Status, e.Reason = "TERMINATED", reason
 		return nil
 	}
+	e.terminated = true
 	e.stop("TERMINATED", reason, nil)
 	if failure && e.def.FailureWorkflow != "" {
 		e.startFailure(nil)
@@ -243,7 +248,7 @@ func (w *World) Terminate(e *Exec, reason string, failure bool) error {
 // Skip makes a SKIPPED record for a step that has none.
 func (w *World) Skip(e *Exec, ref string, output []byte) error {
 	s := find(e.def.Tasks, ref)
-	if e.Status != "RUNNING" || s == nil {
+	if !e.flowing() || s == nil {
 		return fmt.Errorf("step %s cannot be skipped: %w", ref, ErrRefused)
 	}
 	loop, iteration, ok := e.scopeOf(s)

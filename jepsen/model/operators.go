@@ -8,7 +8,7 @@ import (
 
 // execute does what records do by themselves, also for those made on the way.
 func (e *Exec) execute() {
-	for i := 0; i < len(e.tasks) && e.Status == "RUNNING"; i++ {
+	for i := 0; i < len(e.tasks) && e.flowing(); i++ {
 		t := e.tasks[i]
 		if !t.Open() || t.idle() {
 			continue

@@ -70,7 +70,7 @@ func (w *World) next() (at int64, do func()) {
 }
 
 func (e *Exec) deadline() int64 {
-	if e.def.TimeoutSeconds <= 0 || e.def.TimeoutPolicy != "TIME_OUT_WF" {
+	if e.def.TimeoutSeconds <= 0 || e.def.TimeoutPolicy != "TIME_OUT_WF" || e.outcome != nil {
 		return never
 	}
 	return e.clock() + 1000*e.def.TimeoutSeconds
@@ -146,7 +146,7 @@ func (t *Task) judge() {
 			continue
 		}
 		t.Status, t.Reason, t.lost = "TIMED_OUT", l.reason(now), l.short
-		if l.policy == "TIME_OUT_WF" {
+		if t.owe(); l.policy == "TIME_OUT_WF" && t.exec.outcome == nil {
 			t.exec.end("TIMED_OUT", t.Reason, t)
 			return
 		}

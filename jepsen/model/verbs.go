@@ -13,7 +13,7 @@ func refuse(form string, args ...any) error {
 // live gives an ended execution its life back.
 func (e *Exec) live() {
 	e.Status, e.Reason, e.Output = "RUNNING", "", map[string]any{}
-	e.retried = e.world.Now
+	e.retried, e.terminated = e.world.Now, false
 }
 
 // later has the execution looked at once everything has been set.
@@ -32,6 +32,9 @@ func (w *World) Restart(e *Exec, latest bool) error {
 			return refuse("%s", problem)
 		}
 		e.def = d
+	}
+	if e.haltedAbove(true) {
+		return refuse("an ancestor of %s has compensated", e.Key())
 	}
 	e.clear(nil)
 	e.live()
@@ -60,9 +63,10 @@ func (e *Exec) clear(t *Task) {
 		}
 	}
 	e.tasks = slices.DeleteFunc(slices.Clone(e.tasks), func(x *Task) bool { return gone[x] })
-	e.seq = 0
 	if t != nil {
-		e.seq = e.tasks[len(e.tasks)-1].Seq
+		e.seq, t.owed = e.tasks[len(e.tasks)-1].Seq, nil
+	} else {
+		e.seq, e.owed = 0, nil
 	}
 	if t == nil || t.Seq < e.jumped {
 		e.jumped = 0
@@ -95,13 +99,13 @@ func (e *Exec) failed() []*Task {
 // Retry tries again what failed in an execution; with resume, in the deepest child
 // below it that failed.
 func (w *World) Retry(e *Exec, resume bool) error {
-	if !e.unsuccessful() || len(e.tasks) == 0 {
+	if !e.unsuccessful() || len(e.tasks) == 0 || e.halted() {
 		return refuse("execution %s is %s", e.Key(), e.Status)
 	}
 	for deeper := resume; deeper; {
 		deeper = false
 		for _, t := range e.failed() {
-			if t.failedChild() && (len(t.Child.failed()) > 0 || t.Child.Status == "TIMED_OUT") {
+			if t.failedChild() && !t.Child.halted() && (len(t.Child.failed()) > 0 || t.Child.Status == "TIMED_OUT") {
 				e, deeper = t.Child, true
 				break
 			}
@@ -109,6 +113,9 @@ func (w *World) Retry(e *Exec, resume bool) error {
 	}
 	if len(e.failed()) == 0 && e.Status != "TIMED_OUT" {
 		return refuse("nothing to retry in %s", e.Key())
+	}
+	if e.haltedAbove(false) {
+		return refuse("an ancestor of %s has compensated", e.Key())
 	}
 	e.retry()
 	w.revive(e, false)
@@ -239,7 +246,7 @@ func (e *Exec) reviveOthers(t *Task) {
 // goOnBelow lets the child of a record go on, if it has one.
 func (t *Task) goOnBelow() bool {
 	c := t.Child
-	if c == nil || c.gone {
+	if c == nil || c.gone || c.halted() {
 		return false
 	}
 	t.Status, t.Reason = "IN_PROGRESS", ""
@@ -262,6 +269,9 @@ func (w *World) Rerun(e *Exec, key string, input []byte) error {
 		return refuse("execution %s is %s", e.Key(), e.Status)
 	}
 	if key == "" {
+		if e.haltedAbove(true) {
+			return refuse("an ancestor of %s has compensated", e.Key())
+		}
 		e.clear(nil)
 		e.live()
 		if len(input) > 0 {
@@ -275,6 +285,9 @@ func (w *World) Rerun(e *Exec, key string, input []byte) error {
 	t := w.Find(key)
 	if t == nil || !slices.Contains(e.All(), t.exec) || !t.exec.Ended() || t.Status == "SKIPPED" && t.step.Type == "JOIN" {
 		return refuse("no record %s to run again in %s", key, e.Key())
+	}
+	if t.exec.halted() || t.exec.haltedAbove(true) {
+		return refuse("%s or an ancestor has compensated", t.exec.Key())
 	}
 	t.exec.rerunFrom(t, input)
 	w.revive(t.exec, true)
@@ -356,7 +369,7 @@ func (e *Exec) refill(target *Task) {
 	defer e.make(e.def.Tasks[0], nil)
 	for _, t := range all {
 		switch {
-		case e.Status != "RUNNING":
+		case !e.flowing():
 			return
 		case !t.present() || t.retried:
 		case t.Type == "FORK" && t.step.Type == "FORK_JOIN_DYNAMIC" && t != target:
@@ -378,7 +391,7 @@ func (e *Exec) refill(target *Task) {
 // that have no record are skipped.
 func (w *World) Jump(e *Exec, ref string, input []byte) error {
 	s := find(e.def.Tasks, ref)
-	if e.Status != "RUNNING" || s == nil || s.owner != nil || s.Type == "JOIN" || e.latest(ref) != nil {
+	if !e.flowing() || s == nil || s.owner != nil || s.Type == "JOIN" || e.latest(ref) != nil {
 		return refuse("%s cannot jump to %s", e.Key(), ref)
 	}
 	e.jumped = e.seq + 1
@@ -432,6 +445,7 @@ func (w *World) ResetCallbacks(e *Exec) error {
 // Delete ends an execution if it runs, and removes it.
 func (w *World) Delete(e *Exec) error {
 	if !e.Ended() {
+		e.terminated = true
 		e.stop("TERMINATED", "", nil)
 	}
 	w.settle()
