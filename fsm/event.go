@@ -130,6 +130,7 @@ type Event struct {
 	Exec    ExecID
 	Ref     string // reference name with suffix; for definitions, task types and queues their name
 	Retry   uint32
+	Lost    bool   // TaskTimedOut: the worker did not renew its short lease
 	Delay   Millis // TaskScheduled
 	Waited  Millis // TaskLeased: how long it was ready
 	Queue   Queue
