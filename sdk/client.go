@@ -42,6 +42,7 @@ type Client struct {
 	outage      *outageLog
 
 	definitions  apiv1connect.DefinitionServiceClient
+	policies     apiv1connect.PolicyServiceClient
 	executions   apiv1connect.ExecutionServiceClient
 	functions    apiv1connect.FunctionServiceClient
 	tasks        apiv1connect.TaskServiceClient
@@ -194,6 +195,7 @@ func (c *Client) connect() {
 	c.tasks = apiv1connect.NewTaskServiceClient(via, base, opts)
 	c.workers = apiv1connect.NewWorkerServiceClient(via, base, opts)
 	c.queues = apiv1connect.NewQueueServiceClient(via, base, opts)
+	c.policies = apiv1connect.NewPolicyServiceClient(via, base, opts)
 	c.settings = apiv1connect.NewSettingServiceClient(via, base, opts)
 	c.retention = apiv1connect.NewRetentionServiceClient(via, base, opts)
 	c.events = apiv1connect.NewEventServiceClient(via, base, opts)
@@ -236,6 +238,9 @@ func (c *Client) Workers() apiv1connect.WorkerServiceClient { return c.workers }
 
 // Queues returns the raw QueueService client; see Definitions.
 func (c *Client) Queues() apiv1connect.QueueServiceClient { return c.queues }
+
+// Policies returns the raw PolicyService client; see Definitions.
+func (c *Client) Policies() apiv1connect.PolicyServiceClient { return c.policies }
 
 // Settings returns the raw client for secrets and variables; see Definitions.
 func (c *Client) Settings() apiv1connect.SettingServiceClient { return c.settings }

@@ -106,7 +106,7 @@ func position(v fsm.View) fsm.Position {
 
 // execution converts x. The numbers of the statuses are the same on both sides.
 func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
-	return &apiv1.Execution{
+	m := &apiv1.Execution{
 		Id:           x.ID.String(),
 		Definition:   x.Definition,
 		Version:      x.Version,
@@ -136,7 +136,12 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		FailureWorkflowId:    taskIDText(fsm.TaskID{Exec: x.FailureWorkflow}),
 		FailureWorkflowError: validText(x.FailureWorkflowError),
 		FailedExecutionId:    taskIDText(fsm.TaskID{Exec: x.FailedExecution}),
+		SupersededBy:         taskIDText(fsm.TaskID{Exec: x.SupersededBy}),
 	}
+	if x.Policy != "" {
+		m.Policy, m.PolicyKey = x.Policy, validText(x.Quota)
+	}
+	return m
 }
 
 // unreadMessages converts the oldest unread messages of an execution.

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -60,27 +61,30 @@ func (d *definitions) put(ctx context.Context, req *apiv1.ApplyDefinitionRequest
 	if err != nil {
 		return nil, changeError(err)
 	}
-	var body fsm.Body = &fsm.PutTaskType{Source: source}
-	if kind == apiv1.DefinitionKind_WORKFLOW {
-		err = d.s.parsed(ctx, source, false)
-		body = &fsm.PutDefinition{Source: source, Overwrite: req.Overwrite}
-	} else if problems, unknown := d.judgeType(ctx, source); unknown != nil {
-		err = unknown
-	} else if len(problems) > 0 {
+	if kind == apiv1.DefinitionKind_TASK_TYPE {
+		return d.applyTaskType(ctx, source, req)
+	}
+	if err := cmp.Or(refuseRevisionFields(req), d.s.parsed(ctx, source, false)); err != nil {
+		return nil, changeError(err)
+	}
+	out, err := d.s.change(ctx, req.RequestId, &fsm.PutDefinition{Source: source, Overwrite: req.Overwrite})
+	if err != nil {
+		return nil, err
+	}
+	return &apiv1.ApplyDefinitionResponse{Name: o.Name, Version: out.Result.Version, Kind: kind, Position: out.Position.String(),
+		Unchanged: out.Result.Repeated, Warnings: wireProblems(d.s.definitionWarnings(source))}, nil
+}
+
+func (d *definitions) applyTaskType(ctx context.Context, source []byte, req *apiv1.ApplyDefinitionRequest) (*apiv1.ApplyDefinitionResponse, error) {
+	problems, err := d.judgeType(ctx, source)
+	if err == nil && len(problems) > 0 {
 		err = fsm.Invalid(problems)
 	}
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := d.s.change(ctx, req.RequestId, body)
-	if err != nil {
-		return nil, err
-	}
-	resp := &apiv1.ApplyDefinitionResponse{Name: o.Name, Version: out.Result.Version, Kind: kind, Position: out.Position.String()}
-	if kind == apiv1.DefinitionKind_WORKFLOW {
-		resp.Warnings = wireProblems(d.s.definitionWarnings(source))
-	}
-	return resp, nil
+	t, _ := def.ParseTaskType(source) // it has no problems
+	return d.applyRevision(ctx, fsm.DocumentTaskType, t.Name, source, req)
 }
 
 // Validate says what Apply would find wrong with a document, without registering it.
@@ -88,6 +92,9 @@ func (d *definitions) Validate(ctx context.Context, req *apiv1.ValidateDefinitio
 	source, kind, o, err := read(req.Source)
 	if err != nil {
 		return nil, readError(err)
+	}
+	if def.Sniff(source) == def.ShapePolicy {
+		return d.validatePolicy(ctx, source)
 	}
 	resp := &apiv1.ValidateDefinitionResponse{Kind: kind, Name: o.Name}
 	var problems []def.Problem
@@ -164,29 +171,36 @@ func (d *definitions) Delete(ctx context.Context, req *apiv1.DeleteDefinitionReq
 	return &apiv1.DeleteDefinitionResponse{Position: at}, err
 }
 
-// GetTaskType gives one task type.
+// GetTaskType returns one task type.
 func (d *definitions) GetTaskType(ctx context.Context, req *apiv1.GetTaskTypeRequest) (*apiv1.GetTaskTypeResponse, error) {
-	info, at, err := named(ctx, d.s, req.Read, "task type", req.Name, fsm.View.TaskType)
+	t, at, err := named(ctx, d.s, req.Read, "task type", req.Name, func(v fsm.View, name string) (*apiv1.TaskType, bool) {
+		info, ok := v.TaskType(name)
+		t := taskType(v, &info)
+		t.Source = text(info.Source)
+		return t, ok
+	})
 	if err != nil {
 		return nil, err
 	}
-	t := taskType(&info)
-	t.Source = text(info.Source)
 	return &apiv1.GetTaskTypeResponse{TaskType: t, Position: at}, nil
 }
 
-func taskType(t *fsm.TaskTypeInfo) *apiv1.TaskType {
-	return &apiv1.TaskType{Name: t.Name, Created: instant(t.Created), Updated: instant(t.Updated)}
+func taskType(v fsm.View, t *fsm.TaskTypeInfo) *apiv1.TaskType {
+	m := &apiv1.TaskType{Name: t.Name, Created: instant(t.Created), Updated: instant(t.Updated)}
+	if v.Version() >= fsm.DocumentsHaveRevisions {
+		m.Revision = int32(currentRevision(v, fsm.DocumentTaskType, t.Name).Number)
+	}
+	return m
 }
 
-// ListTaskTypes gives all task types without their documents.
+// ListTaskTypes returns all task types without their documents.
 func (d *definitions) ListTaskTypes(ctx context.Context, req *apiv1.ListTaskTypesRequest) (*apiv1.ListTaskTypesResponse, error) {
-	all, at, err := listed(ctx, d.s, req.Read, fsm.View.TaskTypes, taskType)
+	all, at, err := listedWithView(ctx, d.s, req.Read, fsm.View.TaskTypes, taskType)
 	return &apiv1.ListTaskTypesResponse{TaskTypes: all, Position: at}, err
 }
 
-// DeleteTaskType removes a task type.
+// DeleteTaskType deletes a task type, or previews the deletion.
 func (d *definitions) DeleteTaskType(ctx context.Context, req *apiv1.DeleteTaskTypeRequest) (*apiv1.DeleteTaskTypeResponse, error) {
-	at, err := d.s.changed(ctx, req.RequestId, &fsm.DeleteTaskType{Name: req.Name})
-	return &apiv1.DeleteTaskTypeResponse{Position: at}, err
+	out, err := d.s.revise(ctx, deletion(fsm.DocumentTaskType, req))
+	return &apiv1.DeleteTaskTypeResponse{Position: out.position, Revision: out.revision, Preview: out.preview}, err
 }

@@ -48,6 +48,7 @@ func waitReason(r *fsm.Reason) *apiv1.WaitReason {
 	m := &apiv1.WaitReason{
 		TaskId: r.Task.String(), Ref: r.Ref, Kind: r.Kind, Text: validText(r.Text), Depth: int32(r.Depth),
 		Until: instant(r.Until), Count: int64(r.Count), Queue: string(r.Queue), TaskType: r.Type,
+		Policy: r.Policy, Key: validText(r.Key),
 	}
 	for _, id := range r.Of {
 		m.Of = append(m.Of, id.String())

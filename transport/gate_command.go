@@ -287,7 +287,7 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 	case *fsm.PauseExecution, *fsm.ResumeExecution, *fsm.RestartExecution, *fsm.RetryExecution, *fsm.RerunExecution, *fsm.SkipTask,
 		*fsm.JumpTo, *fsm.UpgradeExecution, *fsm.SetVariables, *fsm.ResetCallbacks, *fsm.Decide, *fsm.AssignTask, *fsm.EscalateTask,
 		*fsm.PauseQueue, *fsm.ResumeQueue, *fsm.PauseSchedule, *fsm.ResumeSchedule, *fsm.RunSchedule, *fsm.HoldSchedules,
-		*fsm.CancelExecution:
+		*fsm.CancelExecution, *fsm.HoldKey:
 		return &operateExecution, ""
 	case *fsm.TerminateExecution:
 		return &stopExecution, ""
@@ -300,7 +300,8 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 		return &deleteExecution, ""
 	case *fsm.PutDefinition, *fsm.DeleteDefinition, *fsm.PutTaskType, *fsm.DeleteTaskType, *fsm.PutSchema, *fsm.DeleteSchema,
 		*fsm.PutSchedule, *fsm.DeleteSchedule, *fsm.PutHandler, *fsm.DeleteHandler, *fsm.PutWebhook, *fsm.DeleteWebhook,
-		*fsm.PutIntegration, *fsm.DeleteIntegration, *fsm.PutListener, *fsm.DeleteListener, *fsm.ForgetNotices:
+		*fsm.PutIntegration, *fsm.DeleteIntegration, *fsm.PutListener, *fsm.DeleteListener, *fsm.ForgetNotices, *fsm.PutPolicy,
+		*fsm.DeletePolicy:
 		return &writeDefinition, ""
 	case *fsm.PutSecret, *fsm.DeleteSecret, *fsm.PutVariable, *fsm.DeleteVariable:
 		return &writeSecret, ""

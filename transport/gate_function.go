@@ -46,6 +46,9 @@ func isJob(c *fsm.StartExecution) bool {
 // checkVersion refuses a command that a node of an earlier version could not read.
 func (g *gate) checkVersion(ctx context.Context, body fsm.Body) error {
 	needed := fsm.RequiredVersion(body)
+	if isPolicyCommand(body) {
+		needed = fsm.Policies
+	}
 	if uint32(needed) <= g.knownVersion.Load() {
 		return nil
 	}
@@ -58,12 +61,24 @@ func (g *gate) checkVersion(ctx context.Context, body fsm.Body) error {
 			return err
 		}
 	}
-	if v.Version() < needed && fsm.UsesStepOptions(body) {
+	switch {
+	case v.Version() >= needed:
+		g.knownVersion.Store(uint32(v.Version()))
+		return nil
+	case isPolicyCommand(body):
+		return fsm.PoliciesUnavailable()
+	case fsm.UsesStepOptions(body):
 		return fsm.StepOptionsUnavailable()
+	case fsm.SelectsRetries(body):
+		return fsm.RetryNowUnavailable()
 	}
-	if v.Version() < needed {
-		return fsm.FunctionsUnavailable()
+	return fsm.FunctionsUnavailable()
+}
+
+func isPolicyCommand(body fsm.Body) bool {
+	switch body.(type) {
+	case *fsm.PutPolicy, *fsm.DeletePolicy, *fsm.HoldKey:
+		return true
 	}
-	g.knownVersion.Store(uint32(v.Version()))
-	return nil
+	return false
 }

@@ -129,6 +129,9 @@ var fieldNames = map[string]string{
 	"callback_seconds": "callbackSeconds",
 	"queue":            "name",
 	"message":          "body",
+	"policy":           "name",
+	"duration":         "holdMillis",
+	"if_revision":      "ifRevision",
 }
 
 // clientFields names the field at fault as the client knows it.

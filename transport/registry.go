@@ -50,13 +50,18 @@ func named[T any](ctx context.Context, s *Server, r *apiv1.Read, what, name stri
 
 // listed returns all resources of one kind in the state that a request reads.
 func listed[T, M any](ctx context.Context, s *Server, r *apiv1.Read, all func(fsm.View) iter.Seq[T], message func(*T) *M) (list []*M, at string, err error) {
+	return listedWithView(ctx, s, r, all, func(_ fsm.View, x *T) *M { return message(x) })
+}
+
+// listedWithView is listed for messages that need more than the resource itself.
+func listedWithView[T, M any](ctx context.Context, s *Server, r *apiv1.Read, all func(fsm.View) iter.Seq[T], message func(fsm.View, *T) *M) (list []*M, at string, err error) {
 	v, err := s.view(ctx, r)
 	if err != nil {
 		return nil, "", err
 	}
 	size := 0
 	for x := range all(v) {
-		m := message(&x)
+		m := message(v, &x)
 		if encoded, ok := any(m).(proto.Message); ok {
 			size += proto.Size(encoded)
 		}

@@ -1,18 +1,239 @@
 package transport
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"slices"
 
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/fsm/def"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
-// History is not served yet.
-func (d *definitions) History(ctx context.Context, req *apiv1.DefinitionHistoryRequest) (*apiv1.DefinitionHistoryResponse, error) {
-	return apiv1connect.UnimplementedDefinitionServiceHandler{}.History(ctx, req)
+// Policies and task types have revisions. All RPCs that change one of them use Server.revise, so that conditions,
+// reasons and dry runs work alike.
+
+// edit is a requested change to a policy or a task type.
+type edit struct {
+	kind   fsm.DocumentKind
+	name   string
+	source []byte // nil deletes the document
+
+	ifRevision          int32
+	ifAbsent, asDefault bool
+	reason, requestID   string
+	dryRun              bool
 }
 
-// Rollback is not served yet.
+// edited is the outcome of an edit.
+type edited struct {
+	position           string
+	revision           int32
+	unchanged, skipped bool
+	preview            *apiv1.ChangePreview // only after a dry run
+}
+
+// editRequest is implemented by the requests that delete or restore a document.
+type editRequest interface {
+	GetName() string
+	GetRequestId() string
+	GetIfRevision() int32
+	GetReason() string
+	GetDryRun() bool
+}
+
+func deletion(kind fsm.DocumentKind, req editRequest) edit {
+	return edit{kind: kind, name: req.GetName(), ifRevision: req.GetIfRevision(), reason: req.GetReason(),
+		requestID: req.GetRequestId(), dryRun: req.GetDryRun()}
+}
+
+// applyRevision is Apply for a valid policy or task type.
+func (d *definitions) applyRevision(ctx context.Context, kind fsm.DocumentKind, name string, source []byte, req *apiv1.ApplyDefinitionRequest) (*apiv1.ApplyDefinitionResponse, error) {
+	out, err := d.s.revise(ctx, edit{kind: kind, name: name, source: source, ifRevision: req.IfRevision, ifAbsent: req.IfAbsent,
+		asDefault: req.AsDefault, reason: req.Reason, requestID: req.RequestId, dryRun: req.DryRun})
+	if err != nil {
+		return nil, err
+	}
+	resp := &apiv1.ApplyDefinitionResponse{Name: name, Kind: apiv1.DefinitionKind_TASK_TYPE, Position: out.position,
+		Revision: out.revision, Unchanged: out.unchanged, Skipped: out.skipped, Preview: out.preview}
+	if kind == fsm.DocumentPolicy {
+		resp.Kind = apiv1.DefinitionKind_POLICY
+	}
+	if out.skipped {
+		resp.SkippedDocuments = []string{kind.String() + " " + name}
+	}
+	return resp, nil
+}
+
+// History returns the revisions of a policy or a task type, each with its differences to the previous one.
+func (d *definitions) History(ctx context.Context, req *apiv1.DefinitionHistoryRequest) (*apiv1.DefinitionHistoryResponse, error) {
+	kind, all, at, err := d.s.revisions(ctx, req.Read, req.Kind, req.Name)
+	if err != nil {
+		return nil, err
+	}
+	resp, size := &apiv1.DefinitionHistoryResponse{Position: at}, 0
+	for i, r := range all {
+		m := &apiv1.Revision{Revision: int32(r.Number), Created: instant(r.At), By: validText(r.By), Reason: validText(r.Reason),
+			AsDefault: r.Default, Deleted: r.Source == nil, Source: string(r.Source)}
+		if i+1 < len(all) {
+			m.Diff, m.DiffTruncated = diffDocuments(kind, all[i+1].Source, r.Source)
+		} else if r.Number == 1 {
+			m.Diff, m.DiffTruncated = diffDocuments(kind, nil, r.Source)
+		}
+		size += proto.Size(m)
+		if err := reserve(ctx, size); err != nil {
+			return nil, readError(err)
+		}
+		resp.Revisions = append(resp.Revisions, m)
+	}
+	return resp, nil
+}
+
+// Rollback restores an earlier revision as a new one.
 func (d *definitions) Rollback(ctx context.Context, req *apiv1.RollbackDefinitionRequest) (*apiv1.RollbackDefinitionResponse, error) {
-	return apiv1connect.UnimplementedDefinitionServiceHandler{}.Rollback(ctx, req)
+	if req.ToRevision <= 0 {
+		return nil, changeError(badField("toRevision", "required: the number of a revision"))
+	}
+	kind, all, at, err := d.s.revisions(ctx, nil, req.Kind, req.Name)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(all, func(r fsm.Revision) bool { return r.Number == uint32(req.ToRevision) })
+	if i < 0 {
+		return nil, changeError(&fsm.Rejection{Code: fsm.NotFound, Field: "toRevision", Message: fmt.Sprintf(
+			"%s %q has no revision %d; its revisions are %d to %d", kind, req.Name, req.ToRevision, all[len(all)-1].Number, all[0].Number)})
+	}
+	// The command does not depend on the current revision, so a retry with the same request id is recognized.
+	e := deletion(kind, req)
+	e.source, e.reason = all[i].Source, fmt.Sprint("rollback to revision ", req.ToRevision)
+	if req.Reason != "" {
+		e.reason += ": " + req.Reason
+	}
+	out, err := d.s.revise(ctx, e)
+	if e.source == nil && isNotFound(err) { // the document is already deleted
+		out, err = edited{position: at, revision: int32(all[0].Number), unchanged: true}, nil
+		if req.IfRevision != 0 && req.IfRevision != out.revision {
+			err = changeError(&fsm.Rejection{Code: fsm.Conflict, Message: fmt.Sprintf("%s %q is at revision %d, not %d", kind, req.Name, out.revision, req.IfRevision)})
+		}
+	}
+	return &apiv1.RollbackDefinitionResponse{Position: out.position, Revision: out.revision, Unchanged: out.unchanged, Preview: out.preview}, err
+}
+
+func isNotFound(err error) bool { return connect.CodeOf(err) == connect.CodeNotFound }
+
+// revisions returns the revisions of a document, newest first. It returns an error instead of an empty list.
+func (s *Server) revisions(ctx context.Context, r *apiv1.Read, of apiv1.DefinitionKind, name string) (kind fsm.DocumentKind, all []fsm.Revision, at string, err error) {
+	switch of {
+	case apiv1.DefinitionKind_POLICY:
+		kind = fsm.DocumentPolicy
+	case apiv1.DefinitionKind_TASK_TYPE:
+		kind = fsm.DocumentTaskType
+	default:
+		return 0, nil, "", readError(badField("kind", "must be POLICY or TASK_TYPE; workflow definitions have versions instead of revisions"))
+	}
+	v, err := s.view(ctx, r)
+	if err != nil {
+		return 0, nil, "", err
+	}
+	if v.Version() < fsm.DocumentsHaveRevisions {
+		return 0, nil, "", readError(fsm.PoliciesUnavailable())
+	}
+	if all = slices.Collect(v.Revisions(kind, name)); len(all) == 0 {
+		return 0, nil, "", readError(notFound(kind.String(), name))
+	}
+	return kind, all, position(v).String(), nil
+}
+
+// currentRevision returns the newest revision of a document. Its number is 0 if there is none.
+func currentRevision(v fsm.View, kind fsm.DocumentKind, name string) fsm.Revision {
+	for r := range v.Revisions(kind, name) {
+		return r
+	}
+	return fsm.Revision{}
+}
+
+// revise makes or previews an edit. Its errors are ready for the client.
+func (s *Server) revise(ctx context.Context, e edit) (edited, error) {
+	change, err := s.changeOf(ctx, &e)
+	if err != nil {
+		return edited{}, err
+	}
+	var body fsm.Body
+	switch policy := e.kind == fsm.DocumentPolicy; {
+	case policy && e.source == nil:
+		body = &fsm.DeletePolicy{Name: e.name, Change: change}
+	case policy:
+		body = &fsm.PutPolicy{Source: e.source, Change: change}
+	case e.source == nil:
+		body = &fsm.DeleteTaskType{Name: e.name, Change: change}
+	default:
+		body = &fsm.PutTaskType{Source: e.source, Change: change}
+	}
+	if e.dryRun {
+		return s.preview(ctx, &e, body)
+	}
+	out, err := s.change(ctx, e.requestID, body)
+	return edited{position: out.Position.String(), revision: out.Result.Version, unchanged: out.Result.Repeated, skipped: out.Result.Ignored}, err
+}
+
+// changeOf returns the conditions of an edit, if all nodes can read them.
+func (s *Server) changeOf(ctx context.Context, e *edit) (fsm.Change, error) {
+	change := fsm.Change{IfRevision: uint32(e.ifRevision), IfAbsent: e.ifAbsent, Default: e.asDefault, Reason: e.reason}
+	if e.ifRevision < 0 {
+		return change, changeError(badField("ifRevision", "must be positive, or 0 to accept any revision"))
+	}
+	if change == (fsm.Change{}) || e.kind == fsm.DocumentPolicy { // the gate checks the version for policies
+		return change, nil
+	}
+	switch known, err := s.knows(ctx, fsm.DocumentsHaveRevisions); {
+	case known || err != nil:
+		return change, err
+	case e.asDefault && !e.ifAbsent && e.ifRevision == 0: // programs must be able to start during an upgrade
+		return fsm.Change{}, nil
+	}
+	return change, changeError(fsm.PoliciesUnavailable())
+}
+
+// preview is the dry run of an edit whose command is body.
+func (s *Server) preview(ctx context.Context, e *edit, body fsm.Body) (edited, error) {
+	if err := cmp.Or(s.gate.authorize(ctx, body), s.gate.checkVersion(ctx, body)); err != nil {
+		return edited{}, readError(s.noted(err))
+	}
+	if err := fsm.Validate(proposal{body: body}.unstamped()); err != nil {
+		return edited{}, readError(clientFields(err))
+	}
+	v, err := s.view(ctx, nil)
+	if err != nil {
+		return edited{}, err
+	}
+	effect, rejection := fsm.PreviewChange(v, body)
+	if rejection != nil {
+		return edited{}, readError(clientFields(rejection))
+	}
+	current := currentRevision(v, e.kind, e.name)
+	out := edited{position: position(v).String(), revision: int32(current.Number), preview: &apiv1.ChangePreview{
+		Tasks: int32(effect.Tasks), Held: int32(effect.Held), Released: int32(effect.Released), TimedOut: int32(effect.TimedOut),
+		MissingKey: int32(effect.MissingKey), Truncated: effect.Truncated,
+	}}
+	out.preview.Diff, out.preview.DiffTruncated = diffDocuments(e.kind, current.Source, e.source)
+	if current.Source != nil && e.source != nil {
+		out.unchanged = shapeOf(e.kind).Same(current.Source, e.source)
+		out.skipped = !out.unchanged && (e.ifAbsent || e.asDefault && !current.Default && e.ifRevision == 0)
+	}
+	if s.gate.allows(ctx, access.ExecutionRead, "") { // keys are parts of payloads
+		out.preview.Keys = policyKeys(effect.Keys)
+	}
+	return out, nil
+}
+
+func shapeOf(kind fsm.DocumentKind) def.Shape {
+	if kind == fsm.DocumentPolicy {
+		return def.ShapePolicy
+	}
+	return def.ShapeTaskType
 }

@@ -108,7 +108,7 @@ func New(d Deps) *Server {
 func (s *Server) services() []service {
 	return []service{
 		serviceOf(apiv1connect.NewDefinitionServiceHandler)(&definitions{s}),
-		serviceOf(apiv1connect.NewPolicyServiceHandler)(apiv1connect.UnimplementedPolicyServiceHandler{}),
+		serviceOf(apiv1connect.NewPolicyServiceHandler)(&policies{s}),
 		serviceOf(apiv1connect.NewExecutionServiceHandler)(&executions{s}),
 		serviceOf(apiv1connect.NewTaskServiceHandler)(&tasks{s}),
 		serviceOf(apiv1connect.NewWorkerServiceHandler)(&workers{s}),

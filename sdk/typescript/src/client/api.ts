@@ -9,6 +9,7 @@ import { FunctionService } from '../gen/function_pb.js'
 import { HumanService } from '../gen/human_pb.js'
 import { IntegrationService } from '../gen/integration_pb.js'
 import { ListenerService } from '../gen/listener_pb.js'
+import { PolicyService } from '../gen/policy_pb.js'
 import { QueueService } from '../gen/queue_pb.js'
 import { RetentionService } from '../gen/retention_pb.js'
 import { ScheduleService } from '../gen/schedule_pb.js'
@@ -29,6 +30,7 @@ interface Services {
   human: typeof HumanService
   integrations: typeof IntegrationService
   listeners: typeof ListenerService
+  policies: typeof PolicyService
   providers: typeof ProviderService
   queues: typeof QueueService
   retention: typeof RetentionService
@@ -50,6 +52,7 @@ const services: Services = {
   human: HumanService,
   integrations: IntegrationService,
   listeners: ListenerService,
+  policies: PolicyService
   providers: ProviderService,
   queues: QueueService,
   retention: RetentionService,

@@ -92,6 +92,9 @@ export type TaskType = Message<"pawl.api.v1.TaskType"> & {
   source: string;
 
   /**
+   * 0 until all nodes run a release with revisions. Until then, do not send dry_run or a condition:
+   * a node of an earlier release ignores these fields, and makes the change.
+   *
    * @generated from field: int32 revision = 5;
    */
   revision: number;

@@ -160,8 +160,10 @@ type TaskType struct {
 	Created *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=created,proto3" json:"created,omitempty"`
 	Updated *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=updated,proto3" json:"updated,omitempty"`
 	// The JSON document as registered; empty in lists.
-	Source        string `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
-	Revision      int32  `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
+	Source string `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
+	// 0 until all nodes run a release with revisions. Until then, do not send dry_run or a condition:
+	// a node of an earlier release ignores these fields, and makes the change.
+	Revision      int32 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
