@@ -13,7 +13,8 @@ import (
 type eventCounters struct {
 	commit, dispatch meter.Histogram
 	events           [1 << 8]atomic.Int64
-	expired          atomic.Int64
+	expired, lost    atomic.Int64
+	policies         policyCounters
 }
 
 // count adds the events of one applied entry, which may be nil.
@@ -26,8 +27,13 @@ func (t *eventCounters) count(a *fsm.Applied) {
 		if int(e.Kind) < len(t.events) {
 			t.events[e.Kind].Add(1)
 		}
-		if e.Kind == fsm.TaskLeased {
+		switch {
+		case e.Kind == fsm.TaskLeased:
 			t.dispatch.Observe(time.Duration(e.Waited) * time.Millisecond)
+		case e.Kind == fsm.TaskTimedOut && e.Lost:
+			t.lost.Add(1)
+		default:
+			t.policies.count(e)
 		}
 	}
 	if a.Expired > 0 {
@@ -39,7 +45,7 @@ func (t *eventCounters) count(a *fsm.Applied) {
 func (t *eventCounters) metrics() []meter.Sample {
 	of := func(k fsm.EventKind) float64 { return float64(t.events[k].Load()) }
 	all := []meter.Sample{
-		meter.Started.Is(of(fsm.ExecutionStarted)), meter.Expired.Is(float64(t.expired.Load())),
+		meter.Started.Is(of(fsm.ExecutionStarted)), meter.Expired.Is(float64(t.expired.Load())), meter.Lost.Is(float64(t.lost.Load())),
 		meter.CompensationsFailed.Is(of(fsm.CompensationFailed)),
 		meter.Commit.Took(&t.commit), meter.Dispatch.Took(&t.dispatch),
 	}

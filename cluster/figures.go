@@ -12,7 +12,8 @@ import (
 
 // Figures gives what an operator watches of a node: consensus, log, snapshots and room.
 func Figures(p *Parts) []meter.Sample {
-	return slices.Concat(p.raftFigures(), p.Proposer.figures(), p.storeFigures(), p.Eraser.metrics(), p.Archive.Metrics(), p.Space.figures(), p.encryptionMetrics())
+	return slices.Concat(p.raftFigures(), p.Proposer.figures(), p.storeFigures(), p.Eraser.metrics(), p.Archive.Metrics(), p.Space.figures(),
+		p.encryptionMetrics(), p.Proposer.eventCounters.policies.metrics(p.Replica.View()))
 }
 
 func (p *Parts) raftFigures() []meter.Sample {

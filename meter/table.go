@@ -41,9 +41,25 @@ var (
 	Oldest    = figure(Gauge, "pawl_tasks_oldest_waiting_seconds", "Age of the oldest task that is waiting for a worker; 0 if the queue is empty.", "queue")
 	Dispatch  = figure(Durations, "pawl_dispatch_seconds", "Dispatch latency: time from when a task is ready until a worker receives it.")
 	Expired   = figure(Counter, "pawl_leases_expired_total", "Task leases that expired because the worker did not respond.")
+	Lost      = figure(Counter, "pawl_workers_lost_total", "Task attempts that timed out because their worker was lost and did not renew its short lease.")
 
 	CompensationsFailed = figure(Counter, "pawl_compensations_failed_total", "Compensations of JSON steps that failed permanently. Each left an effect that was not undone.")
 	Late                = figure(Counter, "pawl_late_task_updates_total", "Task reports that this node rejected because they arrived too late.")
+)
+
+// The metrics of policies.
+var (
+	_ = part("Policies", "A policy counts tasks, or executions if it applies to workflows. Its series end when it is deleted. "+
+		"Use `max` over all nodes for the gauges, and `sum` for the counters. `pawl policy keys` shows single keys.")
+
+	PolicyRunning      = figure(Gauge, "pawl_policy_running", "Tasks or executions that hold a permit of the policy.", "policy")
+	PolicyWaiting      = figure(Gauge, "pawl_policy_waiting", "Tasks or executions that are waiting under the policy.", "policy")
+	PolicyKeys         = figure(Gauge, "pawl_policy_keys", "Keys that have open work, a hold, or a recent lease or result.", "policy")
+	PolicyOpenBreakers = figure(Gauge, "pawl_policy_open_breakers", "Keys whose circuit breaker is open or half-open.", "policy")
+	PolicyOldest       = figure(Gauge, "pawl_policy_oldest_waiting_seconds", "Longest wait among the next tasks or executions of up to 10,000 keys; 0 if none is waiting.", "policy")
+	PolicyTrips        = figure(Counter, "pawl_policy_trips_total", "Times that a circuit breaker opened.", "policy")
+	PolicySuperseded   = figure(Counter, "pawl_policy_superseded_total", "Executions that a newer start replaced.", "policy")
+	PolicyMissingKeys  = figure(Counter, "pawl_policy_missing_keys_total", "Tasks or executions whose key had no value, and which therefore share the empty key.", "policy")
 )
 
 // The metrics of clients and workers.

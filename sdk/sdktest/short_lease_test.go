@@ -12,6 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/meter"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -139,6 +140,21 @@ func TestTaskOfAKilledWorkerIsRetriedWithinSeconds(t *testing.T) {
 	}
 	if got := c.Story(e.ID); !strings.Contains(got, `worker "killed" was lost`) {
 		t.Errorf("got\n%s\nwant the lost worker as the reason", got)
+	}
+	lost := 0.0
+	for node := range 3 {
+		res, err := http.Get(c.URL(node) + "/metrics")
+		if err != nil {
+			t.Fatal(err)
+		}
+		metrics, err := meter.Read(res.Body)
+		if res.Body.Close(); err != nil {
+			t.Fatal(err)
+		}
+		lost += metrics.Value(meter.Lost)
+	}
+	if lost != 1 {
+		t.Errorf("%s: got %v, want 1", meter.Lost.Name, lost)
 	}
 }
 

@@ -24,6 +24,7 @@ func (a *API) metrics(c *call) (any, error) {
 	v := a.deps.Local()
 	past := a.deps.Views.Past(c.ctx, v)
 	all := append(queueFigures(v), meter.Late.Is(float64(a.late.Load())))
+	all = append(all, policyMetrics(v)...)
 	for s := fsm.Running; s.String() != ""; s++ {
 		n := v.Count(s, "")
 		if past != nil && s.Terminal() {
@@ -65,6 +66,16 @@ func queueFigures(v fsm.View) []meter.Sample {
 		name := string(q.Queue)
 		out = append(out, meter.Waiting.Is(float64(depth(&q)), name), meter.Leased.Is(float64(q.Leased), name),
 			meter.Oldest.Is(float64(q.Oldest)/1000, name))
+	}
+	return out
+}
+
+func policyMetrics(v fsm.View) (out []meter.Sample) {
+	for p := range v.Policies() {
+		u := v.PolicyUsage(p.Name)
+		out = append(out, meter.PolicyRunning.Is(float64(u.Running), p.Name), meter.PolicyWaiting.Is(float64(u.Waiting), p.Name),
+			meter.PolicyKeys.Is(float64(u.Keys), p.Name), meter.PolicyOpenBreakers.Is(float64(u.OpenBreakers), p.Name),
+			meter.PolicyOldest.Is(float64(u.OldestWaiting)/1000, p.Name))
 	}
 	return out
 }
