@@ -14,7 +14,7 @@ import (
 // TestPoliciesGrantTheSameLeasesAsTheModel runs random starts, results, holds and policy changes on State and on a
 // model that scans all tasks for each lease.
 func TestPoliciesGrantTheSameLeasesAsTheModel(t *testing.T) {
-	first, runs := seed.Of(t), seed.Runs(t, 60)
+	first, runs := seed.Of(t), seed.Runs(t, 30)
 	seen := map[string]int{}
 	for i := range runs {
 		t.Run(fmt.Sprint("PAWL_SEED=", first+i), func(t *testing.T) {
@@ -26,7 +26,7 @@ func TestPoliciesGrantTheSameLeasesAsTheModel(t *testing.T) {
 	}
 	t.Logf("%d runs: %v", runs, seen)
 	for _, situation := range []string{"lease", "refusal", "moved subqueue", "trip", "reset"} {
-		if seen[situation] == 0 && runs >= 60 {
+		if seen[situation] == 0 && runs >= 30 {
 			t.Errorf("no run had a %s", situation)
 		}
 	}

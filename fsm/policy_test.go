@@ -494,11 +494,11 @@ func TestPolicyThatCannotWorkIsRefusedWithItsPath(t *testing.T) {
 
 func TestPolicyWarnsOfUnusedTypesAndMaskedKeys(t *testing.T) {
 	w := newPolicyRig(t)
-	w.define(`{"name":"m","schemaVersion":2,"maskedFields":["card"],"tasks":[{"name":"charge","taskReferenceName":"t"}]}`)
-	w.policy(`"taskTypes":["charge","chargee"],"key":"${input.card}"`)
+	w.define(`{"name":"m","schemaVersion":2,"maskedFields":["card"],"tasks":[{"name":"charge","taskReferenceName":"t"},{"name":"refund","taskReferenceName":"r"}]}`)
+	w.policy(`"taskTypes":["charge","refnud"],"key":"${input.card}"`)
 	p, _ := w.a.View().PolicyByName("p")
 	got := fmt.Sprint(w.a.View().PolicyWarnings(p.Policy))
-	for _, want := range []string{`key workflow "m" masks the field "card"`, `taskTypes[1] no registered workflow uses`, `did you mean "charge"`, "has no rule"} {
+	for _, want := range []string{`key workflow "m" masks the field "card"`, `taskTypes[1] no registered workflow uses`, `did you mean "refund"`, "has no rule"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("got the warnings %s, want one with %s", got, want)
 		}

@@ -51,6 +51,7 @@ type Dispatcher struct {
 	lanes    map[string]*typeLane // by type
 	nextLane map[string]uint32    // by queue
 	leases   int
+	created  map[string]int // the number of leases before each policy
 }
 
 type policyKey struct{ policy, key string }
@@ -78,7 +79,7 @@ type typeLane struct {
 // NewDispatcher returns a Dispatcher without policies and jobs.
 func NewDispatcher(now int64, queues map[string]string, typeLimits map[string]int, retries int) *Dispatcher {
 	return &Dispatcher{Now: now, Queues: queues, TypeLimits: typeLimits, Retries: retries,
-		keys: map[policyKey]*keyState{}, lanes: map[string]*typeLane{}, nextLane: map[string]uint32{}}
+		keys: map[policyKey]*keyState{}, lanes: map[string]*typeLane{}, nextLane: map[string]uint32{}, created: map[string]int{}}
 }
 
 const (
@@ -125,6 +126,8 @@ func (d *Dispatcher) Put(p *KeyedPolicy) {
 	if i := slices.IndexFunc(d.policies, func(x *KeyedPolicy) bool { return x.Name == p.Name }); i >= 0 {
 		old = d.policies[i]
 		d.policies = slices.Delete(d.policies, i, i+1)
+	} else {
+		d.created[p.Name] = d.leases
 	}
 	d.policies = append(d.policies, p)
 	if !slices.Equal(old.Types, p.Types) || old.Field != p.Field || old.Fair != p.Fair || old.FailsFast != p.FailsFast {

@@ -49,7 +49,7 @@ func (d *Dispatcher) record(j *Job, failed bool) (probe bool) {
 		s := d.state(p.keyOf(j))
 		probe = probe || s.tripped && j.lease >= s.firstProbe
 		switch {
-		case p.Failures == 0 || j.lease < s.since:
+		case p.Failures == 0 || j.lease < s.since || j.lease <= d.created[p.Name]:
 		case !s.tripped:
 			d.recordClosed(p, s, failed)
 		case failed:
