@@ -38,6 +38,9 @@ func (x *explainer) policies(t *task) (blocked bool) {
 // "task" or "execution", and more is appended to the text.
 func (x *explainer) policyReason(l *limit, r rule, free permits, unit, more string) {
 	reason := Reason{Kind: free.why, Until: free.until}
+	if reason.Until <= x.s.now { // the timer of a hold is late
+		reason.Until = 0
+	}
 	reason.Policy, reason.Key = l.name.split()
 	var text string
 	switch g := gateOf(l, r.policy); free.why {

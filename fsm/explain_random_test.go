@@ -123,8 +123,12 @@ func (p *prober) check(r Reason) {
 		return
 	}
 	switch r.Kind {
-	case WhyNoWorker, WhyBehind, WhyRate, WhyLimit, WhyQueuePaused:
-		p.checkQueue(r)
+	case WhyNoWorker, WhyBehind, WhyRate, WhyLimit, WhyQueuePaused, WhyBreaker, WhyRetryAfter, WhyHold, WhyDebounce:
+		if t, _ := p.a.tasks.Get(r.Task); t.place != placeParked {
+			p.checkQueue(r)
+		} else if e, _ := p.v.Execution(r.Task.Exec); !e.Parked || e.Policy != r.Policy || e.Quota != r.Key {
+			p.wrong(r, "does not wait for that key")
+		}
 	case WhyDelayed, WhyBackoff, WhyCallback, WhyTimer, WhyLeased, WhyJob, WhyDue:
 		p.checkTime(r)
 	case WhyAgenda, WhySweep, WhyClosing:
@@ -140,7 +144,7 @@ func (p *prober) check(r Reason) {
 			p.wrong(r, "is not waited for")
 		}
 	case WhyQuota:
-		if e, _ := p.v.Execution(r.Task.Exec); !e.Parked || e.Quota != r.Names[0] {
+		if e, _ := p.v.Execution(r.Task.Exec); !e.Parked || r.Policy == "" && e.Quota != r.Names[0] {
 			p.wrong(r, "does not wait for a quota")
 		}
 	}
@@ -189,6 +193,11 @@ func (p *prober) checkQueue(r Reason) {
 	q := t.Queue
 	if q == "" {
 		q = p.queueOf(r.Task)
+	}
+	if row, _ := p.a.findQueue(q); r.Kind == WhyBehind || r.Kind == WhyNoWorker {
+		if p.a.openSweep != nil || slices.ContainsFunc(row.lanes, func(l lane) bool { return len(p.a.taskScope(l.limit).policies) > 0 }) {
+			return // under policies a position is an estimate; the model checks their order
+		}
 	}
 	s := p.copy()
 	switch r.Kind {

@@ -203,9 +203,9 @@ func (x *explainer) ahead(q *queue, t *task) (own, others int) {
 	var list []tally
 	for _, l := range lanes {
 		list = x.before(list, q, l, t)
-		if front, ok := x.s.firstOfLane(q, l); l.n != t.lane && l.n != 0 && ok && x.s.lanePermits(l.limit) != 0 {
-			if turns := x.s.lanesTakeTurns(q); turns || l.keyed > 0 && beforeInQueue(front, t.readyKey()) {
-				others++ // at least; the order of keys is decided at dispatch
+		if l.keyed > 0 && x.s.lanePermits(l.limit) != 0 {
+			if front, ok := x.s.firstOfLane(q, l); ok && (x.s.lanesTakeTurns(q) || beforeInQueue(front, t.readyKey())) {
+				others++ // an estimate, because the order of keys is decided at dispatch
 			}
 		}
 	}

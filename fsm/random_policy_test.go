@@ -4,7 +4,43 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
+
+// TestRandomPolicyHistories mixes frequent policy changes with all other commands, functions included. When all work
+// has ended and all policies are deleted, no row of a policy may remain.
+func TestRandomPolicyHistories(t *testing.T) {
+	first, runs := seed.Of(t), seed.Runs(t, 30)
+	for i := range runs {
+		t.Run(fmt.Sprint("PAWL_SEED=", first+i), func(t *testing.T) {
+			c := newChaos(t, first+i, &coverage{done: map[string]int{}, refused: map[Code]int{}})
+			if c.a.Version() < Newest {
+				c.must(&RaiseVersion{To: Newest})
+			}
+			c.setUp()
+			c.policyShare, c.functionShare = 12, 15
+			for n := range 200 {
+				c.step()
+				if c.leaseFunctions(); n%20 == 0 {
+					(&prober{chaos: c, v: c.a.View(), met: map[string]int{}}).probe()
+				}
+			}
+			for p := range c.a.View().Policies() {
+				c.a.View().PolicyUsage(p.Name)
+				c.a.View().PolicyKeys(p.Name, 3)
+				c.must(&DeletePolicy{Name: p.Name})
+			}
+			c.rest()
+			for k := range c.a.limits.All() {
+				if k.ofPolicy() {
+					t.Errorf("%s is left", k)
+				}
+			}
+		})
+	}
+}
 
 // livePolicies gives every table of policies a row. It uses entries without background work.
 func livePolicies(w *twin) {
