@@ -103,7 +103,7 @@ func argumentOffers(cmd *cobra.Command, word string) offers {
 		switch noun := nounOf(cmd); {
 		case noun == "context":
 			return contextOffers
-		case flagText(cmd, "task-type") == "true":
+		case flagText(cmd, "task-type") == "true", pathOf(cmd) == "definition history", pathOf(cmd) == "definition rollback":
 			return registryOffers("task type")
 		case noun == "execution":
 			return registryOffers("definition")
@@ -131,6 +131,12 @@ func flagOffers(cmd *cobra.Command, name string) offers {
 		return fromCluster(taskOffers)
 	case "handler events --name":
 		return registryOffers("handler")
+	case "policy keys --key", "policy set --key", "policy open --key", "policy close --key":
+		return fromCluster(policyKeyOffers)
+	case "policy set --unset":
+		return fixedOffers(limitFields...)
+	case "policy rollback --to", "definition rollback --to":
+		return fromCluster(revisionOffers)
 	case "import conductor --only":
 		return fixedOffers(listingWords()...)
 	}

@@ -85,6 +85,12 @@ func typeOffers(ctx context.Context, c *pawl.Client, _ *completing) []string {
 	return slices.Compact(names)
 }
 
+// policyKeyOffers returns the blocked and the busiest keys of the policy on the command line.
+func policyKeyOffers(ctx context.Context, c *pawl.Client, q *completing) []string {
+	res, _ := c.Policies().ListKeys(ctx, &apiv1.ListPolicyKeysRequest{Name: strings.Join(q.args, ""), Limit: maxOffers})
+	return distinct(res.GetKeys(), func(k *apiv1.PolicyKey) string { return inLine(k.Key) })
+}
+
 func nodeOffers(ctx context.Context, c *pawl.Client, _ *completing) []string {
 	res, _ := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
 	return distinct(res.GetMembers(), func(m *apiv1.Member) string { return m.NodeId + "\t" + role(m) + " at " + inLine(m.PeerAddress) })

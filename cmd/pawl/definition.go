@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/fsm/def"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -15,7 +16,8 @@ import (
 func newDefinition(g *globals) *cobra.Command {
 	return group("definition", "Manage workflow definitions and task types",
 		"  pawl definition apply order.json tasks.json", []string{"def"},
-		newDefinitionApply(g), newDefinitionGet(g), newDefinitionList(g), newDefinitionDelete(g), newDefinitionValidate(g), newDefinitionTest(g))
+		newDefinitionApply(g), newDefinitionGet(g), newDefinitionList(g), newDefinitionDelete(g), newDefinitionValidate(g), newDefinitionTest(g),
+		newHistory(g, def.ShapeTaskType), newRollback(g, def.ShapeTaskType))
 }
 
 func newDefinitionGet(g *globals) *cobra.Command {
@@ -53,6 +55,7 @@ func newDefinitionGet(g *globals) *cobra.Command {
 func newDefinitionDelete(g *globals) *cobra.Command {
 	var number int32
 	var taskType bool
+	var reason string
 	c := &cobra.Command{
 		Use: "delete NAME", Short: "Delete a definition version or a task type; running executions continue",
 		Example: "  pawl definition delete order --version 1\n  pawl definition delete charge_card --task-type", Args: wantArgs(1, 1),
@@ -61,14 +64,10 @@ func newDefinitionDelete(g *globals) *cobra.Command {
 				return usagef("version: pass --version with the version to delete, or --task-type to delete a task type")
 			}
 			if taskType {
-				req := &apiv1.DeleteTaskTypeRequest{Name: args[0]}
-				return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
-					res, err := c.Definitions().DeleteTaskType(ctx, req)
-					if err != nil {
-						return err
-					}
-					return done(g, cmd, res, "deleted")
-				})
+				return deleteTaskType(g, cmd, &apiv1.DeleteTaskTypeRequest{Name: args[0], Reason: reason})
+			}
+			if reason != "" {
+				return usagef("reason: needs --task-type, because workflow definitions have no revisions")
 			}
 			req := &apiv1.DeleteDefinitionRequest{Name: args[0], Version: number}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -82,7 +81,21 @@ func newDefinitionDelete(g *globals) *cobra.Command {
 	}
 	c.Flags().Int32Var(&number, "version", 0, "version to delete")
 	c.Flags().BoolVar(&taskType, "task-type", false, "treat NAME as a task type")
+	c.Flags().StringVar(&reason, "reason", "", "reason for the deletion of a task type, stored with the revision")
 	return withDryRun(c)
+}
+
+func deleteTaskType(g *globals, cmd *cobra.Command, req *apiv1.DeleteTaskTypeRequest) error {
+	return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+		if isDryRun(cmd) {
+			return rehearseTaskTypeDeletion(ctx, g, cmd, c, req)
+		}
+		res, err := c.Definitions().DeleteTaskType(ctx, req)
+		if err != nil {
+			return err
+		}
+		return done(g, cmd, res, "deleted")
+	})
 }
 
 func printSource(g *globals, cmd *cobra.Command, message any, source string) error {
@@ -124,9 +137,9 @@ func listTaskTypes(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.
 	if err != nil || g.json() {
 		return errors.Join(err, printIf(err == nil, cmd, res))
 	}
-	t := newTable(cmd.OutOrStdout(), "NAME", "CREATED", "UPDATED")
+	t := newTable(cmd.OutOrStdout(), "NAME", "CREATED", "UPDATED", "REVISION")
 	for _, d := range res.TaskTypes {
-		t.row(d.Name, when(d.Created), when(d.Updated))
+		t.row(d.Name, when(d.Created), when(d.Updated), limited(d.Revision > 0, strconv.Itoa(int(d.Revision))))
 	}
 	return t.flush()
 }

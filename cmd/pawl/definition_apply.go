@@ -4,33 +4,88 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/fsm/def"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
+// applyFlags are the conditions under which documents are registered.
+type applyFlags struct {
+	overwrite, ifAbsent, asDefault bool
+	ifRevision                     int32
+	reason                         string
+}
+
+func (f applyFlags) request(d doc) *apiv1.ApplyDefinitionRequest {
+	return &apiv1.ApplyDefinitionRequest{Source: string(d.source), Overwrite: f.overwrite,
+		IfAbsent: f.ifAbsent, AsDefault: f.asDefault, IfRevision: f.ifRevision, Reason: f.reason}
+}
+
+// needRevisions reports whether a node of an earlier release would misread the request for a document.
+func (f applyFlags) needRevisions(d doc) bool {
+	return d.shape == def.ShapePolicy || d.shape == def.ShapeTaskType && (f.ifAbsent || f.ifRevision != 0 || f.reason != "")
+}
+
+// skips reports whether --if-absent skips a document without revisions. The cluster decides that for the others.
+func (f applyFlags) skips(ctx context.Context, c *pawl.Client, d doc) (bool, error) {
+	if !f.ifAbsent || hasRevisions(d.shape) {
+		return false, nil
+	}
+	_, err := kindOf(d.shape).get(ctx, c, d)
+	if errors.Is(err, pawl.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+func (f *applyFlags) register(c *cobra.Command) {
+	c.Flags().BoolVar(&f.overwrite, "overwrite", false, "replace a registered version that has different contents")
+	c.Flags().BoolVar(&f.ifAbsent, "if-absent", false, "skip the documents that are already registered")
+	c.Flags().BoolVar(&f.asDefault, "default", false, "apply policies and task types as defaults, which never replace a manual edit")
+	c.Flags().Int32Var(&f.ifRevision, "if-revision", 0, "fail unless this is the current revision of the only policy or task type")
+	c.Flags().StringVar(&f.reason, "reason", "", "reason for the change, stored with the revisions of policies and task types")
+}
+
+func (f applyFlags) check(docs []doc) error {
+	switch {
+	case f.ifAbsent && (f.overwrite || f.ifRevision != 0):
+		return usagef("if-absent: cannot be combined with --overwrite or --if-revision")
+	case f.ifRevision != 0 && (len(docs) != 1 || !hasRevisions(docs[0].shape)):
+		return usagef("if-revision: needs exactly one document, which must be a policy or a task type")
+	}
+	return nil
+}
+
 func newDefinitionApply(g *globals) *cobra.Command {
-	var overwrite bool
+	var f applyFlags
 	c := &cobra.Command{
 		Use:   "apply FILE|-...",
-		Short: "Register definitions, task types and other documents from files",
-		Long: `Register workflow definitions, task types, schemas, integrations, event handlers
-and schedules. Each file is JSON or YAML and contains one document or a list.
-The kind of a document is detected from its fields. A directory stands for the
-.json, .yaml and .yml files directly in it, and - for standard input. Documents
-are registered in dependency order.
+		Short: "Register definitions, task types, policies and other documents from files",
+		Long: `Register workflow definitions, task types, policies, schemas, integrations,
+event handlers and schedules. Each file is JSON or YAML and contains one
+document or a list. The kind of a document is detected from its fields. A
+directory stands for the .json, .yaml and .yml files directly in it, and - for
+standard input. Documents are registered in dependency order.
+
+A change to a task type or a policy creates a revision, and applies to open work
+too. With --dry-run, the command shows the differences, and how many tasks would
+be held, released or timed out.
 
 All documents are checked first, for validation errors, version conflicts and
 settings that a task type must provide. If any check fails, nothing is
 registered. The documents are then sent one by one. If the cluster rejects one
 or stops responding, the earlier documents stay registered and are printed. It
 is safe to run the command again.`,
-		Example: "  pawl definition apply order.json\n  pawl definition apply --overwrite *.json -o json\n  pawl definition get order | sed s/eu/us/ | pawl definition apply --overwrite -",
-		Args:    wantArgs(1, 1000),
+		Example: "  pawl definition apply order.json\n  pawl definition apply --overwrite *.json -o json\n" +
+			"  pawl definition apply policies.yaml --reason 'new plan limits' --dry-run\n" +
+			"  pawl definition get order | sed s/eu/us/ | pawl definition apply --overwrite -",
+		Args: wantArgs(1, 1000),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			docs, err := readDocuments(cmd, args)
 			if err != nil {
@@ -47,15 +102,18 @@ is safe to run the command again.`,
 			if len(found) > 0 {
 				return nothingRegistered(found)
 			}
+			if err := f.check(docs); err != nil {
+				return err
+			}
 			c, err := g.connect(cmd.Context(), quiet)
 			if err != nil {
 				return err
 			}
 			defer c.Close()
-			return apply(g, cmd, c, inOrder(docs), overwrite)
+			return apply(g, cmd, c, inOrder(docs), f)
 		},
 	}
-	c.Flags().BoolVar(&overwrite, "overwrite", false, "replace a registered version that has different contents")
+	f.register(c)
 	return withDryRun(c)
 }
 
@@ -107,13 +165,18 @@ func inOrder(docs []doc) []doc {
 	return out
 }
 
-// apply asks the cluster about everything that it may refuse, and then registers all.
-func apply(g *globals, cmd *cobra.Command, c *pawl.Client, docs []doc, overwrite bool) error {
+// checkOnCluster returns an error if the cluster would refuse a document for a reason that can be checked in advance.
+func checkOnCluster(ctx context.Context, g *globals, c *pawl.Client, docs []doc, f applyFlags) error {
+	if slices.ContainsFunc(docs, f.needRevisions) {
+		if err := g.once(ctx, func(ctx context.Context) error { return requireRevisions(ctx, c) }); err != nil {
+			return err
+		}
+	}
 	var found []finding
 	brought := typesOf(docs)
 	for _, d := range docs {
-		err := g.once(cmd.Context(), func(ctx context.Context) error {
-			if !overwrite {
+		err := g.once(ctx, func(ctx context.Context) error {
+			if !f.overwrite && !f.ifAbsent {
 				taken, err := takenBy(ctx, c, d)
 				if err != nil {
 					return err
@@ -131,16 +194,32 @@ func apply(g *globals, cmd *cobra.Command, c *pawl.Client, docs []doc, overwrite
 	if len(found) > 0 {
 		return nothingRegistered(found)
 	}
+	return nil
+}
+
+// apply checks all documents, and then registers them.
+func apply(g *globals, cmd *cobra.Command, c *pawl.Client, docs []doc, f applyFlags) error {
+	if err := checkOnCluster(cmd.Context(), g, c, docs, f); err != nil {
+		return err
+	}
 	warnOfSettings(cmd, docs)
 	if isDryRun(cmd) {
-		return rehearseApply(g, cmd, c, docs)
+		return rehearseApply(g, cmd, c, docs, f)
 	}
 	t := newTable(cmd.OutOrStdout(), "KIND", "NAME", "VERSION")
-	failed := g.registerAll(cmd.Context(), c, docs, overwrite, func(i int, position string) error {
+	failed := g.registerAll(cmd.Context(), c, docs, f, func(i int, res *applied) error {
 		d := docs[i]
-		r := registered{Name: d.name, Version: d.version, Kind: kindOf(d.shape).word, Position: position}
+		r := registered{Name: d.name, Version: d.version, Kind: kindOf(d.shape).word, Position: res.Position,
+			Revision: res.Revision, Unchanged: res.Unchanged, Skipped: res.Skipped}
+		if d.shape == def.ShapePolicy {
+			printWarnings(cmd, d, res.Warnings)
+		}
 		if g.json() {
 			return printJSON(cmd, r)
+		}
+		if res.Skipped {
+			fmt.Fprintln(cmd.ErrOrStderr(), "skipped "+d.title()+", because "+f.reasonToSkip())
+			return nil
 		}
 		if d.shape == def.ShapeWorkflow {
 			g.answer = r
@@ -162,6 +241,19 @@ func apply(g *globals, cmd *cobra.Command, c *pawl.Client, docs []doc, overwrite
 	return errors.Join(failed, t.flush())
 }
 
+func (f applyFlags) reasonToSkip() string {
+	if f.ifAbsent {
+		return "it is already registered"
+	}
+	return "its current revision is a manual edit"
+}
+
+func printWarnings(cmd *cobra.Command, d doc, warnings []*apiv1.Problem) {
+	for _, w := range warnings {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s: %s\n", d.title(), inLine(finding{Path: w.Path, Message: w.Message}.text()))
+	}
+}
+
 // warnOfUnregistered warns of the failure workflow and schemas that a definition names and that are not
 // registered. They may be registered later: Conductor's clients register documents in any order.
 func warnOfUnregistered(cmd *cobra.Command, g *globals, c *pawl.Client, d doc) {
@@ -181,6 +273,10 @@ type registered struct {
 	Version  int32  `json:"version"`
 	Kind     string `json:"kind"`
 	Position string `json:"position"`
+	// Revision is set for policies and task types.
+	Revision  int32 `json:"revision,omitempty"`
+	Unchanged bool  `json:"unchanged,omitempty"`
+	Skipped   bool  `json:"skipped,omitempty"`
 }
 
 // takenBy finds that a version is registered with other contents. The server looks again;
@@ -265,17 +361,20 @@ func (g *globals) once(ctx context.Context, f func(ctx context.Context) error) e
 
 // registerAll sends documents one by one until one is not taken, and tells of each that is.
 // Its error says how far it came.
-func (g *globals) registerAll(ctx context.Context, c *pawl.Client, docs []doc, overwrite bool, tell func(i int, position string) error) error {
+func (g *globals) registerAll(ctx context.Context, c *pawl.Client, docs []doc, f applyFlags, tell func(i int, res *applied) error) error {
 	for i, d := range docs {
-		var position string
-		err := g.once(ctx, func(ctx context.Context) (err error) {
-			position, err = kindOf(d.shape).put(ctx, c, d, overwrite)
+		res := &applied{Skipped: true}
+		err := g.once(ctx, func(ctx context.Context) error {
+			skip, err := f.skips(ctx, c, d)
+			if err == nil && !skip {
+				res, err = kindOf(d.shape).put(ctx, c, d, f)
+			}
 			return err
 		})
 		if err != nil {
 			return halfway(err, docs, i)
 		}
-		if err := tell(i, position); err != nil {
+		if err := tell(i, res); err != nil {
 			return err
 		}
 	}

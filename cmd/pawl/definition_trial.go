@@ -43,6 +43,8 @@ reason; any other object is the output itself. To mock sub-workflows too, use
 			if err != nil {
 				return err
 			}
+			// A test runs one execution, so policies have no effect on it.
+			docs = slices.DeleteFunc(docs, func(d doc) bool { return d.shape == def.ShapePolicy })
 			if found := append(verdict.findings(), untried(docs)...); len(found) > 0 {
 				return &findingsError{summary: "nothing was run", code: exitRefused, findings: found}
 			}

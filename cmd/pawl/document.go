@@ -40,6 +40,10 @@ func newDoc(shape def.Shape, source []byte) doc {
 		if d.taskType, _ = def.ParseTaskType(source); d.taskType != nil {
 			d.source, d.name = d.taskType.Source, d.taskType.Name
 		}
+	case def.ShapePolicy:
+		if x, _ := def.ParsePolicy(source); x != nil {
+			d.source, d.name = x.Source, x.Name
+		}
 	case def.ShapeSchema:
 		if x, _ := def.ParseSchema(source); x != nil {
 			d.source, d.name, d.version = x.Source, x.Name, x.Version
@@ -117,12 +121,15 @@ func readDocuments(cmd *cobra.Command, files []string) ([]doc, error) {
 	return out, nil
 }
 
+// applied is the outcome of registering a document of any kind.
+type applied = apiv1.ApplyDefinitionResponse
+
 // kind is a kind of document that can be registered.
 type kind struct {
 	shape def.Shape
 	word  string // in tables and JSON
 	noun  string // in sentences
-	put   func(ctx context.Context, c *pawl.Client, d doc, overwrite bool) (position string, err error)
+	put   func(ctx context.Context, c *pawl.Client, d doc, f applyFlags) (*applied, error)
 	// get gives what is registered under the name and version of a document.
 	get func(ctx context.Context, c *pawl.Client, d doc) (source string, err error)
 }
@@ -131,18 +138,18 @@ type kind struct {
 // starts executions comes last.
 var kinds = []kind{
 	{def.ShapeSchema, "SCHEMA", "schema",
-		func(ctx context.Context, c *pawl.Client, d doc, _ bool) (string, error) {
+		func(ctx context.Context, c *pawl.Client, d doc, _ applyFlags) (*applied, error) {
 			res, err := c.Schemas().Put(ctx, &apiv1.PutSchemaRequest{Source: string(d.source)})
-			return res.GetPosition(), err
+			return &applied{Position: res.GetPosition()}, err
 		},
 		func(ctx context.Context, c *pawl.Client, d doc) (string, error) {
 			res, err := c.Schemas().Get(ctx, &apiv1.GetSchemaRequest{Name: d.name, Version: d.version})
 			return res.GetSchema().GetSource(), err
 		}},
 	{def.ShapeIntegration, "INTEGRATION", "integration",
-		func(ctx context.Context, c *pawl.Client, d doc, _ bool) (string, error) {
+		func(ctx context.Context, c *pawl.Client, d doc, _ applyFlags) (*applied, error) {
 			res, err := c.Integrations().Put(ctx, &apiv1.PutIntegrationRequest{Source: string(d.source)})
-			return res.GetPosition(), err
+			return &applied{Position: res.GetPosition()}, err
 		},
 		func(ctx context.Context, c *pawl.Client, d doc) (string, error) {
 			res, err := c.Integrations().Get(ctx, &apiv1.GetIntegrationRequest{Name: d.name})
@@ -158,19 +165,24 @@ var kinds = []kind{
 			res, err := c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: d.name, Version: d.version})
 			return res.GetDefinition().GetSource(), err
 		}},
+	{def.ShapePolicy, "POLICY", "policy", putDefinition,
+		func(ctx context.Context, c *pawl.Client, d doc) (string, error) {
+			res, err := c.Policies().Get(ctx, &apiv1.GetPolicyRequest{Name: d.name})
+			return res.GetPolicy().GetSource(), err
+		}},
 	{def.ShapeEventHandler, "EVENT_HANDLER", "event handler",
-		func(ctx context.Context, c *pawl.Client, d doc, _ bool) (string, error) {
+		func(ctx context.Context, c *pawl.Client, d doc, _ applyFlags) (*applied, error) {
 			res, err := c.Events().PutHandler(ctx, &apiv1.PutHandlerRequest{Source: string(d.source)})
-			return res.GetPosition(), err
+			return &applied{Position: res.GetPosition()}, err
 		},
 		func(ctx context.Context, c *pawl.Client, d doc) (string, error) {
 			res, err := c.Events().GetHandler(ctx, &apiv1.GetHandlerRequest{Name: d.name})
 			return res.GetHandler().GetSource(), err
 		}},
 	{def.ShapeSchedule, "SCHEDULE", "schedule",
-		func(ctx context.Context, c *pawl.Client, d doc, _ bool) (string, error) {
+		func(ctx context.Context, c *pawl.Client, d doc, _ applyFlags) (*applied, error) {
 			res, err := c.Schedules().Put(ctx, &apiv1.PutScheduleRequest{Source: string(d.source)})
-			return res.GetPosition(), err
+			return &applied{Position: res.GetPosition()}, err
 		},
 		func(ctx context.Context, c *pawl.Client, d doc) (string, error) {
 			res, err := c.Schedules().Get(ctx, &apiv1.GetScheduleRequest{Name: d.name})
@@ -178,9 +190,8 @@ var kinds = []kind{
 		}},
 }
 
-func putDefinition(ctx context.Context, c *pawl.Client, d doc, overwrite bool) (string, error) {
-	res, err := c.Definitions().Apply(ctx, &apiv1.ApplyDefinitionRequest{Source: string(d.source), Overwrite: overwrite})
-	return res.GetPosition(), err
+func putDefinition(ctx context.Context, c *pawl.Client, d doc, f applyFlags) (*applied, error) {
+	return c.Definitions().Apply(ctx, f.request(d))
 }
 
 // kindOf gives the kind that documents of a shape are registered as, nil when they are not.

@@ -74,6 +74,10 @@ func effectOfRequest(ctx context.Context, c *pawl.Client, req proto.Message) (st
 		return wouldSwitchQueue(ctx, c, r.Name, true)
 	case *apiv1.ResumeQueueRequest:
 		return wouldSwitchQueue(ctx, c, r.Name, false)
+	case *apiv1.OpenPolicyRequest:
+		return wouldOpen(ctx, c, r)
+	case *apiv1.ClosePolicyRequest:
+		return wouldClose(ctx, c, r)
 	case *apiv1.PublishRequest:
 		return wouldPublish(ctx, c, r)
 	case *apiv1.DropNoticesRequest:

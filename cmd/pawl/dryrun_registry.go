@@ -1,9 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -61,8 +64,6 @@ func effectOfDeletion(ctx context.Context, c *pawl.Client, req proto.Message) (s
 			return wouldTouch(ctx, c, "delete all versions of", "schema", r.Name)
 		}
 		return wouldDeleteVersion(ctx, c, doc{shape: def.ShapeSchema, name: r.Name, version: r.Version})
-	case *apiv1.DeleteTaskTypeRequest:
-		return wouldTouch(ctx, c, "delete", "task type", r.Name)
 	case *apiv1.DeleteScheduleRequest:
 		return wouldTouch(ctx, c, "delete", "schedule", r.Name)
 	case *apiv1.DeleteHandlerRequest:
@@ -153,18 +154,74 @@ func wouldRegister(ctx context.Context, c *pawl.Client, d doc) (string, error) {
 }
 
 // rehearseApply is the dry run of documents that have passed all checks.
-func rehearseApply(g *globals, cmd *cobra.Command, c *pawl.Client, docs []doc) error {
-	effects := make([]string, len(docs))
+func rehearseApply(g *globals, cmd *cobra.Command, c *pawl.Client, docs []doc, f applyFlags) error {
+	previews := make([]preview, len(docs))
 	for i, d := range docs {
-		err := g.once(cmd.Context(), func(ctx context.Context) (err error) {
-			effects[i], err = wouldRegister(ctx, c, d)
-			return err
+		err := g.once(cmd.Context(), func(ctx context.Context) error {
+			effect, err := wouldRegister(ctx, c, d)
+			if err != nil {
+				return err
+			}
+			res, err := previewOnCluster(ctx, c, d, f)
+			if err != nil {
+				return fmt.Errorf("%s: %w", d.title(), err)
+			}
+			printWarnings(cmd, d, slices.DeleteFunc(res.Warnings, func(w *apiv1.Problem) bool { return isResolvedBy(docs, d, w) }))
+			previews[i] = previewOfApply(d, effect, res)
+			return nil
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return printDryRun(g, cmd, effects...)
+	return printPreviews(g, cmd, previews...)
+}
+
+// previewOnCluster asks the cluster for the effect of a document. The response has no preview if the document has no
+// revisions, if a node runs an earlier release, or if the caller may only read.
+func previewOnCluster(ctx context.Context, c *pawl.Client, d doc, f applyFlags) (*applied, error) {
+	if !hasRevisions(d.shape) {
+		skipped, err := f.skips(ctx, c, d)
+		return &applied{Skipped: skipped}, err
+	}
+	if supported, err := clusterHasRevisions(ctx, c); !supported {
+		return &applied{}, err
+	}
+	req := f.request(d)
+	req.DryRun = true
+	res, err := c.Definitions().Apply(ctx, req)
+	if errors.Is(err, pawl.ErrPermissionDenied) {
+		return &applied{}, nil
+	}
+	return res, err
+}
+
+// isResolvedBy reports whether a warning is about an unknown target of a policy that one of the documents mentions.
+// A dry run does not register those documents, so the cluster cannot know them.
+func isResolvedBy(docs []doc, policy doc, w *apiv1.Problem) bool {
+	p, _ := def.ParsePolicy(policy.source)
+	if p == nil || !strings.HasPrefix(w.Path, "taskTypes") && !strings.HasPrefix(w.Path, "workflows") {
+		return false
+	}
+	return slices.ContainsFunc(p.Targets(), func(target string) bool {
+		name := strconv.Quote(target)
+		return strings.Contains(w.Message, name) && slices.ContainsFunc(docs, func(d doc) bool {
+			return d.shape != def.ShapePolicy && bytes.Contains(d.source, []byte(name))
+		})
+	})
+}
+
+func rehearseTaskTypeDeletion(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, req *apiv1.DeleteTaskTypeRequest) error {
+	current, err := c.Definitions().GetTaskType(ctx, &apiv1.GetTaskTypeRequest{Name: req.Name})
+	var res *apiv1.DeleteTaskTypeResponse
+	if current.GetTaskType().GetRevision() > 0 { // otherwise a node of an earlier release could ignore DryRun
+		req.DryRun = true
+		res, err = c.Definitions().DeleteTaskType(ctx, req)
+	}
+	if err != nil && (current == nil || !errors.Is(err, pawl.ErrPermissionDenied)) {
+		return err
+	}
+	return printPreviews(g, cmd, previewOfDeletion(doc{shape: def.ShapeTaskType, name: req.Name}, res.GetRevision(), res.GetPreview()))
 }
 
 func invalidDocument(problems []def.Problem) error {

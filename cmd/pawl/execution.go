@@ -202,9 +202,18 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 	printFields(out, [][2]string{
 		{"reason", reason}, {"created", when(e.Created)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
 		{"started by", e.StartedBy}, {"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
+		{"policy", limitedBy(e)}, {"replaced by", e.SupersededBy},
 		{inbox, unread}, {"input", shownPayload(cmd, e.Input)}, {"state", shownPayload(cmd, state)}, {"output", shownPayload(cmd, e.Output)},
 	})
 	return nil
+}
+
+// limitedBy names the policy and the key whose start rules apply to an execution, or returns "".
+func limitedBy(e *apiv1.Execution) string {
+	if e.PolicyKey == "" {
+		return e.Policy
+	}
+	return e.Policy + ", key " + keyText(e.PolicyKey)
 }
 
 func hasFailed(e *apiv1.Execution) bool {

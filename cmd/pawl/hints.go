@@ -106,6 +106,9 @@ func (h *hints) ofAnswer(answer any) {
 			h.add("execution restart", a.Id)
 			return
 		}
+		if a.GetSupersededBy() != "" {
+			h.add("execution get", a.SupersededBy)
+		}
 		h.ofExecution(a.GetId(), a.GetStatus(), a.GetFailedTaskId())
 	case interface{ GetExecution() *apiv1.Execution }:
 		h.ofAnswer(a.GetExecution())
@@ -127,6 +130,10 @@ func (h *hints) ofAnswer(answer any) {
 		h.ofExecution(a.ExecutionId, apiv1.Execution_RUNNING, "")
 	case *apiv1.RunScheduleResponse:
 		h.ofExecution(a.ExecutionId, apiv1.Execution_RUNNING, "")
+	case *apiv1.ListPoliciesResponse:
+		if len(a.Policies) > 0 {
+			h.add("policy keys", a.Policies[0].Name)
+		}
 	case *apiv1.PublishResponse:
 		h.add("handler events --id " + shellWord(a.MessageId))
 	case checks:
@@ -171,6 +178,8 @@ func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 	id := asked.Exec.String()
 	for _, r := range res.Reasons {
 		switch {
+		case r.Policy != "":
+			h.add("policy keys", r.Policy)
 		case r.Kind == fsm.WhyNoWorker, r.Kind == fsm.WhyBehind:
 			h.add("queue list")
 			h.add("worker run --help")
@@ -216,6 +225,12 @@ func (h *hints) ofCommand() {
 	case h.cmd.Flag("dry-run") == nil, verb == "apply": // nothing changed, or each document is reported
 	case noun == "human":
 		h.list()
+	case noun == "policy" && verb == "open" && keyFlag(h.cmd) != nil:
+		h.add("policy close --key="+shellWord(flagText(h.cmd, "key")), args[0])
+	case noun == "policy" && verb == "open":
+		h.add("policy close", args[0])
+	case noun == "policy" && of != "":
+		h.add("policy keys", args[0])
 	case verb == "pause" && of != "":
 		h.add(noun+" resume", args[0])
 	case of == "ID":

@@ -207,8 +207,8 @@ func (p *importPlan) apply(cmd *cobra.Command, g *globals, c *pawl.Client) error
 			docs, steps = append(docs, s.doc), append(steps, s)
 		}
 	}
-	err := g.registerAll(cmd.Context(), c, docs, true, func(i int, position string) error {
-		steps[i].Position = position
+	err := g.registerAll(cmd.Context(), c, docs, applyFlags{overwrite: true}, func(i int, res *applied) error {
+		steps[i].Position = res.Position
 		p.Registered++
 		return nil
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -39,7 +40,11 @@ func newQueueList(g *globals) *cobra.Command {
 func printQueues(out io.Writer, queues []*apiv1.Queue, now time.Time) error {
 	backlog := newTable(out, "QUEUE", "READY", "DELAYED", "LEASED", "PAUSED", "OLDEST")
 	limits, anyLimit := newTable(out, "LIMITED QUEUE", "CONCURRENCY", "RATE", "PERMITS"), false
+	var held []string
 	for _, q := range queues {
+		if heldByPolicy(q) {
+			held = append(held, q.Name)
+		}
 		backlog.row(q.Name, fmt.Sprint(q.Ready), fmt.Sprint(q.Delayed), fmt.Sprint(q.Leased), yesNo(q.Paused), elapsed(q.Oldest, now))
 		if q.Concurrency > 0 || q.Rate > 0 {
 			anyLimit = true
@@ -47,11 +52,20 @@ func printQueues(out io.Writer, queues []*apiv1.Queue, now time.Time) error {
 				limited(q.Rate > 0, fmt.Sprintf("%d per %ds", q.Rate, q.RateSeconds)), limited(q.Permits >= 0, fmt.Sprint(q.Permits)))
 		}
 	}
-	if err := backlog.flush(); err != nil || !anyLimit {
-		return err
+	err := backlog.flush()
+	if err == nil && anyLimit {
+		fmt.Fprintln(out)
+		err = limits.flush()
 	}
-	fmt.Fprintln(out)
-	return limits.flush()
+	if err == nil && held != nil {
+		_, err = fmt.Fprintf(out, "\npolicies hold all ready tasks of %s; see \"pawl policy list\"\n", oneLine(strings.Join(held, ", ")))
+	}
+	return err
+}
+
+// heldByPolicy reports whether a queue has ready tasks but no permit, although its task type has no limit.
+func heldByPolicy(q *apiv1.Queue) bool {
+	return q.Ready > 0 && q.Permits == 0 && q.Rate == 0 && q.Concurrency == 0
 }
 
 // limited shows what a queue is limited to, when it is.

@@ -18,6 +18,9 @@ func registeredNames(ctx context.Context, c *pawl.Client, noun string) ([]string
 	case "task type":
 		res, err := c.Definitions().ListTaskTypes(ctx, &apiv1.ListTaskTypesRequest{})
 		return distinct(res.GetTaskTypes(), (*apiv1.TaskType).GetName), err
+	case "policy":
+		res, err := c.Policies().List(ctx, &apiv1.ListPoliciesRequest{})
+		return distinct(res.GetPolicies(), (*apiv1.Policy).GetName), err
 	case "queue":
 		res, err := c.Queues().List(ctx, &apiv1.ListQueuesRequest{})
 		return distinct(res.GetQueues(), (*apiv1.Queue).GetName), err

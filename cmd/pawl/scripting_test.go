@@ -48,6 +48,7 @@ var deskFiles = map[string]string{
 	"handler.yaml":  "{name: web, event: 'shop:orders', active: true, actions: [{action: start_workflow, start_workflow: {name: waits}}]}",
 	"webhook.yaml":  "{name: hub, verifier: header, header: X-Key, secret: KEY}",
 	"hook.yaml":     "{name: hook, type: webhook, configuration: {url: 'http://NODE/livez'}}",
+	"policy.yaml":   "{policy: tenants, taskTypes: [charge], key: '${workflow.input.tenant}', concurrency: 5}",
 	"listener.yaml": "{name: audit, sink: 'webhook:hook'}",
 }
 
@@ -143,6 +144,9 @@ definition validate order.yaml; definition test order.yaml --mocks mocks.yaml; !
 !task update --execution $executionId --ref pay --status failed; !execution rerun --query def=order
 !definition apply asks.yaml; !execution start asks; human list
 !human assign $executionId ann --ref h; !human escalate $executionId --ref h; execution trace $executionId
+!definition apply policy.yaml; policy list; policy get tenants; policy keys tenants; !policy set tenants --key a --concurrency 9; policy history tenants
+!policy open tenants --key a --for 1h; !policy close tenants; !policy rollback tenants --to 1; !policy delete tenants
+definition history charge --task-type; !definition rollback charge --task-type --to 1
 !schedule put schedule.yaml; schedule get yearly; schedule list; schedule next yearly; !schedule run yearly; schedule runs yearly
 !schedule pause yearly; !schedule resume yearly; !schedule delete yearly
 !schema put schema.yaml; !schema put schema.yaml --new-version; schema get any; schema list; schema check any mocks.yaml
@@ -252,7 +256,8 @@ func TestDryRunIsRefusedAsTheCommandIs(t *testing.T) {
 	for code, lines := range map[int][]string{
 		exitNotFound: {"execution start nope", "queue pause nope", "schedule delete nope", "schedule run nope", "secret delete nope", "env delete nope",
 			"handler delete nope", "handler webhook delete nope", "listener delete nope", "integration delete nope", "schema delete nope",
-			"definition delete order --version 2", "definition delete nope --task-type", "context use nope",
+			"definition delete order --version 2", "definition delete nope --task-type", "policy delete nope", "policy open nope", "policy close nope --key a",
+			"policy set nope --concurrency 1", "policy rollback nope --to 1", "definition rollback charge --task-type --to 2", "context use nope",
 			"task update --execution $executionId --ref nope --status FAILED"},
 		exitRefused: {"execution start order --key k", "execution start order --input [1]", "execution start order --priority 100",
 			"execution signal $executionId", "execution signal xyz", "execution message $executionId --body [1]", "task complete $taskId --lease 1", "task update $taskId",

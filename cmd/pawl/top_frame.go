@@ -169,10 +169,12 @@ func (f topFrame) queueRows() []string {
 			switch {
 			case q.Paused:
 				held = "paused"
-			case q.Ready > 0 && workers[q.Name] == 0:
-				held = "no worker"
+			case heldByPolicy(q):
+				held = "by a policy"
 			case q.Ready > 0 && q.Permits == 0:
 				held = "at its limit"
+			case q.Ready > 0 && workers[q.Name] == 0:
+				held = "no worker"
 			}
 			t.wide(name, fmt.Sprint(q.Ready), fmt.Sprint(q.Delayed), fmt.Sprint(q.Leased), elapsed(q.Oldest, f.taken), fmt.Sprint(workers[q.Name]), held)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -49,12 +50,12 @@ func (c checks) findings() []finding {
 func newDefinitionValidate(g *globals) *cobra.Command {
 	return &cobra.Command{
 		Use: "validate FILE|-...", Short: "Validate definition files offline",
-		Long: `Validate workflow definitions, task types, schemas, event handlers, schedules,
-integrations and start requests without a server, using the server's validator.
-Each file is JSON or YAML and contains one document or a list. A directory
-stands for the .json, .yaml and .yml files directly in it, and - for standard
-input. Scripts and jq programs are parsed in child processes by the engines that
-run them.
+		Long: `Validate workflow definitions, task types, policies, schemas, event handlers,
+schedules, integrations and start requests without a server, using the server's
+validator. Each file is JSON or YAML and contains one document or a list. A
+directory stands for the .json, .yaml and .yml files directly in it, and - for
+standard input. Scripts and jq programs are parsed in child processes by the
+engines that run them.
 
 The exit code is 1 if any file is invalid.`,
 		Example: "  pawl definition validate order.json tasks.yaml -o json", Args: wantArgs(1, 1000),
@@ -110,7 +111,7 @@ func checkDocs(ctx context.Context, docs []doc, registered func(taskType string)
 	for i := 0; i < len(docs); {
 		c := check{File: docs[i].file, Kind: docs[i].shape.String(), Problems: []finding{}}
 		if docs[i].at != "" {
-			c.Kind = "list of " + docs[i].shape.String() + "s"
+			c.Kind = strings.Replace("list of "+docs[i].shape.String()+"s", "policys", "policies", 1)
 		}
 		for ; i < len(docs) && docs[i].file == c.File; i++ {
 			found, err := problemsOf(ctx, engines, docs[i], registered)

@@ -49,6 +49,7 @@ func Cluster(ctx context.Context, client *http.Client, addrs []string, discovery
 		r.upgrade(best, nodes)
 		r.clusterKeys(best, nodes)
 		r.waiting(ctx, best)
+		r.policies(ctx, best)
 		r.definitions(ctx, best)
 		r.access(best)
 	}

@@ -1,0 +1,222 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+func newPolicy(g *globals) *cobra.Command {
+	c := group("policy", "Manage limits by key, fairness, circuit breakers and start rules",
+		"  pawl definition apply policies.yaml\n  pawl policy keys tenants", nil,
+		newPolicyList(g), newPolicyGet(g), newPolicyKeys(g), newPolicySet(g), newPolicyOpen(g), newPolicyClose(g),
+		newHistory(g, def.ShapePolicy), newRollback(g, def.ShapePolicy), newPolicyDelete(g))
+	c.Long = `A policy holds the concurrency and rate limits by key, the fairness, the circuit
+breaker and the start rules of some task types or workflows. Register one with
+"pawl definition apply". Every change applies to open work too.`
+	return c
+}
+
+func newPolicyList(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "List policies with their running and waiting work", Aliases: []string{"ls"},
+		Example: "  pawl policy list -o json", Args: noArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Policies().List(ctx, &apiv1.ListPoliciesRequest{})
+				if err != nil {
+					return err
+				}
+				if g.answer = res; g.json() {
+					return printJSON(cmd, res)
+				}
+				rows := [][]string{{"POLICY", "REVISION", "RUNNING", "WAITING", "STATUS", "APPLIES TO", "RULES"}}
+				for _, p := range res.Policies {
+					rows = append(rows, []string{p.Name, fmt.Sprint(p.Revision), fmt.Sprint(p.Usage.GetRunning()), fmt.Sprint(p.Usage.GetWaiting()),
+						policyStatus(p), cutLine(strings.Join(slices.Concat(p.TaskTypes, p.Workflows), ", "), maxTargetsWidth), strings.Join(p.Rules, ", ")})
+				}
+				return printFitted(cmd.OutOrStdout(), rows, "REVISION", "APPLIES TO")
+			})
+		},
+	}
+}
+
+// maxTargetsWidth leaves space for the rules of a policy that has many task types.
+const maxTargetsWidth = 40
+
+func policyStatus(p *apiv1.Policy) string {
+	switch open := int(p.Usage.GetOpenBreakers()); {
+	case p.Hold != nil:
+		return "on hold"
+	case open > 0:
+		return count(open, "open breaker")
+	case p.Recounting:
+		return "recounting"
+	}
+	return "active"
+}
+
+func newPolicyGet(g *globals) *cobra.Command {
+	return &cobra.Command{
+		Use: "get NAME", Short: "Show a policy as it was registered",
+		Example: "  pawl policy get tenants > tenants.json\n  pawl policy get tenants -o json", Args: wantArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Policies().Get(ctx, &apiv1.GetPolicyRequest{Name: args[0]})
+				if err != nil {
+					return err
+				}
+				return printSource(g, cmd, res, res.Policy.Source)
+			})
+		},
+	}
+}
+
+func newPolicyDelete(g *globals) *cobra.Command {
+	var reason string
+	c := &cobra.Command{
+		Use: "delete NAME", Short: "Delete a policy and release the work that waits for it",
+		Long: `Delete a policy and its holds, and release the work that waits for it. The
+revisions are kept, so "pawl policy rollback" can restore the policy.`,
+		Example: "  pawl policy delete tenants --dry-run\n  pawl policy delete tenants --reason 'replaced by plans'", Args: wantArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Policies().Delete(ctx, &apiv1.DeletePolicyRequest{Name: args[0], Reason: reason, DryRun: isDryRun(cmd)})
+				if err != nil {
+					return err
+				}
+				if isDryRun(cmd) {
+					return printPreviews(g, cmd, previewOfDeletion(doc{shape: def.ShapePolicy, name: args[0]}, res.Revision, res.Preview))
+				}
+				return done(g, cmd, res, "deleted")
+			})
+		},
+	}
+	c.Flags().StringVar(&reason, "reason", "", revisionReasonUsage)
+	return withDryRun(c)
+}
+
+func newPolicyKeys(g *globals) *cobra.Command {
+	var limit int32
+	c := &cobra.Command{
+		Use: "keys NAME", Short: "Show the running and waiting work of each key, and why it waits",
+		Long: `Show the keys of a policy that have open work, a hold, or a recent lease or
+result. Blocked keys come first, and then the busiest. Work whose key has no
+value shares the empty key, which is shown as "". Select it with --key '""'.`,
+		Example: "  pawl policy keys tenants\n  pawl policy keys tenants --key acme -o json", Args: wantArgs(1, 1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				res, err := c.Policies().ListKeys(ctx, &apiv1.ListPolicyKeysRequest{Name: args[0], Key: keyFlag(cmd), Limit: limit})
+				if err != nil {
+					return err
+				}
+				if g.answer = res; g.json() {
+					return printJSON(cmd, res)
+				}
+				if res.More {
+					defer fmt.Fprintln(cmd.ErrOrStderr(), "the policy has more keys; raise --limit, or select one with --key")
+				}
+				return printPolicyKeys(cmd.OutOrStdout(), res.Keys)
+			})
+		},
+	}
+	c.Flags().String("key", "", "show only this key, even if it is idle")
+	c.Flags().Int32Var(&limit, "limit", 100, "maximum number of keys, at most 1000")
+	return c
+}
+
+// keyFlag returns the value of --key, or nil without the flag. It accepts the quoted form of keyText, which is
+// the only way to name the empty key.
+func keyFlag(cmd *cobra.Command) *string {
+	if !cmd.Flags().Changed("key") {
+		return nil
+	}
+	key := flagText(cmd, "key")
+	if unquoted, err := strconv.Unquote(key); err == nil && key[0] == '"' {
+		key = unquoted
+	}
+	return &key
+}
+
+// keyText spells a key so that the empty key and surrounding spaces are visible.
+func keyText(key string) string {
+	if plainWord.MatchString(key) {
+		return key
+	}
+	return strconv.Quote(key)
+}
+
+func printPolicyKeys(out io.Writer, keys []*apiv1.PolicyKey) error {
+	rows := [][]string{{"KEY", "RUNNING", "WAITING", "OLDEST", "LIMITS", "STATUS"}}
+	for _, k := range keys {
+		oldest := (time.Duration(k.OldestWaitingMillis) * time.Millisecond).Truncate(time.Second)
+		rows = append(rows, []string{keyText(k.Key), fmt.Sprint(k.Running), fmt.Sprint(k.Waiting), limited(k.Waiting > 0, oldest.String()),
+			keyLimitsText(k), keyStatus(k)})
+	}
+	return printFitted(out, rows, "LIMITS", "OLDEST")
+}
+
+func keyLimitsText(k *apiv1.PolicyKey) string {
+	var parts []string
+	if k.Concurrency >= 0 {
+		parts = append(parts, fmt.Sprint(k.Concurrency, " at a time"))
+	}
+	if k.Rate > 0 {
+		parts = append(parts, fmt.Sprintf("%d per %ds", k.Rate, k.RateSeconds))
+	}
+	if k.Weight > 1 {
+		parts = append(parts, fmt.Sprint("weight ", k.Weight))
+	}
+	return limited(parts != nil, strings.Join(parts, ", "))
+}
+
+// keyStatus explains why a key is blocked, and describes its circuit breaker.
+func keyStatus(k *apiv1.PolicyKey) string {
+	until, failed := "", fmt.Sprintf("%d of %d failed", k.Failures, k.Results)
+	if k.Until != nil {
+		until = " until " + when(k.Until)
+	}
+	switch {
+	case k.Blocked == fsm.WhyHold:
+		return "on hold" + until + holdText(k.Hold)
+	case k.Breaker == apiv1.PolicyKey_OPEN:
+		return "breaker open" + until + ", " + failed
+	case k.Blocked == fsm.WhyRetryAfter:
+		return "paused by Retry-After" + until
+	case k.Breaker == apiv1.PolicyKey_HALF_OPEN:
+		return "breaker half-open, probing"
+	case k.Blocked == fsm.WhyLimit:
+		return "at its concurrency limit"
+	case k.Blocked == fsm.WhyRate:
+		return "at its rate limit" + until
+	case k.Blocked == fsm.WhyDebounce:
+		return "debouncing" + until
+	case k.Blocked != "":
+		return k.Blocked + until
+	case k.Failures > 0:
+		return "breaker closed, " + failed
+	}
+	return "active"
+}
+
+// holdText names the author and the reason of a hold, which may be nil.
+func holdText(h *apiv1.PolicyHold) (text string) {
+	if h.GetBy() != "" {
+		text = " by " + h.By
+	}
+	if h.GetReason() != "" {
+		text += ": " + h.Reason
+	}
+	return text
+}
