@@ -41,7 +41,7 @@ func TestExamplesRun(t *testing.T) {
 
 func TestPagesRunInATerminal(t *testing.T) {
 	seed.SkipIfShort(t)
-	for _, name := range []string{"workflow-language", "search", "events", "schedules", "workers", "testing", "errors", "compensation", "from-temporal"} {
+	for _, name := range []string{"workflow-language", "search", "events", "schedules", "workers", "testing", "errors", "compensation", "from-temporal", "policies"} {
 		t.Run(name, func(t *testing.T) { typePage(t, name, "") })
 	}
 }
