@@ -64,6 +64,7 @@ func bulkBody(req *apiv1.BulkExecutionsRequest) (*fsm.Bulk, []error, error) {
 		Verb: fsm.BulkVerb(req.Verb), Reason: req.Reason, TriggerFailureWorkflow: req.TriggerFailureWorkflow,
 		Latest: req.Latest, ResumeSubworkflows: req.ResumeSubworkflows, Force: req.Force, Ref: req.Ref,
 		Input: payload(req.Input), Output: payload(req.Output), Append: req.Append, Correlation: req.Correlation, Version: req.Version,
+		RetriesOnly: req.RetriesOnly, TaskType: req.TaskType,
 	}
 	refused := make([]error, len(req.ExecutionIds))
 	for i, text := range req.ExecutionIds {

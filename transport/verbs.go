@@ -208,7 +208,7 @@ func (x *executions) ResetCallbacks(ctx context.Context, req *apiv1.ResetExecuti
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.intervene(ctx, req, &fsm.ResetCallbacks{Exec: id})
+	out, err := x.s.intervene(ctx, req, &fsm.ResetCallbacks{Exec: id, RetriesOnly: req.RetriesOnly, TaskType: req.TaskType})
 	if err != nil {
 		return nil, err
 	}

@@ -55,6 +55,8 @@ type verb struct {
 	tries bool
 	// traceless says that it leaves no intervention, and so takes no reason.
 	traceless bool
+	// retriesOnly is the field of the same name in the request.
+	retriesOnly bool
 }
 
 const reasonUsage = `reason to record; "pawl execution trace" shows it`
@@ -67,14 +69,14 @@ line of output. The exit code is 1 if any execution was rejected. With --query,
 
 func (v verb) command(g *globals) *cobra.Command {
 	s := &steering{}
-	s.Verb = v.kind
+	s.Verb, s.RetriesOnly = v.kind, v.retriesOnly
 	c := &cobra.Command{
 		Use: v.name + " ID...", Short: v.short, Long: wrap(v.short+". "+v.long, 0, helpWidth) + "\n" + bulkLong,
 		Example: v.example,
 		Args:    wantArgs(0, maxSelected),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
-			case len(args) == 0 && s.query == "":
+			case len(args) == 0 && s.query == "" && s.TaskType == "":
 				return usagef("%s takes at least one id, --key or --query; see %s --help", cmd.CommandPath(), cmd.CommandPath())
 			case len(args) > 0 && s.query != "":
 				return usagef("query: cannot be combined with ids")
@@ -154,13 +156,21 @@ func wouldUpgrade(res *apiv1.UpgradeExecutionResponse) string {
 }
 
 func (v verb) steerMany(ctx context.Context, g *globals, cmd *cobra.Command, c *pawl.Client, ids []string, s *steering) error {
-	if s.query != "" {
+	searched := len(ids) == 0
+	if searched {
 		var err error
-		if ids, err = selected(ctx, c, s.query, v.oldest); err != nil {
+		none := "no execution matches the query"
+		if s.query != "" {
+			ids, err = selected(ctx, c, s.query, v.oldest)
+		} else {
+			ids, err = waitingForRetry(ctx, c, s.TaskType)
+			none = "no attempt of this task type waits for a retry"
+		}
+		if err != nil {
 			return err
 		}
 		if len(ids) == 0 && !g.json() {
-			fmt.Fprintln(cmd.ErrOrStderr(), "no execution matches the query")
+			fmt.Fprintln(cmd.ErrOrStderr(), none)
 		}
 	}
 	res, failed := bulk(ctx, c, ids, s)
@@ -171,7 +181,7 @@ func (v verb) steerMany(ctx context.Context, g *globals, cmd *cobra.Command, c *
 	switch {
 	case failed != nil && (len(res.Results) == 0 || s.DryRun):
 		return failed
-	case s.DryRun && s.query != "":
+	case s.DryRun && searched:
 		return v.printSelected(g, cmd, ids, res)
 	case s.DryRun && len(ids) == 1 && res.Results[0].Error != nil: // with the exit code of the verb itself
 		return refusalf(res.Results[0].Error.Code, "%s", res.Results[0].Error.Message)
@@ -296,7 +306,7 @@ func inputFlag(f *pflag.FlagSet, s *steering, usage string) {
 // newVerbs makes the commands that steer executions.
 func newVerbs(g *globals) []*cobra.Command {
 	var out []*cobra.Command
-	for _, v := range slices.Concat(verbsOfFlow(), []verb{cancelOperation()}, verbsOfSteps(), verbsOfEnded()) {
+	for _, v := range slices.Concat(verbsOfFlow(), []verb{cancelOperation(), retryNowOperation()}, verbsOfSteps(), verbsOfEnded()) {
 		out = append(out, v.command(g))
 	}
 	return out
@@ -391,8 +401,8 @@ func verbsOfSteps() []verb {
 			return x.SetVariables(ctx, &apiv1.SetExecutionVariablesRequest{ExecutionId: id, Variables: s.Input, Append: s.Append, Reason: s.Reason, RequestId: s.RequestId})
 		},
 	}, {
-		name: "reset-callbacks", short: "Run delayed tasks and pending retries now",
-		long:    "This ends start delays, retry delays and the callback delays that workers have asked for.",
+		name: "reset-callbacks", short: "End all delays of queued tasks",
+		long:    `This ends start delays, retry delays and the callback delays that workers have asked for. "pawl execution retry-now" ends only retry delays.`,
 		example: "  pawl execution reset-callbacks 3f-05c2-a71",
 		done:    "reset", kind: apiv1.BulkExecutionsRequest_RESET_CALLBACKS,
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
@@ -415,6 +425,7 @@ func verbsOfEnded() []verb {
 		},
 	}, {
 		name: "retry", short: "Retry the failed steps of finished executions",
+		long:    `For a running execution that waits for a retry, use "pawl execution retry-now".`,
 		example: "  pawl execution retry 3f-05c2-a71 --reason 'the bank is back'\n  pawl execution retry --query 'status = FAILED AND workflowType = order'",
 		done:    "retried", kind: apiv1.BulkExecutionsRequest_RETRY,
 		flags: func(f *pflag.FlagSet, s *steering) {

@@ -189,10 +189,12 @@ func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 			r.Kind == fsm.WhyCompensating, r.Kind == fsm.WhyKeptSignals: // other reasons name the open tasks
 		case r.Kind == fsm.WhyStalled:
 			h.add("execution history", id)
-			h.add("execution reset-callbacks", id)
+			h.add("execution retry-now", executionOfTask(r.TaskId))
+		case r.Kind == fsm.WhyBackoff:
+			h.add("task get", r.TaskId)
+			h.add("execution retry-now", executionOfTask(r.TaskId))
 		case r.Kind == fsm.WhySignal && len(r.Names) > 0: // a function, which may be a child
-			receiver, _ := fsm.ParseID(r.TaskId)
-			h.add("execution signal --ref "+shellWord(r.Names[0]), receiver.Exec.String())
+			h.add("execution signal --ref "+shellWord(r.Names[0]), executionOfTask(r.TaskId))
 		case r.Kind == fsm.WhySignal:
 			h.add("execution signal --ref "+shellWord(r.Ref), id)
 		case r.Kind == fsm.WhyUpdate:
@@ -206,6 +208,12 @@ func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 			h.add("task get", r.TaskId)
 		}
 	}
+}
+
+// executionOfTask returns the execution of a task id from the cluster.
+func executionOfTask(task string) string {
+	id, _ := fsm.ParseID(task)
+	return id.Exec.String()
 }
 
 // ofCommand suggests commands that undo a pause, or that show the result of a change.

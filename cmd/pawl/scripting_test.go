@@ -137,6 +137,7 @@ definition validate order.yaml; definition test order.yaml --mocks mocks.yaml; !
 !execution pause --query def=waits; !execution resume --query def=waits; !execution decide --query def=waits
 !execution skip --query def=waits --ref d; !execution jump --query def=waits --ref c; !execution upgrade --query def=waits
 !execution set-variables --query def=waits --input '{"a":1}'; !execution reset-callbacks --query def=waits
+!execution retry-now --query def=waits
 !execution terminate --query def=waits; !execution delete --query def=waits; execution export exported
 !execution start order; queue list; worker list; top; !queue pause charge; !queue resume charge
 !task poll --type charge; task get $taskId; task logs $taskId; task list; !task fail $taskId --lease $lease; !execution retry --query def=order

@@ -118,6 +118,43 @@ func TestEachVerbSteersOneExecution(t *testing.T) {
 	s.want(exitNotFound, "execution", "get", id)
 }
 
+func TestRetryNowEndsTheRetryDelaysThatItSelects(t *testing.T) {
+	t.Parallel()
+	_, addrs := startDev(t, "--nodes", "1")
+	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
+	s.want(0, "definition", "apply", write(t, "a.json", "["+threeSteps("house")+`,{"name":"paint","retryDelaySeconds":3600}]`))
+	var ids []string
+	for i := range 4 {
+		ids = append(ids, field(t, s.want(0, "execution", "start", "house", "--correlation", fmt.Sprint("c", i), "-o", "json").out, "executionId"))
+		if i < 3 {
+			s.want(0, "task", "update", "--execution", ids[i], "--ref", "a", "--status", "FAILED")
+		}
+	}
+	wantWaiting := func(want ...bool) {
+		t.Helper()
+		for i, waits := range want {
+			if why := s.want(0, "execution", "why", ids[i]).out; strings.Contains(why, "retry-now") != waits {
+				t.Fatalf("execution %d: got %s, want a waiting retry: %t", i, why, waits)
+			}
+		}
+	}
+	if got := s.want(exitRefused, "execution", "retry", ids[0]).errs; !strings.Contains(got, "pawl execution retry-now") {
+		t.Errorf("retry of a running execution: got %q, want it to name retry-now", got)
+	}
+	s.want(0, "execution", "retry-now", ids[0], "--task-type", "sand")
+	s.want(0, "execution", "retry-now", "--task-type", `no "such" type`)
+	if got := strings.Fields(s.want(0, "execution", "retry-now", "--task-type", "paint", "--dry-run").out); len(got) != 3 {
+		t.Errorf("a dry run selects %q, want 3 executions", got)
+	}
+	wantWaiting(true, true, true, false)
+	s.want(0, "execution", "retry-now", ids[0])
+	wantWaiting(false, true, true)
+	s.want(0, "execution", "retry-now", "--query", "correlationId = c1")
+	wantWaiting(false, false, true)
+	s.want(0, "execution", "retry-now", "--task-type", "paint")
+	wantWaiting(false, false, false)
+}
+
 func TestVerbsOnManyExecutionsTellWhatBecameOfEach(t *testing.T) {
 	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
