@@ -70,12 +70,13 @@ func (c *caller) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 	if err != nil { // another node may be able to
 		return nil, false
 	}
-	answer, why := c.call(ctx, filled)
+	answer, why, provider := c.call(ctx, filled)
 	switch {
 	case ctx.Err() != nil:
 		return nil, false
 	case why != "":
-		return &fsm.FailTask{Task: l.Task, Lease: l.Lease, Reason: why, Output: failedOutput(answer, why)}, true
+		v, _ := c.views.Stale()
+		return provider.addTo(v, &fsm.FailTask{Task: l.Task, Lease: l.Lease, Reason: why, Output: failedOutput(answer, why)}), true
 	}
 	return &fsm.CompleteTask{Task: l.Task, Lease: l.Lease, Output: answer.output()}, true
 }
@@ -83,24 +84,25 @@ func (c *caller) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 // call makes the call of a task whose secrets are filled in. It says why when that has
 // failed, and gives what was answered nevertheless; neither holds a secret. Both mean
 // nothing when ctx has ended.
-func (c *caller) call(ctx context.Context, l fsm.Leased) (answer *httpResponse, why string) {
+func (c *caller) call(ctx context.Context, l fsm.Leased) (answer *httpResponse, why string, provider providerStatus) {
 	m := redact.New(l.Secrets).Strict()
 	r, err := readRequest(l)
 	if err != nil {
-		return nil, m.Text(err.Error())
+		return nil, m.Text(err.Error()), providerStatus{neutral: true}
 	}
 	r.Large = c.room(ctx)
 	got, err := r.Hedge(ctx, c.client, r.attempts)
 	if err == nil && r.Accepts(got.Status) {
-		return newResponse(got, redact.New(l.Secrets)), ""
+		return newResponse(got, redact.New(l.Secrets)), "", provider
 	}
 	if got != nil {
 		answer = newResponse(got, m)
 	}
 	if err != nil {
-		return answer, httpFailed + m.Text(err.Error())
+		return answer, httpFailed + m.Text(err.Error()), providerStatus{neutral: setbackOf(err).final}
 	}
-	return answer, httpFailed + strings.TrimSpace(strconv.Itoa(got.Status)+" "+m.Text(got.Reason)) + ": " + excerpt(got.Body, m)
+	why = httpFailed + strings.TrimSpace(strconv.Itoa(got.Status)+" "+m.Text(got.Reason)) + ": " + excerpt(got.Body, m)
+	return answer, why, statusOfProvider(got.Status, got.Header)
 }
 
 // excerpt quotes the start and the end of a body.

@@ -91,7 +91,7 @@ func (c *poller) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 	}
 	count := callsMade(v, l.Task) + 1
 	filled.Key = fsm.TaskKey{} // the polls of a step are not duplicates of each other
-	answer, why := c.call(ctx, filled)
+	answer, why, provider := c.call(ctx, filled)
 	if ctx.Err() != nil {
 		return nil, false
 	}
@@ -100,7 +100,7 @@ func (c *poller) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 		output["response"] = answer
 	}
 	fail := func(why string) (fsm.Body, bool) {
-		return &fsm.FailTask{Task: l.Task, Lease: l.Lease, Reason: why, Output: object(output)}, true
+		return provider.addTo(v, &fsm.FailTask{Task: l.Task, Lease: l.Lease, Reason: why, Output: object(output)}), true
 	}
 	if why != "" {
 		if cause, called := strings.CutPrefix(why, httpFailed); answer == nil && called {
@@ -108,6 +108,7 @@ func (c *poller) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 		}
 		return fail(why)
 	}
+	provider.neutral = true // The provider has responded.
 	over, fault, err := c.over(ctx, p.condition, answer, count)
 	switch {
 	case err != nil:

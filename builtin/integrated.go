@@ -79,13 +79,14 @@ func (g *integrated) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 	s := setbackOf(err)
 	waited := time.Duration(v.Time()-l.Scheduled) * time.Millisecond
 	if s.wait > 0 && waited+s.wait <= maxPatience {
-		return &fsm.ProgressTask{Task: l.Task, Lease: l.Lease, CallbackSeconds: int32(s.wait / time.Second)}, true //nolint:gosec // at most maxPatience
+		seconds := int32(s.wait / time.Second) //nolint:gosec // at most maxPatience
+		return &fsm.ProgressTask{Task: l.Task, Lease: l.Lease, CallbackSeconds: seconds, RetryAfter: s.readableIn(v).millis()}, true
 	}
 	reason := s.reason(m)
 	if i.Name != "" {
 		reason = "integration " + i.Name + ": " + reason
 	}
-	return &fsm.FailTask{Task: l.Task, Lease: l.Lease, Reason: reason, Terminal: s.final, Output: masked}, true
+	return s.addTo(v, &fsm.FailTask{Task: l.Task, Lease: l.Lease, Reason: reason, Terminal: s.final, Output: masked}), true
 }
 
 // integration finds the integration that a step names; an address stands for itself.
@@ -147,9 +148,9 @@ func (g *integrated) request(i def.Integration, f *fields, path ...string) (web.
 // setback is why a step has no result.
 type setback struct {
 	why   string
-	said  string        // by the other side, to be quoted
-	final bool          // a further attempt would end the same
-	wait  time.Duration // after which the other side wants to be asked again; 0 when it does not say
+	said  string // by the other side, to be quoted
+	final bool   // a further attempt would end the same
+	providerStatus
 }
 
 // setbackOf judges an error that is none yet by whether it would be the same again.
@@ -173,28 +174,11 @@ func (s *setback) reason(m redact.Mask) string {
 
 // refusal judges a status that is no success. One that blames the request is final.
 func refusal(status int, h http.Header, said string) *setback {
-	s := &setback{why: strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status)), said: said}
+	s := &setback{why: strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status)), said: said, providerStatus: statusOfProvider(status, h)}
 	switch status {
-	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
-		s.wait = retryAfter(h, time.Now())
-	case http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly:
+	case http.StatusTooManyRequests, http.StatusRequestTimeout, http.StatusConflict, http.StatusTooEarly:
 	default:
 		s.final = status < 500
 	}
 	return s
-}
-
-// retryAfter reads the header of that name, seconds or a date, in whole seconds.
-func retryAfter(h http.Header, now time.Time) time.Duration {
-	text := h.Get("Retry-After")
-	wait := time.Duration(0)
-	if at, err := http.ParseTime(text); err == nil {
-		wait = at.Sub(now)
-	} else if s, err := strconv.ParseFloat(text, 64); err == nil && s <= maxPatience.Seconds() {
-		wait = time.Duration(s * float64(time.Second))
-	}
-	if wait <= 0 {
-		return 0
-	}
-	return (wait + time.Second - 1).Truncate(time.Second)
 }

@@ -140,12 +140,27 @@ func (t *tasks) Fail(ctx context.Context, req *apiv1.FailTaskRequest) (*apiv1.Fa
 	}
 	out, err := t.report(ctx, req.RequestId, &fsm.FailTask{
 		Task: id, Lease: fsm.Lease(req.Lease), Reason: req.Reason, Terminal: req.Terminal,
-		Output: payload(req.Output), Worker: req.Worker,
+		Output: payload(req.Output), Worker: req.Worker, RetryAfter: t.s.retryAfter(req.RetryAfterMillis),
 	})
 	if err != nil {
 		return nil, err
 	}
 	return &apiv1.FailTaskResponse{Position: out.Position.String()}, nil
+}
+
+// maxRetryAfter is longer than any pause of a policy.
+const maxRetryAfter = 365 * 24 * time.Hour
+
+// retryAfter converts the delay of a failure report. The delay usually comes from a provider, so a value out of range
+// does not invalidate the report. It is dropped while older nodes cannot read it.
+func (s *Server) retryAfter(millis int64) fsm.Millis {
+	if millis <= 0 {
+		return 0
+	}
+	if v, _ := s.gate.Stale(); v.Index() == 0 || v.Version() < fsm.Policies {
+		return 0
+	}
+	return fsm.Millis(min(millis, maxRetryAfter.Milliseconds()))
 }
 
 // Update reports from outside, without a lease.

@@ -248,7 +248,7 @@ func (ws *workStream) body(r *apiv1.Report) (fsm.Body, error) {
 	case *apiv1.Report_Fail:
 		f := what.Fail
 		return &fsm.FailTask{Task: id, Lease: lease, Reason: f.GetReason(), Terminal: f.GetTerminal(),
-			Output: payload(f.GetOutput()), Worker: ws.worker}, nil
+			Output: payload(f.GetOutput()), Worker: ws.worker, RetryAfter: ws.s.retryAfter(f.GetRetryAfterMillis())}, nil
 	case *apiv1.Report_Progress:
 		p := what.Progress
 		return &fsm.ProgressTask{Task: id, Lease: lease, Output: payload(p.GetOutput()),
