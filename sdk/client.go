@@ -277,19 +277,3 @@ func (c *Client) Providers() apiv1connect.ProviderServiceClient { return c.provi
 
 // Audit returns the raw client for the audit log; see Definitions.
 func (c *Client) Audit() apiv1connect.AuditServiceClient { return c.audit }
-
-// Apply registers a JSON or YAML document, or a list of documents, like "pawl definition apply". A
-// document is a workflow definition, a task type, a schema, an integration, an event handler or a
-// schedule. Applying an identical definition again succeeds. A different definition with the same
-// name and version fails with ErrAlreadyExists, and the error shows the difference. Documents of
-// the other kinds replace those with the same name.
-//
-// If a list contains a malformed document, nothing is registered. If the cluster rejects a
-// document for another reason, the documents before it stay registered.
-func (c *Client) Apply(ctx context.Context, source []byte) error {
-	_, err := c.definitions.Apply(ctx, &apiv1.ApplyDefinitionRequest{Source: string(source)})
-	if err != nil {
-		return fmt.Errorf("apply definition: %w", err)
-	}
-	return nil
-}

@@ -56,6 +56,9 @@ func (j *job) execute(ctx context.Context) *apiv1.Report {
 		if described, ok := errors.AsType[*describedError](err); ok {
 			fail.Fail.Output = described.output
 		}
+		if after, ok := errors.AsType[*retryAfterError](err); ok && after.wait > 0 {
+			fail.Fail.RetryAfterMillis = max(1, after.wait.Milliseconds())
+		}
 		r.What = fail
 	}
 	return r

@@ -79,7 +79,8 @@ func (w *pollingWorker) send(r *apiv1.Report) (position string, err error) {
 		return resp.GetPosition(), err
 	}
 	if f := r.GetFail(); f != nil {
-		resp, err := w.tasks.Fail(ctx, &apiv1.FailTaskRequest{TaskId: r.TaskId, Lease: r.Lease, Reason: f.Reason, Terminal: f.Terminal, Output: f.Output, Worker: w.name})
+		resp, err := w.tasks.Fail(ctx, &apiv1.FailTaskRequest{TaskId: r.TaskId, Lease: r.Lease, Reason: f.Reason, Terminal: f.Terminal, Output: f.Output, Worker: w.name,
+			RetryAfterMillis: f.RetryAfterMillis})
 		return resp.GetPosition(), err
 	}
 	extended, err := w.tasks.Extend(ctx, &apiv1.ExtendTaskRequest{TaskId: r.TaskId, Lease: r.Lease})

@@ -341,6 +341,12 @@ func (e *Execution[Out]) ResetCallbacks(ctx context.Context) error {
 	return e.did("reset callbacks of", err)
 }
 
+// RetryNow ends the retry delays of the execution's steps, and of a stalled function. Other delays continue.
+func (e *Execution[Out]) RetryNow(ctx context.Context) error {
+	_, err := e.client.executions.ResetCallbacks(ctx, &apiv1.ResetExecutionCallbacksRequest{ExecutionId: e.ID, RetriesOnly: true})
+	return e.did("end the retry delays of", err)
+}
+
 // Decide evaluates the execution and schedules any tasks that are due. Pawl does this
 // automatically after every change.
 func (e *Execution[Out]) Decide(ctx context.Context) error {

@@ -352,6 +352,24 @@ func Terminal(err error) error {
 	return &terminalError{err}
 }
 
+type retryAfterError struct {
+	err  error
+	wait time.Duration
+}
+
+func (e *retryAfterError) Error() string { return e.err.Error() }
+func (e *retryAfterError) Unwrap() error { return e.err }
+
+// RetryAfter wraps the error of a handler or a step with the delay that a provider has asked for, as in
+// a Retry-After header. Under a policy with retryAfter, all tasks with the same key wait for d, and the
+// failure uses no attempt. Without such a policy, err is an ordinary failure. RetryAfter(nil, d) is nil.
+func RetryAfter(err error, d time.Duration) error {
+	if err == nil {
+		return nil
+	}
+	return &retryAfterError{err, d}
+}
+
 type snoozeError struct{ wait time.Duration }
 
 func (e *snoozeError) Error() string { return "snoozed for " + e.wait.String() }

@@ -83,6 +83,7 @@ var cases = []func(*run){
 	caseReferenceNames,
 	caseWorkerOnFollower,
 	caseConcurrencyLimit,
+	caseRetryAfterAndBreaker,
 	caseStepTimeout,
 	caseIdempotencyKeys,
 	caseGracefulShutdown,

@@ -195,6 +195,47 @@ func caseConcurrencyLimit(r *run) {
 	}
 }
 
+// A step's Retry-After pauses only its key and uses no attempt, and an open breaker fails a step permanently.
+func caseRetryAfterAndBreaker(r *run) {
+	r.isolate()
+	r.spareWorkers()
+	r.repeats = true
+	r.deploy(basicCode)
+	r.apply("[" + r.taskType("a", `"retryCount":0`) + `,
+		{"policy":"$PREFIXpause", "taskTypes":["$PREFIXa"], "key":"${input.arg}", "retryAfter":{"maxSeconds":3600}},
+		{"policy":"$PREFIXbreaker", "taskTypes":["$PREFIXb"],
+			"circuitBreaker":{"failures":1, "of":1, "openSeconds":3600, "maxOpenSeconds":3600, "whileOpen":"FAIL"}}]`)
+	r.replyWith("a", func(s start) string {
+		if s.Arg == "busy" {
+			return firstRuns(s, 2, `["retry_after",3600000,"slow down"]`, `"done"`)
+		}
+		return toJSON(s.Arg)
+	})
+	r.reply("b", `["error","down"]`)
+	x := r.start(`["list", ["step","a","busy"], ["try",["step","b",1]]]`)
+	for attempt := uint32(1); attempt <= 2; attempt++ { // The first attempt is local, and the second one is queued.
+		r.until("the pause of the key", func() bool {
+			if x.task("a").GetRetry() != attempt {
+				return false
+			}
+			why, _ := r.client.Executions().Explain(r.ctx, &apiv1.ExplainExecutionRequest{Id: x.task("a").Id})
+			return slices.ContainsFunc(why.GetReasons(), func(w *apiv1.WaitReason) bool { return w.Kind == "retry_after" && w.Key == "busy" })
+		})
+		r.start(`["step","a","other"]`).expect(`
+			step a {"arg":"other"} COMPLETED {"result":"other"}
+			COMPLETED {"result":"other"}`)
+		_, err := r.client.Policies().Close(r.ctx, &apiv1.ClosePolicyRequest{Name: r.prefix + "pause", Key: new("busy")})
+		check(r, err)
+	}
+	x.expect(`
+		step a {"arg":"busy"} COMPLETED {"result":"done"}
+		step b {"arg":1} FAILED*
+		COMPLETED {"result":["done",{"caught":"StepFailed",*circuit_open*}]}`)
+	if n := len(r.started("b")); n != 1 && r.mode != faults {
+		r.Errorf("step b has started %d times, want once", n)
+	}
+}
+
 // The time limit of a task type ends a local step, although its worker renews the lease.
 func caseStepTimeout(r *run) {
 	r.apply(`{"name":"$PREFIXtimed","retryCount":0,"timeoutSeconds":1,"responseTimeoutSeconds":1}`)

@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"errors"
+	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -47,4 +49,41 @@ func TestApplyTakesTheFilesOfTheCommandLine(t *testing.T) {
 	if _, err := c.Definitions().GetTaskType(ctx, &apiv1.GetTaskTypeRequest{Name: "good"}); !errors.Is(err, pawl.ErrNotFound) {
 		t.Errorf("a part of a malformed list: got %v, want it not found", err)
 	}
+}
+
+func TestApplyKeepsAnOperatorsEdit(t *testing.T) {
+	cluster, ctx := sdktest.Start(t, 1), t.Context()
+	var log strings.Builder
+	c, err := cluster.Dial(pawl.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	documents := func(n int) string {
+		return fmt.Sprintf(`[{"name":"sms","retryCount":%d}, {"policy":"tenants","taskTypes":["sms"],"concurrency":%d}, {"name":"mail"}]`, n, n)
+	}
+	apply := func(n int, o pawl.ApplyOptions, want int, logged string) {
+		t.Helper()
+		log.Reset()
+		if err := c.ApplyWith(ctx, []byte(documents(n)), o); err != nil {
+			t.Fatal(err)
+		}
+		for kind, name := range map[apiv1.DefinitionKind]string{apiv1.DefinitionKind_TASK_TYPE: "sms", apiv1.DefinitionKind_POLICY: "tenants"} {
+			h, err := c.Definitions().History(ctx, &apiv1.DefinitionHistoryRequest{Kind: kind, Name: name})
+			if err != nil || !strings.Contains(h.Revisions[0].Source, fmt.Sprintf(":%d}", want)) || n == want && h.Revisions[0].Reason != o.Reason {
+				t.Fatalf("%s after version %d: got %v, %v; want version %d", name, n, h, err, want)
+			}
+		}
+		if got := log.String(); !strings.Contains(got, logged) || strings.Count(got, "\n") != min(1, len(logged)) {
+			t.Errorf("version %d: got the log %q, want %q", n, got, logged)
+		}
+	}
+	apply(1, pawl.ApplyOptions{IfAbsent: true}, 1, "")
+	apply(2, pawl.ApplyOptions{Reason: "release 2"}, 2, "")
+	apply(3, pawl.ApplyOptions{IfAbsent: true}, 2, "already registered")
+	if _, err := c.Definitions().Apply(ctx, &apiv1.ApplyDefinitionRequest{Source: documents(4)}); err != nil {
+		t.Fatal(err)
+	}
+	apply(2, pawl.ApplyOptions{}, 4, `documents="task type sms, policy tenants"`)
+	apply(5, pawl.ApplyOptions{Overwrite: true}, 5, "")
 }

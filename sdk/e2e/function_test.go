@@ -310,7 +310,7 @@ func TestRenamedStepStallsUntilTheNextDeployment(t *testing.T) {
 	s.until(e.ID, hasReason("new call charge, but has not used the recorded call bill"))
 	stop()
 	s.serve(fixed...)
-	s.must(e.ResetCallbacks(s.ctx))
+	s.must(e.RetryNow(s.ctx))
 	wantResult(s, e, "1")
 }
 

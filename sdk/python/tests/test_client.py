@@ -1,5 +1,6 @@
 import asyncio
 import inspect
+import json
 import socket
 from dataclasses import dataclass
 
@@ -8,6 +9,7 @@ from proxies import downgrading_proxy, http1_proxy
 from support import DEADLINE, Cluster, Relay, eventually, request
 
 import pawl
+from pawl.api.v1 import definition_pb2
 from pawl.api.v1.setting_pb2 import ListVariablesRequest, PutVariableRequest
 
 
@@ -105,6 +107,7 @@ def test_operations_on_a_json_workflow(client):
     run.jump("d")
     run.upgrade()
     run.reset_callbacks()
+    run.retry_now()
     run.decide()
     assert run.message({"note": 1})
     run.update_task("d", "FAILED_WITH_TERMINAL_ERROR", reason="broken")
@@ -220,3 +223,25 @@ def test_if_only_the_node_is_reached_over_http1_the_client_works_and_the_worker_
             assert list(proxied.start(increment, 1).watch())
         with pytest.raises(pawl.Misconfigured, match=r"reaches the node over HTTP/1.*grpc_pass"):
             pawl.Worker(increment, client=proxied).run()
+
+
+def test_apply_keeps_an_operators_edit(client, caplog):
+    def documents(n):
+        return [{"name": "edited", "retryCount": n}, {"policy": "edited", "taskTypes": ["edited"], "concurrency": n}]
+
+    def newest():
+        kinds = definition_pb2.TASK_TYPE, definition_pb2.POLICY
+        histories = [client.call(definition_pb2.DefinitionHistoryRequest(kind=kind, name="edited")) for kind in kinds]
+        return [json.loads(h.revisions[0].source) for h in histories], histories[0].revisions[0].reason
+
+    client.apply(documents(1))
+    client.apply(documents(2), reason="release 2")
+    client.apply(documents(3), if_absent=True)
+    assert newest() == (documents(2), "release 2")
+    assert "skipped" not in caplog.text
+    client.call(definition_pb2.ApplyDefinitionRequest(source=json.dumps(documents(4))))
+    client.apply(documents(2))
+    assert newest() == (documents(4), "")
+    assert caplog.text.count("an operator has edited: task type edited, policy edited") == 1
+    client.apply(documents(5), overwrite=True)
+    assert newest() == (documents(5), "")

@@ -64,3 +64,23 @@ def test_faults_of_a_function_fail_the_test():
             waiting.run()
         assert foreign.calls == [{"n": 1}]
         sandbox.crash_after("absent")
+
+
+@pawl.Function
+def pay(cents: int) -> str:
+    return charge(cents)
+
+
+@pytest.mark.pawl(charge, pay)
+def test_time_is_skipped_over_policies(pawl_sandbox):
+    breaker = {"failures": 1, "of": 1, "openSeconds": 3600, "maxOpenSeconds": 3600}
+    rules = {"rate": {"limit": 1, "seconds": 600}, "circuitBreaker": breaker, "retryAfter": {"maxSeconds": 86400}}
+    pawl_sandbox.client.apply({"policy": "bank", "taskTypes": ["charge"], **rules})
+    pawl_sandbox.client.apply({"policy": "bursts", "workflows": ["pay"], "debounce": {"seconds": 600}})
+    bank = pawl_sandbox.mock(charge, pawl.RetryAfter(timedelta(hours=5)), ConnectionError("down"), "paid")
+    run = pay.start(5)
+    for minutes, calls in (9, 0), (4 * 60, 1), (90, 2):
+        pawl_sandbox.advance(timedelta(minutes=minutes))
+        assert len(bank.calls) == calls
+    assert run.result() == "paid"
+    assert pay.run(6) == "paid"

@@ -30,6 +30,21 @@ export class Failure extends Error {
 /** Fails a step without a retry. If a function throws it, the compensations run and the execution fails. */
 export class Terminal extends Failure {}
 
+/**
+ * A step throws RetryAfter when a provider has asked for a delay, as in a Retry-After header. Under a policy with
+ * retryAfter, all tasks with the same key wait that long, and the failure uses no attempt. Without such a policy,
+ * it is an ordinary Failure.
+ */
+export class RetryAfter extends Failure {
+  readonly millis: number
+
+  constructor(delay: Duration, message?: string, options?: FailureOptions) {
+    const millis = toMillis(delay)
+    super(message ?? `retry after ${millis / 1000} s`, options)
+    this.millis = millis
+  }
+}
+
 /** A step throws Snooze to run again after a delay, without using an attempt. */
 export class Snooze extends Error {
   override name = 'Snooze'

@@ -133,6 +133,7 @@ test('operations on a JSON workflow', async () => {
   await run.jump('d')
   await run.setVariables({ n: 1 })
   await run.resetCallbacks()
+  await run.retryNow()
   assert.ok(await run.message({ hello: 1 }))
   assert.deepEqual(await run.state(), { n: 1 })
   assert.deepEqual((await collect(run.tasks())).map((t) => `${t.ref} ${t.status}`).sort(), [

@@ -50,3 +50,21 @@ test('the kit reports unrecorded values, endless waits and crashes that never ha
   }
   await assert.rejects(testKit(undefined, { binary: './missing' }), /set PAWL_BINARY/)
 })
+
+test('the kit skips time over a debounce, a Retry-After, a rate and an open breaker', async (t) => {
+  const pay = pawl.fn('pay', (cents: number) => charge(cents))
+  const kit = await testKit(t, { logger })
+  const circuitBreaker = { failures: 1, of: 1, openSeconds: 3600, maxOpenSeconds: 3600 }
+  const rules = { rate: { limit: 1, seconds: 600 }, circuitBreaker, retryAfter: { maxSeconds: 86400 } }
+  await kit.client.apply({ policy: 'bank', taskTypes: ['charge'], ...rules })
+  await kit.client.apply({ policy: 'bursts', workflows: ['pay'], debounce: { seconds: 600 } })
+  const errors = [new pawl.RetryAfter('5 hours'), new Error('down')]
+  const inputs = kit.mock(charge, (cents) => (errors.length ? Promise.reject(errors.shift()) : cents))
+  const run = await kit.start(pay, 5)
+  for (const [calls, time] of (['9m', '4h', '90m'] as const).entries()) {
+    await kit.advance(time)
+    assert.equal(inputs.length, calls)
+  }
+  assert.equal(await run.result(), 5)
+  assert.equal(await kit.run(pay, 6), 6)
+})

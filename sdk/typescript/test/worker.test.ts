@@ -169,3 +169,30 @@ test('a starting worker stops when its signal is aborted', async () => {
   controller.abort()
   await serving
 })
+
+test("apply keeps an operator's edit", async () => {
+  const logger = recorder()
+  const program = new pawl.Client({ address, logger })
+  const documents = (n: number) => [
+    { name: 'edited', retryCount: n },
+    { policy: 'edited', taskTypes: ['edited'], concurrency: n },
+  ]
+  const expect = async (n: number, reason = '') => {
+    const histories = await Promise.all([2, 3].map((kind) => client.api.definitions.history({ kind, name: 'edited' })))
+    assert.deepEqual(
+      histories.map(({ revisions: [newest] }) => [JSON.parse(newest!.source), newest!.reason]),
+      documents(n).map((document) => [document, reason]),
+    )
+  }
+  await program.apply(documents(1))
+  await program.apply(documents(2), { reason: 'release 2' })
+  await program.apply(documents(3), { ifAbsent: true })
+  await expect(2, 'release 2')
+  await client.api.definitions.apply({ source: JSON.stringify(documents(4)) })
+  await program.apply(documents(2))
+  await expect(4)
+  await program.apply(documents(5), { overwrite: true })
+  await expect(5)
+  assert.equal(logger.lines.length, 2)
+  assert.match(logger.lines[1]!, /an operator has edited: task type edited, policy edited/)
+})

@@ -68,6 +68,8 @@ func (s scope) eval(script any) (any, error) {
 		return nil, CardDeclined{o.text(0)}
 	case "terminal":
 		return nil, pawl.Terminal(&pawl.Failure{Type: o.text(0), Message: o.text(1), Data: o[2]})
+	case "retry_after":
+		return nil, pawl.RetryAfter(&pawl.Failure{Type: "RetryAfter", Message: o.text(1)}, o.duration(0))
 	case "panic":
 		panic("boom")
 	case "big":

@@ -93,6 +93,8 @@ class Scope:
                 raise CardDeclined(message)
             case ["terminal", kind, message, data]:
                 raise pawl.Terminal(message, type=kind, data=data)
+            case ["retry_after", millis, message]:
+                raise pawl.RetryAfter(millis / 1000, message)
             case ["panic"]:
                 raise AssertionError("boom")
             case ["big", size]:

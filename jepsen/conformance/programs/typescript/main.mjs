@@ -48,6 +48,7 @@ const operations = {
   },
   error: (s, message) => Promise.reject(new CardDeclined(message)),
   terminal: (s, type, message, data) => Promise.reject(new pawl.Terminal(message, { type, data })),
+  retry_after: (s, millis, message) => Promise.reject(new pawl.RetryAfter(millis, message)),
   panic: () => Promise.reject('boom'),
   big: (s, length) => 'x'.repeat(length),
   not_json: () => new Map(),

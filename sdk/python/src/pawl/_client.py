@@ -160,17 +160,36 @@ class AsyncClient(_Connected):
         return errors
 
     async def apply(
-        self, document: Mapping[str, Any] | Sequence[Mapping[str, Any]] | str | Path, *, overwrite: bool = False
+        self,
+        document: Mapping[str, Any] | Sequence[Mapping[str, Any]] | str | Path,
+        *,
+        overwrite: bool = False,
+        if_absent: bool = False,
+        reason: str = "",
     ) -> None:
-        """Registers a workflow, task type, schema, integration, event handler or schedule, or a list of them.
+        """Registers a workflow, task type, policy, schema, integration, event handler or schedule, or a list of them.
 
         The document is an object, a JSON or YAML text, or the Path of a file.
+
+        Task types and policies are the program's defaults: they replace earlier defaults, but not an operator's edit.
+        Skipped documents are logged. overwrite replaces an edit and counts as one; it also replaces a workflow with
+        the same version. if_absent skips registered task types and policies. reason is stored with their revisions.
         """
         if isinstance(document, os.PathLike):
             document = document.read_text("utf-8")
         source = document if isinstance(document, str) else to_json(document)
-        for warning in (await self._link.call(ApplyDefinitionRequest(source=source, overwrite=overwrite))).warnings:
+        response = await self._link.call(
+            ApplyDefinitionRequest(
+                source=source, overwrite=overwrite, as_default=not overwrite, if_absent=if_absent, reason=reason
+            )
+        )
+        for warning in response.warnings:
             log.warning("%s: %s", warning.path or "document", warning.message)
+        skipped = ", ".join(response.skipped_documents)
+        if skipped and if_absent:
+            log.info("skipped documents that are already registered: %s", skipped)
+        elif skipped:
+            log.warning("skipped documents that an operator has edited: %s; use overwrite to replace them", skipped)
 
     async def put_schedule(
         self,

@@ -1,5 +1,6 @@
 """The exceptions of the SDK."""
 
+from datetime import timedelta
 from typing import Any
 
 from pawl.api.v1.common_pb2 import ErrorDetail
@@ -27,6 +28,21 @@ class Failure(PawlError):
 
 class Terminal(Failure):
     """An error that is not retried. A function that raises it runs its compensations and fails."""
+
+
+class RetryAfter(Failure):
+    """Raised by a step when a provider has asked for a delay, as in a Retry-After header.
+
+    Under a policy with retryAfter, all tasks with the same key wait that long, and the failure uses no attempt.
+    Without such a policy, it is an ordinary `Failure`.
+    """
+
+    def __init__(self, seconds: float | timedelta, message: str = "", *, type: str = "", data: Any = None) -> None:
+        self.seconds = seconds.total_seconds() if isinstance(seconds, timedelta) else float(seconds)
+        super().__init__(message or f"retry after {self.seconds:g} s", type=type, data=data)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return self.__class__, (self.seconds, str(self)), self.__dict__
 
 
 class Snooze(PawlError):

@@ -190,6 +190,10 @@ class AsyncExecution(Generic[T]):
         """Makes delayed tasks ready now. It also retries a stalled function now."""
         await self._write(pb.ResetExecutionCallbacksRequest(execution_id=self.id, reason=reason))
 
+    async def retry_now(self, reason: str = "") -> None:
+        """Ends the retry delays of steps, and of a stalled function. Other delays continue."""
+        await self._write(pb.ResetExecutionCallbacksRequest(execution_id=self.id, retries_only=True, reason=reason))
+
     async def decide(self) -> None:
         """Evaluates the execution. It exists only for compatibility with Conductor."""
         await self._write(pb.DecideExecutionRequest(execution_id=self.id))
@@ -313,6 +317,7 @@ class Execution(Generic[T]):
     upgrade = blocking(AsyncExecution.upgrade)
     set_variables = blocking(AsyncExecution.set_variables)
     reset_callbacks = blocking(AsyncExecution.reset_callbacks)
+    retry_now = blocking(AsyncExecution.retry_now)
     decide = blocking(AsyncExecution.decide)
     delete = blocking(AsyncExecution.delete)
     message = blocking(AsyncExecution.message)

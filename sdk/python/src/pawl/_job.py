@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from pawl._attempt import Attempt, current_attempt
-from pawl._errors import ClusterError, Failure, LeaseLost, PayloadError, Snooze, Terminal, cluster_error
+from pawl._errors import ClusterError, Failure, LeaseLost, PayloadError, RetryAfter, Snooze, Terminal, cluster_error
 from pawl._invocation import Code
 from pawl._payload import Signature, describe_error, encode, explain, message_of
 from pawl._threads import run_in_thread
@@ -131,7 +131,10 @@ def _failure(lane: Lane, job: Job, error: BaseException) -> Verdict:
     text = "step %s failed in execution %s, attempt %d: %s"
     lane.step_log.warn(attempt.step, text, *details, error=None if expected else error)
     reason = (message_of(error) or type(error).__name__) if expected else explain(error)
-    return FailReport(reason=reason, terminal=isinstance(error, Terminal), output=describe_error(error))
+    report = FailReport(reason=reason, terminal=isinstance(error, Terminal), output=describe_error(error))
+    if isinstance(error, RetryAfter) and error.seconds > 0:
+        report.retry_after_millis = math.ceil(min(error.seconds, 2**31) * 1000)
+    return report
 
 
 def _conclude(lane: Lane, job: Job, verdict: Verdict) -> None:

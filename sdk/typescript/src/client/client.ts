@@ -16,7 +16,7 @@ import { Schedules } from './schedules.js'
 import { Session, type StartRequest } from './session.js'
 
 export interface ClientOptions extends ConnectionOptions {
-  /** Receives warnings about outages. The default is the console. */
+  /** Receives warnings about outages and skipped documents. The default is the console. */
   logger?: Logger
 }
 
@@ -47,6 +47,18 @@ export interface SearchOptions extends CallOptions {
   sort?: string
 }
 
+export interface ApplyOptions extends CallOptions {
+  /**
+   * Replaces an operator's edit of a task type or a policy, and a workflow with the same version. The new
+   * revision is an edit itself, so a later call without this option does not replace it.
+   */
+  overwrite?: boolean
+  /** Skips the task types and policies that are already registered. */
+  ifAbsent?: boolean
+  /** Stored with the revisions of task types and policies. */
+  reason?: string
+}
+
 export interface BulkOptions extends OperationOptions {
   /** Only report the outcomes. */
   dryRun?: boolean
@@ -72,10 +84,12 @@ export class Client {
   readonly schedules: Schedules
   /** @internal */
   readonly connection: Connection
+  private readonly logger: Logger
   private session: Session | undefined
 
   constructor(options: ClientOptions = {}) {
-    this.connection = new Connection(resolveSettings(options), warner(options.logger ?? console))
+    this.logger = options.logger ?? console
+    this.connection = new Connection(resolveSettings(options), warner(this.logger))
     this.api = createApi(this.connection)
     this.schedules = new Schedules(this.api)
     this.session = new Session(this.connection)
@@ -124,10 +138,22 @@ export class Client {
     } while (cursor)
   }
 
-  /** Registers a workflow, task type, schedule or other document, or a list of them. It returns the warnings. */
-  async apply(document: object | string, options: CallOptions & { overwrite?: boolean } = {}): Promise<string[]> {
+  /**
+   * Registers a workflow, task type, policy, schedule or other document, or a list of them. It returns the warnings.
+   * Task types and policies are the program's defaults: they replace earlier defaults, but not an operator's edit.
+   * Skipped documents are logged.
+   */
+  async apply(document: object | string, options: ApplyOptions = {}): Promise<string[]> {
     const source = typeof document === 'string' ? document : stringify(document)
-    const { warnings } = await this.api.definitions.apply({ source, overwrite: options.overwrite }, options)
+    const { overwrite, ifAbsent, reason } = options
+    const request = { source, overwrite, asDefault: !overwrite, ifAbsent, reason }
+    const { warnings, skippedDocuments } = await this.api.definitions.apply(request, options)
+    const skipped = skippedDocuments.join(', ')
+    if (skipped && ifAbsent) {
+      this.logger.info(`pawl: skipped documents that are already registered: ${skipped}`)
+    } else if (skipped) {
+      this.logger.warn(`pawl: skipped documents that an operator has edited: ${skipped}; use overwrite to replace them`)
+    }
     return warnings.map(({ path, message }) => (path ? `${path}: ${message}` : message))
   }
 

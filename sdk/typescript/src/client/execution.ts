@@ -182,6 +182,11 @@ export class Execution<Out = JsonObject> {
     await this.api.resetCallbacks(this.request(options), options)
   }
 
+  /** Ends the retry delays of steps, and of a stalled function. Other delays continue. */
+  async retryNow(options: OperationOptions = {}): Promise<void> {
+    await this.api.resetCallbacks({ ...this.request(options), retriesOnly: true }, options)
+  }
+
   /** Deletes a finished execution. force terminates it first, and tree also deletes its descendants. */
   async delete(options: CallOptions & { force?: boolean; tree?: boolean } = {}): Promise<void> {
     await this.api[options.tree ? 'deleteTree' : 'delete']({ executionId: this.id, force: options.force }, options)

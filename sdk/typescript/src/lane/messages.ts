@@ -51,7 +51,7 @@ export interface Advance {
 /** The report that ends a lease. */
 export type Verdict =
   | { case: 'complete'; value: { output: string } }
-  | { case: 'fail'; value: { reason: string; terminal?: boolean; output?: string } }
+  | { case: 'fail'; value: { reason: string; terminal?: boolean; output?: string; retryAfterMillis?: bigint } }
   | { case: 'progress'; value: { callbackSeconds: number } }
   | { case: 'return'; value: Record<string, never> }
 

@@ -1,4 +1,4 @@
-import { describeError, findCause, messageOf, Snooze, Terminal, traceOf } from '../errors.js'
+import { describeError, findCause, messageOf, RetryAfter, Snooze, Terminal, traceOf } from '../errors.js'
 import { handBack, type Task, type Verdict } from '../lane/messages.js'
 import type { Logger } from '../log.js'
 import { decode, encode } from '../payload.js'
@@ -109,9 +109,11 @@ export class StepRun {
     if (this.interrupted || this.lost) return handBack
     const terminal = findCause(error, Terminal) !== undefined
     const { type, executionId, retry } = this.task
-    const details = terminal ? messageOf(error) : traceOf(error)
+    const retryAfter = findCause(error, RetryAfter)
+    const details = terminal || retryAfter ? messageOf(error) : traceOf(error)
     this.dispatcher.warn(`step ${type} failed in execution ${executionId}, attempt ${retry + 1}: ${details}`)
-    return { case: 'fail', value: { reason: messageOf(error), terminal, output: describeError(error) } }
+    const value = { reason: messageOf(error), terminal, output: describeError(error) }
+    return { case: 'fail', value: { ...value, retryAfterMillis: BigInt(retryAfter?.millis ?? 0) } }
   }
 
   /** Sends the remaining chunks. A failure does not change the result, because a retry would repeat the effects. */
