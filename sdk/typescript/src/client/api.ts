@@ -52,7 +52,7 @@ const services: Services = {
   human: HumanService,
   integrations: IntegrationService,
   listeners: ListenerService,
-  policies: PolicyService
+  policies: PolicyService,
   providers: ProviderService,
   queues: QueueService,
   retention: RetentionService,
