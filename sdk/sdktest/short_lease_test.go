@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net/http"
 	"os"
 	"strings"
@@ -238,4 +239,43 @@ func TestBlockedHandlerKeepsItsLeaseThroughAFailoverAndASkip(t *testing.T) {
 		pay version 1: COMPLETED
 		  charge charge attempt 1: COMPLETED
 		`)
+}
+
+// The default response timeout is an hour, so the execution completes only if each short lease expires.
+func TestSuccessiveWorkerLossesAreEachNoticed(t *testing.T) {
+	t.Parallel()
+	const lease = time.Second
+	c := sdktest.Start(t, 3, `{"name":"charge","retryCount":3,"retryDelaySeconds":0}`, simple("pay", "charge"))
+	node := (c.Leader() + 1) % 3
+	e := start(t, c, "pay")
+	workers := []string{"first", "successor", "on the killed node"}
+	for i, name := range workers {
+		w := connectWorker(t, plainHTTP2(t), c.URL(node), &apiv1.Hello{Worker: name, Queues: []string{"charge"}, LeaseMillis: lease.Milliseconds()})
+		task := w.task()
+		// The lease of the attempt expires one lease time after its last update.
+		res, err := c.Client.Tasks().Get(t.Context(), &apiv1.GetTaskRequest{TaskId: task.TaskId})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if due := res.Task.Due; int(task.Retry) != i || due != nil && due.AsTime().Sub(res.Task.Started.AsTime()) > 15*time.Second {
+			t.Errorf("got %v, want attempt %d with a deadline within 15 s of its lease", res.Task, i+1)
+		}
+		if i == len(workers)-1 {
+			c.Kill(node)
+		}
+		w.kill()
+	}
+
+	last := pawl.NewWorker(c.Client)
+	pawl.Handle(last, "charge", func(context.Context, *pawl.Task[values]) (values, error) { return values{}, nil })
+	c.Work(last)
+	if err := ends(t, e); err != nil {
+		t.Fatal(err)
+	}
+	story := c.Story(e.ID)
+	for _, name := range workers {
+		if want := fmt.Sprintf("worker %q was lost", name); strings.Count(story, want) != 1 {
+			t.Errorf("got\n%s\nwant one attempt with the reason %s", story, want)
+		}
+	}
 }
