@@ -134,7 +134,7 @@ CHAOS_DISKS = disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,clock-ahea
 # The clusters are secure and rotate their keys, unless SECURE=0.
 CHAOS_SECURE = $(if $(filter 0,$(SECURE)),,--secure)
 COMMA = ,
-CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,functions$(if $(CHAOS_SECURE),$(COMMA)access)
+CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,functions,sagas,tenants,breakers,bursts$(if $(CHAOS_SECURE),$(COMMA)access)
 
 # Promises about time depend on the machine, so that no build fails for them: clients may wait for
 # long, and timers are left out.

@@ -32,6 +32,9 @@ type SeenTask struct {
 	Type      string `json:"type"`
 	Status    string `json:"status"`
 	DoneLease uint64 `json:"done_lease,omitempty"`
+	// Polls counts the task's leases. If there are several, Started is the time of the first.
+	Polls     uint32 `json:"polls,omitempty"`
+	Scheduled int64  `json:"scheduled,omitempty"`
 	Started   int64  `json:"started,omitempty"`
 	Ended     int64  `json:"ended,omitempty"`
 }
@@ -100,7 +103,10 @@ func (s *Seen) read(ctx context.Context, c apiv1connect.ExecutionServiceClient, 
 			s.Ended = e.Ended.AsTime().UnixMilli()
 		}
 		for _, t := range res.Tasks {
-			seen := SeenTask{ID: t.Id, Ref: t.Ref, Type: t.Type, Status: t.Status.String(), DoneLease: t.DoneLease}
+			seen := SeenTask{ID: t.Id, Ref: t.Ref, Type: t.Type, Status: t.Status.String(), DoneLease: t.DoneLease, Polls: t.Polls}
+			if t.Scheduled != nil {
+				seen.Scheduled = t.Scheduled.AsTime().UnixMilli()
+			}
 			if t.Started != nil {
 				seen.Started = t.Started.AsTime().UnixMilli()
 			}

@@ -57,7 +57,7 @@ type check struct {
 }
 
 // kinds lists all workloads in display order.
-var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists, functions, sagas, archived, accessControl}
+var kinds = []kind{timers, signals, registers, families, effects, limits, rates, keys, schedules, messages, verbs, rest, lists, functions, sagas, tenants, breakers, bursts, archived, accessControl}
 
 // Kinds returns the names of all workloads.
 func Kinds() []string {
@@ -93,6 +93,8 @@ type Run struct {
 	began   time.Time
 	numbers atomic.Int64 // for values that no other client writes
 	outside outside
+	// revision is the newest recorded revision of the policy of the tenants workload.
+	revision int32
 	// listings are written after all clients have stopped.
 	listings []Listing
 

@@ -55,7 +55,11 @@ func TestEveryPromiseHoldsWhileTheLeaderDies(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := len(kinds) + len(archiveChecks) + len(accessControl.checks) + len(functionChecks) + len(sagas.checks) - 3; len(found) != want {
+	want := 1 // the check of all executions
+	for _, k := range kinds {
+		want += max(1, len(k.checks))
+	}
+	if len(found) != want {
 		t.Errorf("%d promises were judged, want %d", len(found), want)
 	}
 	for _, f := range found {
