@@ -88,7 +88,7 @@ var floors = map[string][]string{
 	"jepsen/judge":    {"proto/gen"},
 	"jepsen/orders":   {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen"},
 	"jepsen/upgrade":  {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen", "cluster/guard", "fsm"},
-	"jepsen/load":     {"jepsen/fleet", "cluster/disk", "meter", "sdk", "proto/gen"},
+	"jepsen/load":     {"fsm", "jepsen/fleet", "cluster/disk", "meter", "sdk", "proto/gen"},
 	"jepsen/breaker":  {"cluster/disk"},
 	"jepsen/workload": {"jepsen/judge", "sdk", "proto/gen"},
 

@@ -17,7 +17,8 @@ type benchFlags struct {
 	nodes, seconds, kills, waiting, ended, timers, size int
 	soak                                                time.Duration
 	flood                                               bool
-	secure, functions, brief                            bool
+	secure, functions, policies, brief                  bool
+	policySizes                                         load.PolicySizes
 	profile, profiles, only                             string
 }
 
@@ -50,6 +51,7 @@ an idle machine.`,
 	c.Flags().BoolVar(&f.flood, "flood", true, "test overload by offering three times the maximum throughput")
 	c.Flags().BoolVar(&f.secure, "secure", false, "use TLS, tokens, a restricted worker and encryption at rest")
 	c.Flags().BoolVar(&f.functions, "functions", false, "compare durable functions with JSON workflows instead; --waiting sets the number of suspended functions")
+	addPolicyBenchFlags(c, &f)
 	c.Flags().StringVar(&f.profile, "profile", "fast", "Raft timing profile: lan, fast or wan")
 	c.Flags().StringVar(&f.profiles, "profiles", "", "directory for the CPU profiles of the nodes")
 	c.Flags().BoolVar(&f.brief, "brief", false, "shorten the workloads, to test the benchmark itself")
@@ -68,6 +70,10 @@ func runBench(cmd *cobra.Command, g *globals, f benchFlags) error {
 	if f.size < 0 || f.size > maxBenchSize {
 		return &usageError{fmt.Errorf("--size: found %d, want 0 to %d", f.size, maxBenchSize)}
 	}
+	policies, err := f.policyBench()
+	if err != nil {
+		return err
+	}
 	dir, err := os.MkdirTemp("", "pawl-bench-")
 	if err != nil {
 		return err
@@ -84,7 +90,7 @@ func runBench(cmd *cobra.Command, g *globals, f benchFlags) error {
 	b := &load.Bench{
 		Fleet: servers, Worker: []string{"bench", "worker"}, Talk: cmd.ErrOrStderr(),
 		Seconds: f.seconds, Only: f.only, Kills: f.kills, Waiting: f.waiting, Timers: f.timers, Flood: f.flood, Profiles: f.profiles,
-		Size: f.size, Ended: f.ended, Soak: f.soak, Functions: f.functions, Brief: f.brief,
+		Size: f.size, Ended: f.ended, Soak: f.soak, Functions: f.functions, Policies: policies, Brief: f.brief,
 	}
 	if f.functions {
 		b.Worker = append(b.Worker, "--functions")
@@ -110,6 +116,9 @@ func figuresText(f *load.Figures) string {
 	}
 	if f.Functions != nil {
 		writeFunctions(&b, f.Functions)
+	}
+	if f.Policies != nil {
+		writePolicyResults(&b, f.Policies)
 	}
 	m := f.Machine
 	fmt.Fprintf(&b, "machine baseline: fsync %.3f ms, round trip %.3f ms, decoding 1,000 payloads %.2f ms\n", m.Sync, m.Trip, m.JSON)

@@ -43,3 +43,27 @@ func TestBenchComparesFunctionsWithJSON(t *testing.T) {
 		}
 	}
 }
+
+func TestBenchMeasuresPolicies(t *testing.T) {
+	for _, args := range [][]string{{"--keys", "5,-1"}, {"--backlog", "-1"}, {"--churn", "-1"}, {"--functions"}} {
+		if r := run(t, nil, "", append([]string{"bench", "--policies"}, args...)...); r.code != exitUsage || !strings.Contains(r.errs, args[0]) {
+			t.Errorf("%v: got %+v, want a usage error that names the flag", args, r)
+		}
+	}
+	seed.SkipIfShort(t)
+	got := runWithin(t, 5*time.Minute, nil, "", "bench", "--policies", "--brief", "-o", "json", "--nodes", "1", "--profile", "lan",
+		"--keys", "300", "--backlog", "100", "--churn", "100")
+	var f load.Figures
+	if err := json.Unmarshal([]byte(got.out), &f); err != nil || f.Policies == nil || len(f.Policies.Throughput) != 1 {
+		t.Fatalf("%v: %+v", err, got)
+	}
+	if l := f.Policies.Throughput[0]; l.Keys != 300 || l.Policy.StepsPerSec <= 0 || l.Plain.StepsPerSec <= 0 {
+		t.Errorf("got %+v, want 300 active keys, and executions with and without the policy", l)
+	}
+	text := figuresText(&f)
+	for _, want := range []string{"100 queued tasks, then one with 10", "300 keys with one task", "100 keys were used once: 0 keys"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("got\n%swant %q", text, want)
+		}
+	}
+}

@@ -41,6 +41,8 @@ type Bench struct {
 	Talk     io.Writer     // is told what is measured
 	// Functions measures durable functions instead of the other workloads. The worker must serve them.
 	Functions bool
+	// Policies, if set, measures policies instead of the other workloads.
+	Policies *PolicySizes
 	// Brief shortens the loads, the long function and the wait for stable memory. It tests the benchmark
 	// itself, and its results are meaningless.
 	Brief bool
@@ -131,6 +133,9 @@ type part func(context.Context, *Figures) error
 func (b *Bench) parts() []part {
 	if b.Functions {
 		return []part{b.functions}
+	}
+	if b.Policies != nil {
+		return []part{b.policies}
 	}
 	loads := map[string][]part{
 		"":       {b.native, b.doors, b.shapes, b.overloadSDK, b.overloadREST, b.timers},

@@ -30,6 +30,8 @@ type Figures struct {
 	BinaryBytes     int64 `json:"binary_bytes"`
 	// Functions is set only by a benchmark of durable functions.
 	Functions *Functions `json:"functions,omitempty"`
+	// Policies is set only by a benchmark of policies.
+	Policies *Policies `json:"policies,omitempty"`
 	// AtRest is missing when no waiting executions were asked for.
 	AtRest *AtRest `json:"at_rest,omitempty"`
 }
