@@ -45,6 +45,9 @@ approval. example_return is a durable function that waits for the signal
 "received". If the output is redirected or JSON, the shop runs only with
 --example.
 
+To try a circuit breaker, switch the shop's parcel carrier off in the console or
+with "pawl env put example_carrier off". Orders wait until you switch it on.
+
 To try a failover, kill the leader in the console or with POST /dev/kill-leader.
 The node restarts with its data after 5 seconds, and the first address stays
 available.

@@ -154,6 +154,7 @@ func TestExampleFailsIsRepairedAndGoesOnAfterARestart(t *testing.T) {
 		t.Errorf("the approval: got %s, want its form and its chain", out)
 	}
 	s.want(0, "schedule", "pause", "example_stocktake")
+	s.want(0, "policy", "set", "example_carrier", "--concurrency", "7")
 	if code, body := askDev(t, "POST", addrs[0]+"/dev/kill-leader", nil); code != http.StatusConflict || !strings.Contains(body, "--nodes 3") {
 		t.Errorf("killing the only node: got %d %s", code, body)
 	}
@@ -166,6 +167,9 @@ func TestExampleFailsIsRepairedAndGoesOnAfterARestart(t *testing.T) {
 	c, s = dialDev(t, addrs), shell{t, []string{"PAWL_ADDR=" + addrs[0]}}
 	if out := s.want(0, "schedule", "list", "-o", "json").out; !strings.Contains(out, `"paused":true`) {
 		t.Errorf("the schedule that was paused: got %s", out)
+	}
+	if out := s.want(0, "policy", "list").out; !strings.Contains(out, "concurrency 7") {
+		t.Errorf("the policy that was edited: got %s", out)
 	}
 	if out := s.want(0, "retention", "list").out; strings.Count(out, "example_") != 5 {
 		t.Errorf("rules: got %s, want one for each definition", out)

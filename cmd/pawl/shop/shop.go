@@ -22,8 +22,8 @@ var source []byte
 
 // documents holds the documents that the shop registers.
 type documents struct {
-	TaskTypes, Workflows             []json.RawMessage
-	Schema, Handler, Schedule, Order json.RawMessage
+	TaskTypes, Workflows                     []json.RawMessage
+	Policy, Schema, Handler, Schedule, Order json.RawMessage
 }
 
 // kept limits the finished executions of each definition to about an hour's worth.
@@ -49,10 +49,7 @@ func Open(ctx context.Context, restAddress string, opts ...pawl.Option) (*Shop, 
 		return nil, err
 	}
 	s := &Shop{client: c, http: restClient, rest: "http://" + restAddress + "/api"}
-	if _, err = c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: orders.Name}); errors.Is(err, pawl.ErrNotFound) {
-		err = s.register(ctx)
-	}
-	if err != nil {
+	if err := s.install(ctx); err != nil {
 		c.Close()
 		return nil, fmt.Errorf("register the example: %w", err)
 	}
@@ -70,12 +67,24 @@ func (s *Shop) Run(ctx context.Context) error {
 	return s.worker().Run(ctx)
 }
 
-// register registers the order definition last, so its presence means that all documents are registered.
-func (s *Shop) register(ctx context.Context) error {
+// install registers the example if the cluster does not have it, and then prepares the carrier.
+func (s *Shop) install(ctx context.Context) error {
 	var d documents
 	if err := json.Unmarshal(source, &d); err != nil {
 		return err
 	}
+	_, err := s.client.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: orders.Name})
+	if errors.Is(err, pawl.ErrNotFound) {
+		err = s.register(ctx, &d)
+	}
+	if err != nil {
+		return err
+	}
+	return s.prepareCarrier(ctx, d.Policy)
+}
+
+// register registers the order definition last, so its presence means that all documents are registered.
+func (s *Shop) register(ctx context.Context, d *documents) error {
 	c := s.client
 	for _, document := range slices.Concat(d.TaskTypes, d.Workflows) {
 		if err := c.Apply(ctx, document); err != nil && !errors.Is(err, pawl.ErrAlreadyExists) {

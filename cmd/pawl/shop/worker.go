@@ -14,8 +14,6 @@ import (
 const (
 	// largeFrom is the lowest price, in euros, that requires approval.
 	largeFrom = 500
-	// The carrier does not respond to the first attempt for one in busyEvery orders.
-	busyEvery = 7
 	// logWithin is the timeout for logging a line.
 	logWithin = 2 * time.Second
 	// drainTime is short, so that Ctrl-C does not wait for simulated work.
@@ -101,15 +99,6 @@ func (s *Shop) charge(ctx context.Context, t *task) (values, error) {
 func pack(_ context.Context, t *task) (values, error) {
 	g, err := goodOf(t)
 	return values{"grams": g.grams * t.Input.Quantity}, err
-}
-
-func (s *Shop) label(ctx context.Context, t *task) (values, error) {
-	s.log(ctx, t, "attempt %d to book a parcel of %d g", t.Attempt, t.Input.Grams)
-	if t.Input.Order%busyEvery == 0 && t.Attempt == 1 {
-		s.log(ctx, t, "the carrier answered 503 Service Unavailable")
-		return nil, errors.New("the carrier is busy")
-	}
-	return values{"tracking": fmt.Sprintf("PT%08d", t.Input.Order)}, nil
 }
 
 func mail(_ context.Context, t *task) (values, error) { return values{"sentTo": t.Input.To}, nil }
