@@ -25,8 +25,8 @@ const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src
 // sections are the first path segments of the routes in src/routes.tsx. Other paths return 404, as API
 // clients with a wrong URL expect.
 var sections = []string{
-	"executions", "tasks", "definitions", "task-types", "schemas", "editor", "queues", "schedules",
-	"events", "inbox", "integrations", "secrets", "cluster", "access", "audit", "login",
+	"executions", "tasks", "definitions", "task-types", "schemas", "editor", "queues", "policies",
+	"schedules", "events", "inbox", "integrations", "secrets", "cluster", "access", "audit", "login",
 	// The paths of Conductor's UI.
 	"execution", "search", "workflowDef", "workflowDefs", "taskDef", "taskDefs", "taskQueue",
 	"eventHandlerDef", "scheduler",
@@ -42,7 +42,7 @@ func Mount(handle func(pattern string, h http.Handler)) {
 	}
 	for name, mediaType := range map[string]string{
 		"assets/console.js": "text/javascript", "assets/console.css": "text/css",
-		"assets/codemirror.js": "text/javascript", "assets/access.js": "text/javascript",
+		"assets/codemirror.js": "text/javascript", "assets/access.js": "text/javascript", "assets/policies.js": "text/javascript",
 		"assets/licenses.txt": "text/plain", "icon.svg": "image/svg+xml",
 	} {
 		handle("GET /"+name, file(name, mediaType))

@@ -8,7 +8,6 @@ import { EditorPage } from './definition/editor'
 import { DefinitionsPage } from './definition/list'
 import { DefinitionPage } from './definition/page'
 import { SchemaPage, SchemasPage } from './definition/schemas'
-import { TaskTypePage, TaskTypesPage } from './definition/task-types'
 import { ExecutionPage } from './execution/page'
 import { ClusterPage } from './pages/cluster'
 import { EventsPage, HandlerPage } from './pages/events'
@@ -18,6 +17,7 @@ import { IntegrationsPage } from './pages/integrations'
 import { QueuesPage } from './pages/queues'
 import { SchedulePage, SchedulesPage } from './pages/schedules'
 import { SecretsPage } from './pages/secrets'
+import { PolicyScript } from './policy/loader'
 import { ExecutionsPage } from './search/executions'
 import { TasksPage } from './search/tasks'
 import type { IconName } from './ui/icon'
@@ -38,6 +38,7 @@ export const menu: MenuEntry[] = [
   { name: 'Executions', icon: 'bars', key: 'e', sections: ['executions', 'tasks'] },
   { name: 'Definitions', icon: 'graph', key: 'd', sections: ['definitions', 'task-types', 'schemas', 'editor'] },
   { name: 'Queues', icon: 'layers', key: 'q', sections: ['queues'] },
+  { name: 'Policies', icon: 'sliders', key: 'p', sections: ['policies'] },
   { name: 'Human tasks', icon: 'person', key: 't', sections: ['inbox'] },
   { name: 'Schedules', icon: 'clock', key: 's', sections: ['schedules'] },
   { name: 'Events', icon: 'bolt', key: 'v', sections: ['events'] },
@@ -61,7 +62,9 @@ export function pageAt(path: string[]): ComponentChildren {
     case 'definitions':
       return name ? <DefinitionPage name={name} /> : <DefinitionsPage />
     case 'task-types':
-      return name ? <TaskTypePage name={name} /> : <TaskTypesPage />
+      return <PolicyScript>{(s) => (name ? <s.TaskTypePage name={name} /> : <s.TaskTypesPage />)}</PolicyScript>
+    case 'policies':
+      return <PolicyScript>{(s) => (name ? <s.PolicyPage name={name} /> : <s.PoliciesPage />)}</PolicyScript>
     case 'schemas':
       return name ? <SchemaPage name={name} /> : <SchemasPage />
     case 'editor':

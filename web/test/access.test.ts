@@ -119,6 +119,20 @@ test('actions are disabled with the reason until a role allows them', async ({ p
   await expect(card(page, 'Trace')).toContainText('by account:reader')
 })
 
+test('a policy is read, operated and edited with different permissions', async ({ page, pawl }) => {
+  const policy = { policy: 'guarded', taskTypes: ['guarded'], concurrency: 1 }
+  await pawl.apply(policy)
+  await openWith(page, await account(pawl, 'watcher', ['viewer']), '/policies/guarded')
+  await expect(card(page, 'Usage')).toContainText('All tasks')
+  await expect(button(page, 'Open circuit')).toHaveAttribute('title', /execution\.operate/)
+  await expect(button(page, 'Edit')).toHaveAttribute('title', /definition\.write/)
+  await openWith(page, await account(pawl, 'tuner', ['admin']), '/policies/guarded')
+  await act(page, 'Edit', { Document: JSON.stringify({ ...policy, concurrency: 2 }) })
+  await expect(row(page, 'Revision 2')).toContainText('by account:tuner')
+  await act(page, 'Open circuit')
+  await expect(card(page, 'Usage')).toContainText('Opened by account:tuner')
+})
+
 test('an expired session keeps the text of an open dialog', async ({ page, pawl }) => {
   const lasting = await account(pawl, 'author', ['developer'])
   await openWith(page, lasting, '/schemas')

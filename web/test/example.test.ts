@@ -41,6 +41,19 @@ test('an order is started with the defaults of its definition', async ({ page })
   await expect(card(page, 'Data')).toContainText('teapot')
 })
 
+test('orders wait behind a circuit breaker while the carrier is off', async ({ page, pawl }) => {
+  await page.goto('/')
+  const panel = card(page, 'Test a circuit breaker')
+  await button(panel, 'Switch the carrier off').click()
+  await expect(panel).toContainText(/Breaker open\d+ parcels? waiting/, { timeout: 60_000 })
+  await button(panel, 'Switch the carrier on').click()
+  await expect(panel).toContainText('Carrier onBreaker closed', { timeout: 60_000 })
+  const failed = await pawl.call('Execution.List', { definition: 'example_shipment', status: 'FAILED' })
+  expect(failed.executions).toBeUndefined()
+  await link(panel, 'View policy').click()
+  await expect(row(page, 'Revision 1')).toContainText('Default from a program')
+})
+
 test('work goes on when the leader is killed, also if it served the page', async ({ page, expected }) => {
   expected.push(/Failed to load resource/)
   // A busy machine may fail a hand-over, and hold elections of its own.

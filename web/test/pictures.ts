@@ -2,7 +2,7 @@
 import { copyFileSync, existsSync } from 'node:fs'
 import type { Page } from '@playwright/test'
 import { startLong, startWide } from './large'
-import { badge, button, expect, test } from './rig'
+import { badge, button, expect, flow, type Pawl, step, test } from './rig'
 import { open, tour } from './tour'
 
 test.use({ flags: '--example' })
@@ -41,6 +41,35 @@ test('pictures', async ({ page, pawl }) => {
   await expect(badge(page)).toHaveText('Completed')
   await page.mouse.move(0, 0)
   await shoot(page, 'repaired')
+})
+
+/** Registers a policy whose keys are in different states. */
+async function busyPolicy(pawl: Pawl) {
+  const policy = {
+    policy: 'sms_providers',
+    taskTypes: ['send_sms'],
+    key: '${workflow.input.provider}',
+    concurrency: 4,
+    circuitBreaker: { failures: 3, of: 5, openSeconds: 120 },
+    retryAfter: {},
+  }
+  await pawl.apply({ name: 'send_sms', retryDelaySeconds: 0 }, flow('notify', [step('send_sms')]), policy)
+  const source = JSON.stringify({ ...policy, overrides: { 'us-east': { concurrency: 8 } } })
+  await pawl.call('Definition.Apply', { source, reason: 'larger contract' })
+  const start = (provider: string, n: number) =>
+    Promise.all(Array.from({ length: n }, () => pawl.start('notify', { provider })))
+  await start('eu-west', 14)
+  for (let i = 0; i < 3; i++) await pawl.work('send_sms', 'timeout')
+  await pawl.call('Policy.Open', { name: policy.policy, key: 'ap-south', holdMillis: '7200000', reason: 'maintenance' })
+  await Promise.all([start('ap-south', 5), start('us-east', 31), start('sa-east', 2)])
+  for (let i = 0; i < 10; i++) await pawl.lease('send_sms')
+  return `/policies/${policy.policy}`
+}
+
+test('picture of a policy', async ({ page, pawl }) => {
+  await page.setViewportSize({ width: 1440, height: 860 })
+  await open(page, await busyPolicy(pawl))
+  await shoot(page, 'policy')
 })
 
 test('figures', async ({ browser, pawl }) => {

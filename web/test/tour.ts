@@ -35,6 +35,8 @@ export async function tour(pawl: Pawl): Promise<Record<string, string>> {
     queues: '/queues',
     workers: '/queues?view=workers',
     queue: `/queues/${type.name}`,
+    policies: '/policies',
+    'carrier-policy': '/policies/example_carrier',
     inbox: `/inbox?task=${human.task?.id}`,
     schedules: '/schedules',
     schedule: `/schedules/${schedule.name}`,

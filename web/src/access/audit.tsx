@@ -122,6 +122,7 @@ function Target({ of: { action = '', target = '', outcome, operation } }: { of: 
 const sections: Partial<Record<string, string>> = {
   definition: 'definitions',
   task_type: 'task-types',
+  policy: 'policies',
   schema: 'schemas',
   handler: 'events',
   queue: 'queues',

@@ -102,7 +102,7 @@ function Editor({ original, library }: { original: string; library: Library }) {
     async run({ overwrite }, requestId) {
       const { name, version, kind } = await call('Definition.Apply', { source, overwrite: !!overwrite, requestId })
       drafts.delete(original)
-      go(href([kind === 'WORKFLOW' ? 'definitions' : 'task-types', name], { version }))
+      go(href([kind === 'WORKFLOW' ? 'definitions' : kind === 'POLICY' ? 'policies' : 'task-types', name], { version }))
     },
   }
   return (

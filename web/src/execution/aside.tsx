@@ -43,7 +43,7 @@ export function Selection({ run, nested, steps }: { run: Inspected; nested: Map<
               ? 'The tasks of this step are not loaded on this page.'
               : 'The execution has not reached this step.'}
           </p>
-          {execution.status === 'RUNNING' && !execution.function && (
+          {execution.status === 'RUNNING' && !execution.function && !execution.compensating && (
             <div class="actions">
               <ActionButton action={skip(execution.id!, step.ref)} />
             </div>
@@ -104,13 +104,20 @@ const messagesShown = 20
 export function UnreadMessages({ run: { execution, unreadMessages } }: { run: Inspected }) {
   if (!unreadMessages) return null
   const total = execution?.unreadMessageCount ?? 0
-  const noun = execution?.function ? 'signals' : 'messages'
+  const signals = unreadMessages.filter(({ name }) => name).length
+  const noun =
+    execution?.function || signals === unreadMessages.length ? 'signals' : signals ? 'signals and messages' : 'messages'
   return (
     <Card title={`Unread ${noun}`} actions={<span class="muted">{count(total)}</span>}>
       <div class="stack">
         <p class="muted">
           These {noun} are kept until{' '}
-          {execution?.function ? 'the function waits for' : 'a PULL_WORKFLOW_MESSAGES step reads'} them.
+          {execution?.function
+            ? 'the function waits for'
+            : signals
+              ? 'a step receives'
+              : 'a PULL_WORKFLOW_MESSAGES step reads'}{' '}
+          them.
         </p>
         {unreadMessages.slice(0, messagesShown).map(({ id, name, received, body }) => (
           <Json

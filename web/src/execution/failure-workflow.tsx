@@ -30,7 +30,7 @@ export function FailureWorkflowLinks({ execution }: { execution: Execution }) {
   )
 }
 
-function Related({ id }: { id: string }) {
+export function Related({ id }: { id: string }) {
   const execution = useCall('Execution.List', { query: `workflowId = ${id}`, limit: 1 }, 3000).data?.executions?.[0]
   return (
     <>

@@ -12,7 +12,8 @@ import { Badge, Notice, Status } from '../ui/status'
 import { command, Copy, Time } from '../ui/text'
 import { Family, Selection, Trace, UnreadMessages } from './aside'
 import { callSteps } from './calls'
-import { FailureWorkflowLinks } from './failure-workflow'
+import { CompensationOutcome, Compensations, hasCompensations } from './compensations'
+import { FailureWorkflowLinks, Related } from './failure-workflow'
 import { History } from './history'
 import { Progress } from './progress'
 import { hasFailed, type Inspected, type Row, rowsOf } from './rows'
@@ -78,10 +79,10 @@ export function ExecutionPage({ id }: { id: string }) {
       badge={
         <>
           <Status of={run.execution?.status} />
-          <FunctionBadge run={run} />
+          <StateBadge run={run} />
         </>
       }
-      actions={executionActions(run).map((action) => (
+      actions={executionActions(run, hasCompensations(steps)).map((action) => (
         <ActionButton key={action.label} action={action} />
       ))}
     >
@@ -100,7 +101,10 @@ export function ExecutionPage({ id }: { id: string }) {
               }}
             />
             {view === 'graph' ? (
-              <Progress steps={steps} run={run} selection={{ task, step }} />
+              <>
+                <Progress steps={steps} run={run} selection={{ task, step }} />
+                <Compensations run={run} />
+              </>
             ) : view === 'stream' ? (
               <Stream run={run} />
             ) : view === 'history' ? (
@@ -129,8 +133,20 @@ export function ExecutionPage({ id }: { id: string }) {
   )
 }
 
-/** Shows the state of a running function that its status does not express. */
-function FunctionBadge({ run: { execution, reasons, tasks } }: { run: Inspected }) {
+/** Shows the state of an execution that its status does not express. */
+function StateBadge({ run: { execution, reasons, tasks } }: { run: Inspected }) {
+  if (execution?.supersededBy)
+    return (
+      <Badge tone="quiet" icon="skipped">
+        Superseded
+      </Badge>
+    )
+  if (execution?.compensating)
+    return (
+      <Badge tone="warn" icon="loop">
+        Compensating
+      </Badge>
+    )
   if (reasons?.some(({ kind, depth }) => kind === 'stalled' && !depth)) return <Badge tone="warn">Stalled</Badge>
   if (execution?.canceling)
     return (
@@ -147,7 +163,19 @@ function FunctionBadge({ run: { execution, reasons, tasks } }: { run: Inspected 
 
 function Summary({ run }: { run: Inspected }) {
   const { execution = {} } = run
-  const { id = '', definition, version, created, ended, correlation, reason, failedTaskId } = execution
+  const {
+    id = '',
+    definition,
+    version,
+    created,
+    ended,
+    correlation,
+    reason,
+    failedTaskId,
+    policy,
+    policyKey,
+    supersededBy,
+  } = execution
   const failed = run.tasks?.find((task) => task.id === failedTaskId && task.kind !== '$function')
   return (
     <>
@@ -168,12 +196,23 @@ function Summary({ run }: { run: Inspected }) {
             'Correlation ID': correlation && (
               <a href={executionsWhere({ correlationId: correlation })}>{correlation}</a>
             ),
+            Policy: policy && (
+              <a href={href(['policies', policy], { key: policyKey })}>
+                {policy}
+                {policyKey && `, key ${policyKey}`}
+              </a>
+            ),
             Priority: execution.priority,
           }}
         />
         <Copy named label="Copy as command" text={command('execution get', [id], { tasks: true })} />
       </div>
-      {ended && reason && (
+      {supersededBy && (
+        <Notice tone="quiet" icon="skipped">
+          A newer start superseded this execution: <Related id={supersededBy} />
+        </Notice>
+      )}
+      {ended && reason && !supersededBy && (
         <Notice tone={hasFailed(execution) ? 'bad' : 'quiet'}>
           {failed && (
             <strong>
@@ -187,6 +226,7 @@ function Summary({ run }: { run: Inspected }) {
           {cause(reason)}
         </Notice>
       )}
+      <CompensationOutcome run={run} />
       <FailureWorkflowLinks execution={execution} />
       {!ended && (
         <Why reasons={run.reasons?.filter(({ kind }) => kind !== 'failure_workflow' || execution.failedExecutionId)} />

@@ -2,10 +2,11 @@
 import { go } from '../address'
 import { waitingTask } from '../api/access'
 import { call } from '../api/call'
-import type { BulkExecutionsRequest, Execution, Task, TaskStatus } from '../api/types'
+import type { BulkExecutionsRequest, Execution, Task, TaskStatus, WaitReason } from '../api/types'
 import { plural, shortId } from '../format'
 import { title } from '../graph/kinds'
 import { pretty } from '../json'
+import { executionOf } from '../search/links'
 import { type Action, reasonField } from '../ui/action'
 import type { Field } from '../ui/form'
 import { Notice } from '../ui/status'
@@ -35,7 +36,11 @@ async function dryRun(id: string, request: BulkExecutionsRequest) {
   return confirmRepeat(results?.[0].warning)
 }
 
-export function executionActions({ execution = {}, tasks = [] }: Inspected): Action[] {
+/** compensates is true if a step of the execution's JSON definition has a compensation. */
+export function executionActions(
+  { execution = {}, tasks = [], reasons = [] }: Inspected,
+  compensates: boolean,
+): Action[] {
   const { id = '', status } = execution
   const subject = `${execution.definition} ${shortId(id)}`
   const plain = (label: Exclude<PlainVerb, 'Delete'>, look?: Action['look'], more = ''): Action => ({
@@ -52,17 +57,20 @@ export function executionActions({ execution = {}, tasks = [] }: Inspected): Act
   if (!execution.ended) {
     const wait = tasks.find(takesSignal)
     const awaited = tasks.find((task) => isOpen(task) && task.kind === '$signal')
+    const delayed = reasons.filter(({ kind, taskId }) => taskId && (kind === 'backoff' || kind === 'stalled'))
+    const undoes = execution.function || compensates || execution.compensating
     return [
+      ...(delayed.length ? [retryNow(delayed, subject)] : []),
       ...(execution.function
         ? [signalFunction(id, awaited?.name)]
         : [...(wait ? [signal(wait)] : []), sendMessage(id, subject)]),
       status === 'PAUSED' ? plain('Resume', 'primary') : plain('Pause'),
-      upgrade(execution, subject),
-      ...(execution.function && !execution.canceling ? [cancel(id, subject)] : []),
+      ...(execution.compensating ? [] : [upgrade(execution, subject)]),
+      ...(undoes && !execution.canceling && !execution.compensating ? [cancel(id, subject)] : []),
       plain(
         'Terminate',
         'danger',
-        (execution.function ? ' Compensations do not run.' : '') + named('Open tasks', tasks.filter(isOpen)),
+        (undoes ? ' Compensations do not run.' : '') + named('Open tasks', tasks.filter(isOpen)),
       ),
     ]
   }
@@ -77,7 +85,9 @@ export function executionActions({ execution = {}, tasks = [] }: Inspected): Act
     run: (_, requestId) => call('Execution.Delete', { executionId: id, requestId }).then(() => go('/executions')),
   }
   return [
-    ...(status === 'COMPLETED' ? [] : [plain('Retry', 'primary', named('Failed or canceled', unfinished))]),
+    ...(status === 'COMPLETED' || execution.compensated
+      ? []
+      : [plain('Retry', 'primary', named('Failed or canceled', unfinished))]),
     plain('Restart'),
     remove,
   ]
@@ -97,7 +107,7 @@ export function taskActions(execution: Execution, task: Task): Action[] {
   }
   if (isOpen(task))
     return takesSignal(task) ? [signal(task)] : task.queue || task.kind === 'HUMAN' ? [finish(task)] : []
-  return execution.ended ? [rerun(execution, task)] : []
+  return execution.ended && !execution.compensated ? [rerun(execution, task)] : []
 }
 
 const takesSignal = (task: Task): boolean => isOpen(task) && (task.kind === 'WAIT' || task.kind === 'YIELD')
@@ -147,13 +157,33 @@ function signalFunction(executionId: string, awaited = ''): Action {
   }
 }
 
+/** The delayed attempts may belong to sub-workflows, so each of their executions gets its own request. */
+function retryNow(delayed: WaitReason[], subject: string): Action {
+  const ids = [...new Set(delayed.map(({ taskId }) => executionOf(taskId!)))]
+  return {
+    label: 'Retry now',
+    subject: `(${subject})`,
+    look: 'primary',
+    operation: 'Execution.ResetCallbacks',
+    says: 'Attempts that wait for their retry delay are queued now. Limits and circuit breakers still apply.',
+    fields: { reason: reasonField },
+    command: ({ reason }) => command('execution retry-now', ids, { reason }),
+    run: ({ reason }, requestId) =>
+      Promise.all(
+        ids.map((executionId, i) =>
+          call('Execution.ResetCallbacks', { executionId, retriesOnly: true, reason, requestId: `${requestId}-${i}` }),
+        ),
+      ),
+  }
+}
+
 function cancel(executionId: string, subject: string): Action {
   return {
     label: 'Cancel',
     subject,
     look: 'danger',
     operation: 'Execution.Cancel',
-    says: 'The function stops waiting, and its queued steps are canceled. Running steps can finish. Its compensations then run, and it ends as terminated.',
+    says: 'The execution stops waiting, and its queued steps are canceled. Running steps can finish. Its compensations then run, and it ends as terminated.',
     fields: { reason: reasonField },
     preview: () => dryRun(executionId, { verb: 'CANCEL' }),
     command: ({ reason }) => command('execution cancel', [executionId], { reason }),

@@ -6,6 +6,7 @@ import { kindName, title } from '../graph/kinds'
 import { Icon } from '../ui/icon'
 import { look, StatusIcon, statusWords } from '../ui/status'
 import { useViewport } from '../ui/viewport'
+import { compensatedStep } from './compensations'
 import { hasFailed, isOpen, onlyWaits, readyAt, type Row, timesOf, took } from './rows'
 import { idleSpans, type Scale, scaleOf, type Span } from './scale'
 
@@ -135,11 +136,13 @@ const stretch = (scale: Scale, [from, to]: Span) => ({
 
 function Label({ row, onToggle }: { row: Row; onToggle: (row: Row) => void }) {
   const { task, attempts, fold } = row
-  const kind = task.compensation
-    ? 'Compensation'
-    : task.suspended
-      ? 'Suspended'
-      : !['SIMPLE', '$step'].includes(task.kind ?? '') && kindName(task.kind)
+  // The reference name of a JSON step's compensation already says that it is one.
+  const kind =
+    task.compensation && !compensatedStep(task)
+      ? 'Compensation'
+      : task.suspended
+        ? 'Suspended'
+        : !['SIMPLE', '$step'].includes(task.kind ?? '') && kindName(task.kind)
   return (
     <span class="label" style={{ paddingLeft: `${Math.min(row.depth, 6) * 14 + (row.expandable ? 0 : 24)}px` }}>
       {row.expandable && (

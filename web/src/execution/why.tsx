@@ -1,5 +1,6 @@
 import { href } from '../address'
 import type { WaitReason } from '../api/types'
+import { cause } from '../format'
 import { taskHref } from '../search/links'
 import { Notice } from '../ui/status'
 import { Time } from '../ui/text'
@@ -8,7 +9,17 @@ import { Time } from '../ui/text'
 const most = 6
 
 /** Kinds of reasons that do not pass by themselves, or not soon. */
-const troubles = new Set(['no_worker', 'queue_paused', 'paused', 'fault', 'stuck', 'never', 'stalled'])
+const troubles = new Set([
+  'no_worker',
+  'queue_paused',
+  'paused',
+  'fault',
+  'stuck',
+  'never',
+  'stalled',
+  'breaker',
+  'hold',
+])
 
 export function Why({ reasons = [] }: { reasons?: WaitReason[] }) {
   if (!reasons.length) return null
@@ -20,7 +31,7 @@ export function Why({ reasons = [] }: { reasons?: WaitReason[] }) {
         {reasons
           .toSorted((a, b) => troubled(b) - troubled(a))
           .slice(0, most)
-          .map(({ taskId, ref, text, until, queue, kind }) => (
+          .map(({ taskId, ref, text, until, queue, kind, policy, key }) => (
             <li>
               {ref && (
                 <>
@@ -28,16 +39,23 @@ export function Why({ reasons = [] }: { reasons?: WaitReason[] }) {
                 </>
               )}
               {text
-                ?.split('\n')[0]
+                ?.replace(/(?<=Cause: ).+/s, cause)
+                .split('\n')[0]
                 .split('`')
                 .map((part, i) => (i % 2 ? <code>{part}</code> : part))}
-              {until && kind !== 'stalled' && (
+              {until && kind !== 'stalled' && kind !== 'backoff' && !policy && (
                 <>
                   {' '}
                   (<Time of={until} />)
                 </>
               )}
-              {queue && kind !== 'leased' && (
+              {policy && (
+                <>
+                  {' '}
+                  <a href={href(['policies', policy], { key })}>View policy</a>
+                </>
+              )}
+              {queue && kind !== 'leased' && !policy && (
                 <>
                   {' '}
                   <a href={href(['queues', queue])}>View queue</a>

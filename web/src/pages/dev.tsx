@@ -16,6 +16,8 @@ const readState = () => send<DevState>('Dev.Get', '/dev/state')
 export interface Cluster extends Live<ClusterStatusResponse> {
   /** True if pawl dev runs the nodes, and the leader can be killed. */
   dev: boolean
+  /** True if pawl dev runs any number of nodes. */
+  local: boolean
 }
 
 /**
@@ -23,14 +25,15 @@ export interface Cluster extends Live<ClusterStatusResponse> {
  * merged into the members. All parts of a page then agree.
  */
 export function useCluster(): Cluster {
-  const dev = (useLive(readState, null, once).data?.nodes.length ?? 0) > 1 && !denial('Cluster.Status')
+  const size = useLive(readState, null, once).data?.nodes.length ?? 0
+  const dev = size > 1 && !denial('Cluster.Status')
   const nodes = useLive(async () => (dev ? (await readState()).nodes : []), dev, dev ? 500 : once).data ?? []
   const { data, error } = useCall('Cluster.Status')
   const members = data?.members?.map((member) =>
     nodes.some(({ name, up }) => name === member.name && !up) ? { ...member, alive: false, leader: false } : member,
   )
   const leaderId = members?.find(({ leader }) => leader)?.nodeId
-  return { dev, error, data: data && { ...data, members, leaderId } }
+  return { dev, local: size > 0, error, data: data && { ...data, members, leaderId } }
 }
 
 export function roleOf({ alive, leader, voter }: Member): [Tone, string] {

@@ -4,6 +4,7 @@ import { type Live, useCall } from '../api/live'
 import { session } from '../api/session'
 import type { ActivityResponse, ActivitySample } from '../api/types'
 import { cause, count, duration, millis, shellWord, sum, words } from '../format'
+import { PolicyScript } from '../policy/loader'
 import { literal } from '../search/complete'
 import { useStore } from '../store'
 import { Chart, type Series } from '../ui/chart'
@@ -84,6 +85,7 @@ export function HomePage() {
         </div>
       )}
       <DevPanel cluster={cluster} />
+      {cluster.local && <PolicyScript>{(s) => <s.CarrierPanel />}</PolicyScript>}
       {(readsExecutions || readsQueues) && (
         <div class="halves">
           {readsExecutions && (readsCluster ? <Failing activity={activity} /> : <LatestFailures />)}

@@ -114,11 +114,8 @@ function Confirmation({ action }: { action: Action }) {
   const [latest, previewed] = [useSettled(values), useRef(values)]
   if (!busy && !outcome) previewed.current = latest
   const settled = previewed.current
-  const preview = useLive(
-    async () => (await action.preview?.(settled)) ?? null,
-    action.preview ? { ...settled, reason: '' } : null,
-    once,
-  )
+  const previewKey = (of: Values) => action.preview && JSON.stringify({ ...of, reason: '' })
+  const preview = useLive(async () => (await action.preview?.(settled)) ?? null, previewKey(settled) ?? null, once)
   async function run() {
     const result = (await action.run(values, requestId)) as Outcome | undefined
     if (!result?.warnings && !result?.view) closeDialog()
@@ -146,7 +143,7 @@ function Confirmation({ action }: { action: Action }) {
           operation={action.operation}
           target={target}
           look={`primary ${action.look ?? ''}`}
-          disabled={busy || preview.data === undefined}
+          disabled={busy || preview.data === undefined || previewKey(settled) !== previewKey(values)}
         >
           {action.label}
         </Button>

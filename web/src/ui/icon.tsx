@@ -15,6 +15,7 @@ export const icons = {
   bars: 'M2 3.5h6M5 8h7m-3 4.5h5',
   graph: 'M6 2h4v3H6ZM2 11h4v3H2Zm8 0h4v3h-4ZM8 5v3m-4 3V8h8v3',
   layers: 'M8 2l6 3-6 3-6-3ZM2 8l6 3 6-3M2 11l6 3 6-3',
+  sliders: 'M2 4.5h6.5m4 0H14m-3.5-2a2 2 0 1 0 .01 0ZM2 11.5h1.5m4 0H14m-8.5-2a2 2 0 1 0 .01 0Z',
   bolt: 'M9 1.8L3 9h4.5L7 14.2 13 7H8.5Z',
   person: 'M8 2.3a2.7 2.7 0 1 0 .01 0ZM2.8 14c0-5 10.4-5 10.4 0',
   plug: 'M6 1.5v3m4-3v3M4 4.5h8V7a4 4 0 0 1-8 0Zm4 6.5v3.5',

@@ -1,6 +1,6 @@
-import { go, href } from '../address'
-import { call } from '../api/call'
+import { href } from '../address'
 import { once, useCall } from '../api/live'
+import { DefinitionTabs } from '../definition/list'
 import { duration, plural } from '../format'
 import { asText, fieldsOf } from '../json'
 import { tasksWhere } from '../search/links'
@@ -8,21 +8,17 @@ import { ActionButton } from '../ui/action'
 import { WhenVisible } from '../ui/lazy'
 import { Card, Empty, Facts, Page } from '../ui/page'
 import { Json } from '../ui/payload'
-import { deleteAction, putAction } from '../ui/registry'
 import { Table } from '../ui/table'
 import { Time } from '../ui/text'
-import { DefinitionTabs } from './list'
+import { createAction, editAction, removeAction, type Revised } from './change'
+import { Revisions } from './revisions'
 
-const put = (label: string, initial: string | object) =>
-  putAction(
-    label,
-    'Definition.Apply',
-    'Saves the task type, replacing any task type with the same name.',
-    initial,
-    (request) => call('Definition.Apply', request),
-  )
-
-const create = put('New task type', { name: 'greet', retryCount: 3, retryDelaySeconds: 1, responseTimeoutSeconds: 30 })
+const create = createAction('TASK_TYPE', {
+  name: 'greet',
+  retryCount: 3,
+  retryDelaySeconds: 1,
+  responseTimeoutSeconds: 30,
+})
 
 export function TaskTypesPage() {
   const live = useCall('Definition.ListTaskTypes', {}, 3000)
@@ -123,12 +119,7 @@ function Settings({ source }: { source: string }) {
 export function TaskTypePage({ name }: { name: string }) {
   const live = useCall('Definition.GetTaskType', { name }, 3000)
   const source = live.data?.taskType?.source
-  const remove = deleteAction(
-    name,
-    'Definition.DeleteTaskType',
-    'Tasks of this type continue with the default settings.',
-    (requestId) => call('Definition.DeleteTaskType', { name, requestId }).then(() => go('/task-types')),
-  )
+  const current: Revised = { kind: 'TASK_TYPE', name, revision: live.data?.taskType?.revision }
   return (
     <Page
       title={name}
@@ -143,8 +134,8 @@ export function TaskTypePage({ name }: { name: string }) {
             <a class="button" href={tasksWhere({ taskDefName: name })}>
               Tasks
             </a>
-            <ActionButton action={put('Edit', source)} />
-            <ActionButton action={remove} />
+            <ActionButton action={editAction(current, source)} />
+            <ActionButton action={removeAction(current)} />
           </>
         )
       }
@@ -159,6 +150,7 @@ export function TaskTypePage({ name }: { name: string }) {
           </Card>
         </div>
       )}
+      <Revisions of={current} live={live} />
     </Page>
   )
 }
