@@ -97,7 +97,9 @@ func (d *definitions) applyPolicy(ctx context.Context, req *apiv1.ApplyDefinitio
 	}
 	p, problems := def.ParsePolicy(source)
 	if p == nil {
-		return nil, changeError(fsm.Invalid(problems))
+		rejection := fsm.Invalid(problems)
+		rejection.Message = "the policy is not valid"
+		return nil, changeError(rejection)
 	}
 	resp, err := d.applyRevision(ctx, fsm.DocumentPolicy, p.Name, source, req)
 	if err != nil {

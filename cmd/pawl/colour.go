@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -37,6 +38,13 @@ var (
 
 // colourStatuses colours the statuses in text. The columns must already be aligned.
 func colourStatuses(text []byte) []byte {
+	if heading := []byte("RUNNING  WAITING"); bytes.Contains(text, heading) { // column headings of the tables of policies
+		parts := bytes.Split(text, heading)
+		for i, part := range parts {
+			parts[i] = colourStatuses(part)
+		}
+		return bytes.Join(parts, heading)
+	}
 	return capitals.ReplaceAllFunc(text, func(word []byte) []byte {
 		if colour, ok := statusColours[string(word)]; ok {
 			return fmt.Appendf(nil, "\x1b[%dm%s\x1b[0m", colour, word)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -76,7 +77,8 @@ func (p preview) lines() []string {
 // openWork describes the effect on open tasks or executions.
 func (p preview) openWork() string {
 	d, noun := p.details, "open task"
-	if _, starts := expr.Get(p.doc.source, "workflows"); starts {
+	_, starts := expr.Get(p.doc.source, "workflows")
+	if starts || slices.ContainsFunc(d.Diff, func(c *apiv1.FieldChange) bool { return c.Path == "workflows" }) {
 		noun = "open execution"
 	}
 	var effects []string

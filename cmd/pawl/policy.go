@@ -183,27 +183,27 @@ func keyLimitsText(k *apiv1.PolicyKey) string {
 
 // keyStatus explains why a key is blocked, and describes its circuit breaker.
 func keyStatus(k *apiv1.PolicyKey) string {
-	until, failed := "", fmt.Sprintf("%d of %d failed", k.Failures, k.Results)
+	remaining, failed := "", fmt.Sprintf("%d of %d failed", k.Failures, k.Results)
 	if k.Until != nil {
-		until = " until " + when(k.Until)
+		remaining = " for " + durationText(max(time.Second, time.Until(k.Until.AsTime()).Round(time.Second)))
 	}
 	switch {
 	case k.Blocked == fsm.WhyHold:
-		return "on hold" + until + holdText(k.Hold)
+		return "on hold" + remaining + holdText(k.Hold)
 	case k.Breaker == apiv1.PolicyKey_OPEN:
-		return "breaker open" + until + ", " + failed
+		return "breaker open" + remaining + ", " + failed
 	case k.Blocked == fsm.WhyRetryAfter:
-		return "paused by Retry-After" + until
+		return "paused by Retry-After" + remaining
 	case k.Breaker == apiv1.PolicyKey_HALF_OPEN:
 		return "breaker half-open, probing"
 	case k.Blocked == fsm.WhyLimit:
 		return "at its concurrency limit"
 	case k.Blocked == fsm.WhyRate:
-		return "at its rate limit" + until
+		return "at its rate limit" + remaining
 	case k.Blocked == fsm.WhyDebounce:
-		return "debouncing" + until
+		return "debouncing" + remaining
 	case k.Blocked != "":
-		return k.Blocked + until
+		return k.Blocked + remaining
 	case k.Failures > 0:
 		return "breaker closed, " + failed
 	}
@@ -212,11 +212,11 @@ func keyStatus(k *apiv1.PolicyKey) string {
 
 // holdText names the author and the reason of a hold, which may be nil.
 func holdText(h *apiv1.PolicyHold) (text string) {
-	if h.GetBy() != "" {
-		text = " by " + h.By
-	}
 	if h.GetReason() != "" {
-		text += ": " + h.Reason
+		text = ": " + h.Reason
+	}
+	if h.GetBy() != "" {
+		text += " (" + h.By + ")"
 	}
 	return text
 }

@@ -12,6 +12,9 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
+// maxHoldSeconds is the longest hold that a cluster accepts.
+const maxHoldSeconds = 366 * 86_400
+
 func newPolicyOpen(g *globals) *cobra.Command {
 	var duration, reason string
 	c := &cobra.Command{
@@ -25,8 +28,8 @@ A hold works on every policy, and survives changes of the policy. It lasts until
 		Example: "  pawl policy open mail_provider --key eu --for 2h --reason 'provider maintenance'", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			seconds, err := parseAge(duration)
-			if err != nil || seconds == 0 && cmd.Flags().Changed("for") {
-				return usagef("for: %q is not a duration; use a value such as 90s, 30m, 2h or 1d", duration)
+			if err != nil || seconds == 0 && cmd.Flags().Changed("for") || seconds > maxHoldSeconds {
+				return usagef("for: %q is not valid; use a duration of up to 366 days, such as 90s, 30m, 2h or 1d", duration)
 			}
 			req := &apiv1.OpenPolicyRequest{Name: args[0], Key: keyFlag(cmd), HoldMillis: seconds * 1000, Reason: reason}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {

@@ -78,12 +78,12 @@ func TestPolicySetChangesOnlyItsFields(t *testing.T) {
 	d.want(0, "definition apply $exported -o json", `"kind":"POLICY"`, `"revision":7`)
 	d.want(0, "policy rollback customers --to 5", "is unchanged, at revision 7")
 
-	d.want(exitRefused, "policy set customers --concurrency=-1", "concurrency: found", "allowed are 0 to")
+	d.want(exitRefused, "policy set customers --concurrency=-1", "the policy is not valid", "concurrency: found", "allowed are 0 to")
 	d.want(exitRefused, "policy set customers --key ann --weight 2", "overrides.ann.weight: has no effect unless fair is true")
 	d.want(exitNotFound, "policy rollback customers --to 9", "its revisions are 1 to 7")
 	for _, line := range []string{"policy set customers", "policy set customers --weight 2", "policy set customers --rate 5", "policy set customers --rate 5/10ms",
 		"policy set customers --rate 5/", "policy set customers --unset fair", "policy set customers --unset rate --rate 1/s", "policy rollback customers",
-		"policy open customers --for soon", "policy open customers --for 0", "policy open customers --key ''", "definition history sms", "definition apply $file --if-revision 1"} {
+		"policy open customers --for soon", "policy open customers --for 0", "policy open customers --for 2y", "policy open customers --key ''", "definition history sms", "definition apply $file --if-revision 1"} {
 		d.want(exitUsage, line)
 	}
 	d.want(0, "__completeNoDesc --timeout 1h policy keys ''", "customers\n")
@@ -104,7 +104,7 @@ func TestApplyKeepsEditsWhenAskedTo(t *testing.T) {
 	d.want(0, "definition rollback sms --task-type --to 1 --reason over", "task type sms is now at revision 3")
 	d.want(0, "definition delete sms --task-type --dry-run", "would delete task type sms", "- retryCount: 5")
 	d.want(0, "definition history sms --task-type", "(rollback to revision 1: over)\n  ~ retryCount: 6 -> 5", "(outage)")
-	d.want(0, "definition validate $file", "yes")
+	d.want(0, "definition validate $file", "list of documents  yes")
 	d.want(exitFailed, "definition validate "+write(t, "bad.yaml", smsDocuments+"- {policy: p, taskTypes: [sms], rate: {limit: 1}}"), "[3].rate.seconds: is required")
 	d.want(0, "definition apply "+write(t, "typo.yaml", "{policy: typo, taskTypes: [smss], concurrency: 1}"), "warning: policy typo: taskTypes[0]: ")
 }
@@ -132,13 +132,14 @@ func TestPolicyMetricsEndWithThePolicy(t *testing.T) {
 	d.applySMS("ann")
 	d.document("task poll --type sms")
 	d.want(0, "task fail $taskId --lease $lease")
-	d.want(0, "policy keys customers", "breaker open until", "1 of 1 failed")
+	d.want(0, "policy keys customers", "breaker open for ", "1 of 1 failed")
 	d.document("execution start send")
 	d.document("task poll --type sms")
 	d.want(0, "definition apply "+write(t, "latest.yaml", "{policy: latest, workflows: [waits], key: '${workflow.input.page}', debounce: {seconds: 3600}}"))
 	d.vars["first"] = strings.TrimSpace(d.want(0, `execution start waits --input '{"page":"home"}'`).out)
 	d.document(`execution start waits --input '{"page":"home"}'`)
 	d.want(0, "execution get $first", "TERMINATED", "policy      latest, key home", "replaced by $executionId")
+	d.want(0, "policy delete latest --dry-run", "of 1 open execution, 1 would be released")
 	d.cluster.Advance(time.Minute)
 
 	got := d.metrics(0)
@@ -203,7 +204,7 @@ func TestPolicyPermissionsAndAuditRecords(t *testing.T) {
 	}
 	d.want(0, "definition history sms --task-type", "by account:author\n  ~ retryCount: 5 -> 9")
 	d.want(0, "policy history customers", "by account:developer (rollback to revision 1)")
-	d.want(0, "policy keys customers", "on hold by account:developer: unpaid")
+	d.want(0, "policy keys customers", "on hold: unpaid (account:developer)")
 	d.want(0, "policy delete customers")
 	d.want(0, "audit list --chain work -o json", `"action":"policy.put","target":"customers"`, `"action":"policy.delete","target":"customers"`,
 		`"action":"policy.open","target":"customers key ann"`, `"action":"policy.close"`, `"action":"task_type.put","target":"sms"`)
@@ -220,7 +221,7 @@ func (d *desk) wantChangesAndHolds() {
 	d.t.Helper()
 	d.want(0, "policy history customers", "(launch)\n  + overrides.bob.concurrency: 9", "(first)")
 	d.want(0, "definition history sms --task-type", "(first)")
-	d.want(0, "policy keys customers", "on hold until", ": unpaid", "9 at a time")
+	d.want(0, "policy keys customers", "on hold for ", ": unpaid", "9 at a time")
 	if out := d.want(0, "task poll --type sms --count 10 -o json").out; strings.Count(out, `"lease"`) != 1 || strings.Contains(out, d.vars["executionId"]) {
 		d.t.Errorf("got %s, want only the task of the key that is not on hold", out)
 	}

@@ -110,6 +110,8 @@ it applies to open work too. It also restores a NOUN that was deleted.`,
 				}
 				d := doc{shape: shape, name: req.Name}
 				if req.DryRun {
+					source, _ := kindOf(shape).get(ctx, c, d) // it only selects a noun, and a deleted document has none
+					d.source = []byte(source)
 					return printPreviews(g, cmd, previewOfApply(d, fmt.Sprintf("restore revision %d of %s", req.ToRevision, d.title()),
 						&apiv1.ApplyDefinitionResponse{Revision: res.Revision, Unchanged: res.Unchanged, Preview: res.Preview}))
 				}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -111,9 +110,12 @@ func checkDocs(ctx context.Context, docs []doc, registered func(taskType string)
 	for i := 0; i < len(docs); {
 		c := check{File: docs[i].file, Kind: docs[i].shape.String(), Problems: []finding{}}
 		if docs[i].at != "" {
-			c.Kind = strings.Replace("list of "+docs[i].shape.String()+"s", "policys", "policies", 1)
+			c.Kind = "list of " + docs[i].shape.String() + "s"
 		}
 		for ; i < len(docs) && docs[i].file == c.File; i++ {
+			if docs[i].shape == def.ShapePolicy && docs[i].at != "" { // such lists usually mix kinds
+				c.Kind = "list of documents"
+			}
 			found, err := problemsOf(ctx, engines, docs[i], registered)
 			if err != nil {
 				return out, fmt.Errorf("check %s: %w", c.File, err)
