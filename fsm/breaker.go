@@ -89,14 +89,11 @@ func (b *breaker) open(duration, now Millis, next Lease) {
 // the task was a probe.
 func (s *State) recordResult(t *task, failed bool) (probe bool) {
 	for x := range t.limits().all() {
-		l, _ := s.limits.Get(x.name)
-		if !failed && l.gate == nil {
-			continue
-		}
 		r := s.ruleOf(x.name)
 		if r.policy == nil || r.policy.parsed.Breaker == nil {
 			continue
 		}
+		l, _ := s.limits.Get(x.name)
 		g := gateOf(l, r.policy)
 		b := &g.breaker
 		wasTripped := b.tripped()

@@ -147,14 +147,7 @@ func (s *State) acquirePermits(t *task) {
 	if name == "" {
 		return
 	}
-	l := s.mutLimit(typeLimit(name))
-	l.inflight++
-	if r := s.ruleOf(l.name); t.place == placeLeased && r.rate > 0 {
-		l.grants, l.queue = addGrant(l.grants, s.now, r.rate, r.window), q.id
-		s.armTypeLimit(l)
-	}
-	s.touchLimit(l.name)
-	for x := range t.limits().all() {
+	for x := range t.limits().all() { // first, because the table caches the row that was used last
 		l, r := s.mutLimit(x.name), s.ruleOf(x.name)
 		l.inflight++
 		if t.place == placeLeased {
@@ -163,6 +156,13 @@ func (s *State) acquirePermits(t *task) {
 		}
 		s.refreshLimit(l, r)
 	}
+	l := s.mutLimit(typeLimit(name))
+	l.inflight++
+	if r := s.ruleOf(l.name); t.place == placeLeased && r.rate > 0 {
+		l.grants, l.queue = addGrant(l.grants, s.now, r.rate, r.window), q.id
+		s.armTypeLimit(l)
+	}
+	s.touchLimit(l.name)
 }
 
 // releasePermits is the reverse of acquirePermits.

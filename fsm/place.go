@@ -374,17 +374,22 @@ func (s *State) firstReady(id queueID, lane uint32) (readyKey, bool) {
 func (s *State) grant(e *execution, t *task, o Offer) {
 	t = s.tasks.Mut(t)
 	s.leaveReady(t, true)
+	contended := s.othersWait(t)
 	silence := s.startLease(e, t, o)
 	n, p := s.nodeOf(e, t.node), s.planOf(e)
 	tt, reach := s.typeOf(n), n.Reach
 	if n.Called != 0 { // its end wakes the function
 		reach = p.Reach
 	}
+	hints := s.hints(e, reach)
+	if contended && !slices.Contains(hints, o.Queue) { // its end frees a permit for them
+		hints = append(hints, o.Queue)
+	}
 	s.addGrant(Leased{
 		Slot: o.Slot, Task: t.id, Lease: t.lease, Queue: o.Queue, Type: shownType(n), Ref: visibleRef(s, t),
 		Definition: p.Name, Retry: t.retry, Iteration: t.iteration, Priority: e.priority, Correlation: e.corr,
 		Worker: o.Worker, Input: inputOfTask(e, t, n).bytes(), Scheduled: t.scheduled,
-		ResponseMillis: silence, Hints: s.withOwnQueue(s.hints(e, reach), t, o.Queue), Index: s.index, Wants: tt.RuntimeMetadata,
+		ResponseMillis: silence, Hints: hints, Index: s.index, Wants: tt.RuntimeMetadata,
 		Schema: s.enforced(tt.InputSchema), Replay: e.isFunctionTask(t) && s.needsReplay(e),
 		Step: n.Type == def.StepType, Key: s.idempotencyKey(t),
 	})
@@ -431,14 +436,14 @@ func (s *State) addGrant(l Leased) {
 	s.out.Grants = append(s.out.Grants, l)
 }
 
-// withOwnQueue adds a task's queue to its hints if other tasks wait for its permits.
-func (s *State) withOwnQueue(hints []Queue, t *task, own Queue) []Queue {
+// othersWait reports whether ready tasks wait for the permits of a task's policies.
+func (s *State) othersWait(t *task) bool {
 	for x := range t.limits().all() {
-		if l, _ := s.limits.Get(x.name); l.waiting > 0 && !slices.Contains(hints, own) {
-			return append(hints, own)
+		if l, _ := s.limits.Get(x.name); l.waiting > 0 {
+			return true
 		}
 	}
-	return hints
+	return false
 }
 
 // hints names the queues that can become ready when a task is finished.
