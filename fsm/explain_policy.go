@@ -1,22 +1,5 @@
 package fsm
 
-// limitPermits is the number of free permits of one limit.
-type limitPermits struct {
-	limit limitKey
-	free  int // negative if it is unlimited
-}
-
-// permitsOf returns all limits of a ready task with their free permits.
-func (s *State) permitsOf(t *task) []limitPermits {
-	q, _ := s.queues.Get(t.queue)
-	name := typeLimit(s.limitOf(t, q))
-	list := []limitPermits{{name, s.free(name).free}}
-	for x := range t.limits().all() {
-		list = append(list, limitPermits{x.name, s.policyPermits(s.ruleOf(x.name).policy).and(s.free(x.name)).free})
-	}
-	return list
-}
-
 // policies adds a reason for each policy that leaves a ready task no permit, and reports whether there is one.
 func (x *explainer) policies(t *task) (blocked bool) {
 	if x.s.hasStaleLimits(t) {
