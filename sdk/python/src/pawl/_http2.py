@@ -68,6 +68,11 @@ def _error_from_response(host: str, status: int, body: bytes) -> ClusterError:
     return cluster_error(code, f"{host} responded with HTTP status {status}", status < 500)
 
 
+class _H2Connection(H2Connection):
+    # h2 remembers closed streams to ignore their late frames. Its default of 65,536 takes megabytes.
+    MAX_CLOSED_STREAMS = 1024
+
+
 class Stream:
     """One call. `ended` gets None at its regular end, and otherwise the error."""
 
@@ -154,7 +159,7 @@ class Connection(asyncio.Protocol):
         self._engine = engine
         self._host = host
         self._start = [(b":method", b"POST"), (b":scheme", b"https" if secure else b"http")]
-        self._h2 = H2Connection(
+        self._h2 = _H2Connection(
             H2Configuration(
                 validate_outbound_headers=False, normalize_outbound_headers=False, validate_inbound_headers=False
             )
