@@ -15,7 +15,7 @@ const maxBenchKeys = 10_000_000
 
 func addPolicyBenchFlags(c *cobra.Command, f *benchFlags) {
 	c.Flags().BoolVar(&f.policies, "policies", false, "measure the cost of a fair policy with limits by key instead")
-	c.Flags().IntSliceVar(&f.policySizes.Keys, "keys", []int{10_000, 1_000_000}, "with --policies, numbers of active keys for the throughput test; 0 skips it and the memory test")
+	c.Flags().IntSliceVar(&f.policySizes.Keys, "active-keys", []int{10_000, 1_000_000}, "with --policies, numbers of active keys for the throughput test; 0 skips it and the memory test")
 	c.Flags().IntVar(&f.policySizes.Backlog, "backlog", 1_000_000, "with --policies, queued tasks of the large tenant in the fairness test; 0 skips the test")
 	c.Flags().IntVar(&f.policySizes.Churn, "churn", 1_000_000, "with --policies, number of keys that are used once and expire; 0 skips the test")
 }
@@ -30,7 +30,7 @@ func (f *benchFlags) policyBench() (*load.PolicySizes, error) {
 	case f.functions:
 		return nil, usagef("--policies and --functions are separate benchmarks; choose one")
 	case slices.ContainsFunc(sizes.Keys, func(n int) bool { return n < 0 || n > maxBenchKeys }):
-		return nil, usagef("--keys: found %v, want numbers from 0 to %d", sizes.Keys, maxBenchKeys)
+		return nil, usagef("--active-keys: found %v, want numbers from 0 to %d", sizes.Keys, maxBenchKeys)
 	case sizes.Backlog < 0 || sizes.Backlog > maxBenchKeys:
 		return nil, usagef("--backlog: found %d, want 0 to %d", sizes.Backlog, maxBenchKeys)
 	case sizes.Churn < 0:

@@ -45,14 +45,14 @@ func TestBenchComparesFunctionsWithJSON(t *testing.T) {
 }
 
 func TestBenchMeasuresPolicies(t *testing.T) {
-	for _, args := range [][]string{{"--keys", "5,-1"}, {"--backlog", "-1"}, {"--churn", "-1"}, {"--functions"}} {
+	for _, args := range [][]string{{"--active-keys", "5,-1"}, {"--backlog", "-1"}, {"--churn", "-1"}, {"--functions"}} {
 		if r := run(t, nil, "", append([]string{"bench", "--policies"}, args...)...); r.code != exitUsage || !strings.Contains(r.errs, args[0]) {
 			t.Errorf("%v: got %+v, want a usage error that names the flag", args, r)
 		}
 	}
 	seed.SkipIfShort(t)
 	got := runWithin(t, 5*time.Minute, nil, "", "bench", "--policies", "--brief", "-o", "json", "--nodes", "1", "--profile", "lan",
-		"--keys", "300", "--backlog", "100", "--churn", "100")
+		"--active-keys", "300", "--backlog", "100", "--churn", "100")
 	var f load.Figures
 	if err := json.Unmarshal([]byte(got.out), &f); err != nil || f.Policies == nil || len(f.Policies.Throughput) != 1 {
 		t.Fatalf("%v: %+v", err, got)
