@@ -56,7 +56,8 @@ test('one box finds a key, a correlation ID, a short ID, words, payload fields a
   const minute = (offset: number) =>
     new Date(Date.parse(created!) + offset).toLocaleString('sv', { timeZone: 'America/New_York' }).slice(0, 16)
   const local = `idempotencyKey = B2 AND startTime BETWEEN '${minute(0)}' AND '${minute(60_000)}'`
-  const shown = await row(page, 'B2').locator('.mono').innerText()
+  // A text would also match the lower-case "b2" of a random ID.
+  const shown = await page.locator('[data-row]', { hasText: /B2/ }).locator('.mono').innerText()
   for (const search of ['B2', correlation, shown, 'bob', 'input.customer.name = bob', local]) {
     await box.fill(search)
     await box.press('Enter')
