@@ -162,3 +162,32 @@ func TestSupersededExecutionStartsNoFailureWorkflowAndCanBeRestarted(t *testing.
 		t.Error("the restarted execution is still shown as superseded")
 	}
 }
+
+func TestArchivedExecutionsRunAgainUnderTheCurrentPolicies(t *testing.T) {
+	pair, archive := leavers(t)
+	w := policyRig{pair}
+	w.define(`{"name":"a","schemaVersion":2,"tasks":[{"name":"a","taskReferenceName":"t"}]}`)
+	w.policy(startsOfA + `"debounce":{"seconds":1}`)
+	superseded, failed := w.startKey("a", "x"), w.startKey("a", "x")
+	w.tick(1000)
+	l := w.wantRunning(failed)
+	w.must(&FailTask{Task: l.Task, Lease: l.Lease, Terminal: true})
+	w.archiveAll()
+	if archive.kept[superseded] == nil || archive.kept[failed] == nil {
+		t.Fatal("the executions were not archived")
+	}
+	w.wantNoLimits()
+
+	w.policy(`"workflows":["a"],"concurrency":1`)
+	w.policy(`"policy":"tasks","taskTypes":["a"],"key":"${workflow.input.k}","concurrency":0`)
+	w.recall(archive.kept[failed])
+	w.must(&RetryExecution{Exec: failed})
+	w.wantWhy(failed, WhyLimit, `Policy "tasks", key "x"`)
+	w.recall(archive.kept[superseded])
+	w.wantSuperseded(superseded, failed)
+	w.must(&RestartExecution{Exec: superseded})
+	w.must(&DeletePolicy{Name: "tasks"})
+	w.complete(w.wantRunning(failed), "{}")
+	w.complete(w.wantRunning(superseded), "{}")
+	w.wantNoLimits()
+}
