@@ -222,7 +222,7 @@ export interface StreamExecutionResponse { chunks?: Chunk[]; ended?: boolean; st
 export interface Chunk { cursor?: string; taskId?: string; ref?: string; attempt?: number; first?: boolean; missed?: string; time?: string; data?: string; }
 export interface Task { id?: string; executionId?: string; serial?: number; ref?: string; name?: string; type?: string; kind?: string; status?: TaskStatus; seq?: number; retry?: number; iteration?: number; retriedOf?: string; retried?: boolean; executed?: boolean; scheduled?: string; started?: string; ended?: string; updated?: string; input?: string; output?: string; reason?: string; worker?: string; lease?: string; doneLease?: string; unfenced?: boolean; queue?: string; childId?: string; polls?: number; startDelaySeconds?: string; callbackSeconds?: string; due?: string; within?: number; step?: string; after?: number; entry?: number; suspended?: boolean; compensation?: boolean; }
 export type TaskStatus = 'STATUS_UNSPECIFIED' | 'SCHEDULED' | 'IN_PROGRESS' | 'COMPLETED' | 'COMPLETED_WITH_ERRORS' | 'SKIPPED' | 'FAILED' | 'FAILED_WITH_TERMINAL_ERROR' | 'TIMED_OUT' | 'CANCELED'
-export interface LeasedTask { taskId?: string; executionId?: string; lease?: string; queue?: string; type?: string; ref?: string; definition?: string; retry?: number; iteration?: number; priority?: number; correlation?: string; input?: string; scheduled?: string; responseMillis?: string; runtimeMetadata?: Record<string, string>; idempotencyKey?: string; replay?: boolean; step?: boolean; }
+export interface LeasedTask { taskId?: string; executionId?: string; lease?: string; queue?: string; type?: string; ref?: string; definition?: string; retry?: number; iteration?: number; priority?: number; correlation?: string; input?: string; scheduled?: string; responseMillis?: string; runtimeMetadata?: Record<string, string>; idempotencyKey?: string; replay?: boolean; step?: boolean; traceparent?: string; tracestate?: string; }
 export interface GetTaskRequest { taskId?: string; read?: Read; }
 export interface GetTaskResponse { task?: Task; position?: string; }
 export interface TaskLogsRequest { taskId?: string; read?: Read; }
@@ -241,10 +241,10 @@ export interface ExtendTaskRequest { taskId?: string; lease?: string; requestId?
 export interface ExtendTaskResponse { position?: string; }
 export interface PollTasksRequest { worker?: string; types?: string[]; domain?: string; count?: number; timeoutMillis?: number; }
 export interface PollTasksResponse { tasks?: LeasedTask[]; }
-export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; function?: boolean; canceling?: boolean; supersededBy?: string; policy?: string; policyKey?: string; compensating?: boolean; compensated?: boolean; }
+export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; function?: boolean; canceling?: boolean; supersededBy?: string; policy?: string; policyKey?: string; compensating?: boolean; compensated?: boolean; traceId?: string; traceUrl?: string; }
 export type ExecutionStatus = 'STATUS_UNSPECIFIED' | 'RUNNING' | 'PAUSED' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'TERMINATED'
 export interface UnreadMessage { id?: string; received?: string; body?: string; name?: string; }
-export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; job?: boolean; }
+export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; job?: boolean; traceparent?: string; tracestate?: string; }
 export type StartExecutionRequestStrategy = 'FAIL' | 'RETURN_EXISTING' | 'FAIL_ON_RUNNING'
 export interface StartExecutionResponse { executionId?: string; position?: string; existing?: boolean; warnings?: Problem[]; }
 export interface GetExecutionRequest { executionId?: string; tasks?: boolean; firstSerial?: number; taskLimit?: number; read?: Read; messages?: boolean; pageBySize?: boolean; }
@@ -399,7 +399,7 @@ export interface FailFunction { reason?: string; output?: string; cause?: string
 export interface CancelFunction { }
 export interface ContinueFunction { input?: string; }
 export interface AdvanceResult { entries?: number; released?: boolean; calls?: CallReceipt[]; }
-export interface CallReceipt { id?: number; taskId?: string; lease?: string; responseMillis?: string; idempotencyKey?: string; }
+export interface CallReceipt { id?: number; taskId?: string; lease?: string; responseMillis?: string; idempotencyKey?: string; traceparent?: string; }
 export interface ReadReport { from?: number; aboveEntry?: number; }
 export interface HumanTask { task?: Task; definition?: string; title?: string; assignee?: string; escalates?: string; nextAssignee?: string; overdue?: boolean; schema?: string; due?: string; problems?: Problem[]; }
 export interface ListHumanTasksRequest { assignee?: string; limit?: number; cursor?: string; read?: Read; }

@@ -282,7 +282,12 @@ type Execution struct {
 	// The JSON execution has failed, timed out or was canceled, and is undoing its steps.
 	Compensating bool `protobuf:"varint,32,opt,name=compensating,proto3" json:"compensating,omitempty"`
 	// A compensation of a JSON step has started, so the execution can be restarted but not retried.
-	Compensated   bool `protobuf:"varint,33,opt,name=compensated,proto3" json:"compensated,omitempty"`
+	Compensated bool `protobuf:"varint,33,opt,name=compensated,proto3" json:"compensated,omitempty"`
+	// The id of the execution's OpenTelemetry trace, as 32 hex digits. It is empty if the execution is
+	// not sampled.
+	TraceId string `protobuf:"bytes,34,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	// A link to the trace, from the node's trace_url setting. It is empty without that setting.
+	TraceUrl      string `protobuf:"bytes,35,opt,name=trace_url,json=traceUrl,proto3" json:"trace_url,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -534,6 +539,20 @@ func (x *Execution) GetCompensated() bool {
 	return false
 }
 
+func (x *Execution) GetTraceId() string {
+	if x != nil {
+		return x.TraceId
+	}
+	return ""
+}
+
+func (x *Execution) GetTraceUrl() string {
+	if x != nil {
+		return x.TraceUrl
+	}
+	return ""
+}
+
 // UnreadMessage is a message that an execution has accepted and that no task has read yet.
 type UnreadMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -630,7 +649,11 @@ type StartExecutionRequest struct {
 	RequestId  string `protobuf:"bytes,11,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Run the step in name as a job: an execution of that one step, without a registered definition.
 	// The step receives input, and its result is the execution's output.
-	Job           bool `protobuf:"varint,12,opt,name=job,proto3" json:"job,omitempty"`
+	Job bool `protobuf:"varint,12,opt,name=job,proto3" json:"job,omitempty"`
+	// The caller's W3C trace context. These fields take precedence over the HTTP headers of the same
+	// names. A malformed value is ignored.
+	Traceparent   string `protobuf:"bytes,13,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Tracestate    string `protobuf:"bytes,14,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -747,6 +770,20 @@ func (x *StartExecutionRequest) GetJob() bool {
 		return x.Job
 	}
 	return false
+}
+
+func (x *StartExecutionRequest) GetTraceparent() string {
+	if x != nil {
+		return x.Traceparent
+	}
+	return ""
+}
+
+func (x *StartExecutionRequest) GetTracestate() string {
+	if x != nil {
+		return x.Tracestate
+	}
+	return ""
 }
 
 type StartExecutionResponse struct {
@@ -5436,7 +5473,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xc1\t\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xf9\t\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -5476,7 +5513,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
 	"policy_key\x18\x1d \x01(\tR\tpolicyKey\x12\"\n" +
 	"\fcompensating\x18  \x01(\bR\fcompensating\x12 \n" +
-	"\vcompensated\x18! \x01(\bR\vcompensated\"s\n" +
+	"\vcompensated\x18! \x01(\bR\vcompensated\x12\x19\n" +
+	"\btrace_id\x18\" \x01(\tR\atraceId\x12\x1b\n" +
+	"\ttrace_url\x18# \x01(\tR\btraceUrl\"s\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +
@@ -5492,7 +5531,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x126\n" +
 	"\breceived\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\breceived\x12\x12\n" +
 	"\x04body\x18\x03 \x01(\tR\x04body\x12\x12\n" +
-	"\x04name\x18\x04 \x01(\tR\x04name\"\xc1\x04\n" +
+	"\x04name\x18\x04 \x01(\tR\x04name\"\x83\x05\n" +
 	"\x15StartExecutionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x14\n" +
@@ -5510,7 +5549,11 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	" \x01(\tR\tcreatedBy\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\v \x01(\tR\trequestId\x12\x10\n" +
-	"\x03job\x18\f \x01(\bR\x03job\x1a?\n" +
+	"\x03job\x18\f \x01(\bR\x03job\x12 \n" +
+	"\vtraceparent\x18\r \x01(\tR\vtraceparent\x12\x1e\n" +
+	"\n" +
+	"tracestate\x18\x0e \x01(\tR\n" +
+	"tracestate\x1a?\n" +
 	"\x11TaskToDomainEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\">\n" +

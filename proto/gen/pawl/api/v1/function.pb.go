@@ -1238,8 +1238,10 @@ type CallReceipt struct {
 	Lease          uint64 `protobuf:"varint,3,opt,name=lease,proto3" json:"lease,omitempty"`
 	ResponseMillis int64  `protobuf:"varint,4,opt,name=response_millis,json=responseMillis,proto3" json:"response_millis,omitempty"`
 	IdempotencyKey string `protobuf:"bytes,5,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The W3C trace context of the attempt's span. Its tracestate is that of the function's task.
+	Traceparent   string `protobuf:"bytes,6,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CallReceipt) Reset() {
@@ -1303,6 +1305,13 @@ func (x *CallReceipt) GetResponseMillis() int64 {
 func (x *CallReceipt) GetIdempotencyKey() string {
 	if x != nil {
 		return x.IdempotencyKey
+	}
+	return ""
+}
+
+func (x *CallReceipt) GetTraceparent() string {
+	if x != nil {
+		return x.Traceparent
 	}
 	return ""
 }
@@ -1447,13 +1456,14 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\rAdvanceResult\x12\x18\n" +
 	"\aentries\x18\x01 \x01(\rR\aentries\x12\x1a\n" +
 	"\breleased\x18\x02 \x01(\bR\breleased\x12.\n" +
-	"\x05calls\x18\x03 \x03(\v2\x18.pawl.api.v1.CallReceiptR\x05calls\"\x9e\x01\n" +
+	"\x05calls\x18\x03 \x03(\v2\x18.pawl.api.v1.CallReceiptR\x05calls\"\xc0\x01\n" +
 	"\vCallReceipt\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05lease\x18\x03 \x01(\x04R\x05lease\x12'\n" +
 	"\x0fresponse_millis\x18\x04 \x01(\x03R\x0eresponseMillis\x12'\n" +
-	"\x0fidempotency_key\x18\x05 \x01(\tR\x0eidempotencyKey\"A\n" +
+	"\x0fidempotency_key\x18\x05 \x01(\tR\x0eidempotencyKey\x12 \n" +
+	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"A\n" +
 	"\n" +
 	"ReadReport\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x1f\n" +

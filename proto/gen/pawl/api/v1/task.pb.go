@@ -483,7 +483,11 @@ type LeasedTask struct {
 	Replay bool `protobuf:"varint,17,opt,name=replay,proto3" json:"replay,omitempty"`
 	// Set for a step that a function calls, and for a job. Other tasks come from JSON workflows, which
 	// do not know how the SDKs wrap payloads; see docs/protocol.md.
-	Step          bool `protobuf:"varint,18,opt,name=step,proto3" json:"step,omitempty"`
+	Step bool `protobuf:"varint,18,opt,name=step,proto3" json:"step,omitempty"`
+	// The W3C trace context for the worker's spans: the span of this attempt, or the execution's start
+	// span for the task of a function. Both fields are empty while tracing is off.
+	Traceparent   string `protobuf:"bytes,19,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Tracestate    string `protobuf:"bytes,20,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -642,6 +646,20 @@ func (x *LeasedTask) GetStep() bool {
 		return x.Step
 	}
 	return false
+}
+
+func (x *LeasedTask) GetTraceparent() string {
+	if x != nil {
+		return x.Traceparent
+	}
+	return ""
+}
+
+func (x *LeasedTask) GetTracestate() string {
+	if x != nil {
+		return x.Tracestate
+	}
+	return ""
 }
 
 type GetTaskRequest struct {
@@ -1940,7 +1958,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06FAILED\x10\x06\x12\x1e\n" +
 	"\x1aFAILED_WITH_TERMINAL_ERROR\x10\a\x12\r\n" +
 	"\tTIMED_OUT\x10\b\x12\f\n" +
-	"\bCANCELED\x10\t\"\x97\x05\n" +
+	"\bCANCELED\x10\t\"\xd9\x05\n" +
 	"\n" +
 	"LeasedTask\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12!\n" +
@@ -1963,7 +1981,11 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x10runtime_metadata\x18\x0f \x03(\v2,.pawl.api.v1.LeasedTask.RuntimeMetadataEntryR\x0fruntimeMetadata\x12'\n" +
 	"\x0fidempotency_key\x18\x10 \x01(\tR\x0eidempotencyKey\x12\x16\n" +
 	"\x06replay\x18\x11 \x01(\bR\x06replay\x12\x12\n" +
-	"\x04step\x18\x12 \x01(\bR\x04step\x1aB\n" +
+	"\x04step\x18\x12 \x01(\bR\x04step\x12 \n" +
+	"\vtraceparent\x18\x13 \x01(\tR\vtraceparent\x12\x1e\n" +
+	"\n" +
+	"tracestate\x18\x14 \x01(\tR\n" +
+	"tracestate\x1aB\n" +
 	"\x14RuntimeMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +

@@ -11,7 +11,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Execution(_message.Message):
-    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated")
+    __slots__ = ("id", "definition", "version", "status", "reason", "created", "updated", "ended", "input", "output", "variables", "correlation", "priority", "key", "created_by", "parent_task_id", "failed_refs", "failed_task_id", "task_count", "unread_message_count", "failure_workflow_id", "failed_execution_id", "failure_workflow_error", "started_by", "function", "canceling", "superseded_by", "policy", "policy_key", "compensating", "compensated", "trace_id", "trace_url")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Execution.Status]
@@ -59,6 +59,8 @@ class Execution(_message.Message):
     POLICY_KEY_FIELD_NUMBER: _ClassVar[int]
     COMPENSATING_FIELD_NUMBER: _ClassVar[int]
     COMPENSATED_FIELD_NUMBER: _ClassVar[int]
+    TRACE_ID_FIELD_NUMBER: _ClassVar[int]
+    TRACE_URL_FIELD_NUMBER: _ClassVar[int]
     id: str
     definition: str
     version: int
@@ -90,7 +92,9 @@ class Execution(_message.Message):
     policy_key: str
     compensating: bool
     compensated: bool
-    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ...) -> None: ...
+    trace_id: str
+    trace_url: str
+    def __init__(self, id: _Optional[str] = ..., definition: _Optional[str] = ..., version: _Optional[int] = ..., status: _Optional[_Union[Execution.Status, str]] = ..., reason: _Optional[str] = ..., created: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., variables: _Optional[str] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., key: _Optional[str] = ..., created_by: _Optional[str] = ..., parent_task_id: _Optional[str] = ..., failed_refs: _Optional[_Iterable[str]] = ..., failed_task_id: _Optional[str] = ..., task_count: _Optional[int] = ..., unread_message_count: _Optional[int] = ..., failure_workflow_id: _Optional[str] = ..., failed_execution_id: _Optional[str] = ..., failure_workflow_error: _Optional[str] = ..., started_by: _Optional[str] = ..., function: bool = ..., canceling: bool = ..., superseded_by: _Optional[str] = ..., policy: _Optional[str] = ..., policy_key: _Optional[str] = ..., compensating: bool = ..., compensated: bool = ..., trace_id: _Optional[str] = ..., trace_url: _Optional[str] = ...) -> None: ...
 
 class UnreadMessage(_message.Message):
     __slots__ = ("id", "received", "body", "name")
@@ -105,7 +109,7 @@ class UnreadMessage(_message.Message):
     def __init__(self, id: _Optional[str] = ..., received: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., body: _Optional[str] = ..., name: _Optional[str] = ...) -> None: ...
 
 class StartExecutionRequest(_message.Message):
-    __slots__ = ("name", "version", "input", "key", "strategy", "correlation", "priority", "task_to_domain", "definition", "created_by", "request_id", "job")
+    __slots__ = ("name", "version", "input", "key", "strategy", "correlation", "priority", "task_to_domain", "definition", "created_by", "request_id", "job", "traceparent", "tracestate")
     class Strategy(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         FAIL: _ClassVar[StartExecutionRequest.Strategy]
@@ -133,6 +137,8 @@ class StartExecutionRequest(_message.Message):
     CREATED_BY_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     JOB_FIELD_NUMBER: _ClassVar[int]
+    TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    TRACESTATE_FIELD_NUMBER: _ClassVar[int]
     name: str
     version: int
     input: str
@@ -145,7 +151,9 @@ class StartExecutionRequest(_message.Message):
     created_by: str
     request_id: str
     job: bool
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., input: _Optional[str] = ..., key: _Optional[str] = ..., strategy: _Optional[_Union[StartExecutionRequest.Strategy, str]] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., task_to_domain: _Optional[_Mapping[str, str]] = ..., definition: _Optional[str] = ..., created_by: _Optional[str] = ..., request_id: _Optional[str] = ..., job: bool = ...) -> None: ...
+    traceparent: str
+    tracestate: str
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[int] = ..., input: _Optional[str] = ..., key: _Optional[str] = ..., strategy: _Optional[_Union[StartExecutionRequest.Strategy, str]] = ..., correlation: _Optional[str] = ..., priority: _Optional[int] = ..., task_to_domain: _Optional[_Mapping[str, str]] = ..., definition: _Optional[str] = ..., created_by: _Optional[str] = ..., request_id: _Optional[str] = ..., job: bool = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ...) -> None: ...
 
 class StartExecutionResponse(_message.Message):
     __slots__ = ("execution_id", "position", "existing", "warnings")

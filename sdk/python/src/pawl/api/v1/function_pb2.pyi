@@ -207,18 +207,20 @@ class AdvanceResult(_message.Message):
     def __init__(self, entries: _Optional[int] = ..., released: bool = ..., calls: _Optional[_Iterable[_Union[CallReceipt, _Mapping]]] = ...) -> None: ...
 
 class CallReceipt(_message.Message):
-    __slots__ = ("id", "task_id", "lease", "response_millis", "idempotency_key")
+    __slots__ = ("id", "task_id", "lease", "response_millis", "idempotency_key", "traceparent")
     ID_FIELD_NUMBER: _ClassVar[int]
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
     RESPONSE_MILLIS_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
+    TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
     id: int
     task_id: str
     lease: int
     response_millis: int
     idempotency_key: str
-    def __init__(self, id: _Optional[int] = ..., task_id: _Optional[str] = ..., lease: _Optional[int] = ..., response_millis: _Optional[int] = ..., idempotency_key: _Optional[str] = ...) -> None: ...
+    traceparent: str
+    def __init__(self, id: _Optional[int] = ..., task_id: _Optional[str] = ..., lease: _Optional[int] = ..., response_millis: _Optional[int] = ..., idempotency_key: _Optional[str] = ..., traceparent: _Optional[str] = ...) -> None: ...
 
 class ReadReport(_message.Message):
     __slots__ = ("above_entry",)
