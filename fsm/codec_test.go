@@ -94,7 +94,8 @@ func everyCommand() []*Command {
 			Calls: []Call{call}, Drops: []string{"b"}, Payload: []byte(`{}`), Reason: "r", Cause: "a", StepLease: LeaseRequest{Millis: 2000, Overrides: true}}},
 		&Command{Body: &ExtendLeases{Items: []Extension{{Task: task, Lease: 5}}, SkipUntil: 9}},
 		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Then: ThenReturn}},
-		&Command{Body: &CancelExecution{Exec: id, Reason: "r"}}, &Command{Body: &RegisterFunction{Name: "f", Version: 2}})
+		&Command{Body: &CancelExecution{Exec: id, Reason: "r"}}, &Command{Body: &RegisterFunction{Name: "f", Version: 2}},
+		&Command{Body: &SetClusterSize{Size: 3}})
 }
 
 // golden compares lines with a file of testdata; -rewrite writes it.

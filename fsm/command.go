@@ -138,6 +138,7 @@ var commands = [...]func() Body{
 	90: empty[PutPolicy],
 	91: empty[DeletePolicy],
 	92: empty[HoldKey],
+	93: empty[SetClusterSize],
 
 	100: empty[RequireKey],
 	101: empty[SetAccessMode],

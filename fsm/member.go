@@ -292,9 +292,10 @@ func (s *State) roster() []Member {
 	return list
 }
 
-// disband deletes all members and tokens, because a new incarnation has different members.
+// disband deletes all members, tokens and the desired size, because a new incarnation has different members.
 func (s *State) disband() {
 	s.out.Members = true
+	s.clusterSize = 0
 	for id, _, ok := s.members.Min(); ok; id, _, ok = s.members.Min() {
 		s.members.Drop(id)
 	}

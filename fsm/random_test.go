@@ -122,6 +122,10 @@ func (c *chaos) setUp() {
 		c.must(b)
 		c.met.done[fmt.Sprintf("%T", b)]++
 	}
+	if c.a.since(ClusterSizeIsStored) {
+		c.must(&SetClusterSize{Size: 3})
+		c.met.done["*fsm.SetClusterSize"]++
+	}
 	if c.a.since(Version5) {
 		for _, p := range (&Command{Body: &PutVariable{Name: "B", Value: "v"}}).Pieces(RequestID{1}) {
 			c.must(p.Body)

@@ -63,6 +63,7 @@ type scalars struct {
 	noShortExpiryBefore Millis
 	scopeRevision       uint32     // the newest scope.revision
 	openSweep           *openSweep // nil unless one is running
+	clusterSize         uint8      // the desired number of voters, or 0
 }
 
 // scratch is what one entry needs while it is applied. It is empty between entries.
@@ -229,6 +230,7 @@ func (s *scalars) fields(f *store.Codec) {
 	store.Signed(f, 32, &s.noShortExpiryBefore)
 	store.Num(f, 33, &s.scopeRevision)
 	store.Optional(f, 34, &s.openSweep, (*openSweep).fields)
+	store.Num(f, 35, &s.clusterSize)
 }
 
 // planOf is the compiled plan of an execution.

@@ -21,9 +21,10 @@ const (
 	Version9  // access control and the audit log
 	Version10 // durable functions, streams, short leases and idempotency keys of steps
 	Version11 // policies, revisions, kept signals and compensations of JSON steps
+	Version12 // tracing, and the desired cluster size
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version11
+	Newest = Version12
 )
 
 // since reports whether State is at v or above, so that what came with v holds.
