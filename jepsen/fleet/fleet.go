@@ -127,8 +127,15 @@ func (f *Fleet) Start(ctx context.Context, nodes ...*Node) error {
 			return err
 		}
 	}
+	// The first failure ends the wait, because the other nodes may be waiting for the node that failed.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan error, len(nodes))
 	for _, p := range nodes {
-		if err := p.Ready(ctx); err != nil {
+		go func() { results <- p.Ready(ctx) }()
+	}
+	for range nodes {
+		if err := <-results; err != nil {
 			return err
 		}
 	}
