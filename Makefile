@@ -301,3 +301,4 @@ $(QUICK)/conductor-typescript/node_modules:
 include sdk/typescript/sdk.mk
 include sdk/python/sdk.mk
 include jepsen/peers/peers.mk
+include jepsen/ship/ship.mk

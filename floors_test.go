@@ -93,6 +93,7 @@ var floors = map[string][]string{
 	"jepsen/workload": {"jepsen/judge", "sdk", "proto/gen"},
 
 	"jepsen/conformance": {"jepsen/fleet", "sdk", "proto/gen"},
+	"jepsen/ship":        {"jepsen/fleet", "jepsen/judge", "jepsen/orders", "examples/order", "cmd/pawl/ports", "keyring", "meter", "sdk", "proto/gen"},
 	"jepsen/peers":       {"cmd/pawl/ports", "sdk", "proto/gen"},
 
 	"jepsen/chaos": {"fsm/access", "keyring", "sdk", "jepsen/breaker", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},

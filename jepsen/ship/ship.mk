@@ -1,0 +1,30 @@
+# Tests of the release artefacts and integrations with real third-party programs. They need Linux, root, apt and micromamba.
+SHIP_TOOLS ?= $(CURDIR)/bin/ship-tools
+SHIP_TEST = PATH="$(SHIP_TOOLS)/bin:$$PATH" $(GO) test -vet=off -count=1 -timeout 30m
+
+.PHONY: ship-test ship-tools ship-program ship-packages ship-kubernetes ship-compose ship-tracing ship-monitoring
+
+ship-test: ship-packages ship-kubernetes ship-compose ship-tracing ship-monitoring ## packages, image, Helm chart, Compose, tracing and alerts; needs Debian, root and micromamba
+
+ship-tools: $(SHIP_TOOLS)/bin/helm
+	@for program in prometheus skopeo umoci bwrap lintian rpm ip systemd-analyze; do command -v $$program >/dev/null || { \
+	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends \
+	    prometheus skopeo umoci bubblewrap lintian rpm iproute2 systemd >/dev/null; exit; }; done
+
+$(SHIP_TOOLS)/bin/helm:
+	micromamba create -y -q -p $(SHIP_TOOLS) -c conda-forge kubernetes-helm kubernetes-server kubernetes-client etcd docker-compose syft actionlint
+
+# The image has no C library.
+ship-program:
+	CGO_ENABLED=0 $(GO) build -o bin/pawl-static ./cmd/pawl
+
+# Packages and image
+
+
+# Kubernetes and Compose
+
+
+# Tracing
+
+
+# Monitoring
