@@ -5,14 +5,12 @@ import (
 	"archive/zip"
 	"bytes"
 	"compress/gzip"
-	"errors"
-	"io"
 	"io/fs"
 	"os"
 	"time"
 )
 
-// member is a file in an archive.
+// member is a file or a directory in an archive or in a release.
 type member struct {
 	name    string
 	mode    fs.FileMode
@@ -22,53 +20,90 @@ type member struct {
 // packed is the modification time of all members. It is fixed so that builds have reproducible checksums.
 var packed = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// pack returns the archive of a binary, in a format that the target system opens without extra tools. The
+// archives returns an archive for each binary, in a format that the target system opens without extra tools. Each
 // archive unpacks into one directory with the archive's name.
-func pack(version, system, processor string, program []byte) (name string, archive []byte, err error) {
-	folder := "pawl_" + version + "_" + system + "_" + processor
-	binary, ending, write := "pawl", ".tar.gz", writeTar
-	if system == "windows" {
-		binary, ending, write = "pawl.exe", ".zip", writeZip
-	}
-	members := []member{{folder + "/" + binary, 0o755, program}}
-	for _, page := range []string{"LICENSE", "README.md", "CHANGELOG.md"} {
-		content, err := os.ReadFile(page)
-		if err != nil {
-			return "", nil, err
+func (r release) archives(binaries []binary) ([]member, error) {
+	var files []member
+	for _, b := range binaries {
+		dir := r.baseName(b)
+		program, extension, pack := "pawl", ".tar.gz", tarGzipOf
+		if b.system == "windows" {
+			program, extension, pack = "pawl.exe", ".zip", zipOf
 		}
-		members = append(members, member{folder + "/" + page, 0o644, content})
+		members := []member{{dir + "/" + program, 0o755, b.content}}
+		for _, page := range []string{"LICENSE", "README.md", "CHANGELOG.md"} {
+			content, err := os.ReadFile(page)
+			if err != nil {
+				return nil, err
+			}
+			members = append(members, member{dir + "/" + page, 0o644, content})
+		}
+		archive, err := pack(members)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, member{dir + extension, 0o644, archive})
 	}
-	var b bytes.Buffer
-	err = write(&b, members)
-	return folder + ending, b.Bytes(), err
+	return files, nil
 }
 
-func writeTar(to io.Writer, members []member) error {
-	z := gzip.NewWriter(to)
-	w := tar.NewWriter(z)
+// baseName returns the name of a binary's archive and packages, without the extension.
+func (r release) baseName(b binary) string {
+	return "pawl_" + r.version + "_" + b.system + "_" + b.arch
+}
+
+// tarOf returns a tar file. Its members belong to root, unless owners maps their name to another user id.
+func tarOf(members []member, owners map[string]int) ([]byte, error) {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
 	for _, m := range members {
-		if err := w.WriteHeader(&tar.Header{Name: m.name, Mode: int64(m.mode), Size: int64(len(m.content)), ModTime: packed}); err != nil {
-			return err
+		head := &tar.Header{Name: m.name, Mode: int64(m.mode.Perm()), Uid: owners[m.name], Size: int64(len(m.content)), ModTime: packed}
+		if m.mode.IsDir() {
+			head.Typeflag = tar.TypeDir
+		}
+		if m.mode&fs.ModeSticky != 0 {
+			head.Mode |= 0o1000
+		}
+		if err := w.WriteHeader(head); err != nil {
+			return nil, err
 		}
 		if _, err := w.Write(m.content); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return errors.Join(w.Close(), z.Close())
+	err := w.Close()
+	return b.Bytes(), err
 }
 
-func writeZip(to io.Writer, members []member) error {
-	w := zip.NewWriter(to)
+func tarGzipOf(members []member) ([]byte, error) {
+	archive, err := tarOf(members, nil)
+	return compress(archive, gzip.DefaultCompression), err
+}
+
+// compress returns content in gzip format, without a name or a time in the header.
+func compress(content []byte, level int) []byte {
+	// The levels are constants of the gzip package, and writes to a buffer do not fail.
+	var b bytes.Buffer
+	z, _ := gzip.NewWriterLevel(&b, level)
+	_, _ = z.Write(content)
+	_ = z.Close()
+	return b.Bytes()
+}
+
+func zipOf(members []member) ([]byte, error) {
+	var b bytes.Buffer
+	w := zip.NewWriter(&b)
 	for _, m := range members {
 		head := &zip.FileHeader{Name: m.name, Method: zip.Deflate, Modified: packed}
 		head.SetMode(m.mode)
 		f, err := w.CreateHeader(head)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if _, err := f.Write(m.content); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return w.Close()
+	err := w.Close()
+	return b.Bytes(), err
 }

@@ -1,5 +1,6 @@
-// Command dist builds Pawl for each system and writes release archives with checksums. "make dist" runs it
-// in the root of the module.
+// Command dist builds the files of a release: archives, a container image, deb and rpm packages, the Helm chart,
+// the SDK packages, an SBOM and checksums. The same sources and Go version produce the same bytes, and no
+// container engine is needed. "make dist" runs it in the root of the module.
 package main
 
 import (
@@ -8,28 +9,49 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 )
 
-var targets = []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64", "windows/amd64", "windows/arm64"}
-
-// release holds the settings that all archives of a run share.
+// release holds the settings that all artifacts of a run share.
 type release struct {
 	goCommand, version, commit, dir string
-	talk                            io.Writer
+	only                            string // comma-separated artifact names; empty selects all
+	program                         string // the path of a binary to pack instead of compiling one
+	log                             io.Writer
 	sdks                            []sdk
 }
 
+// artifact is one kind of release file.
+type artifact struct {
+	name string
+	// systems is the prefix of the targets whose binaries the artifact needs, or noBinaries.
+	systems string
+	build   func(release, []binary) ([]member, error)
+}
+
+const (
+	allSystems = ""
+	linuxOnly  = "linux/"
+	noBinaries = "none"
+)
+
+var artifacts = []artifact{
+	{"archives", allSystems, release.archives},
+	{"image", linuxOnly, release.image},
+	{"sdks", noBinaries, release.sdkPackages},
+}
+
 func main() {
-	r := release{talk: os.Stderr, sdks: sdks}
+	r := release{log: os.Stderr, sdks: sdks}
 	flag.StringVar(&r.goCommand, "go", "go", "the Go command")
-	flag.StringVar(&r.version, "version", "", "the version; the newest of CHANGELOG.md with the commit when empty")
+	flag.StringVar(&r.version, "version", "", "the version; the default is the newest in CHANGELOG.md, followed by the commit")
 	flag.StringVar(&r.commit, "commit", "", "the commit that is built")
-	flag.StringVar(&r.dir, "out", "dist", "folder of the archives")
+	flag.StringVar(&r.dir, "out", "dist", "the output directory")
+	flag.StringVar(&r.only, "only", "", "comma-separated artifacts to build: "+artifactNames()+"; the default is all")
+	flag.StringVar(&r.program, "program", "", "a static Linux binary to pack instead of compiling Pawl; needs exactly one target")
 	flag.Parse()
 	if err := r.write(flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "dist:", err)
@@ -37,70 +59,73 @@ func main() {
 	}
 }
 
-// write builds the archives of the chosen targets, or of all targets if none is chosen.
-func (r release) write(chosen []string) (err error) {
-	if len(chosen) == 0 {
-		chosen = targets
+// write builds the selected artifacts for the chosen targets, or for all targets if none is chosen.
+func (r release) write(chosen []string) error {
+	selected, err := selectArtifacts(r.only)
+	if err != nil {
+		return err
 	}
-	for _, target := range chosen {
-		if !slices.Contains(targets, target) {
-			return fmt.Errorf("target: %q is not known; %s are", target, strings.Join(targets, ", "))
-		}
+	if chosen, err = selectTargets(chosen); err != nil {
+		return err
 	}
 	if r.version, err = versionOf(r.version, r.commit); err != nil {
+		return err
+	}
+	binaries, err := r.binaries(chosen, selected)
+	if err != nil {
 		return err
 	}
 	if err := os.MkdirAll(r.dir, 0o755); err != nil {
 		return err
 	}
 	var sums []byte
-	for i, target := range chosen {
-		fmt.Fprintf(r.talk, "building %s for %s (%d of %d); the first time this takes minutes\n", r.version, target, i+1, len(chosen))
-		system, processor, _ := strings.Cut(target, "/")
-		program, err := r.build(system, processor)
+	for _, a := range selected {
+		inputs := slices.DeleteFunc(slices.Clone(binaries), func(b binary) bool { return !a.needs(b.system + "/" + b.arch) })
+		if len(inputs) == 0 && a.systems != noBinaries {
+			fmt.Fprintf(r.log, "NOT BUILT: the %s, because no target is Linux\n", a.name)
+			continue
+		}
+		files, err := a.build(r, inputs)
 		if err != nil {
-			return fmt.Errorf("build for %s: %w", target, err)
+			return fmt.Errorf("build the %s: %w", a.name, err)
 		}
-		name, archive, err := pack(r.version, system, processor, program)
-		if err != nil {
-			return fmt.Errorf("pack for %s: %w", target, err)
+		for _, f := range files {
+			if err := r.save(f.name, f.content); err != nil {
+				return err
+			}
+			sums = fmt.Appendf(sums, "%x  %s\n", sha256.Sum256(f.content), f.name)
 		}
-		if err := r.save(name, archive); err != nil {
-			return err
-		}
-		sums = fmt.Appendf(sums, "%x  %s\n", sha256.Sum256(archive), name)
-	}
-	for _, s := range r.sdks {
-		lines, err := r.writeSDK(s)
-		if err != nil {
-			return fmt.Errorf("build the %s SDK: %w", s.language, err)
-		}
-		sums = append(sums, lines...)
 	}
 	return r.save("pawl_"+r.version+"_checksums.txt", sums)
 }
 
 func (r release) save(name string, content []byte) error {
 	path := filepath.Join(r.dir, name)
-	fmt.Fprintln(r.talk, " ", path)
+	fmt.Fprintln(r.log, " ", path)
 	return os.WriteFile(path, content, 0o644)
 }
 
-func (r release) build(system, processor string) ([]byte, error) {
-	dir, err := os.MkdirTemp("", "pawl-dist-")
-	if err != nil {
-		return nil, err
+func (a artifact) needs(target string) bool { return strings.HasPrefix(target, a.systems) }
+
+func selectArtifacts(only string) ([]artifact, error) {
+	if only == "" {
+		return artifacts, nil
 	}
-	defer os.RemoveAll(dir)
-	path := filepath.Join(dir, "pawl")
-	c := exec.Command(r.goCommand, "build", "-trimpath", "-buildvcs=false", "-o", path,
-		"-ldflags=-s -w -X main.version="+r.version+" -X main.commit="+r.commit, "./cmd/pawl")
-	c.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor)
-	c.Stdout, c.Stderr = r.talk, r.talk
-	if err := c.Run(); err != nil {
-		return nil, err
+	names := strings.Split(only, ",")
+	for _, name := range names {
+		if !slices.ContainsFunc(artifacts, func(a artifact) bool { return a.name == name }) {
+			return nil, fmt.Errorf("only: %q is unknown; use %s", name, artifactNames())
+		}
 	}
-	return os.ReadFile(path)
+	return slices.DeleteFunc(slices.Clone(artifacts), func(a artifact) bool { return !slices.Contains(names, a.name) }), nil
+}
+
+func artifactNames() string {
+	var names []string
+	for _, a := range artifacts {
+		names = append(names, a.name)
+	}
+	return strings.Join(names, ", ")
 }
 
 var (
@@ -121,7 +146,7 @@ func versionOf(asked, commit string) (string, error) {
 		}
 	}
 	if !semantic.MatchString(version) {
-		return "", fmt.Errorf("version: %q is not one such as 1.2.3 or 1.2.3-rc.1", version)
+		return "", fmt.Errorf("version: %q is not a semantic version such as 1.2.3 or 1.2.3-rc.1", version)
 	}
 	return version, nil
 }

@@ -41,7 +41,7 @@ func enterModule(t *testing.T) {
 
 func TestArchiveHasAProgramThatKnowsItsVersion(t *testing.T) {
 	enterModule(t)
-	r := release{goCommand: "go", version: "v1.2.3", commit: "abc", dir: "dist", talk: t.Output()}
+	r := release{goCommand: "go", version: "v1.2.3", commit: "abc", dir: "dist", only: "archives", log: t.Output()}
 	if err := r.write([]string{runtime.GOOS + "/" + runtime.GOARCH}); err != nil {
 		t.Fatal(err)
 	}
@@ -62,10 +62,11 @@ func TestArchiveHasAProgramThatKnowsItsVersion(t *testing.T) {
 
 func TestWindowsGetsAZip(t *testing.T) {
 	enterModule(t)
-	name, archive, err := pack("1.2.3", "windows", "arm64", []byte("program"))
-	if err != nil || name != "pawl_1.2.3_windows_arm64.zip" {
-		t.Fatalf("got %s, %v", name, err)
+	files := must(release{version: "1.2.3"}.archives([]binary{{"windows", "arm64", []byte("program")}}))
+	if len(files) != 1 || files[0].name != "pawl_1.2.3_windows_arm64.zip" {
+		t.Fatalf("got %v, want one zip file", files)
 	}
+	archive := files[0].content
 	z := must(zip.NewReader(bytes.NewReader(archive), int64(len(archive))))
 	for file, want := range map[string]string{"pawl.exe": "program", "LICENSE": "terms"} {
 		if got := string(must(fs.ReadFile(z, "pawl_1.2.3_windows_arm64/"+file))); got != want {
@@ -85,8 +86,11 @@ func TestBuildWithoutAVersionIsNoRelease(t *testing.T) {
 
 func TestMistakesAreNamedBeforeAnythingIsBuilt(t *testing.T) {
 	for want, err := range map[string]error{
-		"version: ": release{version: "../1"}.write(nil),
-		"target: ":  release{version: "1.0.0"}.write([]string{"linux/amd64", "macos"}),
+		"version: ":                 release{version: "../1"}.write(nil),
+		"target: ":                  release{version: "1.0.0"}.write([]string{"linux/amd64", "macos"}),
+		`only: "docker" is unknown`: release{version: "1.0.0", only: "image,docker"}.write(nil),
+		"program: main.go needs exactly one target":        release{version: "1.0.0", program: "main.go"}.write(nil),
+		"program: main.go is not a binary for linux/arm64": release{version: "1.0.0", program: "main.go"}.write([]string{"linux/arm64"}),
 	} {
 		if err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("got %v, want %s…", err, want)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"crypto/sha256"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,34 +15,44 @@ var sdks = []sdk{
 	{"typescript", "npm"},
 }
 
-// writeSDK builds the package of an SDK, and returns its checksum lines. It skips an SDK whose tool is missing.
-func (r release) writeSDK(s sdk) (sums []byte, err error) {
-	if _, err := exec.LookPath(s.tool); err != nil {
-		fmt.Fprintf(r.talk, "NOT BUILT: the %s SDK, because %s is not installed\n", s.language, s.tool)
-		return nil, nil
+// sdkPackages returns the package of each SDK. It skips an SDK whose tool is missing.
+func (r release) sdkPackages([]binary) ([]member, error) {
+	var files []member
+	for _, s := range r.sdks {
+		if _, err := exec.LookPath(s.tool); err != nil {
+			fmt.Fprintf(r.log, "NOT BUILT: the %s SDK, because %s is not installed\n", s.language, s.tool)
+			continue
+		}
+		built, err := r.sdkPackage(s)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", s.language, err)
+		}
+		files = append(files, built...)
 	}
+	return files, nil
+}
+
+func (r release) sdkPackage(s sdk) ([]member, error) {
 	dir, err := os.MkdirTemp("", "pawl-dist-")
 	if err != nil {
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	fmt.Fprintf(r.talk, "building the %s SDK\n", s.language)
+	fmt.Fprintf(r.log, "building the %s SDK\n", s.language)
 	if out, err := exec.Command("make", "-s", s.language+"-sdk-dist", "VERSION="+r.version, "DIST="+dir).CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("%w\n%s", err, out)
 	}
-	files, err := os.ReadDir(dir)
+	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	for _, f := range files {
-		content, err := os.ReadFile(filepath.Join(dir, f.Name()))
+	var files []member
+	for _, e := range entries {
+		content, err := os.ReadFile(filepath.Join(dir, e.Name()))
 		if err != nil {
 			return nil, err
 		}
-		if err := r.save(f.Name(), content); err != nil {
-			return nil, err
-		}
-		sums = fmt.Appendf(sums, "%x  %s\n", sha256.Sum256(content), f.Name())
+		files = append(files, member{e.Name(), 0o644, content})
 	}
-	return sums, nil
+	return files, nil
 }
