@@ -48,6 +48,7 @@ var (
 	startAndWait = limits{maxBytes: MaxMessageBytes, timeout: maxWait + waitSlack}
 	reportCall   = limits{maxBytes: MaxMessageBytes, timeout: defaultDeadline, unmetered: true}
 	extendCall   = limits{maxBytes: MaxRequestBytes, timeout: defaultDeadline, unmetered: true}
+	profileCall  = limits{maxBytes: MaxRequestBytes, timeout: time.Minute + waitSlack}
 	loginCall    = limits{maxBytes: maxLoginBytes, timeout: loginTimeout}
 
 	backupStream  = limits{maxBytes: MaxRequestBytes}
@@ -263,6 +264,7 @@ func clusterOperations() []operation {
 			rpc.ClusterServiceAcceptHistoryLossProcedure, rpc.RetentionServiceSetMemoryProcedure),
 		rows(needs(access.ClusterAdmin), backupStream, rpc.ClusterServiceBackupProcedure),
 		rows(needs(access.ClusterAdmin), waitCall, killLeader),
+		rows(needs(access.ClusterAdmin), profileCall, "GET /debug/settings", "GET /debug/profiles/{name}"),
 	)
 }
 

@@ -113,6 +113,7 @@ var admittedRoles = map[string]string{
 		DELETE /api/workflow/bulk/remove; POST /api/workflow/bulk/delete; DELETE /api/workflow/bulk/terminate-remove`,
 	"admin": `
 		ClusterService Transfer CreateToken ChangeMember AcceptHistoryLoss Backup; RetentionService SetMemory; POST /dev/kill-leader
+		GET /debug/settings; GET /debug/profiles/{name}
 		AccessService PutAccount ListAccounts DeleteAccount IssueToken ListTokens RevokeToken PutRole ListRoles DeleteRole
 		AccessService PutBinding ListBindings DeleteBinding SetMode Report; ProviderService Put List Delete; AuditService List Status SetSink
 		GET POST /api/applications; GET PUT DELETE /api/applications/{id}; GET PUT DELETE /api/applications/{id}/tags

@@ -42,7 +42,7 @@ func writeReference(b *strings.Builder, c *cobra.Command) {
 	if strings.Count(c.CommandPath(), " ") > 1 {
 		level = "###"
 	}
-	if c.HasAvailableSubCommands() && c.Use == c.Name() {
+	if c.HasAvailableSubCommands() && c.Use == c.Name() && !c.HasAvailableLocalFlags() || !c.HasParent() && c.Use == c.Name() {
 		usage += " COMMAND"
 	}
 	fmt.Fprintf(b, "\n%s %s\n\n%s.", level, c.CommandPath(), text(c.Short))

@@ -51,6 +51,7 @@ The exit code is 0 if there are no problems, 10 if there are only warnings, and
 		},
 	}
 	c.Flags().StringVar(&data, "data", "", "data directory of a stopped node")
+	c.AddCommand(newDoctorBundle(g))
 	return withServerConfig(c)
 }
 

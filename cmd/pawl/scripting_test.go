@@ -179,7 +179,8 @@ var besideTheTour = map[string]string{
 	"execution stream": "TestStreamPrintsChunks", "execution cancel": "TestCommandsForFunctions",
 	"dev": "startDev", "demo": "TestDemoLosesNothingWhileLeadersAreKilled", "doctor": "TestDoctorSaysWhatToMend",
 	"chaos run": "TestChaosBreaksACutAndAKilledNodeAndReports", "chaos check": "TestChaosBreaksACutAndAKilledNodeAndReports",
-	"bench": "TestBenchTakesItsFigures", "chaos doctor": "takes minutes",
+	"doctor bundle": "TestBundleHasDiagnosticsButNoPayloadsOrSecrets",
+	"bench":         "TestBenchTakesItsFigures", "chaos doctor": "takes minutes",
 	"worker run":     "TestWorkerSaysWhatItServesAndWhatFailed",
 	"cluster demote": "TestCommandsForNodes", "cluster remove": "TestCommandsForNodes",
 	"node rebuild": "TestCommandsForNodes", "node recover": "TestCommandsForNodes",
@@ -217,7 +218,7 @@ func TestEveryCommandPrintsOneDocumentAndChangesHaveADryRun(t *testing.T) {
 		tour(d, tourOfAccessCommands)
 	})
 	eachCommand(root, func(c *cobra.Command) {
-		if c.HasAvailableSubCommands() {
+		if c.HasAvailableSubCommands() && besideTheTour[pathOf(c)] == "" {
 			d.document(strings.TrimPrefix(c.CommandPath(), "pawl"))
 		} else if !seen[c] && besideTheTour[pathOf(c)] == "" {
 			t.Errorf("%s is neither in tourOfCommands nor in besideTheTour", c.CommandPath())

@@ -22,7 +22,11 @@ const (
 
 // Cluster checks the nodes at these addresses. With discovery, it also checks all members that they report.
 func Cluster(ctx context.Context, client *http.Client, addrs []string, discovery bool) *Report {
-	r := &Report{}
+	return check(ctx, discover(ctx, client, addrs, discovery), discovery)
+}
+
+// discover queries the nodes at these addresses and, with discovery, the other members that they report.
+func discover(ctx context.Context, client *http.Client, addrs []string, discovery bool) []*node {
 	nodes := askAll(ctx, client, addrs)
 	var more []string
 	for _, n := range nodes {
@@ -40,8 +44,11 @@ func Cluster(ctx context.Context, client *http.Client, addrs []string, discovery
 		}
 		nodes = append(nodes, n)
 	}
-	best := furthest(nodes)
-	r.Of = "no cluster"
+	return nodes
+}
+
+func check(ctx context.Context, nodes []*node, discovery bool) *Report {
+	r, best := &Report{Of: "no cluster"}, furthest(nodes)
 	if best != nil {
 		r.Of = "a cluster of " + count(len(best.status.Members), "node")
 		r.members(best, nodes, discovery)

@@ -28,6 +28,8 @@ const (
 	mostText = 32 << 20
 	// maxReason limits the text of a refusal.
 	maxReason = 2 << 10
+	// readyPath returns the health checks of a node.
+	readyPath = "/readyz?verbose"
 )
 
 // node is the state that one node reports about itself.
@@ -77,7 +79,7 @@ func askNode(ctx context.Context, client *http.Client, addr string) *node {
 	n := &node{addr: addr, client: client}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	body, err := n.get(ctx, "/readyz?verbose")
+	body, err := n.get(ctx, readyPath)
 	if errors.As(err, &n.refused) {
 		return n
 	}
@@ -110,7 +112,14 @@ func askNode(ctx context.Context, client *http.Client, addr string) *node {
 	return n
 }
 
-func (n *node) get(ctx context.Context, path string) (io.ReadCloser, error) {
+// response is the body of an HTTP response, limited to mostText.
+type response struct {
+	io.Reader
+	io.Closer
+	status int
+}
+
+func (n *node) get(ctx context.Context, path string) (*response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url(n.addr)+path, nil)
 	if err != nil {
 		return nil, err
@@ -127,10 +136,7 @@ func (n *node) get(ctx context.Context, path string) (io.ReadCloser, error) {
 		reason, _ := io.ReadAll(io.LimitReader(res.Body, maxReason)) // The status alone is also useful.
 		return nil, &refusal{res.Status, strings.TrimSpace(string(reason))}
 	}
-	return struct {
-		io.Reader
-		io.Closer
-	}{io.LimitReader(res.Body, mostText), res.Body}, nil
+	return &response{io.LimitReader(res.Body, mostText), res.Body, res.StatusCode}, nil
 }
 
 // fixes maps each check of /readyz to the suggested fix.

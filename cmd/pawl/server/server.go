@@ -182,6 +182,7 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 		return nil, errors.Join(err, ln.Close())
 	}
 	n.parts.Net.Handle(peer.Polls, n.servePolls)
+	n.mountDiagnostics(cfg, opts.Version)
 	if opts.Site != nil {
 		opts.Site(n.api.Mount)
 	}
