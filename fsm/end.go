@@ -90,7 +90,7 @@ func (s *State) end(r *run, status Status, reason string, how ending) {
 	s.closeSaga(e)
 	r.stop = true
 	r.batch, r.fin, r.joins, r.loops = r.batch[:0], r.fin[:0], r.joins[:0], r.loops[:0]
-	s.emit(Event{Kind: endKind(status), Exec: e.id, Status: status, Reason: e.reason})
+	s.emitEnd(e)
 	if !e.parent.IsZero() {
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemReport, exec: e.id})
 	}
@@ -141,6 +141,13 @@ func (s *State) noteEnd(e *execution) {
 	if e.endIndex == s.index && e.status.Terminal() && !e.gone && e.output.kind <= dataRaw && e.output.size() <= largePayload {
 		s.out.Ends = append(s.out.Ends, End{Exec: e.id, Status: e.status, Reason: e.reason, output: e.output, masked: s.planOf(e).Masked})
 	}
+}
+
+// emitEnd emits the event for the terminal status of e. The definition and the duration are for metrics.
+func (s *State) emitEnd(e *execution) {
+	name := s.planOf(e).Name
+	_, defined := s.lookup(name, 0)
+	s.emit(Event{Kind: endKind(e.status), Exec: e.id, Status: e.status, Reason: e.reason, Ref: name, Defined: defined, Waited: e.endTime - e.created})
 }
 
 func endKind(status Status) EventKind {

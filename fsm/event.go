@@ -128,11 +128,12 @@ type Event struct {
 	Retries bool   // TaskFailed, TaskTimedOut: another attempt follows
 	Serial  uint32 // task
 	Exec    ExecID
-	Ref     string // reference name with suffix; for definitions, task types and queues their name
+	Ref     string // reference name with suffix; for definitions, task types and queues their name; for a start or an end, the definition
 	Retry   uint32
 	Lost    bool   // TaskTimedOut: the worker did not renew its short lease
+	Defined bool   // the end of an execution: a definition with the name in Ref is registered
 	Delay   Millis // TaskScheduled
-	Waited  Millis // TaskLeased: how long it was ready
+	Waited  Millis // TaskLeased: how long it was ready; the end of an execution: its duration
 	Queue   Queue
 	Lease   Lease
 	Slot    Slot

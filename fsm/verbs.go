@@ -155,7 +155,7 @@ func (c *TerminateExecution) do(s *State) (Result, *Rejection) {
 		e = s.executions.Mut(s.settleFailure(e))
 		s.moveStatus(e, Terminated)
 		e.reason, e.updated = cut(c.Reason), s.now
-		s.emit(Event{Kind: ExecutionTerminated, Exec: e.id, Status: Terminated, Reason: e.reason})
+		s.emitEnd(e)
 		return Result{Exec: e.id}, nil
 	}
 	r := s.enter(e)
