@@ -46,7 +46,7 @@ func TestSamplesHaveEachPulseOnceAndNoGap(t *testing.T) {
 
 func TestSampleIsOfWhatWasCountedSinceTheLast(t *testing.T) {
 	a := &Activity{eventCounters: &eventCounters{}}
-	a.eventCounters.count(&fsm.Applied{Events: []fsm.Event{
+	a.eventCounters.count(1, &fsm.Applied{Events: []fsm.Event{
 		{Kind: fsm.ExecutionStarted}, {Kind: fsm.ExecutionFailed}, {Kind: fsm.ExecutionTimedOut}, {Kind: fsm.TaskFailed}, {Kind: fsm.TaskLeased, Waited: 700},
 	}})
 	a.eventCounters.commit.Observe(time.Hour)

@@ -15,10 +15,11 @@ type eventCounters struct {
 	events           [1 << 8]atomic.Int64
 	expired, lost    atomic.Int64
 	policies         policyCounters
+	definitions      meter.Definitions
 }
 
-// count adds the events of one applied entry, which may be nil.
-func (t *eventCounters) count(a *fsm.Applied) {
+// count adds the events of the applied entry at index, which may be nil.
+func (t *eventCounters) count(index uint64, a *fsm.Applied) {
 	if a == nil {
 		return
 	}
@@ -32,6 +33,10 @@ func (t *eventCounters) count(a *fsm.Applied) {
 			t.dispatch.Observe(time.Duration(e.Waited) * time.Millisecond)
 		case e.Kind == fsm.TaskTimedOut && e.Lost:
 			t.lost.Add(1)
+		case e.Kind >= fsm.ExecutionCompleted && e.Kind <= fsm.ExecutionTerminated:
+			t.definitions.Observe(meter.End{
+				Definition: e.Ref, Registered: e.Defined, Outcome: meter.Outcome(e.Kind - fsm.ExecutionCompleted), Seconds: float64(e.Waited) / 1000, Index: index,
+			})
 		default:
 			t.policies.count(e)
 		}
@@ -63,4 +68,12 @@ func (t *eventCounters) metrics() []meter.Sample {
 		all = append(all, meter.TaskEnds.Is(of(k), s.String()))
 	}
 	return all
+}
+
+// definitionMetrics returns the counters of each definition, and drops those of the definitions that v no longer has.
+func (t *eventCounters) definitionMetrics(v fsm.View) []meter.Sample {
+	return t.definitions.Samples(time.Now(), v.Index(), func(name string) bool {
+		_, registered := v.Definition(name, 0)
+		return registered
+	})
 }

@@ -12,13 +12,16 @@ import (
 
 // Figures gives what an operator watches of a node: consensus, log, snapshots and room.
 func Figures(p *Parts) []meter.Sample {
+	v := p.Replica.View()
 	return slices.Concat(p.raftFigures(), p.Proposer.figures(), p.storeFigures(), p.Eraser.metrics(), p.Archive.Metrics(), p.Space.figures(),
-		p.encryptionMetrics(), p.Proposer.eventCounters.policies.metrics(p.Replica.View()))
+		p.encryptionMetrics(), p.Proposer.eventCounters.policies.metrics(v), p.Proposer.eventCounters.definitionMetrics(v))
 }
 
 func (p *Parts) raftFigures() []meter.Sample {
 	st := p.Members.Status()
 	all := []meter.Sample{
+		meter.ClusterInfo.Is(1, st.ClusterID),
+		meter.NodeReady.Holds(Ready(p) == nil),
 		meter.LeaderKnown.Holds(!st.Leader.IsZero()),
 		meter.Term.Is(float64(st.Term)),
 		meter.Elections.Is(float64(p.Leadership.terms.Load())),
@@ -34,15 +37,22 @@ func (p *Parts) raftFigures() []meter.Sample {
 	for _, r := range []raft.RaftState{raft.Leader, raft.Follower, raft.Candidate} {
 		all = append(all, meter.Role.Holds(p.Raft.State() == r, strings.ToLower(r.String())))
 	}
-	connected := 0
+	connected, voters, aliveVoters := 0, 0, 0
 	for _, m := range st.Members {
+		if m.Voter {
+			voters++
+		}
+		if m.Voter && m.Alive {
+			aliveVoters++
+		}
 		all = append(all, meter.MemberAlive.Holds(m.Alive, m.ID.String()), meter.MemberLag.Is(float64(m.Lag), m.ID.String()),
 			meter.MemberVersion.Is(float64(m.NewestVersion), m.ID.String()))
 		if !m.Self && p.Net.Connected(m.ID) {
 			connected++
 		}
 	}
-	return append(all, meter.Connections.Is(float64(connected), "node"))
+	quorum := voters/2 + 1
+	return append(all, meter.Voters.Is(float64(voters)), meter.VotersSpare.Is(float64(aliveVoters-quorum)), meter.Connections.Is(float64(connected), "node"))
 }
 
 func (p *Proposer) figures() []meter.Sample {

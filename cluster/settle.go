@@ -137,7 +137,7 @@ func (p *Proposer) applied(done []landed) {
 			}
 		}
 		if mine {
-			p.eventCounters.count(a.applied)
+			p.eventCounters.count(a.index, a.applied)
 			p.landed(a.nonce.Seq, a.applied)
 		}
 	}

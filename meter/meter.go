@@ -59,14 +59,24 @@ func (f *Figure) Holds(is bool, labels ...string) Sample {
 
 // Took gives what a Histogram has counted.
 func (f *Figure) Took(h *Histogram, labels ...string) Sample {
-	upTo, count := make(map[float64]uint64, len(bounds)), uint64(0)
-	for i := range h.counts {
-		count += h.counts[i].Load()
-		if i < len(bounds) {
-			upTo[bounds[i]] = count
+	counts := h.Since(new(Counts))
+	upTo, count := cumulative(bounds[:], counts[:])
+	return f.histogram(count, time.Duration(h.nanos.Load()).Seconds(), upTo, labels...)
+}
+
+func (f *Figure) histogram(count uint64, seconds float64, upTo map[float64]uint64, labels ...string) Sample {
+	return prometheus.MustNewConstHistogram(f.desc, count, seconds, upTo, valid(labels)...)
+}
+
+// cumulative returns the number of observations up to each bound, and their total. The last count has no bound.
+func cumulative(bounds []float64, counts []uint64) (upTo map[float64]uint64, total uint64) {
+	upTo = make(map[float64]uint64, len(bounds))
+	for i, n := range counts {
+		if total += n; i < len(bounds) {
+			upTo[bounds[i]] = total
 		}
 	}
-	return prometheus.MustNewConstHistogram(f.desc, count, time.Duration(h.nanos.Load()).Seconds(), upTo, valid(labels)...)
+	return upTo, total
 }
 
 // valid makes texts of others ones that the format can hold.
@@ -153,10 +163,15 @@ var process = sync.OnceValue(func() prometheus.Gatherer {
 
 // Text writes figures in Prometheus' text format, version 0.0.4, and those of the process. With
 // an error, which is a mistake of this program, it gives what could be written.
-func Text(all []Sample) (string, error) {
+func Text(all []Sample) (string, error) { return text(all, process()) }
+
+// TextWithoutProcess is Text without the metrics of the process.
+func TextWithoutProcess(all []Sample) (string, error) { return text(all) }
+
+func text(all []Sample, more ...prometheus.Gatherer) (string, error) {
 	own := prometheus.NewRegistry()
 	own.MustRegister(samples(all))
-	families, err := prometheus.Gatherers{own, process()}.Gather()
+	families, err := append(prometheus.Gatherers{own}, more...).Gather()
 	errs := []error{err}
 	var b bytes.Buffer
 	for _, f := range families {

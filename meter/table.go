@@ -47,6 +47,14 @@ var (
 	Late                = figure(Counter, "pawl_late_task_updates_total", "Task reports that this node rejected because they arrived too late.")
 )
 
+// The metrics of definitions.
+var (
+	_ = part("Definitions", "The leader counts these, so use `sum` over all nodes. See [Cardinality](#cardinality) for the values of `definition`.")
+
+	DefinitionEnded = figure(Counter, "pawl_definition_executions_ended_total", "Executions finished, by definition and status.", "definition", "status")
+	DefinitionTimes = figure(Durations, "pawl_definition_execution_seconds", "Time from the start of an execution to its end, including waits and retries. The buckets range from 10 ms to 30 days.", "definition", "status")
+)
+
 // The metrics of policies.
 var (
 	_ = part("Policies", "A policy counts tasks, or executions if it applies to workflows. Its series end when it is deleted. "+
@@ -80,6 +88,10 @@ var (
 var (
 	_ = part("Consensus", "Each node reports its own view of the cluster.")
 
+	ClusterInfo   = figure(Gauge, "pawl_cluster_info", "Always 1; the label is the id of the cluster that this node belongs to.", "cluster")
+	NodeReady     = figure(Gauge, "pawl_node_ready", "1 while this node knows the leader and has caught up; 0 while it starts or waits for its cluster.")
+	Voters        = figure(Gauge, "pawl_voters", "Voting members of the cluster.")
+	VotersSpare   = figure(Gauge, "pawl_voters_spare", "Voters that responded recently, minus the quorum: the number of further failures that the cluster tolerates. Negative without a quorum.")
 	Role          = figure(Gauge, "pawl_raft_role", "1 for the current role of this node.", "role")
 	LeaderKnown   = figure(Gauge, "pawl_raft_leader_known", "1 while this node knows the leader.")
 	Term          = figure(Gauge, "pawl_raft_term", "The current Raft term.")

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"errors"
 	"net/http"
 	"time"
 
@@ -26,6 +27,8 @@ func (s *Server) admitted(next http.Handler) http.Handler {
 		switch err := s.gate.admit(req, r); {
 		case err == nil:
 			next.ServeHTTP(w, r)
+		case asksForMetrics(r) && errors.Is(err, errPolicyUnknown) && !s.gate.isUsable(s.gate.current().policy):
+			PublicMetrics(s.deps.Version).ServeHTTP(w, r)
 		case req.admitted || !req.isAnonymous():
 			s.refuseAndDrain(w, r, err)
 		default:

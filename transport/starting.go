@@ -30,8 +30,8 @@ type Starting struct {
 const handOver = 200 * time.Millisecond
 
 // AnswerStarting answers calls on ln until Close, which leaves ln open. waits tells what the
-// start waits for, and is called by any goroutine.
-func AnswerStarting(ln *net.TCPListener, tls TLS, version string, log *slog.Logger, waits func() string) *Starting {
+// start waits for, and is called by any goroutine. metrics answers requests for the metrics.
+func AnswerStarting(ln *net.TCPListener, tls TLS, version string, log *slog.Logger, waits func() string, metrics http.Handler) *Starting {
 	node := &Server{draining: make(chan struct{}), deps: Deps{
 		Cluster: alone(ln.Addr().String()), Version: version, Log: log, TLS: tls,
 		Checks: []Check{{Name: "cluster", Run: func(context.Context) error { return errors.New(waits()) }}},
@@ -39,7 +39,7 @@ func AnswerStarting(ln *net.TCPListener, tls TLS, version string, log *slog.Logg
 	node.gate = newGate(&node.deps)
 	node.rest = node.conductor()
 	s := &Starting{ln: &lent{ln}, served: make(chan struct{})}
-	s.server = newHTTP(context.Background(), node.requireTLS(node.starting(waits)), log)
+	s.server = newHTTP(context.Background(), node.requireTLS(node.starting(waits, metrics)), log)
 	go func() {
 		defer close(s.served)
 		if err := s.server.Serve(tls.listen(s.ln)); !errors.Is(err, http.ErrServerClosed) {
@@ -66,7 +66,7 @@ var stateless = map[string]bool{
 }
 
 // starting serves what can be said without a state, and refuses all else.
-func (s *Server) starting(waits func() string) http.Handler {
+func (s *Server) starting(waits func() string, metrics http.Handler) http.Handler {
 	api, calls := s.rest, connect.NewErrorWriter()
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", s.livez)
@@ -76,6 +76,8 @@ func (s *Server) starting(waits func() string) http.Handler {
 		err := fmt.Errorf("%w: the node is starting: %s", fsm.ErrNoLeader, waits())
 		f := Describe(err)
 		switch {
+		case asksForMetrics(r):
+			metrics.ServeHTTP(w, r)
 		case stateless[r.URL.Path]:
 			api.ServeHTTP(w, r)
 		case isREST(r.URL.Path):

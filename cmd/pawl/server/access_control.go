@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -20,8 +19,6 @@ const (
 	defaultAuthFailureLimit = 60
 	// findingsTimeout bounds the wait for another node's part of the access report.
 	findingsTimeout = 2 * time.Second
-	// metricsTimeout bounds each phase of a request to metrics_listen.
-	metricsTimeout = 30 * time.Second
 )
 
 // checkAccessSettings checks the rate limits and the metrics address.
@@ -56,7 +53,6 @@ func (n *Node) publicProgress(progress func() string) func() string {
 func (n *Node) newAPI(cfg Config, d transport.Deps) *transport.Server {
 	d.ClusterKeys, d.Access, d.KeyRequired, d.PeerFindings = n.clusterKeys, n.parts.Replica.Access, n.parts.KeyRequired, n.peerFindings
 	d.RateLimits = transport.RateLimits{Requests: cfg.RequestRateLimit, Starts: cfg.StartRateLimit, AuthFailures: cfg.AuthFailureLimit}
-	n.metricsAddr = cfg.MetricsListen
 	api := transport.New(d)
 	n.parts.Net.Handle(peer.AccessFindings, func(context.Context, fsm.NodeID, []byte) ([]byte, error) { return api.AccessFindings() })
 	return api
@@ -87,19 +83,4 @@ func (n *Node) peerFindings(ctx context.Context) (findings map[string][]byte, un
 	asking.Wait()
 	slices.Sort(unreached)
 	return findings, unreached
-}
-
-// serveMetrics serves /metrics on metrics_listen until ctx ends, and reports a failure on failed.
-func (n *Node) serveMetrics(ctx context.Context, failed chan<- error) {
-	if n.metricsAddr == "" {
-		return
-	}
-	srv := &http.Server{Addr: n.metricsAddr, Handler: n.api.MetricsHandler(), ReadTimeout: metricsTimeout, WriteTimeout: metricsTimeout}
-	context.AfterFunc(ctx, func() { _ = srv.Close() })
-	if err := srv.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
-		select {
-		case failed <- fmt.Errorf("metrics_listen: %w", err):
-		case <-ctx.Done():
-		}
-	}
 }

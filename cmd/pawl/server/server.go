@@ -112,8 +112,8 @@ type Node struct {
 	once     sync.Once        // of Kill
 	version  string
 	debug    string // where profiles are served, empty for nowhere
-	// metricsAddr is the address of metrics_listen, or empty.
-	metricsAddr string
+	// metricsPort is nil without metrics_listen.
+	metricsPort *metricsPort
 	// clusterKeys is nil for a node without a cluster key.
 	clusterKeys *keyring.Source
 	keyReloader *keyReloader // nil if the keys cannot change
@@ -166,12 +166,17 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	var waits atomic.Value
 	waits.Store("opening the data directory")
 	what := func() string { return waits.Load().(string) }
+	earlyMetrics, err := n.openMetrics(cfg)
+	if err != nil {
+		return nil, err
+	}
 	ln, started := opts.Listener, func() {}
 	if ln == nil {
 		if ln, err = net.Listen("tcp", cfg.Listen); err != nil {
+			n.metricsPort.close()
 			return nil, fmt.Errorf("listen for clients: %w", err)
 		}
-		started = transport.AnswerStarting(ln.(*net.TCPListener), n.tls.TLS, opts.Version, opts.Log, n.publicProgress(what)).Close
+		started = transport.AnswerStarting(ln.(*net.TCPListener), n.tls.TLS, opts.Version, opts.Log, n.publicProgress(what), earlyMetrics).Close
 	}
 	telling, told := context.WithCancel(ctx)
 	defer told()
@@ -179,6 +184,7 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	n.ln = ln
 	if err := n.open(ctx, cfg, opts, func(what string) { waits.Store(what) }); err != nil {
 		started()
+		n.metricsPort.close()
 		return nil, errors.Join(err, ln.Close())
 	}
 	n.parts.Net.Handle(peer.Polls, n.servePolls)
@@ -425,7 +431,7 @@ func (n *Node) Run(ctx context.Context) error {
 	running.Go(func() { n.reencryptor.Run(inner) })
 	defer n.keyReloader.start(inner)()
 	running.Go(func() { logProgress(inner, n.log, n.unready) })
-	running.Go(func() { n.serveMetrics(inner, failed) })
+	running.Go(func() { n.metricsPort.run(inner, n.api.MetricsHandler(), failed) })
 	saved := n.save(inner)
 	if n.debug != "" {
 		running.Go(func() {
