@@ -72,6 +72,8 @@ var floors = map[string][]string{
 	"platform":     nil,
 	"syncx":        nil,
 
+	"deploy/monitoring": nil,
+
 	"docs":     nil,
 	"web":      nil,
 	"examples": {"sdk"},

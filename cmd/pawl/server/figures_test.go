@@ -84,6 +84,7 @@ func TestFiguresTellWhatANodeDoes(t *testing.T) {
 		"pawl_dispatch_seconds_count 1", `pawl_refusals_total{reason="not_found"} 1`,
 		`pawl_builtin_seconds_count{kind="jq",outcome="completed"} 1`, `pawl_raft_role{role="leader"} 1`,
 		`pawl_connections{kind="client"} 1`, `pawl_connections{kind="worker"} 0`, "pawl_memory_live_bytes ",
+		"pawl_node_ready 1", "pawl_voters 1", "pawl_voters_spare 0", `pawl_definition_executions_ended_total{definition="once",status="COMPLETED"} 1`,
 	} {
 		if !strings.Contains(all, "\n"+want) {
 			t.Errorf("no %s", want)
