@@ -22,7 +22,8 @@ type application struct {
 	Was      proof  // proof of this node's previous identity
 	Replaces string // in a form that Members.Find accepts; may be empty
 	Standby  bool
-	TakeOver int64 // milliseconds; see fsm.Member
+	TakeOver int64           // milliseconds; see fsm.Member
+	Auto     autoApplication // an alternative to Token and Was
 }
 
 // proof shows that a rebuilt node holds the key of its previous identity. The zero value means no proof.
@@ -43,6 +44,7 @@ type admission struct {
 	Incarnation uint8
 	Reason      string // why the node was rejected
 	Ask         string // the address of the leader, which decides
+	Vacancy     bool   // a removed node would be admitted after it has emptied its data directory
 }
 
 // errNoLeader means that a node cannot join until a leader is elected.
@@ -68,6 +70,26 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 	if reason := p.unfit(from, &a, replaces); reason != "" {
 		return wire.Marshal(admission{Reason: reason})
 	}
+	if a.Auto.Enabled {
+		unlock, err := p.Members.lockChanges(ctx)
+		if err != nil {
+			return nil, err
+		}
+		defer unlock()
+		reason, err := p.admitByKey(ctx, &a)
+		if err != nil {
+			return nil, err
+		}
+		if reason != "" || a.Auto.Removed {
+			return wire.Marshal(admission{Reason: reason, Vacancy: reason == ""})
+		}
+	}
+	return p.addMember(ctx, &a, replaces)
+}
+
+// addMember records a node whose application was accepted, and returns the encoded admission.
+func (p *Parts) addMember(ctx context.Context, a *application, replaces fsm.NodeID) ([]byte, error) {
+	from := a.Member.ID
 	c := &fsm.AdmitMember{Member: fsm.Member{
 		ID: from, Key: a.Member.Key, PeerAddr: a.Member.PeerAddr, ClientAddr: a.Member.ClientAddr, Role: fsm.Voter, Replaces: replaces,
 	}}
@@ -76,7 +98,7 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 	}
 	if a.Token != "" {
 		c.Token = sha256.Sum256([]byte(a.Token))
-	} else { // a rebuilt node keeps its current role, regardless of its join options
+	} else if !a.Auto.Enabled { // a rebuilt node keeps its current role, regardless of its join options
 		old, _ := p.Replica.View().Member(replaces)
 		if c.Member.Role, c.Member.TakeOver = old.Role, old.TakeOver; old.Role == fsm.Standby {
 			c.Member.Replaces = fsm.NodeID{}
@@ -110,7 +132,7 @@ func (p *Parts) admit(ctx context.Context, from fsm.NodeID, b []byte) ([]byte, e
 
 // replaced returns the member that an applicant wants to replace, or zero.
 func (p *Parts) replaced(a *application) (fsm.NodeID, error) {
-	if a.Replaces == "" {
+	if a.Replaces == "" || a.Auto.Enabled {
 		return fsm.NodeID{}, nil
 	}
 	return p.Members.Find("replaces", a.Replaces)
@@ -127,6 +149,8 @@ func (p *Parts) unfit(from fsm.NodeID, a *application, replaces fsm.NodeID) stri
 		return "its binary is too old for the cluster's data: use the same version as the other nodes"
 	case !p.Net.Book().Believes(from, a.Member.Key):
 		return "its key does not match the key that it presented"
+	case a.Auto.Enabled:
+		return "" // see admitByKey
 	case a.Token != "":
 		return p.wrongReplacement(from, replaces)
 	}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/archive"
@@ -61,6 +62,8 @@ type Config struct {
 	history string
 	// planted says that the node begins with a snapshot, and has no log yet.
 	planted bool
+	// removedFrom is the genesis of the cluster that removed this node; see Parts.awaitVacancy.
+	removedFrom [16]byte
 	// speaks stands for an older program, in tests; zero is this one.
 	speaks fsm.Version
 
@@ -72,6 +75,9 @@ type Config struct {
 	Expect int
 	// Join lists peer addresses to try, at most 16.
 	Join []string
+	// AutoJoin lets an empty node join by proving the cluster key, and replace the member with its peer address.
+	// It needs Keys. Join must list all voters, this node included, in the same order on every node.
+	AutoJoin bool
 	// Token lets a node without a cluster join the one that is found at Join.
 	Token string
 	// Replaces is the member whose place a node that joins takes: its id or an address.
@@ -271,7 +277,18 @@ func (c Config) ranges() error {
 	default:
 		return &FieldError{"expect", fmt.Sprintf("%d is not 1, 3 or 5", c.Expect)}
 	}
+	if c.AutoJoin && (c.Keys == nil || len(c.Join) < c.Expect || c.position() < 0 && !c.Standby) {
+		return &FieldError{"auto_join", "needs a cluster key, and a join list with this node's peer address and at least expect addresses"}
+	}
 	return nil
+}
+
+// position returns the index of this node's peer address in Join, or -1.
+func (c Config) position() int {
+	if c.PeerAddr != nil {
+		return slices.Index(c.Join, c.PeerAddr())
+	}
+	return slices.Index(c.Join, c.PeerListen)
 }
 
 func (d Deps) check() (Deps, error) {

@@ -16,7 +16,7 @@ import (
 
 // nodeEntries are the files and directories that a node creates at the top of its data directory,
 // apart from LOCK. Everything else there belongs to the operator or the file system.
-var nodeEntries = []string{identityFile, membersFile, witnessFile, newestFile, formerFile, seedFile, reserveFile, erasureFile, datakey.File, "raft", historyFolder, spill.Folder}
+var nodeEntries = []string{identityFile, membersFile, witnessFile, newestFile, formerFile, removedFile, seedFile, reserveFile, erasureFile, datakey.File, "raft", historyFolder, spill.Folder}
 
 // isNodeEntry reports whether a name at the top of a data directory is in nodeEntries, or is the
 // temporary file of such an entry.

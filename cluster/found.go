@@ -72,6 +72,7 @@ type founder struct {
 
 	// mismatches describes the nodes of the last look that have no cluster key in common with this node.
 	mismatches []string
+	survey     survey // only with AutoJoin
 }
 
 // promise asks a node to found a cluster with nobody else.
@@ -110,6 +111,9 @@ func newFounder(cfg Config, net network, ids *identities, was former, seed seedI
 	}
 	net.Handle(peer.Promise, f.pledge)
 	net.Handle(peer.Genesis, f.accept)
+	if cfg.isRemoved() {
+		net.Handle(peer.Join, declineJoin)
+	}
 	return f
 }
 
@@ -136,7 +140,7 @@ func (f *founder) run(ctx context.Context) error {
 	for {
 		err := f.look(ctx)
 		switch {
-		case f.isAdmitted():
+		case f.isAdmitted(), err == nil && f.cfg.isRemoved():
 			return nil
 		case ctx.Err() != nil:
 			return fmt.Errorf("bootstrap the cluster: %w", ctx.Err())
@@ -163,7 +167,7 @@ func (f *founder) tellWait(err error) {
 	var without *foundedError
 	var unwanted *joinRejectedError
 	var lost *lostFounderError
-	if errors.As(err, &without) || errors.As(err, &unwanted) || errors.As(err, &lost) {
+	if errors.As(err, &without) || errors.As(err, &unwanted) && !f.cfg.AutoJoin || errors.As(err, &lost) {
 		f.log.Error("waiting for a cluster", "expect", f.cfg.Expect, "err", err)
 	}
 }
@@ -177,6 +181,9 @@ func (f *founder) look(ctx context.Context) error {
 	if f.joins() {
 		return f.join(ctx)
 	}
+	if f.cfg.AutoJoin {
+		return f.joinOrBootstrap(ctx)
+	}
 	if err := f.blocked(); err != nil {
 		return err
 	}
@@ -184,6 +191,11 @@ func (f *founder) look(ctx context.Context) error {
 	if len(group) < f.cfg.Expect || f.cfg.Expect == 0 {
 		return f.missing(len(group))
 	}
+	return f.bootstrapWith(ctx, group)
+}
+
+// bootstrapWith connects to the bootstrap nodes, and creates the cluster if this node has the lowest id.
+func (f *founder) bootstrapWith(ctx context.Context, group []fsm.NodeID) error {
 	if err := f.net.Hold(group...); err != nil {
 		return err
 	}
@@ -219,12 +231,17 @@ func (f *founder) find(ctx context.Context) {
 	f.looked, f.silent, f.mismatches = true, nil, nil
 	clear(f.hosts)
 	clear(f.seen) // a node that lost its disk returns with another id
+	byAddr := make(map[string]peer.Hello, len(addrs))
 	for i, a := range addrs {
+		byAddr[a] = answers[i]
 		if mismatch, ok := errors.AsType[*peer.KeyMismatchError](errs[i]); ok {
 			f.mismatches = append(f.mismatches, mismatch.Error())
 		} else {
 			f.metLocked(a, answers[i])
 		}
+	}
+	if f.cfg.AutoJoin {
+		f.survey.update(f.cfg, f.ids.id.Node, byAddr)
 	}
 }
 
@@ -234,6 +251,7 @@ func (f *founder) metLocked(addr string, h peer.Hello) {
 	case h.From.IsZero():
 		f.silent = append(f.silent, addr)
 	case h.From == f.ids.id.Node:
+	case f.cfg.isRemoved() && h.Genesis != f.cfg.removedFrom: // a removed node returns only to its own cluster
 	case h.Genesis != [16]byte{}: // it has a cluster, and does not found another
 		f.hosts[addr] = h.ClusterID
 		f.without = &foundedError{cluster: h.ClusterID, addr: addr}
@@ -283,6 +301,9 @@ const promiseRemedy = "stop the waiting node, empty its data directory (restore 
 func (f *founder) sought(h peer.Hello) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if h.Genesis != [16]byte{} {
+		f.survey.contacted = time.Now()
+	}
 	if !f.admitted && h.Genesis != [16]byte{} && f.without == nil {
 		f.without = &foundedError{cluster: h.ClusterID, before: h.To}
 	}
@@ -435,7 +456,9 @@ func (f *founder) promiseTo(id fsm.NodeID, pledged []fsm.NodeID) pledge {
 	defer f.mu.Unlock()
 	self, before := f.ids.id.Node, f.ids.id.Promised
 	released := before == self && bytes.Compare(id[:], self[:]) < 0 || before != self && id != self && slices.Contains(pledged, before)
-	switch {
+	// With AutoJoin, an empty node at the address of the earlier founder proves that the founder lost its disk.
+	released = released || f.survey.group != nil && !slices.Contains(f.survey.group, before)
+	switch refusal := f.autoRefusalLocked(id); {
 	case f.admitted:
 		return pledge{Reason: "it belongs to a cluster"}
 	case f.joins():
@@ -446,6 +469,8 @@ func (f *founder) promiseTo(id fsm.NodeID, pledged []fsm.NodeID) pledge {
 		return pledge{Reason: "it sees an existing cluster at " + strings.Join(slices.Sorted(maps.Keys(f.hosts)), ", ")}
 	case len(f.mismatches) > 0:
 		return pledge{Reason: "it sees a node with which it has no cluster key in common"}
+	case refusal != "":
+		return pledge{Reason: refusal}
 	case before == id:
 	case !before.IsZero() && !released:
 		return pledge{Reason: "it agreed to bootstrap a cluster with " + before.String() + ". If that node has lost its data directory, " + promiseRemedy}
@@ -483,7 +508,7 @@ func (f *founder) enter(g genesis, incarnation uint8, by fsm.NodeID) error {
 	before := f.ids.id
 	f.ids.id.Cluster, f.ids.id.Genesis, f.ids.id.Admitted = g.Cluster, g.Genesis, true
 	f.ids.id.Incarnation, f.ids.id.KeyRequired = incarnation, g.KeyRequired
-	if f.joins() {
+	if by.IsZero() {
 		f.ids.id.Promised = fsm.NodeID{} // to no founder: see Parts.start
 	}
 	if err := f.ids.save(); err != nil {

@@ -66,13 +66,17 @@ func readFormer(fsys disk.FS) (x former, err error) {
 }
 
 // joins reports whether the node should join an existing cluster.
-func (f *founder) joins() bool { return f.cfg.Token != "" || f.former.key != nil }
+func (f *founder) joins() bool { return f.cfg.Token != "" || f.former.key != nil || f.cfg.isRemoved() }
 
 // join sends a join request to each discovered cluster member, and follows redirects to the leader.
 func (f *founder) join(ctx context.Context) error {
 	f.mu.Lock()
 	hosts := maps.Clone(f.hosts)
 	f.mu.Unlock()
+	if len(hosts) == 0 && f.cfg.isRemoved() {
+		return fmt.Errorf("this node was removed from cluster %s, and finds no member of it%s. To use the node in another cluster, empty its data directory",
+			f.ids.id.ClusterID(), f.whereNot())
+	}
 	if len(hosts) == 0 {
 		return fmt.Errorf("found no node of the cluster to join%s", f.whereNot())
 	}
@@ -85,7 +89,7 @@ func (f *founder) join(ctx context.Context) error {
 		}
 		asked[addr] = true
 		ask, err := f.apply(ctx, addr)
-		if f.isAdmitted() {
+		if f.isAdmitted() || errors.Is(err, errVacancy) {
 			return nil
 		}
 		if err != nil {
@@ -95,9 +99,15 @@ func (f *founder) join(ctx context.Context) error {
 			addrs = slices.Insert(addrs, 1, ask)
 		}
 	}
+	if len(errs) == 0 {
+		return errNoLeader
+	}
 	slices.Sort(errs)
 	return &joinRejectedError{strings.Join(slices.Compact(errs), "; ")}
 }
+
+// errVacancy ends the requests of a removed node: the cluster would admit it.
+var errVacancy = errors.New("the cluster has a vacancy for this node")
 
 // joinRejectedError holds the reasons why a cluster rejected this node.
 type joinRejectedError struct{ why string }
@@ -131,6 +141,8 @@ func (f *founder) apply(ctx context.Context, addr string) (elsewhere string, err
 	switch {
 	case a.Reason != "":
 		return "", errors.New(a.Reason)
+	case a.Vacancy:
+		return "", errVacancy
 	case !a.Admitted:
 		return a.Ask, nil
 	}
@@ -164,6 +176,10 @@ func (f *founder) applications() []application {
 		proven.Replaces = f.former.node.String()
 		proven.Was = proof{Key: key.Public().(ed25519.PublicKey), Signature: ed25519.Sign(key, claim(f.former.node, a.Member.ID))}
 		all = append(all, proven)
+	}
+	if f.cfg.AutoJoin {
+		a.Auto = autoApplication{Enabled: true, Position: f.cfg.position(), Removed: f.cfg.isRemoved()}
+		return append(all, a)
 	}
 	if f.cfg.Token != "" {
 		a.Token, a.Replaces = f.cfg.Token, f.cfg.Replaces

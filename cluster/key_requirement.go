@@ -82,6 +82,8 @@ func (p *Parts) demandsProof(id *Identity) bool {
 		return false
 	case id.Admitted:
 		return id.KeyRequired
+	case p.cfg.AutoJoin:
+		return true
 	case p.cfg.Token != "" || p.former.key != nil:
 		return p.former.keyRequired || strings.HasPrefix(p.cfg.Token, keyTokenPrefix)
 	}

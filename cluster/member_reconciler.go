@@ -10,7 +10,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/memberplan"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
@@ -36,7 +35,7 @@ type reconciler struct {
 	raft    *raft.Raft
 	net     *peer.Net
 	witness *witness
-	exit    func(code int, reason string)
+	removed func() // called when this node is no longer a member
 	log     *slog.Logger
 	wake    chan struct{} // capacity 1
 
@@ -98,7 +97,7 @@ func (s *reconciler) updatePeers() {
 			changed = s.members.learn(m) || changed
 		case configured[m.ID.String()] || len(configured) == 0 || s.expelled[m.ID]:
 		case m.ID == s.members.self:
-			s.exit(guard.ExitIdentity, peer.RefusedExpelled.String()+". "+guard.RebuildAdvice)
+			s.removed()
 		default:
 			s.expelled[m.ID] = true
 			s.members.forget(m.ID)

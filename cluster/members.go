@@ -55,7 +55,8 @@ type Members struct {
 
 	config atomic.Pointer[[]raft.Server] // as last asked of raft
 
-	changed chan struct{} // capacity 1: what State wants of the members has changed
+	changed  chan struct{} // capacity 1: what State wants of the members has changed
+	changing chan struct{} // capacity 1; see lockChanges
 
 	mu    sync.Mutex
 	known map[fsm.NodeID]Member

@@ -96,7 +96,7 @@ func planRebuild(fsys disk.FS, now time.Time, save func(former) error) (r Rebuil
 // wasRebuilt reports whether the directory holds data from before a rebuild.
 func wasRebuilt(fsys disk.FS) (bool, error) {
 	entries, err := fsys.ReadDir(".")
-	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), asidePrefix) }), err
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), asidePrefix) && e.Name() != rejoinAside }), err
 }
 
 // formerIdentity returns the node's id, key and peers, omitting any that are unreadable.

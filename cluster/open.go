@@ -80,6 +80,9 @@ type Parts struct {
 	authorizer atomic.Pointer[authorizer] // nil until Raft runs
 
 	keyRequired latch // set once the identity file records that the cluster key is required
+
+	removed latch     // set once the data directory records the node's removal
+	removal sync.Once // sets removed
 }
 
 // Open builds a node from what its folder holds. A node that belongs to no cluster yet
@@ -100,7 +103,7 @@ func Open(ctx context.Context, cfg Config, deps Deps) (_ *Parts, err error) {
 	if err = cmp.Or(checkClusterKey(cfg), checkKeyPresent(cfg)); err != nil {
 		return nil, err
 	}
-	p := &Parts{cfg: cfg, deps: deps, closing: make(chan struct{}), ended: make(chan struct{}), keyRequired: make(latch)}
+	p := &Parts{cfg: cfg, deps: deps, closing: make(chan struct{}), ended: make(chan struct{}), keyRequired: make(latch), removed: make(latch)}
 	defer func() {
 		if err != nil {
 			if disk.IsNoSpace(err) {
@@ -116,6 +119,9 @@ func Open(ctx context.Context, cfg Config, deps Deps) (_ *Parts, err error) {
 	p.cfg = cfg.fitDisk()
 	p.Guard = guard.New(guard.Options{Exit: deps.Exit, Kill: deps.Kill, Log: deps.Log, Stderr: deps.Stderr, Full: roomForStart})
 	if err = afterDifference(cfg, deps); err != nil {
+		return nil, err
+	}
+	if err = p.rejoin(ctx); err != nil {
 		return nil, err
 	}
 	ids, err := readIdentity(cfg.FS)
@@ -138,7 +144,7 @@ func Open(ctx context.Context, cfg Config, deps Deps) (_ *Parts, err error) {
 	if err = p.connect(ids); err != nil {
 		return nil, err
 	}
-	if err = p.founder.run(ctx); err != nil {
+	if err = p.untilRemoved(ctx, p.founder.run); err != nil {
 		return nil, err
 	}
 	if err = p.enter(ctx, ids); err != nil {
@@ -324,7 +330,10 @@ func (p *Parts) checkPeerAddr(member bool) error {
 
 func (p *Parts) alarm(a peer.Alarm) {
 	p.deps.Log.Error("peer", "peer", a.Peer, "addr", a.Addr, "reason", a.Reason, "text", a.Text)
-	if a.Fatal {
+	// A node that was removed before it heard of its admission knows no member whose word would be fatal.
+	if a.Reason == peer.RefusedExpelled && (a.Fatal || p.cfg.AutoJoin && !p.founder.isAdmitted()) {
+		p.onRemoval()
+	} else if a.Fatal {
 		p.deps.Exit(a.ExitCode(), a.Text)
 	}
 }
@@ -361,7 +370,7 @@ func (p *Parts) enter(ctx context.Context, ids *identities) error {
 		return err
 	}
 	p.deps.Waiting("the data directory is a copy: waiting for all other nodes to report their log positions")
-	return p.consult(ctx, p.members)
+	return p.untilRemoved(ctx, func(ctx context.Context) error { return p.consult(ctx, p.members) })
 }
 
 // build makes the parts above the stores.
@@ -389,7 +398,7 @@ func (p *Parts) build(ids *identities) error {
 	p.Members = &Members{
 		self: id.Node, cfg: p.cfg, links: p.Net, log: log, lead: p.Leadership, replica: p.Replica, proposer: p.Proposer, clock: p.Clock,
 		version: p.deps.Version, peerAddr: p.peerAddr, suggest: p.Net.Book().Suggest, cluster: p.Cluster, known: map[fsm.NodeID]Member{}, heard: map[fsm.NodeID]health{}, store: ids,
-		changed: make(chan struct{}, 1), snaps: p.stores.snaps, keyRequired: p.keyRequired,
+		changed: make(chan struct{}, 1), changing: make(chan struct{}, 1), snaps: p.stores.snaps, keyRequired: p.keyRequired,
 	}
 	for _, m := range members {
 		p.Members.known[m.ID] = m
@@ -398,7 +407,7 @@ func (p *Parts) build(ids *identities) error {
 	p.Slots = &Slots{self: id.Node, links: p.Net, replica: p.Replica, lead: p.Leadership, log: log, wake: make(chan struct{}, 1), box: map[fsm.NodeID]*leases{}}
 	p.reconciler = &reconciler{
 		members: p.Members, replica: p.Replica, lead: p.Leadership, net: p.Net, witness: p.witness,
-		exit: p.deps.Exit, log: log, wake: p.Members.changed,
+		removed: p.onRemoval, log: log, wake: p.Members.changed,
 	}
 	p.exchange = newExchange(id.Node, id.Boot, p.Net, p.Proposer, log)
 	p.Members.archive = p.Archive

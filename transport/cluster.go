@@ -33,6 +33,7 @@ func (c *cluster) Status(ctx context.Context, _ *apiv1.ClusterStatusRequest) (*a
 		StateVersion:  uint32(v.Version()),
 		NewestVersion: uint32(fsm.Newest),
 		KeyRequired:   st.KeyRequired,
+		Size:          uint32(v.ClusterSize()),
 	}
 	resp.AccessWarnings = expiryWarnings(c.s.gate.current().policy, c.s.gate.now())
 	for _, k := range st.Keys {
@@ -152,6 +153,30 @@ func (c *cluster) ChangeMember(ctx context.Context, req *apiv1.ChangeMemberReque
 		return nil, changeError(c.s.noted(err))
 	}
 	return &apiv1.ChangeMemberResponse{Steps: steps, Waits: waits}, nil
+}
+
+// Resize stores the number of voters and starts to remove the voters beyond it.
+func (c *cluster) Resize(ctx context.Context, req *apiv1.ResizeClusterRequest) (*apiv1.ResizeClusterResponse, error) {
+	if err := fsm.Validate(&fsm.Command{Body: &fsm.SetClusterSize{Size: uint8(min(req.Size, math.MaxUint8))}}); err != nil {
+		return nil, changeError(err)
+	}
+	r := ResizeRequest{Size: int(req.Size), DryRun: true, RequireVoters: req.RequireVoters}
+	result, err := c.s.deps.Cluster.Resize(ctx, r) // a refused or redirected request leaves no audit record
+	if err == nil && !req.DryRun {
+		if err := c.s.audit(ctx, "cluster.resize", fmt.Sprint("to ", req.Size)); err != nil {
+			return nil, err
+		}
+		r.DryRun = false
+		result, err = c.s.deps.Cluster.Resize(ctx, r)
+	}
+	if err != nil {
+		return nil, changeError(c.s.noted(err))
+	}
+	resp := &apiv1.ResizeClusterResponse{Size: req.Size, PreviousSize: uint32(result.Previous), Steps: result.Steps, Waits: result.Waits}
+	for _, id := range result.Removed {
+		resp.Removed = append(resp.Removed, id.String())
+	}
+	return resp, nil
 }
 
 // AcceptHistoryLoss gives up the archived executions that no reachable member has.

@@ -69,6 +69,8 @@ type Cluster interface {
 	// Change has the cluster make a member what is asked, and tells the steps to it, and why
 	// not all of them can be taken yet. A dry one only tells.
 	Change(ctx context.Context, c *fsm.ChangeMember, dry bool) (steps []string, waits string, err error)
+	// Resize stores the number of voters and starts to remove the voters beyond it.
+	Resize(ctx context.Context, r ResizeRequest) (ResizeResult, error)
 	// LeaderAddr is the client address of the leading node, empty when unknown. It is
 	// called for every answer and must be cheap.
 	LeaderAddr() string
@@ -76,6 +78,21 @@ type Cluster interface {
 	// having lost the others or most of what they know. When it is back, another channel
 	// holds. It is cheap; nil is never closed.
 	Adrift() <-chan struct{}
+}
+
+// ResizeRequest holds the fields of apiv1.ResizeClusterRequest.
+type ResizeRequest struct {
+	Size          int
+	DryRun        bool
+	RequireVoters bool
+}
+
+// ResizeResult holds the fields of apiv1.ResizeClusterResponse.
+type ResizeResult struct {
+	Previous int
+	Removed  []fsm.NodeID
+	Steps    []string
+	Waits    []string
 }
 
 // ClusterStatus is a cluster as one node sees it.

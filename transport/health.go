@@ -20,6 +20,10 @@ import (
 // checkTime bounds all checks of readiness together.
 const checkTime = 2 * time.Second
 
+// FailedChecksHeader lists the names of the failed checks in a response of /readyz. Unlike the reasons in the
+// body, the names reveal nothing about the cluster, so every caller gets them.
+const FailedChecksHeader = "Pawl-Failed-Checks"
+
 // services are the names that health answers for: all of the API, and the empty one for the
 // node.
 var services = func() map[string]bool {
@@ -45,7 +49,7 @@ func (s *Server) ready(ctx context.Context) (bool, []verdict) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
 	all := make([]verdict, 0, len(s.deps.Checks)+1)
-	ok := !s.isDraining()
+	ok := !s.isDraining() && !s.shutdownAnnounced.Load()
 	if ok {
 		all = append(all, verdict{name: "serving"})
 	} else {
@@ -67,6 +71,11 @@ func (s *Server) livez(w http.ResponseWriter, r *http.Request) {
 // readyz says whether the node should be sent clients. Only a caller with access.ClusterRead sees the single checks.
 func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	ok, all := s.ready(r.Context())
+	for _, v := range all {
+		if v.err != nil && !v.warns {
+			w.Header().Set(FailedChecksHeader, strings.TrimPrefix(w.Header().Get(FailedChecksHeader)+", "+v.name, ", "))
+		}
+	}
 	if !s.gate.allows(r.Context(), access.ClusterRead, "") {
 		all = nil
 	}

@@ -324,6 +324,11 @@ func (m *machine) Change(_ context.Context, c *fsm.ChangeMember, dry bool) ([]st
 	return []string{fmt.Sprintf("%+v %t", *c, dry)}, "is behind", fsm.Validate(&fsm.Command{Body: c})
 }
 
+// Resize reports the request as its only step.
+func (m *machine) Resize(_ context.Context, r ResizeRequest) (ResizeResult, error) {
+	return ResizeResult{Previous: 5, Removed: []fsm.NodeID{testNode}, Steps: []string{fmt.Sprintf("%+v", r)}}, nil
+}
+
 // Check plays the engines: no source with the word broken can be parsed.
 func (m *machine) Check(_ context.Context, programs []def.Program) ([]def.Problem, error) {
 	var out []def.Problem

@@ -261,7 +261,7 @@ func clusterOperations() []operation {
 		rows(needs(access.ClusterRead), restCall, "GET /api/metrics", "GET /api/actuator/prometheus", "GET /api/admin/config"),
 		rows(needs(access.ClusterAdmin), unaryCall,
 			rpc.ClusterServiceTransferProcedure, rpc.ClusterServiceCreateTokenProcedure, rpc.ClusterServiceChangeMemberProcedure,
-			rpc.ClusterServiceAcceptHistoryLossProcedure, rpc.RetentionServiceSetMemoryProcedure),
+			rpc.ClusterServiceResizeProcedure, rpc.ClusterServiceAcceptHistoryLossProcedure, rpc.RetentionServiceSetMemoryProcedure),
 		rows(needs(access.ClusterAdmin), backupStream, rpc.ClusterServiceBackupProcedure),
 		rows(needs(access.ClusterAdmin), waitCall, killLeader),
 		rows(needs(access.ClusterAdmin), profileCall, "GET /debug/settings", "GET /debug/profiles/{name}"),

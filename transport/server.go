@@ -61,6 +61,8 @@ type Server struct {
 	rest    *conductor.API
 	handler http.Handler
 
+	shutdownAnnounced atomic.Bool
+
 	drainOnce sync.Once
 	draining  chan struct{} // closed when the node is about to stop
 	// background counts what outlives the call that began it; each is bounded by
@@ -164,6 +166,21 @@ func (s *Server) Run(ctx context.Context) error {
 	return s.waiters.run(ctx, s.deps.Events, s.deps.Log)
 }
 
+// AnnounceShutdown makes the readiness checks fail, so that load balancers stop sending clients. The server keeps
+// serving all calls, and closes each HTTP/1 connection after its next response.
+func (s *Server) AnnounceShutdown() { s.shutdownAnnounced.Store(true) }
+
+// closeAfterAnnouncement moves HTTP/1 clients to other nodes before the shutdown. Closing their idle
+// connections at the shutdown could fail a request that is just being sent.
+func (s *Server) closeAfterAnnouncement(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 1 && s.shutdownAnnounced.Load() {
+			w.Header().Set("Connection", "close")
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
 // Drain announces that the node is about to stop: readiness goes off, streams are told
 // to go elsewhere, long polls are answered, new streams are refused. Calls under way
 // go on. It returns at once and may be called more than once.
@@ -184,7 +201,7 @@ func (s *Server) isDraining() bool {
 func (s *Server) Serve(ctx context.Context, ln net.Listener) error {
 	calls, stopCalls := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopCalls()
-	server := newHTTP(calls, s.handling.count(s.requireTLS(s.handler)), s.deps.Log)
+	server := newHTTP(calls, s.handling.count(s.closeAfterAnnouncement(s.requireTLS(s.handler))), s.deps.Log)
 	server.ConnState = s.connected
 	failed := make(chan error, 1)
 	var running sync.WaitGroup

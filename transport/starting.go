@@ -131,6 +131,11 @@ func (alone) Change(context.Context, *fsm.ChangeMember, bool) ([]string, string,
 	return nil, "", fsm.ErrNoLeader
 }
 
+// Resize has no cluster to resize.
+func (alone) Resize(context.Context, ResizeRequest) (ResizeResult, error) {
+	return ResizeResult{}, fsm.ErrNoLeader
+}
+
 // Adrift is never closed: there are no clients yet.
 func (alone) Adrift() <-chan struct{} { return nil }
 

@@ -17,7 +17,7 @@ import (
 func newCluster(g *globals) *cobra.Command {
 	return group("cluster", "Inspect the cluster and manage its members", "  pawl cluster status\n  pawl cluster token\n  pawl cluster remove 10.0.0.3:7401 --dry-run", nil,
 		newClusterStatus(g), newClusterMembers(g), newClusterToken(g), newClusterPromote(g), newClusterDemote(g), newClusterRemove(g), newClusterTransfer(g),
-		newClusterAcceptLoss(g))
+		newClusterResize(g), newClusterAcceptLoss(g))
 }
 
 func newClusterStatus(g *globals) *cobra.Command {
@@ -40,7 +40,11 @@ func newClusterStatus(g *globals) *cobra.Command {
 				if g.json() {
 					return printJSON(cmd, res)
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "cluster %s, term %d, applied %d, committed %d\n\n", res.ClusterId, res.Term, res.Applied, res.Committed)
+				size := ""
+				if res.Size != 0 {
+					size = fmt.Sprint(", size ", res.Size)
+				}
+				fmt.Fprintf(cmd.OutOrStdout(), "cluster %s%s, term %d, applied %d, committed %d\n\n", res.ClusterId, size, res.Term, res.Applied, res.Committed)
 				if err := errors.Join(printMembers(cmd, res.Members), printClusterKeys(cmd, res), printKeysOfMembers(cmd, res.Members)); err != nil {
 					return err
 				}

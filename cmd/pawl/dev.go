@@ -94,7 +94,7 @@ func (h calmHandler) WithGroup(name string) slog.Handler {
 }
 
 func dev(cmd *cobra.Command, g *globals, f devFlags) error {
-	log, err := newLog(cmd, f.logLevel)
+	log, err := newLog(cmd, f.logLevel, "text")
 	if err != nil {
 		return &usageError{err}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"syscall"
 
@@ -179,7 +180,10 @@ func fail(cmd *cobra.Command, err error, args []string) int {
 	if errors.Is(err, errInterrupted) {
 		return p.Exit
 	}
-	if failed, _, _ := cmd.Find(args); failed != nil {
+	if failed, _, _ := cmd.Find(args); logsJSON(failed, args) {
+		logExit(newJSONLog(out, slog.LevelError), p.Exit, p.Error)
+		return p.Exit
+	} else if failed != nil {
 		p.Next = nextAfterError(failed, err, p)
 	}
 	if asksForJSON(cmd, args) {

@@ -86,7 +86,7 @@ An encrypted data directory needs --keys. FILE is then encrypted as well.`,
 			if data == "" {
 				return usagef("data: pass the node's data directory with --data")
 			}
-			log, err := newLog(cmd, "error")
+			log, err := newLog(cmd, "error", "text")
 			if err != nil {
 				return err
 			}

@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"log/slog"
+	"errors"
 	"os"
+	"os/signal"
 	"runtime/debug"
 	"strings"
+	"sync"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -25,6 +27,10 @@ YAML file (--config), which overrides the defaults.
 To bootstrap a cluster, start every node with the same --expect and with the
 other nodes' addresses in --join. Both are ignored after the bootstrap. While a
 node waits for its peers, /livez and /readyz respond and report the reason.
+
+Under a supervisor such as Kubernetes, add --auto-join and give every node the
+same --join. A node with an empty data directory then replaces its predecessor
+without a token, and "pawl cluster resize" changes the number of nodes.
 
 Exit codes:
   0    requested shutdown
@@ -65,6 +71,7 @@ func serverFlags(f *pflag.FlagSet, d *server.Config) {
 	f.BoolVar(&d.Gossip, "gossip", d.Gossip, "discover peers by gossip (PAWL_GOSSIP)")
 	f.StringVar(&d.Join, "join", d.Join, "comma-separated peer addresses to join (PAWL_JOIN)")
 	f.IntVar(&d.Expect, "expect", d.Expect, "number of nodes that bootstrap the cluster: 1, 3 or 5 (PAWL_EXPECT)")
+	f.BoolVar(&d.AutoJoin, "auto-join", d.AutoJoin, "join with the cluster key instead of a token, and replace the member that had this peer address; needs --keys (PAWL_AUTO_JOIN)")
 	f.StringVar(&d.JoinToken, "join-token", d.JoinToken, "join token for a new node, from \"pawl cluster token\" (PAWL_JOIN_TOKEN)")
 	f.StringVar(&d.Token, "token", d.Token, "older name of --join-token; a client token in the variable is ignored (PAWL_TOKEN)")
 	f.StringVar(&d.Replaces, "replaces", d.Replaces, "id or address of the node that this new node replaces (PAWL_REPLACES)")
@@ -80,6 +87,8 @@ func serverFlags(f *pflag.FlagSet, d *server.Config) {
 	f.IntVar(&d.StartRateLimit, "start-rate-limit", d.StartRateLimit, "maximum execution starts per second for each caller on this node; 0 means no limit (PAWL_START_RATE_LIMIT)")
 	f.IntVar(&d.AuthFailureLimit, "auth-failure-limit", d.AuthFailureLimit, "maximum number of different invalid credentials per minute from one address; 0 means no limit (PAWL_AUTH_FAILURE_LIMIT)")
 	f.StringVar(&d.LogLevel, "log-level", d.LogLevel, "log level: debug, info, warn or error (PAWL_LOG_LEVEL)")
+	f.StringVar(&d.LogFormat, "log-format", d.LogFormat, "log format: text or json (PAWL_LOG_FORMAT)")
+	f.StringVar(&d.Drain, "drain", d.Drain, "time to keep serving after SIGTERM while /readyz fails, up to 10m; a second signal ends it (PAWL_DRAIN)")
 	f.StringVar(&d.TLSCertFile, "tls-cert-file", d.TLSCertFile, "PEM certificate chain for the client port, instead of the built-in CA; reloaded on change (PAWL_TLS_CERT_FILE)")
 	f.StringVar(&d.TLSKeyFile, "tls-key-file", d.TLSKeyFile, "PEM private key of --tls-cert-file (PAWL_TLS_KEY_FILE)")
 	f.StringVar(&d.TLSClientCAFile, "tls-client-ca-file", d.TLSClientCAFile, "PEM file with the CAs whose client certificates are accepted; reloaded on change (PAWL_TLS_CLIENT_CA_FILE)")
@@ -111,20 +120,12 @@ func loadConfig(flags *pflag.FlagSet, file string) (server.Config, error) {
 	return cfg, cfg.Check()
 }
 
-func newLog(cmd *cobra.Command, level string) (*slog.Logger, error) {
-	var l slog.Level
-	if err := l.UnmarshalText([]byte(level)); err != nil {
-		return nil, &server.ConfigError{Setting: "log_level", Origin: "flags, environment or file", Problem: fmt.Sprintf("%q is not debug, info, warn or error", level)}
-	}
-	return slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), &slog.HandlerOptions{Level: l})), nil
-}
-
 const noKeysWarning = "no --keys: anyone who can reach this node has full access, and its data is not encrypted; " +
 	"run `pawl init DIR` and restart each node with `--keys DIR`"
 
 // serve runs a node until it is asked to end, and turns its errors into exit codes.
 func serve(ctx context.Context, cmd *cobra.Command, cfg server.Config) error {
-	log, err := newLog(cmd, cfg.LogLevel)
+	log, err := newLog(cmd, cfg.LogLevel, cfg.LogFormat)
 	if err != nil {
 		return err
 	}
@@ -139,14 +140,45 @@ func serve(ctx context.Context, cmd *cobra.Command, cfg server.Config) error {
 	if err := breakable(cfg, &opts); err != nil {
 		return err
 	}
+	if cfg.LogFormat == "json" {
+		routeToLog(log, &opts)
+	}
+	var stop func()
+	opts.SkipDrain, stop = secondSignal()
+	defer stop()
+	loaded = sync.OnceFunc(loaded)
+	for {
+		if err := runNode(ctx, cfg, opts, loaded); !errors.Is(err, server.ErrRemoved) {
+			return nodeError(err)
+		}
+	}
+}
+
+// runNode opens a node, calls loaded, and runs the node until it stops.
+func runNode(ctx context.Context, cfg server.Config, opts server.Options, loaded func()) error {
 	n, err := server.Open(ctx, cfg, opts)
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil // asked to end before it belonged to a cluster
 		}
-		return nodeError(err)
+		return err
 	}
 	loaded()
-	log.Info("serving", "node", n.ID(), "clients", n.Addr())
-	return nodeError(n.Run(ctx))
+	opts.Log.Info("serving", "node", n.ID(), "clients", n.Addr())
+	return n.Run(ctx)
+}
+
+// secondSignal returns a channel that is closed at the second SIGINT or SIGTERM, and a function that ends the wait.
+func secondSignal() (second <-chan struct{}, stop func()) {
+	signals, received := make(chan os.Signal, 2), make(chan struct{})
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	go func() {
+		defer close(received)
+		<-signals
+		<-signals
+	}()
+	return received, func() {
+		signal.Stop(signals)
+		close(signals)
+	}
 }

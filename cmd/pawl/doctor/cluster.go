@@ -147,7 +147,7 @@ func (r *Report) members(best *node, nodes []*node, discovery bool) {
 			if gone == most {
 				what += "; one more failure would lose the quorum"
 			}
-			r.add(Broken, name, what, "restart the node; its exit code gives the cause: docs/codes.md#exit-codes. If it is permanently lost, replace it: docs/members.md")
+			r.add(Broken, name, what, lostNodeFix)
 		case !m.Alive && nodes[i].ready(): // the node has just started
 		case !m.Alive:
 			r.add(Broken, name, "the node responds to clients, but is unreachable from the other nodes", "check that the nodes can connect to each other's --peer-listen addresses")
@@ -218,3 +218,7 @@ func (r *Report) waiting(ctx context.Context, n *node) {
 		}
 	}
 }
+
+// lostNodeFix is the advice for a member that no other node can reach.
+const lostNodeFix = "restart the node; its exit code gives the cause: docs/codes.md#exit-codes. If its data is lost, start it with --auto-join " +
+	"and an empty data directory at the same address, or replace it with a join token. If you scaled down, run `pawl cluster resize`: docs/members.md"

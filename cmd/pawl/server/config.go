@@ -42,6 +42,8 @@ type Config struct {
 	// Expect is how many nodes found the cluster together: 1, 3 or 5. It means nothing
 	// once the node belongs to one.
 	Expect int `yaml:"expect"`
+	// AutoJoin lets an empty node join with the cluster key instead of a token.
+	AutoJoin bool `yaml:"auto_join"`
 	// Token is the older name of JoinToken.
 	Token string `yaml:"token"`
 	// JoinToken lets a new node join the cluster of Join. `pawl cluster token` creates one.
@@ -78,6 +80,10 @@ type Config struct {
 	AuthFailureLimit int `yaml:"auth_failure_limit"`
 	// LogLevel is debug, info, warn or error.
 	LogLevel string `yaml:"log_level"`
+	// LogFormat is text or json.
+	LogFormat string `yaml:"log_format"`
+	// Drain is how long the node keeps serving after a shutdown request while it reports that it is not ready.
+	Drain string `yaml:"drain"`
 	// TLSCertFile and TLSKeyFile hold a certificate chain and its key, which replace the built-in CA.
 	TLSCertFile string `yaml:"tls_cert_file"`
 	TLSKeyFile  string `yaml:"tls_key_file"`
@@ -109,7 +115,7 @@ const Loopback = "127.0.0.0/8,::1"
 // Defaults is the configuration of a node that is told nothing.
 func Defaults() Config {
 	return Config{
-		Listen: "127.0.0.1:8080", PeerListen: "127.0.0.1:7401", Gossip: true, Profile: "lan", LogLevel: "info",
+		Listen: "127.0.0.1:8080", PeerListen: "127.0.0.1:7401", Gossip: true, Profile: "lan", LogLevel: "info", LogFormat: "text", Drain: "0s",
 		BackupKeepDays: 7, AuthFailureLimit: defaultAuthFailureLimit,
 	}
 }
@@ -158,6 +164,7 @@ func Names() []string {
 // choices are what settings may be that may be a few things only.
 var choices = map[string][]string{
 	"profile": {"lan", "fast", "wan"}, "expect": {"1", "3", "5"}, "log_level": {"debug", "info", "warn", "error"},
+	"log_format": {"text", "json"},
 }
 
 // Values says what a setting may be, empty when any text is right that names what is there.
@@ -296,7 +303,7 @@ func EditDistance(a, b string) int {
 // Check says what is wrong with c as a whole.
 func (c *Config) Check() error {
 	bad := c.bad
-	if err := cmp.Or(c.checkListeners(), c.checkJoinToken()); err != nil {
+	if err := cmp.Or(c.checkListeners(), c.checkJoinToken(), c.checkSupervision()); err != nil {
 		return err
 	}
 	if _, _, err := net.SplitHostPort(c.PeerAdvertise); c.PeerAdvertise != "" && err != nil {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
 	"net"
@@ -47,6 +48,10 @@ type Options struct {
 	// Exit ends the process, and Kill does so without asking any of its threads.
 	Exit func(code int, reason string)
 	Kill func()
+	// Stderr receives the reason for a storage failure before the process ends; os.Stderr if nil.
+	Stderr io.Writer
+	// SkipDrain ends the drain period early when it is closed. It may be nil.
+	SkipDrain <-chan struct{}
 	// Version is that of the program.
 	Version string
 	// Quick makes log files small, for nodes that live in memory or in a test.
@@ -120,6 +125,9 @@ type Node struct {
 	reencryptor *builtin.Reencryptor
 	// backupRecipients can decrypt backups besides the cluster key.
 	backupRecipients []string
+
+	drain     time.Duration // see Config.Drain
+	skipDrain <-chan struct{}
 }
 
 // The proof that the parts fit.
@@ -154,6 +162,8 @@ var (
 // expects, until ctx ends. An error with a method ExitCode says how the process is to end.
 func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	n := &Node{killed: make(chan struct{}), log: opts.Log, debug: cfg.DebugListen, version: opts.Version}
+	n.drain, _ = cfg.drainPeriod() // checked before
+	n.skipDrain = opts.SkipDrain
 	var err error
 	if n.clusterKeys, err = cfg.ClusterKeys(); err != nil {
 		return nil, err
@@ -215,7 +225,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 		return err
 	}
 	n.parts, err = cluster.Open(ctx, n.clusterConfig(cfg, opts), cluster.Deps{
-		Log: opts.Log, Now: opts.Now, Wall: opts.Wall, Exit: opts.Exit, Kill: opts.Kill, Version: opts.Version,
+		Log: opts.Log, Now: opts.Now, Wall: opts.Wall, Exit: opts.Exit, Kill: opts.Kill, Stderr: opts.Stderr, Version: opts.Version,
 		Connected: n.finder.connected, Suggest: n.finder.suggest, Waiting: waiting,
 	})
 	if err != nil {
@@ -341,7 +351,7 @@ func (n *Node) publish(ctx context.Context, sink string, x *fsm.Notice, notice c
 func (n *Node) clusterConfig(cfg Config, opts Options) cluster.Config {
 	c := cluster.Config{
 		Dir: cfg.Data, FS: opts.FS, Keys: n.clusterKeys, NeededKeys: n.tls.neededKeys, Profile: cluster.Profile(cfg.Profile), Expect: cfg.Expect, Join: cfg.Seeds(),
-		PeerListen: cfg.PeerListen, Token: cfg.joinToken(), Replaces: cfg.Replaces, Standby: cfg.Standby, Backups: cfg.Backup != "",
+		PeerListen: cfg.PeerListen, AutoJoin: cfg.AutoJoin, Token: cfg.joinToken(), Replaces: cfg.Replaces, Standby: cfg.Standby, Backups: cfg.Backup != "",
 		ClientAddr: func() string { return advertised(cfg.Advertise, n.ln.Addr().String()) },
 	}
 	c.TakeOver, _ = cfg.patience() // checked before
@@ -411,7 +421,7 @@ func (n *Node) Kill() { n.once.Do(func() { close(n.killed) }) }
 // stopWithin bounds a stop; what is left then is not needed for safety.
 const stopWithin = 20 * time.Second
 
-// Run serves until ctx ends. Then it sends clients elsewhere, hands leadership over,
+// Run serves until ctx has ended and the drain period is over. Then it sends clients elsewhere, hands leadership over,
 // answers what waits and closes the stores. It gives nil after a stop that was asked for.
 func (n *Node) Run(ctx context.Context) error {
 	inner, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -440,7 +450,7 @@ func (n *Node) Run(ctx context.Context) error {
 			}
 		})
 	}
-	serving, stopServing := context.WithCancel(ctx)
+	serving, stopServing := context.WithCancel(inner)
 	defer stopServing()
 	n.started()
 	served := make(chan error, 1)
@@ -449,7 +459,9 @@ func (n *Node) Run(ctx context.Context) error {
 	work.Go(func() { n.work.Run(inner, serving.Done()) })
 	var cause error
 	select {
-	case <-ctx.Done():
+	case <-n.drained(ctx, serving):
+	case <-n.parts.Removed():
+		cause = ErrRemoved
 	case <-n.killed:
 	case cause = <-failed:
 	case cause = <-served:

@@ -30,6 +30,7 @@ export interface Calls {
   'Cluster.Transfer': [TransferLeadershipRequest, TransferLeadershipResponse]
   'Cluster.CreateToken': [CreateTokenRequest, CreateTokenResponse]
   'Cluster.ChangeMember': [ChangeMemberRequest, ChangeMemberResponse]
+  'Cluster.Resize': [ResizeClusterRequest, ResizeClusterResponse]
   'Cluster.AcceptHistoryLoss': [AcceptHistoryLossRequest, AcceptHistoryLossResponse]
   'Task.Get': [GetTaskRequest, GetTaskResponse]
   'Task.List': [ListTasksRequest, ListTasksResponse]
@@ -198,7 +199,7 @@ export type MemberRole = 'MEMBER_ROLE_UNSPECIFIED' | 'MEMBER_ROLE_VOTER' | 'MEMB
 export interface Member { nodeId?: string; name?: string; voter?: boolean; leader?: boolean; self?: boolean; clientAddress?: string; peerAddress?: string; alive?: boolean; applied?: string; version?: string; diskFree?: string; diskTotal?: string; warnings?: string[]; role?: MemberRole; waits?: string; snapshotIndex?: string; snapshotTime?: string; newestVersion?: number; history?: HistoryStatus; keyIds?: string[]; }
 export interface HistoryStatus { state?: string; entries?: string; executions?: string; exact?: boolean; extent?: string; }
 export interface ClusterStatusRequest { }
-export interface ClusterStatusResponse { clusterId?: string; leaderId?: string; term?: string; members?: Member[]; applied?: string; committed?: string; position?: string; digest?: string; stateVersion?: number; newestVersion?: number; history?: History; keyRequired?: boolean; accessMode?: string; restricted?: boolean; accessWarnings?: string[]; clusterKeys?: ClusterKey[]; }
+export interface ClusterStatusResponse { clusterId?: string; leaderId?: string; term?: string; members?: Member[]; applied?: string; committed?: string; position?: string; digest?: string; stateVersion?: number; newestVersion?: number; history?: History; keyRequired?: boolean; accessMode?: string; restricted?: boolean; accessWarnings?: string[]; clusterKeys?: ClusterKey[]; size?: number; }
 export interface ClusterKey { id?: string; inUse?: string[]; }
 export interface History { executions?: string; bytes?: string; oldest?: string; missing?: string; damages?: string; }
 export interface ActivityRequest { }
@@ -211,6 +212,8 @@ export interface CreateTokenRequest { ttlSeconds?: string; }
 export interface CreateTokenResponse { token?: string; }
 export interface ChangeMemberRequest { node?: string; role?: MemberRole; takeOverSeconds?: string; dryRun?: boolean; }
 export interface ChangeMemberResponse { steps?: string[]; waits?: string; }
+export interface ResizeClusterRequest { size?: number; dryRun?: boolean; requireVoters?: boolean; }
+export interface ResizeClusterResponse { size?: number; previousSize?: number; removed?: string[]; steps?: string[]; waits?: string[]; }
 export interface AcceptHistoryLossRequest { force?: boolean; dryRun?: boolean; }
 export interface AcceptHistoryLossResponse { lost?: HistoryStatus; }
 export interface BackupRequest { read?: Read; }

@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file pawl/api/v1/cluster.proto.
  */
 export const file_pawl_api_v1_cluster: GenFile = /*@__PURE__*/
-  fileDesc("ChlwYXdsL2FwaS92MS9jbHVzdGVyLnByb3RvEgtwYXdsLmFwaS52MSLDAwoGTWVtYmVyEg8KB25vZGVfaWQYASABKAkSDAoEbmFtZRgCIAEoCRINCgV2b3RlchgDIAEoCBIOCgZsZWFkZXIYBCABKAgSDAoEc2VsZhgFIAEoCBIWCg5jbGllbnRfYWRkcmVzcxgGIAEoCRIUCgxwZWVyX2FkZHJlc3MYByABKAkSDQoFYWxpdmUYCCABKAgSDwoHYXBwbGllZBgJIAEoBBIPCgd2ZXJzaW9uGAogASgJEhEKCWRpc2tfZnJlZRgLIAEoBBISCgpkaXNrX3RvdGFsGAwgASgEEhAKCHdhcm5pbmdzGA0gAygJEiUKBHJvbGUYDiABKA4yFy5wYXdsLmFwaS52MS5NZW1iZXJSb2xlEg0KBXdhaXRzGA8gASgJEhYKDnNuYXBzaG90X2luZGV4GBAgASgEEjEKDXNuYXBzaG90X3RpbWUYESABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhYKDm5ld2VzdF92ZXJzaW9uGB4gASgNEisKB2hpc3RvcnkYHyABKAsyGi5wYXdsLmFwaS52MS5IaXN0b3J5U3RhdHVzEg8KB2tleV9pZHMYICADKAkiYgoNSGlzdG9yeVN0YXR1cxINCgVzdGF0ZRgBIAEoCRIPCgdlbnRyaWVzGAIgASgEEhIKCmV4ZWN1dGlvbnMYAyABKAQSDQoFZXhhY3QYBCABKAgSDgoGZXh0ZW50GAUgASgJIhYKFENsdXN0ZXJTdGF0dXNSZXF1ZXN0IpUDChVDbHVzdGVyU3RhdHVzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoCRIRCglsZWFkZXJfaWQYAiABKAkSDAoEdGVybRgDIAEoBBIkCgdtZW1iZXJzGAQgAygLMhMucGF3bC5hcGkudjEuTWVtYmVyEg8KB2FwcGxpZWQYBSABKAQSEQoJY29tbWl0dGVkGAYgASgEEhAKCHBvc2l0aW9uGAcgASgJEg4KBmRpZ2VzdBgIIAEoCRIVCg1zdGF0ZV92ZXJzaW9uGBQgASgNEhYKDm5ld2VzdF92ZXJzaW9uGBUgASgNEiUKB2hpc3RvcnkYFiABKAsyFC5wYXdsLmFwaS52MS5IaXN0b3J5EhQKDGtleV9yZXF1aXJlZBgXIAEoCBITCgthY2Nlc3NfbW9kZRgYIAEoCRISCgpyZXN0cmljdGVkGBkgASgIEhcKD2FjY2Vzc193YXJuaW5ncxgaIAMoCRItCgxjbHVzdGVyX2tleXMYKCADKAsyFy5wYXdsLmFwaS52MS5DbHVzdGVyS2V5IigKCkNsdXN0ZXJLZXkSCgoCaWQYASABKAkSDgoGaW5fdXNlGAIgAygJInoKB0hpc3RvcnkSEgoKZXhlY3V0aW9ucxgBIAEoBBINCgVieXRlcxgCIAEoBBIqCgZvbGRlc3QYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg8KB21pc3NpbmcYBCABKAQSDwoHZGFtYWdlcxgFIAEoBCIRCg9BY3Rpdml0eVJlcXVlc3QiswEKEEFjdGl2aXR5UmVzcG9uc2USLAoHc2FtcGxlcxgBIAMoCzIbLnBhd2wuYXBpLnYxLkFjdGl2aXR5U2FtcGxlEi8KB2ZhaWxpbmcYAiADKAsyHi5wYXdsLmFwaS52MS5GYWlsaW5nRGVmaW5pdGlvbhIQCghwb3NpdGlvbhgDIAEoCRIVCg1mYWlsaW5nX3F1ZXJ5GAQgASgJEhcKD2ZhaWxpbmdfcGFydGlhbBgFIAEoCCLnAQoOQWN0aXZpdHlTYW1wbGUSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHc3RhcnRlZBgCIAEoARIRCgljb21wbGV0ZWQYAyABKAESDgoGZmFpbGVkGAQgASgBEg0KBXRhc2tzGAUgASgBEhkKEWNvbW1pdF9wNTBfbWlsbGlzGAYgASgBEhkKEWNvbW1pdF9wOTlfbWlsbGlzGAcgASgBEhgKEHF1ZXVlX3A1MF9taWxsaXMYCCABKAESGAoQcXVldWVfcDk5X21pbGxpcxgJIAEoASJBChFGYWlsaW5nRGVmaW5pdGlvbhIMCgRuYW1lGAEgASgJEg4KBmZhaWxlZBgCIAEoAxIOCgZyZWFzb24YAyABKAkiJwoZVHJhbnNmZXJMZWFkZXJzaGlwUmVxdWVzdBIKCgJ0bxgBIAEoCSIvChpUcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRIRCglsZWFkZXJfaWQYASABKAkiKQoSQ3JlYXRlVG9rZW5SZXF1ZXN0EhMKC3R0bF9zZWNvbmRzGAEgASgDIiQKE0NyZWF0ZVRva2VuUmVzcG9uc2USDQoFdG9rZW4YASABKAkidgoTQ2hhbmdlTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgJEiUKBHJvbGUYAiABKA4yFy5wYXdsLmFwaS52MS5NZW1iZXJSb2xlEhkKEXRha2Vfb3Zlcl9zZWNvbmRzGAMgASgDEg8KB2RyeV9ydW4YBCABKAgiNAoUQ2hhbmdlTWVtYmVyUmVzcG9uc2USDQoFc3RlcHMYASADKAkSDQoFd2FpdHMYAiABKAkiOgoYQWNjZXB0SGlzdG9yeUxvc3NSZXF1ZXN0Eg0KBWZvcmNlGAEgASgIEg8KB2RyeV9ydW4YAiABKAgiRQoZQWNjZXB0SGlzdG9yeUxvc3NSZXNwb25zZRIoCgRsb3N0GAEgASgLMhoucGF3bC5hcGkudjEuSGlzdG9yeVN0YXR1cyIwCg1CYWNrdXBSZXF1ZXN0Eh8KBHJlYWQYASABKAsyES5wYXdsLmFwaS52MS5SZWFkIh4KDkJhY2t1cFJlc3BvbnNlEgwKBGRhdGEYASABKAwqcgoKTWVtYmVyUm9sZRIbChdNRU1CRVJfUk9MRV9VTlNQRUNJRklFRBAAEhUKEU1FTUJFUl9ST0xFX1ZPVEVSEAESFwoTTUVNQkVSX1JPTEVfU1RBTkRCWRACEhcKE01FTUJFUl9ST0xFX1JFTU9WRUQQAzLhBAoOQ2x1c3RlclNlcnZpY2USVAoGU3RhdHVzEiEucGF3bC5hcGkudjEuQ2x1c3RlclN0YXR1c1JlcXVlc3QaIi5wYXdsLmFwaS52MS5DbHVzdGVyU3RhdHVzUmVzcG9uc2UiA5ACARJMCghBY3Rpdml0eRIcLnBhd2wuYXBpLnYxLkFjdGl2aXR5UmVxdWVzdBodLnBhd2wuYXBpLnYxLkFjdGl2aXR5UmVzcG9uc2UiA5ACARJbCghUcmFuc2ZlchImLnBhd2wuYXBpLnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QaJy5wYXdsLmFwaS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRJQCgtDcmVhdGVUb2tlbhIfLnBhd2wuYXBpLnYxLkNyZWF0ZVRva2VuUmVxdWVzdBogLnBhd2wuYXBpLnYxLkNyZWF0ZVRva2VuUmVzcG9uc2USUwoMQ2hhbmdlTWVtYmVyEiAucGF3bC5hcGkudjEuQ2hhbmdlTWVtYmVyUmVxdWVzdBohLnBhd2wuYXBpLnYxLkNoYW5nZU1lbWJlclJlc3BvbnNlEmIKEUFjY2VwdEhpc3RvcnlMb3NzEiUucGF3bC5hcGkudjEuQWNjZXB0SGlzdG9yeUxvc3NSZXF1ZXN0GiYucGF3bC5hcGkudjEuQWNjZXB0SGlzdG9yeUxvc3NSZXNwb25zZRJDCgZCYWNrdXASGi5wYXdsLmFwaS52MS5CYWNrdXBSZXF1ZXN0GhsucGF3bC5hcGkudjEuQmFja3VwUmVzcG9uc2UwAUI0WjJnaXRodWIuY29tL3Bhd2xocS9wYXdsL3Byb3RvL2dlbi9wYXdsL2FwaS92MTthcGl2MWIGcHJvdG8z", [file_google_protobuf_timestamp, file_pawl_api_v1_common]);
+  fileDesc("ChlwYXdsL2FwaS92MS9jbHVzdGVyLnByb3RvEgtwYXdsLmFwaS52MSLDAwoGTWVtYmVyEg8KB25vZGVfaWQYASABKAkSDAoEbmFtZRgCIAEoCRINCgV2b3RlchgDIAEoCBIOCgZsZWFkZXIYBCABKAgSDAoEc2VsZhgFIAEoCBIWCg5jbGllbnRfYWRkcmVzcxgGIAEoCRIUCgxwZWVyX2FkZHJlc3MYByABKAkSDQoFYWxpdmUYCCABKAgSDwoHYXBwbGllZBgJIAEoBBIPCgd2ZXJzaW9uGAogASgJEhEKCWRpc2tfZnJlZRgLIAEoBBISCgpkaXNrX3RvdGFsGAwgASgEEhAKCHdhcm5pbmdzGA0gAygJEiUKBHJvbGUYDiABKA4yFy5wYXdsLmFwaS52MS5NZW1iZXJSb2xlEg0KBXdhaXRzGA8gASgJEhYKDnNuYXBzaG90X2luZGV4GBAgASgEEjEKDXNuYXBzaG90X3RpbWUYESABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhYKDm5ld2VzdF92ZXJzaW9uGB4gASgNEisKB2hpc3RvcnkYHyABKAsyGi5wYXdsLmFwaS52MS5IaXN0b3J5U3RhdHVzEg8KB2tleV9pZHMYICADKAkiYgoNSGlzdG9yeVN0YXR1cxINCgVzdGF0ZRgBIAEoCRIPCgdlbnRyaWVzGAIgASgEEhIKCmV4ZWN1dGlvbnMYAyABKAQSDQoFZXhhY3QYBCABKAgSDgoGZXh0ZW50GAUgASgJIhYKFENsdXN0ZXJTdGF0dXNSZXF1ZXN0IqMDChVDbHVzdGVyU3RhdHVzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoCRIRCglsZWFkZXJfaWQYAiABKAkSDAoEdGVybRgDIAEoBBIkCgdtZW1iZXJzGAQgAygLMhMucGF3bC5hcGkudjEuTWVtYmVyEg8KB2FwcGxpZWQYBSABKAQSEQoJY29tbWl0dGVkGAYgASgEEhAKCHBvc2l0aW9uGAcgASgJEg4KBmRpZ2VzdBgIIAEoCRIVCg1zdGF0ZV92ZXJzaW9uGBQgASgNEhYKDm5ld2VzdF92ZXJzaW9uGBUgASgNEiUKB2hpc3RvcnkYFiABKAsyFC5wYXdsLmFwaS52MS5IaXN0b3J5EhQKDGtleV9yZXF1aXJlZBgXIAEoCBITCgthY2Nlc3NfbW9kZRgYIAEoCRISCgpyZXN0cmljdGVkGBkgASgIEhcKD2FjY2Vzc193YXJuaW5ncxgaIAMoCRItCgxjbHVzdGVyX2tleXMYKCADKAsyFy5wYXdsLmFwaS52MS5DbHVzdGVyS2V5EgwKBHNpemUYKSABKA0iKAoKQ2x1c3RlcktleRIKCgJpZBgBIAEoCRIOCgZpbl91c2UYAiADKAkiegoHSGlzdG9yeRISCgpleGVjdXRpb25zGAEgASgEEg0KBWJ5dGVzGAIgASgEEioKBm9sZGVzdBgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHbWlzc2luZxgEIAEoBBIPCgdkYW1hZ2VzGAUgASgEIhEKD0FjdGl2aXR5UmVxdWVzdCKzAQoQQWN0aXZpdHlSZXNwb25zZRIsCgdzYW1wbGVzGAEgAygLMhsucGF3bC5hcGkudjEuQWN0aXZpdHlTYW1wbGUSLwoHZmFpbGluZxgCIAMoCzIeLnBhd2wuYXBpLnYxLkZhaWxpbmdEZWZpbml0aW9uEhAKCHBvc2l0aW9uGAMgASgJEhUKDWZhaWxpbmdfcXVlcnkYBCABKAkSFwoPZmFpbGluZ19wYXJ0aWFsGAUgASgIIucBCg5BY3Rpdml0eVNhbXBsZRIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdzdGFydGVkGAIgASgBEhEKCWNvbXBsZXRlZBgDIAEoARIOCgZmYWlsZWQYBCABKAESDQoFdGFza3MYBSABKAESGQoRY29tbWl0X3A1MF9taWxsaXMYBiABKAESGQoRY29tbWl0X3A5OV9taWxsaXMYByABKAESGAoQcXVldWVfcDUwX21pbGxpcxgIIAEoARIYChBxdWV1ZV9wOTlfbWlsbGlzGAkgASgBIkEKEUZhaWxpbmdEZWZpbml0aW9uEgwKBG5hbWUYASABKAkSDgoGZmFpbGVkGAIgASgDEg4KBnJlYXNvbhgDIAEoCSInChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0EgoKAnRvGAEgASgJIi8KGlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlEhEKCWxlYWRlcl9pZBgBIAEoCSIpChJDcmVhdGVUb2tlblJlcXVlc3QSEwoLdHRsX3NlY29uZHMYASABKAMiJAoTQ3JlYXRlVG9rZW5SZXNwb25zZRINCgV0b2tlbhgBIAEoCSJ2ChNDaGFuZ2VNZW1iZXJSZXF1ZXN0EgwKBG5vZGUYASABKAkSJQoEcm9sZRgCIAEoDjIXLnBhd2wuYXBpLnYxLk1lbWJlclJvbGUSGQoRdGFrZV9vdmVyX3NlY29uZHMYAyABKAMSDwoHZHJ5X3J1bhgEIAEoCCI0ChRDaGFuZ2VNZW1iZXJSZXNwb25zZRINCgVzdGVwcxgBIAMoCRINCgV3YWl0cxgCIAEoCSJNChRSZXNpemVDbHVzdGVyUmVxdWVzdBIMCgRzaXplGAEgASgNEg8KB2RyeV9ydW4YAiABKAgSFgoOcmVxdWlyZV92b3RlcnMYAyABKAgiawoVUmVzaXplQ2x1c3RlclJlc3BvbnNlEgwKBHNpemUYASABKA0SFQoNcHJldmlvdXNfc2l6ZRgCIAEoDRIPCgdyZW1vdmVkGAMgAygJEg0KBXN0ZXBzGAQgAygJEg0KBXdhaXRzGAUgAygJIjoKGEFjY2VwdEhpc3RvcnlMb3NzUmVxdWVzdBINCgVmb3JjZRgBIAEoCBIPCgdkcnlfcnVuGAIgASgIIkUKGUFjY2VwdEhpc3RvcnlMb3NzUmVzcG9uc2USKAoEbG9zdBgBIAEoCzIaLnBhd2wuYXBpLnYxLkhpc3RvcnlTdGF0dXMiMAoNQmFja3VwUmVxdWVzdBIfCgRyZWFkGAEgASgLMhEucGF3bC5hcGkudjEuUmVhZCIeCg5CYWNrdXBSZXNwb25zZRIMCgRkYXRhGAEgASgMKnIKCk1lbWJlclJvbGUSGwoXTUVNQkVSX1JPTEVfVU5TUEVDSUZJRUQQABIVChFNRU1CRVJfUk9MRV9WT1RFUhABEhcKE01FTUJFUl9ST0xFX1NUQU5EQlkQAhIXChNNRU1CRVJfUk9MRV9SRU1PVkVEEAMysgUKDkNsdXN0ZXJTZXJ2aWNlElQKBlN0YXR1cxIhLnBhd2wuYXBpLnYxLkNsdXN0ZXJTdGF0dXNSZXF1ZXN0GiIucGF3bC5hcGkudjEuQ2x1c3RlclN0YXR1c1Jlc3BvbnNlIgOQAgESTAoIQWN0aXZpdHkSHC5wYXdsLmFwaS52MS5BY3Rpdml0eVJlcXVlc3QaHS5wYXdsLmFwaS52MS5BY3Rpdml0eVJlc3BvbnNlIgOQAgESWwoIVHJhbnNmZXISJi5wYXdsLmFwaS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0GicucGF3bC5hcGkudjEuVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2USUAoLQ3JlYXRlVG9rZW4SHy5wYXdsLmFwaS52MS5DcmVhdGVUb2tlblJlcXVlc3QaIC5wYXdsLmFwaS52MS5DcmVhdGVUb2tlblJlc3BvbnNlElMKDENoYW5nZU1lbWJlchIgLnBhd2wuYXBpLnYxLkNoYW5nZU1lbWJlclJlcXVlc3QaIS5wYXdsLmFwaS52MS5DaGFuZ2VNZW1iZXJSZXNwb25zZRJPCgZSZXNpemUSIS5wYXdsLmFwaS52MS5SZXNpemVDbHVzdGVyUmVxdWVzdBoiLnBhd2wuYXBpLnYxLlJlc2l6ZUNsdXN0ZXJSZXNwb25zZRJiChFBY2NlcHRIaXN0b3J5TG9zcxIlLnBhd2wuYXBpLnYxLkFjY2VwdEhpc3RvcnlMb3NzUmVxdWVzdBomLnBhd2wuYXBpLnYxLkFjY2VwdEhpc3RvcnlMb3NzUmVzcG9uc2USQwoGQmFja3VwEhoucGF3bC5hcGkudjEuQmFja3VwUmVxdWVzdBobLnBhd2wuYXBpLnYxLkJhY2t1cFJlc3BvbnNlMAFCNFoyZ2l0aHViLmNvbS9wYXdsaHEvcGF3bC9wcm90by9nZW4vcGF3bC9hcGkvdjE7YXBpdjFiBnByb3RvMw", [file_google_protobuf_timestamp, file_pawl_api_v1_common]);
 
 /**
  * Member is one node of the cluster.
@@ -329,6 +329,13 @@ export type ClusterStatusResponse = Message<"pawl.api.v1.ClusterStatusResponse">
    * @generated from field: repeated pawl.api.v1.ClusterKey cluster_keys = 40;
    */
   clusterKeys: ClusterKey[];
+
+  /**
+   * The size that Resize stored; 0 if it was never set.
+   *
+   * @generated from field: uint32 size = 41;
+   */
+  size: number;
 };
 
 /**
@@ -713,6 +720,84 @@ export const ChangeMemberResponseSchema: GenMessage<ChangeMemberResponse> = /*@_
   messageDesc(file_pawl_api_v1_cluster, 15);
 
 /**
+ * @generated from message pawl.api.v1.ResizeClusterRequest
+ */
+export type ResizeClusterRequest = Message<"pawl.api.v1.ResizeClusterRequest"> & {
+  /**
+   * 1, 3 or 5.
+   *
+   * @generated from field: uint32 size = 1;
+   */
+  size: number;
+
+  /**
+   * Only report the steps; change nothing.
+   *
+   * @generated from field: bool dry_run = 2;
+   */
+  dryRun: boolean;
+
+  /**
+   * Reject the request while a remaining voter other than the last one in join order is unavailable.
+   *
+   * @generated from field: bool require_voters = 3;
+   */
+  requireVoters: boolean;
+};
+
+/**
+ * Describes the message pawl.api.v1.ResizeClusterRequest.
+ * Use `create(ResizeClusterRequestSchema)` to create a new message.
+ */
+export const ResizeClusterRequestSchema: GenMessage<ResizeClusterRequest> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_cluster, 16);
+
+/**
+ * @generated from message pawl.api.v1.ResizeClusterResponse
+ */
+export type ResizeClusterResponse = Message<"pawl.api.v1.ResizeClusterResponse"> & {
+  /**
+   * @generated from field: uint32 size = 1;
+   */
+  size: number;
+
+  /**
+   * 0 if the size was never set.
+   *
+   * @generated from field: uint32 previous_size = 2;
+   */
+  previousSize: number;
+
+  /**
+   * The ids of the nodes that leave the cluster.
+   *
+   * @generated from field: repeated string removed = 3;
+   */
+  removed: string[];
+
+  /**
+   * The steps of the change, in order.
+   *
+   * @generated from field: repeated string steps = 4;
+   */
+  steps: string[];
+
+  /**
+   * The reasons why some removals have to wait, one sentence for each node.
+   *
+   * @generated from field: repeated string waits = 5;
+   */
+  waits: string[];
+};
+
+/**
+ * Describes the message pawl.api.v1.ResizeClusterResponse.
+ * Use `create(ResizeClusterResponseSchema)` to create a new message.
+ */
+export const ResizeClusterResponseSchema: GenMessage<ResizeClusterResponse> = /*@__PURE__*/
+  messageDesc(file_pawl_api_v1_cluster, 17);
+
+/**
  * @generated from message pawl.api.v1.AcceptHistoryLossRequest
  */
 export type AcceptHistoryLossRequest = Message<"pawl.api.v1.AcceptHistoryLossRequest"> & {
@@ -736,7 +821,7 @@ export type AcceptHistoryLossRequest = Message<"pawl.api.v1.AcceptHistoryLossReq
  * Use `create(AcceptHistoryLossRequestSchema)` to create a new message.
  */
 export const AcceptHistoryLossRequestSchema: GenMessage<AcceptHistoryLossRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_cluster, 16);
+  messageDesc(file_pawl_api_v1_cluster, 18);
 
 /**
  * @generated from message pawl.api.v1.AcceptHistoryLossResponse
@@ -753,7 +838,7 @@ export type AcceptHistoryLossResponse = Message<"pawl.api.v1.AcceptHistoryLossRe
  * Use `create(AcceptHistoryLossResponseSchema)` to create a new message.
  */
 export const AcceptHistoryLossResponseSchema: GenMessage<AcceptHistoryLossResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_cluster, 17);
+  messageDesc(file_pawl_api_v1_cluster, 19);
 
 /**
  * @generated from message pawl.api.v1.BackupRequest
@@ -770,7 +855,7 @@ export type BackupRequest = Message<"pawl.api.v1.BackupRequest"> & {
  * Use `create(BackupRequestSchema)` to create a new message.
  */
 export const BackupRequestSchema: GenMessage<BackupRequest> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_cluster, 18);
+  messageDesc(file_pawl_api_v1_cluster, 20);
 
 /**
  * @generated from message pawl.api.v1.BackupResponse
@@ -789,7 +874,7 @@ export type BackupResponse = Message<"pawl.api.v1.BackupResponse"> & {
  * Use `create(BackupResponseSchema)` to create a new message.
  */
 export const BackupResponseSchema: GenMessage<BackupResponse> = /*@__PURE__*/
-  messageDesc(file_pawl_api_v1_cluster, 19);
+  messageDesc(file_pawl_api_v1_cluster, 21);
 
 /**
  * MemberRole is the desired role of a node in its cluster.
@@ -889,6 +974,17 @@ export const ClusterService: GenService<{
     methodKind: "unary";
     input: typeof ChangeMemberRequestSchema;
     output: typeof ChangeMemberResponseSchema;
+  },
+  /**
+   * Resize stores the number of voters, and removes the voters whose addresses are not among that many
+   * first join addresses. It returns when the removal has started; Status shows the progress.
+   *
+   * @generated from rpc pawl.api.v1.ClusterService.Resize
+   */
+  resize: {
+    methodKind: "unary";
+    input: typeof ResizeClusterRequestSchema;
+    output: typeof ResizeClusterResponseSchema;
   },
   /**
    * AcceptHistoryLoss gives up the archived executions that no reachable member has. Calls that

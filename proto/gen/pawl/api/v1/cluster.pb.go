@@ -440,7 +440,9 @@ type ClusterStatusResponse struct {
 	// Warnings about tokens and certificates that expire soon.
 	AccessWarnings []string `protobuf:"bytes,26,rep,name=access_warnings,json=accessWarnings,proto3" json:"access_warnings,omitempty"`
 	// The cluster keys of all members, and the keys of stored secrets. Empty if this node has no cluster key.
-	ClusterKeys   []*ClusterKey `protobuf:"bytes,40,rep,name=cluster_keys,json=clusterKeys,proto3" json:"cluster_keys,omitempty"`
+	ClusterKeys []*ClusterKey `protobuf:"bytes,40,rep,name=cluster_keys,json=clusterKeys,proto3" json:"cluster_keys,omitempty"`
+	// The size that Resize stored; 0 if it was never set.
+	Size          uint32 `protobuf:"varint,41,opt,name=size,proto3" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -585,6 +587,13 @@ func (x *ClusterStatusResponse) GetClusterKeys() []*ClusterKey {
 		return x.ClusterKeys
 	}
 	return nil
+}
+
+func (x *ClusterStatusResponse) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
 }
 
 // ClusterKey says whether a key can be retired.
@@ -1322,6 +1331,149 @@ func (x *ChangeMemberResponse) GetWaits() string {
 	return ""
 }
 
+type ResizeClusterRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1, 3 or 5.
+	Size uint32 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
+	// Only report the steps; change nothing.
+	DryRun bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Reject the request while a remaining voter other than the last one in join order is unavailable.
+	RequireVoters bool `protobuf:"varint,3,opt,name=require_voters,json=requireVoters,proto3" json:"require_voters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResizeClusterRequest) Reset() {
+	*x = ResizeClusterRequest{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResizeClusterRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResizeClusterRequest) ProtoMessage() {}
+
+func (x *ResizeClusterRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResizeClusterRequest.ProtoReflect.Descriptor instead.
+func (*ResizeClusterRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ResizeClusterRequest) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *ResizeClusterRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *ResizeClusterRequest) GetRequireVoters() bool {
+	if x != nil {
+		return x.RequireVoters
+	}
+	return false
+}
+
+type ResizeClusterResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Size  uint32                 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
+	// 0 if the size was never set.
+	PreviousSize uint32 `protobuf:"varint,2,opt,name=previous_size,json=previousSize,proto3" json:"previous_size,omitempty"`
+	// The ids of the nodes that leave the cluster.
+	Removed []string `protobuf:"bytes,3,rep,name=removed,proto3" json:"removed,omitempty"`
+	// The steps of the change, in order.
+	Steps []string `protobuf:"bytes,4,rep,name=steps,proto3" json:"steps,omitempty"`
+	// The reasons why some removals have to wait, one sentence for each node.
+	Waits         []string `protobuf:"bytes,5,rep,name=waits,proto3" json:"waits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResizeClusterResponse) Reset() {
+	*x = ResizeClusterResponse{}
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResizeClusterResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResizeClusterResponse) ProtoMessage() {}
+
+func (x *ResizeClusterResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResizeClusterResponse.ProtoReflect.Descriptor instead.
+func (*ResizeClusterResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *ResizeClusterResponse) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *ResizeClusterResponse) GetPreviousSize() uint32 {
+	if x != nil {
+		return x.PreviousSize
+	}
+	return 0
+}
+
+func (x *ResizeClusterResponse) GetRemoved() []string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+func (x *ResizeClusterResponse) GetSteps() []string {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *ResizeClusterResponse) GetWaits() []string {
+	if x != nil {
+		return x.Waits
+	}
+	return nil
+}
+
 type AcceptHistoryLossRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Also give up executions that a member which is down or behind may still have.
@@ -1334,7 +1486,7 @@ type AcceptHistoryLossRequest struct {
 
 func (x *AcceptHistoryLossRequest) Reset() {
 	*x = AcceptHistoryLossRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1498,7 @@ func (x *AcceptHistoryLossRequest) String() string {
 func (*AcceptHistoryLossRequest) ProtoMessage() {}
 
 func (x *AcceptHistoryLossRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1511,7 @@ func (x *AcceptHistoryLossRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptHistoryLossRequest.ProtoReflect.Descriptor instead.
 func (*AcceptHistoryLossRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AcceptHistoryLossRequest) GetForce() bool {
@@ -1385,7 +1537,7 @@ type AcceptHistoryLossResponse struct {
 
 func (x *AcceptHistoryLossResponse) Reset() {
 	*x = AcceptHistoryLossResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1397,7 +1549,7 @@ func (x *AcceptHistoryLossResponse) String() string {
 func (*AcceptHistoryLossResponse) ProtoMessage() {}
 
 func (x *AcceptHistoryLossResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[17]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1410,7 +1562,7 @@ func (x *AcceptHistoryLossResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptHistoryLossResponse.ProtoReflect.Descriptor instead.
 func (*AcceptHistoryLossResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{17}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AcceptHistoryLossResponse) GetLost() *HistoryStatus {
@@ -1429,7 +1581,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1593,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[18]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1606,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{18}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *BackupRequest) GetRead() *Read {
@@ -1474,7 +1626,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1486,7 +1638,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_cluster_proto_msgTypes[19]
+	mi := &file_pawl_api_v1_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1499,7 +1651,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{19}
+	return file_pawl_api_v1_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BackupResponse) GetData() []byte {
@@ -1545,7 +1697,7 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"executions\x12\x14\n" +
 	"\x05exact\x18\x04 \x01(\bR\x05exact\x12\x16\n" +
 	"\x06extent\x18\x05 \x01(\tR\x06extent\"\x16\n" +
-	"\x14ClusterStatusRequest\"\xc7\x04\n" +
+	"\x14ClusterStatusRequest\"\xdb\x04\n" +
 	"\x15ClusterStatusResponse\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1b\n" +
@@ -1566,7 +1718,8 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"restricted\x18\x19 \x01(\bR\n" +
 	"restricted\x12'\n" +
 	"\x0faccess_warnings\x18\x1a \x03(\tR\x0eaccessWarnings\x12:\n" +
-	"\fcluster_keys\x18( \x03(\v2\x17.pawl.api.v1.ClusterKeyR\vclusterKeys\"3\n" +
+	"\fcluster_keys\x18( \x03(\v2\x17.pawl.api.v1.ClusterKeyR\vclusterKeys\x12\x12\n" +
+	"\x04size\x18) \x01(\rR\x04size\"3\n" +
 	"\n" +
 	"ClusterKey\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x15\n" +
@@ -1616,7 +1769,17 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"B\n" +
 	"\x14ChangeMemberResponse\x12\x14\n" +
 	"\x05steps\x18\x01 \x03(\tR\x05steps\x12\x14\n" +
-	"\x05waits\x18\x02 \x01(\tR\x05waits\"I\n" +
+	"\x05waits\x18\x02 \x01(\tR\x05waits\"j\n" +
+	"\x14ResizeClusterRequest\x12\x12\n" +
+	"\x04size\x18\x01 \x01(\rR\x04size\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12%\n" +
+	"\x0erequire_voters\x18\x03 \x01(\bR\rrequireVoters\"\x96\x01\n" +
+	"\x15ResizeClusterResponse\x12\x12\n" +
+	"\x04size\x18\x01 \x01(\rR\x04size\x12#\n" +
+	"\rprevious_size\x18\x02 \x01(\rR\fpreviousSize\x12\x18\n" +
+	"\aremoved\x18\x03 \x03(\tR\aremoved\x12\x14\n" +
+	"\x05steps\x18\x04 \x03(\tR\x05steps\x12\x14\n" +
+	"\x05waits\x18\x05 \x03(\tR\x05waits\"I\n" +
 	"\x18AcceptHistoryLossRequest\x12\x14\n" +
 	"\x05force\x18\x01 \x01(\bR\x05force\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"K\n" +
@@ -1631,13 +1794,14 @@ const file_pawl_api_v1_cluster_proto_rawDesc = "" +
 	"\x17MEMBER_ROLE_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11MEMBER_ROLE_VOTER\x10\x01\x12\x17\n" +
 	"\x13MEMBER_ROLE_STANDBY\x10\x02\x12\x17\n" +
-	"\x13MEMBER_ROLE_REMOVED\x10\x032\xe1\x04\n" +
+	"\x13MEMBER_ROLE_REMOVED\x10\x032\xb2\x05\n" +
 	"\x0eClusterService\x12T\n" +
 	"\x06Status\x12!.pawl.api.v1.ClusterStatusRequest\x1a\".pawl.api.v1.ClusterStatusResponse\"\x03\x90\x02\x01\x12L\n" +
 	"\bActivity\x12\x1c.pawl.api.v1.ActivityRequest\x1a\x1d.pawl.api.v1.ActivityResponse\"\x03\x90\x02\x01\x12[\n" +
 	"\bTransfer\x12&.pawl.api.v1.TransferLeadershipRequest\x1a'.pawl.api.v1.TransferLeadershipResponse\x12P\n" +
 	"\vCreateToken\x12\x1f.pawl.api.v1.CreateTokenRequest\x1a .pawl.api.v1.CreateTokenResponse\x12S\n" +
-	"\fChangeMember\x12 .pawl.api.v1.ChangeMemberRequest\x1a!.pawl.api.v1.ChangeMemberResponse\x12b\n" +
+	"\fChangeMember\x12 .pawl.api.v1.ChangeMemberRequest\x1a!.pawl.api.v1.ChangeMemberResponse\x12O\n" +
+	"\x06Resize\x12!.pawl.api.v1.ResizeClusterRequest\x1a\".pawl.api.v1.ResizeClusterResponse\x12b\n" +
 	"\x11AcceptHistoryLoss\x12%.pawl.api.v1.AcceptHistoryLossRequest\x1a&.pawl.api.v1.AcceptHistoryLossResponse\x12C\n" +
 	"\x06Backup\x12\x1a.pawl.api.v1.BackupRequest\x1a\x1b.pawl.api.v1.BackupResponse0\x01B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
 
@@ -1654,7 +1818,7 @@ func file_pawl_api_v1_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_pawl_api_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_pawl_api_v1_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_pawl_api_v1_cluster_proto_goTypes = []any{
 	(MemberRole)(0),                    // 0: pawl.api.v1.MemberRole
 	(*Member)(nil),                     // 1: pawl.api.v1.Member
@@ -1673,43 +1837,47 @@ var file_pawl_api_v1_cluster_proto_goTypes = []any{
 	(*CreateTokenResponse)(nil),        // 14: pawl.api.v1.CreateTokenResponse
 	(*ChangeMemberRequest)(nil),        // 15: pawl.api.v1.ChangeMemberRequest
 	(*ChangeMemberResponse)(nil),       // 16: pawl.api.v1.ChangeMemberResponse
-	(*AcceptHistoryLossRequest)(nil),   // 17: pawl.api.v1.AcceptHistoryLossRequest
-	(*AcceptHistoryLossResponse)(nil),  // 18: pawl.api.v1.AcceptHistoryLossResponse
-	(*BackupRequest)(nil),              // 19: pawl.api.v1.BackupRequest
-	(*BackupResponse)(nil),             // 20: pawl.api.v1.BackupResponse
-	(*timestamppb.Timestamp)(nil),      // 21: google.protobuf.Timestamp
-	(*Read)(nil),                       // 22: pawl.api.v1.Read
+	(*ResizeClusterRequest)(nil),       // 17: pawl.api.v1.ResizeClusterRequest
+	(*ResizeClusterResponse)(nil),      // 18: pawl.api.v1.ResizeClusterResponse
+	(*AcceptHistoryLossRequest)(nil),   // 19: pawl.api.v1.AcceptHistoryLossRequest
+	(*AcceptHistoryLossResponse)(nil),  // 20: pawl.api.v1.AcceptHistoryLossResponse
+	(*BackupRequest)(nil),              // 21: pawl.api.v1.BackupRequest
+	(*BackupResponse)(nil),             // 22: pawl.api.v1.BackupResponse
+	(*timestamppb.Timestamp)(nil),      // 23: google.protobuf.Timestamp
+	(*Read)(nil),                       // 24: pawl.api.v1.Read
 }
 var file_pawl_api_v1_cluster_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Member.role:type_name -> pawl.api.v1.MemberRole
-	21, // 1: pawl.api.v1.Member.snapshot_time:type_name -> google.protobuf.Timestamp
+	23, // 1: pawl.api.v1.Member.snapshot_time:type_name -> google.protobuf.Timestamp
 	2,  // 2: pawl.api.v1.Member.history:type_name -> pawl.api.v1.HistoryStatus
 	1,  // 3: pawl.api.v1.ClusterStatusResponse.members:type_name -> pawl.api.v1.Member
 	6,  // 4: pawl.api.v1.ClusterStatusResponse.history:type_name -> pawl.api.v1.History
 	5,  // 5: pawl.api.v1.ClusterStatusResponse.cluster_keys:type_name -> pawl.api.v1.ClusterKey
-	21, // 6: pawl.api.v1.History.oldest:type_name -> google.protobuf.Timestamp
+	23, // 6: pawl.api.v1.History.oldest:type_name -> google.protobuf.Timestamp
 	9,  // 7: pawl.api.v1.ActivityResponse.samples:type_name -> pawl.api.v1.ActivitySample
 	10, // 8: pawl.api.v1.ActivityResponse.failing:type_name -> pawl.api.v1.FailingDefinition
-	21, // 9: pawl.api.v1.ActivitySample.time:type_name -> google.protobuf.Timestamp
+	23, // 9: pawl.api.v1.ActivitySample.time:type_name -> google.protobuf.Timestamp
 	0,  // 10: pawl.api.v1.ChangeMemberRequest.role:type_name -> pawl.api.v1.MemberRole
 	2,  // 11: pawl.api.v1.AcceptHistoryLossResponse.lost:type_name -> pawl.api.v1.HistoryStatus
-	22, // 12: pawl.api.v1.BackupRequest.read:type_name -> pawl.api.v1.Read
+	24, // 12: pawl.api.v1.BackupRequest.read:type_name -> pawl.api.v1.Read
 	3,  // 13: pawl.api.v1.ClusterService.Status:input_type -> pawl.api.v1.ClusterStatusRequest
 	7,  // 14: pawl.api.v1.ClusterService.Activity:input_type -> pawl.api.v1.ActivityRequest
 	11, // 15: pawl.api.v1.ClusterService.Transfer:input_type -> pawl.api.v1.TransferLeadershipRequest
 	13, // 16: pawl.api.v1.ClusterService.CreateToken:input_type -> pawl.api.v1.CreateTokenRequest
 	15, // 17: pawl.api.v1.ClusterService.ChangeMember:input_type -> pawl.api.v1.ChangeMemberRequest
-	17, // 18: pawl.api.v1.ClusterService.AcceptHistoryLoss:input_type -> pawl.api.v1.AcceptHistoryLossRequest
-	19, // 19: pawl.api.v1.ClusterService.Backup:input_type -> pawl.api.v1.BackupRequest
-	4,  // 20: pawl.api.v1.ClusterService.Status:output_type -> pawl.api.v1.ClusterStatusResponse
-	8,  // 21: pawl.api.v1.ClusterService.Activity:output_type -> pawl.api.v1.ActivityResponse
-	12, // 22: pawl.api.v1.ClusterService.Transfer:output_type -> pawl.api.v1.TransferLeadershipResponse
-	14, // 23: pawl.api.v1.ClusterService.CreateToken:output_type -> pawl.api.v1.CreateTokenResponse
-	16, // 24: pawl.api.v1.ClusterService.ChangeMember:output_type -> pawl.api.v1.ChangeMemberResponse
-	18, // 25: pawl.api.v1.ClusterService.AcceptHistoryLoss:output_type -> pawl.api.v1.AcceptHistoryLossResponse
-	20, // 26: pawl.api.v1.ClusterService.Backup:output_type -> pawl.api.v1.BackupResponse
-	20, // [20:27] is the sub-list for method output_type
-	13, // [13:20] is the sub-list for method input_type
+	17, // 18: pawl.api.v1.ClusterService.Resize:input_type -> pawl.api.v1.ResizeClusterRequest
+	19, // 19: pawl.api.v1.ClusterService.AcceptHistoryLoss:input_type -> pawl.api.v1.AcceptHistoryLossRequest
+	21, // 20: pawl.api.v1.ClusterService.Backup:input_type -> pawl.api.v1.BackupRequest
+	4,  // 21: pawl.api.v1.ClusterService.Status:output_type -> pawl.api.v1.ClusterStatusResponse
+	8,  // 22: pawl.api.v1.ClusterService.Activity:output_type -> pawl.api.v1.ActivityResponse
+	12, // 23: pawl.api.v1.ClusterService.Transfer:output_type -> pawl.api.v1.TransferLeadershipResponse
+	14, // 24: pawl.api.v1.ClusterService.CreateToken:output_type -> pawl.api.v1.CreateTokenResponse
+	16, // 25: pawl.api.v1.ClusterService.ChangeMember:output_type -> pawl.api.v1.ChangeMemberResponse
+	18, // 26: pawl.api.v1.ClusterService.Resize:output_type -> pawl.api.v1.ResizeClusterResponse
+	20, // 27: pawl.api.v1.ClusterService.AcceptHistoryLoss:output_type -> pawl.api.v1.AcceptHistoryLossResponse
+	22, // 28: pawl.api.v1.ClusterService.Backup:output_type -> pawl.api.v1.BackupResponse
+	21, // [21:29] is the sub-list for method output_type
+	13, // [13:21] is the sub-list for method input_type
 	13, // [13:13] is the sub-list for extension type_name
 	13, // [13:13] is the sub-list for extension extendee
 	0,  // [0:13] is the sub-list for field type_name
@@ -1727,7 +1895,7 @@ func file_pawl_api_v1_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_cluster_proto_rawDesc), len(file_pawl_api_v1_cluster_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   20,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -45,6 +45,8 @@ const (
 	// ClusterServiceChangeMemberProcedure is the fully-qualified name of the ClusterService's
 	// ChangeMember RPC.
 	ClusterServiceChangeMemberProcedure = "/pawl.api.v1.ClusterService/ChangeMember"
+	// ClusterServiceResizeProcedure is the fully-qualified name of the ClusterService's Resize RPC.
+	ClusterServiceResizeProcedure = "/pawl.api.v1.ClusterService/Resize"
 	// ClusterServiceAcceptHistoryLossProcedure is the fully-qualified name of the ClusterService's
 	// AcceptHistoryLoss RPC.
 	ClusterServiceAcceptHistoryLossProcedure = "/pawl.api.v1.ClusterService/AcceptHistoryLoss"
@@ -67,6 +69,9 @@ type ClusterServiceClient interface {
 	// ChangeMember promotes a node to voter, demotes it to standby, or removes it. It returns when the
 	// change has started; Status shows the progress. A change that would lose the quorum is rejected.
 	ChangeMember(context.Context, *v1.ChangeMemberRequest) (*v1.ChangeMemberResponse, error)
+	// Resize stores the number of voters, and removes the voters whose addresses are not among that many
+	// first join addresses. It returns when the removal has started; Status shows the progress.
+	Resize(context.Context, *v1.ResizeClusterRequest) (*v1.ResizeClusterResponse, error)
 	// AcceptHistoryLoss gives up the archived executions that no reachable member has. Calls that
 	// depend on them fail until then, or until they expire.
 	AcceptHistoryLoss(context.Context, *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error)
@@ -118,6 +123,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("ChangeMember")),
 			connect.WithClientOptions(opts...),
 		),
+		resize: connect.NewClient[v1.ResizeClusterRequest, v1.ResizeClusterResponse](
+			httpClient,
+			baseURL+ClusterServiceResizeProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("Resize")),
+			connect.WithClientOptions(opts...),
+		),
 		acceptHistoryLoss: connect.NewClient[v1.AcceptHistoryLossRequest, v1.AcceptHistoryLossResponse](
 			httpClient,
 			baseURL+ClusterServiceAcceptHistoryLossProcedure,
@@ -140,6 +151,7 @@ type clusterServiceClient struct {
 	transfer          *connect.Client[v1.TransferLeadershipRequest, v1.TransferLeadershipResponse]
 	createToken       *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
 	changeMember      *connect.Client[v1.ChangeMemberRequest, v1.ChangeMemberResponse]
+	resize            *connect.Client[v1.ResizeClusterRequest, v1.ResizeClusterResponse]
 	acceptHistoryLoss *connect.Client[v1.AcceptHistoryLossRequest, v1.AcceptHistoryLossResponse]
 	backup            *connect.Client[v1.BackupRequest, v1.BackupResponse]
 }
@@ -189,6 +201,15 @@ func (c *clusterServiceClient) ChangeMember(ctx context.Context, req *v1.ChangeM
 	return nil, err
 }
 
+// Resize calls pawl.api.v1.ClusterService.Resize.
+func (c *clusterServiceClient) Resize(ctx context.Context, req *v1.ResizeClusterRequest) (*v1.ResizeClusterResponse, error) {
+	response, err := c.resize.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // AcceptHistoryLoss calls pawl.api.v1.ClusterService.AcceptHistoryLoss.
 func (c *clusterServiceClient) AcceptHistoryLoss(ctx context.Context, req *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error) {
 	response, err := c.acceptHistoryLoss.CallUnary(ctx, connect.NewRequest(req))
@@ -218,6 +239,9 @@ type ClusterServiceHandler interface {
 	// ChangeMember promotes a node to voter, demotes it to standby, or removes it. It returns when the
 	// change has started; Status shows the progress. A change that would lose the quorum is rejected.
 	ChangeMember(context.Context, *v1.ChangeMemberRequest) (*v1.ChangeMemberResponse, error)
+	// Resize stores the number of voters, and removes the voters whose addresses are not among that many
+	// first join addresses. It returns when the removal has started; Status shows the progress.
+	Resize(context.Context, *v1.ResizeClusterRequest) (*v1.ResizeClusterResponse, error)
 	// AcceptHistoryLoss gives up the archived executions that no reachable member has. Calls that
 	// depend on them fail until then, or until they expire.
 	AcceptHistoryLoss(context.Context, *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error)
@@ -265,6 +289,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("ChangeMember")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceResizeHandler := connect.NewUnaryHandlerSimple(
+		ClusterServiceResizeProcedure,
+		svc.Resize,
+		connect.WithSchema(clusterServiceMethods.ByName("Resize")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceAcceptHistoryLossHandler := connect.NewUnaryHandlerSimple(
 		ClusterServiceAcceptHistoryLossProcedure,
 		svc.AcceptHistoryLoss,
@@ -289,6 +319,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceCreateTokenHandler.ServeHTTP(w, r)
 		case ClusterServiceChangeMemberProcedure:
 			clusterServiceChangeMemberHandler.ServeHTTP(w, r)
+		case ClusterServiceResizeProcedure:
+			clusterServiceResizeHandler.ServeHTTP(w, r)
 		case ClusterServiceAcceptHistoryLossProcedure:
 			clusterServiceAcceptHistoryLossHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupProcedure:
@@ -320,6 +352,10 @@ func (UnimplementedClusterServiceHandler) CreateToken(context.Context, *v1.Creat
 
 func (UnimplementedClusterServiceHandler) ChangeMember(context.Context, *v1.ChangeMemberRequest) (*v1.ChangeMemberResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ClusterService.ChangeMember is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) Resize(context.Context, *v1.ResizeClusterRequest) (*v1.ResizeClusterResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ClusterService.Resize is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) AcceptHistoryLoss(context.Context, *v1.AcceptHistoryLossRequest) (*v1.AcceptHistoryLossResponse, error) {

@@ -82,7 +82,7 @@ class ClusterStatusRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class ClusterStatusResponse(_message.Message):
-    __slots__ = ("cluster_id", "leader_id", "term", "members", "applied", "committed", "position", "digest", "state_version", "newest_version", "history", "key_required", "access_mode", "restricted", "access_warnings", "cluster_keys")
+    __slots__ = ("cluster_id", "leader_id", "term", "members", "applied", "committed", "position", "digest", "state_version", "newest_version", "history", "key_required", "access_mode", "restricted", "access_warnings", "cluster_keys", "size")
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     LEADER_ID_FIELD_NUMBER: _ClassVar[int]
     TERM_FIELD_NUMBER: _ClassVar[int]
@@ -99,6 +99,7 @@ class ClusterStatusResponse(_message.Message):
     RESTRICTED_FIELD_NUMBER: _ClassVar[int]
     ACCESS_WARNINGS_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_KEYS_FIELD_NUMBER: _ClassVar[int]
+    SIZE_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
     leader_id: str
     term: int
@@ -115,7 +116,8 @@ class ClusterStatusResponse(_message.Message):
     restricted: bool
     access_warnings: _containers.RepeatedScalarFieldContainer[str]
     cluster_keys: _containers.RepeatedCompositeFieldContainer[ClusterKey]
-    def __init__(self, cluster_id: _Optional[str] = ..., leader_id: _Optional[str] = ..., term: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., applied: _Optional[int] = ..., committed: _Optional[int] = ..., position: _Optional[str] = ..., digest: _Optional[str] = ..., state_version: _Optional[int] = ..., newest_version: _Optional[int] = ..., history: _Optional[_Union[History, _Mapping]] = ..., key_required: bool = ..., access_mode: _Optional[str] = ..., restricted: bool = ..., access_warnings: _Optional[_Iterable[str]] = ..., cluster_keys: _Optional[_Iterable[_Union[ClusterKey, _Mapping]]] = ...) -> None: ...
+    size: int
+    def __init__(self, cluster_id: _Optional[str] = ..., leader_id: _Optional[str] = ..., term: _Optional[int] = ..., members: _Optional[_Iterable[_Union[Member, _Mapping]]] = ..., applied: _Optional[int] = ..., committed: _Optional[int] = ..., position: _Optional[str] = ..., digest: _Optional[str] = ..., state_version: _Optional[int] = ..., newest_version: _Optional[int] = ..., history: _Optional[_Union[History, _Mapping]] = ..., key_required: bool = ..., access_mode: _Optional[str] = ..., restricted: bool = ..., access_warnings: _Optional[_Iterable[str]] = ..., cluster_keys: _Optional[_Iterable[_Union[ClusterKey, _Mapping]]] = ..., size: _Optional[int] = ...) -> None: ...
 
 class ClusterKey(_message.Message):
     __slots__ = ("id", "in_use")
@@ -232,6 +234,30 @@ class ChangeMemberResponse(_message.Message):
     steps: _containers.RepeatedScalarFieldContainer[str]
     waits: str
     def __init__(self, steps: _Optional[_Iterable[str]] = ..., waits: _Optional[str] = ...) -> None: ...
+
+class ResizeClusterRequest(_message.Message):
+    __slots__ = ("size", "dry_run", "require_voters")
+    SIZE_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    REQUIRE_VOTERS_FIELD_NUMBER: _ClassVar[int]
+    size: int
+    dry_run: bool
+    require_voters: bool
+    def __init__(self, size: _Optional[int] = ..., dry_run: bool = ..., require_voters: bool = ...) -> None: ...
+
+class ResizeClusterResponse(_message.Message):
+    __slots__ = ("size", "previous_size", "removed", "steps", "waits")
+    SIZE_FIELD_NUMBER: _ClassVar[int]
+    PREVIOUS_SIZE_FIELD_NUMBER: _ClassVar[int]
+    REMOVED_FIELD_NUMBER: _ClassVar[int]
+    STEPS_FIELD_NUMBER: _ClassVar[int]
+    WAITS_FIELD_NUMBER: _ClassVar[int]
+    size: int
+    previous_size: int
+    removed: _containers.RepeatedScalarFieldContainer[str]
+    steps: _containers.RepeatedScalarFieldContainer[str]
+    waits: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, size: _Optional[int] = ..., previous_size: _Optional[int] = ..., removed: _Optional[_Iterable[str]] = ..., steps: _Optional[_Iterable[str]] = ..., waits: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class AcceptHistoryLossRequest(_message.Message):
     __slots__ = ("force", "dry_run")
