@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	_ "golang.org/x/crypto/x509roots/fallback" // Public CA roots for systems without any, such as the container image.
 
 	"github.com/pawlhq/pawl/builtin"
 )
