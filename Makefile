@@ -28,8 +28,8 @@ build: ## bin/pawl, a static binary
 VERSION ?= $(shell git describe --tags --exact-match --dirty --match='v*' 2>/dev/null)
 
 .PHONY: dist
-dist: ## archives for Linux, macOS and Windows in dist/; VERSION=1.2.3 names them, TARGETS=linux/arm64 chooses
-	$(GO) run ./cmd/dist -go '$(GO)' -version '$(VERSION)' -commit '$(COMMIT)' $(TARGETS)
+dist: ## all release files in dist/; VERSION=1.2.3 names them, TARGETS=linux/arm64 and ONLY=image,packages select fewer
+	$(GO) run ./cmd/dist -go '$(GO)' -version '$(VERSION)' -commit '$(COMMIT)' -only '$(ONLY)' $(TARGETS)
 
 # Packages whose goroutines share data: the others have nothing to show the race detector, which
 # makes tests take several times as long. What is long of itself is cut short under it, and so

@@ -41,7 +41,10 @@ const (
 var artifacts = []artifact{
 	{"archives", allSystems, release.archives},
 	{"image", linuxOnly, release.image},
+	{"packages", linuxOnly, release.packages},
+	{"chart", noBinaries, release.chart},
 	{"sdks", noBinaries, release.sdkPackages},
+	{"sbom", allSystems, release.sbom},
 }
 
 func main() {

@@ -34,7 +34,11 @@ func fileOf(t *testing.T, page, name string) (text, path string) {
 }
 
 func TestUnitOfSystemdStartsAgainWhatMayBe(t *testing.T) {
-	unit, _ := fileOf(t, "operations.md", "pawl.service")
+	text, err := os.ReadFile("../../deploy/systemd/pawl.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	unit := string(text)
 	const want = "\nRestartPreventExitStatus=64 65 66 74\n"
 	for _, code := range []int{guard.ExitConfig, guard.ExitDamaged, guard.ExitIdentity, guard.ExitVersion} {
 		if !slices.Contains([]int{64, 65, 66, 74}, code) {
@@ -65,6 +69,23 @@ func TestSettingsOfThePageAreTaken(t *testing.T) {
 	}
 	if err := cfg.Check(); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestPackagedSettingsAreValidAndSecure(t *testing.T) {
+	text, err := os.ReadFile("../../deploy/systemd/pawl.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	withExamples := regexp.MustCompile(`(?m)^#(\w)`).ReplaceAllString(string(text), "$1")
+	for _, settings := range []string{string(text), withExamples} {
+		cfg := server.Defaults()
+		if err := cfg.File(write(t, "pawl.yaml", settings)); err != nil {
+			t.Fatal(err)
+		}
+		if cfg.Keys == "" || cfg.Data == "" || cfg.ListenWithoutTLS {
+			t.Errorf("got %s, want keys, a data directory and TLS", settings)
+		}
 	}
 }
 
