@@ -19,6 +19,12 @@ ship-program:
 	CGO_ENABLED=0 $(GO) build -o bin/pawl-static ./cmd/pawl
 
 # Packages and image
+# The tests have no network, so everything that they use is downloaded first. RUN selects tests by name.
+ship-packages: ship-tools ship-program python-sdk-packages typescript-sdk-build
+	command -v strace >/dev/null || { apt-get update -qq && apt-get install -qq -y --no-install-recommends strace; } >/dev/null
+	$(GO) -C tools/nfpm tool -n nfpm >/dev/null
+	$(GO) build -o bin/dist ./cmd/dist
+	$(SHIP_TEST) -run '$(RUN)' ./jepsen/ship/packages -args -pawl '$(CURDIR)/bin/pawl-static' -dist '$(CURDIR)/bin/dist'
 
 
 # Kubernetes and Compose
