@@ -172,6 +172,7 @@ func (c *caller) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
 		t := traitsOf(req)
 		defer t.name(req)()
+		setTraceHeaders(ctx, req)
 		ctx, cancel := context.WithTimeout(ctx, maxCallTime)
 		defer cancel()
 		pause := backoff{first: pauseFirst, most: pauseMost}

@@ -23,6 +23,7 @@ type Context struct {
 	execution string
 	log       *slog.Logger
 	unloaded  chan struct{}
+	trace     *bodyTrace // nil without tracing
 
 	compensations []compensation
 	since         map[string]bool
@@ -93,12 +94,18 @@ func (c *Context) Err() error {
 	}
 }
 
-// Value implements context.Context.
+// Value implements context.Context. With a Propagator, the context holds the execution's start span,
+// which is unsampled during a replay.
 func (c *Context) Value(key any) any {
-	if key == (functionKey{}) {
+	switch {
+	case key == (functionKey{}):
 		return c
+	case c.trace == nil:
+		return nil
+	case c.Replaying():
+		return c.trace.replay.Value(key)
 	}
-	return nil
+	return c.trace.live.Value(key)
 }
 
 // exitOn ends the current branch if err is not nil.

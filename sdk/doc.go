@@ -2,8 +2,8 @@
 // workers for their tasks. A workflow is either a JSON definition or a durable function: see
 // NewFunction, NewStep and Serve.
 //
-// The public Go API consists of this package, sdk/sdktest and the generated packages below
-// proto/gen. All other packages of the module are internal to the server and may change in any
+// The public Go API consists of this package, sdk/sdktest, sdk/pawlotel and the generated packages
+// below proto/gen. All other packages of the module are internal to the server and may change in any
 // release.
 //
 // Create one Client per process; it is safe for concurrent use. The client discovers the leader,

@@ -392,6 +392,7 @@ func (r *functionRun) load() {
 	}
 	r.history.execution, r.history.input = t.ExecutionId, t.Input
 	r.context = r.job.handler.function.load(r.history, config, w.client.log)
+	r.context.trace = newBodyTrace(traceOf(t))
 	r.history.calls = nil
 	if r.earlier != nil {
 		r.repeat()

@@ -35,7 +35,7 @@ func (j *job) renewal() time.Duration {
 
 // execute runs the handler and gives what to report, nil for nothing.
 func (j *job) execute(ctx context.Context) *apiv1.Report {
-	output, err := j.emitting(ctx)
+	output, err := j.emitting(traceOf(j.task).attach(ctx))
 	r := &apiv1.Report{TaskId: j.task.TaskId, Lease: j.task.Lease}
 	var snooze *snoozeError
 	switch {

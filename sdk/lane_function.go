@@ -1,6 +1,7 @@
 package pawl
 
 import (
+	"cmp"
 	"time"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -122,6 +123,7 @@ func (l *lane) startStep(r *functionRun, call *apiv1.NewCall, receipt *apiv1.Cal
 		TaskId: receipt.TaskId, Lease: receipt.Lease, ResponseMillis: receipt.ResponseMillis, IdempotencyKey: receipt.IdempotencyKey,
 		ExecutionId: t.ExecutionId, Definition: t.Definition, Priority: t.Priority, Correlation: t.Correlation,
 		Type: call.Name, Ref: call.Ref, Input: call.Input, Step: true,
+		Traceparent: cmp.Or(receipt.Traceparent, t.Traceparent), Tracestate: t.Tracestate,
 	}}
 	if r.steps == nil {
 		r.steps = make(map[string]*job)

@@ -1,6 +1,8 @@
 package pawl
 
 import (
+	"context"
+
 	"google.golang.org/protobuf/proto"
 
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -17,7 +19,7 @@ type pollingSession struct {
 func (p *pollingSession) handle(request any) {
 	req, s := request.(*apiv1.SessionRequest), p.stream
 	for _, start := range req.Starts {
-		resp, err := p.executions.Start(s.ctx, proto.CloneOf(start.Start))
+		resp, err := p.executions.Start(context.WithValue(s.ctx, sessionStartKey{}, true), proto.CloneOf(start.Start))
 		s.respond(&apiv1.SessionResponse{Started: []*apiv1.SessionStarted{{
 			Call: start.Call, ExecutionId: resp.GetExecutionId(), Position: resp.GetPosition(), Existing: resp.GetExisting(), Error: s.detail(err),
 		}}})

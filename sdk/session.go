@@ -128,6 +128,9 @@ func (s *Session) add(ctx context.Context, handed bool, name string, version int
 	if req.RequestId == "" {
 		req.RequestId = rand.Text()
 	}
+	if t := currentTrace(ctx); t.Parent != "" {
+		req.Traceparent, req.Tracestate = t.Parent, t.State
+	}
 	select {
 	case s.room <- struct{}{}:
 	case <-ctx.Done():

@@ -191,6 +191,9 @@ type Task[In any] struct {
 	// IdempotencyKey is the same for all attempts of this step, and different for every other step.
 	// Pass it to services that deduplicate requests. It is empty until all nodes support it.
 	IdempotencyKey string
+	// Trace identifies the span of this attempt, and is empty while the cluster has tracing off. With a
+	// Propagator, the handler's context already holds it.
+	Trace TraceContext
 }
 
 // NewWorker returns a worker without handlers.
@@ -223,7 +226,7 @@ func Handle[In, Out any](w *Worker, name string, f func(context.Context, *Task[I
 		t := &Task[In]{
 			ID: l.TaskId, Execution: l.ExecutionId, Name: l.Type, Ref: l.Ref, Definition: l.Definition,
 			Attempt: int(l.Retry) + 1, Iteration: int(l.Iteration), Correlation: l.Correlation, Lease: l.Lease,
-			IdempotencyKey: l.IdempotencyKey,
+			IdempotencyKey: l.IdempotencyKey, Trace: traceOf(l),
 		}
 		if err := fit(l.Input, &t.Input); err != nil {
 			return "", Terminal(fmt.Errorf("input: %w", err))

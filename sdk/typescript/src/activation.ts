@@ -17,6 +17,7 @@ import { decode, encode, isObject } from './payload.js'
 import type { CallRecord } from './replay/journal.js'
 import { Machine, type MachineConfig } from './replay/machine.js'
 import type { Spec } from './spec.js'
+import { type TraceContext, withTrace } from './tracing.js'
 
 /** The recorded state of an execution. */
 export interface History {
@@ -24,6 +25,7 @@ export interface History {
   input: string
   calls: readonly CallRecord[]
   known: number
+  traceContext?: TraceContext
 }
 
 /** Thrown by continueWith. */
@@ -44,14 +46,14 @@ export class Activation extends Machine {
 
   constructor(
     private readonly target: Spec,
-    { executionId, input, calls, known }: History,
+    { executionId, input, calls, known, traceContext = {} }: History,
     config: Omit<MachineConfig, 'dropped'>,
     readonly logger: Logger,
   ) {
     super({ ...config, dropped: target.dropped }, calls, known)
     this.executionId = executionId
     const fresh = calls.length === 0
-    void this.spawn(async () => {
+    const main = async () => {
       let ending
       try {
         ending = await this.spawn(() => this.execute(input, fresh))
@@ -60,7 +62,9 @@ export class Activation extends Machine {
       }
       this.dropSignals()
       if (ending) this.end(ending)
-    })
+    }
+    const replaying = () => this.replaying
+    void this.spawn(() => withTrace(traceContext, main, replaying))
   }
 
   private async execute(text: string, fresh: boolean): Promise<Ending | undefined> {

@@ -18,6 +18,7 @@ from pawl._http2 import NEEDS_HTTP2, Stream
 from pawl._nodes import Backoff, Node, Nodes
 from pawl._settings import Settings
 from pawl._threads import Engine, log
+from pawl._tracing import NO_TRACE, TraceContext
 from pawl._version import __version__
 from pawl.api.v1 import execution_pb2, task_pb2
 from pawl.api.v1.cluster_pb2 import ClusterStatusRequest
@@ -88,7 +89,9 @@ class Channel:
         self._complained = -_COMPLAIN_EVERY_SECONDS
         self._closed = False
 
-    async def call(self, request: Message, timeout: float | None = None, unknown: bool = False) -> Any:
+    async def call(
+        self, request: Message, timeout: float | None = None, unknown: bool = False, trace: TraceContext = NO_TRACE
+    ) -> Any:
         """Retries a unary call until the timeout. unknown says that an earlier try may have been applied."""
         method = method_of(request.DESCRIPTOR)
         if method.id_field and not getattr(request, method.id_field):
@@ -103,7 +106,7 @@ class Channel:
             try:
                 node = await self._pick()
                 limit = _time_limit(request, len(data), tries, method.repeatable)
-                return await self._try(node, method, data, limit)
+                return await self._try(node, method, data, limit, trace)
             except ClusterError as error:
                 tries += 1
                 unknown = not method.reads and (unknown or not error.definite)
@@ -218,7 +221,9 @@ class Channel:
             if member.leader:
                 self.nodes.learn_leader(member.client_address)
 
-    async def _open(self, node: Node, method: Method, on_message: Callable[[bytes], object]) -> Stream:
+    async def _open(
+        self, node: Node, method: Method, on_message: Callable[[bytes], object], trace: TraceContext = NO_TRACE
+    ) -> Stream:
         try:
             connection = await node.connection(self.engine, self.settings)
         except ClusterError as error:
@@ -231,11 +236,15 @@ class Channel:
             headers.append((b"authorization", self.settings.authorization))
         if self._cluster:
             headers.append((b"pawl-cluster", self._cluster.encode()))
+        if trace[0]:
+            headers.append((b"traceparent", trace[0].encode()))
+        if trace[1]:
+            headers.append((b"tracestate", trace[1].encode()))
         return connection.open(method.path, headers, on_message, method.streams)
 
-    async def _try(self, node: Node, method: Method, data: bytes, limit: float) -> Any:
+    async def _try(self, node: Node, method: Method, data: bytes, limit: float, trace: TraceContext = NO_TRACE) -> Any:
         responses: list[bytes] = []
-        stream = await self._open(node, method, responses.append)
+        stream = await self._open(node, method, responses.append, trace)
         try:
             stream.send(data, last=True)
             async with asyncio.timeout(limit):

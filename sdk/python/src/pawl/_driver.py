@@ -284,6 +284,7 @@ class Driver:
         execution, key, channel = self.job.attempt.execution_id, receipt.idempotency_key, self._lane.channel
         attempt = Attempt(execution, receipt.task_id, call.name, call.ref, 1, receipt.lease, key, {}, channel)
         job = self.steps[call.ref] = Job(code, attempt, call.input, receipt.response_millis / 1000, caller=self)
+        job.trace = receipt.traceparent or self.job.trace[0], self.job.trace[1]
         self.slots -= 1
         self._lane.start_local(job, since)
 
@@ -318,7 +319,7 @@ class Driver:
     def _load(self, records: list[RecordedCall], known: int) -> None:
         lane, execution = self._lane, self.job.attempt.execution_id
         machine = self._machine = Invocation(
-            self._code, execution, self.job.input, records, known, lane.declares
+            self._code, execution, self.job.input, records, known, lane.declares, self.job.trace
         ).machine
         machine.on_idle = lambda: lane.engine.post(self._on_idle)
         if lane.options.check_replay:

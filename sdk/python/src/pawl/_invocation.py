@@ -16,6 +16,7 @@ from pawl._replay.outbox import Ending
 from pawl._replay.records import COMPLETED, Call, Promise
 from pawl._replay.results import call_error
 from pawl._threads import log
+from pawl._tracing import NO_TRACE, TraceContext, attach_trace
 from pawl.api.v1.function_pb2 import RecordedCall
 
 # A function stalls if it runs for this long without waiting for a call.
@@ -52,6 +53,7 @@ class Invocation:
         calls: Sequence[RecordedCall],
         known: int,
         declares: Callable[[str], bool],
+        trace: TraceContext = NO_TRACE,
     ) -> None:
         self.code = code
         self.execution_id = execution_id
@@ -60,12 +62,14 @@ class Invocation:
         self.unread: dict[Promise, None] = {}  # spawned branches whose exception nobody has received
         self.quiet = False  # Discard all log records.
         self._input = input
+        self._trace = trace
         self._fresh = not calls
         self.machine = Machine(Matcher(declares, code.dropped), calls, known, code.asynchronous)
         self.machine.spawn(None, self._main)
 
     async def _main(self, branch: Branch) -> None:
         current_invocation.set(self)
+        attach_trace(self._trace, lambda: self.machine.replaying)
         ending = await self._run(branch)
         self.machine.enter(branch)
         for promise in self.unread:

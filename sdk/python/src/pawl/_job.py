@@ -15,6 +15,7 @@ from pawl._errors import ClusterError, Failure, LeaseLost, PayloadError, RetryAf
 from pawl._invocation import Code
 from pawl._payload import Signature, describe_error, encode, explain, message_of
 from pawl._threads import run_in_thread
+from pawl._tracing import NO_TRACE, TraceContext, attach_trace
 from pawl.api.v1.worker_pb2 import CompleteReport, FailReport, ProgressReport, Report
 
 if TYPE_CHECKING:
@@ -44,6 +45,7 @@ class Job:
     lease_seconds: float  # 0 if the lease never expires
     wraps: bool = True  # The caller knows how the SDKs wrap payloads.
     replay: bool = False
+    trace: TraceContext = NO_TRACE
     caller: Driver | None = None  # set for a local step
     driver: Driver | None = None  # set when a function has started
     renew_at: float = math.inf
@@ -78,6 +80,7 @@ def start_step(lane: Lane, job: Job, code: StepCode) -> None:
     def run() -> None:
         current_attempt.set(job.attempt)
         try:
+            attach_trace(job.trace)
             value = code.body(**_arguments(job, code))
             if inspect.iscoroutine(value):  # A decorator hides an async def body.
                 value = asyncio.run_coroutine_threadsafe(value, lane.step_loop().loop).result()
@@ -92,6 +95,7 @@ def start_step(lane: Lane, job: Job, code: StepCode) -> None:
             job.task = asyncio.current_task()
             if job.attempt.stopping:
                 raise asyncio.CancelledError
+            attach_trace(job.trace)
             verdict = _success(job, await code.body(**_arguments(job, code)))
         except BaseException as error:
             verdict = _failure(lane, job, error)

@@ -277,6 +277,7 @@ class Lane:
             log.error("the cluster dispatched a task of type %s, which this worker does not serve", name)
             return
         job = Job(code, attempt, task.input, task.response_millis / 1000, task.step, task.replay)
+        job.trace = task.traceparent, task.tracestate
         if self.leaving:
             self._return(job)
             return

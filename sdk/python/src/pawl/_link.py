@@ -20,11 +20,13 @@ from pawl._replay.branches import current_branch
 from pawl._session import Run, Session
 from pawl._settings import Settings
 from pawl._threads import Mailbox, engine
+from pawl._tracing import NO_TRACE, current_trace
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
 
 T = TypeVar("T")
 
 _MAX_BUFFERED = 64  # messages of a server stream
+_TRACED = frozenset({"StartExecutionRequest", "StartAndWaitRequest", "SignalExecutionRequest", "PublishRequest"})
 
 
 class _Reader:
@@ -96,7 +98,8 @@ class Link:
 
     async def call(self, request: Message, limit: float | None = None, unknown: bool = False) -> Any:
         """Sends a unary request. After limit seconds, it raises TimeoutError."""
-        return await self._on_io_thread(self._connect()[0].call(request, unknown=unknown), limit)
+        trace = current_trace() if request.DESCRIPTOR.name in _TRACED else NO_TRACE
+        return await self._on_io_thread(self._connect()[0].call(request, unknown=unknown, trace=trace), limit)
 
     async def hook(self, callback: Callable[..., None] | None, *args: Any) -> None:
         if callback is not None and self._blocking:
@@ -112,6 +115,8 @@ class Link:
 
     async def run(self, start: StartExecutionRequest) -> Run:
         channel, session = self._connect()
+        if (trace := current_trace())[0]:  # The starts of a session share one set of headers.
+            start.traceparent, start.tracestate = trace
         if self.before_wait is not None:
             return Run(start, lambda: None)
         if self._blocking:

@@ -8,6 +8,7 @@ import { type CallOptions, Connection } from '../rpc/connection.js'
 import { fromDetail, PawlError } from '../rpc/error.js'
 import { type ConnectionOptions, resolveSettings } from '../rpc/settings.js'
 import { type Spec, spec } from '../spec.js'
+import { currentTrace } from '../tracing.js'
 import type { JsonObject } from '../types.js'
 import { type Api, createApi } from './api.js'
 import { Execution, type OperationOptions, resultOf } from './execution.js'
@@ -112,7 +113,9 @@ export class Client {
     if (session) {
       const request = startRequest(target, input, options)
       try {
-        const ended = await this.registering(target, options, () => session.run({ ...request }, options.signal))
+        const ended = await this.registering(target, options, () =>
+          session.run({ ...request, ...currentTrace() }, options.signal),
+        )
         return resultOf(ended.executionId, ended, formatOf(target))
       } catch (error) {
         if (!(error instanceof PawlError && error.code === 'no_streams' && error.definite)) throw error

@@ -177,7 +177,8 @@ export class Lane {
     const { taskId, executionId, lease, type, ref, retry, input, idempotencyKey, replay, step } = task
     const fields = { taskId, executionId, lease, type, ref, retry, input, idempotencyKey, replay, step }
     const secrets = Object.keys(task.runtimeMetadata).length > 0 ? task.runtimeMetadata : undefined
-    this.events.push({ type: 'task', task: { handle: held.handle, secrets, ...fields } })
+    const trace = task.traceparent ? { traceparent: task.traceparent, tracestate: task.tracestate } : undefined
+    this.events.push({ type: 'task', task: { handle: held.handle, secrets, ...fields, ...trace } })
   }
 
   private hold(grant: { taskId: string; lease: bigint; responseMillis: bigint }, since: number, local: boolean): Lease {
@@ -248,9 +249,10 @@ export class Lane {
   private advanced(report: Report, { calls, entries, released }: AdvanceResult): void {
     if (report.done) this.remove(report.done)
     const receipts = calls.map((receipt): Receipt => {
-      const { id, taskId, lease, idempotencyKey } = receipt
+      const { id, taskId, lease, idempotencyKey, traceparent } = receipt
       if (!taskId) return { id }
-      return { id, local: { handle: this.hold(receipt, report.firstSent, true).handle, taskId, lease, idempotencyKey } }
+      const { handle } = this.hold(receipt, report.firstSent, true)
+      return { id, local: { handle, taskId, lease, idempotencyKey, traceparent } }
     })
     this.events.push({ type: 'advanced', handle: report.lease.handle, entries, released, receipts })
   }

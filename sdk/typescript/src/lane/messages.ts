@@ -1,6 +1,7 @@
 // The messages between a worker's main thread and its lane thread. They are copied, so they are plain data.
 import type { NewCall as WireCall, RecordedCall } from '../gen/function_pb.js'
 import type { Settings } from '../rpc/settings.js'
+import type { TraceContext } from '../tracing.js'
 
 export interface LaneConfig {
   settings: Settings
@@ -13,7 +14,7 @@ export interface LaneConfig {
 }
 
 /** A leased task. Later messages refer to it by its handle. */
-export interface Task {
+export interface Task extends TraceContext {
   handle: number
   taskId: string
   executionId: string
@@ -76,7 +77,7 @@ export interface Commands {
 export interface Receipt {
   id: number
   /** Set if the step is leased to this worker. */
-  local?: Pick<Task, 'handle' | 'taskId' | 'lease' | 'idempotencyKey'>
+  local?: Pick<Task, 'handle' | 'taskId' | 'lease' | 'idempotencyKey' | 'traceparent'>
 }
 
 export interface Page {

@@ -38,11 +38,11 @@ export function unpackEvent(packed: PackedEvent): LaneEvent {
 }
 
 function packReceipt({ id, local }: Receipt) {
-  return local ? ([id, local.handle, local.taskId, local.lease, local.idempotencyKey] as const) : id
+  return local ? ([id, local.handle, local.taskId, local.lease, local.idempotencyKey, local.traceparent] as const) : id
 }
 
 function unpackReceipt(packed: ReturnType<typeof packReceipt>): Receipt {
   if (typeof packed === 'number') return { id: packed }
-  const [id, handle, taskId, lease, idempotencyKey] = packed
-  return { id, local: { handle, taskId, lease, idempotencyKey } }
+  const [id, handle, taskId, lease, idempotencyKey, traceparent] = packed
+  return { id, local: { handle, taskId, lease, idempotencyKey, traceparent } }
 }

@@ -2,6 +2,7 @@
 import { Dropped, messageOf } from '../errors.js'
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
 import type { Ending, NewCall } from '../lane/messages.js'
+import { bindTrace } from '../tracing.js'
 import { Branch, currentBranch, preventUnhandledRejections, scope, Slot, type Waiter } from './branch.js'
 import { type CallRecord, holdsSignal, isEffect, isInstant, Journal } from './journal.js'
 import { againSuffix, type Code, Matcher } from './matcher.js'
@@ -147,13 +148,13 @@ export class Machine {
     if (this.refuses(branch)) return branch
     this.adopt(branch)
     const settle = (failed: boolean, value: unknown) => this.returned(branch, failed, value)
-    const start = async () => {
+    const start = bindTrace(async () => {
       try {
         settle(false, await body())
       } catch (error) {
         settle(true, error)
       }
-    }
+    })
     this.enqueue(() => branch.canceled || scope.run(branch, start))
     return branch
   }

@@ -5,6 +5,7 @@ import { MethodOptions_IdempotencyLevel as Idempotency } from '@bufbuild/protobu
 import { messageOf } from '../errors.js'
 import { ClusterService } from '../gen/cluster_pb.js'
 import type { GoElsewhere } from '../gen/common_pb.js'
+import { currentTrace } from '../tracing.js'
 import { Backoff, pause } from './backoff.js'
 import { encodeMessage } from './encoder.js'
 import { fromResponse, fromWire, PawlError, type WireError } from './error.js'
@@ -22,6 +23,8 @@ const leastBytesPerMilli = 64
 /** An outage is logged after this time, and then at the second interval. */
 const firstWarningMillis = 2000
 const warningMillis = 30_000
+/** These requests send the caller's trace context. */
+const traced = new Set(['StartExecutionRequest', 'StartAndWaitRequest', 'SignalExecutionRequest', 'PublishRequest'])
 
 export interface CallOptions {
   /** Stops the call and its retries. The call then rejects with the signal's reason; a write may still be applied. */
@@ -64,13 +67,14 @@ export class Connection {
     { signal }: CallOptions = {},
   ): Promise<MessageShape<O>> {
     const { body, reads, repeatable, limit } = prepare(method, init)
+    const trace = traced.has(method.input.name) ? currentTrace() : undefined
     const backoff = new Backoff(5, 1000)
     const began = performance.now()
     for (let unknown = false, renewed = false; ;) {
       const authorization = this.credentials.authorization()
       try {
         const node = await this.pick(signal)
-        const response = await this.exchange(node, method, body, limit, signal)
+        const response = await this.exchange(node, method, body, limit, signal, trace)
         this.nodes.responded(node)
         return response.message
       } catch (error) {
@@ -213,10 +217,11 @@ export class Connection {
     body: Uint8Array,
     limit: number,
     signal?: AbortSignal,
+    trace?: Record<string, string>,
   ): Promise<{ message: MessageShape<O>; headers: Headers }> {
     signal?.throwIfAborted()
     const chunks: Buffer[] = []
-    const { sender, done } = this.request(node, method, 'application/proto', (chunk) => chunks.push(chunk))
+    const { sender, done } = this.request(node, method, 'application/proto', (chunk) => chunks.push(chunk), trace)
     const abort = () => sender.abort(new PawlError('canceled', 'the call was aborted', false))
     const timer = setTimeout(() => sender.abort(new PawlError('unreachable', `${node.host}: timed out`, false)), limit)
     signal?.addEventListener('abort', abort)
@@ -233,8 +238,14 @@ export class Connection {
   }
 
   /** Starts an HTTP request. done resolves with the response headers after the last data. */
-  private request(node: Node, method: DescMethod, contentType: string, data: (chunk: Buffer) => void) {
-    const headers: Record<string, string> = { 'content-type': contentType, 'connect-protocol-version': '1' }
+  private request(
+    node: Node,
+    method: DescMethod,
+    contentType: string,
+    data: (chunk: Buffer) => void,
+    extra?: Record<string, string>,
+  ) {
+    const headers: Record<string, string> = { 'content-type': contentType, 'connect-protocol-version': '1', ...extra }
     const authorization = this.credentials.authorization()
     if (authorization) headers.authorization = authorization
     if (this.nodes.cluster) headers['pawl-cluster'] = this.nodes.cluster

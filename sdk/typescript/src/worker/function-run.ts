@@ -233,9 +233,21 @@ export class FunctionRun {
       const record = call && this.code?.journal.open.get(call.ref)
       if (record) record.id = id
       if (!call || !local) continue
-      const { executionId } = this.task
+      const { executionId, tracestate } = this.task
+      const traceparent = local.traceparent || this.task.traceparent
       const { name: type, ref, input } = call
-      const task = { ...local, executionId, type, ref, input, retry: 0, replay: false, step: true }
+      const task = {
+        ...local,
+        executionId,
+        type,
+        ref,
+        input,
+        retry: 0,
+        replay: false,
+        step: true,
+        traceparent,
+        tracestate,
+      }
       this.slots--
       this.steps.set(ref, this.dispatcher.startLocal(task, this))
     }
@@ -297,7 +309,8 @@ export class FunctionRun {
       warn(`call ${ref} of execution ${executionId} has other arguments than its record; using the recorded result`)
     const trace = options.hooks.checkReplay
     const config = { declares: catalog.declares, changed: earlier ? undefined : changed, trace, wake: this.wake }
-    const code = (this.code = new Activation(this.target, { executionId, input, calls, known }, config, options.logger))
+    const history = { executionId, input, calls, known, traceContext: this.task }
+    const code = (this.code = new Activation(this.target, history, config, options.logger))
     if (!earlier) return
     // Replay up to the point at which the earlier run was unloaded, and compare the two runs.
     this.earlier = undefined

@@ -4,6 +4,7 @@ import type { Logger } from '../log.js'
 import { decode, encode } from '../payload.js'
 import { scope } from '../replay/branch.js'
 import type { Spec } from '../spec.js'
+import { withTrace } from '../tracing.js'
 import type { Dispatcher } from './dispatcher.js'
 import { Emitter } from './emitter.js'
 import type { FunctionRun } from './function-run.js'
@@ -60,7 +61,7 @@ export class StepRun {
   }
 
   start(): void {
-    void scope.run(this, () => this.execute())
+    void scope.run(this, () => withTrace(this.task, () => this.execute()))
   }
 
   /** Tells the step that its lease has ended. */
