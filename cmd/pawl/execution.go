@@ -39,7 +39,7 @@ func newExecutionStart(g *globals) *cobra.Command {
 	var f startFlags
 	c := &cobra.Command{
 		Use: "start NAME", Short: "Start an execution",
-		Long:    "Start an execution. With --wait, the exit code is 7 if the execution does not\ncomplete successfully.\n\nWith --job, NAME is a step that a worker declares. The execution runs only that\nstep, and needs no definition.",
+		Long:    "Start an execution. With --wait, the exit code is 7 if the execution does not\ncomplete successfully.\n\nWith --job, NAME is a step that a worker declares. The execution runs only that\nstep, and needs no definition.\n\nIf TRACEPARENT is set, the execution joins that trace.",
 		Example: "  pawl execution start order --input @order.json --key order-1 --wait\n  pawl execution start send_sms --job --input '{\"to\":\"+15550100\"}'",
 		Args:    wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -84,9 +84,11 @@ func (f startFlags) request(cmd *cobra.Command, name string) (*apiv1.StartExecut
 		}
 		domains[taskType] = domain
 	}
+	trace := traceFromEnvironment()
 	return &apiv1.StartExecutionRequest{
 		Name: name, Version: f.number, Input: input, Key: f.key, Strategy: apiv1.StartExecutionRequest_Strategy(strategy),
 		Correlation: f.correlation, Priority: f.priority, TaskToDomain: domains, RequestId: f.requestID, Job: f.job,
+		Traceparent: trace.Parent, Tracestate: trace.State,
 	}, nil
 }
 
@@ -202,7 +204,7 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 	printFields(out, [][2]string{
 		{"reason", reason}, {"created", when(e.Created)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
 		{"started by", e.StartedBy}, {"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
-		{"policy", limitedBy(e)}, {"replaced by", e.SupersededBy},
+		{"policy", limitedBy(e)}, {"replaced by", e.SupersededBy}, {"trace", cmp.Or(e.TraceUrl, e.TraceId)},
 		{inbox, unread}, {"input", shownPayload(cmd, e.Input)}, {"state", shownPayload(cmd, state)}, {"output", shownPayload(cmd, e.Output)},
 	})
 	return nil
@@ -467,7 +469,7 @@ arrives early. Send a value that is not an object as {"result": VALUE}.`,
 			}
 			req.ExecutionId, req.Output, req.Status = args[0], text, v
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
-				res, err := c.Executions().Signal(ctx, req)
+				res, err := c.Executions().Signal(withTraceHeader(ctx), req)
 				if err != nil {
 					return err
 				}

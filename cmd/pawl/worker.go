@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -40,7 +39,8 @@ non-zero exit code fails the attempt, with the end of standard error as the
 reason. PAWL_TASK_ID, PAWL_EXECUTION_ID, PAWL_LEASE, PAWL_ATTEMPT and
 PAWL_IDEMPOTENCY_KEY are set in the command's environment. PAWL_TOKEN and the
 other credential variables are removed from it, unless you pass
---inherit-credentials.
+--inherit-credentials. If the cluster has tracing on, TRACEPARENT and TRACESTATE
+identify the span of the attempt.
 
 The task ends when the command exits, even if the command started background
 processes. If the task is canceled or its lease is lost, the command's process
@@ -99,7 +99,7 @@ func runWorker(cmd *cobra.Command, g *globals, f workerFlags) error {
 func runCommand(ctx context.Context, line string, environment []string, t *pawl.Task[json.RawMessage]) (json.RawMessage, error) {
 	c := taskProcess(ctx, line)
 	c.Stdin = bytes.NewReader(t.Input)
-	c.Env = append(slices.Clip(environment), "PAWL_TASK_ID="+t.ID, "PAWL_EXECUTION_ID="+t.Execution,
+	c.Env = append(environmentWithTrace(environment, t.Trace), "PAWL_TASK_ID="+t.ID, "PAWL_EXECUTION_ID="+t.Execution,
 		fmt.Sprintf("PAWL_LEASE=%d", t.Lease), fmt.Sprintf("PAWL_ATTEMPT=%d", t.Attempt), "PAWL_IDEMPOTENCY_KEY="+t.IdempotencyKey)
 	var out beginning
 	c.Stdout = &out
