@@ -144,3 +144,26 @@ test('what users wrote is text', async ({ page, pawl }) => {
     await expect(page.locator('main b, main img')).toHaveCount(0)
   }
 })
+
+test('an execution links to its trace only with a web address', async ({ page, pawl }) => {
+  await pawl.apply(flow('traced', [step('traced_step')]))
+  const id = await pawl.start('traced')
+  await page.goto(`/executions/${id}`)
+  await expect(button(page, 'Copy execution ID')).toBeVisible()
+  await expect(button(page, 'Copy trace ID')).toHaveCount(0)
+
+  const traceId = '0af7651916cd43dd8448eb211c80319c'
+  const web = `https://traces.example/trace/${traceId}`
+  for (const traceUrl of [undefined, 'javascript:void(0)//https://', web]) {
+    await page.route('**/Inspect', async (route) => {
+      const json = await (await route.fetch()).json()
+      await route.fulfill({ json: { ...json, execution: { ...json.execution, traceId, traceUrl } } })
+    })
+    await page.reload()
+    await expect(button(page, 'Copy trace ID')).toBeVisible()
+    await expect(page.locator('.summary')).toContainText(traceId)
+    await expect(link(page, traceId)).toHaveCount(traceUrl === web ? 1 : 0)
+  }
+  await expect(link(page, traceId)).toHaveAttribute('href', web)
+  await page.unrouteAll({ behavior: 'ignoreErrors' })
+})

@@ -161,6 +161,22 @@ function StateBadge({ run: { execution, reasons, tasks } }: { run: Inspected }) 
   ) : null
 }
 
+/** Links to the trace if the node has a web address for it. Other schemes could run a script. */
+function TraceLink({ id, url = '' }: { id: string; url?: string }) {
+  return (
+    <>
+      {/^https?:\/\//i.test(url) ? (
+        <a class="mono" href={url} target="_blank" rel="noreferrer">
+          {id}
+        </a>
+      ) : (
+        <span class="mono">{id}</span>
+      )}
+      <Copy text={id} label="Copy trace ID" />
+    </>
+  )
+}
+
 function Summary({ run }: { run: Inspected }) {
   const { execution = {} } = run
   const {
@@ -203,6 +219,7 @@ function Summary({ run }: { run: Inspected }) {
               </a>
             ),
             Priority: execution.priority,
+            Trace: execution.traceId && <TraceLink id={execution.traceId} url={execution.traceUrl} />,
           }}
         />
         <Copy named label="Copy as command" text={command('execution get', [id], { tasks: true })} />
