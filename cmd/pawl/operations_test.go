@@ -83,7 +83,7 @@ func TestPackagedSettingsAreValidAndSecure(t *testing.T) {
 		if err := cfg.File(write(t, "pawl.yaml", settings)); err != nil {
 			t.Fatal(err)
 		}
-		if cfg.Keys == "" || cfg.Data == "" || cfg.ListenWithoutTLS {
+		if cfg.KeyDirectory == "" || cfg.Data == "" || cfg.WithoutTLS {
 			t.Errorf("got %s, want keys, a data directory and TLS", settings)
 		}
 	}
