@@ -55,6 +55,8 @@ func (s *State) fill(d *delivery, a *def.Action) ([]byte, *Rejection) {
 // perform does what the filled body of an action says, and gives what to record.
 func (s *State) perform(d *delivery, a *def.Action, body []byte) ([]byte, *Rejection) {
 	q := &request{in: body, of: a.Kind}
+	s.actForSender(&d.published)
+	defer s.clearCaller()
 	var c Body
 	switch a.Kind {
 	case "start_workflow":
@@ -120,7 +122,7 @@ func (s *State) startByMessage(d *delivery, q *request, definition []byte) ([]by
 		return nil, reject(Malformed, failure)
 	}
 	c.Input = d.withMessage(c.Input)
-	res, rej := s.startAsked(c)
+	res, rej := s.startAsked(c, d.originOrNone())
 	if rej != nil {
 		return nil, rej
 	}

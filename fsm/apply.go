@@ -56,7 +56,7 @@ func (s *State) work(e *Entry) {
 func (s *State) begin(index uint64, e *Entry) {
 	s.index = index
 	s.now = max(s.now, e.Time)
-	s.out = &Applied{Results: make([]Result, 0, len(e.Commands)), Events: s.scratch.events, Ends: s.scratch.ends}
+	s.out = &Applied{Results: make([]Result, 0, len(e.Commands)), Events: s.scratch.events, Ends: s.scratch.ends, Spans: s.scratch.spans}
 	s.scratch.executions, s.scratch.leases, s.scratch.skips, s.scratch.jobBytes = 0, 0, 0, 0
 	s.scratch.work = int(min(e.Work, MaxWork))
 	s.scratch.left = MaxEntrySteps
@@ -81,7 +81,7 @@ func (s *State) begin(index uint64, e *Entry) {
 // step does one command, or refuses it and leaves no trace.
 func (s *State) step(c *Command) Result {
 	var res Result
-	s.scratch.proof, s.scratch.outside = c.Proof, c.Outside
+	s.scratch.proof, s.scratch.outside, s.scratch.caller = c.Proof, c.Outside, c.Caller
 	s.scratch.principal, s.scratch.intervened, s.scratch.queuePatterns = "", false, c.Stamp.Queues
 	if s.since(AccessControl) {
 		s.scratch.principal = c.Principal
@@ -109,7 +109,7 @@ func (s *State) step(c *Command) Result {
 		s.remember(c, res)
 		return nil
 	})
-	s.scratch.principal = ""
+	s.scratch.principal, s.scratch.caller = "", nil
 	switch {
 	case fault:
 		s.emit(Event{Kind: CommandFaulted})
@@ -139,6 +139,7 @@ func (s *State) finish() *Applied {
 	s.out = nil
 	out.Events, s.scratch.events = handOut(out.Events)
 	out.Ends, s.scratch.ends = handOut(out.Ends)
+	out.Spans, s.scratch.spans = handOut(out.Spans)
 	s.scratch.queues = s.scratch.queues[:0]
 	s.scratch.limits = s.scratch.limits[:0]
 	return out

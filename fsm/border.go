@@ -74,6 +74,8 @@ type Leased struct {
 	SecretNames []string
 	// Key is the idempotency key of the task's step.
 	Key TaskKey
+	// Context is the parent for the worker's spans. It is zero while tracing is off.
+	Context SpanContext
 }
 
 // StreamID names a worker's connection on its node; never used twice within a boot.
@@ -171,6 +173,8 @@ type Applied struct {
 	AccessChanged bool
 	// Audited says that the audit log may have new records.
 	Audited bool
+	// Spans are the entry's spans in the order of their numbers. The last one has the number TracingStatus.Made.
+	Spans []Span
 }
 
 // Behind reports whether the entry had more to do in the background than it could.

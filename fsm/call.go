@@ -42,7 +42,7 @@ func (s *State) publishByTask(r *run, t *task, n *def.Node) {
 	if s.since(Version2) { // version 1 left out where the message went
 		said = out
 	}
-	s.publish(published{event: sink, id: t.id.String(), payload: raw(said), own: true})
+	s.publish(published{event: sink, id: t.id.String(), payload: raw(said), own: true, origin: s.messageOrigin(r.e.origin(t.id.Serial))})
 	if !n.Async {
 		s.completeInline(r, t, out)
 		return

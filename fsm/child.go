@@ -41,7 +41,7 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 	}
 	t = s.tasks.Mut(t)
 	t.input = raw(args.shown)
-	c := s.addExecution(p, x)
+	c := s.addExecution(p, x, r.e.origin(t.id.Serial))
 	s.askInput(c)
 	s.indexKey(c)
 	t.child = c.id

@@ -40,6 +40,9 @@ type Command struct {
 	// Reason is kept in the Intervention of a Body that has no reason of its own. Like the two
 	// before, it may differ when a request is repeated. Programs before Version4 cannot read it.
 	Reason string
+	// Caller is the trace context of the sender, or nil. It may differ when a request is repeated, and binaries
+	// before Tracing cannot read it.
+	Caller *SpanContext
 	// malformed is set by Decode for a command of a known kind whose bytes are wrong:
 	// it is refused at its index, the same on every node.
 	malformed error
@@ -139,6 +142,8 @@ var commands = [...]func() Body{
 	91: empty[DeletePolicy],
 	92: empty[HoldKey],
 	93: empty[SetClusterSize],
+	94: empty[SetTracing],
+	95: empty[MarkSpansSent],
 
 	100: empty[RequireKey],
 	101: empty[SetAccessMode],

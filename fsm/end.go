@@ -91,6 +91,7 @@ func (s *State) end(r *run, status Status, reason string, how ending) {
 	r.stop = true
 	r.batch, r.fin, r.joins, r.loops = r.batch[:0], r.fin[:0], r.joins[:0], r.loops[:0]
 	s.emitEnd(e)
+	s.addExecutionSpan(e)
 	if !e.parent.IsZero() {
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemReport, exec: e.id})
 	}

@@ -110,6 +110,7 @@ func (c *Command) fields(f *store.Codec) {
 	store.Str(f, 13, &c.Outside.Definition)
 	store.Num(f, 14, &c.Outside.Status)
 	c.Stamp.fields(f)
+	store.Optional(f, 21, &c.Caller, (*SpanContext).fields)
 }
 
 // kindField tells the kind of the body, and makes one of it.

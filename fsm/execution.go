@@ -9,6 +9,7 @@ type execution struct {
 	id     ExecID
 	plan   planID
 	status Status
+	before Status // its status when it ended, if that is Paused
 
 	// While sweep is not sweepNone, background work puts the records in order, and an item of
 	// the agenda carries it on. Readers see the result from the first moment.
@@ -57,7 +58,6 @@ type execution struct {
 	received   uint32 // messages that it was ever given
 	inboxBytes uint32 // of the messages that it keeps
 	revival    *revival
-	before     Status   // what it was when it ended, if that is Paused
 	joiners    []TaskID // records of others that wait for its end; never changed in place
 	quota      limitKey // limit that it counts against, empty without a quota
 	quotaTurn  uint64   // of its row
@@ -80,6 +80,8 @@ type execution struct {
 	function *functionState
 	// saga is nil until the execution needs it for compensations.
 	saga *saga
+	// sampled is nil unless the execution produces spans.
+	sampled *sampling
 }
 
 // sweep is background work on an execution that other verbs wait for. Stored.
@@ -184,4 +186,5 @@ func (e *execution) Fields(f *store.Codec) {
 	store.Optional(f, 65, &e.function, (*functionState).fields)
 	store.Optional(f, 66, &e.saga, (*saga).fields)
 	f.Flag(67, &e.terminatesChildren)
+	store.Optional(f, 68, &e.sampled, (*sampling).fields)
 }

@@ -130,3 +130,10 @@ func TestTaskFitsItsSizeClass(t *testing.T) {
 		t.Errorf("got %d bytes, want at most 512", got)
 	}
 }
+
+// Go adds a header of 8 bytes, and the size class after 640 is 704.
+func TestExecutionFitsItsSizeClass(t *testing.T) {
+	if got := unsafe.Sizeof(execution{}); got > 632 {
+		t.Errorf("got %d bytes, want at most 632", got)
+	}
+}

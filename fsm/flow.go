@@ -382,8 +382,12 @@ func addMember(j *joinState, member *task, permissive bool) {
 func (s *State) spend(units int) { s.scratch.steps -= units }
 
 func (s *State) emitTask(k EventKind, t *task) {
-	s.emit(s.taskEvent(k, t))
-	s.tell(changeOf(k), t)
+	event, change := s.taskEvent(k, t), changeOf(k)
+	s.emit(event)
+	s.tell(change, t)
+	if change != 0 && s.tracingIsOn() {
+		s.addTaskSpan(t, event.Ref)
+	}
 }
 
 func (s *State) taskEvent(k EventKind, t *task) Event {

@@ -68,6 +68,7 @@ type CallReceipt struct {
 	Lease          Lease
 	ResponseMillis Millis
 	Key            string
+	Context        SpanContext // as in Leased
 }
 
 func (c *AdvanceFunction) fields(f *store.Codec) {

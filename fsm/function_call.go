@@ -149,6 +149,7 @@ func (s *State) recordCalls(r *run, fn *task, report *AdvanceFunction) ([]CallRe
 		receipts[i].ID = t.node.fragment
 		if t.local && t.place == placeLeased && t.holder == fn.holder {
 			receipts[i].Lease, receipts[i].Key = t.lease, s.idempotencyKey(t).String()
+			receipts[i].Context = s.leaseContext(r.e, t)
 			receipts[i].ResponseMillis = t.renewalTime(s.typeOf(s.nodeOf(r.e, t.node)))
 		}
 	}

@@ -20,7 +20,7 @@ func (s *State) signalFunction(e *execution, c *Signal) (Result, *Rejection) {
 	}
 	r := s.enter(e)
 	r.e.received++
-	s.keepSignal(r.e, r.e.received, message{at: s.now, body: raw(body), name: c.Ref})
+	s.keepSignal(r.e, r.e.received, message{at: s.now, body: raw(body), name: c.Ref, sender: s.senderToKeep(e)})
 	res := Result{Exec: e.id}
 	if waits {
 		res.Task = waiting.id
@@ -80,6 +80,7 @@ func (s *State) takeSignal(r *run, t *task, name string) bool {
 	s.fragments.Mut(s.callOf(t)).call.signal = k.n
 	s.emit(Event{Kind: SignalReceived, Exec: r.e.id, Serial: t.id.Serial, Ref: t.ref})
 	s.completeInline(r, t, m.body.raw)
+	s.linkSender(t.id, m.sender)
 	return true
 }
 

@@ -227,6 +227,8 @@ func (s *State) wake(d *delivery, id TaskID, values string) {
 	if expr.KindOf(output) != expr.Map {
 		output = append(append([]byte(`{"body":`), output...), '}')
 	}
+	s.actForSender(&d.published)
+	defer s.clearCaller()
 	_, fault := s.guarded(func() *Rejection {
 		p := report{status: TaskStatusCompleted, output: output, unfenced: true}
 		if s.askOutput(t, &p, false) {

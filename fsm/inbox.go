@@ -93,6 +93,7 @@ type message struct {
 	// status and reason are those of a signal that is kept for a WAIT step.
 	status TaskStatus
 	reason string
+	sender *SpanContext // of a signal for a sampled execution, or nil
 }
 
 // inboxKey orders the messages of an execution by when they came, and the records that
@@ -125,6 +126,7 @@ func inboxFields(f *store.Codec, k *inboxKey, m *message) {
 	store.Str(f, 6, &m.name)
 	store.Num(f, 7, &m.status)
 	store.Str(f, 8, &m.reason)
+	store.Optional(f, 9, &m.sender, (*SpanContext).fields)
 }
 
 // pullKey is the row of a record that waits for messages.

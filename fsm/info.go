@@ -57,6 +57,8 @@ type ExecutionInfo struct {
 	// Compensating is set while a JSON execution that has failed, timed out or was canceled undoes its steps.
 	// Compensated is set once one of its compensations has started.
 	Compensating, Compensated bool
+	// Trace is the trace of its most recent start span, and zero unless it is sampled.
+	Trace TraceID
 }
 
 // TaskInfo is one attempt at one step as readers see it. An open task of an execution

@@ -391,7 +391,7 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 		Worker: o.Worker, Input: inputOfTask(e, t, n).bytes(), Scheduled: t.scheduled,
 		ResponseMillis: silence, Hints: hints, Index: s.index, Wants: tt.RuntimeMetadata,
 		Schema: s.enforced(tt.InputSchema), Replay: e.isFunctionTask(t) && s.needsReplay(e),
-		Step: n.Type == def.StepType, Key: s.idempotencyKey(t),
+		Step: n.Type == def.StepType, Key: s.idempotencyKey(t), Context: s.leaseContext(e, t),
 	})
 }
 
@@ -419,10 +419,12 @@ func (s *State) startLease(e *execution, t *task, o Offer) (silence Millis) {
 		silence = s.shortenLease(t, tt, o.Lease)
 	}
 	s.enterPlace(t)
-	s.emit(Event{Kind: TaskLeased, Exec: e.id, Serial: t.id.Serial, Ref: visibleRef(s, t), Task: t.status, Retry: t.retry,
+	ref := visibleRef(s, t)
+	s.emit(Event{Kind: TaskLeased, Exec: e.id, Serial: t.id.Serial, Ref: ref, Task: t.status, Retry: t.retry,
 		Lease: lease, Slot: o.Slot, Queue: o.Queue, Waited: max(0, s.now-t.ready)})
 	if first {
 		s.tell(def.OnStart, t)
+		s.addQueueSpan(e, t, ref, o.Queue)
 	}
 	return silence
 }

@@ -47,6 +47,8 @@ type published struct {
 	payload   Data   // while something is left to do with it
 	left      uint32 // conditions to be judged, and 1 while handlers are to be asked
 	own       bool   // a step published it: nobody can publish it again
+	// origin is the trace context of the sender, or nil. It is deleted with the payload.
+	origin *traceOrigin
 }
 
 func publishedFields(f *store.Codec, n *uint64, m *published) {
@@ -57,6 +59,7 @@ func publishedFields(f *store.Codec, n *uint64, m *published) {
 	data(f, 5, &m.payload)
 	store.Num(f, 6, &m.left)
 	f.Flag(7, &m.own)
+	store.Optional(f, 8, &m.origin, (*traceOrigin).fields)
 }
 
 func (c *PublishEvent) do(s *State) (Result, *Rejection) {
@@ -68,7 +71,9 @@ func (c *PublishEvent) do(s *State) (Result, *Rejection) {
 		return Result{}, reject(Exhausted, "too many messages are waiting for event handlers; try again later").
 			inVersion7("too many messages wait to be acted on: ask again later")
 	}
-	s.publishedIDs[name] = s.publish(published{event: c.Event, id: c.ID, payload: raw(payloadOf(s.unmarked(c.Payload)))})
+	s.publishedIDs[name] = s.publish(published{
+		event: c.Event, id: c.ID, payload: raw(payloadOf(s.unmarked(c.Payload))), origin: s.messageOrigin(s.callerOrigin()),
+	})
 	return Result{}, nil
 }
 
@@ -131,7 +136,7 @@ func (s *State) settlePublished(number uint64, n uint32) {
 		s.published.Put(number, m)
 		return
 	}
-	m.payload = Data{}
+	m.payload, m.origin = Data{}, nil
 	if m.own {
 		s.published.Drop(number)
 	} else {

@@ -76,6 +76,7 @@ type chaos struct {
 	optionShare int
 	// acyclic keeps definitions from starting each other, which can create executions without end.
 	acyclic bool
+	tracer  *rand.Rand // for tracing, which must not change the rest of a history
 }
 
 func newChaos(t testing.TB, seed uint64, met *coverage) *chaos {
@@ -85,6 +86,7 @@ func newChaos(t testing.TB, seed uint64, met *coverage) *chaos {
 	c.optionShare = [...]int{0, 0, 30}[seed%3]
 	c.past = &outside{kept: map[ExecID]*Kept{}}
 	c.told = c.past.take
+	c.tracer, c.ledger = rand.New(rand.NewPCG(seed, 2)), &spanLedger{}
 	c.restoreEvery = uint64(5 + c.r.IntN(40))
 	if seed%4 == 0 { // a cluster that is upgraded on the way
 		c.begin(Blank(1), Blank(1))
@@ -135,6 +137,7 @@ func (c *chaos) setUp() {
 	c.setUpAccess()
 	c.setUpFunctions()
 	c.setUpPolicies()
+	c.setUpTracing()
 	for i := range 4 {
 		name := fmt.Sprintf("d%d", i)
 		o := model.Options{Name: name, Depth: 1 + c.r.IntN(3), Width: 1 + c.r.IntN(4), Steps: 4 + c.r.IntN(16),
@@ -233,6 +236,7 @@ func (c *chaos) step() {
 	if c.r.IntN(4) == 0 {
 		e.Seen = append(e.Seen, "west:hot")
 	}
+	c.addTracing(e)
 	c.note(e, c.apply(e))
 }
 

@@ -186,6 +186,9 @@ func (s *State) report(t *task, p report) (Result, *Rejection) {
 	t = s.endTask(r, t, p.status, p.reason)
 	s.keepOutput(t, s.nodeOf(r.e, t.node))
 	s.emitTask(endOfTask(p.status), t)
+	if p.unfenced {
+		s.linkSender(t.id, s.scratch.caller)
+	}
 	s.leave(r)
 	return Result{Exec: t.id.Exec, Task: t.id}, nil
 }

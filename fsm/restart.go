@@ -74,6 +74,7 @@ func (s *State) takeLatest(e *execution) *Rejection {
 // beginAgain hides all records of an execution and lets it begin once they are gone.
 func (s *State) beginAgain(e *execution, mode revivalMode) *execution {
 	e = s.revive(e, mode, phaseDelete)
+	s.renewTrace(e)
 	e.hideFrom, e.hideTo = 1, e.nextSerial
 	e.nextSeq, e.jumped, e.function = 1, 0, newFunctionState(s.planOf(e))
 	e.open, e.openAll, e.permBad = 0, 0, 0

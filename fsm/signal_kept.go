@@ -55,7 +55,7 @@ func (s *State) keepForStep(id ExecID, m message, refusal *Rejection) (Result, *
 		refused.Message = join("execution ", e.id.String(), " cannot keep a signal for step ", quote(m.name), ": ", why)
 		return Result{}, &refused
 	}
-	m.at, m.body = s.now, raw(m.body.bytes())
+	m.at, m.body, m.sender = s.now, raw(m.body.bytes()), s.senderToKeep(e)
 	if why := s.fullInbox(e, m.body.size()); why != "" {
 		return Result{}, reject(Exhausted, why)
 	}
@@ -120,6 +120,7 @@ func (s *State) takeKeptSignal(r *run, t *task) bool {
 	}
 	t.output, t.unfenced, t.doneIndex, t.reason = m.body, true, s.index, ""
 	s.emitTask(endOfTask(m.status), s.endTask(r, t, m.status, m.reason))
+	s.linkSender(t.id, m.sender)
 	return true
 }
 

@@ -97,14 +97,16 @@ func (c *StartExecution) do(s *State) (Result, *Rejection) {
 		return Result{}, reject(Exhausted, "the server has too much pending background work; try again later").
 			inVersion7("too much unfinished background work: ask again later")
 	}
-	return s.start(c, true, s.scratch.principal)
+	return s.start(c, true, s.scratch.principal, s.callerOrigin())
 }
 
 // startAsked is startExecution for those who may start even while much waits: steps of
 // executions that are there. Their input is checked once the execution is made.
-func (s *State) startAsked(c *StartExecution) (Result, *Rejection) { return s.start(c, false, "") }
+func (s *State) startAsked(c *StartExecution, origin traceOrigin) (Result, *Rejection) {
+	return s.start(c, false, "", origin)
+}
 
-func (s *State) start(c *StartExecution, proven bool, startedBy string) (Result, *Rejection) {
+func (s *State) start(c *StartExecution, proven bool, startedBy string, origin traceOrigin) (Result, *Rejection) {
 	compiled, rej := s.planToStart(c)
 	if rej != nil {
 		return Result{}, rej
@@ -132,7 +134,7 @@ func (s *State) start(c *StartExecution, proven bool, startedBy string) (Result,
 			return Result{}, rej
 		}
 	}
-	e := s.addExecution(p, x)
+	e := s.addExecution(p, x, origin)
 	if !proven {
 		s.askInput(e)
 	}
@@ -230,7 +232,7 @@ func withInputTemplate(defaults []byte, input Data) Data {
 }
 
 // addExecution makes an execution of a plan and its index rows.
-func (s *State) addExecution(p *plan, e *execution) *execution {
+func (s *State) addExecution(p *plan, e *execution, origin traceOrigin) *execution {
 	s.spend(1)
 	e.id = s.nextID()
 	e.plan, e.status, e.function = p.id, Running, newFunctionState(p.compiled)
@@ -239,6 +241,7 @@ func (s *State) addExecution(p *plan, e *execution) *execution {
 	e.created, e.updated = s.now, s.now
 	e.variables = raw(s.literal(e, p.compiled.Variables))
 	s.plans.Mut(p).refs++
+	s.sample(e, origin)
 	e = s.executions.Insert(e)
 	s.indexExecution(e)
 	s.armExecution(e)

@@ -63,7 +63,10 @@ type scalars struct {
 	noShortExpiryBefore Millis
 	scopeRevision       uint32     // the newest scope.revision
 	openSweep           *openSweep // nil unless one is running
-	clusterSize         uint8      // the desired number of voters, or 0
+	// tracing is nil until the first SetTracing of an incarnation. The counters are those of TracingStatus.
+	tracing              *tracingState
+	spansMade, spansSent uint64
+	clusterSize          uint8 // the desired number of voters, or 0
 }
 
 // scratch is what one entry needs while it is applied. It is empty between entries.
@@ -84,6 +87,7 @@ type scratch struct {
 	answers    answerList
 	events     []Event // room for those of Applied, as the next
 	ends       []End
+	spans      []Span
 	run        run
 	eval       []byte
 	proof      Proof // this and the next are of the command at hand
@@ -99,6 +103,8 @@ type scratch struct {
 	intervened bool
 	// queuePatterns is Stamp.Queues of the current command.
 	queuePatterns []string
+	// caller is the trace context of the current command or message, or nil.
+	caller *SpanContext
 }
 
 // New makes an empty State of the newest version.
@@ -135,6 +141,7 @@ type savepoint struct {
 	log          store.Savepoint
 	scalars      scalars
 	events       int
+	spans        int
 	soon         int
 	grants       int
 	callResults  int
@@ -148,7 +155,7 @@ type savepoint struct {
 
 func (s *State) save() savepoint {
 	return savepoint{
-		log: s.log.Save(), scalars: s.scalars,
+		log: s.log.Save(), scalars: s.scalars, spans: len(s.out.Spans),
 		events: len(s.out.Events), soon: len(s.scratch.soon), grants: len(s.out.Grants), callResults: len(s.out.CallResults),
 		defined: len(s.out.Defined), begun: s.out.Begun, expired: s.out.Expired,
 		left: len(s.out.Left), back: len(s.out.Back), ids: len(s.scratch.answers.ids), answers: len(s.scratch.answers.rest),
@@ -158,7 +165,7 @@ func (s *State) save() savepoint {
 func (s *State) rollback(p savepoint) {
 	s.log.Rollback(p.log)
 	s.scalars = p.scalars
-	s.out.Events = s.out.Events[:p.events]
+	s.out.Events, s.out.Spans = s.out.Events[:p.events], s.out.Spans[:p.spans]
 	s.scratch.soon = s.scratch.soon[:p.soon]
 	s.out.Grants, s.out.CallResults = s.out.Grants[:p.grants], s.out.CallResults[:p.callResults]
 	s.out.Defined, s.out.Begun, s.out.Expired = s.out.Defined[:p.defined], p.begun, p.expired
@@ -231,6 +238,9 @@ func (s *scalars) fields(f *store.Codec) {
 	store.Num(f, 33, &s.scopeRevision)
 	store.Optional(f, 34, &s.openSweep, (*openSweep).fields)
 	store.Num(f, 35, &s.clusterSize)
+	store.Optional(f, 36, &s.tracing, (*tracingState).fields)
+	store.Num(f, 37, &s.spansMade)
+	store.Num(f, 38, &s.spansSent)
 }
 
 // planOf is the compiled plan of an execution.

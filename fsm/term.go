@@ -67,6 +67,7 @@ func (c *RaiseIncarnation) do(s *State) (Result, *Rejection) {
 	}
 	s.incarnation = c.To
 	s.disband()
+	s.resetTracing()
 	s.emit(Event{Kind: IncarnationRaised})
 	return Result{}, nil
 }

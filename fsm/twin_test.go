@@ -26,6 +26,7 @@ type twin struct {
 	blind  bool               // a record is wrong on purpose: no Verify
 	// restoreEvery restores the second machine from a snapshot after so many entries.
 	restoreEvery uint64
+	ledger       *spanLedger // checks the spans, unless it is nil
 }
 
 func newTwin(t testing.TB) *twin {
@@ -97,7 +98,7 @@ func (w *twin) apply(e *Entry) *Applied {
 		w.seen(bytes)
 	}
 	out := w.a.Apply(w.index, w.decode(bytes))
-	w.b.Apply(w.index, w.decode(bytes))
+	other := w.b.Apply(w.index, w.decode(bytes))
 	w.b.Pack(PackStep{Now: int64(w.index), Most: 1 << 16, Spill: aside, Idle: w.signs && !w.blind})
 	if w.a.Digest() != w.b.Digest() {
 		w.t.Fatalf("index %d: digests differ", w.index)
@@ -107,6 +108,9 @@ func (w *twin) apply(e *Entry) *Applied {
 	}
 	if w.blind {
 		return out
+	}
+	if w.ledger != nil {
+		w.ledger.check(w.t, w.a, out, other)
 	}
 	for _, end := range out.Ends {
 		x, _ := View{w.a}.Execution(end.Exec)

@@ -27,6 +27,7 @@ func urgency(b Body) (urgent, listed bool) {
 		*PutPolicy, *DeletePolicy, *HoldKey, *CancelExecution, *SetStay, *SetRetention, *CutRetention,
 		// Cluster management.
 		*BeginTerm, *RaiseIncarnation, *RaiseVersion, *PutToken, *AdmitMember, *ChangeMember, *SetClusterSize, *AcceptLoss,
+		*SetTracing, *MarkSpansSent,
 		// Access control. A revocation must not wait for the load that the token causes.
 		*RequireKey, *SetAccessMode, *PutAccount, *DeleteAccount, *IssueToken, *RevokeTokens, *SetTokenStatus, *PutRole, *DeleteRole,
 		*PutBinding, *DeleteBinding, *PutProvider, *DeleteProvider, *ReencryptSecret, *RecordOperation, *SetAuditSink, *AcknowledgeAudit:

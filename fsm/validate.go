@@ -46,7 +46,8 @@ func (c *Command) check(size, most int) *Rejection {
 	if size > most {
 		return tooLarge("request", size, most)
 	}
-	return first(checkName("principal", c.Principal, false), checkText("reason", c.Reason), c.Proof.validate(), c.Stamp.validate(), c.Body.validate())
+	return first(checkName("principal", c.Principal, false), checkText("reason", c.Reason), c.Proof.validate(), c.Stamp.validate(),
+		c.Caller.validate(), c.Body.validate())
 }
 
 // first gives the first rejection of a list of checks.

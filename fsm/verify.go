@@ -72,7 +72,7 @@ func (s *State) verifyAll() error {
 		}
 	}
 	return cmp.Or(s.verifyFragments(), s.verifyCompensations(), s.verifyQueues(), s.verifyRows(), s.verifyIndexes(), s.verifyPlans(), s.verifyDigest(), s.verifyBounds(), s.verifyUploads(),
-		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess(), s.verifyRevisions(), s.verifyPolicies())
+		s.verifySeeds(), s.verifyManifest(), s.verifySharedKeys(), s.verifyAccess(), s.verifyRevisions(), s.verifyPolicies(), s.verifyTracing())
 }
 
 // recounted is what the records of an execution add up to.
@@ -89,7 +89,7 @@ type stepKey struct {
 
 func (s *State) verifyExecution(e *execution) error {
 	name := join("execution ", e.id.String(), ": ")
-	if err := s.verifyTrace(e); err != nil {
+	if err := cmp.Or(s.verifyTrace(e), s.verifySampling(e)); err != nil {
 		return broken(name, err.Error())
 	}
 	if e.sweep == sweepComing { // the steps of its records may come with a later part

@@ -118,6 +118,9 @@ func (v View) summary(e *execution) ExecutionInfo {
 	l := e.linked()
 	i.FailureWorkflow, i.FailureWorkflowError, i.FailedExecution = l.failureWorkflow, l.failureError, l.failed
 	i.SupersededBy = l.supersededBy
+	if e.sampled != nil {
+		i.Trace = e.sampled.trace
+	}
 	if e.failedTask != 0 {
 		i.FailedTask = TaskID{Exec: e.id, Serial: e.failedTask}
 	}
