@@ -46,6 +46,7 @@ var floors = map[string][]string{
 	"cluster/archive": {"cluster/history", "fsm", "fsm/types", "meter"},
 	"cluster":         {"cluster/datakey", "cluster/journal", "cluster/wire", "keyring", "fsm/access", "cluster/archive", "cluster/clock", "cluster/memberplan", "cluster/raftadapter", "fsm", "meter", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "cluster/history", "cluster/spill"},
 	"scheduler":       {"fsm"},
+	"tracing":         {"fsm", "meter"},
 	"builtin/cron":    {"fsm/def"},
 	"builtin/web":     {"charset"},
 	"builtin/broker":  {"fsm/def", "builtin/web"},
@@ -107,13 +108,13 @@ var floors = map[string][]string{
 	"cmd/pawl/local":  {"cmd/pawl/server"},
 	"cmd/pawl/shop":   {"sdk", "proto/gen"},
 	"cmd/pawl/ports":  nil,
-	"cmd/pawl/server": {"cluster/journal", "keyring", "fsm/access", "cluster/archive", "cluster/clock", "charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
+	"cmd/pawl/server": {"tracing", "cluster/journal", "keyring", "fsm/access", "cluster/archive", "cluster/clock", "charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
 	"cmd/pawl/doctor": {"keyring", "fsm/access", "backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
 	"cmd/pawl":        {"keyring", "fsm/access", "backup", "backup/store", "charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/testcluster", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
 }
 
 // testOnly lists what test files may import besides.
-var testOnly = []string{"cmd/pawl/server", "keyring", "fsm/access", "jepsen/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports", "meter"}
+var testOnly = []string{"tracing/receivertest", "cmd/pawl/server", "keyring", "fsm/access", "jepsen/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports", "meter"}
 
 // sourceFiles walks the Go files of the module that people write.
 func sourceFiles(t *testing.T, visit func(path string, file *ast.File, set *token.FileSet)) {

@@ -40,7 +40,7 @@ func (s *sinks) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) {
 	}
 	went := expr.AppendString(nil, named)
 	body := expr.SetKey(v.Said(l.Task, filled.Input), "event_produced", went)
-	err = s.publisher.Publish(ctx, sink, broker.Message{ID: v.MessageID(l.Task), Key: l.Task.String(), Body: body})
+	err = s.publisher.Publish(ctx, sink, broker.Message{ID: v.MessageID(l.Task), Key: l.Task.String(), Headers: withTraceHeaders(nil, l.Context), Body: body})
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return nil, false

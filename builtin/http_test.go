@@ -186,8 +186,8 @@ func TestAnswersThatAreAskedForInOtherFormsAreRead(t *testing.T) {
 func TestTracesDifferWhereSamplersLook(t *testing.T) {
 	seen := map[byte]bool{}
 	for n := range uint64(256) {
-		id := traceparent(fsm.Leased{Task: fsm.TaskID{Exec: fsm.ExecID{Hi: n<<16 | 0x8000, Lo: 0x8000 << 48}}, Lease: 1})
-		if again := traceparent(fsm.Leased{Task: fsm.TaskID{Exec: fsm.ExecID{Hi: n<<16 | 0x8000, Lo: 0x8000 << 48}}, Lease: 2}); again[:35] != id[:35] {
+		id := httpContext(fsm.Leased{Task: fsm.TaskID{Exec: fsm.ExecID{Hi: n<<16 | 0x8000, Lo: 0x8000 << 48}}, Lease: 1}).Traceparent()
+		if again := httpContext(fsm.Leased{Task: fsm.TaskID{Exec: fsm.ExecID{Hi: n<<16 | 0x8000, Lo: 0x8000 << 48}}, Lease: 2}).Traceparent(); again[:35] != id[:35] {
 			t.Errorf("the attempts at a task are in the traces %s and %s", id, again)
 		}
 		raw, err := hex.DecodeString(id[21:23])

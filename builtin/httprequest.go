@@ -4,9 +4,6 @@ package builtin
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/binary"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -54,9 +51,7 @@ func readRequest(l fsm.Leased) (*httpRequest, error) {
 		Silence: time.Duration(f.number("readTimeOut", dueTimeout, 1, maxTimeout)) * time.Millisecond,
 		Accepts: accepts(f),
 	}, attempts: f.within("hedgingConfig").number("maxAttempts", 1, 1, maxHedges)}
-	if r.Header.Get("Traceparent") == "" {
-		r.Header.Set("Traceparent", traceparent(l))
-	}
+	addTraceHeaders(r.Header, httpContext(l))
 	if name := cmp.Or(f.text("idempotencyHeader"), idempotencyHeader); !l.Key.First.IsZero() && r.Header.Get(name) == "" {
 		r.Header.Set(name, l.Key.String())
 	}
@@ -155,17 +150,4 @@ func accepts(f *fields) func(int) bool {
 			return true
 		})
 	}
-}
-
-// traceparent is the header of the W3C that ties a call to its execution: the span is the
-// lease, and the trace begins as the id of the execution does. Its other half is a hash of
-// the whole id, since samplers choose by it and ids of executions hardly differ there.
-func traceparent(l fsm.Leased) string {
-	var b [24]byte
-	binary.BigEndian.PutUint64(b[:], l.Task.Exec.Hi)
-	binary.BigEndian.PutUint64(b[8:], l.Task.Exec.Lo)
-	spread := sha256.Sum256(b[:16])
-	copy(b[8:], spread[:8])
-	binary.BigEndian.PutUint64(b[16:], uint64(l.Lease))
-	return "00-" + hex.EncodeToString(b[:16]) + "-" + hex.EncodeToString(b[16:]) + "-01"
 }

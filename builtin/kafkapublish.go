@@ -50,7 +50,7 @@ func (k *kafkaPublisher) do(ctx context.Context, l fsm.Leased) (fsm.Body, bool) 
 	if err != nil {
 		return failTask(l, m.Text(err.Error())), true
 	}
-	r.message.ID = v.MessageID(l.Task)
+	r.message.ID, r.message.Headers = v.MessageID(l.Task), withTraceHeaders(r.message.Headers, l.Context)
 	trying, cancel := context.WithTimeout(ctx, r.within)
 	defer cancel()
 	if r.integration != "" {

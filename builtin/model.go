@@ -29,7 +29,7 @@ type models struct {
 func (m *models) answer(ctx context.Context, v fsm.View, i def.Integration, l fsm.Leased) (map[string]any, error) {
 	f := readFields(l.Input)
 	if l.Queue == "LLM_GENERATE_EMBEDDINGS" {
-		return m.embed(ctx, i, f)
+		return m.embed(ctx, i, f, l.Context)
 	}
 	p := prompts{view: v, variables: f.within("promptVariables").of, said: v.Prompted(l.Task.Exec)}
 	c, err := readChat(p, i, f, l.Queue == "LLM_TEXT_COMPLETE")
@@ -37,7 +37,7 @@ func (m *models) answer(ctx context.Context, v fsm.View, i def.Integration, l fs
 		return nil, &setback{why: err.Error(), final: true}
 	}
 	var a chatAnswer
-	if err := m.post(ctx, i, f, "chat/completions", c, &a); err != nil {
+	if err := m.post(ctx, i, f, l.Context, "chat/completions", c, &a); err != nil {
 		return nil, err
 	}
 	return a.output(f)
@@ -61,7 +61,7 @@ func (u *usage) output() map[string]any {
 	return out
 }
 
-func (m *models) embed(ctx context.Context, i def.Integration, f *fields) (map[string]any, error) {
+func (m *models) embed(ctx context.Context, i def.Integration, f *fields, trace fsm.SpanContext) (map[string]any, error) {
 	body := map[string]any{"model": modelOf(i, f, "embeddingModel"), "input": f.text("text"), "encoding_format": "float"}
 	if n := f.number("dimensions", 0, 1, 1<<20); n > 0 {
 		body["dimensions"] = n
@@ -78,7 +78,7 @@ func (m *models) embed(ctx context.Context, i def.Integration, f *fields) (map[s
 		} `json:"data"`
 		Usage usage `json:"usage"`
 	}
-	if err := m.post(ctx, i, f, "embeddings", body, &a); err != nil {
+	if err := m.post(ctx, i, f, trace, "embeddings", body, &a); err != nil {
 		return nil, err
 	}
 	if len(a.Data) == 0 || a.Data[0].Embedding == nil {
@@ -103,11 +103,12 @@ func modelOf(i def.Integration, f *fields, due string) string {
 }
 
 // post sends JSON to a path of an integration, and reads the answer.
-func (m *models) post(ctx context.Context, i def.Integration, f *fields, path string, body map[string]any, answer any) error {
+func (m *models) post(ctx context.Context, i def.Integration, f *fields, trace fsm.SpanContext, path string, body map[string]any, answer any) error {
 	r, err := m.request(i, f, path)
 	if err != nil {
 		return err
 	}
+	addTraceHeaders(r.Header, trace)
 	if *f.wrong != nil {
 		return &setback{why: (*f.wrong).Error(), final: true}
 	}

@@ -44,6 +44,9 @@ type Feed interface {
 // broker is told that a message is done with only when the machine has it, and the
 // machine tells by its id when it comes again.
 type Subscriptions struct {
+	// TraceCaller converts the W3C headers of a message to fsm.Command.Caller. If it is nil, they are ignored.
+	TraceCaller func(traceparent, tracestate string) *fsm.SpanContext
+
 	cluster  string
 	proposer Feed
 	secret   func(name, sealed string) (string, error) // opens one that an integration names
@@ -171,6 +174,9 @@ func (s *Subscriptions) run(ctx context.Context, event string, w broker.Subscrip
 // since all behind it would wait for ever.
 func (s *Subscriptions) take(ctx context.Context, event string, m broker.Received, done func(bool)) {
 	c := &fsm.Command{Body: &fsm.PublishEvent{Event: event, ID: m.ID, Payload: m.Body}}
+	if s.TraceCaller != nil {
+		c.Caller = s.TraceCaller(m.Traceparent, m.Tracestate)
+	}
 	if err := fsm.Validate(c); err != nil {
 		s.log.Warn("skipped a message", "event", event, "id", m.ID, "err", err)
 		done(true)

@@ -39,6 +39,7 @@ func (t *tools) answer(ctx context.Context, _ fsm.View, i def.Integration, l fsm
 			r.Header.Set(name, textOf(value))
 		}
 	}
+	addTraceHeaders(r.Header, l.Context)
 	c := &mcp.Client{HTTP: t.client, Request: r}
 	var out map[string]any
 	if l.Queue == "LIST_MCP_TOOLS" {

@@ -102,6 +102,9 @@ type Config struct {
 	QueueNormal    int           // commands waiting; 4,096
 	ProposeTimeout time.Duration // for callers without a deadline; 10 s
 
+	// Tracing replaces the settings in State while this node is the leader.
+	Tracing fsm.TracingSettings
+
 	WALSegment   int64 // bytes of a log file; 64 MiB
 	WALCache     int64 // bytes of log kept in memory; 8 MiB
 	JournalBytes int64 // bytes of applied entries kept for readers that are behind; 64 MiB
@@ -138,6 +141,9 @@ type Deps struct {
 	// Waiting is told what Open does or waits for, as the end of a sentence, whenever that
 	// changes; may be nil.
 	Waiting func(what string)
+	// Spans receives the spans of each entry, including replayed ones, and the status after it. It receives only
+	// the status at the start and after a snapshot is restored. It must not block, and may be nil.
+	Spans func([]fsm.Span, fsm.TracingStatus)
 	// Stderr gets one line before the process ends; os.Stderr if nil.
 	Stderr io.Writer
 	// Version is that of the program, shown to people.

@@ -44,6 +44,7 @@ func FuzzOutcomesAndLeases(f *testing.F) {
 		func(r *wire.Reader, w *wire.Writer) { o, err := readOutcome(r); writeOutcome(w, o, err) },
 		func(r *wire.Reader, w *wire.Writer) { l := readWhole(r); writeWhole(w, &l) },
 		func(r *wire.Reader, w *wire.Writer) { l := readKeyed(r); writeKeyed(w, &l) },
+		func(r *wire.Reader, w *wire.Writer) { l := readTraced(r); writeTraced(w, &l) },
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, recode := range recoders {

@@ -197,10 +197,17 @@ func TestLeaseReachesTheNodeOfItsWorkerWhole(t *testing.T) {
 	l.Schema.Source = nil
 	l.Key.First.Exec = l.Task.Exec
 	w := &wire.Writer{}
-	writeKeyed(w, &l)
+	writeTraced(w, &l)
 	r := &wire.Reader{Rest: w.Buf}
-	if got := readKeyed(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
+	if got := readTraced(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
 		t.Errorf("%s (%v)", cmp.Diff(l, got), r.Err)
+	}
+	l.Context = fsm.SpanContext{}
+	w = &wire.Writer{}
+	writeKeyed(w, &l)
+	r = &wire.Reader{Rest: w.Buf}
+	if got := readKeyed(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
+		t.Errorf("to a node before version 12: %s (%v)", cmp.Diff(l, got), r.Err)
 	}
 	l.Key, l.Replay, l.Step = fsm.TaskKey{}, false, false
 	w = &wire.Writer{}

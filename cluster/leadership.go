@@ -59,6 +59,8 @@ type Leadership struct {
 	newest  atomic.Uint64 // the newest term seen anywhere
 	openIn  atomic.Uint64 // the open term, 0 while none is
 	raising atomic.Bool   // a newer version of State is proposed
+	// settingTracing is set while a SetTracing is in flight.
+	settingTracing atomic.Bool
 
 	terms, changes atomic.Uint64 // that began, and of who leads, since the start
 
@@ -211,6 +213,7 @@ func (l *Leadership) step(ctx context.Context) {
 		l.open(ctx, term, opened)
 	case l.openIn.Load() != 0:
 		l.upgrade()
+		l.updateTracing()
 	}
 }
 
@@ -225,6 +228,9 @@ func (l *Leadership) begin(ctx context.Context, term uint64) {
 		cs = append(cs, c)
 	}
 	cs = l.enforceFromBootstrap(cs)
+	if c := l.tracingChange(cs); c != nil { // so that the first execution is already sampled
+		cs = append(cs, c)
+	}
 	if len(cs) > 1 || l.replica.since(fsm.IDsAreSeeded) { // every member can read it
 		first.Seed = newIDSeed()
 	}

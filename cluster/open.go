@@ -386,7 +386,8 @@ func (p *Parts) build(ids *identities) error {
 	}
 	p.replay = replay{from: at.Index, to: last, begun: p.deps.Now()}
 	p.Replica = newReplica(state, at.Index, p.Journal, p.Clock, log, p.deps.Exit)
-	p.Replica.spill = p.stores.spill
+	p.Replica.spill, p.Replica.onSpans = p.stores.spill, p.deps.Spans
+	p.Replica.noteTracing(nil)
 	if err := p.openArchive(state.View(), max(last, at.Index)); err != nil {
 		return err
 	}

@@ -46,7 +46,8 @@ type Replica struct {
 	onRestored func(index uint64)
 	onConfig   func(index uint64, c raft.Configuration)
 	onMark     func(index uint64, d fsm.Digest)
-	archive    *archive.Archive // nil stores nothing
+	onSpans    func([]fsm.Span, fsm.TracingStatus) // Deps.Spans
+	archive    *archive.Archive                    // nil stores nothing
 	spill      *spill.Store
 	// adrift ends the waits for entries that do not come, as Leadership.Adrift.
 	adrift func() <-chan struct{}
@@ -76,7 +77,8 @@ type Replica struct {
 	turn chan struct{} // capacity 1: held by who takes the next View
 	view atomic.Pointer[taken]
 
-	access atomic.Pointer[publishedAccess]
+	access  atomic.Pointer[publishedAccess]
+	tracing atomic.Pointer[fsm.TracingSettings]
 
 	waitMu  sync.Mutex
 	waiters waitHeap
@@ -222,7 +224,8 @@ func (r *Replica) one(l *raft.Log) (done landed, err error) {
 	took := time.Since(begun)
 	r.took.Observe(took)
 	r.archive.Add(l.Index, applied)
-	applied.Left = nil // the journal would keep them in memory
+	r.noteTracing(applied.Spans)
+	applied.Left, applied.Spans = nil, nil // the journal would keep them in memory
 	r.version.Store(uint32(r.state.Version()))
 	r.behind.Store(applied.Behind())
 	size := len(l.Data)
@@ -340,6 +343,7 @@ func (r *Replica) Restore(rc io.ReadCloser) error {
 	v := s.View()
 	r.archive.Jump(v)
 	r.publishAccess(v)
+	r.noteTracing(nil)
 	r.mu.Unlock()
 	r.incarnation.Store(uint32(v.Incarnation()))
 	r.version.Store(uint32(v.Version()))

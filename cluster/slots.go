@@ -120,7 +120,7 @@ func (s *Slots) send() {
 		kind, write := s.leaseFormat(node, published.policy.KeyRequired)
 		w := wire.Writer{Buf: make([]byte, 0, 1024)}
 		for i := range q.list {
-			if (kind == peer.GuardedLeases || kind == peer.KeyedLeases) && len(w.Buf) == 0 {
+			if (kind == peer.GuardedLeases || kind == peer.KeyedLeases || kind == peer.TracedLeases) && len(w.Buf) == 0 {
 				w.Uint(policyAt)
 			}
 			write(&w, &q.list[i])
@@ -138,7 +138,9 @@ func (s *Slots) send() {
 // unknown version gets the newest one. If it cannot read that, it takes the leases from its own log.
 func (s *Slots) leaseFormat(node fsm.NodeID, guarded bool) (peer.Kind, func(*wire.Writer, *fsm.Leased)) {
 	switch h, known := s.links.Remote(node); {
-	case !known || h.MaxVersion >= uint16(fsm.Version10):
+	case !known || h.MaxVersion >= uint16(fsm.Tracing):
+		return peer.TracedLeases, writeTraced
+	case h.MaxVersion >= uint16(fsm.Version10):
 		return peer.KeyedLeases, writeKeyed
 	case guarded:
 		return peer.GuardedLeases, writeWhole
@@ -277,5 +279,26 @@ func readKeyed(r *wire.Reader) fsm.Leased {
 		l.Key.First = fsm.TaskID{Exec: l.Task.Exec, Serial: serial}
 	}
 	l.Key.Suffix, l.Replay, l.Step = r.Uint(), r.Byte() != 0, r.Byte() != 0
+	return l
+}
+
+// writeTraced adds the trace context to writeKeyed.
+func writeTraced(w *wire.Writer, l *fsm.Leased) {
+	writeKeyed(w, l)
+	c := &l.Context
+	if w.Bool(c.IsValid()); c.IsValid() {
+		w.Buf = append(append(w.Buf, c.Trace[:]...), c.Span[:]...)
+		w.Bool(c.Sampled)
+		w.Text(c.State)
+	}
+}
+
+func readTraced(r *wire.Reader) fsm.Leased {
+	l := readKeyed(r)
+	if c := &l.Context; r.Byte() != 0 {
+		copy(c.Trace[:], r.Take(len(c.Trace)))
+		copy(c.Span[:], r.Take(len(c.Span)))
+		c.Sampled, c.State = r.Byte() != 0, r.Text()
+	}
 	return l
 }

@@ -160,6 +160,16 @@ var (
 	BackupHealthy = figure(Gauge, "pawl_backup_healthy", "1 while backups are written and the newest one is complete, otherwise 0. `/readyz?verbose` gives the reason.")
 )
 
+// The metrics of tracing.
+var (
+	_ = part("Tracing", "Every node queues spans, and only the leader exports them. Use `max` over all nodes for the gauge, and `sum` for the counters.")
+
+	SpansSent    = figure(Counter, "pawl_spans_sent_total", "Spans that the OTLP receiver accepted.")
+	SpansWaiting = figure(Gauge, "pawl_spans_waiting", "Spans in this node's queue that the leader has not yet exported.")
+	SpansDropped = figure(Counter, "pawl_spans_dropped_total",
+		"Spans that were lost: the queue was full (`overflow`), the receiver refused them permanently (`rejected`), or the leader started from a snapshot that was taken before their export (`snapshot`).", "reason")
+)
+
 // The metrics of tokens and the audit log.
 var (
 	_ = part("Tokens and the audit log", "They describe the replicated state, so use `max` over all nodes.")

@@ -14,7 +14,7 @@ const lingerTime = time.Second
 // resolved attaches the request context. It is the outermost handler.
 func (s *Server) resolved(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		req := &request{Context: r.Context(), writer: w, remoteAddr: r.RemoteAddr, userAgent: r.UserAgent(), caller: anonymous}
+		req := &request{Context: r.Context(), writer: w, remoteAddr: r.RemoteAddr, userAgent: r.UserAgent(), header: r.Header, caller: anonymous}
 		s.router.resolve(req, r)
 		next.ServeHTTP(w, r.WithContext(req))
 	})

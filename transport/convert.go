@@ -127,6 +127,7 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		FailedRefs:   x.FailedRefs,
 		FailedTaskId: taskIDText(x.FailedTask),
 		TaskCount:    int32(x.Tasks),
+		TraceId:      x.Trace.String(),
 
 		UnreadMessageCount:   int32(x.Messages),
 		Function:             x.Function,
@@ -219,6 +220,7 @@ func leased(m *apiv1.LeasedTask, l *fsm.Leased) {
 	m.Input = text(l.Input)
 	m.ResponseMillis = int64(l.ResponseMillis)
 	m.Replay, m.Step = l.Replay, l.Step
+	m.Traceparent, m.Tracestate = l.Context.Traceparent(), l.Context.State
 	m.IdempotencyKey = m.TaskId
 	if l.Key != (fsm.TaskKey{First: l.Task}) { // most keys equal the task id, which is already formatted
 		m.IdempotencyKey = l.Key.String()

@@ -289,6 +289,10 @@ type Deps struct {
 	Evaluate func(ctx context.Context, l fsm.Leased) (fsm.Body, error)
 	// Now is cluster time. It may be nil: time then stands still between entries.
 	Now func() fsm.Millis
+	// TraceCaller converts W3C headers to fsm.Command.Caller. If it is nil, the headers are ignored.
+	TraceCaller func(traceparent, tracestate string) *fsm.SpanContext
+	// TraceURL is the link to a trace, with TraceIDPlaceholder for its id. It may be empty.
+	TraceURL string
 	// After is time.After, or what a test has in its place: changes that the machine is
 	// busy for wait by it.
 	After func(time.Duration) <-chan time.Time

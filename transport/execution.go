@@ -57,7 +57,7 @@ func (x *executions) Start(ctx context.Context, req *apiv1.StartExecutionRequest
 	if err := x.s.checkInline(ctx, body); err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.change(ctx, req.RequestId, body)
+	out, err := x.s.changeFor(ctx, req.RequestId, proposal{body: body, trace: traceOfStart(req)})
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (x *executions) Get(ctx context.Context, req *apiv1.GetExecutionRequest) (*
 	if !ok {
 		return nil, readError(notFound("execution", req.ExecutionId))
 	}
-	resp := &apiv1.GetExecutionResponse{Execution: execution(&info), Position: position(v).String()}
+	resp := &apiv1.GetExecutionResponse{Execution: x.s.execution(&info), Position: position(v).String()}
 	if req.Messages {
 		resp.UnreadMessages = unreadMessages(v, id, fsm.MaxMessages)
 	}

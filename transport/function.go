@@ -112,6 +112,7 @@ func wireAdvance(exec fsm.ExecID, a *fsm.Advanced) *apiv1.AdvanceResult {
 		if r.Lease != 0 {
 			receipt.TaskId = fsm.TaskID{Exec: exec, Serial: r.ID}.String()
 			receipt.Lease, receipt.ResponseMillis, receipt.IdempotencyKey = uint64(r.Lease), int64(r.ResponseMillis), r.Key
+			receipt.Traceparent = r.Context.Traceparent()
 		}
 		m.Calls = append(m.Calls, receipt)
 	}

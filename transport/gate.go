@@ -37,6 +37,7 @@ type gate struct {
 	published   func() (*access.Policy, fsm.Version, <-chan struct{})
 	keyRequired func() bool
 	verifyJWT   func(context.Context, *access.Policy, string) (*access.Caller, error)
+	parseTrace  func(traceparent, tracestate string) *fsm.SpanContext
 	log         *slog.Logger
 
 	clock    cachedClock
@@ -62,7 +63,7 @@ var keylessPolicy = access.NewPolicy(access.Contents{Settings: access.Settings{R
 func newGate(d *Deps) *gate {
 	g := &gate{
 		proposer: d.Proposer, views: d.Views, parking: d.Parking,
-		keys: d.ClusterKeys, published: d.Access, keyRequired: d.KeyRequired, verifyJWT: d.VerifyJWT, log: d.Log,
+		keys: d.ClusterKeys, published: d.Access, keyRequired: d.KeyRequired, verifyJWT: d.VerifyJWT, parseTrace: d.TraceCaller, log: d.Log,
 		clock: cachedClock{read: d.Now, started: time.Now()}, limiters: newRateLimiters(d.RateLimits),
 	}
 	g.asyncProposer, _ = d.Proposer.(AsyncProposer)

@@ -31,6 +31,10 @@ type proposal struct {
 	// internal marks a change on the cluster's own authority, such as the return of an undelivered lease. It is
 	// neither authorised nor stamped.
 	internal bool
+	// trace is the context from the request's message. streamed means that the HTTP headers belong to a stream of
+	// unrelated requests, so they are no substitute for it.
+	trace    traceHeaders
+	streamed bool
 }
 
 // unstamped is the only constructor of commands in the transport packages.
@@ -41,6 +45,7 @@ func (p proposal) unstamped() *fsm.Command {
 // command authorises a proposal for the caller, and returns its stamped and validated command.
 func (g *gate) command(ctx context.Context, p proposal) (*fsm.Command, error) {
 	c := p.unstamped()
+	c.Caller = g.traceCaller(ctx, p)
 	if !p.internal {
 		req := requestOf(ctx)
 		if err := g.stamp(ctx, req, c); err != nil {

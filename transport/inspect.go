@@ -25,7 +25,7 @@ func (x *executions) Inspect(ctx context.Context, req *apiv1.InspectExecutionReq
 		return nil, readError(notFound("execution", req.ExecutionId))
 	}
 	resp := &apiv1.InspectExecutionResponse{
-		Execution: execution(&in.Execution), Definition: text(in.Execution.Source), More: in.More,
+		Execution: x.s.execution(&in.Execution), Definition: text(in.Execution.Source), More: in.More,
 		Position: position(v).String(), Now: instant(v.Time()), UnreadMessages: unreadMessages(v, id, maxInspectedMessages),
 		LastCursor: v.LastCursor(id),
 	}

@@ -13,7 +13,7 @@ import (
 // change proposes body and gives the machine's answer. Its errors are ready for the
 // client; a rejection is one.
 func (s *Server) change(ctx context.Context, requestID string, body fsm.Body) (fsm.Outcome, error) {
-	return s.changeFor(ctx, requestID, "", body)
+	return s.changeFor(ctx, requestID, proposal{body: body})
 }
 
 // audit commits the audit record of an operation before the operation starts. Its error is ready for the client.
@@ -43,7 +43,7 @@ func (s *Server) intervene(ctx context.Context, req reasoned, body fsm.Body) (fs
 			reason = ""
 		}
 	}
-	return s.changeFor(ctx, req.GetRequestId(), reason, body)
+	return s.changeFor(ctx, req.GetRequestId(), proposal{body: body, reason: reason})
 }
 
 // knows reports whether State has reached a version. Its errors are ready for the client.
@@ -75,12 +75,12 @@ func (s *Server) dryRun(ctx context.Context, body fsm.Body) (fsm.Outcome, error)
 	return out, nil
 }
 
-func (s *Server) changeFor(ctx context.Context, requestID, reason string, body fsm.Body) (fsm.Outcome, error) {
-	id, err := RequestID(requestID)
-	if err != nil {
+func (s *Server) changeFor(ctx context.Context, requestID string, p proposal) (fsm.Outcome, error) {
+	var err error
+	if p.id, err = RequestID(requestID); err != nil {
 		return fsm.Outcome{}, changeError(err)
 	}
-	out, err := s.propose(ctx, byConnect, proposal{id: id, body: body, reason: reason})
+	out, err := s.propose(ctx, byConnect, p)
 	if err != nil {
 		return out, changeError(s.noted(clientFields(err)))
 	}

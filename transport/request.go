@@ -22,6 +22,7 @@ type request struct {
 	writer          http.ResponseWriter
 	remoteAddr      string
 	userAgent       string
+	header          http.Header
 	caller          *access.Caller
 	// jwt is the caller's JWT, which is verified again when the policy changes.
 	jwt string

@@ -39,7 +39,7 @@ func (x *executions) List(ctx context.Context, req *apiv1.ListExecutionsRequest)
 		SearchMode: searchMode(&q, false),
 	}
 	for i := range page.Items {
-		resp.Executions = append(resp.Executions, execution(&page.Items[i]))
+		resp.Executions = append(resp.Executions, x.s.execution(&page.Items[i]))
 	}
 	if req.Tally {
 		if resp.Statuses, resp.StatusesPartial, err = x.s.tally(ctx, v, q); err != nil {

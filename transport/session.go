@@ -146,7 +146,7 @@ func (ss *session) start(ctx context.Context, st *apiv1.SessionStart) {
 		return
 	}
 	propose := func() {
-		ss.s.async(ctx, proposal{id: id, body: body}, func(out fsm.Outcome, err error) {
+		ss.s.async(ctx, proposal{id: id, body: body, trace: traceOfStart(st.Start), streamed: true}, func(out fsm.Outcome, err error) {
 			if err != nil {
 				refuse(err)
 				return

@@ -36,7 +36,7 @@ func (x *executions) StartAndWait(ctx context.Context, req *apiv1.StartAndWaitRe
 	if err := x.s.admitTaskWait(ctx, refs); err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.change(ctx, req.RequestId, body)
+	out, err := x.s.changeFor(ctx, req.RequestId, proposal{body: body, trace: traceOfStart(req.Start)})
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (x *executions) awaitResult(ctx context.Context, id fsm.ExecID, millis int3
 			info, _ := v.Execution(id)
 			reached = task(t)
 			return &apiv1.WaitExecutionResponse{
-				Ended: info.Status.Terminal(), Execution: execution(&info), Reached: reached, Position: position(v).String(),
+				Ended: info.Status.Terminal(), Execution: x.s.execution(&info), Reached: reached, Position: position(v).String(),
 			}, nil
 		}
 	}
@@ -142,7 +142,7 @@ func (x *executions) awaitResult(ctx context.Context, id fsm.ExecID, millis int3
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.WaitExecutionResponse{Ended: info.Status.Terminal(), Execution: execution(&info), Position: at.String()}, nil
+	return &apiv1.WaitExecutionResponse{Ended: info.Status.Terminal(), Execution: x.s.execution(&info), Position: at.String()}, nil
 }
 
 // reached waits until a task of one of these reference names has ended and is not tried

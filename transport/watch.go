@@ -311,7 +311,7 @@ func (o *watch) send(ctx context.Context, changes []change, lapped bool) (ended 
 		if info, ok := v.Execution(o.w.exec); !ok {
 			msg.Ended = true // deleted
 		} else if info.Status.Terminal() { // else a verb has let it go on since
-			msg.Ended, msg.Execution, msg.Position = true, execution(&info), position(v).String()
+			msg.Ended, msg.Execution, msg.Position = true, o.s.execution(&info), position(v).String()
 		}
 	}
 	return msg.Ended, o.conn.Send(msg)
@@ -325,7 +325,7 @@ func (o *watch) state(v fsm.View, gap bool) (ended bool, err error) {
 	if !ok {
 		return true, o.conn.Send(&apiv1.WatchExecutionResponse{Gap: gap, Ended: true, Position: at})
 	}
-	x := execution(&info)
+	x := o.s.execution(&info)
 	if ended = info.Status.Terminal(); !ended {
 		x.Input, x.Output, x.Variables = "", "", ""
 	}

@@ -123,7 +123,7 @@ func (s Subscription) stream(ctx context.Context, n *natsLink, js jetstream.JetS
 			return err
 		}
 		id := at.Stream + "/" + strconv.FormatUint(at.Sequence.Stream, 10) + "@" + strconv.FormatInt(at.Timestamp.UnixMilli(), 10)
-		take(Received{ID: id, Body: m.Data()}, func(taken bool) {
+		take(receivedMessage(id, m.Data(), m.Headers()), func(taken bool) {
 			if taken {
 				_ = m.Ack() // one that gets lost brings the message again
 			} else {
@@ -196,6 +196,14 @@ func (s Subscription) plain(ctx context.Context, c *nats.Conn, take Take) error 
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		take(Received{ID: id, Body: m.Data}, func(bool) { <-under })
+		take(receivedMessage(id, m.Data, m.Header), func(bool) { <-under })
 	}
+}
+
+func receivedMessage(id string, body []byte, header nats.Header) Received {
+	m := Received{ID: id, Body: body}
+	for name := range header {
+		m.noteHeader(name, []byte(header.Get(name)))
+	}
+	return m
 }

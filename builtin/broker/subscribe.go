@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -46,6 +47,18 @@ func (s Subscription) warn(err error) {
 type Received struct {
 	ID   string
 	Body []byte
+	// Traceparent and Tracestate are its W3C headers, if it has them.
+	Traceparent, Tracestate string
+}
+
+// noteHeader keeps a header that belongs to the trace context. Brokers do not normalise the case of names.
+func (m *Received) noteHeader(name string, value []byte) {
+	switch {
+	case strings.EqualFold(name, "traceparent"):
+		m.Traceparent = string(value)
+	case strings.EqualFold(name, "tracestate"):
+		m.Tracestate = string(value)
+	}
 }
 
 // Take is told of each message, in the order of its partition or stream, and calls done
@@ -79,6 +92,9 @@ func receivedRecord(r *kgo.Record) Received {
 		strconv.FormatInt(r.Timestamp.UnixMilli(), 10), Body: r.Value}
 	if r.Value == nil {
 		m.Body = []byte("null")
+	}
+	for _, h := range r.Headers {
+		m.noteHeader(h.Key, h.Value)
 	}
 	return m
 }

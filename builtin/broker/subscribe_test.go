@@ -194,6 +194,8 @@ func TestPlainNATSGivesWhatComesMeanwhile(t *testing.T) {
 	defer c.Close()
 	m := nats.NewMsg("orders")
 	m.Header.Set(nats.MsgIdHdr, "given")
+	m.Header.Set("Traceparent", "p")
+	m.Header.Set("tracestate", "s")
 	m.Data = []byte("1")
 	for deadline := time.Now().Add(soon); time.Now().Before(deadline); {
 		if err := c.PublishMsg(m); err != nil {
@@ -201,8 +203,8 @@ func TestPlainNATSGivesWhatComesMeanwhile(t *testing.T) {
 		}
 		select {
 		case got := <-l.got:
-			if got.ID != "given" || string(got.Body) != "1" {
-				t.Errorf("got %s = %s", got.ID, got.Body)
+			if got.ID != "given" || string(got.Body) != "1" || got.Traceparent != "p" || got.Tracestate != "s" {
+				t.Errorf("got %+v", got)
 			}
 			return
 		case <-time.After(10 * time.Millisecond): // nobody listened yet

@@ -73,7 +73,7 @@ func Cause(err error) error {
 }
 
 // plainHeaders say nothing about who calls.
-var plainHeaders = []string{"Accept", "Accept-Encoding", "Accept-Language", "Content-Type", "User-Agent", "Traceparent"}
+var plainHeaders = []string{"Accept", "Accept-Encoding", "Accept-Language", "Content-Type", "User-Agent", "Traceparent", "Tracestate"}
 
 // redirect decides whether a redirect is followed, and what next may carry. The headers
 // of the first request are in next each time.

@@ -60,6 +60,9 @@ const GuardedLeases Kind = 57
 // idempotency key and the flags of functions. The log index is 0 in a cluster that does not require its key.
 const KeyedLeases Kind = 58
 
+// TracedLeases replaces KeyedLeases for a node that supports State version 12. Each lease also has its trace context.
+const TracedLeases Kind = 63
+
 // What nodes say before they are members of one cluster.
 const (
 	Promise Kind = 64 + iota // asks for, or withdraws, the promise to one initiator

@@ -98,6 +98,7 @@ func serverFlags(f *pflag.FlagSet, d *server.Config) {
 	f.StringVar(&d.Backup, "backup", d.Backup, "backup store for continuous backups: a directory or s3://BUCKET/PREFIX (PAWL_BACKUP)")
 	f.IntVar(&d.BackupKeepDays, "backup-keep-days", d.BackupKeepDays, "number of days for which point-in-time restore is possible (PAWL_BACKUP_KEEP_DAYS)")
 	f.StringVar(&d.BackupRecipient, "backup-recipient", d.BackupRecipient, "comma-separated age public keys that can decrypt backups in addition to the cluster key (PAWL_BACKUP_RECIPIENT)")
+	f.StringVar(&d.TraceURL, "trace-url", d.TraceURL, "URL of a trace in your tracing backend, with {trace_id} for its id; the console and the CLI link to it (PAWL_TRACE_URL)")
 }
 
 func loadConfig(flags *pflag.FlagSet, file string) (server.Config, error) {
@@ -108,6 +109,9 @@ func loadConfig(flags *pflag.FlagSet, file string) (server.Config, error) {
 		}
 	}
 	if err := cfg.Environment(os.LookupEnv); err != nil {
+		return cfg, err
+	}
+	if err := cfg.TracingEnvironment(os.LookupEnv); err != nil {
 		return cfg, err
 	}
 	for _, name := range server.Names() {

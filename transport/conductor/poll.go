@@ -112,8 +112,14 @@ func (a *API) shown(c *call, l *fsm.Leased) (Task, bool) {
 	e, _ := v.Execution(l.Task.Exec)
 	shown := showTask(v, &e, &t)
 	shown.InputData, shown.Lease, shown.IdempotencyKey = payload(l.Input), l.Lease.String(), l.Key.String()
-	if len(l.Told) > 0 {
+	if len(l.Told) > 0 || l.Context.IsValid() {
 		shown.RuntimeMetadata = make(map[string]string, len(l.Told))
+	}
+	if l.Context.IsValid() {
+		shown.RuntimeMetadata["traceparent"] = l.Context.Traceparent()
+	}
+	if l.Context.State != "" {
+		shown.RuntimeMetadata["tracestate"] = l.Context.State
 	}
 	for _, x := range l.Told {
 		shown.RuntimeMetadata[x.Name] = x.Value

@@ -148,6 +148,7 @@ var fixes = map[string]string{
 	"backup":  "docs/backups.md#monitoring",
 	"history": "docs/history.md#missing-history",
 	"tls":     "docs/tls.md#monitoring",
+	"tracing": "docs/tracing.md",
 	"data":    "start the node with a data directory: --data DIR",
 }
 

@@ -19,6 +19,7 @@ import (
 
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/charset"
+	"github.com/pawlhq/pawl/tracing"
 	"github.com/pawlhq/pawl/transport"
 )
 
@@ -104,6 +105,11 @@ type Config struct {
 	BackupKeepDays int `yaml:"backup_keep_days"`
 	// BackupRecipient lists age public keys, comma separated, that can decrypt backups besides the cluster key.
 	BackupRecipient string `yaml:"backup_recipient"`
+	// TraceURL is the link to a trace in the tracing backend, with {trace_id} for its id. Empty means no link.
+	TraceURL string `yaml:"trace_url"`
+
+	// tracing is set by TracingEnvironment.
+	tracing tracing.Config
 
 	// origins says where settings that are no defaults came from.
 	origins map[string]string
@@ -303,7 +309,7 @@ func EditDistance(a, b string) int {
 // Check says what is wrong with c as a whole.
 func (c *Config) Check() error {
 	bad := c.bad
-	if err := cmp.Or(c.checkListeners(), c.checkJoinToken(), c.checkSupervision()); err != nil {
+	if err := cmp.Or(c.checkListeners(), c.checkJoinToken(), c.checkSupervision(), c.checkTraceURL()); err != nil {
 		return err
 	}
 	if _, _, err := net.SplitHostPort(c.PeerAdvertise); c.PeerAdvertise != "" && err != nil {

@@ -31,6 +31,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/keyring"
 	"github.com/pawlhq/pawl/scheduler"
+	"github.com/pawlhq/pawl/tracing"
 	"github.com/pawlhq/pawl/transport"
 	"github.com/pawlhq/pawl/transport/conductor"
 )
@@ -123,6 +124,7 @@ type Node struct {
 	clusterKeys *keyring.Source
 	keyReloader *keyReloader // nil if the keys cannot change
 	reencryptor *builtin.Reencryptor
+	spans       *tracing.Exporter
 	// backupRecipients can decrypt backups besides the cluster key.
 	backupRecipients []string
 
@@ -224,9 +226,10 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	if err != nil {
 		return err
 	}
+	n.spans = tracing.NewExporter(cfg.tracing, opts.Log)
 	n.parts, err = cluster.Open(ctx, n.clusterConfig(cfg, opts), cluster.Deps{
 		Log: opts.Log, Now: opts.Now, Wall: opts.Wall, Exit: opts.Exit, Kill: opts.Kill, Stderr: opts.Stderr, Version: opts.Version,
-		Connected: n.finder.connected, Suggest: n.finder.suggest, Waiting: waiting,
+		Connected: n.finder.connected, Suggest: n.finder.suggest, Waiting: waiting, Spans: n.spans.Observe,
 	})
 	if err != nil {
 		n.finder.stop()
@@ -250,6 +253,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	checker := builtin.NewSchemaChecker(n.pool, recaller, views, opts.Log)
 	n.broker = broker.NewPublisher(views, policy)
 	n.taken = builtin.NewSubscriptions(n.parts.Cluster, n.parts.Proposer, keys.Open, policy, opts.Log)
+	n.taken.TraceCaller = n.traceCaller
 	n.told = builtin.NewNotifier(n.parts.Reads, n.parts.Proposer, n.tell, opts.Log)
 	n.calls = web.Client(policy)
 	kinds := n.kinds(views, recaller)
@@ -259,7 +263,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	n.work = builtin.NewWorkers("$builtin@"+n.parts.Node.String(), n.sched, checker, opts.Log, kinds...)
 	n.duties = builtin.NewDuties(n.parts.Reads, func() (builtin.Events, error) { return n.parts.Journal.Now(), nil }, opts.Log,
 		checker.SchemaChecks(), builtin.Planner(n.parts.Proposer), builtin.Corrector(n.parts.Proposer, n.parts.Reads), builtin.Judge(n.pool, n.parts.Proposer), n.taken.Duty(),
-		n.told.Duty(), builtin.KeyLookups(recaller, n.parts.Proposer), n.auditSink())
+		n.told.Duty(), builtin.KeyLookups(recaller, n.parts.Proposer), n.auditSink(), n.spanExport())
 	n.uploader = n.newUploader(backupStore, cfg, opts)
 	n.api = n.newAPI(cfg, transport.Deps{
 		Proposer: checker, Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
@@ -268,6 +272,7 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 		Evaluate: n.pool.Answer, Upcoming: builtin.Upcoming, TimeZone: builtin.TimeZone, Now: n.parts.Clock.Present,
 		Figures: n.figures, Past: n.parts.Archive.Past, History: apiHistory{n.parts.Archive}, Backup: n.writeBackup,
 		Checks: n.checks(cfg, views), Eraser: eraser{n.parts.Eraser}, TLS: n.tls.TLS, PeerPolls: n.peerPolls,
+		TraceCaller: n.traceCaller, TraceURL: cfg.TraceURL,
 	})
 	return nil
 }
@@ -288,6 +293,7 @@ func (n *Node) checks(cfg Config, views desk) []transport.Check {
 		{Name: "room", Run: func(context.Context) error { return room(n.parts.Space.Room()) }, Warns: true},
 		{Name: "history", Run: apiHistory{n.parts.Archive}.check, Warns: true},
 		{Name: "data", Run: func(context.Context) error { return kept(cfg.Data) }, Warns: true},
+		{Name: "tracing", Run: func(context.Context) error { return n.checkTracing(cfg) }, Warns: true},
 	}
 	if n.uploader != nil {
 		checks = append(checks, transport.Check{Name: "backup", Run: func(context.Context) error { return n.uploader.Check() }, Warns: true})
@@ -352,7 +358,7 @@ func (n *Node) clusterConfig(cfg Config, opts Options) cluster.Config {
 	c := cluster.Config{
 		Dir: cfg.Data, FS: opts.FS, Keys: n.clusterKeys, NeededKeys: n.tls.neededKeys, Profile: cluster.Profile(cfg.Profile), Expect: cfg.Expect, Join: cfg.Seeds(),
 		PeerListen: cfg.PeerListen, AutoJoin: cfg.AutoJoin, Token: cfg.joinToken(), Replaces: cfg.Replaces, Standby: cfg.Standby, Backups: cfg.Backup != "",
-		ClientAddr: func() string { return advertised(cfg.Advertise, n.ln.Addr().String()) },
+		ClientAddr: func() string { return advertised(cfg.Advertise, n.ln.Addr().String()) }, Tracing: cfg.tracing.Sampling,
 	}
 	c.TakeOver, _ = cfg.patience() // checked before
 	if cfg.PeerAdvertise != "" {
@@ -477,6 +483,7 @@ func (n *Node) Run(ctx context.Context) error {
 	stopServing()
 	cause = errors.Join(cause, <-served)
 	work.Wait()
+	n.spans.Flush(closing)
 	saved(closing)
 	n.pool.Close()
 	n.finder.stop()

@@ -1,0 +1,63 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/pawlhq/pawl/builtin"
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/tracing"
+	"github.com/pawlhq/pawl/transport"
+)
+
+// TracingEnvironment reads the standard OTEL_ variables into c. Tracing is off without this call.
+func (c *Config) TracingEnvironment(lookup func(string) (string, bool)) (err error) {
+	c.tracing, err = tracing.ReadConfig(lookup)
+	if bad, ok := errors.AsType[*tracing.VariableError](err); ok {
+		return &ConfigError{Setting: bad.Name, Origin: "environment", Problem: bad.Problem}
+	}
+	return err
+}
+
+func (c *Config) checkTraceURL() error {
+	u, err := url.Parse(strings.ReplaceAll(c.TraceURL, transport.TraceIDPlaceholder, "0"))
+	switch {
+	case c.TraceURL == "":
+		return nil
+	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || !strings.Contains(c.TraceURL, transport.TraceIDPlaceholder):
+		return c.bad("trace_url", fmt.Sprintf("must be an http or https URL that contains %[1]s, such as https://jaeger.example.com/trace/%[1]s",
+			transport.TraceIDPlaceholder))
+	}
+	return nil
+}
+
+// spanExport is the leader job that sends spans. It runs for the whole term, so no entry has to wake it.
+func (n *Node) spanExport() builtin.Duty {
+	return builtin.Duty{
+		Name:  "span export",
+		Asked: func(*fsm.Applied) bool { return false },
+		Do: func(ctx context.Context, _ fsm.View) error {
+			n.spans.Lead(ctx, n.parts.Cluster, n.parts.Proposer)
+			return nil
+		},
+	}
+}
+
+// traceCaller returns the context for the command of a request or a message with these headers, or nil.
+func (n *Node) traceCaller(traceparent, tracestate string) *fsm.SpanContext {
+	return tracing.Caller(n.parts.Replica.Tracing(), traceparent, tracestate)
+}
+
+// checkTracing reports settings that differ from the cluster's, and a failing export.
+func (n *Node) checkTracing(cfg Config) error {
+	switch v, _ := n.parts.Reads.Stale(); {
+	case !n.CaughtUp(): // the cluster's settings are unknown, and another check reports the cause
+		return nil
+	case cfg.tracing.Sampling.On && v.Version() < fsm.Tracing:
+		return errors.New("tracing starts when all nodes are upgraded")
+	}
+	return n.spans.Check(n.parts.Replica.Tracing())
+}
