@@ -42,12 +42,14 @@ func (n *node) withID(id, promised byte) *node {
 }
 
 // allWait starts nodes together, checks that none enters a cluster, and returns the last reason of each.
-func allWait(nodes ...*node) []string {
+func allWait(nodes ...*node) []string { return allWaitFor(20*time.Second, nodes...) }
+
+func allWaitFor(d time.Duration, nodes ...*node) []string {
 	reasons := make([]string, len(nodes))
 	var wg sync.WaitGroup
 	for i, n := range nodes {
 		wg.Go(func() {
-			told := n.waits(20 * time.Second)
+			told := n.waits(d)
 			reasons[i] = told[len(told)-1]
 		})
 	}

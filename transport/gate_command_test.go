@@ -246,12 +246,15 @@ func TestOperationsWithoutACommandAreAuditedFirst(t *testing.T) {
 	err := errors.Join(backup(token), errorOf(c.CreateToken(t.Context(), &apiv1.CreateTokenRequest{})),
 		errorOf(c.Transfer(t.Context(), &apiv1.TransferLeadershipRequest{To: testNode.String()})),
 		errorOf(c.ChangeMember(t.Context(), &apiv1.ChangeMemberRequest{Node: testNode.String(), Role: apiv1.MemberRole(fsm.Voter), DryRun: true})),
-		errorOf(c.ChangeMember(t.Context(), &apiv1.ChangeMemberRequest{Node: testNode.String(), Role: apiv1.MemberRole(fsm.Voter)})))
+		errorOf(c.ChangeMember(t.Context(), &apiv1.ChangeMemberRequest{Node: testNode.String(), Role: apiv1.MemberRole(fsm.Voter)})),
+		errorOf(c.Resize(t.Context(), &apiv1.ResizeClusterRequest{Size: 3, DryRun: true})),
+		errorOf(c.Resize(t.Context(), &apiv1.ResizeClusterRequest{Size: 3})))
 	var got []string
 	for _, r := range s.auditRecords(access.ChainAccess)[before:] {
 		got = append(got, string(r.Subject)+" "+r.Action)
 	}
-	want := []string{"account:admin cluster.backup", "account:admin cluster.create_join_token", "account:admin cluster.transfer_leader", "account:admin cluster.change_member"}
+	want := []string{"account:admin cluster.backup", "account:admin cluster.create_join_token", "account:admin cluster.transfer_leader", "account:admin cluster.change_member",
+		"account:admin cluster.resize"}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q and %v, want %q", got, err, want)
 	}

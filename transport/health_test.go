@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -67,6 +68,12 @@ func TestHealthTellsTheTruthEverywhere(t *testing.T) {
 		t.Errorf("livez: got %d %q", code, body)
 	}
 	sick.Store(false)
+	s.server.AnnounceShutdown()
+	probe := httptest.NewRecorder()
+	s.server.closeAfterAnnouncement(http.HandlerFunc(s.server.readyz)).ServeHTTP(probe, httptest.NewRequest(http.MethodGet, "/readyz", nil))
+	if h := probe.Header(); probe.Code != http.StatusServiceUnavailable || h.Get(FailedChecksHeader) != "serving" || h.Get("Connection") != "close" {
+		t.Errorf("readyz after the announcement of a shutdown: got %d %v", probe.Code, h)
+	}
 	s.server.Drain()
 	if code, body := s.get(t, "/readyz"); code != http.StatusServiceUnavailable || !strings.Contains(body, "[-] serving") {
 		t.Errorf("readyz while draining: got %d %q", code, body)
