@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pawlhq/pawl/transport"
+	"github.com/pawlhq/pawl/cmd/pawl/server"
 )
 
 const (
@@ -117,7 +117,7 @@ func probeNode(ctx context.Context, client *http.Client, addr, path string) prob
 			reasons = append(reasons, strings.TrimSpace(reason))
 		}
 	}
-	switch names := res.Header.Get(transport.FailedChecksHeader); {
+	switch names := res.Header.Get(server.FailedChecksHeader); {
 	case len(reasons) > 0:
 	case names != "":
 		reasons = []string{"failed checks: " + names + "; the node's log has the details"}

@@ -4,7 +4,12 @@ import (
 	"context"
 	"io"
 	"net/http"
+
+	"github.com/pawlhq/pawl/transport"
 )
+
+// FailedChecksHeader lists the names of the failed checks in a response of /readyz.
+const FailedChecksHeader = transport.FailedChecksHeader
 
 // Ready asks the node at a client address whether it serves.
 func Ready(ctx context.Context, addr string) bool {
