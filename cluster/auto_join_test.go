@@ -120,6 +120,7 @@ func TestEmptyNodeReplacesItsPredecessorTwiceInARow(t *testing.T) {
 			c.lose(name)
 			c.add(c.empty(slices.Index(podNames, name), 3))
 			c.untilSettled("n0", "n1", "n2")
+			c.mustResize(3) // the second replacement happens with a stored size
 		}
 		c.wantEverywhere("before")
 	})
@@ -152,6 +153,20 @@ func TestTwoOfFiveNodesAreReplacedAtOnce(t *testing.T) {
 		c.lose("n0")
 		c.lose("n1")
 		c.add(c.empty(0, 3), c.empty(1, 3))
+		c.untilSettled(podNames...)
+		c.wantEverywhere("before")
+	})
+}
+
+// Three empty nodes with expect 3 start together, as if they were a new cluster.
+func TestDiskLostWhileTheClusterGrowsIsReplaced(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newPods(t, 3)
+		defer func() { c.stopAll() }()
+		c.mustPropose(c.leader(), "before")
+		c.mustResize(5)
+		c.lose("n0")
+		c.add(c.empty(0, 3), c.empty(3, 3), c.empty(4, 3))
 		c.untilSettled(podNames...)
 		c.wantEverywhere("before")
 	})

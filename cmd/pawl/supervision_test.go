@@ -82,6 +82,11 @@ func TestSupervisedServersReplaceALostDiskAndResize(t *testing.T) {
 	f, ctx := supervisedFleet(t, 3, "--gossip=true")
 	all, first, last := strings.Join(f.Addresses(), ","), f.Nodes[0], f.Nodes[2]
 	root, anonymous := shell{t, []string{"PAWL_ADDR=" + all, "PAWL_KEYS=" + f.Keys}}, shell{t, []string{"PAWL_ADDR=" + all}}
+	metrics, err := ports.Free(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Nodes[1].Args = append(f.Nodes[1].Args, "--metrics-listen", metrics[0]) // a removed node opens its ports again
 	if err := first.Start(); err != nil {
 		t.Fatal(err)
 	}
