@@ -17,6 +17,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/query"
 	"github.com/pawlhq/pawl/fsm/search"
+	"github.com/pawlhq/pawl/tracing"
 	"github.com/pawlhq/pawl/transport"
 )
 
@@ -116,6 +117,14 @@ func TestPageOfLimitsHasThoseOfTheCode(t *testing.T) {
 		"Secrets":                                            spellCount(fsm.MaxSettings),
 		"Secret size":                                        spellBytes(fsm.MaxSetting),
 		"Backlog of a listener":                              spellCount(fsm.MaxNotices),
+
+		"Age of a trace in minutes":                              spellCount(int(fsm.MaxTraceAge / 60_000)),
+		"Tasks of one execution in its trace":                    spellCount(fsm.MaxTraceTasks),
+		"First tasks whose children and messages join the trace": spellCount(fsm.MaxTraceStarters),
+		"Nesting depth of executions in a trace":                 spellCount(fsm.MaxTraceDepth),
+		"Length of `tracestate`":                                 spellBytes(fsm.MaxTraceState),
+		"Spans waiting for export":                               spellCount(tracing.MaxQueued),
+		"Spans that a failover can repeat":                       spellCount(tracing.MaxUnmarked),
 	}
 	const path = "../../docs/limits.md"
 	page, err := os.ReadFile(path)
