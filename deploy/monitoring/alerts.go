@@ -32,6 +32,7 @@ var alertGroups = []struct {
 	{"data", "History and backups", dataAlerts},
 	{"work", "Executions and workers", workAlerts},
 	{"security", "Security", securityAlerts},
+	{"tracing", "Tracing", tracingAlerts},
 }
 
 var availabilityAlerts = []alert{{
@@ -51,7 +52,7 @@ var availabilityAlerts = []alert{{
 	meaning: "The reachable voters are at most a quorum. A single-node cluster does not fire this alert.",
 	check:   "`pawl cluster members` shows the voters that are down.",
 	fix: "Start them, or [replace them](members.md#replacing-a-failed-node). If you stopped nodes to shrink the cluster, " +
-		"[remove them](members.md#adding-and-removing-nodes). Do not restart another node until the alert resolves.",
+		"[remove them](members.md#adding-and-removing-nodes) or run `pawl cluster resize`. Do not restart another node until the alert resolves.",
 }, {
 	name: "PawlMultipleClusters", pages: true, wait: "1m",
 	// Prometheus renames the label to exported_cluster if the target has a label named cluster.
@@ -118,7 +119,7 @@ var availabilityAlerts = []alert{{
 	summary: "Calls to {{ $labels.instance }} keep failing with internal errors.",
 	meaning: "The node returns the error code `internal` or `faulted`. Invalid, canceled and redirected calls do not count.",
 	check:   "Read the errors in the node's log, and run `pawl doctor`.",
-	fix:     "Follow the advice of `pawl doctor`. If the log shows a panic or a violated invariant, report a bug with that log.",
+	fix:     "Follow the advice of `pawl doctor`. If the log shows a panic or a violated invariant, report a bug with that log and the output of `pawl doctor bundle`.",
 }}
 
 var capacityAlerts = []alert{{
@@ -315,4 +316,21 @@ var securityAlerts = []alert{{
 	meaning: "The audit sink is down or slow. It misses records once the backlog exceeds the chain's limit: 10,000 for `denied`, and 100,000 for the other chains.",
 	check:   "`pawl audit status` shows the sink and the backlog. `pawl integration check NAME` tests the connection.",
 	fix:     "Repair the receiver or the integration. The leader [retries automatically](audit.md#the-sink).",
+}}
+
+var tracingAlerts = []alert{{
+	name: "PawlSpanBacklog", wait: "10m",
+	// Followers keep the same spans, but a follower that is catching up says nothing about the receiver.
+	query:   `max by (job) (pawl_spans_waiting and on (job, instance) pawl_raft_role{role="leader"} == 1) > 32768`,
+	summary: "The span queue of the leader is more than half full.",
+	meaning: "The OTLP receiver is down or slow. Spans are dropped once 65,536 are waiting. Executions are not affected.",
+	check:   "The leader logs export errors. Compare `pawl_spans_sent_total` with the health of the receiver.",
+	fix:     "Repair or scale the receiver, correct the [exporter settings](tracing.md), or lower the sampling ratio.",
+}, {
+	name: "PawlSpansDropped", wait: "15m",
+	query:   `sum by (job, reason) (rate(pawl_spans_dropped_total{reason!="snapshot"}[5m])) > 0`,
+	summary: "Spans keep being dropped with the reason {{ $labels.reason }}.",
+	meaning: "Traces are incomplete, because the queue is full (`overflow`) or the receiver refuses spans (`rejected`). The reason `snapshot` follows a failover, and does not count.",
+	check:   "The leader logs the receiver's response.",
+	fix:     "For `rejected`, correct the endpoint, the credentials or the receiver's limits. For `overflow`, see [PawlSpanBacklog](#pawlspanbacklog).",
 }}

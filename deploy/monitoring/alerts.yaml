@@ -354,3 +354,23 @@ groups:
           description: 'The audit sink is down or slow. It misses records once the backlog exceeds the chain''s limit: 10,000 for denied, and 100,000 for the other chains.'
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlauditbacklog
           summary: More than 5,000 audit records of the chain {{ $labels.chain }} are undelivered.
+  - name: pawl-tracing
+    rules:
+      - alert: PawlSpanBacklog
+        expr: max by (job) (pawl_spans_waiting{job="pawl"} and on (job, instance) pawl_raft_role{job="pawl", role="leader"} == 1) > 32768
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          description: The OTLP receiver is down or slow. Spans are dropped once 65,536 are waiting. Executions are not affected.
+          runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlspanbacklog
+          summary: The span queue of the leader is more than half full.
+      - alert: PawlSpansDropped
+        expr: sum by (job, reason) (rate(pawl_spans_dropped_total{job="pawl", reason!="snapshot"}[5m])) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          description: Traces are incomplete, because the queue is full (overflow) or the receiver refuses spans (rejected). The reason snapshot follows a failover, and does not count.
+          runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlspansdropped
+          summary: Spans keep being dropped with the reason {{ $labels.reason }}.

@@ -95,6 +95,10 @@ var clusterDashboard = dashboard{
 		graph("Backup age", "s", "The changes that a restore would lose.", query{"age", "max(pawl_backup_age_seconds)"}),
 		graph("Backup health", "none", "1 while backups are written and complete. pawl doctor reports the cause of a 0.", query{"healthy", "min(pawl_backup_healthy)"}),
 		graph("Time since erasure", "s", "Deleted data can remain on a node's disk for this long. It should stay below 24 hours.", perNode("pawl_erasure_age_seconds")),
+	}}, {"Tracing", []panel{
+		graph("Span export", "ops", "Spans that the OTLP receiver accepted, and dropped spans by reason.",
+			query{"sent", perSecond("pawl_spans_sent_total", "")}, query{"dropped: {{reason}}", perSecond("pawl_spans_dropped_total", "reason")}),
+		graph("Spans waiting", "short", "Spans that the leader has not exported yet. Each node queues up to 65,536.", perNode("pawl_spans_waiting")),
 	}}, {"Security", []panel{
 		graph("Access denials", "reqps", "Calls denied for a credential, a permission or a rate limit.", rateBy("reason", "pawl_access_denials_total"+ofNodes)),
 		graph("Audit backlog", "short", "Audit records that the sink has not acknowledged.", maxBy("chain", "pawl_audit_backlog_records")),

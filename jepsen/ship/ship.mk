@@ -34,3 +34,14 @@ ship-packages: ship-tools ship-program python-sdk-packages typescript-sdk-build
 
 
 # Monitoring
+.PHONY: ship-alerts ship-prometheus
+
+ship-prometheus:
+	@command -v promtool >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends prometheus >/dev/null; }
+
+ship-alerts: ship-prometheus ## alert rules against simulated series, and dashboards against Grafana's types; starts no cluster
+	$(SHIP_TEST) ./jepsen/ship/monitoring -promtool promtool
+	$(GO) -C jepsen/ship/monitoring/grafana test -count=1 .
+
+ship-monitoring: ship-alerts ship-program ## also a real Prometheus that scrapes a real cluster
+	$(SHIP_TEST) -v -run RealCluster ./jepsen/ship/monitoring -promtool promtool -program $(CURDIR)/bin/pawl-static
