@@ -177,6 +177,15 @@ func TestExecutionsThatOthersStartShareTheirTrace(t *testing.T) {
 	}
 }
 
+func TestScheduledExecutionIsTheRootOfItsTrace(t *testing.T) {
+	r := newTracedRun(t, sampleAll)
+	r.must(&PutSchedule{Source: []byte(`{"name":"s","cronExpression":"@hourly","startWorkflowRequest":{"name":"wait"}}`)})
+	r.must(&RunSchedule{Name: "s"})
+	r.must(&Signal{Exec: r.spans[0].Exec})
+	spans := r.wantSpans("start wait root", "task WAIT COMPLETED", "execution wait COMPLETED")
+	wantOneTrace(t, spans, spans[0].Trace)
+}
+
 func TestChainOfStartsLeavesItsTrace(t *testing.T) {
 	r := newTracedRun(t, sampleAll)
 	r.define(oneStep("c0", `"type":"WAIT"`))

@@ -39,8 +39,8 @@ const (
 	flagSampled  = 1
 )
 
-// encoder writes ExportTraceServiceRequest messages without generated code. It is several times faster than
-// building the messages, and it registers no protobuf types that could conflict in programs that embed a node.
+// encoder writes ExportTraceServiceRequest messages without generated code. It builds no intermediate
+// messages, and it registers no protobuf types in programs that embed a node.
 // The result depends only on the spans and the resource.
 type encoder struct {
 	resource map[string]string

@@ -16,6 +16,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"sync/atomic"
 
 	"go.opentelemetry.io/collector/component/componenttest"
 	"go.opentelemetry.io/collector/confmap"
@@ -28,13 +29,18 @@ import (
 func main() {
 	httpAddress := flag.String("http", "", "loopback address for OTLP/HTTP, such as 127.0.0.1:4318")
 	grpcAddress := flag.String("grpc", "", "loopback address for OTLP/gRPC, such as 127.0.0.1:4317")
+	count := flag.Bool("count", false, "print only the number of spans, at the end; for benchmarks, because printing a span costs more than receiving it")
 	flag.Parse()
-	if err := run(context.Background(), map[string]string{"http": *httpAddress, "grpc": *grpcAddress}); err != nil {
+	out := &printer{quiet: *count}
+	if err := run(context.Background(), map[string]string{"http": *httpAddress, "grpc": *grpcAddress}, out); err != nil {
 		log.Fatal(err)
+	}
+	if *count {
+		fmt.Println(out.spans.Load(), "spans")
 	}
 }
 
-func run(ctx context.Context, addresses map[string]string) error {
+func run(ctx context.Context, addresses map[string]string, out *printer) error {
 	protocols := map[string]any{}
 	for protocol, address := range addresses {
 		if address == "" {
@@ -53,7 +59,7 @@ func run(ctx context.Context, addresses map[string]string) error {
 	if err := confmap.NewFromStringMap(map[string]any{"protocols": protocols}).Unmarshal(config); err != nil {
 		return fmt.Errorf("configure the receiver: %w", err)
 	}
-	next, err := consumer.NewTraces(new(printer).print)
+	next, err := consumer.NewTraces(out.print)
 	if err != nil {
 		return err
 	}
@@ -70,9 +76,16 @@ func run(ctx context.Context, addresses map[string]string) error {
 }
 
 // printer keeps the lines of concurrent requests apart.
-type printer struct{ mu sync.Mutex }
+type printer struct {
+	quiet bool
+	spans atomic.Int64
+	mu    sync.Mutex
+}
 
 func (p *printer) print(_ context.Context, traces ptrace.Traces) error {
+	if p.spans.Add(int64(traces.SpanCount())); p.quiet {
+		return nil
+	}
 	var lines []byte
 	for _, resource := range traces.ResourceSpans().All() {
 		for _, scope := range resource.ScopeSpans().All() {
