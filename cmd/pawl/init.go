@@ -14,6 +14,7 @@ import (
 
 func newInit(g *globals) *cobra.Command {
 	var secretKeyFile string
+	var ifMissing bool
 	c := &cobra.Command{
 		Use: "init DIR", Short: "Create the keys of a secure cluster",
 		Long: `Create a key directory with three files:
@@ -26,10 +27,26 @@ Copy the directory to every node, and start each node with --keys DIR. The
 command never overwrites a file. If your cluster already has a secret_key_file,
 pass it with --secret-key-file, so that the stored secrets stay readable.`,
 		Example: "  pawl init ./keys\n  pawl init ./keys --secret-key-file /etc/pawl/secret.key", Args: wantArgs(1, 1),
-		RunE: func(cmd *cobra.Command, args []string) error { return initKeys(cmd, g, args[0], secretKeyFile) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if ifMissing && args[0] != "" && keydir.CheckUnused(args[0]) != nil {
+				return keepKeys(cmd, g, args[0])
+			}
+			return initKeys(cmd, g, args[0], secretKeyFile)
+		},
 	}
+	c.Flags().BoolVar(&ifMissing, "if-missing", false, "succeed without a change if the directory already has valid keys")
 	c.Flags().StringVar(&secretKeyFile, "secret-key-file", "", "existing file with the keys for secrets, which become the cluster keys")
 	return withDryRun(c)
+}
+
+// keepKeys succeeds only for a complete directory, so that a script does not continue with damaged keys.
+func keepKeys(cmd *cobra.Command, g *globals, dir string) error {
+	contents, err := keydir.Read(dir)
+	if err != nil {
+		return fmt.Errorf("the keys in %s are incomplete or unreadable; restore the directory from your copy: %w", dir, err)
+	}
+	report := describeKeys(dir, contents)
+	return done(g, cmd, report, fmt.Sprintf("%s already has cluster key %s; nothing was changed", dir, report.ClusterKeys[0].ID))
 }
 
 func initKeys(cmd *cobra.Command, g *globals, dir, secretKeyFile string) (err error) {

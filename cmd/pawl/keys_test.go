@@ -40,6 +40,21 @@ func TestInitTakesOverKeysAndKeysRotatesThem(t *testing.T) {
 	}
 }
 
+func TestInitIfMissingKeepsValidKeysAndRefusesIncompleteOnes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	d := &desk{reader{t: t, vars: map[string]string{}}}
+	d.want(0, "init k --if-missing", "created cluster key")
+	ring, err := keyring.ReadDirectory("k")
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.want(0, "init k --if-missing", "already has cluster key "+ring.Primary().String())
+	if err := os.Remove("k/" + keyring.RingFile); err != nil {
+		t.Fatal(err)
+	}
+	d.want(exitFailed, "init k --if-missing", "incomplete", keyring.RingFile)
+}
+
 // runUntilLine runs the program and returns its output up to a line that contains last. stop ends it.
 func runUntilLine(t *testing.T, last string, args ...string) (output string, stop func()) {
 	t.Helper()
