@@ -83,10 +83,12 @@ serviceAccount:
 # "replicas", and refuses the upgrade if restarting a pod could lose the quorum.
 upgradeHook:
   enabled: true
-  # Set it to false to upgrade while a node is down.
-  requireVoters: true
   # Includes the time that nodes need to copy archived history before they are removed.
   timeoutSeconds: 240
+
+# With OnDelete, an upgrade restarts no pod, and a pod gets the new values when you delete it.
+# Use it to repair a broken pod without restarting the healthy ones.
+updateStrategy: RollingUpdate
 
 # A terminating pod keeps serving for this long, so that Services can stop sending it new connections.
 drainSeconds: 5

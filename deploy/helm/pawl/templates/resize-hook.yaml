@@ -29,7 +29,7 @@ spec:
             - resize
             - {{ .Values.replicas | quote }}
             - --if-running
-            {{- if .Values.upgradeHook.requireVoters }}
+            {{- if eq .Values.updateStrategy "RollingUpdate" }}
             - --require-voters
             {{- end }}
             - --timeout={{ .Values.upgradeHook.timeoutSeconds }}s
