@@ -28,6 +28,19 @@ ship-packages: ship-tools ship-program python-sdk-packages typescript-sdk-build
 
 
 # Kubernetes and Compose
+.PHONY: ship-image
+SHIP_IMAGE = $(CURDIR)/bin/ship-image/pawl_0.0.0_image.tar
+
+ship-image: ship-program
+	rm -rf bin/ship-image
+	$(GO) run ./cmd/dist -out bin/ship-image -version 0.0.0 -only image -program bin/pawl-static linux/$$($(GO) env GOARCH)
+
+# The tests mostly wait for pods, so all of them run at once. Pass flags such as -run in SHIP_FLAGS.
+ship-kubernetes: ship-tools ship-image
+	$(SHIP_TEST) ./jepsen/ship/kubernetes -v -parallel 8 -image $(SHIP_IMAGE) $(SHIP_FLAGS)
+
+ship-compose: ship-tools ship-image
+	$(SHIP_TEST) ./jepsen/ship/compose -v -image $(SHIP_IMAGE) $(SHIP_FLAGS)
 
 
 # Tracing
