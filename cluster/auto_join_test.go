@@ -18,8 +18,12 @@ import (
 // podNames is the join list of every node in these tests, as in a StatefulSet.
 var podNames = []string{"n0", "n1", "n2", "n3", "n4"}
 
-// pastBootstrapDelay is long enough for nodes to bootstrap if nothing prevents it.
-const pastBootstrapDelay = bootstrapDelay + 2*time.Second
+const (
+	// fewRounds ends between two rounds of probes, so that the deadline is never a node's last reason to wait.
+	fewRounds = 4*lookForPeers + lookForPeers/2
+	// pastBootstrapDelay is long enough for nodes to bootstrap if nothing prevents it.
+	pastBootstrapDelay = bootstrapDelay + fewRounds
+)
 
 // pods is a test cluster whose nodes have AutoJoin.
 type pods struct {
@@ -180,9 +184,9 @@ func TestAutoJoinNeedsTheKeyAndAFreeAddress(t *testing.T) {
 		stranger.cfg.Keys = keyring.NewSource(keyring.Generate())
 		twin := c.empty(1, 3) // another machine with the settings of n1
 		twin.name, twin.cfg.PeerListen, twin.cfg.PeerAddr = "twin", "twin", func() string { return "n1" }
-		wantReasons(t, allWaitFor(2*time.Second, stranger, twin), "has a different cluster key", "is still in contact")
+		wantReasons(t, allWaitFor(fewRounds, stranger, twin), "has a different cluster key", "is still in contact")
 		c.named("n1").stop()
-		wantReasons(t, allWaitFor(2*time.Second, twin), "cannot reach it at its peer address n1")
+		wantReasons(t, allWaitFor(fewRounds, twin), "cannot reach it at its peer address n1")
 		c.named("n1").restart()
 		c.untilSettled("n0", "n1", "n2")
 	})
@@ -285,7 +289,7 @@ func TestRestoredBackupBootstrapsWithAutoJoinAndNeverJoins(t *testing.T) {
 			}
 			return n
 		}
-		wantReasons(t, allWaitFor(2*time.Second, restored(1)), "holds a restored backup")
+		wantReasons(t, allWaitFor(fewRounds, restored(1)), "holds a restored backup")
 		c.lose("n0")
 		c.add(restored(0), c.empty(1, 1), c.empty(2, 1))
 		c.untilSettled("n0", "n1", "n2")

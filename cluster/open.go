@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math"
 	"net"
 	"sync"
@@ -329,7 +330,11 @@ func (p *Parts) checkPeerAddr(member bool) error {
 }
 
 func (p *Parts) alarm(a peer.Alarm) {
-	p.deps.Log.Error("peer", "peer", a.Peer, "addr", a.Addr, "reason", a.Reason, "text", a.Text)
+	level := slog.LevelError
+	if a.Reason == peer.RefusedExpelled && p.cfg.AutoJoin { // a routine result of a resize; onRemoval logs it
+		level = slog.LevelDebug
+	}
+	p.deps.Log.Log(context.Background(), level, "peer", "peer", a.Peer, "addr", a.Addr, "reason", a.Reason, "text", a.Text)
 	// A node that was removed before it heard of its admission knows no member whose word would be fatal.
 	if a.Reason == peer.RefusedExpelled && (a.Fatal || p.cfg.AutoJoin && !p.founder.isAdmitted()) {
 		p.onRemoval()

@@ -62,7 +62,7 @@ func TestClusterGrowsAndShrinksRepeatedlyWithOldDisks(t *testing.T) {
 		c.mustResize(3)
 		extra := []*node{c.empty(3, 5), c.empty(4, 5)}
 		for round := range 3 { // the second rejoin replaces the copy that the first one left
-			wantReasons(t, allWaitFor(2*time.Second, extra...), "the cluster size is 3", "the cluster size is 3")
+			wantReasons(t, allWaitFor(fewRounds, extra...), "the cluster size is 3", "the cluster size is 3")
 			if got := asideCopies(t, extra[0].fs); round == 1 && len(got) > 0 {
 				t.Errorf("a waiting node moved its data to %q", got)
 			}
@@ -106,7 +106,7 @@ func TestClusterGrowsFromOneToThreeAndShrinksBack(t *testing.T) {
 		c.lose("n0")
 		allWaitFor(pastBootstrapDelay, c.empty(0, 1), removed[0], removed[1])
 		c.add(c.empty(0, 1))
-		wantReasons(t, allWaitFor(2*time.Second, removed[0]), "was removed from cluster")
+		wantReasons(t, allWaitFor(fewRounds, removed[0]), "was removed from cluster")
 	})
 }
 
@@ -137,7 +137,7 @@ func TestManuallyRemovedNodeWaitsForASize(t *testing.T) {
 			t.Fatal(err)
 		}
 		n := c.stopRemoved("n2")[0]
-		wantReasons(t, allWaitFor(2*time.Second, n), "it was removed from the cluster")
+		wantReasons(t, allWaitFor(fewRounds, n), "it was removed from the cluster")
 		c.mustResize(3)
 
 		// The process crashes at each step of moving its data aside.

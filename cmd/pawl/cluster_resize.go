@@ -15,6 +15,10 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
+// absenceTimeout is how long --if-running looks for a cluster. A new pod may lack network access for several
+// seconds, and a wrong conclusion would skip the resize.
+const absenceTimeout = 20 * time.Second
+
 func newClusterResize(g *globals) *cobra.Command {
 	var ifRunning bool
 	req := &apiv1.ResizeClusterRequest{}
@@ -34,6 +38,9 @@ afterwards. When the cluster grows, the command returns at once, and nodes with
 				return usagef("size: %q is not 1, 3 or 5", args[0])
 			}
 			req.Size, req.DryRun = uint32(size), isDryRun(cmd)
+			if ifRunning {
+				g.connectTimeout = absenceTimeout
+			}
 			connected := false
 			err = g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
 				connected = true
@@ -45,7 +52,7 @@ afterwards. When the cluster grows, the command returns at once, and nodes with
 			return err
 		},
 	}
-	c.Flags().BoolVar(&ifRunning, "if-running", false, "succeed without a change if no node responds or no cluster exists yet")
+	c.Flags().BoolVar(&ifRunning, "if-running", false, "succeed without a change if no cluster responds within 20 seconds")
 	c.Flags().BoolVar(&req.RequireVoters, "require-voters", false, "refuse while a remaining voter other than the last one in --join order is unavailable")
 	return withDryRun(c)
 }

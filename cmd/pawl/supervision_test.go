@@ -129,6 +129,11 @@ func TestSupervisedServersReplaceALostDiskAndResize(t *testing.T) {
 	f.Stop()
 	wantJSONLog(t, logOf(t, first), "joined a cluster", "raft", "gossip")
 	wantJSONLog(t, logOf(t, last), "this node was removed", "joins as a new member")
+	for _, p := range f.Nodes {
+		if strings.Contains(logOf(t, p), `"level":"ERROR","msg":"peer"`) {
+			t.Errorf("%s logged a routine removal as an error", p.Name)
+		}
+	}
 }
 
 func TestDrainingServerKeepsServingUntilASecondSignal(t *testing.T) {
