@@ -1,7 +1,6 @@
 package main
 
 import (
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,11 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
-	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
 // fileOf returns the only block of a page that has this name, and writes the block to a file.
@@ -89,34 +85,19 @@ func TestPackagedSettingsAreValidAndSecure(t *testing.T) {
 	}
 }
 
-func TestProbesOfThePageAreAnswered(t *testing.T) {
-	_, path := fileOf(t, "operations.md", "container.yaml")
-	b, err := os.ReadFile(path)
+func TestSettingsOfTheProductionGuideAreValid(t *testing.T) {
+	page, err := os.ReadFile("../../docs/production.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	type probe struct {
-		Get struct{ Path string } `yaml:"httpGet"`
+	_, settings, _ := strings.Cut(string(page), "/etc/pawl/pawl.yaml <<END\n")
+	settings, _, _ = strings.Cut(settings, "END\n")
+	cfg := server.Defaults()
+	if err := cfg.File(write(t, "pawl.yaml", settings)); err != nil {
+		t.Fatal(err)
 	}
-	var pod struct {
-		Containers []struct {
-			Live  probe `yaml:"livenessProbe"`
-			Ready probe `yaml:"readinessProbe"`
-		}
-	}
-	if err := yaml.Unmarshal(b, &pod); err != nil || len(pod.Containers) != 1 {
-		t.Fatalf("%v: %+v", err, pod)
-	}
-	node := sdktest.Start(t, 1).Address(0)
-	for _, p := range []probe{pod.Containers[0].Live, pod.Containers[0].Ready} {
-		res, err := http.Get("http://" + node + p.Get.Path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		res.Body.Close()
-		if res.StatusCode != http.StatusOK || p.Get.Path == "" {
-			t.Errorf("GET %s: %s", p.Get.Path, res.Status)
-		}
+	if err := cfg.Check(); err != nil || !cfg.HasClusterKey() || cfg.Expect != 3 {
+		t.Errorf("got %v for these settings, want a secure cluster of three nodes:\n%s", err, settings)
 	}
 }
 
