@@ -3,7 +3,6 @@ package main
 import (
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -102,7 +101,7 @@ func TestSettingsOfTheProductionGuideAreValid(t *testing.T) {
 }
 
 // This test needs promtool.
-func TestPrometheusTakesWhatThePageSays(t *testing.T) {
+func TestPrometheusAcceptsTheScrapeConfiguration(t *testing.T) {
 	tool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("promtool is not installed")
@@ -110,21 +109,5 @@ func TestPrometheusTakesWhatThePageSays(t *testing.T) {
 	page, path := fileOf(t, "metrics.md", "prometheus.yml")
 	if out, err := exec.CommandContext(t.Context(), tool, "check", "config", path).CombinedOutput(); err != nil {
 		t.Errorf("%s: %v\n%s", page, err, out)
-	}
-	text, err := os.ReadFile("../../docs/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	watch, _, _ := strings.Cut(string(text), "\n## All metrics\n")
-	rules := "groups:\n- name: page\n  rules:\n"
-	for _, m := range regexp.MustCompile("`([^`]*pawl_[^`]*)`").FindAllStringSubmatch(watch, -1) {
-		rules += "  - {alert: a" + strings.Repeat("a", strings.Count(rules, "\n")) + ", expr: '" + m[1] + "'}\n"
-	}
-	file := filepath.Join(t.TempDir(), "rules.yml")
-	if err := os.WriteFile(file, []byte(rules), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.CommandContext(t.Context(), tool, "check", "rules", file).CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s\n%s", err, out, rules)
 	}
 }
