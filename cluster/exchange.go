@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -309,6 +310,7 @@ const (
 	bitRejected
 	bitItems
 	bitAdvance // only in response to a command that older nodes do not send
+	bitTraced  // each receipt has a trace context, which exists only once all nodes support tracing
 )
 
 func writeResult(w *wire.Writer, o fsm.Outcome) {
@@ -328,6 +330,9 @@ func writeResult(w *wire.Writer, o fsm.Outcome) {
 	}
 	if res.Advance != nil {
 		bits |= bitAdvance
+		if slices.ContainsFunc(res.Advance.Receipts, func(x fsm.CallReceipt) bool { return x.Context.IsValid() }) {
+			bits |= bitTraced
+		}
 	}
 	w.Byte(bits)
 	w.Byte(o.Position.Incarnation)
@@ -348,11 +353,11 @@ func writeResult(w *wire.Writer, o fsm.Outcome) {
 		}
 	}
 	if res.Advance != nil {
-		writeAdvance(w, res.Advance)
+		writeAdvance(w, res.Advance, bits&bitTraced != 0)
 	}
 }
 
-func writeAdvance(w *wire.Writer, a *fsm.Advanced) {
+func writeAdvance(w *wire.Writer, a *fsm.Advanced, traced bool) {
 	w.Uint(uint64(a.Entries))
 	w.Bool(a.Released)
 	w.Uint(uint64(len(a.Receipts)))
@@ -361,15 +366,20 @@ func writeAdvance(w *wire.Writer, a *fsm.Advanced) {
 		w.Uint(uint64(x.Lease))
 		w.Int(int64(x.ResponseMillis))
 		w.Text(x.Key)
+		if traced {
+			writeSpanContext(w, &x.Context)
+		}
 	}
 }
 
-func readAdvance(r *wire.Reader) *fsm.Advanced {
+func readAdvance(r *wire.Reader, traced bool) *fsm.Advanced {
 	a := &fsm.Advanced{Entries: uint32(r.Uint()), Released: r.Byte() != 0}
 	for range r.Count() {
-		a.Receipts = append(a.Receipts, fsm.CallReceipt{
-			ID: uint32(r.Uint()), Lease: fsm.Lease(r.Uint()), ResponseMillis: fsm.Millis(r.Int()), Key: r.Text(),
-		})
+		x := fsm.CallReceipt{ID: uint32(r.Uint()), Lease: fsm.Lease(r.Uint()), ResponseMillis: fsm.Millis(r.Int()), Key: r.Text()}
+		if traced {
+			x.Context = readSpanContext(r)
+		}
+		a.Receipts = append(a.Receipts, x)
 	}
 	return a
 }
@@ -404,7 +414,7 @@ func readResult(r *wire.Reader) fsm.Outcome {
 		}
 	}
 	if bits&bitAdvance != 0 {
-		o.Result.Advance = readAdvance(r)
+		o.Result.Advance = readAdvance(r, bits&bitTraced != 0)
 	}
 	return o
 }

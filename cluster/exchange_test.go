@@ -136,3 +136,14 @@ func TestLeaseBringsItsSchemaToTheNodeOfItsWorker(t *testing.T) {
 		}
 	})
 }
+
+func TestForwardedReceiptsKeepTheirTraceContext(t *testing.T) {
+	traced := fsm.SpanContext{Trace: fsm.TraceID{1}, Span: fsm.SpanID{2}, Sampled: true, State: "a=1"}
+	want := fsm.Outcome{Result: fsm.Result{Advance: &fsm.Advanced{Receipts: []fsm.CallReceipt{{ID: 2}, {ID: 3, Lease: 4, Context: traced}}}}}
+	var w wire.Writer
+	writeOutcome(&w, want, nil)
+	r := wire.Reader{Rest: w.Buf}
+	if got, err := readOutcome(&r); err != nil || r.Err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v with the errors %v and %v, want %+v", got.Result.Advance, err, r.Err, want.Result.Advance)
+	}
+}

@@ -285,7 +285,10 @@ func readKeyed(r *wire.Reader) fsm.Leased {
 // writeTraced adds the trace context to writeKeyed.
 func writeTraced(w *wire.Writer, l *fsm.Leased) {
 	writeKeyed(w, l)
-	c := &l.Context
+	writeSpanContext(w, &l.Context)
+}
+
+func writeSpanContext(w *wire.Writer, c *fsm.SpanContext) {
 	if w.Bool(c.IsValid()); c.IsValid() {
 		w.Buf = append(append(w.Buf, c.Trace[:]...), c.Span[:]...)
 		w.Bool(c.Sampled)
@@ -295,10 +298,15 @@ func writeTraced(w *wire.Writer, l *fsm.Leased) {
 
 func readTraced(r *wire.Reader) fsm.Leased {
 	l := readKeyed(r)
-	if c := &l.Context; r.Byte() != 0 {
+	l.Context = readSpanContext(r)
+	return l
+}
+
+func readSpanContext(r *wire.Reader) (c fsm.SpanContext) {
+	if r.Byte() != 0 {
 		copy(c.Trace[:], r.Take(len(c.Trace)))
 		copy(c.Span[:], r.Take(len(c.Span)))
 		c.Sampled, c.State = r.Byte() != 0, r.Text()
 	}
-	return l
+	return c
 }
