@@ -219,7 +219,7 @@ function Summary({ run }: { run: Inspected }) {
               </a>
             ),
             Priority: execution.priority,
-            Trace: execution.traceId && <TraceLink id={execution.traceId} url={execution.traceUrl} />,
+            'Trace ID': execution.traceId && <TraceLink id={execution.traceId} url={execution.traceUrl} />,
           }}
         />
         <Copy named label="Copy as command" text={command('execution get', [id], { tasks: true })} />
