@@ -80,6 +80,13 @@ lint: ## formatting, vet and staticcheck
 	$(STATICCHECK)
 	cd tools && $(GO) vet ./... && $(STATICCHECK)
 
+.PHONY: pawlotel pawlotel-packages
+pawlotel: ## lint and test sdk/pawlotel, which is a separate module
+	cd sdk/pawlotel && $(GO) vet ./... && $(STATICCHECK) && $(GO) test ./...
+
+pawlotel-packages:
+	$(GO) -C sdk/pawlotel mod download
+
 generate: ## code from the schemas in proto
 	$(GO) -C tools run ./protogen
 
