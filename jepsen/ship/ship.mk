@@ -44,6 +44,26 @@ ship-compose: ship-tools ship-image
 
 
 # Tracing
+TRACING = jepsen/ship/tracing/programs
+
+ship-tracing: ship-program typescript-sdk-build $(TRACING)/python/.venv/ready $(TRACING)/typescript/node_modules/ready
+	$(GO) -C tools/otlpreceiver build -o '$(CURDIR)/bin/otlpreceiver' .
+	$(GO) -C $(TRACING)/go build -o '$(CURDIR)/bin/tracing-program' .
+	$(SHIP_TEST) -v ./jepsen/ship/tracing -args -bin '$(CURDIR)/bin'
+
+.PHONY: ship-tracing-lint
+ship-tracing-lint:
+	cd tools/otlpreceiver && $(GO) vet ./... && $(STATICCHECK)
+	cd $(TRACING)/go && $(GO) vet ./... && $(STATICCHECK)
+
+$(TRACING)/python/.venv/ready: $(TRACING)/python/requirements.txt
+	$(PYTHON) -m venv --clear $(@D)
+	$(@D)/bin/pip install --quiet --disable-pip-version-check -r $<
+	touch $@
+
+$(TRACING)/typescript/node_modules/ready: $(TRACING)/typescript/package-lock.json
+	npm --prefix $(TRACING)/typescript ci --ignore-scripts --loglevel=error
+	touch $@
 
 
 # Monitoring
