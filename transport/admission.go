@@ -27,8 +27,8 @@ func (s *Server) admitted(next http.Handler) http.Handler {
 		switch err := s.gate.admit(req, r); {
 		case err == nil:
 			next.ServeHTTP(w, r)
-		case asksForMetrics(r) && errors.Is(err, errPolicyUnknown) && !s.gate.isUsable(s.gate.current().policy):
-			PublicMetrics(s.deps.Version).ServeHTTP(w, r)
+		case isScrapeWithCredential(r) && errors.Is(err, errPolicyUnknown) && !s.gate.isUsable(s.gate.current().policy):
+			writeMinimalMetrics(w, s.deps.Version)
 		case req.admitted || !req.isAnonymous():
 			s.refuseAndDrain(w, r, err)
 		default:

@@ -112,8 +112,9 @@ func TestNodeThatHasNotCaughtUpServesOnlyPublicOperationsAndRoot(t *testing.T) {
 	staleRead := "POST " + apiv1connect.DefinitionServiceListProcedure
 	s.expect(t, "", staleRead, `{"read":{"consistency":"STALE"}}`, 503, "unavailable")
 	s.expect(t, "", clusterStatus, "{}", 503)
-	if answer := s.expect(t, "", "GET /metrics", "", 200, "pawl_build_info", "pawl_node_ready 0"); strings.Count(answer, "# TYPE") != 2 {
-		t.Errorf("an anonymous caller got more than the version and the readiness: %s", answer)
+	s.expect(t, "", "GET /metrics", "", 503)
+	if answer := s.expect(t, "pawl_unchecked", "GET /metrics", "", 200, "pawl_build_info", "pawl_node_ready 0"); strings.Count(answer, "# TYPE") != 2 {
+		t.Errorf("a caller with an unchecked token got more than the version and the readiness: %s", answer)
 	}
 	s.expect(t, "", "GET /livez", "", 200)
 	if answer := s.expect(t, "", "GET /readyz?verbose", "", 503); strings.Contains(answer, "10.0.0.2") {

@@ -30,7 +30,8 @@ type Starting struct {
 const handOver = 200 * time.Millisecond
 
 // AnswerStarting answers calls on ln until Close, which leaves ln open. waits tells what the
-// start waits for, and is called by any goroutine. metrics answers requests for the metrics.
+// start waits for, and is called by any goroutine. metrics answers requests for the metrics. It is nil
+// on a node with a cluster key, which refuses anonymous scrapers and sends the others only its version and readiness.
 func AnswerStarting(ln *net.TCPListener, tls TLS, version string, log *slog.Logger, waits func() string, metrics http.Handler) *Starting {
 	node := &Server{draining: make(chan struct{}), deps: Deps{
 		Cluster: alone(ln.Addr().String()), Version: version, Log: log, TLS: tls,
@@ -76,8 +77,10 @@ func (s *Server) starting(waits func() string, metrics http.Handler) http.Handle
 		err := fmt.Errorf("%w: the node is starting: %s", fsm.ErrNoLeader, waits())
 		f := Describe(err)
 		switch {
-		case asksForMetrics(r):
+		case asksForMetrics(r) && metrics != nil:
 			metrics.ServeHTTP(w, r)
+		case isScrapeWithCredential(r):
+			writeMinimalMetrics(w, s.deps.Version)
 		case stateless[r.URL.Path]:
 			api.ServeHTTP(w, r)
 		case isREST(r.URL.Path):

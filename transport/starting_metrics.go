@@ -7,12 +7,10 @@ import (
 	"github.com/pawlhq/pawl/meter"
 )
 
-// PublicMetrics serves the metrics of a node that cannot check credentials yet. They contain only the version and
-// the readiness, which /api/version and /readyz show to every caller.
-func PublicMetrics(version string) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		writeMetrics(w, meter.TextWithoutProcess, []meter.Sample{meter.Build.Is(1, version), meter.NodeReady.Holds(false)})
-	})
+// writeMinimalMetrics answers a scraper whose credential the node cannot check yet. The credential may be invalid, so
+// the response has only the version and the readiness, which /api/version and /readyz show to every caller.
+func writeMinimalMetrics(w http.ResponseWriter, version string) {
+	writeMetrics(w, meter.TextWithoutProcess, []meter.Sample{meter.Build.Is(1, version), meter.NodeReady.Holds(false)})
 }
 
 // StartingMetrics serves the metrics of a node that has not opened its cluster yet: those of the process, and
@@ -40,4 +38,9 @@ func writeMetrics(w http.ResponseWriter, format func([]meter.Sample) (string, er
 
 func asksForMetrics(r *http.Request) bool {
 	return r.Method == http.MethodGet && (r.URL.Path == "/metrics" || r.URL.Path == "/actuator/prometheus")
+}
+
+// isScrapeWithCredential reports whether a request for the metrics presents a token or a client certificate.
+func isScrapeWithCredential(r *http.Request) bool {
+	return asksForMetrics(r) && (r.Header.Get("Authorization") != "" || r.Header.Get("X-Authorization") != "" || certificateCaller(r.TLS) != nil)
 }

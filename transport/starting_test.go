@@ -27,7 +27,7 @@ func begin(t *testing.T) (*Starting, *net.TCPListener, *site) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
-	s := AnswerStarting(ln.(*net.TCPListener), TLS{}, "v1", slog.New(slog.DiscardHandler), func() string { return "1 of 3 nodes found" }, PublicMetrics("v1"))
+	s := AnswerStarting(ln.(*net.TCPListener), TLS{}, "v1", slog.New(slog.DiscardHandler), func() string { return "1 of 3 nodes found" }, nil)
 	t.Cleanup(s.Close)
 	plain := new(http.Protocols)
 	plain.SetUnencryptedHTTP2(true)
@@ -60,7 +60,7 @@ func TestNodeThatStartsRefusesCallsInTheirOwnShape(t *testing.T) {
 	_, _, s := begin(t)
 	for _, c := range []struct{ method, path, body string }{
 		{"POST", "/api/workflow/x", "{}"}, {"GET", "/api/tasks/poll/x?workerid=w", ""}, {"GET", "/api/metadata/taskdefs", ""},
-		{"POST", "/api/tasks", strings.Repeat("x", 1<<20)}, {"POST", "/metrics", ""},
+		{"POST", "/api/tasks", strings.Repeat("x", 1<<20)}, {"GET", "/actuator/prometheus", ""},
 	} {
 		req, err := http.NewRequestWithContext(t.Context(), c.method, s.url+c.path, bytes.NewReader([]byte(c.body)))
 		if err != nil {

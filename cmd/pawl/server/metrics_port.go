@@ -23,6 +23,7 @@ type metricsPort struct {
 }
 
 // openMetrics starts to serve metrics_listen, and returns the handler for metrics on the client port during startup.
+// The handler checks no credential, so it is nil for a node with a cluster key.
 func (n *Node) openMetrics(cfg Config) (http.Handler, error) {
 	hosts, err := cfg.Hosts()
 	if err != nil {
@@ -35,7 +36,7 @@ func (n *Node) openMetrics(cfg Config) (http.Handler, error) {
 		}
 	}
 	if n.clusterKeys != nil {
-		return transport.PublicMetrics(n.version), nil
+		return nil, nil
 	}
 	return starting, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"strings"
@@ -21,14 +22,15 @@ import (
 )
 
 // awaitAnswer repeats a GET request until the response has a status and contains a text, and returns the body.
-func awaitAnswer(t *testing.T, ctx context.Context, url, host string, status int, text string) string {
+func awaitAnswer(t *testing.T, ctx context.Context, url string, header http.Header, status int, text string) string {
 	t.Helper()
 	for last := ""; ; {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		req.Host = host
+		maps.Copy(req.Header, header)
+		req.Host = header.Get("Host")
 		if res, err := http.DefaultClient.Do(req); err == nil {
 			body, _ := io.ReadAll(res.Body)
 			res.Body.Close()
@@ -65,14 +67,20 @@ func TestMetricsAreServedWhileANodeWaitsForItsCluster(t *testing.T) {
 			for url, detailed := range map[string]bool{
 				cfg.MetricsListen + "/metrics": true, cfg.Listen + "/metrics": key == "", cfg.Listen + "/actuator/prometheus": key == "",
 			} {
-				body := awaitAnswer(t, ctx, "http://"+url, "", http.StatusOK, "\npawl_node_ready 0\n")
+				body := awaitAnswer(t, ctx, "http://"+url, http.Header{"Authorization": {"Bearer pawl_unchecked"}}, http.StatusOK, "\npawl_node_ready 0\n")
 				if !strings.Contains(body, `pawl_build_info{version="v1"} 1`) || strings.Contains(body, "\ngo_goroutines ") != detailed ||
 					!detailed && strings.Count(body, "# TYPE") != 2 {
 					t.Errorf("%s: got\n%s\nwant the version, and details: %v", url, body, detailed)
 				}
 			}
-			awaitAnswer(t, ctx, "http://"+cfg.MetricsListen+"/metrics", "other.example", http.StatusForbidden, "")
-			awaitAnswer(t, ctx, "http://"+cfg.MetricsListen+"/readyz", "", http.StatusNotFound, "")
+			anonymous := http.StatusOK
+			if key != "" {
+				anonymous = http.StatusServiceUnavailable
+			}
+			awaitAnswer(t, ctx, "http://"+cfg.Listen+"/metrics", nil, anonymous, "")
+			awaitAnswer(t, ctx, "http://"+cfg.MetricsListen+"/metrics", nil, http.StatusOK, "\ngo_goroutines ")
+			awaitAnswer(t, ctx, "http://"+cfg.MetricsListen+"/metrics", http.Header{"Host": {"other.example"}}, http.StatusForbidden, "")
+			awaitAnswer(t, ctx, "http://"+cfg.MetricsListen+"/readyz", nil, http.StatusNotFound, "")
 			cancel()
 			if err := <-opened; err == nil {
 				t.Fatal("the node opened without its cluster")
@@ -93,8 +101,8 @@ func TestMetricsNeedACredentialOnceASecureNodeIsReady(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := startNode(t, ctx, disk.Mem(), func(c *Config) { c.MetricsListen, c.ClusterKey = addrs[0], keyring.Generate().Encode() })
-	awaitAnswer(t, ctx, "http://"+addrs[0]+"/metrics", "", http.StatusOK, "\npawl_node_ready 1\n")
-	awaitAnswer(t, ctx, "http://"+r.node.Addr()+"/metrics", "", http.StatusUnauthorized, "credential")
+	awaitAnswer(t, ctx, "http://"+addrs[0]+"/metrics", nil, http.StatusOK, "\npawl_node_ready 1\n")
+	awaitAnswer(t, ctx, "http://"+r.node.Addr()+"/metrics", nil, http.StatusUnauthorized, "credential")
 }
 
 func TestSeriesStayBoundedWhileDefinitionsComeAndGo(t *testing.T) {
@@ -123,8 +131,8 @@ func TestSeriesStayBoundedWhileDefinitionsComeAndGo(t *testing.T) {
 	url, finished := "http://"+r.node.Addr(), 0
 	wantNames := func(want, others int) {
 		t.Helper()
-		awaitAnswer(t, ctx, url+"/metrics", "", http.StatusOK, fmt.Sprintf("pawl_executions_ended_total{status=\"COMPLETED\"} %d\n", finished))
-		body := awaitAnswer(t, ctx, url+"/metrics", "", http.StatusOK, fmt.Sprintf("_total{definition=\"(others)\",status=\"COMPLETED\"} %d\n", others))
+		awaitAnswer(t, ctx, url+"/metrics", nil, http.StatusOK, fmt.Sprintf("pawl_executions_ended_total{status=\"COMPLETED\"} %d\n", finished))
+		body := awaitAnswer(t, ctx, url+"/metrics", nil, http.StatusOK, fmt.Sprintf("_total{definition=\"(others)\",status=\"COMPLETED\"} %d\n", others))
 		if got := strings.Count(body, "\n"+meter.DefinitionEnded.Name+"{")/4 - 1; got != want {
 			t.Fatalf("got series for %d names, want %d", got, want)
 		}
