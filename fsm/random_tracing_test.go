@@ -11,12 +11,14 @@ type spanLedger struct {
 	made   uint64
 	ids    map[SpanID]bool
 	leases map[TaskID]SpanContext // the contexts that the workers of open attempts have
+	ended  map[TaskID]Span        // the newest span of each task
 }
 
 // check verifies the spans of one entry. other is the result of the same entry on the second state machine.
 func (l *spanLedger) check(t testing.TB, s *State, out, other *Applied) {
 	t.Helper()
 	if l.ids == nil {
+		l.ended = map[TaskID]Span{}
 		l.ids, l.leases, l.made = map[SpanID]bool{}, map[TaskID]SpanContext{}, s.spansMade-uint64(len(out.Spans))
 	}
 	if l.made += uint64(len(out.Spans)); l.made != s.spansMade || !reflect.DeepEqual(out.Spans, other.Spans) {
@@ -32,6 +34,12 @@ func (l *spanLedger) check(t testing.TB, s *State, out, other *Applied) {
 	}
 	for _, x := range out.Spans {
 		l.checkSpan(t, x)
+	}
+	for _, e := range out.Events {
+		// A rerun repeats a span id if both attempts are leased in one millisecond, which needs a clock that stands still.
+		if x := l.ended[TaskID{Exec: e.Exec, Serial: e.Serial}]; e.Kind == TaskReopened && x.Start == s.now {
+			delete(l.ids, x.ID)
+		}
 	}
 	for id, c := range l.leases {
 		if task, ok := s.tasks.Get(id); !ok || !task.open() {
@@ -63,6 +71,9 @@ func (l *spanLedger) checkSpan(t testing.TB, x Span) {
 		t.Fatalf("root span has no link to a start span: %+v", x)
 	}
 	id := TaskID{Exec: x.Exec, Serial: x.Serial}
+	if x.Kind == TaskSpan {
+		l.ended[id] = x
+	}
 	if c, ok := l.leases[id]; ok && x.Kind == TaskSpan {
 		if delete(l.leases, id); c.Trace != x.Trace || c.Span != x.ID {
 			t.Fatalf("the worker had the context %+v, but the span is %+v", c, x)

@@ -347,6 +347,36 @@ func TestShutdownSendsTheWaitingSpans(t *testing.T) {
 	}
 }
 
+func TestRestartReplaysUnsentSpansAndCountsThoseBeforeItsSnapshot(t *testing.T) {
+	c := newTracedCluster(t, 1)
+	c.receiver.Intercept(func(w http.ResponseWriter, _ *http.Request) bool {
+		w.WriteHeader(http.StatusServiceUnavailable)
+		return true
+	})
+	id := c.start(c.leader(), "wait", callerHeader(1))
+	started := c.leader().node.parts.Replica.Applied()
+	c.call(c.leader(), "POST /pawl.api.v1.RetentionService/Erase", "", `{}`) // an erasure takes a snapshot
+	c.await("a snapshot", func() bool { return c.leader().node.parts.Members.Status().Members[0].Snapshot.Index >= started })
+	c.stopAll()
+	c.startAll()
+	c.await("the count of the start span", func() bool {
+		return strings.Contains(c.call(c.leader(), "GET /metrics", "", ""), `pawl_spans_dropped_total{reason="snapshot"} 1`)
+	})
+	c.call(c.leader(), "POST "+executionAPI+"Signal", "", `{"executionId":"`+id+`"}`)
+	c.stopAll()
+	c.receiver.Intercept(nil)
+	c.startAll()
+	var got []string
+	for _, x := range c.exported() {
+		if x.Trace == callerTrace(1) {
+			got = append(got, x.Name)
+		}
+	}
+	if want := []string{"task WAIT", "execution wait"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestRestoredClusterSharesNoTraceWithItsOriginal(t *testing.T) {
 	c := newTracedCluster(t, 1)
 	id := c.start(c.leader(), "wait", "")
