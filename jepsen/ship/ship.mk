@@ -14,6 +14,16 @@ ship-tools: $(SHIP_TOOLS)/bin/helm
 $(SHIP_TOOLS)/bin/helm:
 	micromamba create -y -q -p $(SHIP_TOOLS) -c conda-forge kubernetes-helm kubernetes-server kubernetes-client etcd docker-compose syft actionlint
 
+# These modules keep large dependencies out of the main module.
+SHIP_MODULES = tools/otlpreceiver jepsen/ship/tracing/programs/go jepsen/ship/monitoring/grafana
+
+.PHONY: ship-lint ship-lint-packages
+ship-lint:
+	for module in $(SHIP_MODULES); do (cd $$module && $(GO) vet ./... && $(STATICCHECK)) || exit 1; done
+
+ship-lint-packages:
+	for module in $(SHIP_MODULES); do $(GO) -C $$module mod download || exit 1; done
+
 # The image has no C library.
 ship-program:
 	CGO_ENABLED=0 $(GO) build -o bin/pawl-static ./cmd/pawl
@@ -50,11 +60,6 @@ ship-tracing: ship-program typescript-sdk-build $(TRACING)/python/.venv/ready $(
 	$(GO) -C tools/otlpreceiver build -o '$(CURDIR)/bin/otlpreceiver' .
 	$(GO) -C $(TRACING)/go build -o '$(CURDIR)/bin/tracing-program' .
 	$(SHIP_TEST) -v ./jepsen/ship/tracing -args -bin '$(CURDIR)/bin'
-
-.PHONY: ship-tracing-lint
-ship-tracing-lint:
-	cd tools/otlpreceiver && $(GO) vet ./... && $(STATICCHECK)
-	cd $(TRACING)/go && $(GO) vet ./... && $(STATICCHECK)
 
 $(TRACING)/python/.venv/ready: $(TRACING)/python/requirements.txt
 	$(PYTHON) -m venv --clear $(@D)
