@@ -332,5 +332,8 @@ func TestNodeRemovedBeforeItHeardOfItsAdmissionStartsAgain(t *testing.T) {
 			t.Fatalf("got %v, want %v", err, ErrRemoved)
 		}
 		c.add(n)
+		if holdsData(n.fs, formerFile) {
+			t.Errorf("the member still has the file %s, so its next removal would look like an interrupted rejoin", formerFile)
+		}
 	})
 }

@@ -360,7 +360,7 @@ func (p *Parts) enter(ctx context.Context, ids *identities) error {
 		}
 		p.tell()
 	}
-	if p.former.node != (fsm.NodeID{}) || len(p.former.peers) > 0 {
+	if holdsData(p.cfg.FS, formerFile) {
 		if err := p.cfg.FS.Remove(formerFile); err != nil {
 			return fmt.Errorf("remove %s: %w", formerFile, err)
 		}

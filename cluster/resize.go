@@ -136,7 +136,7 @@ func (m *Members) splitVoters(s *memberplan.Plan, size int) (staying, leaving []
 
 // checkVoters implements ResizeRequest.RequireVoters. waits holds the reasons for pending promotions.
 func (m *Members) checkVoters(s *memberplan.Plan, waits map[fsm.NodeID]string, staying []fsm.NodeID) error {
-	var problems []string
+	problems := m.vacancies(s, staying)
 	for _, id := range staying[:max(0, len(staying)-1)] {
 		switch at := s.Server(id); {
 		case at == nil || !at.Reachable:
@@ -149,6 +149,20 @@ func (m *Members) checkVoters(s *memberplan.Plan, waits map[fsm.NodeID]string, s
 		return nil
 	}
 	return conflictf("%s: restarting another node now could lose the quorum; fix that node first", strings.Join(problems, ", and "))
+}
+
+// vacancies describes the join addresses before the last staying voter that no member has.
+func (m *Members) vacancies(s *memberplan.Plan, staying []fsm.NodeID) (problems []string) {
+	if len(staying) == 0 {
+		return nil
+	}
+	last := slices.Index(m.cfg.Join, m.currentAddr(*s.Member(staying[len(staying)-1])))
+	for _, addr := range m.cfg.Join[:max(0, last)] {
+		if !slices.ContainsFunc(s.Want, func(x fsm.Member) bool { return x.Role != fsm.Removed && m.currentAddr(x) == addr }) {
+			problems = append(problems, "no member has the address "+addr)
+		}
+	}
+	return problems
 }
 
 func conflictf(format string, args ...any) error {

@@ -193,7 +193,9 @@ func TestResizeRefusesUnsafeChanges(t *testing.T) {
 				t.Errorf("%+v: got %v, want %q", r, err, want)
 			}
 		}
-		refused(ResizeRequest{Size: 259}, "1, 3 or 5")
+		for _, size := range []int{0, 2, 259} {
+			refused(ResizeRequest{Size: size}, "1, 3 or 5")
+		}
 		if got, err := c.resize(ResizeRequest{Size: 1, DryRun: true}); err != nil || len(got.Removed) != 2 || len(got.Steps) < 2 {
 			t.Errorf("dry run: got %+v, %v", got, err)
 		}
@@ -210,6 +212,22 @@ func TestResizeRefusesUnsafeChanges(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if _, err := c.resize(ResizeRequest{Size: 3, RequireVoters: true}); err != nil {
 			t.Errorf("with the last voter down: %v", err)
+		}
+	})
+}
+
+func TestRollingUpdateIsRefusedWhileAnEarlierPositionHasNoMember(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newPods(t, 3)
+		defer func() { c.stopAll() }()
+		lost := c.lose("n0").p.Node
+		time.Sleep(5 * time.Second)
+		if _, _, err := c.leader().p.Members.Change(t.Context(), &fsm.ChangeMember{ID: lost, Role: fsm.Removed}, false); err != nil {
+			t.Fatal(err)
+		}
+		c.untilSettled("n1", "n2")
+		if _, err := c.resize(ResizeRequest{Size: 3, RequireVoters: true}); err == nil || !strings.Contains(err.Error(), "no member has the address n0") {
+			t.Errorf("got %v, want a refusal: two voters cannot restart one", err)
 		}
 	})
 }
