@@ -41,7 +41,7 @@ type failure struct {
 // client sends OTLP requests. The endpoint comes from the operator, so allow_addresses does not restrict it.
 type client struct {
 	config   Config
-	endpoint string // without the query, which may contain a credential
+	endpoint string // only the scheme and the host, because the path and the query may contain a credential
 	http     *http.Client
 	grpc     *connect.Client[[]byte, []byte] // nil for OTLP/HTTP
 }
@@ -54,7 +54,7 @@ func newClient(config Config) *client {
 	}
 	transport.Protocols.SetHTTP1(!config.grpc)
 	transport.Protocols.SetHTTP2(true)
-	c := &client{config: config, endpoint: (&url.URL{Scheme: config.url.Scheme, Host: config.url.Host, Path: config.url.Path}).String()}
+	c := &client{config: config, endpoint: (&url.URL{Scheme: config.url.Scheme, Host: config.url.Host}).String()}
 	// A redirect would take the configured headers to another server.
 	c.http = &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	if !config.grpc {

@@ -86,7 +86,8 @@ func reportSettings(cfg Config, version string) settingsReport {
 	return report
 }
 
-// withoutCredentials removes the user and the query from a URL, and returns other text unchanged.
+// withoutCredentials reduces a URL to its scheme and host, because services also put tokens into paths. It returns
+// other text unchanged.
 func withoutCredentials(text string) string {
 	if !strings.Contains(text, "://") {
 		return text
@@ -95,7 +96,7 @@ func withoutCredentials(text string) string {
 	if err != nil {
 		return hiddenValue
 	}
-	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
+	return (&url.URL{Scheme: u.Scheme, Host: u.Host}).String()
 }
 
 func serveProfile(w http.ResponseWriter, r *http.Request) {

@@ -17,12 +17,12 @@ func TestSettingsReportContainsNoSecret(t *testing.T) {
 	}
 	cfg.Backup = "s3://user:hunter2@bucket/prefix?key=hunter2"
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "authorization=hunter2")
-	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "https://user:hunter2@127.0.0.1:4318")
+	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "https://user:hunter2@127.0.0.1:4318/hunter2")
 	report, err := json.Marshal(reportSettings(cfg, "1.2.3"))
 	if err != nil || strings.Contains(string(report), "hunter2") {
 		t.Fatalf("got %s and %v", report, err)
 	}
-	for _, want := range []string{`"cluster_key":{"value":"(hidden)","origin":"flag"}`, `"s3://bucket/prefix"`, `"https://127.0.0.1:4318"`, `"profile":{"value":"lan"}`} {
+	for _, want := range []string{`"cluster_key":{"value":"(hidden)","origin":"flag"}`, `"s3://bucket"`, `"https://127.0.0.1:4318"`, `"profile":{"value":"lan"}`} {
 		if !strings.Contains(string(report), want) {
 			t.Errorf("%s is missing from %s", want, report)
 		}
