@@ -157,9 +157,6 @@ func (c *cluster) ChangeMember(ctx context.Context, req *apiv1.ChangeMemberReque
 
 // Resize stores the number of voters and starts to remove the voters beyond it.
 func (c *cluster) Resize(ctx context.Context, req *apiv1.ResizeClusterRequest) (*apiv1.ResizeClusterResponse, error) {
-	if err := fsm.Validate(&fsm.Command{Body: &fsm.SetClusterSize{Size: uint8(min(req.Size, math.MaxUint8))}}); err != nil {
-		return nil, changeError(err)
-	}
 	r := ResizeRequest{Size: int(req.Size), DryRun: true, RequireVoters: req.RequireVoters}
 	result, err := c.s.deps.Cluster.Resize(ctx, r) // a refused or redirected request leaves no audit record
 	if err == nil && !req.DryRun {

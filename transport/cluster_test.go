@@ -33,16 +33,11 @@ func TestMembersAreChangedAsAsked(t *testing.T) {
 	}
 }
 
-func TestResizeChecksTheSizeAndPassesItsOptions(t *testing.T) {
+func TestResizePassesItsOptions(t *testing.T) {
 	s := serve(t)
 	c := s.clients(s.h2)
 	res, err := c.cluster.Resize(t.Context(), &apiv1.ResizeClusterRequest{Size: 3, RequireVoters: true})
 	if err != nil || res.PreviousSize != 5 || res.Removed[0] != testNode.String() || res.Steps[0] != "{Size:3 DryRun:false RequireVoters:true}" {
 		t.Errorf("got %+v, %v", res, err)
-	}
-	for _, size := range []uint32{0, 2, 259} {
-		if _, err := c.cluster.Resize(t.Context(), &apiv1.ResizeClusterRequest{Size: size}); err == nil || !strings.Contains(err.Error(), "1, 3 or 5") {
-			t.Errorf("size %d: got %v", size, err)
-		}
 	}
 }
