@@ -39,6 +39,7 @@ func validate(data []byte) error {
 			FieldConfig json.RawMessage
 		}
 	}
+	//lint:ignore SA1019 The files use the classic format, which all versions of Grafana import.
 	problems := []error{decode(data, new(dashboard.Dashboard)), json.Unmarshal(data, &file)}
 	for _, p := range file.Panels {
 		var fields struct {
