@@ -199,8 +199,8 @@ func devConfigs(f devFlags) ([]server.Config, error) {
 			c.Listen = net.JoinHostPort(host, "0")
 		}
 		c.Expect, c.Join, c.Gossip = f.nodes, strings.Join(peers, ","), false
-		traceURL := c.Set("trace_url", os.Getenv("PAWL_TRACE_URL"), "environment PAWL_TRACE_URL")
-		if err := errors.Join(traceURL, c.TracingEnvironment(os.LookupEnv)); err != nil {
+		c.TracingEnvironment(os.LookupEnv)
+		if err := c.Set("trace_url", os.Getenv("PAWL_TRACE_URL"), "environment PAWL_TRACE_URL"); err != nil {
 			return nil, &usageError{err}
 		}
 		if err := c.Set("profile", f.profile, "--profile or PAWL_PROFILE"); err != nil {

@@ -111,9 +111,7 @@ func loadConfig(flags *pflag.FlagSet, file string) (server.Config, error) {
 	if err := cfg.Environment(os.LookupEnv); err != nil {
 		return cfg, err
 	}
-	if err := cfg.TracingEnvironment(os.LookupEnv); err != nil {
-		return cfg, err
-	}
+	cfg.TracingEnvironment(os.LookupEnv)
 	for _, name := range server.Names() {
 		if f := flags.Lookup(flagName(name)); f != nil && f.Changed {
 			if err := cfg.Set(name, f.Value.String(), "flag --"+f.Name); err != nil {

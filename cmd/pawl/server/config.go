@@ -108,8 +108,9 @@ type Config struct {
 	// TraceURL is the link to a trace in the tracing backend, with {trace_id} for its id. Empty means no link.
 	TraceURL string `yaml:"trace_url"`
 
-	// tracing is set by TracingEnvironment.
-	tracing tracing.Config
+	// TracingEnvironment sets these fields.
+	tracing      tracing.Config
+	tracingError error
 
 	// origins says where settings that are no defaults came from.
 	origins map[string]string

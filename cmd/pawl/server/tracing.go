@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"strings"
 
@@ -13,13 +14,17 @@ import (
 	"github.com/pawlhq/pawl/transport"
 )
 
-// TracingEnvironment reads the standard OTEL_ variables into c. Tracing is off without this call.
-func (c *Config) TracingEnvironment(lookup func(string) (string, bool)) (err error) {
-	c.tracing, err = tracing.ReadConfig(lookup)
-	if bad, ok := errors.AsType[*tracing.VariableError](err); ok {
-		return &ConfigError{Setting: bad.Name, Origin: "environment", Problem: bad.Problem}
+// TracingEnvironment reads the standard OTEL_ variables into c. Tracing is off without this call. An unsupported
+// value turns it off too, but does not stop the node: platforms set these variables for all programs.
+func (c *Config) TracingEnvironment(lookup func(string) (string, bool)) {
+	c.tracing, c.tracingError = tracing.ReadConfig(lookup)
+}
+
+func newSpanExporter(cfg Config, log *slog.Logger) *tracing.Exporter {
+	if cfg.tracingError != nil {
+		log.Error("tracing is off because of an unsupported setting", "err", cfg.tracingError)
 	}
-	return err
+	return tracing.NewExporter(cfg.tracing, log)
 }
 
 func (c *Config) checkTraceURL() error {
@@ -51,9 +56,11 @@ func (n *Node) traceCaller(traceparent, tracestate string) *fsm.SpanContext {
 	return tracing.Caller(n.parts.Replica.Tracing(), traceparent, tracestate)
 }
 
-// checkTracing reports settings that differ from the cluster's, and a failing export.
+// checkTracing reports settings that are unsupported or differ from the cluster's, and a failing export.
 func (n *Node) checkTracing(cfg Config) error {
 	switch v, _ := n.parts.Reads.Stale(); {
+	case cfg.tracingError != nil:
+		return fmt.Errorf("tracing is off: %w", cfg.tracingError)
 	case !n.CaughtUp(): // the cluster's settings are unknown, and another check reports the cause
 		return nil
 	case cfg.tracing.Sampling.On && v.Version() < fsm.Tracing:

@@ -74,9 +74,7 @@ func newTracedCluster(t *testing.T, nodes int) *tracedCluster {
 
 func (c *tracedCluster) configure(cfg *Config) {
 	cfg.SecretKey, cfg.TraceURL = c.key, "https://traces.example.org/{trace_id}"
-	if err := cfg.TracingEnvironment(func(name string) (string, bool) { return c.variables[name], true }); err != nil {
-		c.t.Error(err)
-	}
+	cfg.TracingEnvironment(func(name string) (string, bool) { return c.variables[name], true })
 }
 
 // startAll starts the nodes that are down, and waits until all are ready.
@@ -424,12 +422,19 @@ func TestReadinessWarnsOfOtherSettingsAndOfARefusingReceiver(t *testing.T) {
 	}
 }
 
-func TestBadTracingSettingsAreConfigurationErrors(t *testing.T) {
-	cfg := Defaults()
-	err := cfg.TracingEnvironment(func(string) (string, bool) { return "nonsense", true })
-	if bad, ok := err.(*ConfigError); !ok || bad.Setting != "OTEL_TRACES_EXPORTER" {
-		t.Errorf("got %v, want a ConfigError that names the variable", err)
+func TestNodeWithAnUnsupportedVariableRunsWithoutTracingAndWarns(t *testing.T) {
+	c := newTracedCluster(t, 1)
+	c.stopAll()
+	c.variables["OTEL_EXPORTER_OTLP_PROTOCOL"] = "http/json"
+	c.startAll()
+	want := `[!] tracing: tracing is off: OTEL_EXPORTER_OTLP_PROTOCOL: "http/json" is not supported; use http/protobuf or grpc`
+	if got := c.call(c.leader(), "GET /readyz?verbose", "", ""); !strings.Contains(got, want) {
+		t.Errorf("got %s, want %s", got, want)
 	}
+}
+
+func TestTraceURLNeedsThePlaceholderAndHTTP(t *testing.T) {
+	cfg := Defaults()
 	for url, valid := range map[string]bool{"": true, "https://a.example.org/?q={\"id\":\"{trace_id}\"}": true, "https://a.example.org/": false, "javascript:{trace_id}": false} {
 		if cfg.TraceURL = url; (cfg.checkTraceURL() == nil) != valid {
 			t.Errorf("%q: got %v", url, cfg.checkTraceURL())
