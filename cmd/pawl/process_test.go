@@ -366,7 +366,7 @@ func TestServerTakesSettingsFromFileEnvironmentAndFlags(t *testing.T) {
 	t.Setenv("PAWL_LISTEN", "127.0.0.1:3")
 	p.Args = []string{"server", "--listen", p.Client, "--peer-listen", p.Peer}
 	up(t, ctx, f, p)
-	for path, want := range map[string]string{"/livez": "ok\n", "/readyz": "ok\n", "/readyz?verbose": "[+] serving ok\n[+] cluster ok\n[+] secrets ok\n[+] room ok\n[+] history ok\n[+] data ok\nreadyz check passed\n"} {
+	for path, want := range map[string]string{"/livez": "ok\n", "/readyz": "ok\n", "/readyz?verbose": "[+] serving ok\n[+] cluster ok\n[+] secrets ok\n[+] room ok\n[+] history ok\n[+] data ok\n[+] tracing ok\nreadyz check passed\n"} {
 		res, err := http.Get("http://" + p.Client + path)
 		if err != nil {
 			t.Fatal(err)

@@ -12,10 +12,10 @@ import (
 )
 
 // TestUpgradeOfOneNodeRunsAsItsPageSays runs the commands of the page. It replaces the system commands
-// systemctl and install. The fake systemctl asks this test to stop and start a node.
+// systemctl and apt. The fake systemctl asks this test to stop and start a node.
 func TestUpgradeOfOneNodeRunsAsItsPageSays(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("the page needs curl")
+		t.Skip("the fake systemctl needs curl")
 	}
 	page, err := os.ReadFile("../../docs/upgrades.md")
 	if err != nil {
@@ -43,7 +43,7 @@ func TestUpgradeOfOneNodeRunsAsItsPageSays(t *testing.T) {
 	}))
 	defer machine.Close()
 	dir := t.TempDir()
-	for name, text := range map[string]string{"systemctl": `[ "$2" = pawl ] && curl -fsS ` + machine.URL + `/$1`, "install": `[ -x "$3" ]`} {
+	for name, text := range map[string]string{"systemctl": `[ "$*" = "restart pawl" ] && curl -fsS ` + machine.URL + `/stop ` + machine.URL + `/start --fail-early`, "apt": `[ "$1" = install ]`} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+text+"\n"), 0o700); err != nil {
 			t.Fatal(err)
 		}
