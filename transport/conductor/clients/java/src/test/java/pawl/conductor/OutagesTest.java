@@ -13,7 +13,6 @@ import static pawl.conductor.Cluster.until;
 import static pawl.conductor.Cluster.worker;
 import static pawl.conductor.Cluster.workflow;
 
-import com.netflix.conductor.client.exception.ConductorClientException;
 import com.netflix.conductor.common.metadata.tasks.Task;
 import com.netflix.conductor.common.run.Workflow.WorkflowStatus;
 import com.netflix.conductor.sdk.workflow.def.tasks.SimpleTask;
@@ -56,24 +55,12 @@ class OutagesTest {
         int whole() {
             int lost = 0;
             for (String id : ids) {
-                List<Task> tasks = until("the node serves reads", () -> tasksOnceCompleted(id));
+                List<Task> tasks = reached(id, WorkflowStatus.COMPLETED).getTasks();
                 List<String> completed = tasks.stream().filter(task -> task.getStatus() == Task.Status.COMPLETED).map(Task::getReferenceTaskName).toList();
                 assertEquals(List.of("step_1", "step_2", "step_3"), completed);
                 lost += tasks.size() - completed.size();
             }
             return lost;
-        }
-
-        /** Returns null after a retryable 503, which a node can send shortly after a restart. The SDK does not retry it. */
-        private static List<Task> tasksOnceCompleted(String id) {
-            try {
-                return reached(id, WorkflowStatus.COMPLETED).getTasks();
-            } catch (ConductorClientException e) {
-                if (e.getStatus() != 503) {
-                    throw e;
-                }
-                return null;
-            }
         }
 
         @Override
