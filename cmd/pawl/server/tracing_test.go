@@ -77,7 +77,7 @@ func (c *tracedCluster) configure(cfg *Config) {
 	cfg.TracingEnvironment(func(name string) (string, bool) { return c.variables[name], true })
 }
 
-// startAll starts the nodes that are down, and waits until all are ready.
+// startAll starts the nodes that are down, and waits until all are ready and the variables have turned tracing on or off.
 func (c *tracedCluster) startAll() {
 	var starting sync.WaitGroup
 	for i := range c.nodes {
@@ -90,8 +90,12 @@ func (c *tracedCluster) startAll() {
 		}
 	}
 	starting.Wait()
+	var want Config
+	c.configure(&want)
 	c.await("ready nodes", func() bool {
-		return !slices.ContainsFunc(c.nodes, func(r *running) bool { return !r.node.CaughtUp() || !r.node.parts.Replica.Tracing().On })
+		return !slices.ContainsFunc(c.nodes, func(r *running) bool {
+			return !r.node.CaughtUp() || r.node.parts.Replica.Tracing().On != want.tracing.Sampling.On
+		})
 	})
 }
 
