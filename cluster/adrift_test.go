@@ -123,3 +123,21 @@ func TestNodeThatLacksMuchOfTheLogSendsClientsElsewhere(t *testing.T) {
 	default:
 	}
 }
+
+func TestReadyNodeIsNeverAdrift(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.stopAll()
+		for range 3 {
+			n := c.others(c.leader())[0]
+			n.isolate(true)
+			<-n.p.Leadership.Adrift()
+			n.isolate(false)
+			// The node hears from the leader first, and stays adrift until its next periodic check.
+			c.until(10*time.Second, "readiness", func() bool { return Ready(n.p) == nil })
+			if _, err := read(n, time.Second); err != nil {
+				t.Fatalf("a ready node refused a read: %v", err)
+			}
+		}
+	})
+}

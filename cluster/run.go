@@ -112,8 +112,8 @@ func (p *Parts) steer(ctx context.Context) {
 // Applying begins what Ready says while a start applies its log.
 const Applying = "applying the log: "
 
-// Ready reports what keeps a node from serving: nil when a leader is known, this node
-// has applied what it knows to be committed, its storage works, and no promotion is pending.
+// Ready returns the reason why a node cannot serve clients. It returns nil when a leader is known, the node has
+// applied the committed entries and is not adrift, its storage works, and no promotion is pending.
 func Ready(p *Parts) error {
 	if err := p.Guard.Err(); err != nil {
 		return fmt.Errorf("storage: %w", err)
@@ -141,7 +141,15 @@ func Ready(p *Parts) error {
 	if commit > applied+readyLag {
 		return fmt.Errorf("catching up: %d entries behind", commit-applied)
 	}
-	return p.Members.awaitsVote()
+	if err := p.Members.awaitsVote(); err != nil {
+		return err
+	}
+	select {
+	case <-p.Leadership.Adrift(): // the node refuses reads and writes until its next periodic check
+		return errors.New("catching up: no recent contact with the leader")
+	default:
+		return nil
+	}
 }
 
 // Close stops a node: it hands leadership over, answers what waits, and closes its

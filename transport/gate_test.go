@@ -126,6 +126,15 @@ func TestNodeThatHasNotCaughtUpServesOnlyPublicOperationsAndRoot(t *testing.T) {
 	s.expect(t, "", staleRead, "{}", 200)
 }
 
+func TestNodeIsNotReadyUntilItCanCheckCredentials(t *testing.T) {
+	s := serveSecure(t, &fsm.RequireKey{}, func(s *secureSite, _ *Deps) { s.replica.noQuorum.Store(true) })
+	s.expect(t, s.rootToken(), "GET /readyz", "", 503, "[-] access", "cannot check credentials")
+	s.replica.noQuorum.Store(false)
+	s.expect(t, "", "GET /readyz", "", 200)
+	s.replica.noQuorum.Store(true)
+	s.expect(t, "", clusterStatus, "{}", 200)
+}
+
 func TestNewClusterIsNeverOpen(t *testing.T) {
 	s := serveSecure(t, nil)
 	until(t, "the first read round", s.server.gate.rounds.succeeded.Load)

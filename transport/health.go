@@ -48,7 +48,7 @@ type verdict struct {
 func (s *Server) ready(ctx context.Context) (bool, []verdict) {
 	ctx, cancel := context.WithTimeout(ctx, checkTime)
 	defer cancel()
-	all := make([]verdict, 0, len(s.deps.Checks)+1)
+	all := make([]verdict, 0, len(s.deps.Checks)+2)
 	ok := !s.isDraining() && !s.shutdownAnnounced.Load()
 	if ok {
 		all = append(all, verdict{name: "serving"})
@@ -59,6 +59,10 @@ func (s *Server) ready(ctx context.Context) (bool, []verdict) {
 		err := c.Run(ctx)
 		ok = ok && (err == nil || c.Warns)
 		all = append(all, verdict{c.Name, err, c.Warns})
+	}
+	if ok && s.gate.hasKey() { // this check needs a leader, so it would only delay the response of an unready node
+		err := s.gate.awaitPolicy(ctx)
+		ok, all = err == nil, append(all, verdict{name: "access", err: err})
 	}
 	return ok, all
 }
