@@ -98,7 +98,7 @@ type node struct {
 	c    *testCluster
 	cfg  cluster.Config
 	p    *cluster.Parts
-	done chan struct{} // nil while the node is stopped
+	done <-chan struct{} // nil while the node is stopped
 }
 
 // shortLog makes each snapshot compact the log.
@@ -165,15 +165,8 @@ func (n *node) start() {
 		t.Errorf("open %s: %v", n.cfg.PeerListen, err)
 		return
 	}
-	done := make(chan struct{})
-	n.p, n.done = p, done
-	go func() {
-		defer close(done)
-		host := cluster.Host{Leader: idleHost{}, Stamper: idleHost{}, SlotHost: idleHost{}, Deliver: func(fsm.Leased) {}}
-		if err := cluster.Run(context.Background(), p, host); err != nil {
-			t.Errorf("run %s: %v", n.cfg.PeerListen, err)
-		}
-	}()
+	host := cluster.Host{Leader: idleHost{}, Stamper: idleHost{}, SlotHost: idleHost{}, Deliver: func(fsm.Leased) {}}
+	n.p, n.done = p, cluster.Start(context.Background(), p, host)
 }
 
 func (n *node) stop() {

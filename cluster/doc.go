@@ -1,7 +1,7 @@
 // Package cluster makes one machine of several nodes: it takes commands to the log,
 // applies what is committed, and answers.
 //
-// Open builds the parts of a node and forms or rejoins its cluster, Run drives them,
+// Open builds the parts of a node and forms or rejoins its cluster, Start runs them,
 // Close stops them. Every node can take a command (Proposer), answer a read (Reads)
 // and follow what is applied (Journal); the node that leads does the rest.
 //

@@ -207,7 +207,7 @@ type node struct {
 	p      *Parts
 	exits  []string
 	cancel context.CancelFunc
-	done   chan struct{}
+	done   <-chan struct{}
 	dead   atomic.Bool
 	mu     sync.Mutex // held while p changes
 }
@@ -306,7 +306,6 @@ func (n *node) open(within time.Duration) error {
 	n.mu.Lock()
 	n.p, n.host = p, &host{leads: map[uint64]uint64{}}
 	n.mu.Unlock()
-	n.done = make(chan struct{})
 	n.dead.Store(false)
 	run, stop := context.WithCancel(context.Background())
 	n.cancel = stop
@@ -314,12 +313,7 @@ func (n *node) open(within time.Duration) error {
 	if n.beginTerms != nil {
 		p.Leadership.raft = &lateLeader{p.Raft, n.beginTerms}
 	}
-	go func() {
-		defer close(n.done)
-		if err := Run(run, p, Host{Leader: h, Stamper: h, SlotHost: h, Deliver: h.deliver}); err != nil {
-			n.c.t.Errorf("run %s: %v", n.name, err)
-		}
-	}()
+	n.done = Start(run, p, Host{Leader: h, Stamper: h, SlotHost: h, Deliver: h.deliver})
 	return nil
 }
 

@@ -28,7 +28,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// Parts are the parts of one node. They are built by Open, driven by Run and stopped by
+// Parts are the parts of one node. They are built by Open, run by Start and stopped by
 // Close.
 type Parts struct {
 	Node    fsm.NodeID
@@ -72,10 +72,10 @@ type Parts struct {
 	election   *raftadapter.FastElection
 	stop       context.CancelFunc // ends what Open started
 	wg         sync.WaitGroup     // of it
-	begun      atomic.Bool        // Run was called, or may not be any more
-	driven     atomic.Bool        // Run has told the network who answers what
-	closing    chan struct{}      // closed to end Run
-	ended      chan struct{}      // closed when Run has ended
+	begun      atomic.Bool        // Start was called, or may not be any more
+	driven     atomic.Bool        // Start has told the network who answers what
+	closing    chan struct{}      // closed to end run
+	ended      chan struct{}      // closed when run has returned
 	once       sync.Once          // of Close
 
 	authorizer atomic.Pointer[authorizer] // nil until Raft runs

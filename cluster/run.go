@@ -27,13 +27,13 @@ const (
 	readyLag = 64
 )
 
-// Run drives a node until Close is called, or until ctx ends, which stops it without
-// handing anything over. It is called once, with the parts that need Open's.
-func Run(ctx context.Context, p *Parts, h Host) error {
+// Start connects the parts to their host and runs them in the background. The host may call the parts only after
+// Start has returned. The node runs until Close is called, or until ctx ends, which stops it without a leadership
+// transfer. The returned channel is closed when it has stopped. Call Start once.
+func Start(ctx context.Context, p *Parts, h Host) (stopped <-chan struct{}) {
 	if !p.begun.CompareAndSwap(false, true) {
-		return nil // closed before
+		return p.closing // Close was called first
 	}
-	defer close(p.ended)
 	p.Proposer.stamper, p.Leadership.host = h.Stamper, h.Leader
 	p.Slots.host, p.Slots.local = h.SlotHost, h.Deliver
 	p.Net.HandleInline(peer.Propose, p.commits.noting(p.exchange.receive))
@@ -57,6 +57,13 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	p.Net.Handle(peer.History, p.Archive.Serve)
 	p.Net.Handle(peer.Erase, p.Eraser.serve)
 	p.driven.Store(true)
+	go p.run(ctx)
+	return p.ended
+}
+
+// run runs all components until the node stops.
+func (p *Parts) run(ctx context.Context) {
+	defer close(p.ended)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -92,7 +99,6 @@ func Run(ctx context.Context, p *Parts, h Host) error {
 	wg.Go(func() { p.Archive.Run(ctx, p.cfg.RetainEvery) })
 	wg.Go(func() { p.replay.run(ctx, p.Replica.Applied, p.Replica.each, p.deps.Log) })
 	wg.Wait()
-	return nil
 }
 
 // steer compares clocks until ctx ends.
@@ -154,7 +160,7 @@ func Ready(p *Parts) error {
 
 // Close stops a node: it hands leadership over, answers what waits, and closes its
 // stores. What cannot be done before ctx ends is left out; nothing of it is needed for
-// safety. Parts that Run never drove are only closed.
+// safety. Parts that were never started are only closed.
 func Close(ctx context.Context, p *Parts) error {
 	var err error
 	p.once.Do(func() { err = p.close(ctx) })

@@ -434,10 +434,9 @@ func (n *Node) Run(ctx context.Context) error {
 	defer cancel()
 	failed := make(chan error, 3)
 	var running sync.WaitGroup
-	running.Go(func() {
-		failed <- cluster.Run(inner, n.parts, cluster.Host{
-			Leader: terms{n.sched, n.duties}, Stamper: n.sched, SlotHost: n.sched, Deliver: n.sched.Deliver})
-	})
+	// The cluster starts first, because the scheduler and the API call it as soon as they run.
+	stopped := cluster.Start(inner, n.parts, cluster.Host{
+		Leader: terms{n.sched, n.duties}, Stamper: n.sched, SlotHost: n.sched, Deliver: n.sched.Deliver})
 	running.Go(func() {
 		if err := n.sched.Run(inner); err != nil && !errors.Is(err, context.Canceled) {
 			failed <- fmt.Errorf("scheduler: %w", err)
@@ -469,6 +468,7 @@ func (n *Node) Run(ctx context.Context) error {
 	case <-n.parts.Removed():
 		cause = ErrRemoved
 	case <-n.killed:
+	case <-stopped:
 	case cause = <-failed:
 	case cause = <-served:
 		served <- nil
@@ -489,6 +489,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.finder.stop()
 	cause = errors.Join(cause, cluster.Close(closing, n.parts))
 	cancel()
+	<-stopped
 	running.Wait()
 	n.broker.Close()
 	n.calls.CloseIdleConnections()

@@ -1,0 +1,30 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm"
+)
+
+func TestHostCanRegisterSlotsAsSoonAsStartReturns(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		defer c.stopAll()
+		n := c.leader()
+		term, _ := n.p.Leadership.Current()
+		n.stop()
+		n.restart()
+		// Raft runs before Start, so the replay of the log may already have named this node as the leader of its old term.
+		n.p.Leadership.mu.Lock()
+		n.p.Leadership.leader = notice{Term: term, Node: n.p.Node}
+		n.p.Leadership.mu.Unlock()
+		if err := n.p.Slots.Register(fsm.SlotSet{Term: term}); err != nil {
+			t.Fatal(err)
+		}
+		n.host.mu.Lock()
+		defer n.host.mu.Unlock()
+		if len(n.host.sets) != 1 {
+			t.Errorf("the host got %d slot sets, want 1", len(n.host.sets))
+		}
+	})
+}
