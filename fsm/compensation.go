@@ -286,14 +286,15 @@ func (s *State) closeSaga(e *execution) {
 	e.output = raw(expr.SetKey(out, failedCompensationsKey, list))
 }
 
-// cancelOrphan lets a child with compensations run them after its parent has stopped waiting for it, and reports
-// whether it does. The parent's cleanup does not wait for that. Only the termination of an ancestor skips them.
+// cancelOrphan lets a function, or a child with compensations, compensate after its parent has stopped waiting for it,
+// and reports whether it does. The parent's cleanup does not wait for that. Only the termination of an ancestor skips it.
 func (s *State) cancelOrphan(e *execution, reason string) bool {
-	if !s.hasCompensations(e) || s.parentWasTerminated(e) {
+	compensates := s.hasCompensations(e) || e.function != nil && s.since(orphanedFunctionsAreCanceled)
+	if !compensates || s.parentWasTerminated(e) {
 		return false
 	}
 	s.releaseParent(s.executions.Mut(e))
-	if e, _ = s.executions.Get(e.id); !e.compensating() {
+	if e, _ = s.executions.Get(e.id); !e.canceling() {
 		s.beginCancel(e, reason, ending{asked: true})
 	}
 	return true

@@ -7,6 +7,10 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
+// orphanedFunctionsAreCanceled is the State version from which a function compensates when its parent or its
+// schedule abandons it. Earlier versions terminate it.
+const orphanedFunctionsAreCanceled = Version12
+
 // CancelExecution asks a function, or a JSON execution with compensations, to stop. It interrupts the open calls or
 // steps, except for attempts that a worker is running, and the execution then runs its compensations. Any other
 // execution is terminated, and its failure workflow starts.
@@ -50,6 +54,12 @@ func (e *execution) canceling() bool {
 // canceled reports whether e is still running although it was asked to stop.
 func (e *execution) canceled() bool {
 	return e.canceling() && !e.status.Terminal() && (e.function != nil || e.saga.canceled)
+}
+
+// mustBeReplaced reports whether a child has started to undo its steps. A retry of its parent then starts a new child.
+func (s *State) mustBeReplaced(child *execution) bool {
+	return child.compensating() || child.compensated() ||
+		child.canceling() && child.status != Completed && s.since(orphanedFunctionsAreCanceled)
 }
 
 // cancelReason returns the reason that a canceling execution gives to its tasks and children.

@@ -88,7 +88,8 @@ func (s *State) deepestFailed(e *execution) (*execution, *Rejection) {
 	for range MaxDepth {
 		t, _ := s.scanFailed(e, &left, func(t *task) bool {
 			c, ok := s.find(t.child)
-			return ok && e.function == nil && c.parent == t.id && s.nodeOf(e, t.node).Kind == def.SubWorkflow && s.retriable(c, &left)
+			return ok && e.function == nil && c.parent == t.id && s.nodeOf(e, t.node).Kind == def.SubWorkflow &&
+				!s.mustBeReplaced(c) && s.retriable(c, &left)
 		})
 		if t == nil {
 			return e, nil

@@ -416,7 +416,7 @@ func (s *State) reopen(r *run, t *task) {
 // goOnBelow lets the child of a record go on instead of starting another one.
 func (s *State) goOnBelow(r *run, t *task) bool {
 	c, ok := s.find(t.child)
-	if !ok || c.parent != t.id || c.compensating() || c.compensated() {
+	if !ok || c.parent != t.id || s.mustBeReplaced(c) {
 		return false
 	}
 	s.openAgain(r.e, t, t.retry)

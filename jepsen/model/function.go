@@ -58,6 +58,7 @@ type Call struct {
 	after         int  // the journal's length when the call was made
 	interruptible bool // it was made before the cancellation, and is no compensation
 	signal        *Signal
+	children      []*Function // of all attempts
 }
 
 // NewCall is a call as a worker reports it.
@@ -109,7 +110,7 @@ func (w *Functions) Start(queue string) *Function {
 
 func (f *Function) begin() {
 	for _, c := range f.Calls {
-		c.abandonChild()
+		c.abandonChildren()
 	}
 	f.Status, f.Calls, f.Entries, f.retryBase, f.cause, f.wakeOnResume = "RUNNING", nil, 0, 0, nil, false
 	f.newAttempt(nil, 0)
@@ -140,10 +141,10 @@ func (c *Call) Outcome() string {
 	}
 }
 
-// abandonChild terminates the child of a call that is deleted, unless the child is handling a cancellation.
-func (c *Call) abandonChild() {
-	if child := c.Newest.Child; child != nil && !child.Ended() && !child.canceled {
-		child.end("TERMINATED")
+// abandonChildren cancels the children of a call that is deleted.
+func (c *Call) abandonChildren() {
+	for _, child := range c.children {
+		child.cancel()
 	}
 }
 
@@ -199,6 +200,7 @@ func (f *Function) step() bool {
 	for _, a := range attempts {
 		if a.Result == "" && a.Call != nil && a.Call.Kind == "CHILD" && a.Child == nil {
 			a.Child = f.world.Start(a.Call.Name + ".v1")
+			a.Call.children = append(a.Call.children, a.Child)
 			return true
 		}
 		if a.Result == "" && a.deadline != 0 && a.deadline <= f.world.Now && a.created == f.world.Now {
@@ -263,15 +265,20 @@ func (f *Function) wake() {
 	}
 }
 
-// end ends the execution, its open attempts and their children.
-func (f *Function) end(status string) {
+// end ends the execution and its open attempts, and cancels their children.
+func (f *Function) end(status string) { f.endWith(status, (*Function).cancel) }
+
+// terminate ends the execution and all its descendants without a compensation.
+func (f *Function) terminate() { f.endWith("TERMINATED", (*Function).terminate) }
+
+func (f *Function) endWith(status string, stopChild func(*Function)) {
 	f.Status = status
 	for _, a := range f.Attempts() {
 		if a.Result != "" {
 			continue
 		}
 		if a.end("CANCELED", ""); a.Child != nil && !a.Child.Ended() {
-			a.Child.end("TERMINATED")
+			stopChild(a.Child)
 		}
 	}
 }

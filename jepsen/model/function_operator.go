@@ -58,7 +58,7 @@ func (f *Function) Resume() error {
 }
 
 // Terminate ends an execution that has not ended, without a compensation.
-func (f *Function) Terminate() error { return f.operate(!f.Ended(), func() { f.end("TERMINATED") }) }
+func (f *Function) Terminate() error { return f.operate(!f.Ended(), f.terminate) }
 
 // Restart deletes all calls of an execution that has ended, and runs it again.
 func (f *Function) Restart() error {
@@ -94,7 +94,7 @@ func (f *Function) Rerun(from *Call, input string) error {
 				kept = append(kept, c)
 			} else {
 				f.returnSignal(c)
-				c.abandonChild()
+				c.abandonChildren()
 			}
 		}
 		f.Calls, f.cause = kept, nil
