@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import http2 from 'node:http2'
+import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { z } from 'zod'
 import * as pawl from '../dist/esm/index.js'
@@ -161,6 +163,30 @@ test('mistakes get clear errors', async (t) => {
     code: 'conflict',
     message: /taken/,
   })
+})
+
+test('a worker retries its registration while a new cluster refuses functions', async (t) => {
+  const node = http2.connect(`http://${address}`)
+  let refusals = 2
+  const proxy = http2.createServer().on('stream', (near, headers) => {
+    near.on('error', () => {})
+    if (headers[':path']?.endsWith('/Register') && refusals-- > 0) {
+      near.resume().respond({ ':status': 409, 'content-type': 'application/json' })
+      return void near.end('{"code":"conflict"}')
+    }
+    const far = node.request(headers).on('error', () => near.destroy())
+    near.pipe(far).on('response', (response) => {
+      near.respond(response)
+      far.pipe(near)
+    })
+  })
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  t.after(() => (proxy.close(), node.destroy()))
+  const early = pawl.fn('early', () => 1)
+  const { port } = proxy.address() as AddressInfo
+  await work(t, { address: `127.0.0.1:${port}`, discovery: false, serve: [early] }).ready
+  assert.equal(await early.run(undefined, { client }), 1)
+  assert.equal(refusals, -1)
 })
 
 test('a starting worker stops when its signal is aborted', async () => {

@@ -17,6 +17,8 @@ const closeMillis = 2000
 const credentialMillis = 300_000
 /** A stream that has lasted this long was accepted. A node sends no confirmation. */
 const acceptedMillis = 12_000
+/** How long a conflict is retried. A new cluster refuses functions until its leader knows the versions of all nodes. */
+const enableMillis = 3000
 
 const config = workerData as LaneConfig
 const post = (events: LaneEvent[]) => parentPort?.postMessage(events.map(packEvent))
@@ -24,6 +26,7 @@ const warn = (message: string) => post([{ type: 'warning', message }])
 const connection = new Connection(config.settings, warn)
 const lane = new Lane(config, post)
 let deniedAt: number | undefined
+let conflictAt: number | undefined
 
 parentPort?.on('message', ([capacity, commands]: [number, PackedCommand[]]) =>
   lane.execute({ capacity, commands: commands.map(unpackCommand) }),
@@ -99,6 +102,9 @@ function tolerate(error: unknown): PawlError {
     deniedAt ??= performance.now()
     if (!connection.credentials.renewable || performance.now() - deniedAt > credentialMillis) throw error
     connection.credentials.reload()
+  } else if (config.functions.length > 0 && error.code === 'conflict') {
+    conflictAt ??= performance.now()
+    if (performance.now() - conflictAt > enableMillis) throw error
   } else if (config.functions.length > 0 && !error.temporary) {
     throw error
   } else if (
