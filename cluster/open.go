@@ -254,9 +254,6 @@ func (p *Parts) connect(ids *identities) error {
 	if err != nil {
 		return err
 	}
-	if p.deps.Connected != nil {
-		p.deps.Connected(p.Net, pid)
-	}
 	self := func() Member {
 		m := Member{ID: id.Node, Key: peer.FingerprintOf(p.Net.PublicKey()), PeerAddr: p.peerAddr()}
 		if p.cfg.ClientAddr != nil {
@@ -266,6 +263,9 @@ func (p *Parts) connect(ids *identities) error {
 	}
 	p.founder = newFounder(p.cfg, p.Net, ids, p.former, p.seed, self, p.deps)
 	p.watchLinks()
+	if p.deps.Connected != nil { // it may dial at once, and the callbacks of the network need the founder
+		p.deps.Connected(p.Net, pid)
+	}
 	var ctx context.Context
 	ctx, p.stop = context.WithCancel(context.Background())
 	p.wg.Go(func() {

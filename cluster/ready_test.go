@@ -80,6 +80,21 @@ func TestJoiningNodeIsReadyOnlyWhenNoPromotionIsPending(t *testing.T) {
 	})
 }
 
+// Raft lists a new node as soon as it has stored the configuration, which can be before it has applied its admission.
+func TestJoiningNodeIsNotReadyBeforeItKnowsItsRole(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer func() { c.stopAll() }()
+		token := c.token()
+		beforeAdmission := c.leader().p.Replica.View()
+		x := c.join("x", withToken(token))
+		c.until(20*time.Second, "readiness", func() bool { return Ready(x.p) == nil })
+		if x.p.Members.awaitsVote(beforeAdmission) == nil {
+			t.Error("a node that has not applied its admission counts as a standby")
+		}
+	})
+}
+
 // The new node is in contact, but cannot store the log.
 func TestMemberIsPromotedOnlyAfterItHasCaughtUp(t *testing.T) {
 	inBubble(t, func(t *testing.T) {

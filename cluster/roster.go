@@ -71,12 +71,14 @@ func (m *Members) forget(id fsm.NodeID) {
 // awaitsVote returns an error while this node is due to become a voter and has no vote yet. A
 // supervisor that took it for ready would restart the next node, and the cluster could lose its quorum.
 // A standby is not due, nor is a node that waits for an odd number of voters.
-func (m *Members) awaitsVote() error {
+func (m *Members) awaitsVote(v fsm.View) error {
 	if slices.Contains(m.voters(), m.self) {
 		return nil
 	}
-	s := m.plan(slices.Collect(m.replica.View().Members()), m.servers(), nil)
-	if x := s.Member(m.self); x != nil && x.Role == fsm.Standby {
+	s := m.plan(slices.Collect(v.Members()), m.servers(), nil)
+	// The plan takes every non-voter that State does not list yet for a standby.
+	_, listed := v.Member(m.self)
+	if x := s.Member(m.self); x != nil && x.Role == fsm.Standby && (listed || v.Version() < membersInState) {
 		return nil
 	}
 	if s.Simulate(); strings.HasPrefix(s.Waits[m.self], memberplan.WaitsForOddCount) {

@@ -147,7 +147,7 @@ func Ready(p *Parts) error {
 	if commit > applied+readyLag {
 		return fmt.Errorf("catching up: %d entries behind", commit-applied)
 	}
-	if err := p.Members.awaitsVote(); err != nil {
+	if err := p.Members.awaitsVote(p.Replica.View()); err != nil {
 		return err
 	}
 	select {
