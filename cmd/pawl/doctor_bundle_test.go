@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"compress/gzip"
+	"encoding/json"
 	"io"
 	"os"
 	"path"
@@ -12,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/cmd/pawl/doctor"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -73,6 +75,42 @@ func TestBundleHasDiagnosticsButNoPayloadsOrSecrets(t *testing.T) {
 		t.Errorf("got the README %s, want metrics but no settings or profiles", files["README.txt"])
 	}
 	d.want(exitUsage, "doctor bundle --cpu-profile 2m", "0s to 1m0s")
+}
+
+func TestBundleOnStandardOutputAndItsSummaryAsJSON(t *testing.T) {
+	t.Chdir(t.TempDir())
+	d := &desk{reader{t: t, cluster: sdktest.Start(t, 1)}}
+	t.Setenv("PAWL_ADDR", d.cluster.Address(0))
+	if err := os.WriteFile("piped.zip", []byte(d.want(0, "doctor bundle - --cpu-profile 0").out), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	piped := readBundle(t, "piped.zip")
+	var summary struct {
+		File         string
+		Files, Nodes int
+	}
+	out := d.want(0, "doctor bundle named.zip --cpu-profile 0 -o json").out
+	if err := json.Unmarshal([]byte(out), &summary); err != nil || summary.File != "named.zip" || summary.Nodes != 1 || summary.Files != len(piped) {
+		t.Errorf("got %s and the error %v, want named.zip with %d files from 1 node", out, err, len(piped))
+	}
+}
+
+func TestDoctorSkipsTheChecksThatARoleDoesNotAllow(t *testing.T) {
+	d := newAnonymousDesk(t)
+	t.Setenv("PAWL_CA_FILE", d.vars["ca"])
+	for role, skipped := range map[string]int{"monitor": 3, "admin": 0} {
+		t.Setenv("PAWL_TOKEN", d.cluster.Token("doctor-"+role, role))
+		var report doctor.Report
+		out := d.want(exitWarnings, "doctor -o json").out
+		if err := json.Unmarshal([]byte(out), &report); err != nil || len(report.Advice) != skipped {
+			t.Errorf("%s: got %s and the error %v, want advice for %d skipped checks", role, out, err, skipped)
+		}
+		for _, f := range report.Findings {
+			if strings.Contains(f.What, "could not") {
+				t.Errorf("%s: got the warning %q, want advice", role, f.What)
+			}
+		}
+	}
 }
 
 func TestBundleOfAClusterWithoutQuorum(t *testing.T) {

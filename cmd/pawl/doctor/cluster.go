@@ -203,7 +203,7 @@ func (r *Report) versions(best *node) {
 func (r *Report) waiting(ctx context.Context, n *node) {
 	all, err := queues(ctx, n)
 	if err != nil {
-		r.add(Warning, n.addr, "could not list the queues: "+err.Error(), "pawl queue list")
+		r.addUnchecked(n, "queues", err, "pawl queue list")
 		return
 	}
 	for _, q := range all {

@@ -41,6 +41,6 @@ func (r *Report) definitions(ctx context.Context, n *node) {
 		}
 	}
 	if err != nil {
-		r.add(Warning, n.addr, "could not check the workflow definitions: "+err.Error(), "pawl definition list")
+		r.addUnchecked(n, "workflow definitions", err, "pawl definition list")
 	}
 }

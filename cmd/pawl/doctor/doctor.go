@@ -5,6 +5,8 @@ package doctor
 import (
 	"cmp"
 	"slices"
+
+	"connectrpc.com/connect"
 )
 
 // Level is the severity of a finding.
@@ -43,6 +45,17 @@ func (r *Report) Worst() Level {
 
 func (r *Report) add(l Level, node, what, fix string) {
 	r.Findings = append(r.Findings, Finding{Level: l, Node: node, What: what, Fix: fix})
+}
+
+// addUnchecked reports a check that could not read its data. A missing permission is no problem of the cluster,
+// so it is only advice.
+func (r *Report) addUnchecked(n *node, subject string, err error, command string) {
+	what := "could not check the " + subject + ": " + err.Error()
+	if connect.CodeOf(err) != connect.CodePermissionDenied {
+		r.add(Warning, n.addr, what, command)
+		return
+	}
+	r.Advice = append(r.Advice, Finding{Level: Advice, What: what, Fix: "use a token that also has the role viewer: docs/access.md"})
 }
 
 // sort orders the findings by severity. The sort is stable.

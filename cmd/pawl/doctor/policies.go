@@ -17,7 +17,7 @@ func (r *Report) policies(ctx context.Context, n *node) {
 	res, err := apiv1connect.NewPolicyServiceClient(n.client, url(n.addr)).List(ctx,
 		&apiv1.ListPoliciesRequest{Read: &apiv1.Read{Consistency: apiv1.Read_STALE}})
 	if err != nil && connect.CodeOf(err) != connect.CodeUnimplemented { // an older version has no policies
-		r.add(Warning, n.addr, "could not list the policies: "+err.Error(), "pawl policy list")
+		r.addUnchecked(n, "policies", err, "pawl policy list")
 	}
 	for _, p := range res.GetPolicies() {
 		waiting := count(int(p.Usage.GetWaiting()), "task")
