@@ -107,7 +107,9 @@ func TestSupervisedServersReplaceALostDiskAndResize(t *testing.T) {
 	})
 	up(t, ctx, f, first)
 
-	root.says(0, "would set the cluster size to 1", "cluster", "resize", "1", "--dry-run")
+	awaitCondition(t, ctx, "a dry run of the resize", func() bool { // it needs a health report from the new node
+		return strings.Contains(run(t, root.env, "", "cluster", "resize", "1", "--dry-run").out, "would set the cluster size to 1")
+	})
 	root.says(0, `"removed"`, "cluster", "resize", "1", "-o", "json")
 	root.says(0, "size 1", "cluster", "status")
 	waits := func() bool { return strings.Contains(logOf(t, last), "the cluster size is 1") }
@@ -159,13 +161,14 @@ func TestDrainingServerKeepsServingUntilASecondSignal(t *testing.T) {
 	awaitCondition(t, ctx, "readiness to fail", func() bool { code, _ := asked(t, ctx, "http://"+leader.Client+"/readyz"); return code != http.StatusOK })
 	shell{t, nil}.says(1, "failed checks: serving", "ready", "--address", leader.Client)
 	progress()
-	res, err := f.HTTPClient().Get(f.URL(leader.Client) + "/api/metadata/workflow/step")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if res.Body.Close(); res.StatusCode != http.StatusOK {
-		t.Errorf("a draining node answered %s", res.Status)
-	}
+	awaitCondition(t, ctx, "a read from the draining node", func() bool { // a read can fail during an election
+		res, err := f.HTTPClient().Get(f.URL(leader.Client) + "/api/metadata/workflow/step")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer res.Body.Close()
+		return res.StatusCode == http.StatusOK
+	})
 	leader.Signal(syscall.SIGTERM)
 	if code, err := leader.Ended(ctx); code != 0 || err != nil {
 		t.Errorf("got exit code %d and %v after the second signal, want 0", code, err)

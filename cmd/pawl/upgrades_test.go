@@ -58,7 +58,10 @@ func TestUpgradeOfOneNodeRunsAsItsPageSays(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	if strings.Join(asked, " ") != "stop start" || strings.Count(string(out), " yes ") != 3 {
-		t.Errorf("the machine was asked to %s, want stop and start; three nodes are to be alive:\n%s", asked, out)
+	if strings.Join(asked, " ") != "stop start" || !strings.Contains(string(out), "APPLIED") {
+		t.Errorf("the machine was asked to %s, want stop and start, and then the status:\n%s", asked, out)
 	}
+	awaitCondition(t, ctx, "three live nodes", func() bool { // health reports arrive once a second
+		return strings.Count(run(t, []string{"PAWL_ADDR=" + node.Client}, "", "cluster", "status").out, " yes ") == 3
+	})
 }

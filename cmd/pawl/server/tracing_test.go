@@ -85,6 +85,9 @@ func (c *tracedCluster) startAll() {
 			starting.Go(func() {
 				c.nodes[i] = startNode(c.t, c.ctx, c.disks[i], c.configure, func(cfg *Config) {
 					cfg.PeerListen, cfg.Join, cfg.Expect = c.peers[i], strings.Join(c.peers, ","), len(c.peers)
+					if len(c.peers) > 1 { // on a busy machine, short timeouts cause elections, and call then repeats a start
+						cfg.Profile = "wan"
+					}
 				})
 			})
 		}
