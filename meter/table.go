@@ -30,7 +30,7 @@ func figure(kind Kind, name, help string, labels ...string) *Figure {
 // The metrics of executions and tasks.
 var (
 	_ = part("Executions and tasks", "The gauges describe the replicated state: read them from one node, or use `max` over all nodes. "+
-		"Only the leader reports the counters and durations, so use `sum` over all nodes.")
+		"Each event is counted on one node, usually the leader, so use `sum` over all nodes.")
 
 	Workflows = figure(Gauge, "pawl_workflows", "Workflows by status.", "status")
 	Started   = figure(Counter, "pawl_executions_started_total", "Executions started.")
@@ -133,7 +133,7 @@ var (
 	SinceSnapshot      = figure(Gauge, "pawl_log_since_snapshot_bytes", "Bytes of log that a restart would replay.")
 	SnapshotIndex      = figure(Gauge, "pawl_snapshot_index", "Log index of the newest snapshot; 0 if there is none.")
 	SnapshotBytes      = figure(Gauge, "pawl_snapshot_bytes", "Size of the newest snapshot.")
-	SnapshotTimes      = figure(Durations, "pawl_snapshot_seconds", "Snapshots written since this node started.")
+	SnapshotTimes      = figure(Durations, "pawl_snapshot_seconds", "Time to write a snapshot.")
 	SnapshotFailures   = figure(Counter, "pawl_snapshot_failures_total", "Snapshots that failed.")
 	ErasureAge         = figure(Gauge, "pawl_erasure_age_seconds", "Time since the start of the last completed erasure. Executions that were deleted earlier are no longer on the disk of this node.")
 )

@@ -24,7 +24,7 @@ func TestPageOfCommandsHasEveryCommand(t *testing.T) {
 	const path = "../../docs/commands.md"
 	t.Setenv("CONDUCTOR_SERVER_URL", "") // the default of a flag
 	var b strings.Builder
-	b.WriteString("# Commands\n\nEvery command, as `--help` describes it. [The command line](command-line.md) shows them by task.\nThe flags of `pawl` itself hold for all.\n")
+	b.WriteString("# Commands\n\nEvery command, as `--help` describes it. [The command line](command-line.md) shows them by task.\nThe flags of `pawl` itself apply to all commands.\n")
 	eachCommand(newRoot(), func(c *cobra.Command) { writeReference(&b, c) })
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(b.String()), 0o644); err != nil {

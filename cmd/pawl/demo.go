@@ -32,7 +32,7 @@ func newDemo(g *globals) *cobra.Command {
 	c := &cobra.Command{
 		Use: "demo", Short: "Demonstrate failover: run orders while leaders and workers are killed",
 		Long: `Start three server processes on loopback with data on disk, and a worker process.
-Run orders as a JSON workflow, and as many as the durable function process_order.
+Run each order twice: as a JSON workflow and as the function process_order.
 Meanwhile, kill the leader and the worker repeatedly with SIGKILL. Finally, read
 every execution from each node, and compare it with the worker's ledger and with
 the planned result. The exit code is 1 if any work was lost or completed twice,

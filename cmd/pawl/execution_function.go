@@ -20,9 +20,9 @@ import (
 func cancelOperation() verb {
 	return verb{
 		name: "cancel", short: "Cancel executions and run their compensations",
-		long: "A function's waits and queued steps end, its running steps may finish, and its compensations run. It then ends as " +
-			"TERMINATED, which needs a worker. The same applies to a JSON workflow whose steps have compensations; " +
-			"any other is terminated at once. The failure workflow starts when the execution has ended.",
+		long: "Waits and queued steps end, and running steps may finish. The execution then runs its compensations and ends as " +
+			"TERMINATED. A function needs a running worker for this. A JSON workflow without compensations " +
+			"is terminated at once. The failure workflow starts when the execution has ended.",
 		example: "  pawl execution cancel 3f-05c2-a71 --reason 'the customer withdrew'\n  pawl execution cancel --query 'def = order AND status = RUNNING' --dry-run",
 		done:    "canceled", kind: apiv1.BulkExecutionsRequest_CANCEL, oldest: true,
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {

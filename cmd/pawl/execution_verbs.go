@@ -436,7 +436,7 @@ func verbsOfEnded() []verb {
 		},
 	}, {
 		name: "rerun", short: "Rerun finished executions from a task or from the first step",
-		long:    "Tasks after the chosen task are discarded. The task may belong to a sub-workflow. In a function, the chosen call and all calls that were made after its result are discarded.",
+		long:    "Tasks after the chosen task are discarded; completed tasks in parallel branches are kept. The task may belong to a sub-workflow. In a function, the chosen call and all calls that were made after its result are discarded.",
 		example: "  pawl execution rerun 3f-05c2-a71 --from charge --task-input '{\"n\":2}'",
 		done:    "reran", kind: apiv1.BulkExecutionsRequest_RERUN, tries: true,
 		flags: func(f *pflag.FlagSet, s *steering) {

@@ -25,8 +25,8 @@ func newServer() *cobra.Command {
 YAML file (--config), which overrides the defaults.
 
 To bootstrap a cluster, start every node with the same --expect and with the
-other nodes' addresses in --join. Both are ignored after the bootstrap. While a
-node waits for its peers, /livez and /readyz respond and report the reason.
+other nodes' addresses in --join. A node with data never bootstraps again. While
+a node waits for its peers, /livez and /readyz respond and report the reason.
 
 Under a supervisor such as Kubernetes, add --auto-join and give every node the
 same --join. A node with an empty data directory then replaces its predecessor

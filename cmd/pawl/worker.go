@@ -18,7 +18,7 @@ import (
 )
 
 func newWorker(g *globals) *cobra.Command {
-	return group("worker", "Workers", "  pawl worker run --type resize --exec ./resize.sh", nil, newWorkerList(g), newWorkerRun(g))
+	return group("worker", "List workers, or run a command as a worker", "  pawl worker run --type resize --exec ./resize.sh", nil, newWorkerList(g), newWorkerRun(g))
 }
 
 type workerFlags struct {

@@ -266,9 +266,12 @@ func (s *shown) verdict() string {
 	return "same"
 }
 
-// sentence makes text the content of a cell that begins with a capital.
+// sentence makes text the content of a cell that begins with a capital, unless its first word is a name in camel case.
 func sentence(text string) string {
 	text = strings.ReplaceAll(text, "|", "\\|")
+	if first, _, _ := strings.Cut(text, " "); first != strings.ToLower(first) {
+		return text
+	}
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
