@@ -7,6 +7,10 @@ import (
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
+// reopenedLoopsAskAgain is the State version from which a retry or a rerun discards the answer to a loop's condition
+// that arrived during a pause. The tasks of the iteration may run again, so the answer may be outdated.
+const reopenedLoopsAskAgain = Version12
+
 // verdict is the answer to the condition of a loop's iteration. Stored.
 type verdict uint8
 

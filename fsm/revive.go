@@ -324,6 +324,9 @@ func (s *State) openAgain(e *execution, t *task, retry uint32) {
 	t.settled = false
 	t.unfenced = false
 	t.retried = false
+	if v := t.loops.verdict; (v == verdictYes || v == verdictNo) && s.since(reopenedLoopsAskAgain) {
+		t.loops.verdict = verdictNone
+	}
 	t.doneLease, t.doneIndex = 0, 0
 	s.bad.Drop(t.id)
 	if !t.child.IsZero() {

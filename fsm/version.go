@@ -21,7 +21,7 @@ const (
 	Version9  // access control and the audit log
 	Version10 // durable functions, streams, short leases and idempotency keys of steps
 	Version11 // policies, revisions, kept signals and compensations of JSON steps
-	Version12 // tracing, the desired cluster size, and compensations of abandoned functions
+	Version12 // tracing, the desired cluster size, and fixes for abandoned functions and reopened loops
 
 	// Newest is the version that this program raises a cluster to.
 	Newest = Version12
