@@ -289,7 +289,7 @@ func (s *State) closeSaga(e *execution) {
 // cancelOrphan lets a function, or a child with compensations, compensate after its parent has stopped waiting for it,
 // and reports whether it does. The parent's cleanup does not wait for that. Only the termination of an ancestor skips it.
 func (s *State) cancelOrphan(e *execution, reason string) bool {
-	compensates := s.hasCompensations(e) || e.function != nil && s.since(orphanedFunctionsAreCanceled)
+	compensates := s.hasCompensations(e) || e.function != nil && s.since(orphanedFunctionsAreCanceled) && !e.unclaimedRun()
 	if !compensates || s.parentWasTerminated(e) {
 		return false
 	}

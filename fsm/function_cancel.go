@@ -56,6 +56,12 @@ func (e *execution) canceled() bool {
 	return e.canceling() && !e.status.Terminal() && (e.function != nil || e.saga.canceled)
 }
 
+// unclaimedRun reports whether e is a function without a parent that no worker has ever run. Its schedule terminates
+// it, because canceled runs would accumulate while the workers are down.
+func (e *execution) unclaimedRun() bool {
+	return e.parent == TaskID{} && e.begun == 0 && e.nextSerial <= 2 // the function's own task has serial 1
+}
+
 // mustBeReplaced reports whether a child has started to undo its steps. A retry of its parent then starts a new child.
 func (s *State) mustBeReplaced(child *execution) bool {
 	return child.compensating() || child.compensated() ||

@@ -86,3 +86,19 @@ func TestFunctionCompensatesWhenItsScheduleCancelsIt(t *testing.T) {
 	first.compensate()
 	first.wantEnd(Terminated, "has started its next run")
 }
+
+func TestCanceledRunsDoNotAccumulateWithoutAWorker(t *testing.T) {
+	w := newTwin(t)
+	w.must(&RegisterFunction{Name: "job", Version: 1})
+	w.putTicker(`"overlapPolicy":"CANCEL_PREVIOUS"`)
+	for range 5 {
+		if w.nextTime(); len(w.runningJobs()) != 1 {
+			t.Fatalf("%d runs are open, want 1", len(w.runningJobs()))
+		}
+	}
+	// A worker may have run a local step that it has not reported yet.
+	claimed := &functionRun{twin: w, id: w.runningJobs()[0], lease: w.mustPoll("job.v1")}
+	w.nextTime()
+	claimed.call(signalWait("go"))
+	claimed.compensate()
+}
