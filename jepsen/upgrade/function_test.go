@@ -22,7 +22,7 @@ func (j *upgradeRun) functionsRefused(t *testing.T, ctx context.Context) {
 		c, err := pawl.Dial(ctx, j.ClientOptions(pawl.WithAddresses(n.Client))...)
 		must(t, err)
 		_, err = quadruple.Start(ctx, c, 1)
-		if t.Logf("%s: %v", n.Name, err); err == nil || !strings.HasPrefix(err.Error(), "register function") ||
+		if err == nil || !strings.HasPrefix(err.Error(), "register function") ||
 			!strings.Contains(err.Error(), "all nodes are upgraded") && !strings.Contains(err.Error(), "upgrade all its nodes") {
 			t.Errorf("%s: got %v, want a refusal of the function that asks for an upgrade", n.Name, err)
 		}

@@ -89,19 +89,21 @@ func written(t *testing.T, n *fleet.Node) bool {
 	})
 }
 
-// newFleet prepares nodes that run a program. It does not start them.
+// newFleet prepares nodes that run a program. It does not start them. A failed test keeps their directory.
 func newFleet(t *testing.T, nodes int, p program) *fleet.Fleet {
 	t.Helper()
-	f, err := fleet.New(t.TempDir(), nodes, "fast")
+	dir, err := os.MkdirTemp("", "pawl-upgrade-")
 	must(t, err)
 	t.Cleanup(func() {
-		f.Stop()
-		for _, n := range f.Nodes {
-			if t.Failed() {
-				t.Logf("the end of the log of %s:\n%s", n.Name, n.LastLog())
-			}
+		if t.Failed() {
+			t.Logf("the logs and data of the nodes are in %s", dir)
+		} else {
+			must(t, os.RemoveAll(dir))
 		}
 	})
+	f, err := fleet.New(dir, nodes, "fast")
+	must(t, err)
+	t.Cleanup(f.Stop)
 	f.Program = p.pawl
 	f.Set("--log-level", "info")
 	for _, n := range f.Nodes {
@@ -148,14 +150,13 @@ func (j *upgradeRun) changeHistory(t *testing.T, ctx context.Context) {
 	}
 }
 
-// restore checks a cluster that is restored from the backup, which both versions have written.
+// restore checks a cluster that is restored from the backup, which both versions have written. These nodes compact
+// their log before its upload, so the restore waits for a full backup, which can take as long as the leader's term so far.
 func (j *upgradeRun) restore(t *testing.T, ctx context.Context, now program) {
 	t.Helper()
 	if j.ledger == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
 	j.Program = now.pawl
 	restored, err := j.Restore(ctx)
 	must(t, err)
