@@ -8,7 +8,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"github.com/pawlhq/pawl/cluster/guard"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
@@ -20,9 +19,7 @@ func (j *upgradeRun) secure(t *testing.T, ctx context.Context, now program) {
 	j.Program = now.pawl
 	must(t, j.Secure())
 	for _, n := range j.Nodes {
-		if code := n.Stop(); code != guard.ExitOK {
-			t.Fatalf("%s exited with %d after SIGTERM: %s", n.Name, code, n.LastLog())
-		}
+		j.stop(t, ctx, n)
 		must(t, j.Start(ctx, n))
 		j.load.more(t, ctx, between)
 	}

@@ -45,14 +45,31 @@ type upgradeRun struct {
 	ledger *Ledger
 }
 
+// awaitHistory waits until no node lacks archived executions, as docs/upgrades.md requires before a node is stopped.
+// Version 0.2.0 copies them up to five seconds after a snapshot. Until then, it fails starts with an idempotency key
+// if the only node that has them is down.
+func (j *upgradeRun) awaitHistory(t *testing.T, ctx context.Context) {
+	t.Helper()
+	for _, n := range j.Nodes {
+		until(t, ctx, n.Name+" does not copy the missing history", func() bool { return n.HasHistory(ctx) })
+	}
+}
+
+// stop stops a node for a rolling restart.
+func (j *upgradeRun) stop(t *testing.T, ctx context.Context, n *fleet.Node) {
+	t.Helper()
+	j.awaitHistory(t, ctx)
+	if code := n.Stop(); code != guard.ExitOK {
+		t.Fatalf("%s exited with %d after SIGTERM: %s", n.Name, code, n.LastLog())
+	}
+}
+
 // to restarts nodes with another binary, one by one. Each node stays down until it cannot catch up from the log, so
 // that it receives a snapshot from a node that may run another version.
 func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*fleet.Node) {
 	t.Helper()
 	for _, n := range nodes {
-		if code := n.Stop(); code != guard.ExitOK {
-			t.Fatalf("%s ended with %d when asked to: %s", n.Name, code, n.LastLog())
-		}
+		j.stop(t, ctx, n)
 		j.load.more(t, ctx, between) // two nodes do the work
 		must(t, j.CompactLogs(ctx))
 		before := n.SnapshotsInstalled()
@@ -203,6 +220,7 @@ func upgradeFrom(t *testing.T, old, now program, archives bool) {
 	j.functionsRefused(t, ctx)
 	j.changeHistory(t, ctx)
 	j.to(t, ctx, old, f.Nodes[2]) // one of the upgraded nodes is the leader meanwhile
+	j.awaitHistory(t, ctx)
 	leader, err := f.Leader(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -234,9 +252,7 @@ func upgradeFrom(t *testing.T, old, now program, archives bool) {
 func (j *upgradeRun) refused(t *testing.T, ctx context.Context, old program) {
 	t.Helper()
 	n := j.Nodes[0]
-	if code := n.Stop(); code != guard.ExitOK {
-		t.Errorf("%s ended with %d when asked to", n.Name, code)
-	}
+	j.stop(t, ctx, n)
 	upgraded := n.Program
 	n.Program = old.pawl
 	if err := n.Start(); err != nil {
