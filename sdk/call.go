@@ -110,7 +110,7 @@ func traitsOf(req connect.AnyRequest) traits {
 		t.limit = time.Duration(m.TimeoutMillis)*time.Millisecond + waitSlack
 	case *apiv1.AppendChunksRequest:
 		t.repeatable = true // The server skips the chunks that it already has.
-	case *apiv1.RegisterFunctionRequest:
+	case *apiv1.RegisterFunctionRequest, *apiv1.ResizeClusterRequest:
 		t.repeatable = true
 	case *apiv1.EraseRequest:
 		t.repeatable, t.limit = true, longTry // A second erasure does no harm.

@@ -144,6 +144,23 @@ func TestUnknownOutcome(t *testing.T) {
 	})
 }
 
+func TestResizeIsRetriedAfterAnUnknownOutcome(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		n, tries := newNetwork(), 0
+		n.node(t, "a:1", func(f *fakeNode) {
+			f.resize = func() error {
+				if tries++; tries == 1 {
+					return apiError(connect.CodeUnknown, &apiv1.ErrorDetail{Code: "unknown_outcome"})
+				}
+				return nil
+			}
+		})
+		if _, err := dialNodes(t, n, "a:1").Cluster().Resize(t.Context(), &apiv1.ResizeClusterRequest{Size: 1}); err != nil || tries != 2 {
+			t.Errorf("got %v after %d tries, want success after 2", err, tries)
+		}
+	})
+}
+
 func TestNoNodeAnswers(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		n := newNetwork()

@@ -77,6 +77,7 @@ type fakeNode struct {
 	start    func(n int, req *apiv1.StartExecutionRequest) (*apiv1.StartExecutionResponse, error)
 	wait     func(n int, req *apiv1.WaitExecutionRequest) (*apiv1.WaitExecutionResponse, error)
 	transfer func() error
+	resize   func() error
 	work     func(ctx context.Context, conn *connect.BidiStream[apiv1.WorkRequest, apiv1.WorkResponse]) error
 	session  func(ctx context.Context, conn *connect.BidiStream[apiv1.SessionRequest, apiv1.SessionResponse]) error
 }
@@ -249,6 +250,10 @@ func (f clusterHandler) Status(context.Context, *apiv1.ClusterStatusRequest) (*a
 
 func (f clusterHandler) Transfer(context.Context, *apiv1.TransferLeadershipRequest) (*apiv1.TransferLeadershipResponse, error) {
 	return &apiv1.TransferLeadershipResponse{}, f.transfer()
+}
+
+func (f clusterHandler) Resize(context.Context, *apiv1.ResizeClusterRequest) (*apiv1.ResizeClusterResponse, error) {
+	return &apiv1.ResizeClusterResponse{}, f.resize()
 }
 
 // apiError is an error as nodes send it.
