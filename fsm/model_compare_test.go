@@ -166,13 +166,14 @@ func (p *pair) canonOutput(kind, status string, b []byte) string {
 }
 
 // sameReason compares reasons. The machine cuts long ones, and its ids are longer
-// than the model's keys; how allowed errors are told is not compared. What begins
-// with ~ in the model is only a part of the reason.
+// than the model's keys; how allowed errors are told is not compared. In the model,
+// ~ stands for any text.
 func (p *pair) sameReason(machine, model string) bool {
 	short := p.keyed(machine)
 	if i := strings.Index(model, "~"); i >= 0 {
-		part, _, _ := strings.Cut(model[i+1:], "'")
-		return strings.HasPrefix(short, model[:i]) && strings.Contains(short, part)
+		parts, _, _ := strings.Cut(model[i+1:], "'")
+		missing := func(part string) bool { return !strings.Contains(short, part) }
+		return strings.HasPrefix(short, model[:i]) && !slices.ContainsFunc(strings.Split(parts, "~"), missing)
 	}
 	if strings.Contains(machine, "completed with errors") {
 		return true

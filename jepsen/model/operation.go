@@ -314,7 +314,7 @@ func (e *Exec) waiting() *Task {
 		}
 	}
 	for _, t := range e.tasks {
-		if t.Child != nil {
+		if t.Child != nil && t.Open() { // an abandoned child may still be running
 			if found := t.Child.waiting(); found != nil {
 				return found
 			}

@@ -130,7 +130,7 @@ func (t *Task) limits() []limit {
 			" Poll timeout configured as %d seconds. Timeout policy configured to %s", s.PollTimeout, s.Policy)
 	} else if !t.called { // a call that is made waits for whoever completes it
 		if t.short > 0 {
-			all = append(all, limit{t.updated + t.short, "RETRY", func(int64) string { return "~was lost" }, true})
+			all = append(all, limit{t.updated + t.short, "RETRY", func(int64) string { return "~was lost~" }, true})
 		}
 		add(t.updated, *s.ResponseTimeout, t.callback, "RETRY", "responseTimeout: %d exceeded for the taskId: %s with"+
 			" Task Definition: %s", *s.ResponseTimeout, t.Key(), t.step.Name)
