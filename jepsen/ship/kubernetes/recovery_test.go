@@ -55,8 +55,13 @@ func TestRestoreAfterQuorumLoss(t *testing.T) {
 			r.waitForLog(t, i, "no leader")
 		}
 		for _, i := range []int{0, 1, 3, 4} {
-			if metrics, err := testbed.Get("http://" + r.host(i) + ":9090/metrics"); err != nil || strings.Contains(metrics, "\npawl_cluster_info{") {
-				t.Errorf("%s belongs to a cluster (%v)", r.podName(i), err)
+			var metrics string
+			testbed.Eventually(t, func() (err error) { // the pod's name may not resolve yet
+				metrics, err = testbed.Get("http://" + r.host(i) + ":9090/metrics")
+				return err
+			})
+			if strings.Contains(metrics, "\npawl_cluster_info{") {
+				t.Errorf("%s belongs to a cluster", r.podName(i))
 			}
 		}
 	})
