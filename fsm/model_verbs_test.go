@@ -41,7 +41,7 @@ func (p *pair) watch(e *model.Exec) (done func()) {
 	p.after = func(v fsm.View) {
 		got, ok := v.Execution(p.execs[e.Key()])
 		if ok && e.Ended() && !got.Status.Terminal() && e.Status == "TERMINATED" {
-			p.fault = fmt.Errorf("execution %s is %v while it is being terminated", e.Key(), got.Status)
+			p.fault = fmt.Errorf("execution %s is %v while it is being terminated\nmachine\n  %s\nmodel\n%s", e.Key(), got.Status, p.lines(v, e), e)
 		}
 		if ok && !e.Ended() && got.Status.Terminal() {
 			p.fault = fmt.Errorf("execution %s is %v while it is being revived: %s\nmachine\n  %s\nmodel\n%s", e.Key(), got.Status, got.Reason, p.lines(v, e), e)

@@ -67,7 +67,8 @@ func (e *Exec) haltedAbove(anew bool) bool {
 // owe records the compensation of an attempt that has just ended, instead of that of an earlier attempt.
 func (t *Task) owe() {
 	e, c, completed := t.exec, t.step.Options.Compensation, t.Status == "COMPLETED"
-	if c == nil || !completed && (!t.polled || c.OnlyIfCompleted) {
+	attempted := t.polled || t.step.Type == "HTTP" && len(t.own) > 0 // an output counts as a response
+	if c == nil || !completed && (!attempted || c.OnlyIfCompleted) {
 		return
 	}
 	e.owed = slices.DeleteFunc(e.owed, func(x *owed) bool { return x == t.owed })
@@ -86,7 +87,8 @@ func (t *Task) owe() {
 
 // deferEnd starts to compensate, and reports whether the execution has compensations.
 func (e *Exec) deferEnd(o outcome) bool {
-	if o.status == "COMPLETED" || !e.hasCompensations() || len(e.owed) == 0 && !slices.ContainsFunc(e.tasks, (*Task).Open) {
+	nothingLeft := e.outcome == nil && len(e.owed) == 0 && !slices.ContainsFunc(e.tasks, (*Task).Open)
+	if o.status == "COMPLETED" || !e.hasCompensations() || nothingLeft {
 		return false
 	}
 	if e.outcome == nil {
