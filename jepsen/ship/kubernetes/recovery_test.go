@@ -30,11 +30,15 @@ func TestRestoreAfterQuorumLoss(t *testing.T) {
 	load.Stop(t)
 	r.load = nil
 	r.step(t, "BackupHasEveryAcknowledgedChange", func(t *testing.T) {
-		status, err := load.Status(t.Context(), r.host(0)+":8080")
-		if err != nil {
-			t.Fatal(err)
+		var committed uint64
+		for i := range 3 { // a follower may not know of the newest entries yet
+			status, err := load.Status(t.Context(), r.host(i)+":8080")
+			if err != nil {
+				t.Fatal(err)
+			}
+			committed = max(committed, status.Committed)
 		}
-		r.waitForOutput(t, 0, "index", "backup", "restore", "/backup", "--check", "--index", fmt.Sprint(status.Committed+1))
+		r.waitForOutput(t, 0, "index", "backup", "restore", "/backup", "--check", "--index", fmt.Sprint(committed))
 	})
 	r.step(t, "TwoLostVolumesAndTwoMorePodsBootstrapNoSecondCluster", func(t *testing.T) {
 		r.kubectl(t, "delete", "--wait=false", "pvc/data-"+r.podName(0), "pvc/data-"+r.podName(1))

@@ -297,11 +297,11 @@ func (r *release) hookLog() string {
 	return string(must(os.ReadFile(latest)))
 }
 
-// waitForOutput waits until a command in a pod prints the given text.
+// waitForOutput waits until a command in a pod succeeds and prints the given text.
 func (r *release) waitForOutput(t *testing.T, pod int, want string, args ...string) {
 	t.Helper()
 	testbed.Eventually(t, func() error {
-		if out, err := r.exec(pod, args...); !strings.Contains(out, want) {
+		if out, err := r.exec(pod, args...); err != nil || !strings.Contains(out, want) {
 			return fmt.Errorf("pawl %v: got %q, %v, want %q", args, out, err, want)
 		}
 		return nil
