@@ -1,12 +1,14 @@
 package server
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -131,10 +133,14 @@ func holdCall(t *testing.T, addr string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	_, err = fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: pawl\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{",
-		apiv1connect.ExecutionServiceStartProcedure)
+	_, err = fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: %s\r\nContent-Type: application/json\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n",
+		apiv1connect.ExecutionServiceStartProcedure, addr)
 	if err != nil {
 		t.Fatal(err)
+	}
+	// The server sends this line when the handler reads the body. A stop would drop a request that it has not read.
+	if line, err := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(line, "100 Continue") {
+		t.Fatalf("got %q, %v; want 100 Continue", line, err)
 	}
 	return conn
 }
