@@ -203,6 +203,7 @@ type node struct {
 	wall func() time.Time
 	// beginTerms, if not nil, keeps the node from beginning a term as leader until it is closed.
 	beginTerms chan struct{}
+	startDelay time.Duration // between Open and Start
 
 	p      *Parts
 	exits  []string
@@ -313,6 +314,7 @@ func (n *node) open(within time.Duration) error {
 	if n.beginTerms != nil {
 		p.Leadership.raft = &lateLeader{p.Raft, n.beginTerms}
 	}
+	time.Sleep(n.startDelay)
 	n.done = Start(run, p, Host{Leader: h, Stamper: h, SlotHost: h, Deliver: h.deliver})
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/syncx"
 )
 
 const (
@@ -57,6 +58,7 @@ type Members struct {
 
 	changed  chan struct{} // capacity 1: what State wants of the members has changed
 	changing chan struct{} // capacity 1; see lockChanges
+	asked    chan struct{} // capacity 1: a member has asked for a health report
 
 	mu    sync.Mutex
 	known map[fsm.NodeID]Member
@@ -81,6 +83,8 @@ type health struct {
 	KeyIDs       []keyring.ID // the primary key is the first
 	StateVersion fsm.Version  // of the State that the node has applied
 	NeededKeyIDs []keyring.ID // see Members.neededKeyIDs
+	// WantsReply asks for a report in return. A node sets it when it starts, because it has dropped earlier reports.
+	WantsReply bool
 
 	at      time.Time
 	current bool // keepsUp, when it reported
@@ -236,7 +240,7 @@ func (m *Members) Run(ctx context.Context) error {
 	often := time.NewTicker(appliedEvery)
 	defer often.Stop()
 	defer m.fenceOlderBinaries()
-	m.tell(m.others()...)
+	m.report(true, m.others())
 	m.keep()
 	var told uint64
 	for {
@@ -245,6 +249,8 @@ func (m *Members) Run(ctx context.Context) error {
 			m.tell(m.others()...)
 			m.keep()
 			m.fenceOlderBinaries()
+		case <-m.asked:
+			m.tell(m.others()...)
 		case <-often.C:
 			if applied := m.replica.Applied(); applied != told {
 				told = applied
@@ -257,12 +263,14 @@ func (m *Members) Run(ctx context.Context) error {
 }
 
 // tell tells other nodes how this one is.
-func (m *Members) tell(others ...fsm.NodeID) {
+func (m *Members) tell(others ...fsm.NodeID) { m.report(false, others) }
+
+func (m *Members) report(wantsReply bool, others []fsm.NodeID) {
 	b, err := wire.Marshal(health{
 		Wall: m.clock.Wall().UnixMilli(), Applied: m.replica.Applied(),
 		ClientAddr: m.ownClientAddr(), PeerAddr: m.peerAddr(), Version: m.version, Room: m.space.Room(), Met: m.met(),
 		Snapshot: m.snapshot(), History: m.archive.Coverage(m.replica.Applied()), NoBackups: !m.cfg.Backups,
-		KeyIDs: m.keyIDs(), StateVersion: fsm.Version(m.replica.version.Load()), NeededKeyIDs: m.neededKeyIDs(),
+		KeyIDs: m.keyIDs(), StateVersion: fsm.Version(m.replica.version.Load()), NeededKeyIDs: m.neededKeyIDs(), WantsReply: wantsReply,
 	})
 	if err != nil {
 		m.log.Error("failed to send health report", "err", err)
@@ -336,6 +344,9 @@ func (m *Members) hear(_ context.Context, from fsm.NodeID, b []byte) ([]byte, er
 		return nil, nil
 	}
 	m.heard[from] = h
+	if h.WantsReply {
+		syncx.Notify(m.asked)
+	}
 	if k.ClientAddr != h.ClientAddr || k.PeerAddr != h.PeerAddr {
 		k.ClientAddr, k.PeerAddr = h.ClientAddr, h.PeerAddr
 		m.known[from] = k

@@ -404,7 +404,8 @@ func (p *Parts) build(ids *identities) error {
 	p.Members = &Members{
 		self: id.Node, cfg: p.cfg, links: p.Net, log: log, lead: p.Leadership, replica: p.Replica, proposer: p.Proposer, clock: p.Clock,
 		version: p.deps.Version, peerAddr: p.peerAddr, suggest: p.Net.Book().Suggest, cluster: p.Cluster, known: map[fsm.NodeID]Member{}, heard: map[fsm.NodeID]health{}, store: ids,
-		changed: make(chan struct{}, 1), changing: make(chan struct{}, 1), snaps: p.stores.snaps, keyRequired: p.keyRequired,
+		changed: make(chan struct{}, 1), changing: make(chan struct{}, 1), asked: make(chan struct{}, 1),
+		snaps: p.stores.snaps, keyRequired: p.keyRequired,
 	}
 	for _, m := range members {
 		p.Members.known[m.ID] = m

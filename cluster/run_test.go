@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"testing"
+	"time"
 
 	"github.com/pawlhq/pawl/fsm"
 )
@@ -25,6 +26,25 @@ func TestHostCanRegisterSlotsAsSoonAsStartReturns(t *testing.T) {
 		defer n.host.mu.Unlock()
 		if len(n.host.sets) != 1 {
 			t.Errorf("the host got %d slot sets, want 1", len(n.host.sets))
+		}
+	})
+}
+
+// A node drops the reports that arrive before Start. A revocation of a token does not wait for members that seem down.
+func TestStartedNodeKnowsItsLiveMembersAfterOneRoundTrip(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		defer c.stopAll()
+		n := c.others(c.leader())[0]
+		for _, n.startDelay = range []time.Duration{healthEvery, healthEvery * 4 / 3, healthEvery * 5 / 3} {
+			n.stop()
+			n.restart()
+			time.Sleep(healthEvery / 10)
+			for _, m := range n.parts().Members.Status().Members {
+				if !m.Alive {
+					t.Errorf("with a start delay of %s, member %s seems down", n.startDelay, m.ID)
+				}
+			}
 		}
 	})
 }
