@@ -19,7 +19,7 @@ func (j *upgradeRun) secure(t *testing.T, ctx context.Context, now program) {
 	j.Program = now.pawl
 	must(t, j.Secure())
 	for _, n := range j.Nodes {
-		j.stop(t, ctx, n)
+		stop(t, n)
 		must(t, j.Start(ctx, n))
 		j.load.more(t, ctx, between)
 	}

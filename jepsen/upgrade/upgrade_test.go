@@ -56,9 +56,8 @@ func (j *upgradeRun) awaitHistory(t *testing.T, ctx context.Context) {
 }
 
 // stop stops a node for a rolling restart.
-func (j *upgradeRun) stop(t *testing.T, ctx context.Context, n *fleet.Node) {
+func stop(t *testing.T, n *fleet.Node) {
 	t.Helper()
-	j.awaitHistory(t, ctx)
 	if code := n.Stop(); code != guard.ExitOK {
 		t.Fatalf("%s exited with %d after SIGTERM: %s", n.Name, code, n.LastLog())
 	}
@@ -69,7 +68,8 @@ func (j *upgradeRun) stop(t *testing.T, ctx context.Context, n *fleet.Node) {
 func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*fleet.Node) {
 	t.Helper()
 	for _, n := range nodes {
-		j.stop(t, ctx, n)
+		j.awaitHistory(t, ctx)
+		stop(t, n)
 		j.load.more(t, ctx, between) // two nodes do the work
 		must(t, j.CompactLogs(ctx))
 		before := n.SnapshotsInstalled()
@@ -252,7 +252,7 @@ func upgradeFrom(t *testing.T, old, now program, archives bool) {
 func (j *upgradeRun) refused(t *testing.T, ctx context.Context, old program) {
 	t.Helper()
 	n := j.Nodes[0]
-	j.stop(t, ctx, n)
+	stop(t, n)
 	upgraded := n.Program
 	n.Program = old.pawl
 	if err := n.Start(); err != nil {
