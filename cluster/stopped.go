@@ -64,13 +64,14 @@ func lockShared(dir string) (io.Closer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err = platform.LockShared(f); errors.Is(err, platform.ErrLocked) {
+	lock, err := platform.LockShared(f)
+	if errors.Is(err, platform.ErrLocked) {
 		err = fmt.Errorf("lock %s: %w", dir, disk.ErrLocked)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return f, nil
+	return lock, nil
 }
 
 func (s *Stopped) open(fsys disk.FS, keys *keyring.Source, log *slog.Logger) (err error) {

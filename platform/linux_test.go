@@ -3,6 +3,8 @@
 package platform
 
 import (
+	"errors"
+	"net"
 	"syscall"
 	"testing"
 )
@@ -12,5 +14,32 @@ func TestBlocksAreCountedInTheFragmentSize(t *testing.T) {
 		if got := blockSize(&st); got != 4096 {
 			t.Errorf("%s: got %d, want 4096", name, got)
 		}
+	}
+}
+
+func TestClosedListenerReleasesItsPortWhileAChildProcessHasACopy(t *testing.T) {
+	l, err := Listen("127.0.0.1:0", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	copyDescriptor(t, l)
+	accepted := make(chan error, 1)
+	go func() {
+		_, err := l.Accept()
+		accepted <- err
+	}()
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	again, err := Listen(l.Addr().String(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer again.Close()
+	if err := <-accepted; !errors.Is(err, net.ErrClosed) {
+		t.Errorf("Accept: got %v, want net.ErrClosed", err)
+	}
+	if err := l.Close(); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("second Close: got %v, want net.ErrClosed", err)
 	}
 }

@@ -1,6 +1,6 @@
-// Package platform wraps the file and process operations that differ between Unix and Windows, so that all other
-// packages compile for both. Any package may call it. An unsupported operation returns an *UnsupportedError, and
-// never succeeds silently.
+// Package platform wraps the file, socket and process operations that differ between Unix and Windows, so that all
+// other packages compile for both. Any package may call it. An unsupported operation returns an
+// *UnsupportedError, and never succeeds silently.
 package platform
 
 import "errors"

@@ -5,6 +5,7 @@ package platform
 import (
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"math"
 	"os"
@@ -29,18 +30,31 @@ const MapsBeyondEnd = true
 // open files.
 func NeedUnix(string) error { return nil }
 
-// Lock takes the advisory lock of a file or directory until it is closed, or fails with ErrLocked.
-func Lock(f *os.File) error { return flock(f, syscall.LOCK_EX) }
+// Lock takes the advisory lock of a file or directory, or fails with ErrLocked. Closing the result releases the
+// lock and closes the file.
+func Lock(f *os.File) (io.Closer, error) { return flock(f, syscall.LOCK_EX) }
 
 // LockShared is like Lock, but several readers can hold the lock at once.
-func LockShared(f *os.File) error { return flock(f, syscall.LOCK_SH) }
+func LockShared(f *os.File) (io.Closer, error) { return flock(f, syscall.LOCK_SH) }
 
-func flock(f *os.File, how int) error {
+func flock(f *os.File, how int) (io.Closer, error) {
 	err := syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) {
-		return ErrLocked
+		return nil, ErrLocked
 	}
-	return err
+	if err != nil {
+		return nil, err
+	}
+	return lockedFile{f}, nil
+}
+
+type lockedFile struct{ file *os.File }
+
+// Close unlocks the file explicitly. A child process has a copy of the descriptor from fork until exec, and that
+// copy would keep the lock.
+func (l lockedFile) Close() error {
+	_ = syscall.Flock(int(l.file.Fd()), syscall.LOCK_UN) // If it fails, the last copy releases the lock.
+	return l.file.Close()
 }
 
 // OpenTemporary is os.OpenFile for a file that is deleted when it is closed or the process exits.

@@ -7,10 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 )
 
-func TestLockKeepsOthersOutUntilItsFileIsClosed(t *testing.T) {
+func TestLockKeepsOthersOutUntilItIsClosed(t *testing.T) {
 	dir := t.TempDir()
 	open := func() *os.File {
 		f, err := os.Open(dir)
@@ -21,15 +22,35 @@ func TestLockKeepsOthersOutUntilItsFileIsClosed(t *testing.T) {
 		return f
 	}
 	first := open()
-	if err := Lock(first); err != nil {
+	lock, err := Lock(first)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := LockShared(open()); !errors.Is(err, ErrLocked) {
+	copyDescriptor(t, first)
+	if _, err := LockShared(open()); !errors.Is(err, ErrLocked) {
 		t.Errorf("got %v, want ErrLocked", err)
 	}
-	if err := errors.Join(first.Close(), LockShared(open()), LockShared(open())); err != nil {
-		t.Errorf("two readers: got %v, want both let in", err)
+	if err := lock.Close(); err != nil {
+		t.Fatal(err)
 	}
+	for reader := range 2 {
+		if _, err := LockShared(open()); err != nil {
+			t.Errorf("reader %d: got %v, want the lock", reader, err)
+		}
+	}
+}
+
+// copyDescriptor keeps a copy of a descriptor until the test ends, like a child process between fork and exec.
+func copyDescriptor(t *testing.T, c syscall.Conn) {
+	raw, err := c.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var duplicate int
+	if failed := raw.Control(func(fd uintptr) { duplicate, err = syscall.Dup(int(fd)) }); failed != nil || err != nil {
+		t.Fatal(failed, err)
+	}
+	t.Cleanup(func() { syscall.Close(duplicate) })
 }
 
 func TestTemporaryFileLeavesNothing(t *testing.T) {

@@ -4,6 +4,7 @@ package platform
 
 import (
 	"context"
+	"io"
 	"io/fs"
 	"math"
 	"os"
@@ -31,10 +32,10 @@ const MapsBeyondEnd = false
 func NeedUnix(what string) error { return &UnsupportedError{what} }
 
 // Lock returns an *UnsupportedError.
-func Lock(*os.File) error { return NeedUnix("locking a folder") }
+func Lock(*os.File) (io.Closer, error) { return nil, NeedUnix("locking a folder") }
 
 // LockShared returns an *UnsupportedError.
-func LockShared(f *os.File) error { return Lock(f) }
+func LockShared(f *os.File) (io.Closer, error) { return Lock(f) }
 
 // OpenTemporary is os.OpenFile for a file that is deleted when it is closed or the process exits.
 func OpenTemporary(name string, flag int, perm fs.FileMode) (*os.File, error) {

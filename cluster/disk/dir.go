@@ -103,7 +103,8 @@ func (d *dir) Lock(name string) (io.Closer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open lock: %w", err)
 	}
-	if err := platform.Lock(f); err != nil {
+	lock, err := platform.Lock(f)
+	if err != nil {
 		holder := make([]byte, 20)
 		n, _ := f.ReadAt(holder, 0)
 		err = errors.Join(lockError(path.Join(d.path, name), strings.TrimSpace(string(holder[:n])), err), f.Close())
@@ -114,9 +115,9 @@ func (d *dir) Lock(name string) (io.Closer, error) {
 		_, err = f.WriteAt([]byte(pid), 0)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("write lock: %w", err), f.Close())
+		return nil, errors.Join(fmt.Errorf("write lock: %w", err), lock.Close())
 	}
-	return f, nil
+	return lock, nil
 }
 
 func lockError(name, holder string, err error) error {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pawlhq/pawl/platform"
 )
 
 // userTimeout is how long the kernel keeps bytes that nobody acknowledges: it
@@ -15,8 +17,11 @@ import (
 const userTimeout = 5 * time.Second
 
 func listenTCP(addr string) (net.Listener, error) {
-	c := net.ListenConfig{Control: setUserTimeout}
-	return c.Listen(context.Background(), "tcp", addr)
+	l, err := platform.Listen(addr, setUserTimeout)
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
 }
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -77,10 +78,11 @@ line after it finishes again.`,
 
 // export is a directory that executions are written to.
 type export struct {
-	dir   string
-	lock  *os.File // the directory itself
-	mark  mark
-	wrote func(file string, lines int) error
+	dir    string
+	handle *os.File  // the open directory
+	lock   io.Closer // unlocks and closes handle
+	mark   mark
+	wrote  func(file string, lines int) error
 
 	next  string // the position that the export has reached
 	file  *os.File
@@ -113,11 +115,11 @@ func openExport(ctx context.Context, c *pawl.Client, dir string) (*export, error
 		return nil, err
 	}
 	x := &export{dir: dir}
-	if x.lock, err = os.Open(dir); err != nil {
+	if x.handle, err = os.Open(dir); err != nil {
 		return nil, err
 	}
-	if err := platform.Lock(x.lock); err != nil {
-		return nil, errors.Join(fmt.Errorf("%s: another export is writing to this directory", dir), x.lock.Close())
+	if x.lock, err = platform.Lock(x.handle); err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: another export is writing to this directory", dir), x.handle.Close())
 	}
 	if err := x.resume(st.ClusterId); err != nil {
 		return nil, errors.Join(err, x.lock.Close())
@@ -150,7 +152,7 @@ func (x *export) resume(cluster string) error {
 			err = errors.Join(err, os.Remove(part))
 		}
 	}
-	return errors.Join(err, x.lock.Sync())
+	return errors.Join(err, x.handle.Sync())
 }
 
 func (x *export) path(name string) string { return filepath.Join(x.dir, name) }
@@ -263,7 +265,7 @@ func (x *export) finish() error {
 	if err := x.remember(next); err != nil || next.File == "" {
 		return err
 	}
-	if err := errors.Join(os.Rename(x.path(x.name+exportPart), x.path(x.name)), x.lock.Sync()); err != nil {
+	if err := errors.Join(os.Rename(x.path(x.name+exportPart), x.path(x.name)), x.handle.Sync()); err != nil {
 		return err
 	}
 	return x.wrote(x.path(x.name), lines)
@@ -283,5 +285,5 @@ func (x *export) remember(m mark) error {
 		return err
 	}
 	x.mark = m
-	return errors.Join(os.Rename(f.Name(), x.path(exportMark)), x.lock.Sync())
+	return errors.Join(os.Rename(f.Name(), x.path(exportMark)), x.handle.Sync())
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/netip"
 	"strconv"
@@ -21,6 +20,7 @@ import (
 
 	"github.com/pawlhq/pawl/builtin/servertest"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/platform"
 )
 
 // change is what a listener is told, as far as tests look at it.
@@ -119,7 +119,7 @@ type hooked struct {
 }
 
 func (h *hooked) open() {
-	ln, err := net.Listen("tcp", h.address)
+	ln, err := platform.Listen(h.address, nil)
 	if err != nil {
 		h.t.Fatal(err)
 	}

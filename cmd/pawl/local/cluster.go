@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/platform"
 	"github.com/pawlhq/pawl/syncx"
 )
 
@@ -45,7 +46,7 @@ type nodeSlot struct {
 func Listen(cfgs []server.Config, opts server.Options) (*Cluster, error) {
 	c := &Cluster{}
 	for i, cfg := range cfgs {
-		ln, err := net.Listen("tcp", cfg.Listen)
+		ln, err := platform.Listen(cfg.Listen, nil)
 		if err != nil {
 			c.close()
 			return nil, fmt.Errorf("listen for clients: %w", err)

@@ -61,7 +61,7 @@ func reserve(port int) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	listener, err := net.Listen("tcp", loopback(port))
+	listener, err := platform.Listen(loopback(port), nil)
 	if err == nil {
 		err = listener.Close()
 	}

@@ -4,15 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/pprof"
 	"time"
+
+	"github.com/pawlhq/pawl/platform"
 )
 
 // serveDebug serves profiles on a loopback address until ctx ends.
 func serveDebug(ctx context.Context, addr string) error {
-	ln, err := net.Listen("tcp", addr)
+	ln, err := platform.Listen(addr, nil)
 	if err != nil {
 		return fmt.Errorf("listen for profiles: %w", err)
 	}

@@ -3,11 +3,11 @@ package server
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"sync/atomic"
 	"time"
 
+	"github.com/pawlhq/pawl/platform"
 	"github.com/pawlhq/pawl/transport"
 )
 
@@ -42,7 +42,7 @@ func (n *Node) openMetrics(cfg Config) (http.Handler, error) {
 }
 
 func listenForMetrics(address string, starting http.Handler) (*metricsPort, error) {
-	ln, err := net.Listen("tcp", address)
+	ln, err := platform.Listen(address, nil)
 	if err != nil {
 		return nil, err
 	}

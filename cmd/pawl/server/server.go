@@ -30,6 +30,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/platform"
 	"github.com/pawlhq/pawl/scheduler"
 	"github.com/pawlhq/pawl/tracing"
 	"github.com/pawlhq/pawl/transport"
@@ -184,11 +185,13 @@ func Open(ctx context.Context, cfg Config, opts Options) (*Node, error) {
 	}
 	ln, started := opts.Listener, func() {}
 	if ln == nil {
-		if ln, err = net.Listen("tcp", cfg.Listen); err != nil {
+		own, err := platform.Listen(cfg.Listen, nil)
+		if err != nil {
 			n.metricsPort.close()
 			return nil, fmt.Errorf("listen for clients: %w", err)
 		}
-		started = transport.AnswerStarting(ln.(*net.TCPListener), n.tls.TLS, opts.Version, opts.Log, n.publicProgress(what), earlyMetrics).Close
+		ln = own
+		started = transport.AnswerStarting(own.TCPListener, n.tls.TLS, opts.Version, opts.Log, n.publicProgress(what), earlyMetrics).Close
 	}
 	telling, told := context.WithCancel(ctx)
 	defer told()

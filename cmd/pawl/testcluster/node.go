@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/platform"
 )
 
 // Node is a member of a cluster, whether its server runs or not.
@@ -87,7 +88,7 @@ func (n *Node) launch() *run {
 }
 
 func (r *run) open(ctx context.Context, cfg server.Config, opts server.Options) error {
-	ln, err := net.Listen("tcp", cfg.Listen)
+	ln, err := platform.Listen(cfg.Listen, nil)
 	if err != nil {
 		return fmt.Errorf("listen for clients: %w", err)
 	}
