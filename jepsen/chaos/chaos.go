@@ -19,7 +19,6 @@ import (
 	"github.com/pawlhq/pawl/jepsen/orders"
 	"github.com/pawlhq/pawl/jepsen/workload"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
-	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -221,12 +220,12 @@ func (r *Run) start(ctx context.Context) error {
 	if err := r.createAccounts(ctx); err != nil || r.Stay == 0 {
 		return err
 	}
-	leader, err := r.Fleet.Leader(ctx)
+	admin, err := pawl.Dial(ctx, r.admin.Options...)
 	if err != nil {
 		return err
 	}
-	retention := apiv1connect.NewRetentionServiceClient(r.admin.HTTP, "http://"+leader.Client)
-	if _, err := retention.SetMemory(ctx, &apiv1.SetMemoryRequest{Seconds: int64(r.Stay / time.Second)}); err != nil {
+	defer admin.Close()
+	if _, err := admin.Retention().SetMemory(ctx, &apiv1.SetMemoryRequest{Seconds: int64(r.Stay / time.Second)}); err != nil {
 		return fmt.Errorf("set how long executions stay in memory: %w", err)
 	}
 	return nil

@@ -38,7 +38,9 @@ func (f *Fleet) NewAccount(ctx context.Context, name, role string, patterns ...s
 	if _, err := root.Access().PutAccount(ctx, &apiv1.PutAccountRequest{Name: name, Roles: []string{role}, Patterns: patterns}); err != nil {
 		return nil, fmt.Errorf("create the account %s: %w", name, err)
 	}
-	issued, err := root.Access().IssueToken(ctx, &apiv1.IssueTokenRequest{Account: name})
+	issued, err := retry(ctx, unknownOutcome, func() (*apiv1.IssueTokenResponse, error) {
+		return root.Access().IssueToken(ctx, &apiv1.IssueTokenRequest{Account: name})
+	})
 	if err != nil {
 		return nil, fmt.Errorf("create a token for %s: %w", name, err)
 	}

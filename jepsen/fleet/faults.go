@@ -121,7 +121,7 @@ func (s *Faults) state(ctx context.Context) State {
 	out := State{Entry: s.Entry.Name, Rotations: s.Rotations()}
 	for _, p := range s.fleet.Nodes {
 		out.Nodes = append(out.Nodes, NodeState{p.Name, p.Client, p.Running()})
-		if p.leads(ctx) {
+		if _, leads := p.leads(ctx); leads {
 			out.Leader = p.Name
 		}
 	}

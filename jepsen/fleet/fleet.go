@@ -166,17 +166,23 @@ var errNoLeader = errors.New("no node knows the leader")
 
 // Leader finds the node that leads, and waits until there is one.
 func (f *Fleet) Leader(ctx context.Context) (*Node, error) {
+	leader, _, err := f.leaderStatus(ctx)
+	return leader, err
+}
+
+// leaderStatus is like Leader, and also returns the status in which the node reported itself as the leader.
+func (f *Fleet) leaderStatus(ctx context.Context) (*Node, *apiv1.ClusterStatusResponse, error) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		for _, p := range f.Nodes {
-			if p.leads(ctx) {
-				return p, nil
+			if st, leads := p.leads(ctx); leads {
+				return p, st, nil
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return nil, errNoLeader
+			return nil, nil, errNoLeader
 		case <-tick.C:
 		}
 	}
@@ -190,12 +196,12 @@ var quiet = pawl.WithLogger(slog.New(slog.DiscardHandler))
 
 // leads asks a node whether it leads. What others say of it may be old: it may have been
 // killed since. A client of the SDK would go on to another node that serves it better.
-func (p *Node) leads(ctx context.Context) bool {
+func (p *Node) leads(ctx context.Context) (*apiv1.ClusterStatusResponse, bool) {
 	if !p.Running() {
-		return false
+		return nil, false
 	}
 	st, err := p.status(ctx)
-	return err == nil && slices.ContainsFunc(st.Members, func(m *apiv1.Member) bool { return m.Leader && m.Self })
+	return st, err == nil && slices.ContainsFunc(st.Members, func(m *apiv1.Member) bool { return m.Leader && m.Self })
 }
 
 // status asks a node for the cluster as it sees it.

@@ -40,11 +40,7 @@ const backupPoll = time.Second
 // Restore waits until the continuous backup includes every entry that the cluster has committed,
 // verifies it, and starts a new cluster of one node from it. The caller kills that node.
 func (f *Fleet) Restore(ctx context.Context) (*Node, error) {
-	leader, err := f.Leader(ctx)
-	if err != nil {
-		return nil, err
-	}
-	st, err := leader.status(ctx)
+	_, st, err := f.leaderStatus(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -150,11 +146,7 @@ func (p *Node) HasHistory(ctx context.Context) bool {
 // CompactLogs fills the log until no running node holds any of the entries that were committed before.
 // It is for nodes that take snapshots after a few kilobytes of log.
 func (f *Fleet) CompactLogs(ctx context.Context) error {
-	leader, err := f.Leader(ctx)
-	if err != nil {
-		return err
-	}
-	st, err := leader.status(ctx)
+	leader, st, err := f.leaderStatus(ctx)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -49,7 +50,9 @@ func (f *Fleet) join(ctx context.Context, p, old *Node) error {
 	if err != nil {
 		return err
 	}
-	token, err := c.Cluster().CreateToken(ctx, &apiv1.CreateTokenRequest{})
+	token, err := retry(ctx, unknownOutcome, func() (*apiv1.CreateTokenResponse, error) {
+		return c.Cluster().CreateToken(ctx, &apiv1.CreateTokenRequest{})
+	})
 	if err != nil {
 		return err
 	}
@@ -69,7 +72,11 @@ func (f *Fleet) Dismiss(ctx context.Context, p *Node) error {
 	if err != nil {
 		return err
 	}
-	if _, err := c.Cluster().ChangeMember(ctx, &apiv1.ChangeMemberRequest{Node: id, Role: apiv1.MemberRole_MEMBER_ROLE_REMOVED}); err != nil {
+	// The leader refuses the removal until the other nodes have reported that they have the node's history.
+	conflict := func(err error) bool { return errors.Is(err, pawl.ErrConflict) }
+	if _, err := retry(ctx, conflict, func() (*apiv1.ChangeMemberResponse, error) {
+		return c.Cluster().ChangeMember(ctx, &apiv1.ChangeMemberRequest{Node: id, Role: apiv1.MemberRole_MEMBER_ROLE_REMOVED})
+	}); err != nil {
 		return err
 	}
 	if code, err := p.Ended(ctx); err != nil || code != guard.ExitIdentity {

@@ -1,0 +1,28 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+// retryPause is the delay between two attempts of a call that the SDK does not retry.
+const retryPause = 100 * time.Millisecond
+
+// retry repeats a call while its error is transient. When ctx ends, it returns the last error.
+func retry[T any](ctx context.Context, transient func(error) bool, call func() (T, error)) (T, error) {
+	for {
+		result, err := call()
+		if !transient(err) || pause(ctx, retryPause) != nil {
+			return result, err
+		}
+	}
+}
+
+// unknownOutcome reports whether a write may or may not have been applied, as after an election.
+func unknownOutcome(err error) bool {
+	failed, ok := errors.AsType[*pawl.Error](err)
+	return ok && !failed.Definite
+}
