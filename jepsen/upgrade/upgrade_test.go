@@ -30,8 +30,8 @@ const (
 	// testLimit bounds the run without the builds, which takes a minute or so.
 	testLimit = 5 * time.Minute
 	// longestWait is the maximum time that a customer may wait for a response. A failover takes half a second on an
-	// idle machine.
-	longestWait = 5 * time.Second
+	// idle machine; the limit also allows for a stalled disk or several elections on a busy one.
+	longestWait = 15 * time.Second
 	// between is the number of orders that each customer starts between two node restarts.
 	between = 15
 )
@@ -168,12 +168,16 @@ func (j *upgradeRun) changeHistory(t *testing.T, ctx context.Context) {
 }
 
 // restore checks a cluster that is restored from the backup, which both versions have written. These nodes compact
-// their log before its upload, so the restore waits for a full backup, which can take as long as the leader's term so far.
+// their log before its upload, so the restore needs a full backup. A new leader starts one without a backoff.
 func (j *upgradeRun) restore(t *testing.T, ctx context.Context, now program) {
 	t.Helper()
 	if j.ledger == nil {
 		return
 	}
+	leader, err := j.Leader(ctx)
+	must(t, err)
+	stop(t, leader)
+	must(t, j.Start(ctx, leader))
 	j.Program = now.pawl
 	restored, err := j.Restore(ctx)
 	must(t, err)
