@@ -59,6 +59,7 @@ type worker struct {
 	mu      sync.Mutex
 	cmd     *exec.Cmd
 	exited  chan struct{}
+	crashed bool // a fault has replaced its process
 	stopped bool // it is expected to exit, so a fault must not start it again
 }
 
@@ -163,7 +164,11 @@ func (r *run) stop(w *worker) {
 func (r *run) awaitExit(w *worker) {
 	r.Helper()
 	r.until("the worker to exit", func() bool { return !w.running() })
-	if state := w.cmd.ProcessState; !state.Success() {
+	state := w.cmd.ProcessState
+	if w.crashed && state.Sys().(syscall.WaitStatus).Signal() == syscall.SIGTERM {
+		return // The new process had not installed its signal handler yet.
+	}
+	if !state.Success() {
 		r.Fatalf("the worker has ended with %v, want exit code 0", state)
 	}
 }
@@ -201,6 +206,7 @@ func (w *worker) crash() error {
 	}
 	_ = w.cmd.Process.Kill() // It fails only if the process has ended.
 	<-w.exited
+	w.crashed = true
 	return w.start()
 }
 
