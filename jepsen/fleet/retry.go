@@ -8,14 +8,18 @@ import (
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-// retryPause is the delay between two attempts of a call that the SDK does not retry.
-const retryPause = 100 * time.Millisecond
+const (
+	// retryPause is the delay between two attempts of a call that the SDK does not retry.
+	retryPause = 100 * time.Millisecond
+	// maxAttempts bounds the attempts, because the caller's context may have no deadline.
+	maxAttempts = 200
+)
 
-// retry repeats a call while its error is transient. When ctx ends, it returns the last error.
+// retry repeats a call while its error is transient. After maxAttempts, or when ctx ends, it returns the last error.
 func retry[T any](ctx context.Context, transient func(error) bool, call func() (T, error)) (T, error) {
-	for {
+	for attempt := 1; ; attempt++ {
 		result, err := call()
-		if !transient(err) || pause(ctx, retryPause) != nil {
+		if !transient(err) || attempt == maxAttempts || pause(ctx, retryPause) != nil {
 			return result, err
 		}
 	}
