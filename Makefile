@@ -56,7 +56,7 @@ quick: ## lint and short tests for the uncommitted change; SINCE=main adds commi
 
 # The tests that CI runs first: they start no server. make test RACE=1 reuses their cached results.
 test-first:
-	$(GO) test $(TIMEOUT) -vet=off . ./charset ./redact ./cmd/quick ./docs/... ./fsm/... ./jepsen/model ./platform ./transport/document
+	$(GO) test $(TIMEOUT) -vet=off . ./internal/charset ./internal/redact ./cmd/quick ./docs/... ./fsm/... ./jepsen/model ./internal/platform ./transport/document
 
 # The slowest race tests that use virtual time, so that a busy machine does not affect them.
 .PHONY: test-slowest
@@ -172,17 +172,17 @@ $(SEAWEEDFS)/bin/weed:
 RELEASED = 897863e,6a53815
 
 upgrade: ## rolling upgrades from each release under load, and back: two minutes, and several more to build each release once
-	$(GO) test -vet=off -count=1 -v -timeout 40m -run Upgraded ./jepsen/upgrade -released $(RELEASED)
+	$(GO) test -vet=off -count=1 -v -timeout 40m -run Upgraded ./test/upgrade -released $(RELEASED)
 
 .PHONY: conformance conformance-packages
 conformance: program ## durable functions in every SDK, on real nodes; LANGUAGES=go needs only Go, MODES and CASES select less
-	$(GO) test -vet=off -count=1 -timeout 1h -run Conformance ./jepsen/conformance -args -pawl '$(CURDIR)/bin/pawl' \
+	$(GO) test -vet=off -count=1 -timeout 1h -run Conformance ./test/conformance -args -pawl '$(CURDIR)/bin/pawl' \
 	  -languages '$(LANGUAGES)' -modes '$(MODES)' -cases '$(CASES)'
 
 conformance-packages: python-sdk-packages typescript-sdk-build
 
 planted: ## plant bugs, each in turn, and say which test finds it; BUGS="no-sync lose-a-join" for some
-	$(GO) run ./jepsen/planted $(BUGS)
+	$(GO) run ./test/planted $(BUGS)
 
 SIM_SECONDS ?= 60
 
@@ -307,5 +307,5 @@ $(QUICK)/conductor-typescript/node_modules:
 
 include sdk/typescript/sdk.mk
 include sdk/python/sdk.mk
-include jepsen/peers/peers.mk
-include jepsen/ship/ship.mk
+include test/peers/peers.mk
+include test/release/release.mk

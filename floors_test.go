@@ -18,40 +18,40 @@ const module = "github.com/pawlhq/pawl/"
 // floor lists what a folder may import of this module besides its own children, and platform and syncx,
 // which extend the standard library. A folder that is missing here may not exist.
 var floors = map[string][]string{
-	"proto":           nil,
-	"proto/gen":       nil,
-	"keyring":         {"charset"},
-	"fsm/access":      nil,
-	"fsm/table":       nil,
-	"fsm/expr":        nil,
-	"fsm/types":       nil,
-	"fsm/def":         {"fsm/expr"},
-	"fsm/query":       nil,
-	"fsm/store":       {"fsm/table"},
-	"fsm/search":      {"fsm/def", "fsm/expr", "fsm/query", "fsm/store"},
-	"fsm":             {"fsm/access", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "fsm/store", "fsm/table", "fsm/types"},
-	"cluster/disk":    nil,
-	"meter":           nil,
-	"charset":         nil,
-	"redact":          {"fsm/expr"},
-	"cluster/guard":   {"cluster/disk", "meter"},
-	"cluster/datakey": {"cluster/disk", "cluster/guard", "keyring"},
-	"cluster/wal":     {"cluster/datakey", "cluster/disk", "cluster/guard"},
-	"cluster/stable":  {"cluster/disk", "cluster/guard"},
-	"cluster/snap":    {"cluster/datakey", "cluster/disk", "cluster/guard"},
-	"cluster/peer":    {"keyring", "cluster/disk", "cluster/guard", "fsm/types"},
-	"cluster/gossip":  {"keyring", "cluster/disk", "cluster/guard", "fsm/types"},
-	"cluster/spill":   {"cluster/datakey", "cluster/disk", "cluster/guard", "fsm"},
-	"cluster/history": {"cluster/datakey", "cluster/disk", "cluster/guard", "fsm/types"},
-	"cluster/archive": {"cluster/history", "fsm", "fsm/types", "meter"},
-	"cluster":         {"cluster/datakey", "cluster/journal", "cluster/wire", "keyring", "fsm/access", "cluster/archive", "cluster/clock", "cluster/memberplan", "cluster/raftadapter", "fsm", "meter", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "cluster/history", "cluster/spill"},
-	"scheduler":       {"fsm"},
-	"tracing":         {"fsm", "meter"},
-	"builtin/cron":    {"fsm/def"},
-	"builtin/web":     {"charset"},
-	"builtin/broker":  {"fsm/def", "builtin/web"},
-	"builtin":         {"keyring", "fsm/access", "redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
-	"transport":       {"keyring", "fsm/access", "redact", "charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
+	"proto":            nil,
+	"proto/gen":        nil,
+	"internal/keyring": {"internal/charset"},
+	"fsm/access":       nil,
+	"fsm/table":        nil,
+	"fsm/expr":         nil,
+	"fsm/types":        nil,
+	"fsm/def":          {"fsm/expr"},
+	"fsm/query":        nil,
+	"fsm/store":        {"fsm/table"},
+	"fsm/search":       {"fsm/def", "fsm/expr", "fsm/query", "fsm/store"},
+	"fsm":              {"fsm/access", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "fsm/store", "fsm/table", "fsm/types"},
+	"cluster/disk":     nil,
+	"meter":            nil,
+	"internal/charset": nil,
+	"internal/redact":  {"fsm/expr"},
+	"cluster/guard":    {"cluster/disk", "meter"},
+	"cluster/datakey":  {"cluster/disk", "cluster/guard", "internal/keyring"},
+	"cluster/wal":      {"cluster/datakey", "cluster/disk", "cluster/guard"},
+	"cluster/stable":   {"cluster/disk", "cluster/guard"},
+	"cluster/snap":     {"cluster/datakey", "cluster/disk", "cluster/guard"},
+	"cluster/peer":     {"internal/keyring", "cluster/disk", "cluster/guard", "fsm/types"},
+	"cluster/gossip":   {"internal/keyring", "cluster/disk", "cluster/guard", "fsm/types"},
+	"cluster/spill":    {"cluster/datakey", "cluster/disk", "cluster/guard", "fsm"},
+	"cluster/history":  {"cluster/datakey", "cluster/disk", "cluster/guard", "fsm/types"},
+	"cluster/archive":  {"cluster/history", "fsm", "fsm/types", "meter"},
+	"cluster":          {"cluster/datakey", "cluster/journal", "cluster/wire", "internal/keyring", "fsm/access", "cluster/archive", "cluster/clock", "cluster/memberplan", "cluster/raftadapter", "fsm", "meter", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "cluster/history", "cluster/spill"},
+	"scheduler":        {"fsm"},
+	"internal/tracing": {"fsm", "meter"},
+	"builtin/cron":     {"fsm/def"},
+	"builtin/web":      {"internal/charset"},
+	"builtin/broker":   {"fsm/def", "builtin/web"},
+	"builtin":          {"internal/keyring", "fsm/access", "internal/redact", "fsm", "fsm/def", "fsm/expr", "meter", "builtin/cron", "builtin/web", "builtin/broker"},
+	"transport":        {"internal/keyring", "fsm/access", "internal/redact", "internal/charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
 
 	"cluster/journal":     {"fsm"},
 	"cluster/wire":        {"fsm"},
@@ -59,19 +59,19 @@ var floors = map[string][]string{
 	"cluster/memberplan":  {"cluster/archive", "fsm"},
 	"cluster/raftadapter": {"cluster/guard", "cluster/peer", "fsm/types"},
 
-	"transport/document":  {"charset"},
-	"transport/conductor": {"fsm/access", "charset", "meter", "transport/document", "transport/trial", "fsm", "fsm/def", "fsm/expr"},
+	"transport/document":  {"internal/charset"},
+	"transport/conductor": {"fsm/access", "internal/charset", "meter", "transport/document", "transport/trial", "fsm", "fsm/def", "fsm/expr"},
 	"transport/trial":     {"fsm", "fsm/def"},
-	"transport/oidc":      {"keyring", "fsm/access"},
+	"transport/oidc":      {"internal/keyring", "fsm/access"},
 
 	"jepsen/behaviour": {"fsm", "fsm/def", "fsm/expr", "builtin", "builtin/broker"},
 
-	"backup":       {"keyring", "cluster/datakey", "cluster/archive", "backup/store", "cluster", "cluster/disk", "cluster/history", "fsm", "fsm/types", "meter"},
-	"backup/store": {"cluster/disk"},
-	"cmd/quick":    nil,
-	"cmd/dist":     nil,
-	"platform":     nil,
-	"syncx":        nil,
+	"backup":            {"internal/keyring", "cluster/datakey", "cluster/archive", "backup/store", "cluster", "cluster/disk", "cluster/history", "fsm", "fsm/types", "meter"},
+	"backup/store":      {"cluster/disk"},
+	"cmd/quick":         nil,
+	"cmd/dist":          nil,
+	"internal/platform": nil,
+	"internal/syncx":    nil,
 
 	"deploy/monitoring": nil,
 
@@ -80,26 +80,26 @@ var floors = map[string][]string{
 	"examples": {"sdk"},
 
 	"sdk":             {"proto/gen"},
-	"sdk/sdktest":     {"keyring", "proto/gen", "sdk", "cmd/pawl/server", "cmd/pawl/testcluster", "builtin", "fsm"},
+	"sdk/sdktest":     {"internal/keyring", "proto/gen", "sdk", "cmd/pawl/server", "cmd/pawl/testcluster", "builtin", "fsm"},
 	"examples/order":  {"sdk"},
 	"jepsen/model":    nil,
 	"jepsen/nemesis":  nil,
-	"jepsen/planted":  nil,
+	"test/planted":    nil,
 	"jepsen/seed":     nil,
 	"jepsen/sim":      nil,
-	"jepsen/fleet":    {"keyring", "jepsen/nemesis", "builtin", "cluster/guard", "cmd/pawl/ports", "cmd/pawl/server", "sdk", "proto/gen"},
+	"jepsen/fleet":    {"internal/keyring", "jepsen/nemesis", "builtin", "cluster/guard", "cmd/pawl/ports", "cmd/pawl/server", "sdk", "proto/gen"},
 	"jepsen/judge":    {"proto/gen"},
 	"jepsen/orders":   {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen"},
-	"jepsen/upgrade":  {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen", "cluster/guard", "fsm"},
+	"test/upgrade":    {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen", "cluster/guard", "fsm"},
 	"jepsen/load":     {"fsm", "jepsen/fleet", "cluster/disk", "meter", "sdk", "proto/gen"},
-	"jepsen/breaker":  {"cluster/disk"},
+	"jepsen/inject":   {"cluster/disk"},
 	"jepsen/workload": {"jepsen/judge", "sdk", "proto/gen"},
 
-	"jepsen/conformance": {"jepsen/fleet", "sdk", "proto/gen"},
-	"jepsen/ship":        {"jepsen/fleet", "jepsen/judge", "jepsen/orders", "examples/order", "cmd/pawl/ports", "keyring", "meter", "sdk", "proto/gen"},
-	"jepsen/peers":       {"cmd/pawl/ports", "sdk", "proto/gen"},
+	"test/conformance": {"jepsen/fleet", "sdk", "proto/gen"},
+	"test/release":     {"jepsen/fleet", "jepsen/judge", "jepsen/orders", "examples/order", "cmd/pawl/ports", "internal/keyring", "meter", "sdk", "proto/gen"},
+	"test/peers":       {"cmd/pawl/ports", "sdk", "proto/gen"},
 
-	"jepsen/chaos": {"fsm/access", "keyring", "sdk", "jepsen/breaker", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},
+	"jepsen/chaos": {"fsm/access", "internal/keyring", "sdk", "jepsen/inject", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},
 	"tools":        nil,
 	"cmd/zonegen":  nil,
 
@@ -108,13 +108,13 @@ var floors = map[string][]string{
 	"cmd/pawl/local":  {"cmd/pawl/server"},
 	"cmd/pawl/shop":   {"sdk", "proto/gen"},
 	"cmd/pawl/ports":  nil,
-	"cmd/pawl/server": {"tracing", "cluster/journal", "keyring", "fsm/access", "cluster/archive", "cluster/clock", "charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
-	"cmd/pawl/doctor": {"keyring", "fsm/access", "backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
-	"cmd/pawl":        {"keyring", "fsm/access", "backup", "backup/store", "charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/testcluster", "cmd/pawl/shop", "jepsen/breaker", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
+	"cmd/pawl/server": {"internal/tracing", "cluster/journal", "internal/keyring", "fsm/access", "cluster/archive", "cluster/clock", "internal/charset", "meter", "fsm", "fsm/def", "backup", "backup/store", "cluster", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "scheduler", "builtin", "builtin/web", "builtin/broker", "transport", "transport/conductor", "transport/document"},
+	"cmd/pawl/doctor": {"internal/keyring", "fsm/access", "backup", "cmd/pawl/server", "cluster/disk", "cluster/guard", "fsm/def", "meter", "proto/gen"},
+	"cmd/pawl":        {"internal/keyring", "fsm/access", "backup", "backup/store", "internal/charset", "docs", "web", "cmd/pawl/doctor", "cmd/pawl/local", "cmd/pawl/testcluster", "cmd/pawl/shop", "jepsen/inject", "cmd/pawl/server", "cmd/pawl/ports", "jepsen/chaos", "jepsen/fleet", "jepsen/judge", "jepsen/load", "jepsen/nemesis", "jepsen/orders", "jepsen/workload", "builtin", "sdk", "proto/gen", "fsm", "fsm/def", "fsm/expr", "fsm/query", "fsm/search", "cluster/guard", "transport/document", "transport/oidc"},
 }
 
 // testOnly lists what test files may import besides.
-var testOnly = []string{"tracing", "cmd/pawl/server", "keyring", "fsm/access", "jepsen/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports", "meter"}
+var testOnly = []string{"internal/tracing", "cmd/pawl/server", "internal/keyring", "fsm/access", "test/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports", "meter"}
 
 // sourceFiles walks the Go files of the module that people write.
 func sourceFiles(t *testing.T, visit func(path string, file *ast.File, set *token.FileSet)) {
@@ -169,7 +169,7 @@ func TestFoldersImportLowerFloorsOnly(t *testing.T) {
 				continue
 			}
 			floor, known := floorOf(target)
-			allowed := known && (floor == own || floor == "platform" || floor == "syncx" || slices.Contains(floors[own], floor))
+			allowed := known && (floor == own || floor == "internal/platform" || floor == "internal/syncx" || slices.Contains(floors[own], floor))
 			if strings.HasSuffix(path, "_test.go") {
 				allowed = allowed || known && slices.Contains(testOnly, floor)
 			}

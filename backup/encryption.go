@@ -17,7 +17,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // An encrypted backup is an age stream around the unencrypted format. Its header has a stanza for each

@@ -17,7 +17,7 @@ import (
 
 	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/cluster"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 func ringOf(t testing.TB, keys ...keyring.Key) *keyring.Ring {

@@ -16,7 +16,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/types"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // Recovered is the data of a stopped node, as a backup.

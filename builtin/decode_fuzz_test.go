@@ -12,7 +12,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
-	"github.com/pawlhq/pawl/redact"
+	"github.com/pawlhq/pawl/internal/redact"
 )
 
 // FuzzHTTPResponse checks that any response body becomes a valid task output, also with masked secrets.

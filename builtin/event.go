@@ -7,7 +7,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/broker"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
-	"github.com/pawlhq/pawl/redact"
+	"github.com/pawlhq/pawl/internal/redact"
 )
 
 // publishRoom is how many messages a node publishes at once for steps. They wait for

@@ -12,7 +12,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/web"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
-	"github.com/pawlhq/pawl/redact"
+	"github.com/pawlhq/pawl/internal/redact"
 )
 
 const (

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // maxSecretKeys limits the keys that decrypt secrets: the current ring, the secret keys and retired keys.

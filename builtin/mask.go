@@ -8,7 +8,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
-	"github.com/pawlhq/pawl/redact"
+	"github.com/pawlhq/pawl/internal/redact"
 )
 
 // nameSecrets replaces the values of secrets in the JSON result of a script with their names.

@@ -14,7 +14,7 @@ import (
 	"github.com/pawlhq/pawl/builtin/zone"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"github.com/pawlhq/pawl/builtin/zone"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 const (

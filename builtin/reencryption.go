@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (

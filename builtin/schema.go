@@ -18,7 +18,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/redact"
+	"github.com/pawlhq/pawl/internal/redact"
 )
 
 const (

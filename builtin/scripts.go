@@ -9,7 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
-	"github.com/pawlhq/pawl/redact"
+	"github.com/pawlhq/pawl/internal/redact"
 )
 
 // waitingJobs is how many jobs a node takes for each child, so that none is idle while

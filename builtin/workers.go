@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/meter"
-	"github.com/pawlhq/pawl/syncx"
 )
 
 // Parking keeps the room of the workers until tasks are leased to it.

@@ -8,7 +8,7 @@ import (
 // publishedAccess is the access policy of a node. It is immutable, so that deciding a call needs neither
 // a View nor a lock.
 type publishedAccess struct {
-	policy  *access.Policy
+	policy  *access.Rules
 	version fsm.Version
 	index   uint64        // of the View that the policy was read from
 	changed chan struct{} // closed when a newer one is published
@@ -17,7 +17,7 @@ type publishedAccess struct {
 // Access returns the node's current access policy and State version, and a channel that is closed when
 // either changes. The policy includes every entry up to Applied. A follower may return the result of a
 // forwarded command before it has applied the entry.
-func (r *Replica) Access() (policy *access.Policy, version fsm.Version, changed <-chan struct{}) {
+func (r *Replica) Access() (policy *access.Rules, version fsm.Version, changed <-chan struct{}) {
 	a := r.access.Load()
 	return a.policy, a.version, a.changed
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/journal"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 func TestLeaseDoesNotOvertakeAnAccessChange(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/meter"
-	"github.com/pawlhq/pawl/syncx"
 )
 
 const (

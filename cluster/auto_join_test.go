@@ -12,7 +12,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // podNames is the join list of every node in these tests, as in a StatefulSet.

@@ -12,7 +12,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (

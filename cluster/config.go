@@ -16,7 +16,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // Profile names a set of timings for the network between the nodes.

@@ -16,7 +16,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/spill"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 func diskRing(t *testing.T, keys ...keyring.Key) *keyring.Ring {

@@ -12,8 +12,8 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 // Folder describes the contents of a node's data directory.

@@ -20,7 +20,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // withRing gives each node its own Source, as each process has.

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // AgreedPrimaryKey returns the primary key of the cluster. It returns false unless this node is the leader,

@@ -16,8 +16,8 @@ import (
 	"github.com/pawlhq/pawl/cluster/snap"
 	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (

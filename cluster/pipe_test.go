@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 // flow is one direction of a connection: what was written and when it arrives. Writing

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/memberplan"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 // ResizeRequest asks for a number of voters.

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 // The fate of an entry is read from the log itself. It was stored at an index, which

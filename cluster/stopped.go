@@ -14,8 +14,8 @@ import (
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/wal"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 // Stopped gives read-only access to the data directory of a stopped node, and locks it until Close.

@@ -11,7 +11,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 // HandOver is Transfer for clients, and works on any node. A web page cannot connect to the leader, so the node

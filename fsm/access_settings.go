@@ -110,9 +110,9 @@ func (v View) AccessSettings() access.Settings {
 
 // Policy copies and indexes all access tables. A node calls it only after an entry with
 // Applied.AccessChanged, and shares the result.
-func (v View) Policy() *access.Policy {
+func (v View) Policy() *access.Rules {
 	s := v.s()
-	return access.NewPolicy(access.Contents{
+	return access.NewRules(access.Contents{
 		Settings: v.AccessSettings(), Accounts: values(s.accounts.All()), Tokens: values(s.apiTokens.All()),
 		Roles: values(s.roles.All()), Bindings: values(s.bindings.All()), Providers: values(s.providers.All()),
 	})

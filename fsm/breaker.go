@@ -94,8 +94,8 @@ func (s *State) recordResult(t *task, failed bool) (probe bool) {
 			continue
 		}
 		l, _ := s.limits.Get(x.name)
-		g := gateOf(l, r.policy)
-		b := &g.breaker
+		ks := keyStateOf(l, r.policy)
+		b := &ks.breaker
 		wasTripped := b.tripped()
 		probe = probe || wasTripped && t.last >= b.firstProbe
 		if t.last < max(b.since, r.policy.epochLease) || !failed && !wasTripped && b.results == 0 {
@@ -108,11 +108,11 @@ func (s *State) recordResult(t *task, failed bool) (probe bool) {
 		case b.tripped() && !wasTripped:
 			s.emit(Event{Kind: BreakerTripped, Ref: r.policy.name})
 		case !b.tripped() && wasTripped:
-			g.releasedAt = s.now
+			ks.releasedAt = s.now
 			s.emit(Event{Kind: BreakerReset, Ref: r.policy.name})
 		}
 		l = s.limits.Mut(l)
-		l.setGate(g)
+		l.setState(ks)
 		s.refreshLimit(l, r)
 		s.failWaiting(l, r.policy)
 	}
@@ -122,24 +122,24 @@ func (s *State) recordResult(t *task, failed bool) (probe bool) {
 // beginProbe makes a new lease the probe of a half-open breaker. No other task is leased until the probe ends, or
 // until it has run for openSeconds.
 func (s *State) beginProbe(l *limit, p *policy, lease Lease) {
-	if l.gate == nil {
+	if l.state == nil {
 		return
 	}
-	if g := gateOf(l, p); g.breaker.tripped() {
-		g.breaker.probe, g.breaker.until = lease, s.now+seconds(p.parsed.Breaker.OpenSeconds)
-		l.setGate(g)
+	if ks := keyStateOf(l, p); ks.breaker.tripped() {
+		ks.breaker.probe, ks.breaker.until = lease, s.now+seconds(p.parsed.Breaker.OpenSeconds)
+		l.setState(ks)
 		s.failWaiting(l, p)
 	}
 }
 
 // abandonProbe allows the next probe if a lease that ends without a result was the current one.
 func (s *State) abandonProbe(l *limit, p *policy, lease Lease) {
-	if l.gate == nil || lease == 0 {
+	if l.state == nil || lease == 0 {
 		return
 	}
-	if g := gateOf(l, p); g.breaker.probe == lease {
-		g.breaker.probe, g.breaker.until = 0, s.now
-		l.setGate(g)
+	if ks := keyStateOf(l, p); ks.breaker.probe == lease {
+		ks.breaker.probe, ks.breaker.until = 0, s.now
+		l.setState(ks)
 	}
 }
 
@@ -241,7 +241,7 @@ func (s *State) failsNow(l *limit, p *policy) bool {
 	if p == nil || !p.parsed.FailsFast() {
 		return false
 	}
-	why := s.gatePermits(l, p).why
+	why := s.statePermits(l, p).why
 	return why == WhyHold || why == WhyBreaker || p.hold.active(s.now) != nil
 }
 

@@ -26,7 +26,7 @@ func (x *explainer) policyReason(l *limit, r rule, free permits, unit, more stri
 	}
 	reason.Policy, reason.Key = l.name.split()
 	var text string
-	switch g := gateOf(l, r.policy); free.why {
+	switch ks := keyStateOf(l, r.policy); free.why {
 	case WhyLimit:
 		reason.Count, text = r.concurrency, concurrencyText(int(l.inflight), r.concurrency, unit)
 	case WhyRate:
@@ -36,10 +36,10 @@ func (x *explainer) policyReason(l *limit, r rule, free permits, unit, more stri
 	case WhyDebounce:
 		text = join("starts are debounced. The execution begins", x.in(free.until), " unless a newer start supersedes it.")
 	case WhyBreaker:
-		reason.Count, _ = g.breaker.recent(r.policy.parsed.Breaker, x.s.now)
-		text = x.breakerText(&g.breaker, r.policy)
+		reason.Count, _ = ks.breaker.recent(r.policy.parsed.Breaker, x.s.now)
+		text = x.breakerText(&ks.breaker, r.policy)
 	case WhyHold:
-		text = x.holdText(g, r.policy, reason.Key)
+		text = x.holdText(ks, r.policy, reason.Key)
 	default:
 		text = "the policy has changed, and the server is counting the running work again."
 	}
@@ -85,10 +85,10 @@ func (x *explainer) breakerText(b *breaker, p *policy) string {
 	return join("the circuit breaker is open (", cause, "). The next probe starts", x.in(b.until), ".")
 }
 
-func (x *explainer) holdText(g gate, p *policy, key string) string {
+func (x *explainer) holdText(ks keyState, p *policy, key string) string {
 	h, command := p.hold, join("`pawl policy close ", p.name, "`")
 	if h == nil {
-		h, command = g.hold, join("`pawl policy close ", p.name, " --key ", quote(cutAt(key, 80)), "`")
+		h, command = ks.hold, join("`pawl policy close ", p.name, " --key ", quote(cutAt(key, 80)), "`")
 	}
 	text := "an operator opened the circuit"
 	if h.By != "" {
@@ -152,7 +152,7 @@ func (x *explainer) parkedByPolicy(e *execution, holders []TaskID, position stri
 	case free.free != 0:
 		x.say(WhyAgenda, "The execution is now within its limits and is about to start.")
 		return
-	case free.why == WhyDebounce && gateOf(l, r.policy).burst.newest != e.id:
+	case free.why == WhyDebounce && keyStateOf(l, r.policy).burst.newest != e.id:
 		x.add(Reason{Kind: WhyQuota, Until: free.until, Policy: r.policy.name, Key: x.s.quotaKey(e), Count: x.s.aheadOf(e),
 			Text: join(x.policyLabel(e.quota), ": a debounced execution begins first,", x.in(free.until), ". ", position)})
 		return

@@ -23,7 +23,7 @@ type limit struct {
 	lanes []queueID // the queues with a lane for the task type; never changed in place
 	queue queueID   // the queue of the last lease, while the task type has a rate
 	lines []line    // one for each lane in which tasks wait at this limit
-	gate  *gate     // nil unless the key had a failure, a pause, a hold or a burst of starts
+	state *keyState // nil unless the key had a failure, a pause, a hold or a burst of starts
 }
 
 func (l *limit) Key() limitKey { return l.name }
@@ -38,7 +38,7 @@ func (l *limit) Fields(f *store.Codec) {
 	store.Num(f, 7, &l.queue)
 	store.Num(f, 8, &l.waiting)
 	store.List(f, 9, &l.lines, (*line).fields)
-	store.Optional(f, 10, &l.gate, (*gate).fields)
+	store.Optional(f, 10, &l.state, (*keyState).fields)
 }
 
 // detach gives a copy of a limit its own lines.
@@ -114,7 +114,7 @@ func (s *State) free(k limitKey) permits {
 }
 
 func (s *State) freeUnder(l *limit, r rule) permits {
-	p := s.gatePermits(l, r.policy).and(s.ratePermits(l, r))
+	p := s.statePermits(l, r.policy).and(s.ratePermits(l, r))
 	if r.concurrency >= 0 {
 		p = p.and(permits{free: max(0, r.concurrency-int(l.inflight)), why: WhyLimit})
 	}
@@ -196,7 +196,7 @@ func (s *State) refreshLimit(l *limit, r rule) {
 	s.touchLimit(l.name)
 }
 
-// wakeLimit applies a change of a limit's rule or gate, or the passing of time, to the work that waits for it.
+// wakeLimit applies a change of a limit's rule or state, or the passing of time, to the work that waits for it.
 func (s *State) wakeLimit(k limitKey) {
 	l, ok := s.limits.Get(k)
 	switch s.touchLimit(k); {
@@ -281,7 +281,7 @@ func (s *State) nextLimitEvent(l *limit, r rule) (at Millis, needed bool) {
 	case l.inflight > 0:
 		return 0, true
 	}
-	at, held := s.gateExpiry(l, r.policy)
+	at, held := s.stateExpiry(l, r.policy)
 	if n := len(l.grants); n > 0 && r.rate > 0 {
 		at = max(at, l.grants[n-1].at+r.window)
 	}

@@ -40,7 +40,7 @@ type policy struct {
 	hold       *Hold  // of all keys
 	due        dueKey // armed for the end of the hold
 	releasedAt Millis // when the last hold ended
-	// epoch and epochLease are set when the policy is created and when all its keys are closed; see gate.
+	// epoch and epochLease are set when the policy is created and when all its keys are closed; see keyState.
 	epoch      uint64
 	epochLease Lease
 }

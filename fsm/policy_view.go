@@ -105,7 +105,7 @@ func (v View) PolicyUsage(name string) (u PolicyUsage) {
 	for l := range s.limitsOfPolicy(p) {
 		waiting := s.waitingAt(l)
 		u.Keys, u.Running, u.Waiting = u.Keys+1, u.Running+int(l.inflight), u.Waiting+waiting
-		if l.gate != nil && gateOf(l, p).breaker.firstProbe != 0 {
+		if l.state != nil && keyStateOf(l, p).breaker.firstProbe != 0 {
 			u.OpenBreakers++
 		}
 		if waiting > 0 && scanned < maxOldestScan {
@@ -189,7 +189,7 @@ func (v View) PolicyKeys(name string, most int) []KeyInfo {
 	}
 	for l := range s.limitsOfPolicy(p) {
 		weight := int64(l.inflight) + int64(s.waitingAt(l))
-		if s.gatePermits(l, p) != unlimited {
+		if s.statePermits(l, p) != unlimited {
 			weight += 1 << 40
 		}
 		if weight <= least {
@@ -219,19 +219,19 @@ func (v View) PolicyKey(name, key string) (KeyInfo, bool) {
 // keyInfo describes the limit of a policy that exists.
 func (s *State) keyInfo(l *limit) KeyInfo {
 	r := s.ruleOf(l.name)
-	p, g := r.policy, gateOf(l, r.policy)
+	p, ks := r.policy, keyStateOf(l, r.policy)
 	_, key := l.name.split()
 	next, _ := s.firstParked(l.name)
 	i := KeyInfo{
 		Key: key, Running: int(l.inflight), Waiting: s.waitingAt(l), OldestWaiting: s.oldestWait(l, p),
-		Limits: p.parsed.LimitsOf(key), Hold: cmp.Or(g.hold.active(s.now), p.hold), LastFailedWorker: g.breaker.worker,
+		Limits: p.parsed.LimitsOf(key), Hold: cmp.Or(ks.hold.active(s.now), p.hold), LastFailedWorker: ks.breaker.worker,
 	}
 	if free := s.startPermits(l, r, next); free.free == 0 && free.why != WhyAgenda {
 		i.Blocked, i.Until = free.why, free.until
 	}
 	if c := p.parsed.Breaker; c != nil {
-		i.Breaker = g.breaker.state(s.now)
-		i.Failures, i.Results = g.breaker.recent(c, s.now)
+		i.Breaker = ks.breaker.state(s.now)
+		i.Failures, i.Results = ks.breaker.recent(c, s.now)
 	}
 	return i
 }

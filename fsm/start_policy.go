@@ -44,10 +44,10 @@ func (s *State) startPermits(l *limit, r rule, next ExecID) permits {
 
 // debouncedUntil returns the end of an execution's debounce time, or 0 if it has none.
 func debouncedUntil(l *limit, p *policy, id ExecID) Millis {
-	if p == nil || p.parsed.Debounce == nil || l.gate == nil || id.IsZero() || l.gate.burst.newest != id {
+	if p == nil || p.parsed.Debounce == nil || l.state == nil || id.IsZero() || l.state.burst.newest != id {
 		return 0
 	}
-	b, d := l.gate.burst, p.parsed.Debounce
+	b, d := l.state.burst, p.parsed.Debounce
 	return min(b.last+seconds(d.Seconds), b.first+seconds(d.MaxSeconds))
 }
 
@@ -94,22 +94,22 @@ func (s *State) joinBurst(e *execution) {
 	}
 	k := s.policyStartLimit(p, e)
 	next := burst{newest: e.id, first: s.now, last: s.now}
-	if b := gateOf(s.mutLimit(k), p).burst; !b.newest.IsZero() {
+	if b := keyStateOf(s.mutLimit(k), p).burst; !b.newest.IsZero() {
 		next.first = b.first
 		s.supersedeExecution(b.newest, e.id, p)
 	}
 	l := s.mutLimit(k)
-	g := gateOf(l, p)
-	g.burst = next
-	l.setGate(g)
+	ks := keyStateOf(l, p)
+	ks.burst = next
+	l.setState(ks)
 }
 
 // leaveBurst ends the burst of an execution that stops waiting.
 func (s *State) leaveBurst(e *execution) {
-	if l, ok := s.limits.Get(e.quota); ok && l.gate != nil && l.gate.burst.newest == e.id {
-		g := *l.gate
-		g.burst = burst{}
-		s.limits.Mut(l).setGate(g)
+	if l, ok := s.limits.Get(e.quota); ok && l.state != nil && l.state.burst.newest == e.id {
+		ks := *l.state
+		ks.burst = burst{}
+		s.limits.Mut(l).setState(ks)
 	}
 }
 
@@ -156,7 +156,7 @@ func (s *State) cancelOldest(k limitKey) {
 		return
 	}
 	l, _ := s.limits.Get(k)
-	if gateOf(l, r.policy).burst.newest != next || s.startPermits(l, r, next).why != WhyLimit {
+	if keyStateOf(l, r.policy).burst.newest != next || s.startPermits(l, r, next).why != WhyLimit {
 		return
 	}
 	scanned := 0

@@ -209,7 +209,7 @@ func (s *State) verifyLimitIsSettled(l *limit) error {
 	if id, parked := s.firstParked(l.name); parked && l.name.ofPolicy() && s.startPermits(l, r, id).free != 0 {
 		return broken("an execution waits although the limit has a permit")
 	}
-	if id := gateOf(l, r.policy).burst.newest; !id.IsZero() {
+	if id := keyStateOf(l, r.policy).burst.newest; !id.IsZero() {
 		if e, ok := s.executions.Get(id); !ok || e.quota != l.name || e.quotaState != quotaWaits || !e.topLevel() {
 			return broken("the newest execution of its burst does not wait for it")
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 // held is the leases that this node has handed to its workers and that have not

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 // pump hands leases to a stream's channel, so that a slow worker never holds up the

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/keyring/ca"
+	"github.com/pawlhq/pawl/internal/keyring/ca"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 

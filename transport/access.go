@@ -33,7 +33,7 @@ func (x *accessService) GetLoginOptions(ctx context.Context, _ *apiv1.GetLoginOp
 	return resp, nil
 }
 
-func accessModeOf(p *access.Policy) apiv1.AccessMode {
+func accessModeOf(p *access.Rules) apiv1.AccessMode {
 	if p.Enforced {
 		return apiv1.AccessMode_ACCESS_MODE_ENFORCED
 	}
@@ -69,7 +69,7 @@ func (x *accessService) WhoAmI(ctx context.Context, _ *apiv1.WhoAmIRequest) (*ap
 }
 
 // bindingsOf returns the bindings of a caller's subject and groups.
-func bindingsOf(p *access.Policy, c *access.Caller) (bindings []access.Binding) {
+func bindingsOf(p *access.Rules, c *access.Caller) (bindings []access.Binding) {
 	for _, b := range p.Bindings {
 		if b.Subject == c.Subject || slices.Contains(c.Groups, b.Subject) {
 			bindings = append(bindings, b)
@@ -146,7 +146,7 @@ func checkSubjectFilter(subject string) error {
 }
 
 // explainPermission names the binding that allows a call, or returns the text of the refusal.
-func explainPermission(p *access.Policy, c *access.Caller, permission access.Permission, name string) *apiv1.CanResponse {
+func explainPermission(p *access.Rules, c *access.Caller, permission access.Permission, name string) *apiv1.CanResponse {
 	if c.Subject == access.Root {
 		return &apiv1.CanResponse{Allowed: true, Reason: "the holder of the cluster key has every permission"}
 	}
@@ -212,7 +212,7 @@ func (x *accessService) Report(ctx context.Context, req *apiv1.AccessReportReque
 }
 
 // policy returns a linearizable policy, or an error that is ready for the client.
-func (x *accessService) policy(ctx context.Context) (*access.Policy, error) {
+func (x *accessService) policy(ctx context.Context) (*access.Rules, error) {
 	p, err := x.s.gate.policy(ctx)
 	if err != nil {
 		return nil, readError(x.s.noted(err))

@@ -58,7 +58,7 @@ func (x *accessService) DeleteAccount(ctx context.Context, req *apiv1.DeleteAcco
 }
 
 // accountMessages converts accounts, and adds their bindings and token counts from a policy.
-func accountMessages(p *access.Policy, accounts ...access.Account) []*apiv1.Account {
+func accountMessages(p *access.Rules, accounts ...access.Account) []*apiv1.Account {
 	list := make([]*apiv1.Account, len(accounts))
 	bySubject := make(map[access.Subject]*apiv1.Account, len(accounts))
 	for i, a := range accounts {

@@ -20,7 +20,7 @@ const (
 )
 
 // expiringTokens returns the usable tokens of accounts that expire within expiryNotice, soonest first.
-func expiringTokens(p *access.Policy, now int64) (tokens []*access.Token) {
+func expiringTokens(p *access.Rules, now int64) (tokens []*access.Token) {
 	for i := range p.Tokens {
 		t := &p.Tokens[i]
 		longLived := !t.IsLogin() && t.Expires-t.Created > shortLifetime.Milliseconds()
@@ -33,7 +33,7 @@ func expiringTokens(p *access.Policy, now int64) (tokens []*access.Token) {
 }
 
 // expiryWarnings describes the tokens that expire soon.
-func expiryWarnings(p *access.Policy, now int64) (warnings []string) {
+func expiryWarnings(p *access.Rules, now int64) (warnings []string) {
 	tokens := expiringTokens(p, now)
 	for _, t := range tokens[:min(len(tokens), maxExpiryWarnings)] {
 		warnings = append(warnings, fmt.Sprintf("token %s of %s expires at %s", t.ID, t.Subject, time.UnixMilli(t.Expires).UTC().Format(time.RFC3339)))

@@ -78,7 +78,7 @@ type nodeFindings struct {
 
 // noteCall adds an admitted call to the access report if it has no credential or no TLS. Plain text on
 // loopback is always allowed, so it is not a finding.
-func (g *gate) noteCall(req *request, p *access.Policy, plainText bool) {
+func (g *gate) noteCall(req *request, p *access.Rules, plainText bool) {
 	if !g.hasKey() || !plainText && p.Enforced {
 		return
 	}

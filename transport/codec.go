@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/pawlhq/pawl/charset"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/charset"
 )
 
 // strictJSON is the JSON codec that refuses unknown fields: a misspelt field is a

@@ -10,7 +10,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/def"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/meter"
 	"github.com/pawlhq/pawl/transport/conductor"
 )
@@ -301,12 +301,12 @@ type Deps struct {
 	ClusterKeys *keyring.Source
 	// Access returns the node's policy and State version, and a channel that is closed when either changes. It must
 	// be cheap, and must include every entry that a View or an outcome has shown. ClusterKeys requires it.
-	Access func() (*access.Policy, fsm.Version, <-chan struct{})
+	Access func() (*access.Rules, fsm.Version, <-chan struct{})
 	// KeyRequired reports whether the node requires the cluster key, which it knows before State does.
 	KeyRequired func() bool
 	// VerifyJWT returns the caller of a JWT. An error for which fsm.Definite is true means that the issuer is unreachable.
 	// If it is nil, the server verifies JWTs with package oidc.
-	VerifyJWT func(ctx context.Context, p *access.Policy, token string) (*access.Caller, error)
+	VerifyJWT func(ctx context.Context, p *access.Rules, token string) (*access.Caller, error)
 	// PeerFindings returns Server.AccessFindings of every other node by node name, and the names of those that did not respond.
 	PeerFindings func(ctx context.Context) (findings map[string][]byte, unreached []string)
 	// RateLimits limits the callers of this node.

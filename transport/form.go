@@ -10,7 +10,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/pawlhq/pawl/charset"
+	"github.com/pawlhq/pawl/internal/charset"
 )
 
 // readable gives the body of a delivery so that handlers can name what is in it: a form

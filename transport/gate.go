@@ -11,7 +11,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 const (
@@ -34,9 +34,9 @@ type gate struct {
 	parking       Parking
 
 	keys        *keyring.Source // nil without a cluster key
-	published   func() (*access.Policy, fsm.Version, <-chan struct{})
+	published   func() (*access.Rules, fsm.Version, <-chan struct{})
 	keyRequired func() bool
-	verifyJWT   func(context.Context, *access.Policy, string) (*access.Caller, error)
+	verifyJWT   func(context.Context, *access.Rules, string) (*access.Caller, error)
 	parseTrace  func(traceparent, tracestate string) *fsm.SpanContext
 	log         *slog.Logger
 
@@ -52,13 +52,13 @@ type gate struct {
 
 // accessState is a policy with the State version at which the node published it.
 type accessState struct {
-	policy  *access.Policy
+	policy  *access.Rules
 	version fsm.Version
 	changed <-chan struct{} // closed when a newer policy is published
 }
 
 // keylessPolicy is the policy of a node without a cluster key.
-var keylessPolicy = access.NewPolicy(access.Contents{Settings: access.Settings{Revision: 1}})
+var keylessPolicy = access.NewRules(access.Contents{Settings: access.Settings{Revision: 1}})
 
 func newGate(d *Deps) *gate {
 	g := &gate{
@@ -107,7 +107,7 @@ func (g *gate) admit(req *request, r *http.Request) error {
 	if req.op.public {
 		return nil
 	}
-	state, err := g.decide(req, req, func(p *access.Policy) error { return g.checkCall(req, p) })
+	state, err := g.decide(req, req, func(p *access.Rules) error { return g.checkCall(req, p) })
 	if err != nil {
 		return err
 	}
@@ -170,7 +170,7 @@ func (g *gate) released(ctx context.Context, v fsm.View) (fsm.View, error) {
 func (g *gate) Park(ctx context.Context, spec fsm.SlotSpec) (fsm.StreamID, <-chan fsm.Leased, error) {
 	if g.hasKey() {
 		req, queues := requestOf(ctx), spec.Queues
-		if _, err := g.decide(ctx, req, func(p *access.Policy) error { return g.checkQueues(req, p, queues) }); err != nil {
+		if _, err := g.decide(ctx, req, func(p *access.Rules) error { return g.checkQueues(req, p, queues) }); err != nil {
 			return 0, nil, err
 		}
 		// The policy may have changed in between, and a concurrent check would not have seen the queues.

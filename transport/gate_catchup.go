@@ -9,7 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (
@@ -106,7 +106,7 @@ func (g *gate) catchUpAtStart(ctx context.Context) {
 
 // isUsable reports whether the node may decide calls with a policy. A new cluster's policy is open until its
 // leader has committed fsm.RequireKey, although the nodes require the key from the start.
-func (g *gate) isUsable(p *access.Policy) bool {
+func (g *gate) isUsable(p *access.Rules) bool {
 	return !g.hasKey() || g.rounds.succeeded.Load() && (p.KeyRequired || g.keyRequired == nil || !g.keyRequired())
 }
 
@@ -134,7 +134,7 @@ func (g *gate) awaitPolicy(ctx context.Context) error {
 }
 
 // policy returns a policy that includes every change that was acknowledged before the call.
-func (g *gate) policy(ctx context.Context) (*access.Policy, error) {
+func (g *gate) policy(ctx context.Context) (*access.Rules, error) {
 	if g.hasKey() {
 		if err := g.catchUp(ctx); err != nil {
 			return nil, err
@@ -145,7 +145,7 @@ func (g *gate) policy(ctx context.Context) (*access.Policy, error) {
 
 // localPolicy returns the node's own policy. It needs no leader once the node has caught up, and never
 // fails for the key holder.
-func (g *gate) localPolicy(ctx context.Context) (*access.Policy, error) {
+func (g *gate) localPolicy(ctx context.Context) (*access.Rules, error) {
 	req := requestOf(ctx)
 	if err := g.awaitPolicy(ctx); err != nil && !req.isRoot() {
 		return nil, err

@@ -67,7 +67,7 @@ func (g *gate) command(ctx context.Context, p proposal) (*fsm.Command, error) {
 // precede expensive work.
 func (g *gate) authorize(ctx context.Context, body fsm.Body) error {
 	req := requestOf(ctx)
-	_, err := g.decide(ctx, req, func(p *access.Policy) error { return g.checkCommand(req, p, body) })
+	_, err := g.decide(ctx, req, func(p *access.Rules) error { return g.checkCommand(req, p, body) })
 	return err
 }
 
@@ -76,7 +76,7 @@ func (g *gate) stamp(ctx context.Context, req *request, c *fsm.Command) error {
 	if err := g.awaitPolicy(ctx); err != nil { // the key holder is admitted earlier
 		return err
 	}
-	state, err := g.decide(ctx, req, func(p *access.Policy) error { return g.checkCommand(req, p, c.Body) })
+	state, err := g.decide(ctx, req, func(p *access.Rules) error { return g.checkCommand(req, p, c.Body) })
 	if err == nil {
 		g.applyStamp(req, state, c)
 	}
@@ -102,13 +102,13 @@ func (g *gate) applyStamp(req *request, state accessState, c *fsm.Command) {
 
 // taskScope holds the value of Stamp.Queues for one caller under one policy.
 type taskScope struct {
-	policy   *access.Policy
+	policy   *access.Rules
 	patterns []string
 }
 
 // taskPatterns returns the patterns of the tasks that the caller may update, or nil for all tasks. The caller
 // has passed the requirement updateTask, so a restricted list is never empty.
-func (r *request) taskPatterns(p *access.Policy) []string {
+func (r *request) taskPatterns(p *access.Rules) []string {
 	if scope := r.taskScope.Load(); scope != nil && scope.policy == p {
 		return scope.patterns
 	}
@@ -197,7 +197,7 @@ func (g *gate) settle(ctx context.Context, c *fsm.Command, out fsm.Outcome, err 
 }
 
 // forbiddenTask explains why a caller may not update a task. It does not name the task's queue.
-func forbiddenTask(p *access.Policy, c *access.Caller, id fsm.TaskID) error {
+func forbiddenTask(p *access.Rules, c *access.Caller, id fsm.TaskID) error {
 	permission := access.TaskWork
 	if p.AllowsAll(c, access.TaskWork) { // the task is not for workers
 		permission = access.ExecutionSignal
@@ -331,7 +331,7 @@ func startedDefinition(c *fsm.StartExecution) string {
 }
 
 // checkCommand checks the type and the fields of a command.
-func (g *gate) checkCommand(req *request, p *access.Policy, body fsm.Body) error {
+func (g *gate) checkCommand(req *request, p *access.Rules, body fsm.Body) error {
 	switch c := body.(type) {
 	case *fsm.StartExecution:
 		if len(c.Definition) > 0 && !isJob(c) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // sessionCookie holds the console's token.
@@ -204,7 +204,7 @@ func (g *gate) identifyIssued(ctx context.Context, req *request, token string) (
 }
 
 // identifyJWT verifies a JWT. An error other than *unauthenticatedError means that the issuer is unreachable.
-func (g *gate) identifyJWT(ctx context.Context, p *access.Policy, token string) (*access.Caller, error) {
+func (g *gate) identifyJWT(ctx context.Context, p *access.Rules, token string) (*access.Caller, error) {
 	caller, err := g.verifyJWT(ctx, p, token)
 	if err == nil || fsm.Definite(err) || ctx.Err() != nil {
 		return caller, err
@@ -216,7 +216,7 @@ func (g *gate) identifyJWT(ctx context.Context, p *access.Policy, token string) 
 var errProviderChanged = &fsm.Rejection{Code: fsm.Busy, Message: "the identity provider has changed during the call; try again"}
 
 // reverifyJWT returns an error if the JWT of an open call no longer identifies the same caller.
-func (g *gate) reverifyJWT(ctx context.Context, p *access.Policy, req *request) error {
+func (g *gate) reverifyJWT(ctx context.Context, p *access.Rules, req *request) error {
 	caller, err := g.identifyJWT(ctx, p, req.jwt)
 	if err == nil && (caller.Subject != req.caller.Subject || !slices.Equal(caller.Groups, req.caller.Groups)) {
 		return errProviderChanged
@@ -225,7 +225,7 @@ func (g *gate) reverifyJWT(ctx context.Context, p *access.Policy, req *request) 
 }
 
 // checkCredential returns an error if the credential of an authenticated caller is no longer valid.
-func (g *gate) checkCredential(req *request, p *access.Policy) error {
+func (g *gate) checkCredential(req *request, p *access.Rules) error {
 	c := req.caller
 	if c.Token == 0 && c.Expires == 0 || req.outlivesExpiry() {
 		return nil

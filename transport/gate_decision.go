@@ -18,11 +18,11 @@ var (
 )
 
 // applies reports whether a policy's mode checks a requirement at all.
-func (q *requirement) applies(p *access.Policy) bool { return p.Enforced || q.managesAccess }
+func (q *requirement) applies(p *access.Rules) bool { return p.Enforced || q.managesAccess }
 
 // evaluate checks a requirement in the mode of a policy. In the open mode it allows a call that the bindings
 // do not cover, and adds it to the access report.
-func (g *gate) evaluate(req *request, p *access.Policy, q *requirement, name string) error {
+func (g *gate) evaluate(req *request, p *access.Rules, q *requirement, name string) error {
 	switch {
 	case q.managesAccess && !g.hasKey():
 		return errNoClusterKey
@@ -46,7 +46,7 @@ func (g *gate) evaluate(req *request, p *access.Policy, q *requirement, name str
 
 // checkCall checks everything that a call depends on while it lasts: its credential, the requirement of its
 // operation, and its queues.
-func (g *gate) checkCall(req *request, p *access.Policy) error {
+func (g *gate) checkCall(req *request, p *access.Rules) error {
 	if err := g.checkCredential(req, p); err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func (g *gate) checkCall(req *request, p *access.Policy) error {
 	return nil
 }
 
-func (g *gate) checkQueues(req *request, p *access.Policy, queues []fsm.Queue) error {
+func (g *gate) checkQueues(req *request, p *access.Rules, queues []fsm.Queue) error {
 	for _, q := range queues {
 		if err := g.evaluate(req, p, &workOnQueue, string(q)); err != nil {
 			return err
@@ -70,7 +70,7 @@ func (g *gate) checkQueues(req *request, p *access.Policy, queues []fsm.Queue) e
 
 // decide runs a check with the current policy, records a refusal, and returns the state that it used. Before
 // the first denial of a call it catches up once, because another node may have just granted the permission.
-func (g *gate) decide(ctx context.Context, req *request, check func(*access.Policy) error) (accessState, error) {
+func (g *gate) decide(ctx context.Context, req *request, check func(*access.Rules) error) (accessState, error) {
 	for {
 		state := g.current()
 		if err := g.recheckAt(ctx, req, state.policy); err != nil {
@@ -95,7 +95,7 @@ func (g *gate) recheck(ctx context.Context) error {
 }
 
 // recheckAt is recheck for a given policy. While the policy is unchanged, it only compares a pointer.
-func (g *gate) recheckAt(ctx context.Context, req *request, p *access.Policy) error {
+func (g *gate) recheckAt(ctx context.Context, req *request, p *access.Rules) error {
 	if req.checked.Load() == p {
 		return nil
 	}
@@ -103,7 +103,7 @@ func (g *gate) recheckAt(ctx context.Context, req *request, p *access.Policy) er
 }
 
 // revalidate repeats the checks of admission. A refusal is final for the call, and is recorded once.
-func (g *gate) revalidate(ctx context.Context, req *request, p *access.Policy) error {
+func (g *gate) revalidate(ctx context.Context, req *request, p *access.Rules) error {
 	if err := req.revocation(); err != nil || !req.admitted {
 		return err
 	}
@@ -152,7 +152,7 @@ func (g *gate) requireAny(ctx context.Context, q *requirement, name string) erro
 		return nil
 	}
 	req := requestOf(ctx)
-	_, err := g.decide(ctx, req, func(p *access.Policy) error { return g.evaluate(req, p, q, name) })
+	_, err := g.decide(ctx, req, func(p *access.Rules) error { return g.evaluate(req, p, q, name) })
 	return err
 }
 
@@ -178,7 +178,7 @@ func (g *gate) requireTask(ctx context.Context, v fsm.View, id fsm.TaskID) error
 		return nil
 	}
 	req := requestOf(ctx)
-	_, err := g.decide(ctx, req, func(p *access.Policy) error {
+	_, err := g.decide(ctx, req, func(p *access.Rules) error {
 		if _, exists := v.Step(id); !exists || v.TaskAllowed(id, p.Patterns(req.caller, access.TaskWork)) {
 			return nil
 		}
@@ -192,7 +192,7 @@ func (g *gate) requireTask(ctx context.Context, v fsm.View, id fsm.TaskID) error
 }
 
 // held returns the patterns for which a caller has a permission in the mode of a policy, as Policy.Patterns does.
-func (g *gate) held(p *access.Policy, c *access.Caller, permission access.Permission) []string {
+func (g *gate) held(p *access.Rules, c *access.Caller, permission access.Permission) []string {
 	if !p.Enforced && !isProtected(permission) {
 		return []string{access.Everything}
 	}
@@ -210,7 +210,7 @@ var procedureRows = func() (list []operation) {
 }()
 
 // deniedProcedures returns the RPCs that a caller may not use in the mode of a policy, each with the missing permission.
-func (g *gate) deniedProcedures(p *access.Policy, c *access.Caller) map[string]string {
+func (g *gate) deniedProcedures(p *access.Rules, c *access.Caller) map[string]string {
 	denied := map[string]string{}
 	for i := range procedureRows {
 		op := &procedureRows[i]

@@ -104,7 +104,7 @@ func TestErasuresAreAuditedWithoutFloodingTheLog(t *testing.T) {
 
 func TestStreamEndsWhenItsJWTLosesAGroup(t *testing.T) {
 	s := serveEnforced(t, func(_ *secureSite, d *Deps) {
-		d.VerifyJWT = func(_ context.Context, p *access.Policy, _ string) (*access.Caller, error) {
+		d.VerifyJWT = func(_ context.Context, p *access.Rules, _ string) (*access.Caller, error) {
 			caller := &access.Caller{Subject: "user:sso/job"}
 			if provider, _ := p.Provider("sso"); provider.GroupsClaim == "teams" {
 				caller.Groups = []access.Subject{"group:sso/ops"}

@@ -16,7 +16,7 @@ var registerFunction = needs(access.TaskWork, access.DefinitionWrite)
 // checkCalls refuses the calls of a function that its worker could not cause in another way. The worker may call the
 // tasks and functions that it may work on, and everything that it may start. A built-in task acts with the server's
 // rights, so it needs execution.start for the name of its type.
-func (g *gate) checkCalls(req *request, p *access.Policy, calls []fsm.Call) error {
+func (g *gate) checkCalls(req *request, p *access.Rules, calls []fsm.Call) error {
 	for i := range calls {
 		c := &calls[i]
 		queue := c.Name

@@ -110,7 +110,7 @@ func TestTaskOfARevokedWorkerReturnsToItsQueue(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			// The node learns of the revocation together with the lease, and nothing wakes the call before.
 			s := serveEnforced(t, func(s *secureSite, d *Deps) {
-				d.Access = func() (*access.Policy, fsm.Version, <-chan struct{}) {
+				d.Access = func() (*access.Rules, fsm.Version, <-chan struct{}) {
 					policy, version, _ := s.replica.access()
 					return policy, version, nil
 				}

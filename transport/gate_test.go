@@ -19,7 +19,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
@@ -323,7 +323,7 @@ func TestClientCertificateIdentifiesACaller(t *testing.T) {
 
 func TestJWTIsVerifiedAgainWhenThePolicyChanges(t *testing.T) {
 	s := serveEnforced(t, func(_ *secureSite, d *Deps) {
-		d.VerifyJWT = func(_ context.Context, p *access.Policy, token string) (*access.Caller, error) {
+		d.VerifyJWT = func(_ context.Context, p *access.Rules, token string) (*access.Caller, error) {
 			provider, _ := p.Provider("sso")
 			switch {
 			case token == "issuer.is.down":

@@ -14,7 +14,7 @@ import (
 func (s *Server) mountLogins() {
 	logins := &oidc.Logins{
 		Issuers: s.issuers, Keys: s.deps.ClusterKeys, MaxGroups: fsm.MaxGroups,
-		Policy: func(ctx context.Context) (*access.Policy, error) {
+		Policy: func(ctx context.Context) (*access.Rules, error) {
 			p, err := s.gate.policy(ctx)
 			return p, s.loginError(err)
 		},
@@ -51,7 +51,7 @@ func (s *Server) loginError(err error) error {
 }
 
 // verifyJWT verifies the JWT of a workload. An unreachable issuer is a retryable error, not an invalid credential.
-func (s *Server) verifyJWT(ctx context.Context, p *access.Policy, token string) (*access.Caller, error) {
+func (s *Server) verifyJWT(ctx context.Context, p *access.Rules, token string) (*access.Caller, error) {
 	caller, err := s.issuers.VerifyJWT(ctx, p, token)
 	if errors.Is(err, oidc.ErrUnavailable) {
 		return nil, &fsm.Rejection{Code: fsm.Busy, Message: err.Error()}

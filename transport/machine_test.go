@@ -12,7 +12,7 @@ import (
 	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // machine is a cluster of one in memory: every command is an entry of its own, applied

@@ -59,7 +59,7 @@ type limits struct {
 
 // missing returns a permission that the bindings do not give to a caller, or "" if they satisfy q. name is
 // the definition, event or queue of the call, or "" for any.
-func (q *requirement) missing(p *access.Policy, c *access.Caller, name string) access.Permission {
+func (q *requirement) missing(p *access.Rules, c *access.Caller, name string) access.Permission {
 	if len(q.anyOf) > 0 && !slices.ContainsFunc(q.anyOf, func(x access.Permission) bool { return isBound(p, c, x, name) }) {
 		return q.anyOf[0]
 	}
@@ -69,7 +69,7 @@ func (q *requirement) missing(p *access.Policy, c *access.Caller, name string) a
 	return ""
 }
 
-func isBound(p *access.Policy, c *access.Caller, permission access.Permission, name string) bool {
+func isBound(p *access.Rules, c *access.Caller, permission access.Permission, name string) bool {
 	if name == "" || !permission.TakesPatterns() {
 		return p.Allows(c, permission)
 	}

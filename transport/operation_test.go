@@ -83,7 +83,7 @@ func TestOddPathsReachNoOtherRow(t *testing.T) {
 func TestDeniedProceduresFollowTheMode(t *testing.T) {
 	g, viewer := &gate{}, &access.Caller{Subject: "account:a"}
 	for _, enforced := range []bool{false, true} {
-		p := access.NewPolicy(access.Contents{Settings: access.Settings{Enforced: enforced}, Bindings: []access.Binding{{Subject: "account:a", Role: access.RoleViewer}}})
+		p := access.NewRules(access.Contents{Settings: access.Settings{Enforced: enforced}, Bindings: []access.Binding{{Subject: "account:a", Role: access.RoleViewer}}})
 		denied := g.deniedProcedures(p, viewer)
 		if denied[apiv1connect.AccessServicePutRoleProcedure] != "cluster.admin" || denied[apiv1connect.ExecutionServiceGetProcedure] != "" ||
 			(denied[apiv1connect.ExecutionServiceTerminateProcedure] == "execution.operate") != enforced {

@@ -20,7 +20,7 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/transport"
 	"github.com/pawlhq/pawl/transport/conductor"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/redact"
+	"github.com/pawlhq/pawl/internal/redact"
 )
 
 // redactReport masks a task's secrets in a report on that task, in place, and shortens the reason.

@@ -32,7 +32,7 @@ type request struct {
 	admitted bool
 
 	// checked is the latest policy under which the call may continue.
-	checked atomic.Pointer[access.Policy]
+	checked atomic.Pointer[access.Rules]
 	// revoked holds the reason why the call may not continue. It is set once.
 	revoked atomic.Pointer[error]
 	// queues are the queues on which the call is parked.

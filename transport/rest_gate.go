@@ -22,10 +22,10 @@ func (r restGate) Authenticate(ctx context.Context, token string) (*access.Calle
 }
 
 // Policy implements conductor.Gate.
-func (r restGate) Policy(ctx context.Context) (*access.Policy, error) { return r.g.policy(ctx) }
+func (r restGate) Policy(ctx context.Context) (*access.Rules, error) { return r.g.policy(ctx) }
 
 // LocalPolicy implements conductor.Gate.
-func (r restGate) LocalPolicy() *access.Policy { return r.g.current().policy }
+func (r restGate) LocalPolicy() *access.Rules { return r.g.current().policy }
 
 // Allows implements conductor.Gate.
 func (r restGate) Allows(ctx context.Context, p access.Permission, name string) bool {

@@ -18,7 +18,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // replica is a node's copy of a machine. It can lag, and it can lose the quorum.
@@ -68,7 +68,7 @@ func (r *replica) lag() {
 	r.lagging = true
 }
 
-func (r *replica) access() (*access.Policy, fsm.Version, <-chan struct{}) {
+func (r *replica) access() (*access.Rules, fsm.Version, <-chan struct{}) {
 	s := r.published.Load()
 	return s.policy, s.version, s.changed
 }

@@ -14,9 +14,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/pawlhq/pawl/charset"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/internal/charset"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/transport/document"
 )

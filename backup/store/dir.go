@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/disk"
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 const (

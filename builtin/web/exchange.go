@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/charset"
+	"github.com/pawlhq/pawl/internal/charset"
 )
 
 // maxReading bounds the time for a body that comes in drops, each before its time is up.

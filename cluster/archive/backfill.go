@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/history"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (

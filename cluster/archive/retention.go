@@ -7,7 +7,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/history"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 // The first scrub begins scrubDelay after the start, and each further one scrubEvery after the last has ended.

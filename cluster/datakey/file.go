@@ -9,7 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // File is the name of the key file at the top of a data directory.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 func must[T any](v T, err error) T {

@@ -1,6 +1,6 @@
 package gossip
 
-import "github.com/pawlhq/pawl/keyring"
+import "github.com/pawlhq/pawl/internal/keyring"
 
 const (
 	// packetPurpose selects the subkey of the cluster key that encrypts packets.

@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/pawlhq/pawl/fsm/types"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"github.com/pawlhq/pawl/cluster/disk"
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 // Exit codes of a node. A supervisor may start it again, with backoff, on

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/platform"
 	"github.com/pawlhq/pawl/meter"
-	"github.com/pawlhq/pawl/platform"
 )
 
 // Op names a kind of store call. It decides how long the call may take.

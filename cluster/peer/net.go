@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm/types"
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm/types"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (

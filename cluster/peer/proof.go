@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/types"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // A node proves each key of its ring with an HMAC of the connection's TLS exporter value and of its own side

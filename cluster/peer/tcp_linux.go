@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 // userTimeout is how long the kernel keeps bytes that nobody acknowledges: it

@@ -12,7 +12,7 @@ import (
 	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/builtin"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // restoreFlags are the flags of "backup restore".

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/keyring/keydir"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/keyring/keydir"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )

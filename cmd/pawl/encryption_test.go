@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
-	"github.com/pawlhq/pawl/keyring"
 )
 
 // markedRun is a cluster of three processes whose data contains random marks.

@@ -4,7 +4,7 @@ package main
 
 import (
 	"github.com/pawlhq/pawl/cmd/pawl/server"
-	"github.com/pawlhq/pawl/jepsen/breaker"
+	"github.com/pawlhq/pawl/jepsen/inject"
 )
 
 // canBreak reports whether this binary can inject disk and clock faults into its servers.
@@ -17,7 +17,7 @@ func breakable(cfg server.Config, opts *server.Options) error {
 	if cfg.Data == "" {
 		return nil
 	}
-	b, err := breaker.Open(cfg.Data)
+	b, err := inject.Open(cfg.Data)
 	if err != nil {
 		return err
 	}

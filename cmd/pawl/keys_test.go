@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/builtin"
+	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/jepsen/seed"
-	"github.com/pawlhq/pawl/keyring"
 )
 
 func TestInitTakesOverKeysAndKeysRotatesThem(t *testing.T) {

@@ -10,9 +10,9 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/internal/syncx"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
-	"github.com/pawlhq/pawl/syncx"
 )
 
 const (

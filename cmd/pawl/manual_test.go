@@ -17,7 +17,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/expr"
 	"github.com/pawlhq/pawl/fsm/query"
 	"github.com/pawlhq/pawl/fsm/search"
-	"github.com/pawlhq/pawl/tracing"
+	"github.com/pawlhq/pawl/internal/tracing"
 	"github.com/pawlhq/pawl/transport"
 )
 

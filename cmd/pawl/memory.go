@@ -16,7 +16,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 const (

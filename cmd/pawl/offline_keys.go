@@ -7,7 +7,7 @@ import (
 
 	"github.com/pawlhq/pawl/backup"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // withServerConfig adds --config to a command that reads a data directory or a backup.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pawlhq/pawl/charset"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/charset"
 	"github.com/pawlhq/pawl/transport/document"
 )
 

@@ -16,13 +16,13 @@ import (
 	"github.com/pawlhq/pawl/fsm/search"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
-	"github.com/pawlhq/pawl/jepsen/upgrade"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
+	"github.com/pawlhq/pawl/test/upgrade"
 )
 
-// releasedNode is a node on files that release 0.2.0 wrote. TestRecordFixtures in jepsen/upgrade
+// releasedNode is a node on files that release 0.2.0 wrote. TestRecordFixtures in test/upgrade
 // records them, together with the ledger of their executions.
 type releasedNode struct {
 	*fleet.Fleet

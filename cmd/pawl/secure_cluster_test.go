@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
-	"github.com/pawlhq/pawl/keyring"
 )
 
 // TestSecureClusterLeaksNoPayloadSecretOrToken follows docs/security.md on three real servers that log at

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
-	"github.com/pawlhq/pawl/keyring"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/pawlhq/pawl/charset"
+	"github.com/pawlhq/pawl/internal/charset"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/transport/document"
 )

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pawlhq/pawl/charset"
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/charset"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 const (

@@ -18,7 +18,7 @@ type DeniedError struct {
 }
 
 // Deny returns the error for a caller that lacks a permission. The name may be empty.
-func (p *Policy) Deny(c *Caller, permission Permission, name string) *DeniedError {
+func (p *Rules) Deny(c *Caller, permission Permission, name string) *DeniedError {
 	return &DeniedError{Subject: c.Subject, Token: c.Token, Permission: permission, Name: name, Patterns: p.Patterns(c, permission)}
 }
 

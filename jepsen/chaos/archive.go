@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pawlhq/pawl/jepsen/breaker"
 	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/inject"
 	"github.com/pawlhq/pawl/jepsen/workload"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
@@ -42,7 +42,7 @@ const (
 func (r *Run) prepare(faults []string) error {
 	if slices.ContainsFunc(faults, func(name string) bool { return find(name).fastMaintenance }) {
 		r.Fleet.Set("--log-level", "info") // the level at which nodes log the snapshots that they receive
-		if err := breaker.EnableFastMaintenance(r.Fleet.Dir); err != nil {
+		if err := inject.EnableFastMaintenance(r.Fleet.Dir); err != nil {
 			return err
 		}
 	}

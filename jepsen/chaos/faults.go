@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/jepsen/breaker"
+	"github.com/pawlhq/pawl/internal/platform"
 	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/inject"
 	"github.com/pawlhq/pawl/jepsen/nemesis"
 	"github.com/pawlhq/pawl/jepsen/workload"
-	"github.com/pawlhq/pawl/platform"
 )
 
 // kind is a way in which a node can fail.
@@ -25,7 +25,7 @@ type kind struct {
 	loss bool
 	// worker is set if the fault affects the workers instead of a node.
 	worker bool
-	// order is the order for package breaker. It needs a server that was built with the tag "faults".
+	// order is the order for package inject. It needs a server that was built with the tag "faults".
 	order string
 	// fastMaintenance is set if the servers must compact their logs early, which also needs such a build.
 	fastMaintenance bool
@@ -123,11 +123,11 @@ func (k *kind) begin(r *Run, p *fleet.Node) (heal func() error, err error) {
 		return k.do(r, p)
 	}
 	return func() error {
-		if err := breaker.Order(p.Dir, ""); err != nil || p.Running() {
+		if err := inject.Order(p.Dir, ""); err != nil || p.Running() {
 			return err
 		}
 		return p.Start() // the fault made the server exit
-	}, breaker.Order(p.Dir, k.order)
+	}, inject.Order(p.Dir, k.order)
 }
 
 // each sets a fault on both directions of the links between a node and the others.

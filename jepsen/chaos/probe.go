@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/server"
-	"github.com/pawlhq/pawl/jepsen/breaker"
 	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/inject"
 	"github.com/pawlhq/pawl/jepsen/workload"
 )
 
@@ -45,7 +45,7 @@ const feltWithin = 3 * time.Second
 func felt(ctx context.Context, p *fleet.Node, order string) bool {
 	ctx, cancel := context.WithTimeout(ctx, feltWithin)
 	defer cancel()
-	for p.Running() && !breaker.Felt(p.Dir, order) {
+	for p.Running() && !inject.Felt(p.Dir, order) {
 		if workload.Pause(ctx, 10*time.Millisecond) != nil {
 			return false
 		}

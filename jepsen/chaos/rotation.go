@@ -3,7 +3,7 @@ package chaos
 import (
 	"context"
 
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // rotateKeys rotates the cluster key and the CA of a secure fleet repeatedly until the load ends, and

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/internal/platform"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/workload"
-	"github.com/pawlhq/pawl/platform"
 )
 
 // Worker is a user-supplied process that works on tasks. It is restarted when it exits.

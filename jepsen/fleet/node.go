@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/server"
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 // Node is one server of a fleet.

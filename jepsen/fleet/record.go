@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 // ownerFile, in the directory of a fleet, identifies the process that owns the fleet. A file with pidSuffix next to

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 // meter is what had been used up at one moment.

@@ -9,9 +9,9 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/jepsen/judge"
 	pawl "github.com/pawlhq/pawl/sdk"
-	"github.com/pawlhq/pawl/syncx"
 )
 
 const (

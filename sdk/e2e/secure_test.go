@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/keyring/keydir"
+	"github.com/pawlhq/pawl/internal/keyring/keydir"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )

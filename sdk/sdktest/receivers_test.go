@@ -20,7 +20,7 @@ import (
 
 	"github.com/pawlhq/pawl/builtin/servertest"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 // change is what a listener is told, as far as tests look at it.

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/keyring/keydir"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/keyring/keydir"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )

@@ -66,7 +66,7 @@ func applicationOf(account access.Account) Application {
 func noApplication(id string) error { return notFound("No such application: " + strconv.Quote(id)) }
 
 // account returns the current policy, and the account of an application.
-func (a *API) account(c *call, id string) (*access.Policy, access.Account, error) {
+func (a *API) account(c *call, id string) (*access.Rules, access.Account, error) {
 	p, err := a.deps.Gate.Policy(c.ctx)
 	if err != nil {
 		return nil, access.Account{}, err

@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/pawlhq/pawl/charset"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/expr"
+	"github.com/pawlhq/pawl/internal/charset"
 	"github.com/pawlhq/pawl/transport/document"
 )
 

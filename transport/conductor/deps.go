@@ -81,9 +81,9 @@ type Gate interface {
 	// Authenticate verifies a token from the body of a request.
 	Authenticate(ctx context.Context, token string) (*access.Caller, error)
 	// Policy returns a policy that includes every change that was acknowledged before the call.
-	Policy(ctx context.Context) (*access.Policy, error)
+	Policy(ctx context.Context) (*access.Rules, error)
 	// LocalPolicy returns the node's policy, which includes every change that this node has acknowledged.
-	LocalPolicy() *access.Policy
+	LocalPolicy() *access.Rules
 	// Allows reports whether the caller has a permission in the current mode. An empty name means any name.
 	Allows(ctx context.Context, p access.Permission, name string) bool
 	// Require refuses a caller for which Allows is false, and records the refusal.

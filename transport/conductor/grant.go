@@ -56,7 +56,7 @@ func grantRoutes() []route {
 }
 
 // storedBinding returns the binding with the subject and role of b.
-func storedBinding(p *access.Policy, b access.Binding) (access.Binding, bool) {
+func storedBinding(p *access.Rules, b access.Binding) (access.Binding, bool) {
 	i := slices.IndexFunc(p.Bindings, func(x access.Binding) bool {
 		return x.Namespace == b.Namespace && x.Subject == b.Subject && x.Role == b.Role
 	})
@@ -67,7 +67,7 @@ func storedBinding(p *access.Policy, b access.Binding) (access.Binding, bool) {
 }
 
 // roleBinding returns the current policy, and the binding for the application and role in the path.
-func (a *API) roleBinding(c *call) (*access.Policy, access.Binding, error) {
+func (a *API) roleBinding(c *call) (*access.Rules, access.Binding, error) {
 	p, account, err := a.account(c, c.path["id"])
 	if err != nil {
 		return nil, access.Binding{}, err
@@ -140,7 +140,7 @@ func targetBinding(target Reference) (access.Binding, error) {
 }
 
 // grantBinding returns the current policy, and the binding for a request.
-func (a *API) grantBinding(c *call, r AuthorizationRequest) (*access.Policy, access.Binding, error) {
+func (a *API) grantBinding(c *call, r AuthorizationRequest) (*access.Rules, access.Binding, error) {
 	b, err := targetBinding(r.Target)
 	id, isApplication := strings.CutPrefix(r.Subject.ID, applicationUserPrefix)
 	switch {

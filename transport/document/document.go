@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/pawlhq/pawl/charset"
+	"github.com/pawlhq/pawl/internal/charset"
 )
 
 const (

@@ -25,7 +25,7 @@ type Issuers struct {
 
 // issuerList is immutable.
 type issuerList struct {
-	policy  *access.Policy
+	policy  *access.Rules
 	issuers []*issuer
 }
 
@@ -60,7 +60,7 @@ func (s *Issuers) Check(ctx context.Context, p access.Provider) (warnings []stri
 }
 
 // of returns the issuers of a policy, in the order of its providers.
-func (s *Issuers) of(policy *access.Policy) []*issuer {
+func (s *Issuers) of(policy *access.Rules) []*issuer {
 	if list := s.current.Load(); list.policy == policy {
 		return list.issuers
 	}

@@ -39,7 +39,7 @@ type keyServer struct {
 	clock
 	t       testing.TB
 	url     string
-	policy  *access.Policy
+	policy  *access.Rules
 	issuers *Issuers
 	key     jose.JSONWebKey
 	fetches atomic.Int64
@@ -67,7 +67,7 @@ func newKeyServer(t testing.TB) *keyServer {
 	s.responses.Store(discoveryPath, fmt.Sprintf(
 		`{"issuer":%q,"jwks_uri":"%[1]s/keys","authorization_endpoint":"%[1]s/authorize","token_endpoint":"%[1]s/token","userinfo_endpoint":"%[1]s/userinfo"}`, s.url))
 	s.publish(s.key)
-	s.policy = access.NewPolicy(access.Contents{Providers: []access.Provider{{
+	s.policy = access.NewRules(access.Contents{Providers: []access.Provider{{
 		Name: "ci", Issuer: s.url, ClientID: "console", Audiences: []string{"pawl"}, Algorithms: []string{"ES256"}, GroupsClaim: "groups",
 		CA: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})),
 	}}})
@@ -113,7 +113,7 @@ func (s *keyServer) verify(token string) error {
 func (s *keyServer) change(edit func(*access.Provider)) {
 	p := s.policy.Providers[0]
 	edit(&p)
-	s.policy = access.NewPolicy(access.Contents{Providers: []access.Provider{p}})
+	s.policy = access.NewRules(access.Contents{Providers: []access.Provider{p}})
 }
 
 func wantError(t *testing.T, what string, err error, want string) {
@@ -166,7 +166,7 @@ func TestInvalidJWTsAreRefused(t *testing.T) {
 func TestCachedJWTEndsWithItsExpiryAndItsProvider(t *testing.T) {
 	for name, end := range map[string]func(*keyServer){
 		"expiry":           func(s *keyServer) { s.advance(time.Minute) },
-		"deleted provider": func(s *keyServer) { s.policy = access.NewPolicy(access.Contents{}) },
+		"deleted provider": func(s *keyServer) { s.policy = access.NewRules(access.Contents{}) },
 		"removed audience": func(s *keyServer) { s.change(func(p *access.Provider) { p.Audiences = []string{"other"} }) },
 		"other algorithm":  func(s *keyServer) { s.change(func(p *access.Provider) { p.Algorithms = []string{"RS256"} }) },
 	} {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 const (

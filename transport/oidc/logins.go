@@ -15,7 +15,7 @@ import (
 	"golang.org/x/oauth2"
 
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 const (
@@ -35,7 +35,7 @@ type Logins struct {
 	Issuers *Issuers
 	Keys    *keyring.Source
 	// Policy returns a linearizable Policy.
-	Policy func(ctx context.Context) (*access.Policy, error)
+	Policy func(ctx context.Context) (*access.Rules, error)
 	// Decrypt returns the plain text of a client secret.
 	Decrypt func(name, encrypted string) (string, error)
 	// Authenticate returns nil if a well-formed token is valid.
@@ -89,7 +89,7 @@ func (l *Logins) start(w http.ResponseWriter, r *http.Request, to destination) (
 }
 
 // issuer returns the provider with a name, if it offers logins.
-func (l *Logins) issuer(policy *access.Policy, name string) (*issuer, error) {
+func (l *Logins) issuer(policy *access.Rules, name string) (*issuer, error) {
 	for _, i := range l.Issuers.of(policy) {
 		if i.config.Name == name && i.config.ClientID != "" && l.Keys.Ring() != nil {
 			return i, nil
@@ -214,7 +214,7 @@ func (l *Logins) finish(r *http.Request, s *loginState) (string, error) {
 
 // groupsToStore returns all groups of a person if they fit in a token, and otherwise those with bindings. In
 // the enforced mode it refuses a person without any binding, because a provider may authenticate strangers.
-func (l *Logins) groupsToStore(policy *access.Policy, person *access.Caller) ([]access.Subject, error) {
+func (l *Logins) groupsToStore(policy *access.Rules, person *access.Caller) ([]access.Subject, error) {
 	hasBinding := map[access.Subject]bool{}
 	for _, b := range policy.Bindings {
 		hasBinding[b.Subject] = true

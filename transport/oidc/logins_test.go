@@ -21,7 +21,7 @@ import (
 
 	"github.com/pawlhq/pawl/builtin/servertest"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // cluster is two nodes that serve the login routes. They share only the cluster key and the access tables.
@@ -43,7 +43,7 @@ func newCluster(t *testing.T, p access.Provider) *cluster {
 	for n := range c.nodes {
 		l := &Logins{
 			Issuers: NewIssuers(c.now, slog.New(slog.DiscardHandler)), Keys: keyring.NewSource(c.ring), MaxGroups: 64,
-			Policy:  func(context.Context) (*access.Policy, error) { return c.policy(), nil },
+			Policy:  func(context.Context) (*access.Rules, error) { return c.policy(), nil },
 			Decrypt: func(name, encrypted string) (string, error) { return strings.TrimPrefix(encrypted, name+":"), nil },
 			Authenticate: func(_ context.Context, token string) error {
 				credential, _ := access.ParseToken(token)
@@ -73,10 +73,10 @@ func (c *cluster) change(edit func(*access.Contents)) {
 	edit(&c.contents)
 }
 
-func (c *cluster) policy() *access.Policy {
+func (c *cluster) policy() *access.Rules {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return access.NewPolicy(c.contents)
+	return access.NewRules(c.contents)
 }
 
 // browser follows redirects up to the first URL of a node with one of the paths. The provider does not use https.

@@ -16,8 +16,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/keyring/ca"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/keyring/ca"
 )
 
 const (

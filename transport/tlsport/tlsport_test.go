@@ -19,9 +19,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/keyring/ca"
-	"github.com/pawlhq/pawl/keyring/keydir"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/keyring/ca"
+	"github.com/pawlhq/pawl/internal/keyring/keydir"
 )
 
 const day = 24 * time.Hour

@@ -9,7 +9,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // Folder checks the data directory of a stopped node. keys may be nil unless the directory is encrypted.

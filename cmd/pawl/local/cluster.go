@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/server"
-	"github.com/pawlhq/pawl/platform"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (

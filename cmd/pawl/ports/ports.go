@@ -10,7 +10,7 @@ import (
 	"net"
 	"sync"
 
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 const (

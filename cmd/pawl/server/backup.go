@@ -11,7 +11,7 @@ import (
 	"github.com/pawlhq/pawl/backup/store"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // writeBackup writes a backup of the cluster.

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 const (

@@ -19,8 +19,8 @@ import (
 	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/keyring/keydir"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/keyring/keydir"
 	"github.com/pawlhq/pawl/transport"
 )
 

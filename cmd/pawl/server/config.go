@@ -18,8 +18,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/pawlhq/pawl/builtin/web"
-	"github.com/pawlhq/pawl/charset"
-	"github.com/pawlhq/pawl/tracing"
+	"github.com/pawlhq/pawl/internal/charset"
+	"github.com/pawlhq/pawl/internal/tracing"
 	"github.com/pawlhq/pawl/transport"
 )
 

@@ -8,7 +8,7 @@ import (
 	"net/http/pprof"
 	"time"
 
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 // serveDebug serves profiles on a loopback address until ctx ends.

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 // MaxCPUProfile is the longest CPU profile that a client can request.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/gossip"
 	"github.com/pawlhq/pawl/cluster/peer"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // finder suggests addresses of peers that gossip has heard of. A node that cannot

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/cluster"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/transport"
 )
 

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 	"github.com/pawlhq/pawl/transport"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/meter"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"

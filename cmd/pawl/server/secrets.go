@@ -2,7 +2,7 @@ package server
 
 import (
 	"github.com/pawlhq/pawl/builtin"
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 )
 
 // openSecrets returns the keys that encrypt and decrypt secrets, and prepares their re-encryption.

@@ -29,10 +29,10 @@ import (
 	"github.com/pawlhq/pawl/cluster/journal"
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/keyring"
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/internal/tracing"
 	"github.com/pawlhq/pawl/scheduler"
-	"github.com/pawlhq/pawl/tracing"
 	"github.com/pawlhq/pawl/transport"
 	"github.com/pawlhq/pawl/transport/conductor"
 )

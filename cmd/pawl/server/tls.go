@@ -8,7 +8,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/pawlhq/pawl/keyring"
+	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/meter"
 	"github.com/pawlhq/pawl/transport"
 	"github.com/pawlhq/pawl/transport/tlsport"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/tracing"
+	"github.com/pawlhq/pawl/internal/tracing"
 	"github.com/pawlhq/pawl/transport"
 )
 

@@ -21,10 +21,10 @@ import (
 	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/tracing"
+	"github.com/pawlhq/pawl/internal/tracing/receivertest"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
-	"github.com/pawlhq/pawl/tracing"
-	"github.com/pawlhq/pawl/tracing/receivertest"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/syncx"
 	pawl "github.com/pawlhq/pawl/sdk"
-	"github.com/pawlhq/pawl/syncx"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/platform"
-	"github.com/pawlhq/pawl/syncx"
+	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/server"
-	"github.com/pawlhq/pawl/platform"
+	"github.com/pawlhq/pawl/internal/platform"
 )
 
 // Node is a member of a cluster, whether its server runs or not.

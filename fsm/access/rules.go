@@ -1,0 +1,192 @@
+package access
+
+import (
+	"errors"
+	"slices"
+)
+
+// The reasons why a credential is not accepted.
+var (
+	ErrUnknownToken  = errors.New("the token is unknown or has been revoked")
+	ErrExpiredToken  = errors.New("the token has expired")
+	ErrDisabledToken = errors.New("the token or its account is disabled")
+)
+
+// Settings are the cluster-wide switches of access control.
+type Settings struct {
+	// KeyRequired is set once every member has proven the cluster key. It is never cleared.
+	KeyRequired bool
+	// Enforced denies every call that no binding allows. Otherwise the mode is open, and anybody may do
+	// everything except manage access. It implies KeyRequired.
+	Enforced bool
+	// Revision increases with each change of accounts, roles, bindings, providers or the mode, but not with
+	// changes of tokens. It is at least 1.
+	Revision uint64
+}
+
+// Contents is everything that State stores about access, with each list in a stable order.
+type Contents struct {
+	Settings
+	Accounts  []Account
+	Tokens    []Token
+	Roles     []Role // without the built-in roles
+	Bindings  []Binding
+	Providers []Provider
+}
+
+// Caller is an authenticated caller. It is immutable.
+type Caller struct {
+	Subject Subject
+	Groups  []Subject
+	// Token is 0 for Root, Anonymous, a JWT and a client certificate.
+	Token TokenID
+	// Name is a person's name or email address, if it is known.
+	Name string
+	// Expires is the time at which the credential expires, or 0.
+	Expires int64
+}
+
+// Rules decides calls. It is immutable and safe for concurrent use, and callers must not modify its
+// Contents. Authenticate, Check and the Allows methods do not allocate.
+type Rules struct {
+	Contents
+	tokens map[TokenID]*indexedToken
+	grants map[grantKey][]string // the patterns, which are Everything for a binding without any
+}
+
+type indexedToken struct {
+	hash     Hash
+	disabled bool
+	caller   Caller
+}
+
+type grantKey struct {
+	subject    Subject
+	permission Permission
+}
+
+// NewRules indexes the contents, and takes ownership of them.
+func NewRules(c Contents) *Rules {
+	p := &Rules{Contents: c, tokens: make(map[TokenID]*indexedToken, len(c.Tokens)), grants: map[grantKey][]string{}}
+	disabled := map[Subject]bool{}
+	for _, a := range c.Accounts {
+		disabled[AccountSubject(a.Name)] = a.Disabled
+	}
+	for i := range c.Tokens {
+		t := &c.Tokens[i]
+		caller := Caller{Subject: t.Subject, Groups: t.Groups, Token: t.ID, Expires: t.Expires}
+		if t.IsLogin() {
+			caller.Name = t.Description
+		}
+		p.tokens[t.ID] = &indexedToken{hash: t.Hash, disabled: t.Disabled || disabled[t.Subject], caller: caller}
+	}
+	roles := map[string]Role{}
+	for _, r := range slices.Concat(c.Roles, BuiltInRoles()) {
+		roles[r.Name] = r
+	}
+	for _, b := range c.Bindings {
+		patterns := b.Patterns
+		if len(patterns) == 0 {
+			patterns = []string{Everything}
+		}
+		for _, permission := range roles[b.Role].Permissions {
+			key := grantKey{b.Subject, permission}
+			p.grants[key] = append(p.grants[key], patterns...)
+		}
+	}
+	return p
+}
+
+// Authenticate returns the caller that a credential identifies at a time.
+func (p *Rules) Authenticate(c Credential, now int64) (*Caller, error) {
+	t := p.tokens[c.ID]
+	// The comparison need not take constant time: knowing the hash of a random secret does not reveal the secret.
+	if t == nil || t.hash != c.Hash {
+		return nil, ErrUnknownToken
+	}
+	if err := p.Check(&t.caller, now); err != nil {
+		return nil, err
+	}
+	return &t.caller, nil
+}
+
+// Check returns an error if the credential of a caller is no longer valid. The caller may come from an
+// earlier Rules.
+func (p *Rules) Check(c *Caller, now int64) error {
+	if c.Token != 0 {
+		switch t := p.tokens[c.Token]; {
+		case t == nil:
+			return ErrUnknownToken
+		case t.disabled:
+			return ErrDisabledToken
+		}
+	}
+	if c.Expires != 0 && now >= c.Expires {
+		return ErrExpiredToken
+	}
+	return nil
+}
+
+// Allows reports whether a caller has a permission for at least some names. Like the following methods, it
+// looks only at bindings. It ignores the mode, and does not check the credential.
+func (p *Rules) Allows(c *Caller, permission Permission) bool {
+	return p.anyGrant(c, permission, func(patterns []string) bool { return len(patterns) > 0 })
+}
+
+// AllowsName reports whether a caller has a permission for the name of a definition, event or queue.
+func (p *Rules) AllowsName(c *Caller, permission Permission, name string) bool {
+	return p.anyGrant(c, permission, func(patterns []string) bool { return MatchAny(patterns, name) })
+}
+
+// AllowsAll reports whether a caller has a permission without a restriction by patterns.
+func (p *Rules) AllowsAll(c *Caller, permission Permission) bool {
+	return p.anyGrant(c, permission, func(patterns []string) bool { return slices.Contains(patterns, Everything) })
+}
+
+func (p *Rules) anyGrant(c *Caller, permission Permission, accepts func(patterns []string) bool) bool {
+	if c.Subject == Root || accepts(p.grants[grantKey{c.Subject, permission}]) {
+		return true
+	}
+	for _, group := range c.Groups {
+		if accepts(p.grants[grantKey{group, permission}]) {
+			return true
+		}
+	}
+	return false
+}
+
+// Patterns returns the sorted patterns for which a caller has a permission. The result is empty without the
+// permission, and only Everything without a restriction.
+func (p *Rules) Patterns(c *Caller, permission Permission) []string {
+	if p.AllowsAll(c, permission) {
+		return []string{Everything}
+	}
+	patterns := slices.Clone(p.grants[grantKey{c.Subject, permission}])
+	for _, group := range c.Groups {
+		patterns = append(patterns, p.grants[grantKey{group, permission}]...)
+	}
+	slices.Sort(patterns)
+	return slices.Compact(patterns)
+}
+
+// Account returns the account with a name.
+func (p *Rules) Account(name string) (Account, bool) {
+	return find(p.Accounts, func(a Account) bool { return a.Name == name })
+}
+
+// Token returns the token with an id.
+func (p *Rules) Token(id TokenID) (Token, bool) {
+	return find(p.Tokens, func(t Token) bool { return t.ID == id })
+}
+
+// Provider returns the identity provider with a name.
+func (p *Rules) Provider(name string) (Provider, bool) {
+	return find(p.Providers, func(x Provider) bool { return x.Name == name })
+}
+
+func find[T any](list []T, matches func(T) bool) (found T, ok bool) {
+	if i := slices.IndexFunc(list, matches); i >= 0 {
+		return list[i], true
+	}
+	return found, false
+}

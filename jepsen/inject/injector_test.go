@@ -1,0 +1,73 @@
+package inject
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/pawlhq/pawl/cluster/disk"
+)
+
+// eventually polls until a condition holds, because the Injector reads orders asynchronously.
+func eventually(t *testing.T, what string, holds func() bool) {
+	t.Helper()
+	for end := time.Now().Add(10 * time.Second); !holds(); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("not in ten seconds: %s", what)
+		}
+	}
+}
+
+func TestDiskAndClockAreBrokenAsOrderedAndHealed(t *testing.T) {
+	data := filepath.Join(t.TempDir(), "n1")
+	b, err := Open(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := b.FS.Open("log", os.O_RDWR|os.O_CREATE, disk.FilePerm)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	write := func() error { _, err := f.WriteAt([]byte("x"), 0); return err }
+	if err := write(); err != nil {
+		t.Fatal(err)
+	}
+	order := func(o string) {
+		t.Helper()
+		if err := Order(data, o); err != nil {
+			t.Fatal(err)
+		}
+	}
+	order("full")
+	eventually(t, "the disk is full", func() bool { return errors.Is(write(), syscall.ENOSPC) })
+	eventually(t, "that is told", func() bool { return Felt(data, "full") })
+	order("ahead")
+	eventually(t, "the clock is ahead", func() bool { return time.Until(b.Wall()) > clockBy/2 })
+	if err := write(); err != nil {
+		t.Errorf("the disk is still full: %v", err)
+	}
+	order("")
+	eventually(t, "the clock is right", func() bool { return time.Until(b.Wall()) < time.Minute })
+}
+
+func TestPowerLossSkipsOnlyTheVoteStore(t *testing.T) {
+	for name, want := range map[string]string{"raft/stable.db": "kept", "history/1.history": ""} {
+		data := filepath.Join(t.TempDir(), "n1")
+		if err := os.MkdirAll(filepath.Join(data, "raft"), disk.FolderPerm); err != nil {
+			t.Fatal(err)
+		}
+		b, err := Open(data)
+		file := filepath.Join(data, name)
+		if err := errors.Join(err, os.MkdirAll(filepath.Dir(file), disk.FolderPerm), os.WriteFile(file, []byte("kept"), disk.FilePerm)); err != nil {
+			t.Fatal(err)
+		}
+		b.fs.Crash(disk.KeepNone)
+		if got, err := os.ReadFile(file); string(got) != want {
+			t.Errorf("%s: got %q and %v, want %q", name, got, err, want)
+		}
+	}
+}

@@ -1,0 +1,129 @@
+// Command go is the conformance program of the Go SDK. The conformance driver starts it, and
+// test/conformance/README.md specifies its behaviour.
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log"
+	"net/http"
+	"os"
+	"time"
+
+	pawl "github.com/pawlhq/pawl/sdk"
+)
+
+var config struct {
+	Driver    string
+	Functions []struct {
+		Name             string
+		Version, Variant int
+		Dropped          []string
+	}
+	Steps []struct {
+		Name, Kind string
+		Was        []string
+	}
+	Eager       bool
+	Concurrency int
+	Run         any
+}
+
+type functionInput struct {
+	Test   string `json:"test"`
+	Script any    `json:"script"`
+}
+
+type stepInput struct {
+	Test string `json:"test"`
+	Arg  any    `json:"arg"`
+}
+
+type sample struct {
+	At    time.Time      `json:"at"`
+	Pair  [2]int         `json:"pair"`
+	Names map[int]string `json:"names"`
+}
+
+func (s sample) summary() any { return []any{s.At.UTC().Year(), s.Pair[0] + s.Pair[1], s.Names[7]} }
+
+var (
+	steps       = map[string]*pawl.Step[stepInput, any]{}
+	sampleSteps = map[string]*pawl.Step[stepInput, sample]{}
+)
+
+func main() {
+	if err := json.Unmarshal([]byte(os.Getenv("CONFORMANCE")), &config); err != nil {
+		log.Fatalf("CONFORMANCE: %v", err)
+	}
+	declare()
+	if config.Run != nil {
+		value, err := scope{ctx: context.Background()}.eval(config.Run)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Printf("result %s\n", encode(value))
+		return
+	}
+	opts := []pawl.WorkerOption{pawl.WithConcurrency(config.Concurrency), pawl.WithKeepTime(time.Second)}
+	if config.Eager {
+		opts = append(opts, pawl.WithEagerReplay())
+	}
+	if err := pawl.Serve(context.Background(), opts...); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func declare() {
+	for _, f := range config.Functions {
+		pawl.NewFunction(f.Name, func(c *pawl.Context, in functionInput) (any, error) {
+			run := &functionRun{variant: f.Variant, futures: map[string]*pawl.Future[any]{}}
+			return scope{ctx: c, test: in.Test, run: run}.eval(in.Script)
+		}, pawl.Version(f.Version), pawl.Dropped(f.Dropped...))
+	}
+	for _, s := range config.Steps {
+		if s.Kind == "sample" {
+			sampleSteps[s.Name] = pawl.NewStep(s.Name, func(ctx context.Context, in stepInput) (out sample, err error) {
+				value, err := drive(ctx, s.Name, in)
+				if err == nil {
+					err = json.Unmarshal(encode(value), &out)
+				}
+				return out, err
+			}, pawl.Was(s.Was...))
+			continue
+		}
+		steps[s.Name] = pawl.NewStep(s.Name, func(ctx context.Context, in stepInput) (any, error) {
+			if s.Kind == "echo" {
+				return in.Arg, nil
+			}
+			return drive(ctx, s.Name, in)
+		}, pawl.Was(s.Was...))
+	}
+}
+
+// drive reports the start of a step to the driver, and evaluates the response.
+func drive(ctx context.Context, name string, in stepInput) (any, error) {
+	a, _ := pawl.AttemptOf(ctx)
+	resp, err := http.Post(config.Driver, "application/json", bytes.NewReader(encode(map[string]any{
+		"test": in.Test, "arg": in.Arg, "step": name, "execution": a.Execution, "ref": a.Ref, "attempt": a.Number, "key": a.IdempotencyKey,
+	})))
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	var script any
+	if err := json.NewDecoder(resp.Body).Decode(&script); err != nil {
+		return nil, err
+	}
+	return scope{ctx: ctx, test: in.Test}.eval(script)
+}
+
+func encode(value any) []byte {
+	text, err := json.Marshal(value)
+	if err != nil {
+		log.Fatal(err)
+	}
+	return text
+}

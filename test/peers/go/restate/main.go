@@ -1,0 +1,69 @@
+// Command restate measures the three-step function on Restate.
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+
+	restate "github.com/restatedev/sdk-go"
+	"github.com/restatedev/sdk-go/ingress"
+	"github.com/restatedev/sdk-go/server"
+
+	"github.com/pawlhq/pawl/test/peers/go/load"
+)
+
+func chain(ctx restate.Context, p load.Payload) (load.Payload, error) {
+	for _, mark := range []string{"a", "b", "c"} {
+		next, err := restate.Run(ctx, func(restate.RunContext) (load.Payload, error) { return load.Step(p, mark), nil })
+		if err != nil {
+			return p, err
+		}
+		p = next
+	}
+	return p, nil
+}
+
+func main() { load.Main(run) }
+
+func run(s load.Settings) error {
+	handler, err := server.NewRestate().
+		WithLogger(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}), true).
+		Bind(restate.NewService("bench").Handler("chain", restate.NewServiceHandler(chain))).Handler()
+	if err != nil {
+		return err
+	}
+	listener, err := net.Listen("tcp", s.Endpoint)
+	if err != nil {
+		return err
+	}
+	endpoint := &http.Server{Handler: handler, Protocols: new(http.Protocols)}
+	endpoint.Protocols.SetUnencryptedHTTP2(true)
+	go endpoint.Serve(listener) // It serves until the process exits.
+
+	// The default transport keeps only two idle connections.
+	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: s.InFlight}}
+	if err := register(client, s); err != nil {
+		return err
+	}
+	call := ingress.Service[load.Payload, load.Payload](ingress.NewClient(s.Address, ingress.WithHttpClient(client)), "bench", "chain")
+	return s.Measure(func(in load.Payload) (load.Payload, error) { return call.Request(context.Background(), in) })
+}
+
+func register(client *http.Client, s load.Settings) error {
+	resp, err := client.Post(s.Admin+"/deployments", "application/json", strings.NewReader(`{"uri":"http://`+s.Endpoint+`"}`))
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode >= 300 {
+		body, _ := io.ReadAll(resp.Body) // The status is enough if the body is lost.
+		return fmt.Errorf("register the endpoint: %s: %s", resp.Status, body)
+	}
+	return nil
+}

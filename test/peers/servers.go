@@ -1,0 +1,133 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/test/peers/go/load"
+)
+
+// startPawl starts a cluster with the default settings.
+func (s *servers) startPawl(ctx context.Context, binary string, nodes int) (load.Settings, error) {
+	addresses, err := ports.Free(2 * nodes)
+	if err != nil {
+		return load.Settings{}, err
+	}
+	clients, peers := addresses[:nodes], addresses[nodes:]
+	for i := range nodes {
+		name := fmt.Sprint("pawl", i+1)
+		err := s.start(name, command(ctx, binary, "server", "--data", filepath.Join(s.dir, name), "--listen", clients[i],
+			"--peer-listen", peers[i], "--expect", strconv.Itoa(nodes), "--join", strings.Join(peers, ","), "--log-level", "warn"))
+		if err != nil {
+			return load.Settings{}, err
+		}
+	}
+	for _, client := range clients {
+		if err := s.await(ctx, func() bool { return responds("http://" + client + "/readyz") }); err != nil {
+			return load.Settings{}, err
+		}
+	}
+	return load.Settings{Address: strings.Join(clients, ",")}, nil
+}
+
+// startPostgres starts the database of DBOS with the settings in postgresql.conf.
+func (s *servers) startPostgres(ctx context.Context, bin string) (settings load.Settings, err error) {
+	addresses, err := ports.Free(1)
+	if err != nil {
+		return settings, err
+	}
+	host, port, _ := net.SplitHostPort(addresses[0])
+	owner, err := postgresUser(s.dir)
+	if err != nil {
+		return settings, err
+	}
+	tool := func(name string, args ...string) *exec.Cmd {
+		cmd := command(ctx, filepath.Join(bin, name), args...)
+		cmd.Dir, cmd.SysProcAttr.Credential = s.dir, owner
+		return cmd
+	}
+	if _, err := output(tool("initdb", "--pgdata=data", "--username=bench", "--auth=trust", "--encoding=UTF8", "--no-sync")); err != nil {
+		return settings, err
+	}
+	syscall.Sync() // This is faster than initdb's fsync of each file.
+	config, err := os.ReadFile("postgresql.conf")
+	if err != nil {
+		return settings, err
+	}
+	if err := os.WriteFile(filepath.Join(s.dir, "data", "postgresql.conf"), config, 0o600); err != nil {
+		return settings, err
+	}
+	cmd := tool("postgres", "-D", "data", "-h", host, "-p", port)
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // SIGKILL would leak its children and shared memory.
+	if err := s.start("postgres", cmd); err != nil {
+		return settings, err
+	}
+	settings.Address = "postgresql://bench@" + addresses[0] + "/postgres?sslmode=disable"
+	return settings, s.await(ctx, func() bool { return tool("pg_isready", "--dbname", settings.Address).Run() == nil })
+}
+
+// postgresUser returns nil, unless the caller is root. PostgreSQL refuses to run as root, so it then
+// runs as the user "nobody", who becomes the owner of dir.
+func postgresUser(dir string) (*syscall.Credential, error) {
+	if os.Geteuid() != 0 {
+		return nil, nil
+	}
+	nobody, err := user.Lookup("nobody")
+	if err != nil {
+		return nil, err
+	}
+	var id syscall.Credential
+	if _, err := fmt.Sscan(nobody.Uid+" "+nobody.Gid, &id.Uid, &id.Gid); err != nil {
+		return nil, fmt.Errorf("parse the ids of the user nobody: %w", err)
+	}
+	return &id, os.Chown(dir, int(id.Uid), int(id.Gid))
+}
+
+// restateServer returns the path of the binary in Restate's npm package.
+func restateServer() string {
+	arch := strings.Replace(runtime.GOARCH, "amd64", "x64", 1)
+	return "typescript/node_modules/@restatedev/restate-server-" + runtime.GOOS + "-" + arch + "/bin/restate-server"
+}
+
+// startRestate starts one node with the settings in restate.toml.
+func (s *servers) startRestate(ctx context.Context) (load.Settings, error) {
+	addresses, err := ports.Free(4)
+	if err != nil {
+		return load.Settings{}, err
+	}
+	node, ingress, admin := addresses[0], addresses[1], addresses[2]
+	cmd := command(ctx, restateServer(), "--config-file", "restate.toml", "--base-dir", filepath.Join(s.dir, "data"), "--no-logo")
+	for prefix, address := range map[string]string{"RESTATE_": node, "RESTATE_INGRESS__": ingress, "RESTATE_ADMIN__": admin} {
+		cmd.Env = append(cmd.Env, prefix+"BIND_ADDRESS="+address)
+	}
+	if err := s.start("restate", cmd); err != nil {
+		return load.Settings{}, err
+	}
+	settings := load.Settings{Address: "http://" + ingress, Admin: "http://" + admin, Endpoint: addresses[3]}
+	return settings, s.await(ctx, func() bool {
+		return responds(settings.Admin+"/health") && responds(settings.Address+"/restate/health")
+	})
+}
+
+var probe = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 2 * time.Second}
+
+func responds(url string) bool {
+	resp, err := probe.Get(url)
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	return resp.StatusCode == http.StatusOK
+}

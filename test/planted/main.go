@@ -1,0 +1,74 @@
+// Command planted verifies that the tests detect bugs. It plants one bug at a time, and reports which test detects it
+// and how fast. It fails if no test detects a bug. `make planted` runs it. With names as arguments, it plants only
+// those bugs.
+//
+//	go run ./test/planted skip-the-fence
+//
+// Each bug is a file in the directory bugs, with a description, the lines to change, and the tests to run. The
+// compiler receives the changed source as an overlay, so the checkout is not modified.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"slices"
+	"syscall"
+	"time"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	err := run(ctx, os.Stdout, os.Args[1:])
+	stop()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "planted:", err)
+		os.Exit(1)
+	}
+}
+
+// run plants the bugs of these names, or all, and prints a line for each.
+func run(ctx context.Context, out io.Writer, names []string) error {
+	bugs, err := readBugs()
+	if err != nil {
+		return err
+	}
+	if len(names) > 0 {
+		for _, name := range names {
+			if !slices.ContainsFunc(bugs, func(b *bug) bool { return b.name == name }) {
+				return fmt.Errorf("there is no bug %s", name)
+			}
+		}
+		bugs = slices.DeleteFunc(bugs, func(b *bug) bool { return !slices.Contains(names, b.name) })
+	}
+	f, err := newWorkspace(ctx)
+	if err != nil {
+		return err
+	}
+	defer f.clear()
+	const row = "%-30s  %-70s  %s\n"
+	fmt.Fprintf(out, row, "BUG", "FOUND BY", "AFTER")
+	found := 0
+	for _, b := range bugs {
+		by, err := f.plant(ctx, b)
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case errors.Is(err, errNotFound):
+			fmt.Fprintf(out, row, b.name, "NOBODY", by.after.Round(10*time.Millisecond))
+		case err != nil:
+			fmt.Fprintf(out, row, b.name, "not known: "+err.Error(), "")
+		default:
+			found++
+			fmt.Fprintf(out, row, b.name, by.layer.pkg+" "+by.test, by.after.Round(10*time.Millisecond))
+		}
+	}
+	fmt.Fprintf(out, "found %d of %d\n", found, len(bugs))
+	if found < len(bugs) {
+		return fmt.Errorf("%d of %d planted bugs were not found", len(bugs)-found, len(bugs))
+	}
+	return nil
+}
