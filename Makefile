@@ -6,6 +6,9 @@ PYTHON ?= python3
 # What "pawl version" and reports name, also where Go is told not to ask git.
 COMMIT ?= $(shell git describe --always --dirty --abbrev=12 --exclude='*' 2>/dev/null)
 STAMP = -X main.commit=$(COMMIT)
+COMMA = ,
+# Every go test command gets TEST_FLAGS. Lint runs vet, and CI adds -json to see the result of each test.
+TEST_FLAGS = -vet=off
 
 .PHONY: help demo dev build test race lint generate check-generate zones soak sim planted upgrade bench fuzz chaos conductor-go conductor-python conductor-js conductor-java \
   conductor-go-packages conductor-python-packages conductor-js-packages conductor-java-packages javac-21
@@ -134,30 +137,6 @@ soak: ## random tests with new seeds, up to the first failure, which says how to
 	$(SOAK) -count=5 -run 'EveryOrder|Hour|LeadersAreKilled|LeadersDie|WhoeverDies' ./cluster ./sdk/sdktest
 	$(GO) test -run BadDay ./examples/order -seed $$(date +%s)
 
-# What a minute each is spent on: processes and machines, wires, workers and clients, disks and clocks.
-CHAOS = kill,restart,pause,lost,gutted,old-disk,dismissed cut,deaf,mute,link,flap,reset,slow,jitter,narrow away,zombie,storm
-CHAOS_DISKS = disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,clock-ahead,clock-behind,clock-drift
-
-# The clusters are secure and rotate their keys, unless SECURE=0.
-CHAOS_SECURE = $(if $(filter 0,$(SECURE)),,--secure)
-COMMA = ,
-CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,functions,sagas,tenants,breakers,bursts$(if $(CHAOS_SECURE),$(COMMA)access)
-
-# Promises about time depend on the machine, so that no build fails for them: clients may wait for
-# long, and timers are left out.
-CHAOS_FOR = 1m
-
-# The faults of archived history get a shorter run of their own. With this seed, each of them occurs in it.
-CHAOS_HISTORY = --duration 30s --nemesis snapshot,turnover,corrupt,unlink --workload history
-
-CHAOS_RUN = bin/pawl-faults chaos run $(CHAOS_SECURE) --seed 1 --patience 15s --memory 1s --footprint 1024
-
-chaos: ## real servers under five kinds of faults, four of them for CHAOS_FOR each; only a broken promise is a failure
-	$(GO) build -tags faults -ldflags='$(STAMP)' -o bin/pawl-faults ./cmd/pawl
-	$(CHAOS_RUN) $(CHAOS_HISTORY) || [ $$? != 8 ]
-	for faults in $(CHAOS); do $(CHAOS_RUN) --duration $(CHAOS_FOR) --nemesis $$faults --workload $(CHAOS_WORK) || [ $$? != 8 ] || exit 1; done
-	$(CHAOS_RUN) --duration $(CHAOS_FOR) --nemesis $(CHAOS_DISKS) --workload $(CHAOS_WORK),history || [ $$? != 8 ]
-
 .PHONY: s3 s3-packages
 SEAWEEDFS ?= $(CURDIR)/bin/seaweedfs
 
@@ -167,12 +146,6 @@ s3: s3-packages ## backups in SeaweedFS, an S3 server that checks signatures; ne
 s3-packages: $(SEAWEEDFS)/bin/weed
 $(SEAWEEDFS)/bin/weed:
 	micromamba create -y -q -p $(SEAWEEDFS) -c conda-forge seaweedfs
-
-# The commits of 0.1.0 and 0.2.0. Their binaries are cached in the user's cache directory, below pawl/released.
-RELEASED = 897863e,6a53815
-
-upgrade: ## rolling upgrades from each release under load, and back: two minutes, and several more to build each release once
-	$(GO) test -vet=off -count=1 -v -timeout 40m -run Upgraded ./test/upgrade -released $(RELEASED)
 
 .PHONY: conformance conformance-packages
 conformance: program ## durable functions in every SDK, on real nodes; LANGUAGES=go needs only Go, MODES and CASES select less
@@ -309,3 +282,5 @@ include sdk/typescript/sdk.mk
 include sdk/python/sdk.mk
 include test/peers/peers.mk
 include test/release/release.mk
+include jepsen/chaos/chaos.mk
+include test/upgrade/upgrade.mk
