@@ -72,6 +72,7 @@ var floors = map[string][]string{
 	"cmd/dist":          nil,
 	"internal/platform": nil,
 	"internal/syncx":    nil,
+	"internal/testwait": nil,
 
 	"deploy/monitoring": nil,
 
@@ -172,6 +173,9 @@ func TestFoldersImportLowerFloorsOnly(t *testing.T) {
 			allowed := known && (floor == own || floor == "internal/platform" || floor == "internal/syncx" || slices.Contains(floors[own], floor))
 			if strings.HasSuffix(path, "_test.go") {
 				allowed = allowed || known && slices.Contains(testOnly, floor)
+			}
+			if floor == "internal/testwait" {
+				allowed = strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "test/")
 			}
 			if !allowed {
 				t.Errorf("%s imports %s: not on a lower floor", path, target)
