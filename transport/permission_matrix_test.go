@@ -2,11 +2,9 @@ package transport_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"encoding/json"
 	"io"
-	"log/slog"
 	"net/http"
 	"regexp"
 	"slices"
@@ -19,6 +17,7 @@ import (
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/transport"
@@ -195,41 +194,44 @@ func (op matrixOperation) request(targets map[string]string) (call, contentType 
 type keyedNode struct {
 	*server.Node
 	t       *testing.T
-	cfg     server.Config
 	root    string
 	http    *http.Client
 	metrics string
 }
 
 func startKeyedNode(t *testing.T) *keyedNode {
-	addrs, err := ports.Free(3)
+	addrs, err := ports.Free(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ring, cfg := keyring.Generate(), server.Defaults()
-	cfg.Listen, cfg.PeerListen, cfg.MetricsListen, cfg.Expect, cfg.Gossip, cfg.ClusterKey = addrs[0], addrs[1], addrs[2], 1, false, ring.Encode()
+	ring := keyring.Generate()
 	page := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
-	node, err := server.Open(t.Context(), cfg, server.Options{Log: slog.New(slog.DiscardHandler), Quick: true, Site: func(mount func(string, http.Handler)) {
+	site := func(mount func(string, http.Handler)) {
 		mount("GET /console", transport.ConsoleFile{Handler: page})
 		for _, pattern := range []string{"GET /docs/", "/dev/state", "GET /dev/state", "POST /dev/kill-leader"} {
 			mount(pattern, page)
 		}
-	}})
+	}
+	c, err := testcluster.Start(testcluster.Config{
+		Nodes: 1,
+		Configure: func(_ int, n *testcluster.Node) {
+			n.Config.MetricsListen, n.Config.ClusterKey, n.Config.SecretKey, n.Options.Site = addrs[0], ring.Encode(), "", site
+		},
+		Failed: func(_ int, reason string) { t.Error("the node", reason) },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
+	node := c.Nodes[0].Server()
 	h2 := &http.Transport{Protocols: new(http.Protocols)}
 	h2.Protocols.SetUnencryptedHTTP2(true)
-	ctx, stop := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- node.Run(ctx) }()
 	t.Cleanup(func() {
 		h2.CloseIdleConnections()
-		if stop(); <-done != nil {
-			t.Error("the node failed")
+		if err := c.Nodes[0].Shutdown(); err != nil {
+			t.Error(err)
 		}
 	})
-	n := &keyedNode{Node: node, t: t, cfg: cfg, root: ring.RootToken(time.Now()), http: &http.Client{Transport: h2}, metrics: addrs[2]}
+	n := &keyedNode{Node: node, t: t, root: ring.RootToken(time.Now()), http: &http.Client{Transport: h2}, metrics: addrs[0]}
 	eventually(t, "the node enforces access", func() bool { return node.CaughtUp() && node.View().AccessSettings().Enforced })
 	return n
 }

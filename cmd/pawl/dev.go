@@ -16,10 +16,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/builtin"
-	"github.com/pawlhq/pawl/cmd/pawl/local"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/cmd/pawl/shop"
+	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
 )
 
 type devFlags struct {
@@ -114,12 +114,12 @@ func dev(cmd *cobra.Command, g *globals, f devFlags) error {
 	began := time.Now()
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
-	var nodes *local.Cluster
+	var nodes *testcluster.Dev
 	var ready atomic.Bool
 	if f.logLevel == devLogLevel {
-		log = slog.New(calmHandler{log.Handler(), func() bool { return !ready.Load() || ctx.Err() != nil || !nodes.Whole() }})
+		log = slog.New(calmHandler{log.Handler(), func() bool { return !ready.Load() || ctx.Err() != nil || !nodes.Recovered() }})
 	}
-	if nodes, err = local.Listen(cfgs, server.Options{Log: log, Version: version, Quick: true, Site: mountSite}); err != nil {
+	if nodes, err = testcluster.ListenDev(cfgs, server.Options{Log: log, Version: version, Quick: true, Site: mountSite}); err != nil {
 		return err
 	}
 	running, stop := context.WithCancel(context.WithoutCancel(ctx)) // the example gives its tasks back first

@@ -25,8 +25,8 @@ func runSkippingSandbox(cmd *cobra.Command, nodes int, args []string) (err error
 	failed := errors.New("a node stopped unexpectedly")
 	c, err := testcluster.Start(testcluster.Config{
 		Nodes: nodes, Version: "sandbox",
-		Logger: func(int) *slog.Logger { return slog.New(slog.DiscardHandler) },
-		Failed: func(node int, reason string) { fail(fmt.Errorf("%w: n%d %s", failed, node+1, reason)) },
+		Configure: func(_ int, n *testcluster.Node) { n.Config.Profile = "fast" },
+		Failed:    func(node int, reason string) { fail(fmt.Errorf("%w: n%d %s", failed, node+1, reason)) },
 	})
 	if err != nil {
 		return err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"runtime/pprof"
 	"strings"
 	"sync/atomic"
@@ -61,8 +60,8 @@ func start(t testing.TB, keys string, nodes int, defs []string) *Cluster {
 	var err error
 	c.inner, err = testcluster.Start(testcluster.Config{
 		Nodes: nodes, KeyDirectory: keys, Version: "sdktest", Label: c.label,
-		Logger: func(node int) *slog.Logger { return c.log.logger(fmt.Sprint("node ", node)) },
-		Failed: func(node int, reason string) { t.Errorf("sdktest: node %d %s", node, reason) },
+		Configure: func(i int, n *testcluster.Node) { n.Options.Log = c.log.logger(fmt.Sprint("node ", i)) },
+		Failed:    func(node int, reason string) { t.Errorf("sdktest: node %d %s", node, reason) },
 	})
 	if err != nil {
 		t.Fatalf("sdktest: start: %v\nlast log lines:\n%s", err, c.log.text())

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"bytes"
@@ -12,15 +12,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pawlhq/pawl/backup"
-	"github.com/pawlhq/pawl/builtin"
-	"github.com/pawlhq/pawl/cluster/disk"
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/internal/tracing"
 	"github.com/pawlhq/pawl/internal/tracing/receivertest"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -40,29 +39,31 @@ func callerHeader(n int) string { return "00-" + callerTrace(n) + "-" + callerSp
 
 // tracedCluster is a cluster that exports to a receiver.
 type tracedCluster struct {
+	*testcluster.Cluster
 	t         *testing.T
 	ctx       context.Context //nolint:containedctx // it bounds the test
 	receiver  *receivertest.Receiver
 	variables map[string]string
-	peers     []string
-	key       string
-	disks     []disk.FS
-	nodes     []*running // nil while a node is down
 }
 
 func newTracedCluster(t *testing.T, nodes int) *tracedCluster {
-	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
+	ctx, cancel := context.WithTimeout(t.Context(), server.TestLimit)
 	t.Cleanup(cancel)
-	c := &tracedCluster{t: t, ctx: ctx, receiver: receivertest.New(t), key: builtin.RandomKey(), nodes: make([]*running, nodes)}
+	c := &tracedCluster{t: t, ctx: ctx, receiver: receivertest.New(t)}
 	c.receiver.Start()
 	c.variables = map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": c.receiver.URL}
 	var err error
-	if c.peers, err = ports.Free(nodes); err != nil {
-		t.Fatal(err)
-	}
-	for range nodes {
-		c.disks = append(c.disks, disk.Mem())
-	}
+	c.Cluster, err = testcluster.Start(testcluster.Config{
+		Nodes: nodes,
+		Configure: func(_ int, n *testcluster.Node) {
+			c.configure(&n.Config)
+			if nodes > 1 { // on a busy machine, short timeouts cause elections, and call then repeats a start
+				n.Config.Profile = "wan"
+			}
+		},
+		Failed: func(node int, reason string) { t.Errorf("node %d %s", node, reason) },
+	})
+	c.must(err)
 	t.Cleanup(c.stopAll)
 	c.startAll()
 	for name, step := range map[string]string{"work": `"type":"SIMPLE"`, "wait": `"type":"WAIT"`, "noop": `"type":"NOOP"`} {
@@ -72,78 +73,53 @@ func newTracedCluster(t *testing.T, nodes int) *tracedCluster {
 	return c
 }
 
-func (c *tracedCluster) configure(cfg *Config) {
-	cfg.SecretKey, cfg.TraceURL = c.key, "https://traces.example.org/{trace_id}"
+func (c *tracedCluster) configure(cfg *server.Config) {
+	cfg.TraceURL = "https://traces.example.org/{trace_id}"
 	cfg.TracingEnvironment(func(name string) (string, bool) { return c.variables[name], true })
 }
 
 // startAll starts the nodes that are down, and waits until all are ready and the variables have turned tracing on or off.
 func (c *tracedCluster) startAll() {
-	var starting sync.WaitGroup
-	for i := range c.nodes {
-		if c.nodes[i] == nil {
-			starting.Go(func() {
-				c.nodes[i] = startNode(c.t, c.ctx, c.disks[i], c.configure, func(cfg *Config) {
-					cfg.PeerListen, cfg.Join, cfg.Expect = c.peers[i], strings.Join(c.peers, ","), len(c.peers)
-					if len(c.peers) > 1 { // on a busy machine, short timeouts cause elections, and call then repeats a start
-						cfg.Profile = "wan"
-					}
-				})
-			})
-		}
+	for _, n := range c.Nodes {
+		c.configure(&n.Config)
 	}
-	starting.Wait()
-	var want Config
-	c.configure(&want)
-	c.await("ready nodes", func() bool {
-		return !slices.ContainsFunc(c.nodes, func(r *running) bool {
-			return !r.node.CaughtUp() || r.node.parts.Replica.Tracing().On != want.tracing.Sampling.On
+	c.must(c.StartAll())
+	testwait.Until(c.t, "ready nodes", func() bool {
+		return !slices.ContainsFunc(c.Nodes, func(r *testcluster.Node) bool {
+			return !r.Server().CaughtUp() || r.Server().Parts().Replica.Tracing().On != r.Config.TracingEnabled()
 		})
 	})
 }
 
-func (c *tracedCluster) stop(r *running) {
-	r.stop()
-	<-r.ended
-	c.nodes[slices.Index(c.nodes, r)] = nil
-}
-
-func (c *tracedCluster) stopAll() {
-	for _, r := range c.nodes {
-		if r != nil {
-			r.node.Kill()
-			c.stop(r)
-		}
-	}
-}
-
-func (c *tracedCluster) await(what string, holds func() bool) {
+func (c *tracedCluster) must(err error) {
 	c.t.Helper()
-	if await(c.ctx, holds) != nil {
-		c.t.Fatalf("timed out waiting for %s", what)
+	if err != nil {
+		c.t.Fatal(err)
 	}
 }
 
-func (c *tracedCluster) find(leads bool) (found *running) {
-	c.await("a node", func() bool {
-		i := slices.IndexFunc(c.nodes, func(r *running) bool { return r != nil && r.node.Leads() == leads })
+func (c *tracedCluster) stopAll() { c.must(c.Stop()) }
+
+func (c *tracedCluster) find(leads bool) (found *testcluster.Node) {
+	testwait.Until(c.t, "a node", func() bool {
+		i := slices.IndexFunc(c.Nodes, func(r *testcluster.Node) bool { return r.Server() != nil && r.Server().Leads() == leads })
 		if i >= 0 {
-			found = c.nodes[i]
+			found = c.Nodes[i]
 		}
 		return i >= 0
 	})
 	return found
 }
 
-func (c *tracedCluster) leader() *running { return c.find(true) }
+func (c *tracedCluster) leader() *testcluster.Node { return c.find(true) }
 
 // call sends a request, and repeats it while the cluster has no leader.
-func (c *tracedCluster) call(r *running, route, traceparent, body string) (answer string) {
+func (c *tracedCluster) call(r *testcluster.Node, route, traceparent, body string) (answer string) {
 	c.t.Helper()
 	method, path, _ := strings.Cut(route, " ")
 	status := 0
-	c.await(route, func() bool {
-		request, _ := http.NewRequestWithContext(c.ctx, method, "http://"+r.node.Addr()+path, strings.NewReader(body))
+	testwait.Until(c.t, route, func() bool {
+		request, _ := http.NewRequestWithContext(c.ctx, method, "http://"+r.Server().Addr()+path, strings.NewReader(body))
 		request.Header = http.Header{"Content-Type": {"application/json"}, "Traceparent": {traceparent}, "Tracestate": {"a=1", "b=2"}, "X-Token": {"s3cret"}}
 		response, err := http.DefaultClient.Do(request)
 		if err != nil {
@@ -160,7 +136,7 @@ func (c *tracedCluster) call(r *running, route, traceparent, body string) (answe
 	return answer
 }
 
-func (c *tracedCluster) start(r *running, name, traceparent string) (id string) {
+func (c *tracedCluster) start(r *testcluster.Node, name, traceparent string) (id string) {
 	c.t.Helper()
 	return c.call(r, "POST /api/workflow/"+name, traceparent, `{"p":"`+marker+`"}`)
 }
@@ -169,11 +145,13 @@ func (c *tracedCluster) start(r *running, name, traceparent string) (id string) 
 func (c *tracedCluster) exported() []receivertest.Span {
 	c.t.Helper()
 	c.call(c.leader(), "GET /api/metadata/workflow", "", "") // the leader has applied all acknowledged commands
-	made := c.leader().node.View().TracingStatus().Made
-	c.await("the export", func() bool {
-		c.leader().node.spans.Flush(c.ctx)
-		made = max(made, c.leader().node.View().TracingStatus().Made)
-		return !slices.ContainsFunc(c.nodes, func(r *running) bool { return r != nil && r.node.View().TracingStatus().Sent < made })
+	made := c.leader().Server().View().TracingStatus().Made
+	testwait.Until(c.t, "the export", func() bool {
+		c.leader().Server().FlushSpans(c.ctx)
+		made = max(made, c.leader().Server().View().TracingStatus().Made)
+		return !slices.ContainsFunc(c.Nodes, func(r *testcluster.Node) bool {
+			return r.Server() != nil && r.Server().View().TracingStatus().Sent < made
+		})
 	})
 	return c.receiver.Spans()
 }
@@ -220,7 +198,7 @@ func TestContextReachesWorkersOnAFollower(t *testing.T) {
 		TaskID          string
 		RuntimeMetadata map[string]string
 	}
-	c.await("the retry", func() bool {
+	testwait.Until(c.t, "the retry", func() bool {
 		return json.Unmarshal([]byte(c.call(follower, "GET /api/tasks/poll/t?workerid=w2", "", "")), &second) == nil
 	})
 	c.call(follower, "POST /api/tasks", "", fmt.Sprintf(`{"taskId":%q,"workflowInstanceId":%q,"status":"COMPLETED","outputData":{"p":%q}}`, second.TaskID, id, marker))
@@ -277,8 +255,8 @@ func TestEveryEntryPointContinuesItsCallersTrace(t *testing.T) {
 	}
 }
 
-func (c *tracedCluster) startInSession(n *running, traceparent string) {
-	client, err := pawl.Dial(c.ctx, pawl.WithAddresses(n.node.Addr()))
+func (c *tracedCluster) startInSession(n *testcluster.Node, traceparent string) {
+	client, err := pawl.Dial(c.ctx, pawl.WithAddresses(n.Server().Addr()))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -309,14 +287,13 @@ func TestFailoverLosesNoSpanAndRestartRepeatsNone(t *testing.T) {
 		return true
 	})
 	first, executions := c.leader(), 0
-	c.await("a request that hangs", func() bool {
+	testwait.Until(c.t, "a request that hangs", func() bool {
 		c.start(first, "noop", "")
 		executions++
 		return len(c.receiver.Spans()) > 0
 	})
 	c.start(first, "noop", "") // executions do not wait for the receiver
-	first.node.Kill()
-	c.stop(first)
+	c.must(first.Kill())
 	spans, unique := c.exported(), map[string]receivertest.Span{}
 	for _, x := range spans {
 		if before, ok := unique[x.ID]; ok && (!proto.Equal(before.Span, x.Span) || !maps.Equal(before.Values, x.Values)) {
@@ -324,7 +301,7 @@ func TestFailoverLosesNoSpanAndRestartRepeatsNone(t *testing.T) {
 		}
 		unique[x.ID] = x
 	}
-	if made := int(c.leader().node.View().TracingStatus().Made); len(unique) != made || made < 3*(executions+1) || len(spans)-made > tracing.MaxUnmarked {
+	if made := int(c.leader().Server().View().TracingStatus().Made); len(unique) != made || made < 3*(executions+1) || len(spans)-made > tracing.MaxUnmarked {
 		t.Errorf("got %d spans, of which %d are unique, want %d for %d executions", len(spans), len(unique), made, executions+1)
 	}
 
@@ -345,7 +322,7 @@ func TestShutdownSendsTheWaitingSpans(t *testing.T) {
 	c.start(c.leader(), "noop", callerHeader(1))
 	c.exported()
 	c.start(c.leader(), "noop", callerHeader(2))
-	c.stop(c.leader())
+	c.must(c.leader().Shutdown())
 	wantTrace(t, c.receiver.Spans(), callerTrace(2), "start noop", "task NOOP", "execution noop")
 	if c.startAll(); len(c.exported()) != 6 {
 		t.Errorf("got %d spans after the restart, want 6", len(c.receiver.Spans()))
@@ -359,12 +336,12 @@ func TestRestartReplaysUnsentSpansAndCountsThoseBeforeItsSnapshot(t *testing.T) 
 		return true
 	})
 	id := c.start(c.leader(), "wait", callerHeader(1))
-	started := c.leader().node.parts.Replica.Applied()
+	started := c.leader().Server().Parts().Replica.Applied()
 	c.call(c.leader(), "POST /pawl.api.v1.RetentionService/Erase", "", `{}`) // an erasure takes a snapshot
-	c.await("a snapshot", func() bool { return c.leader().node.parts.Members.Status().Members[0].Snapshot.Index >= started })
+	testwait.Until(c.t, "a snapshot", func() bool { return c.leader().Server().Parts().Members.Status().Members[0].Snapshot.Index >= started })
 	c.stopAll()
 	c.startAll()
-	c.await("the count of the start span", func() bool {
+	testwait.Until(c.t, "the count of the start span", func() bool {
 		return strings.Contains(c.call(c.leader(), "GET /metrics", "", ""), `pawl_spans_dropped_total{reason="snapshot"} 1`)
 	})
 	c.call(c.leader(), "POST "+executionAPI+"Signal", "", `{"executionId":"`+id+`"}`)
@@ -387,7 +364,7 @@ func TestRestoredClusterSharesNoTraceWithItsOriginal(t *testing.T) {
 	id := c.start(c.leader(), "wait", "")
 	original := c.exported()[0]
 	var file bytes.Buffer
-	if err := c.leader().node.writeBackup(&file, c.leader().node.View()); err != nil {
+	if err := c.leader().Server().WriteBackup(&file); err != nil {
 		t.Fatal(err)
 	}
 	c.stopAll()
@@ -399,7 +376,8 @@ func TestRestoredClusterSharesNoTraceWithItsOriginal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.nodes[0] = startNode(t, c.ctx, nil, c.configure, func(cfg *Config) { cfg.Data = dir })
+	c.Nodes[0].Config.Data, c.Nodes[0].Options.FS = dir, nil
+	c.must(c.StartAll())
 	defer c.stopAll()
 	c.call(c.leader(), "POST "+executionAPI+"Signal", "", `{"executionId":"`+id+`"}`)
 	restored := c.exported()[1:]
@@ -415,14 +393,14 @@ func TestRestoredClusterSharesNoTraceWithItsOriginal(t *testing.T) {
 
 func TestReadinessWarnsOfOtherSettingsAndOfARefusingReceiver(t *testing.T) {
 	c := newTracedCluster(t, 3)
-	c.stop(c.find(false))
+	c.must(c.find(false).Shutdown())
 	c.variables["OTEL_TRACES_SAMPLER"] = "always_on"
 	c.startAll()
 	c.receiver.Intercept(func(w http.ResponseWriter, _ *http.Request) bool { w.WriteHeader(http.StatusUnauthorized); return true })
 	c.start(c.leader(), "noop", "")
 	for _, want := range []string{"the sampler parentbased_always_on", "401 Unauthorized", `pawl_spans_dropped_total{reason="rejected"} 3`} {
-		c.await(want, func() bool {
-			return slices.ContainsFunc(c.nodes, func(r *running) bool {
+		testwait.Until(c.t, want, func() bool {
+			return slices.ContainsFunc(c.Nodes, func(r *testcluster.Node) bool {
 				return strings.Contains(c.call(r, "GET /readyz?verbose", "", "")+c.call(r, "GET /metrics", "", ""), want)
 			})
 		})
@@ -441,10 +419,10 @@ func TestNodeWithAnUnsupportedVariableRunsWithoutTracingAndWarns(t *testing.T) {
 }
 
 func TestTraceURLNeedsThePlaceholderAndHTTP(t *testing.T) {
-	cfg := Defaults()
+	cfg := server.Defaults()
 	for url, valid := range map[string]bool{"": true, "https://a.example.org/?q={\"id\":\"{trace_id}\"}": true, "https://a.example.org/": false, "javascript:{trace_id}": false} {
-		if cfg.TraceURL = url; (cfg.checkTraceURL() == nil) != valid {
-			t.Errorf("%q: got %v", url, cfg.checkTraceURL())
+		if cfg.TraceURL = url; (cfg.CheckTraceURL() == nil) != valid {
+			t.Errorf("%q: got %v", url, cfg.CheckTraceURL())
 		}
 	}
 }

@@ -1,5 +1,5 @@
-// Package testcluster runs real nodes in one process, with their data in memory and a clock that can
-// skip time. Package sdktest and "pawl sandbox --skip-time" use it.
+// Package testcluster runs real nodes in one process, and can kill and restart them. A Cluster keeps its data in
+// memory and can skip time. Tests, package sdktest and "pawl sandbox --skip-time" use it. Dev runs "pawl dev".
 package testcluster
 
 import (
@@ -41,8 +41,9 @@ type Config struct {
 	Version      string
 	// Label is the value of the pprof label "testcluster" on all goroutines of the nodes.
 	Label string
-	// Logger returns the logger of a node.
-	Logger func(node int) *slog.Logger
+	// Configure changes the settings of a node before its first start. It may be nil.
+	// By default, nodes use the timing profile lan and discard their logs.
+	Configure func(index int, n *Node)
 	// Failed is called when a node stops by itself.
 	Failed func(node int, reason string)
 }
@@ -66,7 +67,7 @@ func Start(config Config) (*Cluster, error) {
 		if err = c.plan(); err != nil {
 			break
 		}
-		if err = c.launchAll(); err == nil {
+		if err = c.StartAll(); err == nil {
 			return c, nil
 		}
 		if err = errors.Join(err, c.Stop()); !errors.Is(err, platform.ErrAddressInUse) {
@@ -89,53 +90,55 @@ func (c *Cluster) plan() error {
 	for i := range nodes {
 		cfg := server.Defaults()
 		cfg.Listen, cfg.PeerListen = addrs[i], peers[i]
-		cfg.Expect, cfg.Join, cfg.Gossip, cfg.Profile = nodes, strings.Join(peers, ","), false, "fast"
+		cfg.Expect, cfg.Join, cfg.Gossip = nodes, strings.Join(peers, ","), false
 		if cfg.KeyDirectory = c.config.KeyDirectory; cfg.KeyDirectory == "" {
 			cfg.SecretKey = key
 		}
 		cfg.AllowAddresses = server.Loopback
-		if err := cfg.Check(); err != nil {
-			return err
-		}
-		c.Nodes = append(c.Nodes, &Node{Config: cfg, label: c.config.Label, Options: server.Options{
-			Log: c.config.Logger(i), FS: server.Memory(), Now: c.now, Version: c.config.Version, Quick: true,
+		n := &Node{Config: cfg, label: c.config.Label, Options: server.Options{
+			Log: slog.New(slog.DiscardHandler), FS: server.Memory(), Now: c.now, Version: c.config.Version, Quick: true,
 			Exit: func(code int, reason string) {
 				c.config.Failed(i, fmt.Sprintf("exited with code %d: %s", code, reason))
 			},
 			Kill: func() { c.config.Failed(i, "killed itself") },
-		}})
+		}}
+		if c.config.Configure != nil {
+			c.config.Configure(i, n)
+		}
+		if err := n.Config.Check(); err != nil {
+			return err
+		}
+		c.Nodes = append(c.Nodes, n)
 	}
 	return nil
 }
 
-// launchAll starts all nodes together, because they wait for each other. If one fails, it cancels the others.
-func (c *Cluster) launchAll() error {
-	errs := make([]error, len(c.Nodes))
-	for _, n := range c.Nodes {
-		n.run = n.launch()
-	}
-	var all sync.WaitGroup
-	for i, n := range c.Nodes {
-		all.Go(func() {
-			if errs[i] = n.run.await(); errs[i] == nil {
-				return
-			}
-			for _, other := range c.Nodes {
-				other.run.cancel()
-			}
-		})
-	}
-	all.Wait()
-	return errors.Join(errs...)
+// StartAll starts all stopped nodes concurrently, because new nodes wait for each other.
+// If one start fails, it cancels the others, and the caller must call Stop.
+func (c *Cluster) StartAll() error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	return c.eachNode(func(n *Node) (err error) {
+		if n.Server() != nil {
+			return nil
+		}
+		if _, err = n.start(ctx); err != nil {
+			cancel()
+		}
+		return err
+	})
 }
 
 // Stop kills all nodes at once. A graceful shutdown would spend seconds on a leadership transfer.
-func (c *Cluster) Stop() error {
+func (c *Cluster) Stop() error { return c.eachNode((*Node).Kill) }
+
+// eachNode calls f for all nodes concurrently, and joins the errors.
+func (c *Cluster) eachNode(f func(*Node) error) error {
 	errs := make([]error, len(c.Nodes))
 	var all sync.WaitGroup
 	for i, n := range c.Nodes {
 		all.Go(func() {
-			if err := n.Kill(); err != nil {
+			if err := f(n); err != nil {
 				errs[i] = fmt.Errorf("node %d: %w", i, err)
 			}
 		})
@@ -167,7 +170,7 @@ func (c *Cluster) currentLeader() int {
 // has applied everything that the other nodes had applied at the time of the call.
 func (c *Cluster) Restart(node int) error {
 	wanted := c.View().Index()
-	s, err := c.Nodes[node].start()
+	s, err := c.Nodes[node].start(context.Background())
 	if err == nil && !Await(func() bool { return s.View().Index() >= wanted }) {
 		err = fmt.Errorf("has not caught up with entry %d", wanted)
 	}
@@ -245,6 +248,11 @@ func (c *Cluster) Addresses() (all []string) {
 func Await(holds func() bool) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), Timeout)
 	defer cancel()
+	return poll(ctx, holds)
+}
+
+// poll waits until holds returns true. It returns false if ctx ends first.
+func poll(ctx context.Context, holds func() bool) bool {
 	for !holds() {
 		if !syncx.Sleep(ctx, PollInterval) {
 			return false

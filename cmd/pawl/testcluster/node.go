@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"runtime/pprof"
 	"sync"
 	"time"
@@ -13,7 +12,7 @@ import (
 	"github.com/pawlhq/pawl/internal/platform"
 )
 
-// Node is a member of a cluster, whether its server runs or not.
+// Node is a member of a cluster, whether its server runs or not. Changes to Config and Options apply at its next start.
 type Node struct {
 	Config  server.Config
 	Options server.Options // Options.FS keeps the node's data across restarts
@@ -46,7 +45,12 @@ func (n *Node) Server() *server.Node {
 
 // Kill simulates a crash, and returns when the node has stopped. Its connections break, and its
 // stored data is kept. Killing a stopped node does nothing.
-func (n *Node) Kill() error {
+func (n *Node) Kill() error { return n.stop(false) }
+
+// Shutdown is like Kill, but stops the node gracefully.
+func (n *Node) Shutdown() error { return n.stop(true) }
+
+func (n *Node) stop(graceful bool) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	r := n.run
@@ -54,18 +58,20 @@ func (n *Node) Kill() error {
 		return nil
 	}
 	n.run = nil
-	return r.kill()
+	return r.stop(graceful)
 }
 
-func (n *Node) start() (*server.Node, error) {
+// start returns when the server is open. ctx cancels only the start.
+func (n *Node) start(ctx context.Context) (*server.Node, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.run != nil {
 		return nil, errors.New("the node is not down")
 	}
 	r := n.launch()
+	defer context.AfterFunc(ctx, r.cancel)()
 	if err := r.await(); err != nil {
-		return nil, errors.Join(err, r.kill())
+		return nil, errors.Join(err, r.stop(false))
 	}
 	n.run = r
 	return r.server, nil
@@ -92,7 +98,7 @@ func (r *run) open(ctx context.Context, cfg server.Config, opts server.Options) 
 	if err != nil {
 		return fmt.Errorf("listen for clients: %w", err)
 	}
-	r.listener = &listener{Listener: ln, conns: map[*conn]struct{}{}}
+	r.listener = newListener(ln)
 	opts.Listener = r.listener
 	if r.server, err = server.Open(ctx, cfg, opts); err != nil {
 		_ = ln.Close() // The server may have closed it.
@@ -113,12 +119,14 @@ func (r *run) await() error {
 	return nil
 }
 
-// kill stops the server without a graceful shutdown, and returns the error of its run.
-func (r *run) kill() error {
+// stop shuts down or kills the server, and returns the error of its run.
+func (r *run) stop(graceful bool) error {
 	defer r.cancel()
 	select {
 	case <-r.opened:
-		if r.server != nil {
+		if graceful {
+			r.cancel()
+		} else if r.server != nil {
 			r.listener.disconnect()
 			r.server.Kill()
 		}
@@ -134,58 +142,4 @@ func (r *run) kill() error {
 		return nil // await has returned the error.
 	}
 	return r.err
-}
-
-// listener tracks its connections, so that a kill can break them.
-type listener struct {
-	net.Listener
-
-	mu    sync.Mutex
-	conns map[*conn]struct{} // nil after disconnect
-}
-
-// Accept returns the next connection. After disconnect, it closes each connection instead.
-func (l *listener) Accept() (net.Conn, error) {
-	for {
-		raw, err := l.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		if c := (&conn{raw.(*net.TCPConn), l}); l.track(c) {
-			return c, nil
-		}
-		_ = raw.Close() // Nothing was written.
-	}
-}
-
-func (l *listener) track(c *conn) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.conns != nil {
-		l.conns[c] = struct{}{}
-	}
-	return l.conns != nil
-}
-
-func (l *listener) disconnect() {
-	l.mu.Lock()
-	conns := l.conns
-	l.conns = nil
-	l.mu.Unlock()
-	for c := range conns {
-		_ = c.Close() // The data loss is intended.
-	}
-}
-
-type conn struct {
-	*net.TCPConn
-	listener *listener
-}
-
-// Close closes the connection.
-func (c *conn) Close() error {
-	c.listener.mu.Lock()
-	delete(c.listener.conns, c)
-	c.listener.mu.Unlock()
-	return c.TCPConn.Close()
 }
