@@ -100,7 +100,7 @@ func (c *Cluster) Story(execution string) string {
 	pause(look)
 	for i := range c.nodes {
 		n := c.server(i)
-		if n == nil || lookAt(n).index < c.newest().index {
+		if n == nil || n.View().Index() < c.inner.View().Index() {
 			continue
 		}
 		all := executions(n, func(string) bool { return true })

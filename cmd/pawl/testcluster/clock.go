@@ -22,9 +22,9 @@ const (
 
 func (c *Cluster) now() time.Time { return time.Now().Add(time.Duration(c.ahead.Load())) }
 
-// Jump moves the clock of all nodes forward by at most d. It leaves a small part of a long jump for
+// jump moves the clock of all nodes forward by at most d. It leaves a small part of a long jump for
 // the next call, so that cluster time does not overshoot.
-func (c *Cluster) Jump(d time.Duration) {
+func (c *Cluster) jump(d time.Duration) {
 	if d <= 0 {
 		return
 	}
@@ -39,8 +39,8 @@ func (c *Cluster) Jump(d time.Duration) {
 	}
 }
 
-// Tick commits an entry that changes only the time, and returns a View that includes the entry.
-func (c *Cluster) Tick(ctx context.Context, client *pawl.Client) (fsm.View, error) {
+// tick commits an entry that changes only the time, and returns a View that includes the entry.
+func (c *Cluster) tick(ctx context.Context, client *pawl.Client) (fsm.View, error) {
 	err := pawl.Definition[struct{}, struct{}]{}.Execution(client, noExecution).Signal(ctx, "", nil)
 	if !errors.Is(err, pawl.ErrNotFound) {
 		return fsm.View{}, fmt.Errorf("the cluster does not respond: %w", err)

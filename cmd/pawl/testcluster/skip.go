@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,7 @@ var (
 // Skipper skips time from one timer to the next, but only while no task is ready or leased. A live
 // worker therefore never loses a lease, unless a client creates a task during a skip. Use one Skipper
 // at a time. If the context of a skip ends while workers are busy, the skip returns ErrBusy.
+// Advance is the exception: it also skips time while workers are busy.
 type Skipper struct {
 	Cluster *Cluster
 	Client  *pawl.Client
@@ -58,17 +60,27 @@ func (c *Cluster) crashedWorkers() []string {
 // Skip moves cluster time forward by d, and returns when the workers have handled all timers in that time.
 func (s Skipper) Skip(ctx context.Context, d time.Duration) error {
 	v, err := s.settle(ctx, nil)
-	target := v.Time() + fsm.Millis(d.Milliseconds())
-	for err == nil && v.Time() < target {
-		next := target
-		if due := v.NextDue(); due != 0 {
-			next = min(next, due)
+	if err != nil {
+		return err
+	}
+	return s.stepTo(v, v.Time()+fsm.Millis(d.Milliseconds()), func(fsm.Millis) (fsm.View, error) { return s.settle(ctx, nil) })
+}
+
+// stepTo jumps from one timer to the next until it reaches target. After each jump, it calls wait with the due
+// time of the timer, or with 0 for a jump to target. wait gives workers time to respond, and returns a current View.
+func (s Skipper) stepTo(v fsm.View, target fsm.Millis, wait func(due fsm.Millis) (fsm.View, error)) (err error) {
+	for err == nil && !reached(v, target) {
+		due := v.NextDue()
+		if due > target {
+			due = 0
 		}
-		s.jump(v, next)
-		v, err = s.settle(ctx, nil)
+		s.jump(v, cmp.Or(due, target))
+		v, err = wait(due)
 	}
 	return err
 }
+
+func reached(v fsm.View, target fsm.Millis) bool { return v.Time() >= target && !v.More() }
 
 // SkipUntilIdle skips time until no open execution has a timer.
 func (s Skipper) SkipUntilIdle(ctx context.Context) error {
@@ -141,13 +153,13 @@ func reasons(why fsm.Explanation) (text string) {
 }
 
 func (s Skipper) jump(v fsm.View, to fsm.Millis) {
-	s.Cluster.Jump(time.Duration(min(to-v.Time(), fsm.Millis(MaxSkip.Milliseconds()))) * time.Millisecond)
+	s.Cluster.jump(time.Duration(min(to-v.Time(), fsm.Millis(MaxSkip.Milliseconds()))) * time.Millisecond)
 }
 
 // settle returns a current View in which no worker is busy, or for which done returns true. done may be nil.
 func (s Skipper) settle(ctx context.Context, done func(fsm.View) bool) (fsm.View, error) {
 	var busy []string
-	v, err := s.Cluster.Tick(ctx, s.Client)
+	v, err := s.Cluster.tick(ctx, s.Client)
 	for fresh := true; err == nil; {
 		if done != nil && v.Index() != 0 && done(v) {
 			return v, nil
@@ -156,7 +168,7 @@ func (s Skipper) settle(ctx context.Context, done func(fsm.View) bool) (fsm.View
 			return v, nil
 		}
 		if fresh = len(busy) == 0; fresh { // The time of v is that of its last entry, which may be old.
-			v, err = s.Cluster.Tick(ctx, s.Client)
+			v, err = s.Cluster.tick(ctx, s.Client)
 		} else if syncx.Sleep(ctx, PollInterval) {
 			v = s.Cluster.View()
 		} else {
