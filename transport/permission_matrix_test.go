@@ -20,6 +20,7 @@ import (
 	"github.com/pawlhq/pawl/cmd/pawl/testcluster"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/transport"
 	"github.com/pawlhq/pawl/transport/conductor"
 )
@@ -232,19 +233,8 @@ func startKeyedNode(t *testing.T) *keyedNode {
 		}
 	})
 	n := &keyedNode{Node: node, t: t, root: ring.RootToken(time.Now()), http: &http.Client{Transport: h2}, metrics: addrs[0]}
-	eventually(t, "the node enforces access", func() bool { return node.CaughtUp() && node.View().AccessSettings().Enforced })
+	testwait.Until(t, "the node enforces access", func() bool { return node.CaughtUp() && node.View().AccessSettings().Enforced })
 	return n
-}
-
-func eventually(t *testing.T, condition string, holds func() bool) {
-	t.Helper()
-	for late := time.After(30 * time.Second); !holds(); {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-late:
-			t.Fatal("not within 30 s: ", condition)
-		}
-	}
 }
 
 func (n *keyedNode) send(token, call, contentType string, body []byte) (*http.Response, string) {
@@ -304,7 +294,7 @@ func (n *keyedNode) callers() map[string]string {
 	id, _, _ := access.SplitToken(tokens["admin"])
 	tokens["wrong"] = access.JoinToken(id, strings.Repeat("0", 64))
 	n.must("AccessService/RevokeToken", `{"subject":"account:revoked"}`, "")
-	eventually(n.t, "the token expires", func() bool {
+	testwait.Until(n.t, "the token expires", func() bool {
 		_, answer := n.send(tokens["expired"], "GET /api/metadata/workflow", "", nil)
 		return strings.Contains(answer, "EXPIRED_TOKEN")
 	})

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -58,7 +59,7 @@ func TestRestartedNodeWithoutALeaderAnswersNobodyAnonymous(t *testing.T) {
 	c := sdktest.StartSecure(t, 3, holdFlow)
 	monitor := c.HTTPClient(issueToken(t, c, "monitor", "monitor"))
 	status := "POST " + c.URL(0) + "/pawl.api.v1.ClusterService/Status"
-	eventually(t, "the node has caught up", func() bool { got, _ := exchange(t, monitor, status, "{}"); return got == http.StatusOK })
+	testwait.Until(t, "the node has caught up", func() bool { got, _ := exchange(t, monitor, status, "{}"); return got == http.StatusOK })
 	c.Kill(1)
 	c.Kill(2)
 	if got, answer := exchange(t, monitor, status, "{}"); got != http.StatusOK || !strings.Contains(answer, "digest") {

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/sdktest"
@@ -87,15 +87,11 @@ func appendLines(t *testing.T, path string) http.HandlerFunc {
 
 // awaitAuditSink returns when the audit log has no sink, or no backlog.
 func awaitAuditSink(t *testing.T, c *sdktest.Cluster) {
-	poll := time.NewTicker(5 * time.Millisecond)
-	defer poll.Stop()
-	for end := time.Now().Add(runLimit); ; <-poll.C {
+	testwait.Until(t, "an empty audit backlog", func() bool {
 		res, err := c.Client.Audit().Status(t.Context(), &apiv1.AuditStatusRequest{})
-		if err != nil || time.Now().After(end) {
-			t.Fatalf("got %v, %v; want no backlog", res, err)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if res.Sink == "" || !slices.ContainsFunc(res.Chains, func(c *apiv1.AuditChain) bool { return c.Delivered < c.Last }) {
-			return
-		}
-	}
+		return res.Sink == "" || !slices.ContainsFunc(res.Chains, func(c *apiv1.AuditChain) bool { return c.Delivered < c.Last })
+	})
 }

@@ -3,14 +3,15 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/pawlhq/pawl/builtin/servertest"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -127,17 +128,17 @@ func restoreDrill(t *testing.T) {
 	old.want(0, "definition", "apply", write(t, "flow.json", "["+oneStep("flow", "1", "step")+`,{"name":"step","retryCount":0}]`))
 	saved := func(s shell, wanted func() state) {
 		t.Helper()
-		for end := time.Now().Add(testLimit); ; {
+		testwait.NoError(t, "the backup", func() error {
 			want := wanted()
-			if r := run(t, s.env, "", "backup", "restore", place, "--index", want.Applied, "--check"); r.code == 0 {
-				if got := field(t, r.out, "digest"); got != want.Digest {
-					t.Fatalf("index %s: got digest %s, want %s", want.Applied, got, want.Digest)
-				}
-				return
-			} else if time.Now().After(end) {
-				t.Fatalf("index %s is not saved: %s", want.Applied, r.errs)
+			r := run(t, s.env, "", "backup", "restore", place, "--index", want.Applied, "--check")
+			if r.code != 0 {
+				return fmt.Errorf("index %s is not saved: %s", want.Applied, r.errs)
 			}
-		}
+			if got := field(t, r.out, "digest"); got != want.Digest {
+				t.Fatalf("index %s: got digest %s, want %s", want.Applied, got, want.Digest)
+			}
+			return nil
+		})
 	}
 	saved(old, old.state) // recovery cannot go back before the first full backup, which a later leader may take
 	first := field(t, old.want(0, "execution", "start", "flow").out, "executionId")

@@ -1,15 +1,16 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
@@ -61,26 +62,20 @@ func TestPageOfBackupsRuns(t *testing.T) {
 			}
 			continue
 		}
-		for end := time.Now().Add(runLimit); ; {
-			out, err := sh(block).CombinedOutput()
-			if err == nil {
-				break
+		testwait.NoError(t, block, func() error {
+			if out, err := sh(block).CombinedOutput(); err != nil {
+				return fmt.Errorf("%w\n%s", err, out)
 			}
-			if time.Now().After(end) {
-				t.Fatalf("%s\n%v\n%s", block, err, out)
-			}
-		}
+			return nil
+		})
 	}
 	if typed < 6 {
 		t.Errorf("the page has %d blocks", typed)
 	}
-	for end := time.Now().Add(runLimit); ; {
-		out := run(t, nil, "", "backup", "list", filepath.Join(dir, "backups")).out
-		if strings.Count(out, "\n") > 2 {
-			break
+	testwait.NoError(t, "backups of both clusters", func() error {
+		if out := run(t, nil, "", "backup", "list", filepath.Join(dir, "backups")).out; strings.Count(out, "\n") <= 2 {
+			return fmt.Errorf("got %s", out)
 		}
-		if time.Now().After(end) {
-			t.Fatalf("got %s, want backups of both clusters", out)
-		}
-	}
+		return nil
+	})
 }

@@ -7,27 +7,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
-
-// comesTrue waits until a real process meets a condition.
-func comesTrue(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	for limit := time.After(2 * runLimit); !holds(); {
-		select {
-		case <-tick.C:
-		case <-limit:
-			t.Fatal("waited in vain until ", what)
-		}
-	}
-}
 
 // directClient connects directly to the given address, with a new connection for each request.
 var directClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: runLimit}
@@ -82,7 +68,7 @@ func TestKilledLeaderComesBackWhileTheFirstAddressAnswers(t *testing.T) {
 	s.want(0, "definition", "apply", write(t, "a.json", oneStep("kept", "1", "t")))
 	id := strings.TrimSpace(s.want(0, "execution", "start", "kept").out)
 	for _, addr := range addrs {
-		comesTrue(t, "every node shows the start", func() bool { n, timed := startsSeen(t, addr); return n == 1 && timed })
+		testwait.Until(t, "every node shows the start", func() bool { n, timed := startsSeen(t, addr); return n == 1 && timed })
 	}
 	own := func() (name string, up bool) {
 		var state struct {
@@ -97,11 +83,11 @@ func TestKilledLeaderComesBackWhileTheFirstAddressAnswers(t *testing.T) {
 		return state.Nodes[0].Name, state.Nodes[0].Up
 	}
 	name, _ := own()
-	comesTrue(t, "the first node leads", func() bool { return strings.Contains(run(t, s.env, "", "cluster", "transfer", name).out, name) })
+	testwait.Until(t, "the first node leads", func() bool { return strings.Contains(run(t, s.env, "", "cluster", "transfer", name).out, name) })
 	if code, body := askDev(t, "POST", first+"/dev/kill-leader", http.Header{"Sec-Fetch-Site": {"cross-site"}}); code != http.StatusForbidden {
 		t.Fatalf("a foreign page: got %d %s", code, body)
 	}
-	comesTrue(t, "it is killed", func() bool {
+	testwait.Until(t, "it is killed", func() bool {
 		_, body := askDev(t, "POST", first+"/dev/kill-leader", nil)
 		return field(t, body, "killed") == name
 	})
@@ -111,16 +97,16 @@ func TestKilledLeaderComesBackWhileTheFirstAddressAnswers(t *testing.T) {
 	if _, up := own(); up {
 		t.Error("the killed node is said to be up")
 	}
-	comesTrue(t, "it is missed", func() bool {
+	testwait.Until(t, "it is missed", func() bool {
 		res, err := apiv1connect.NewWorkerServiceClient(directClient, "http://"+first).List(t.Context(), &apiv1.ListWorkersRequest{})
 		return err == nil && slices.Contains(res.Unreached, name)
 	})
 	s.want(0, "execution", "start", "kept")
-	comesTrue(t, "it is back", func() bool { again, up := own(); return up && again == name })
+	testwait.Until(t, "it is back", func() bool { again, up := own(); return up && again == name })
 	if code, body := askDev(t, "GET", first+"/api/workflow/"+id, nil); code != http.StatusOK {
 		t.Errorf("what it had: got %d %s", code, body)
 	}
-	comesTrue(t, "it shows both starts, each once", func() bool { n, _ := startsSeen(t, first); return n == 2 })
+	testwait.Until(t, "it shows both starts, each once", func() bool { n, _ := startsSeen(t, first); return n == 2 })
 }
 
 func TestExampleFailsIsRepairedAndGoesOnAfterARestart(t *testing.T) {
@@ -131,7 +117,7 @@ func TestExampleFailsIsRepairedAndGoesOnAfterARestart(t *testing.T) {
 	c, s := dialDev(t, addrs), shell{t, []string{"PAWL_ADDR=" + addrs[0]}}
 	one := func(query string) *apiv1.Execution {
 		var page *apiv1.ListExecutionsResponse
-		comesTrue(t, "there is one of "+query, func() bool {
+		testwait.Until(t, "there is one of "+query, func() bool {
 			page, _ = c.Executions().List(t.Context(), &apiv1.ListExecutionsRequest{Query: query})
 			return len(page.GetExecutions()) == 1
 		})
@@ -139,7 +125,7 @@ func TestExampleFailsIsRepairedAndGoesOnAfterARestart(t *testing.T) {
 	}
 	step := func(query string) *apiv1.Task {
 		var page *apiv1.ListTasksResponse
-		comesTrue(t, "there is a task of "+query, func() bool {
+		testwait.Until(t, "there is a task of "+query, func() bool {
 			page, _ = c.Tasks().List(t.Context(), &apiv1.ListTasksRequest{Query: query})
 			return len(page.GetTasks()) > 0
 		})

@@ -14,9 +14,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -47,13 +47,7 @@ func (r *markedRun) call(line string, texts ...string) ran {
 
 func (r *markedRun) untilFilesIn(dir string) {
 	r.t.Helper()
-	for files, _ := os.ReadDir(dir); len(files) == 0; files, _ = os.ReadDir(dir) {
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-r.ctx.Done():
-			r.t.Fatalf("timed out waiting for a file in %s", dir)
-		}
-	}
+	testwait.Until(r.t, "a file in "+dir, func() bool { files, _ := os.ReadDir(dir); return len(files) > 0 })
 }
 
 // runWithMarks fills logs, spill files, history, snapshots and backups with marks, and kills the nodes.

@@ -7,21 +7,15 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
 // until repeats a command until its output contains a text.
 func (d *desk) until(line, text string) {
 	d.t.Helper()
-	for late := time.After(runLimit); !strings.Contains(d.want(0, line).out, text); {
-		select {
-		case <-late:
-			d.t.Fatalf("pawl %s never printed %q", line, text)
-		case <-time.After(5 * time.Millisecond):
-		}
-	}
+	testwait.Until(d.t, "pawl "+line+" prints "+text, func() bool { return strings.Contains(d.want(0, line).out, text) })
 }
 
 func TestCommandsForFunctions(t *testing.T) {

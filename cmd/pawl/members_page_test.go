@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,8 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -122,15 +123,12 @@ func (y *typist) enter(block string) {
 // until repeats a pawl command until its output is as expected.
 func (y *typist) until(command string, right func(out string) bool) {
 	y.t.Helper()
-	for end := time.Now().Add(runLimit); ; {
-		out, _ := y.run("pawl " + command)
-		if right(out) {
-			return
+	testwait.NoError(y.t, "pawl "+command, func() error {
+		if out, _ := y.run("pawl " + command); !right(out) {
+			return fmt.Errorf("unexpected output:\n%s", out)
 		}
-		if time.Now().After(end) {
-			y.t.Fatalf("pawl %s:\n%s", command, out)
-		}
-	}
+		return nil
+	})
 }
 
 func (y *typist) stop() {

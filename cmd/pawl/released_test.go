@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/pawlhq/pawl/fsm/search"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -70,19 +70,13 @@ func (r *releasedNode) start(t *testing.T, ctx context.Context) {
 
 func (r *releasedNode) awaitStatus(t *testing.T, ctx context.Context, goal string, reached func(*apiv1.ClusterStatusResponse) bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, runLimit)
-	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for ; ; <-tick.C {
+	testwait.Until(t, goal, func() bool {
 		st, err := r.client.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
 		if err != nil {
 			t.Fatalf("waiting for %s: %v: %s", goal, err, r.node.LastLog())
 		}
-		if reached(st) {
-			return
-		}
-	}
+		return reached(st)
+	})
 }
 
 // check compares the node with the ledger, before and after changes to archived executions.

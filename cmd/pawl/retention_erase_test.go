@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 )
@@ -50,17 +50,7 @@ func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.
 		t.Helper()
 		return (&desk{reader{t: t}}).want(code, line+" --address "+addresses, texts...)
 	}
-	until := func(what string, holds func() bool) {
-		t.Helper()
-		for !holds() {
-			select {
-			case <-time.After(100 * time.Millisecond):
-			case <-ctx.Done():
-				t.Fatalf("timed out waiting until %s", what)
-			}
-		}
-	}
-	until("a full backup exists", func() bool { return inProcess(ctx, "backup", "restore", backups, "--check").code == 0 })
+	testwait.Until(t, "a full backup exists", func() bool { return inProcess(ctx, "backup", "restore", backups, "--check").code == 0 })
 	want(0, "definition apply "+write(t, "waits.yaml", "---\n"+deskFiles["waits.yaml"]))
 	start := func(size int) (id, marker string) {
 		// Compression can merge the ends of the name with the text around it, so the marker is its middle.
@@ -73,7 +63,7 @@ func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.
 	small, smallMarker := start(0)
 	large, largeMarker := start(2 << 20)
 	for _, n := range f.Nodes {
-		until("the large input is in a spill file", func() bool { return len(filesContaining(n.Dir+"/spill", largeMarker)) > 0 })
+		testwait.Until(t, "the large input is in a spill file", func() bool { return len(filesContaining(n.Dir+"/spill", largeMarker)) > 0 })
 	}
 	want(0, "retention memory 1s")
 	archived, archivedMarker := start(0)
@@ -82,12 +72,12 @@ func TestEraseRemovesDeletedDataFromThreeNodesAndKeepsTheBackupWhole(t *testing.
 	want(0, "execution signal --status FAILED_WITH_TERMINAL_ERROR "+expired)
 	for _, n := range f.Nodes {
 		for _, marker := range []string{archivedMarker, expiredMarker} {
-			until("the execution is in a history file", func() bool { return len(filesContaining(n.Dir+"/history", marker)) > 0 })
+			testwait.Until(t, "the execution is in a history file", func() bool { return len(filesContaining(n.Dir+"/history", marker)) > 0 })
 		}
 	}
 	want(0, "execution delete --force "+small+" "+large+" "+archived)
 	want(0, "retention set --status FAILED --age 1s")
-	until("the execution has expired", func() bool {
+	testwait.Until(t, "the execution has expired", func() bool {
 		return inProcess(ctx, "execution", "get", expired, "--address", addresses).code == exitNotFound
 	})
 	deletedAt := field(t, want(0, "cluster status -o json").out, "applied")

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -234,15 +235,14 @@ func TestExportGoesOnWithoutLossOrDoubles(t *testing.T) {
 		ended <- fmt.Sprint(out, ok)
 	}()
 	all = append(all, p.end(2, "refund", "")...)
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+	testwait.Until(t, "two exported executions", func() bool {
 		parts, _ := filepath.Glob(filepath.Join(dir, "*"+exportPart))
 		if len(parts) == 0 {
-			continue
+			return false
 		}
-		if b, _ := os.ReadFile(parts[0]); strings.Count(string(b), "\n") == 2 {
-			break
-		}
-	}
+		b, _ := os.ReadFile(parts[0])
+		return strings.Count(string(b), "\n") == 2
+	})
 	stop()
 	if out := <-ended; !strings.HasSuffix(out, "true") {
 		t.Error(out)

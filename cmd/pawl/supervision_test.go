@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/seed"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -67,17 +67,6 @@ func logOf(t *testing.T, p *fleet.Node) string {
 	return string(b)
 }
 
-func awaitCondition(t *testing.T, ctx context.Context, name string, holds func() bool) {
-	t.Helper()
-	for !holds() {
-		select {
-		case <-ctx.Done():
-			t.Fatalf("timed out waiting for %s", name)
-		case <-time.After(20 * time.Millisecond):
-		}
-	}
-}
-
 func TestSupervisedServersReplaceALostDiskAndResize(t *testing.T) {
 	f, ctx := supervisedFleet(t, 3, "--gossip=true")
 	all, first, last := strings.Join(f.Addresses(), ","), f.Nodes[0], f.Nodes[2]
@@ -101,19 +90,19 @@ func TestSupervisedServersReplaceALostDiskAndResize(t *testing.T) {
 	if err := os.RemoveAll(first.Dir); err != nil {
 		t.Fatal(err)
 	}
-	awaitCondition(t, ctx, "a refusal while the first node is down", func() bool {
+	testwait.Until(t, "a refusal while the first node is down", func() bool {
 		r := run(t, root.env, "", "cluster", "resize", "3", "--require-voters", "--if-running")
 		return r.code == exitRefused && strings.Contains(r.errs, "is unreachable")
 	})
 	up(t, ctx, f, first)
 
-	awaitCondition(t, ctx, "a dry run of the resize", func() bool { // it needs a health report from the new node
+	testwait.Until(t, "a dry run of the resize", func() bool { // it needs a health report from the new node
 		return strings.Contains(run(t, root.env, "", "cluster", "resize", "1", "--dry-run").out, "would set the cluster size to 1")
 	})
 	root.says(0, `"removed"`, "cluster", "resize", "1", "-o", "json")
 	root.says(0, "size 1", "cluster", "status")
 	waits := func() bool { return strings.Contains(logOf(t, last), "the cluster size is 1") }
-	awaitCondition(t, ctx, "the removed node to wait", waits)
+	testwait.Until(t, "the removed node to wait", waits)
 	last.Kill()
 	if err := last.Start(); err != nil {
 		t.Fatal(err)
@@ -150,7 +139,7 @@ func TestDrainingServerKeepsServingUntilASecondSignal(t *testing.T) {
 	defer stop()
 	progress := func() {
 		target := completed.Load() + 5
-		awaitCondition(t, ctx, "completed executions", func() bool { return completed.Load() >= target || t.Failed() })
+		testwait.Until(t, "completed executions", func() bool { return completed.Load() >= target || t.Failed() })
 	}
 	leader, err := f.Leader(ctx)
 	if err != nil {
@@ -158,10 +147,10 @@ func TestDrainingServerKeepsServingUntilASecondSignal(t *testing.T) {
 	}
 	progress()
 	leader.Signal(syscall.SIGTERM)
-	awaitCondition(t, ctx, "readiness to fail", func() bool { code, _ := asked(t, ctx, "http://"+leader.Client+"/readyz"); return code != http.StatusOK })
+	testwait.Until(t, "readiness to fail", func() bool { code, _ := asked(t, ctx, "http://"+leader.Client+"/readyz"); return code != http.StatusOK })
 	shell{t, nil}.says(1, "failed checks: serving", "ready", "--address", leader.Client)
 	progress()
-	awaitCondition(t, ctx, "a read from the draining node", func() bool { // a read can fail during an election
+	testwait.Until(t, "a read from the draining node", func() bool { // a read can fail during an election
 		res, err := f.HTTPClient().Get(f.URL(leader.Client) + "/api/metadata/workflow/step")
 		if err != nil {
 			t.Fatal(err)

@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"regexp"
 	"testing"
+
+	"github.com/pawlhq/pawl/internal/testwait"
 )
 
 // watched is a running pawl process whose output the test reads.
@@ -59,7 +61,7 @@ func TestTerminalGetsTheExampleAndALiveTop(t *testing.T) {
 		top := watchOn(t, keys, screen, "top", "--address", addr)
 		top.sees("example_shop")
 		if key == "q" {
-			comesTrue(t, "the leader is killed", func() bool { code, _ := askDev(t, "POST", addr+"/dev/kill-leader", nil); return code == 200 })
+			testwait.Until(t, "the leader is killed", func() bool { code, _ := askDev(t, "POST", addr+"/dev/kill-leader", nil); return code == 200 })
 			top.sees("no response from node")
 			dev.end(t)
 			top.sees("NO RESPONSE since")

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
@@ -35,7 +36,7 @@ func TestEveryNodeListsTheWorkersOfAll(t *testing.T) {
 	}
 	const want = "native [x y] true 0 0\nrest [q0 q1 q2] true 0 0\nstreamer [cut] false 2 1\n"
 	for _, addr := range addrs {
-		comesTrue(t, "a node lists\n"+want, func() bool {
+		testwait.Until(t, "a node lists\n"+want, func() bool {
 			res, _ := apiv1connect.NewWorkerServiceClient(directClient, "http://"+addr).List(t.Context(), &apiv1.ListWorkersRequest{})
 			got := ""
 			for _, w := range res.GetWorkers() {
@@ -76,14 +77,14 @@ func TestCountsAreOfMemoryAndDisk(t *testing.T) {
 	}
 	check(c.Retention().SetMemory(ctx, &apiv1.SetMemoryRequest{Seconds: 1}))
 	round("early")
-	comesTrue(t, "they have left memory", func() bool {
+	testwait.Until(t, "they have left memory", func() bool {
 		st, _ := c.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
 		return st.GetHistory().GetExecutions() == 4
 	})
 	check(c.Retention().SetMemory(ctx, &apiv1.SetMemoryRequest{}))
 	round("late")
 	var a *apiv1.ActivityResponse
-	comesTrue(t, "all failures are counted", func() bool {
+	testwait.Until(t, "all failures are counted", func() bool {
 		a, _ = c.Cluster().Activity(ctx, &apiv1.ActivityRequest{})
 		return len(a.GetFailing()) == 2 && a.Failing[0].Failed == 4 && !a.FailingPartial
 	})

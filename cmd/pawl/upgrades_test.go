@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/internal/testwait"
 )
 
 // TestUpgradeOfOneNodeRunsAsItsPageSays runs the commands of the page. It replaces the system commands
@@ -61,7 +63,7 @@ func TestUpgradeOfOneNodeRunsAsItsPageSays(t *testing.T) {
 	if strings.Join(asked, " ") != "stop start" || !strings.Contains(string(out), "APPLIED") {
 		t.Errorf("the machine was asked to %s, want stop and start, and then the status:\n%s", asked, out)
 	}
-	awaitCondition(t, ctx, "three live nodes", func() bool { // health reports arrive once a second
+	testwait.Until(t, "three live nodes", func() bool { // health reports arrive once a second
 		return strings.Count(run(t, []string{"PAWL_ADDR=" + node.Client}, "", "cluster", "status").out, " yes ") == 3
 	})
 }

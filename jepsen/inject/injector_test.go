@@ -9,17 +9,8 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/disk"
+	"github.com/pawlhq/pawl/internal/testwait"
 )
-
-// eventually polls until a condition holds, because the Injector reads orders asynchronously.
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(10 * time.Second); !holds(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not in ten seconds: %s", what)
-		}
-	}
-}
 
 func TestDiskAndClockAreBrokenAsOrderedAndHealed(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "n1")
@@ -43,15 +34,15 @@ func TestDiskAndClockAreBrokenAsOrderedAndHealed(t *testing.T) {
 		}
 	}
 	order("full")
-	eventually(t, "the disk is full", func() bool { return errors.Is(write(), syscall.ENOSPC) })
-	eventually(t, "that is told", func() bool { return Felt(data, "full") })
+	testwait.Until(t, "the disk is full", func() bool { return errors.Is(write(), syscall.ENOSPC) })
+	testwait.Until(t, "that is told", func() bool { return Felt(data, "full") })
 	order("ahead")
-	eventually(t, "the clock is ahead", func() bool { return time.Until(b.Wall()) > clockBy/2 })
+	testwait.Until(t, "the clock is ahead", func() bool { return time.Until(b.Wall()) > clockBy/2 })
 	if err := write(); err != nil {
 		t.Errorf("the disk is still full: %v", err)
 	}
 	order("")
-	eventually(t, "the clock is right", func() bool { return time.Until(b.Wall()) < time.Minute })
+	testwait.Until(t, "the clock is right", func() bool { return time.Until(b.Wall()) < time.Minute })
 }
 
 func TestPowerLossSkipsOnlyTheVoteStore(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
@@ -79,13 +80,11 @@ func (s *site) must(err error) {
 // until waits for a task of the execution that matches.
 func (s *site) until(id string, match func(*apiv1.Task) bool) {
 	s.t.Helper()
-	for tick := time.Tick(5 * time.Millisecond); ; <-tick {
+	testwait.Until(s.t, "a matching task of "+id, func() bool {
 		resp, err := s.Client.Executions().Get(s.ctx, &apiv1.GetExecutionRequest{ExecutionId: id, Tasks: true})
 		s.must(err)
-		if slices.ContainsFunc(resp.Tasks, match) {
-			return
-		}
-	}
+		return slices.ContainsFunc(resp.Tasks, match)
+	})
 }
 
 func hasRef(ref string) func(*apiv1.Task) bool {

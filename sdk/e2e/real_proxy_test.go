@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/testwait"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -127,20 +128,16 @@ func startProxy(t *testing.T, dir, node, config string, command []string) string
 }
 
 func awaitProxy(t *testing.T, client *http.Client, address string) {
-	deadline := time.After(30 * time.Second)
-	for {
+	testwait.NoError(t, "a ready proxy", func() error {
 		resp, err := client.Get(address + "/health")
-		if err == nil {
-			if resp.Body.Close(); resp.StatusCode == http.StatusOK {
-				return
-			}
+		if err != nil {
+			return err
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-deadline:
-			t.Fatalf("the proxy is not ready: got %v, %v", resp, err)
+		if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+			return fmt.Errorf("got %s", resp.Status)
 		}
-	}
+		return nil
+	})
 }
 
 // checkConsole sends the request of a browser without Sec-Fetch-Site, as on a plain HTTP site.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/internal/keyring/keydir"
+	"github.com/pawlhq/pawl/internal/testwait"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -89,10 +90,7 @@ func TestPollDataOfOtherNodesIsListedOnASecureCluster(t *testing.T) {
 		return string(must(io.ReadAll(res.Body))(t))
 	}
 	get(0, "/api/tasks/poll/batch/relay?workerid=remote&timeout=1")
-	var got string
-	for end := time.Now().Add(30 * time.Second); !strings.Contains(got, `"workerId":"remote"`); {
-		if got = get(1, "/api/tasks/queue/polldata/all"); time.Now().After(end) {
-			t.Fatalf("got %s, want the worker that polled another node", got)
-		}
-	}
+	testwait.Until(t, "the worker that polled another node", func() bool {
+		return strings.Contains(get(1, "/api/tasks/queue/polldata/all"), `"workerId":"remote"`)
+	})
 }

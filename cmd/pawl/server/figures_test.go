@@ -8,11 +8,11 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"github.com/pawlhq/pawl/cluster/disk"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/meter"
 )
 
@@ -41,13 +41,7 @@ func ask(t *testing.T, ctx context.Context, method, url, body string) string {
 func worked(t *testing.T, ctx context.Context) string {
 	pair := selfSignedPair(t)
 	r := startNode(t, ctx, disk.Mem(), func(c *Config) { c.Backup, c.TLSCertFile, c.TLSKeyFile = t.TempDir(), pair, pair })
-	for !Ready(ctx, r.node.Addr()) {
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatal("the node is not ready")
-		}
-	}
+	testwait.Until(t, "readiness", func() bool { return Ready(ctx, r.node.Addr()) })
 	api := "http://" + r.node.Addr() + "/api"
 	ask(t, ctx, "POST", api+"/metadata/taskdefs", `[{"name":"t","responseTimeoutSeconds":1,"timeoutSeconds":0,"retryCount":1,"retryDelaySeconds":0,"ownerEmail":"a@example.org"}]`)
 	ask(t, ctx, "POST", "http://"+r.node.Addr()+"/pawl.api.v1.DefinitionService/Apply", `{"source":"{\"policy\":\"p\",\"taskTypes\":[\"t\"],\"concurrency\":5}"}`)
@@ -62,17 +56,15 @@ func worked(t *testing.T, ctx context.Context) string {
 	if got := ask(t, ctx, "GET", api+"/tasks/poll/t?workerid=w&timeout=1000", ""); !strings.Contains(got, `"taskId"`) {
 		t.Fatalf("no task: %s", got)
 	}
-	for {
-		all := ask(t, ctx, "GET", "http://"+r.node.Addr()+"/metrics", "")
+	var all string
+	testwait.NoError(t, "a backup, an expired lease and a completed execution", func() error {
+		all = ask(t, ctx, "GET", "http://"+r.node.Addr()+"/metrics", "")
 		if strings.Contains(all, "\npawl_backup_index ") && strings.Contains(all, "pawl_leases_expired_total 1\n") && strings.Contains(all, `pawl_executions_ended_total{status="COMPLETED"} 1`) {
-			return all
+			return nil
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatalf("no lease ran out, or no execution ended:\n%s", all)
-		}
-	}
+		return fmt.Errorf("got the metrics\n%s", all)
+	})
+	return all
 }
 
 func TestFiguresTellWhatANodeDoes(t *testing.T) {

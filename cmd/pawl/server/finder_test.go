@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/disk"
+	"github.com/pawlhq/pawl/internal/testwait"
 )
 
 func TestGossipSpreadsTheAdvertisedPeerAddress(t *testing.T) {
@@ -20,16 +21,8 @@ func TestGossipSpreadsTheAdvertisedPeerAddress(t *testing.T) {
 	}
 	defer mapped.Close()
 	first := startNode(t, ctx, disk.Mem(), func(c *Config) { c.Gossip = true })
-	await := func(what string, holds func() bool) {
-		t.Helper()
-		for tick := time.Tick(10 * time.Millisecond); !holds(); <-tick {
-			if ctx.Err() != nil {
-				t.Fatalf("no %s", what)
-			}
-		}
-	}
 	var token string
-	await("token", func() bool {
+	testwait.Until(t, "token", func() bool {
 		token, err = first.node.parts.Members.Token(ctx, time.Hour)
 		return err == nil
 	})
@@ -37,7 +30,7 @@ func TestGossipSpreadsTheAdvertisedPeerAddress(t *testing.T) {
 		c.Gossip, c.Expect, c.Token = true, 0, token
 		c.Join, c.PeerAdvertise = first.node.parts.Net.Addr().String(), mapped.Addr().String()
 	})
-	await("gossip", func() bool { return len(first.node.finder.suggest()) > 0 })
+	testwait.Until(t, "gossip", func() bool { return len(first.node.finder.suggest()) > 0 })
 	if got, want := first.node.finder.suggest(), []string{mapped.Addr().String()}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/meter"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -24,27 +24,25 @@ import (
 // awaitAnswer repeats a GET request until the response has a status and contains a text, and returns the body.
 func awaitAnswer(t *testing.T, ctx context.Context, url string, header http.Header, status int, text string) string {
 	t.Helper()
-	for last := ""; ; {
+	var body []byte
+	testwait.NoError(t, url, func() error {
 		req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		maps.Copy(req.Header, header)
 		req.Host = header.Get("Host")
-		if res, err := http.DefaultClient.Do(req); err == nil {
-			body, _ := io.ReadAll(res.Body)
-			res.Body.Close()
-			if res.StatusCode == status && strings.Contains(string(body), text) {
-				return string(body)
-			}
-			last = res.Status + "\n" + string(body)
+		res, err := http.DefaultClient.Do(req)
+		if err != nil {
+			return err
 		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-			t.Fatalf("%s: got %s\nwant %d with %q", url, last, status, text)
+		defer res.Body.Close()
+		if body, _ = io.ReadAll(res.Body); res.StatusCode != status || !strings.Contains(string(body), text) {
+			return fmt.Errorf("got %s\n%s\nwant %d with %q", res.Status, body, status, text)
 		}
-	}
+		return nil
+	})
+	return string(body)
 }
 
 func TestMetricsAreServedWhileANodeWaitsForItsCluster(t *testing.T) {
