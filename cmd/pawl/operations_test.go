@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // fileOf returns the only block of a page that has this name, and writes the block to a file.
@@ -102,12 +103,9 @@ func TestSettingsOfTheProductionGuideAreValid(t *testing.T) {
 
 // This test needs promtool.
 func TestPrometheusAcceptsTheScrapeConfiguration(t *testing.T) {
-	tool, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("promtool is not installed")
-	}
+	seed.SkipIfShort(t)
 	page, path := fileOf(t, "metrics.md", "prometheus.yml")
-	if out, err := exec.CommandContext(t.Context(), tool, "check", "config", path).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "promtool", "check", "config", path).CombinedOutput(); err != nil {
 		t.Errorf("%s: %v\n%s", page, err, out)
 	}
 }

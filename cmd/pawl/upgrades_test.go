@@ -11,13 +11,15 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/internal/testwait"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // TestUpgradeOfOneNodeRunsAsItsPageSays runs the commands of the page. It replaces the system commands
 // systemctl and apt. The fake systemctl asks this test to stop and start a node.
 func TestUpgradeOfOneNodeRunsAsItsPageSays(t *testing.T) {
+	seed.SkipIfShort(t)
 	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("the fake systemctl needs curl")
+		t.Fatalf("the fake systemctl needs curl: %v", err)
 	}
 	page, err := os.ReadFile("../../docs/upgrades.md")
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -95,14 +94,5 @@ func TestFiguresTellWhatANodeDoes(t *testing.T) {
 	problems, err := promlint.New(strings.NewReader(all)).Lint()
 	if err != nil || len(problems) > 0 {
 		t.Errorf("%v %v", problems, err)
-	}
-	tool, err := exec.LookPath("promtool")
-	if err != nil {
-		return // promlint has run the same checks
-	}
-	check := exec.CommandContext(ctx, tool, "check", "metrics")
-	check.Stdin = strings.NewReader(all)
-	if out, err := check.CombinedOutput(); err != nil || len(out) > 0 {
-		t.Errorf("promtool check metrics: %v\n%s", err, out)
 	}
 }
