@@ -47,7 +47,7 @@ func TestSuspendedFunctionContinuesAfterARestore(t *testing.T) {
 	_, err := sdktest.Wait(old, before)
 	check(err)
 
-	f, err := fleet.New(t.TempDir(), 1, "fast")
+	f, err := fleet.New(t.TempDir(), 1, "lan")
 	check(err)
 	defer f.Stop()
 	shell{t, nil}.want(0, "backup", "restore", file, "--data", f.Nodes[0].Dir)

@@ -47,7 +47,7 @@ func TestANewClusterGoesOnWithABackup(t *testing.T) {
 		t.Errorf("got %s, want one execution running", told)
 	}
 
-	f, err := fleet.New(t.TempDir(), 3, "fast")
+	f, err := fleet.New(t.TempDir(), 3, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +110,7 @@ func TestRestoreDrillWithSeaweedFS(t *testing.T) {
 func restoreDrill(t *testing.T) {
 	const place = "s3://backups/pawl"
 	start := func(prepare func(dir string)) (shell, *fleet.Fleet) {
-		f, err := fleet.New(t.TempDir(), 3, "fast")
+		f, err := fleet.New(t.TempDir(), 3, "lan")
 		if err != nil {
 			t.Fatal(err)
 		}

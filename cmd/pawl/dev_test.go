@@ -63,7 +63,7 @@ func startsSeen(t *testing.T, addr string) (starts float64, timed bool) {
 func TestKilledLeaderComesBackWhileTheFirstAddressAnswers(t *testing.T) {
 	seed.SkipIfShort(t)
 	t.Parallel()
-	_, addrs := startDev(t, "--profile", "lan")
+	_, addrs := startDev(t)
 	s, first := shell{t, []string{"PAWL_ADDR=" + addrs[0]}}, addrs[0]
 	s.want(0, "definition", "apply", write(t, "a.json", oneStep("kept", "1", "t")))
 	id := strings.TrimSpace(s.want(0, "execution", "start", "kept").out)

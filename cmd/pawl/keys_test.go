@@ -98,7 +98,7 @@ func TestSecureDevClusterPrintsAllThatAClientNeeds(t *testing.T) {
 	seed.SkipIfShort(t)
 	data := t.TempDir()
 	dev := func(args ...string) (variables []string, stop func()) {
-		output, stop := runUntilLine(t, "Ctrl-C", append([]string{"dev", "--listen", "127.0.0.1:0", "--data", data}, args...)...)
+		output, stop := runUntilLine(t, "Ctrl-C", append([]string{"dev", "--listen", "127.0.0.1:0", "--profile", "lan", "--data", data}, args...)...)
 		for word := range strings.FieldsSeq(output) {
 			if strings.HasPrefix(word, "PAWL_") {
 				variables = append(variables, word)

@@ -347,7 +347,7 @@ func TestLoginWithATokenLeavesItValidAtLogout(t *testing.T) {
 func TestClientCertificateLosesItsStreamWithItsBinding(t *testing.T) {
 	seed.SkipIfShort(t)
 	certFile, keyFile := writeClientCertificate(t, "spiffe://example.org/mailer")
-	f, err := fleet.New(t.TempDir(), 1, "fast")
+	f, err := fleet.New(t.TempDir(), 1, "lan")
 	if err == nil {
 		err = f.Secure()
 	}

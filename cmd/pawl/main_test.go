@@ -89,7 +89,7 @@ type running struct {
 // startDev starts a development cluster and gives its addresses.
 func startDev(t *testing.T, args ...string) (*running, []string) {
 	t.Helper()
-	r := &running{cmd: exec.Command(program(t), append([]string{"dev", "--listen", "127.0.0.1:0", "-o", "json"}, args...)...)}
+	r := &running{cmd: exec.Command(program(t), append([]string{"dev", "--listen", "127.0.0.1:0", "--profile", "lan", "-o", "json"}, args...)...)}
 	r.cmd.Stderr = &r.errs
 	out, err := r.cmd.StdoutPipe()
 	if err != nil {

@@ -26,7 +26,7 @@ func TestPageOfMembersRuns(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
-	f, err := fleet.New(t.TempDir(), 4, "fast")
+	f, err := fleet.New(t.TempDir(), 4, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

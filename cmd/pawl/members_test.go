@@ -15,7 +15,7 @@ func TestClusterGrowsAndALostMachineIsReplacedUnderLoad(t *testing.T) {
 	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
-	f, err := fleet.New(t.TempDir(), 3, "fast")
+	f, err := fleet.New(t.TempDir(), 3, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -243,7 +243,7 @@ func TestPoliciesSurviveABackupAndRestore(t *testing.T) {
 	seed.SkipIfShort(t)
 	d := newDesk(t)
 	d.changeAndHold()
-	f, err := fleet.New(t.TempDir(), 1, "fast")
+	f, err := fleet.New(t.TempDir(), 1, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func startFleet(t *testing.T, n int) (*fleet.Fleet, context.Context) {
 	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	t.Cleanup(cancel)
-	f, err := fleet.New(t.TempDir(), n, "fast")
+	f, err := fleet.New(t.TempDir(), n, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -332,7 +332,7 @@ func TestNodesThatKnowOneOtherEachFindAllByGossip(t *testing.T) {
 	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
-	f, err := fleet.New(t.TempDir(), 3, "fast")
+	f, err := fleet.New(t.TempDir(), 3, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -354,7 +354,7 @@ func TestNodesThatKnowOneOtherEachFindAllByGossip(t *testing.T) {
 func TestServerTakesSettingsFromFileEnvironmentAndFlags(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
-	f, err := fleet.New(t.TempDir(), 1, "fast")
+	f, err := fleet.New(t.TempDir(), 1, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -382,7 +382,7 @@ func TestServerTakesSettingsFromFileEnvironmentAndFlags(t *testing.T) {
 func TestServerThatWaitsForOthersEndsWhenAskedTo(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
-	f, err := fleet.New(t.TempDir(), 3, "fast")
+	f, err := fleet.New(t.TempDir(), 3, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -37,7 +37,7 @@ func unpackReleased(t *testing.T, name string) (*releasedNode, context.Context) 
 	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	t.Cleanup(cancel)
-	f, err := fleet.New(t.TempDir(), 1, "fast")
+	f, err := fleet.New(t.TempDir(), 1, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,7 +21,7 @@ func TestTwoRestoresOfABackupIssueDifferentIDs(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "backup.pawl")
 	old.want(0, "backup", "create", file)
 	for range 2 {
-		f, err := fleet.New(t.TempDir(), 1, "fast")
+		f, err := fleet.New(t.TempDir(), 1, "lan")
 		if err != nil {
 			t.Fatal(err)
 		}

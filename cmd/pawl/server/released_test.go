@@ -116,7 +116,7 @@ func TestFolderOfTheFirstVersionOpensWhole(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 			defer cancel()
 			cfg := Defaults()
-			cfg.Data, cfg.Listen, cfg.PeerListen, cfg.Gossip, cfg.Profile = unpack(t, "testdata/version1/"+end+".tar.gz"), "127.0.0.1:0", "127.0.0.1:0", false, "fast"
+			cfg.Data, cfg.Listen, cfg.PeerListen, cfg.Gossip, cfg.Profile = unpack(t, "testdata/version1/"+end+".tar.gz"), "127.0.0.1:0", "127.0.0.1:0", false, "lan"
 			cfg.SecretKey = strings.Repeat("A", 43) + "="
 			running, stop := context.WithCancel(ctx)
 			defer stop()

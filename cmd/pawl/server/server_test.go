@@ -32,7 +32,7 @@ func startNode(t *testing.T, ctx context.Context, fsys disk.FS, tunes ...func(*C
 	t.Helper()
 	r := &running{ended: make(chan error, 1), exits: make(chan int, 1)}
 	cfg := Defaults()
-	cfg.Listen, cfg.PeerListen, cfg.Expect, cfg.Gossip, cfg.Profile = "127.0.0.1:0", "127.0.0.1:0", 1, false, "fast"
+	cfg.Listen, cfg.PeerListen, cfg.Expect, cfg.Gossip, cfg.Profile = "127.0.0.1:0", "127.0.0.1:0", 1, false, "lan"
 	for _, tune := range tunes {
 		tune(&cfg)
 	}

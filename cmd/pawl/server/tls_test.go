@@ -39,7 +39,7 @@ func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 
 // secureConfig returns the configuration of a node with new keys, and the options of its root client.
 func secureConfig(t *testing.T) (Config, []pawl.Option) {
 	cfg := Defaults()
-	cfg.Listen, cfg.PeerListen, cfg.Expect, cfg.Gossip, cfg.Profile = "127.0.0.1:0", "127.0.0.1:0", 1, false, "fast"
+	cfg.Listen, cfg.PeerListen, cfg.Expect, cfg.Gossip, cfg.Profile = "127.0.0.1:0", "127.0.0.1:0", 1, false, "lan"
 	cfg.KeyDirectory = t.TempDir()
 	contents, err := keydir.Create(cfg.KeyDirectory, nil)
 	if err != nil {
