@@ -30,6 +30,8 @@ type Run struct {
 	Ledger     string // the worker's, a file
 	// Worker holds the arguments of a process that calls Work with functions, until it is asked to end.
 	Worker []string
+	// Extend, if set, makes the run start orders beyond Executions until it returns false.
+	Extend func() bool
 	// Talk receives the error output of the worker.
 	Talk io.Writer
 	// Announce is called with a description of each kill. It may be nil.
@@ -41,6 +43,7 @@ type Run struct {
 	Evidence *judge.Evidence // what Judge went by
 
 	client *pawl.Client
+	wanted int // orders that load has tried to start
 
 	customer, workerAccount *fleet.Account
 
@@ -110,7 +113,7 @@ func (r *Run) judge(ctx context.Context) (*judge.Verdict, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.Evidence = &judge.Evidence{Wanted: r.Executions, Started: r.started, Acks: r.acks, Notes: notes, Expected: r.expected}
+	r.Evidence = &judge.Evidence{Wanted: r.wanted, Started: r.started, Acks: r.acks, Notes: notes, Expected: r.expected}
 	ids := slices.Concat(r.started, slices.Sorted(maps.Keys(r.expected)))
 	r.Evidence.Seen = judge.Read(ctx, r.customer.HTTP, r.Fleet.Addresses(), st.Position, ids)
 	v := r.Evidence.Judge()
@@ -124,25 +127,28 @@ func (r *Run) load(ctx context.Context) error {
 	killer := make(chan error, 1)
 	go func() { killer <- r.killLeaders(ctx) }()
 	var wg sync.WaitGroup
-	errs := make(chan error, 2*r.Executions)
+	var failures error
+	record := func(err error) {
+		if err != nil {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			failures = errors.Join(failures, err)
+		}
+	}
 	pace := time.NewTicker(r.Pace)
 	defer pace.Stop()
-	for i := range r.Executions {
+	for i := 0; i < r.Executions || r.Extend != nil && r.Extend(); i++ {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("only %d of %d executions were started: %w", i, r.Executions, ctx.Err())
 		case <-pace.C:
 		}
-		wg.Go(func() { errs <- r.one(ctx, i) })
-		wg.Go(func() { errs <- r.runFunction(ctx, i) })
+		r.wanted++
+		wg.Go(func() { record(r.one(ctx, i)) })
+		wg.Go(func() { record(r.runFunction(ctx, i)) })
 	}
 	wg.Wait()
-	close(errs)
-	var failures []error
-	for err := range errs {
-		failures = append(failures, err)
-	}
-	return errors.Join(append(failures, <-killer)...)
+	return errors.Join(failures, <-killer)
 }
 
 // watch has the run watched until stop is called, which waits for the watcher.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"syscall"
 	"time"
 
@@ -66,7 +67,7 @@ func (r *Run) superviseWorker(ctx context.Context) <-chan error {
 	out, kills := make(chan error, 1), max(r.Kills, 1)
 	go func() {
 		for k := 0; ; k++ {
-			killAfter := r.Executions // never
+			killAfter := math.MaxInt // never
 			if k < kills {
 				killAfter = (2*k + 1) * r.Executions / (2 * kills)
 			}
