@@ -93,7 +93,7 @@ var floors = map[string][]string{
 	"jepsen/orders":   {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen"},
 	"test/upgrade":    {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen", "cluster/guard", "fsm"},
 	"jepsen/load":     {"fsm", "jepsen/fleet", "cluster/disk", "meter", "sdk", "proto/gen"},
-	"jepsen/inject":   {"cluster/disk"},
+	"jepsen/inject":   {"cluster/disk", "cluster/guard"},
 	"jepsen/workload": {"jepsen/judge", "sdk", "proto/gen"},
 
 	"test/conformance": {"jepsen/fleet", "sdk", "proto/gen"},

@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/jepsen/chaos"
 	"github.com/pawlhq/pawl/jepsen/fleet"
@@ -30,7 +31,11 @@ const (
 type chaosFlags struct {
 	nodes       int
 	duration    time.Duration
+	allWithin   time.Duration
+	leaderOnly  bool
+	profile     string
 	patience    time.Duration
+	pace        time.Duration
 	memory      time.Duration
 	nemesis     []string
 	workload    []string
@@ -84,6 +89,9 @@ Workloads for --workload:
 the addresses of all nodes in PAWL_ADDR, and Conductor's API in CONDUCTOR_SERVER_URL. The
 test occasionally freezes the worker, and restarts it if it exits.
 
+Faults are drawn from a shuffled list. The report names the requested faults that did not
+occur. With --all-faults-within, the run is inconclusive unless all of them occur.
+
 Exit codes: 0 if all guarantees held, 8 if one was violated, 9 if the run is inconclusive
 (for example, a fault had no observed effect), and 1 if the run failed.`,
 		Example: "  pawl chaos run --duration 2m --report chaos\n  pawl chaos run --nodes 5 --nemesis kill,partition --seed 7 -o json\n" +
@@ -101,7 +109,11 @@ Exit codes: 0 if all guarantees held, 8 if one was violated, 9 if the run is inc
 	}
 	c.Flags().IntVar(&f.nodes, "nodes", f.nodes, "3 or 5 nodes")
 	c.Flags().DurationVar(&f.duration, "duration", f.duration, "how long to run workloads and inject faults")
+	c.Flags().DurationVar(&f.allWithin, "all-faults-within", 0, "continue after --duration until every requested fault has occurred, up to this total duration")
+	c.Flags().BoolVar(&f.leaderOnly, "leader-only", false, "inject one fault at a time, and always into the leader")
+	c.Flags().StringVar(&f.profile, "profile", server.Defaults().Profile, "Raft timing profile of the nodes: "+server.Values("profile"))
 	c.Flags().DurationVar(&f.patience, "patience", f.patience, "maximum time that a client may wait while a majority of the nodes is healthy")
+	c.Flags().DurationVar(&f.pace, "pace", 0, "minimum duration of one iteration of a client, to limit the load; 0 means no limit")
 	c.Flags().DurationVar(&f.memory, "memory", 0, "how long finished executions stay in memory, 1s to 24h; 0 means 1s with the history workload, otherwise the server default")
 	c.Flags().StringSliceVar(&f.nemesis, "nemesis", f.nemesis, "faults to inject, comma separated")
 	c.Flags().StringSliceVar(&f.workload, "workload", f.workload, "workloads to run, comma separated, or none")
@@ -123,6 +135,15 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 	}
 	if f.duration < time.Second || f.duration > 24*time.Hour {
 		return nil, usagef("duration: %s is not between a second and a day", f.duration)
+	}
+	if f.allWithin != 0 && (f.allWithin < f.duration || f.allWithin > 24*time.Hour) {
+		return nil, usagef("all-faults-within: %s is not between --duration (%s) and a day", f.allWithin, f.duration)
+	}
+	if !slices.Contains([]string{"lan", "fast", "wan"}, f.profile) {
+		return nil, usagef("profile: %q is not %s", f.profile, server.Values("profile"))
+	}
+	if f.pace < 0 {
+		return nil, usagef("pace: %s is negative", f.pace)
 	}
 	if f.patience <= 0 {
 		return nil, usagef("patience: %s is not positive", f.patience)
@@ -231,7 +252,7 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 	if err != nil {
 		return err
 	}
-	servers, err := fleet.New(dir, f.nodes, "fast")
+	servers, err := fleet.New(dir, f.nodes, f.profile)
 	if err == nil && f.secure {
 		err = servers.Secure()
 	}
@@ -242,7 +263,7 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 	defer net.Close()
 	talk := bare(cmd.ErrOrStderr())
 	r := &chaos.Run{Fleet: servers, Net: net, Duration: f.duration, Patience: f.patience, Footprint: int64(f.footprint) << 20,
-		Stay: f.memory, Faults: f.nemesis, Seed: f.seed}
+		Stay: f.memory, Faults: f.nemesis, Seed: f.seed, AllFaultsWithin: f.allWithin, LeaderOnly: f.leaderOnly}
 	if slices.Contains(f.workload, ordersWorkload) {
 		ledger := filepath.Join(dir, "worker.ledger")
 		r.Orders = &orders.Run{
@@ -251,14 +272,14 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 		}
 	}
 	if kinds := slices.DeleteFunc(slices.Clone(f.workload), func(name string) bool { return name == ordersWorkload }); len(kinds) > 0 || own != nil {
-		r.Clients = &workload.Run{Kinds: kinds, Own: own, Seed: f.seed}
+		r.Clients = &workload.Run{Kinds: kinds, Own: own, Seed: f.seed, Pace: f.pace}
 	}
 	if f.worker != "" {
 		r.Worker = &chaos.Worker{Command: f.worker, Talk: talk}
 	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), f.duration+chaosRest)
+	ctx, cancel := context.WithTimeout(cmd.Context(), max(f.duration, f.allWithin)+chaosRest)
 	defer cancel()
-	fmt.Fprintf(talk, "starting %d servers (seed %d)\n", f.nodes, f.seed)
+	fmt.Fprintf(talk, "starting %d servers (profile %s, seed %d)\n", f.nodes, f.profile, f.seed)
 	watching, unwatch := context.WithCancel(ctx)
 	watched := make(chan struct{})
 	go func() {
@@ -272,7 +293,7 @@ func runChaos(cmd *cobra.Command, g *globals, f chaosFlags, own *workload.Own) e
 	if err != nil {
 		return &codedError{exitFailed, fmt.Errorf("%w (logs are in %s)", err, dir)}
 	}
-	e.Version, e.Command = fullVersion(), command
+	e.Version, e.Command, e.Profile = fullVersion(), command, f.profile
 	return reportEvidence(cmd, g, e, f.report, dir)
 }
 
@@ -301,6 +322,18 @@ func (f *chaosFlags) command() string {
 		out += " --workload none"
 	} else if !slices.Equal(f.workload, defaultWorkloads(f.secure)) {
 		out += " --workload " + strings.Join(f.workload, ",")
+	}
+	if f.allWithin != 0 {
+		out += fmt.Sprintf(" --all-faults-within %s", f.allWithin)
+	}
+	if f.pace != 0 {
+		out += fmt.Sprintf(" --pace %s", f.pace)
+	}
+	if f.leaderOnly {
+		out += " --leader-only"
+	}
+	if f.profile != server.Defaults().Profile {
+		out += " --profile " + f.profile
 	}
 	if f.secure {
 		out += " --secure"

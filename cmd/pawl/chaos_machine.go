@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/jepsen/chaos"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/nemesis"
@@ -33,7 +34,7 @@ detects it. The exit code is 1 if a fault that this binary supports has no effec
 				return err
 			}
 			defer os.RemoveAll(dir)
-			servers, err := fleet.New(dir, 3, "fast")
+			servers, err := fleet.New(dir, 3, server.Defaults().Profile)
 			if err != nil {
 				return err
 			}

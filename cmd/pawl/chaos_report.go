@@ -98,25 +98,33 @@ func writeReport(dir string, rep *chaos.Report) error {
 func reportText(rep *chaos.Report) string {
 	var b strings.Builder
 	second := func(ms int64) string { return fmt.Sprintf("%.1fs", float64(ms)/1000) }
-	faults := newTable(&b, "NODE", "FAULT", "DURATION", "LONGEST OUTAGE", "RECOVERY", "CONFIRMED")
+	faults := newTable(&b, "FAULT", "NODE", "EFFECT", "DURATION", "LONGEST OUTAGE", "RECOVERY", "CONFIRMED")
 	for _, f := range rep.Faults {
-		faults.row(f.Who(), f.What, second(f.Lasted()), second(f.Silence), second(f.Recovery()), yesNo(f.Confirmed))
+		faults.row(f.Kind, f.Who(), f.What, second(f.Lasted()), second(f.Silence), second(f.Recovery()), yesNo(f.Confirmed))
 	}
 	_ = faults.flush() // writes to memory cannot fail
+	if len(rep.MissingFaults) > 0 {
+		fmt.Fprintf(&b, "requested faults that did not occur: %s\n", strings.Join(rep.MissingFaults, ", "))
+	}
 	b.WriteByte('\n')
 	promises := newTable(&b, "GUARANTEE", "WORKLOAD", "CHECKED", "HELD")
 	for _, p := range rep.Promises {
 		held := yesNo(len(p.Broken) == 0)
-		if p.Checked == 0 && len(p.Broken) == 0 {
+		if (p.Checked == 0 || !p.Sharp) && len(p.Broken) == 0 {
 			held = string(chaos.NotProven)
 		}
 		promises.row(p.Promise, p.Workload, fmt.Sprint(p.Checked), held)
 	}
 	_ = promises.flush()
+	for _, p := range rep.Promises {
+		if p.Note != "" {
+			fmt.Fprintf(&b, "\n%s: %s", p.Workload, p.Note)
+		}
+	}
 	if rep.Secure {
 		fmt.Fprintf(&b, "\nrotations of the cluster key and the CA: %d", rep.Rotations)
 	}
 	found, told := rep.Sharp()
-	fmt.Fprintf(&b, "\nthe checkers detected %d of %d injected false results\n%s\n%s\n", found, told, rep.Line(), rep.Command)
+	fmt.Fprintf(&b, "\nthe checkers detected %d of %d injected false results\n%s\nto reproduce: %s\n", found, told, rep.Line(), rep.Command)
 	return b.String()
 }

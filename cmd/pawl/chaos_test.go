@@ -19,7 +19,8 @@ const chaosLimit = 3 * time.Minute
 func TestChaosBreaksACutAndAKilledNodeAndReports(t *testing.T) {
 	seed.SkipIfShort(t)
 	dir := filepath.Join(t.TempDir(), "report")
-	r := runWithin(t, chaosLimit, nil, "", "chaos", "run", "--duration", "8s", "--nemesis", "kill,cut", "--seed", "3", "--patience", "15s", "--report", dir, "-o", "json")
+	r := runWithin(t, chaosLimit, nil, "", "chaos", "run", "--duration", "1s", "--all-faults-within", "1m", "--nemesis", "kill,cut",
+		"--pace", "500ms", "--seed", "3", "--report", dir, "-o", "json")
 	if r.code != 0 {
 		t.Fatalf("exit code %d\n%s%s", r.code, r.out, r.errs)
 	}
@@ -27,7 +28,7 @@ func TestChaosBreaksACutAndAKilledNodeAndReports(t *testing.T) {
 	if err := json.Unmarshal([]byte(r.out), &told); err != nil {
 		t.Fatalf("%v: %s", err, r.out)
 	}
-	if told.Outcome != chaos.Valid || len(told.Faults) == 0 || told.Orders.Started != 80 || !strings.Contains(told.Command, "--seed 3") {
+	if told.Outcome != chaos.Valid || len(told.Faults) < 2 || told.Orders.Started <= 10 || told.Profile != "lan" || !strings.Contains(told.Command, "--seed 3") {
 		t.Errorf("got %+v", told)
 	}
 	if page, err := os.ReadFile(filepath.Join(dir, "report.html")); err != nil || !strings.Contains(string(page), told.Line()) {
@@ -47,6 +48,23 @@ func TestChaosBreaksACutAndAKilledNodeAndReports(t *testing.T) {
 	}
 	if doctored := run(t, nil, "", "chaos", "check", dir); doctored.code != exitViolated || !strings.Contains(doctored.errs, "has not finished") {
 		t.Errorf("an execution that runs on was not found: exit code %d, %s", doctored.code, doctored.errs)
+	}
+}
+
+func TestChaosReportsNameMissingFaults(t *testing.T) {
+	dir := t.TempDir()
+	evidence := `{"nodes":3,"replicas_equal":true,"nemesis":["kill","power"],"faults":[{"kind":"kill","confirmed":true}]}`
+	if err := os.WriteFile(filepath.Join(dir, evidenceFile), []byte(evidence), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const sentence = "faults that did not occur: power"
+	if r := run(t, nil, "", "chaos", "check", dir); r.code != 0 || !strings.Contains(r.out, sentence) {
+		t.Errorf("got exit code %d and %s%s, want 0 and %q", r.code, r.out, r.errs, sentence)
+	}
+	for name, want := range map[string]string{"report.html": sentence, "report.json": `"missing_faults":["power"]`} {
+		if got, err := os.ReadFile(filepath.Join(dir, name)); !strings.Contains(string(got), want) {
+			t.Errorf("%s: got %s and %v, want %q", name, got, err, want)
+		}
 	}
 }
 
@@ -80,7 +98,7 @@ done`
 }
 
 func TestChaosNamesWhatItKnows(t *testing.T) {
-	for _, args := range [][]string{{"--nodes", "2"}, {"--nemesis", "kil"}, {"--nemesis", ""}, {"--duration", "1ms"}, {"--workload", "order"}, {"--workload", "none"}, {"--worker", "true"}, {"--definition", "chaos_test.go"}} {
+	for _, args := range [][]string{{"--nodes", "2"}, {"--pace", "-1s"}, {"--profile", "moon"}, {"--all-faults-within", "5s"}, {"--nemesis", "kil"}, {"--nemesis", ""}, {"--duration", "1ms"}, {"--workload", "order"}, {"--workload", "none"}, {"--worker", "true"}, {"--definition", "chaos_test.go"}} {
 		if r := run(t, nil, "", append([]string{"chaos", "run"}, args...)...); r.code != exitUsage || !strings.Contains(r.errs, strings.TrimPrefix(args[0], "--")) {
 			t.Errorf("%v: exit code %d, %s", args, r.code, r.errs)
 		}
@@ -89,7 +107,7 @@ func TestChaosNamesWhatItKnows(t *testing.T) {
 
 func TestFaultAliasesResolveToTheReportedNames(t *testing.T) {
 	t.Parallel()
-	f := chaosFlags{nodes: 3, duration: time.Minute, patience: servedWithin, workload: defaultWorkloads(false), nemesis: []string{
+	f := chaosFlags{nodes: 3, profile: "lan", duration: time.Minute, patience: servedWithin, workload: defaultWorkloads(false), nemesis: []string{
 		"log-loss", "remove-node", "partition", "partition-in", "partition-out", "partition-clients", "pause-workers", "overload", "cut", "kill",
 	}}
 	if _, err := f.check(nil); err != nil {

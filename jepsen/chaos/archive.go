@@ -23,9 +23,9 @@ var archiveFaults = []kind{
 		do: func(r *Run, p *fleet.Node) (func() error, error) {
 			return withRepairTimeout(func(ctx context.Context) error { return r.Fleet.Turnover(ctx, p) }), nil
 		}, count: (*fleet.Node).PID},
-	{name: "corrupt", what: "restarted with flipped bits in its history files", loss: true, brief: true,
+	{name: "corrupt", what: "restarted with flipped bits in its history files", loss: true, brief: true, applies: hasHistoryFiles,
 		do: func(r *Run, p *fleet.Node) (func() error, error) { return r.spoilHistory(p, flipBits) }},
-	{name: "unlink", what: "restarted without its history files", loss: true, brief: true,
+	{name: "unlink", what: "restarted without its history files", loss: true, brief: true, applies: hasHistoryFiles,
 		do: func(r *Run, p *fleet.Node) (func() error, error) { return r.spoilHistory(p, os.Remove) }},
 }
 
@@ -65,6 +65,11 @@ func (r *Run) missLog(p *fleet.Node) (heal func() error, err error) {
 		_ = r.Fleet.CompactLogs(ctx) // if it fails, no snapshot is sent and the fault counts as not seen
 		return p.Start()
 	}, nil
+}
+
+func hasHistoryFiles(p *fleet.Node) bool {
+	files, err := p.HistoryFiles()
+	return err == nil && len(files) > 0
 }
 
 // spoilHistory kills a node and damages each of its history files. After the restart the node has to

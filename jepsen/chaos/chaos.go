@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/inject"
 	"github.com/pawlhq/pawl/jepsen/nemesis"
 	"github.com/pawlhq/pawl/jepsen/orders"
 	"github.com/pawlhq/pawl/jepsen/workload"
@@ -37,6 +38,11 @@ type Run struct {
 	Fleet    *fleet.Fleet // not started yet; the run leaves it running
 	Net      *nemesis.Network
 	Duration time.Duration
+	// AllFaultsWithin, if not 0, extends the run beyond Duration until every fault has occurred. It limits the total
+	// duration of the load.
+	AllFaultsWithin time.Duration
+	// LeaderOnly injects one fault at a time, and always into the leader.
+	LeaderOnly bool
 	// Patience is the maximum time that a client may wait while a quorum of nodes is healthy.
 	Patience time.Duration
 	// Footprint is the memory limit of a node in bytes; 0 means no limit.
@@ -67,7 +73,7 @@ func (r *Run) Progress() string {
 	var parts []string
 	if r.Orders != nil {
 		n := r.Orders.Progress()
-		parts = append(parts, fmt.Sprintf("%d of %d orders finished", n.Ended, 2*r.Orders.Executions))
+		parts = append(parts, fmt.Sprintf("%d of %d orders finished", n.Ended, n.Started))
 	}
 	if r.Clients != nil {
 		parts = append(parts, fmt.Sprintf("%d calls", r.Clients.Count()))
@@ -112,6 +118,7 @@ func (s Struck) Who() string {
 
 // Evidence starts the fleet, applies load and faults for the duration of the run, and reads all results back.
 func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
+	e := &Evidence{Seed: r.Seed, Patience: r.Patience, Nodes: len(r.Fleet.Nodes), Nemesis: r.Faults, AllFaults: r.AllFaultsWithin > 0}
 	if err := r.omitWorkers(); err != nil {
 		return nil, err
 	}
@@ -121,8 +128,8 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	if r.Worker != nil {
 		defer r.Worker.keep(ctx, r.workerEnvironment())()
 	}
-	e := &Evidence{Seed: r.Seed, Patience: r.Patience, Nodes: len(r.Fleet.Nodes), Nemesis: r.Faults, Began: time.Now().UTC()}
-	load, stop := context.WithTimeout(ctx, r.Duration)
+	e.Began = time.Now().UTC()
+	load, stop := context.WithTimeout(ctx, max(r.Duration, r.AllFaultsWithin))
 	defer stop()
 	var parts sync.WaitGroup
 	failed := make(chan error, 4)
@@ -142,6 +149,8 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	healed := make(chan struct{})
 	part(func() error {
 		defer close(healed)
+		defer stop()
+		defer r.now.Store("collecting the results")
 		return r.strike(ctx, load)
 	})
 	if e.Secure = r.Fleet.Keys != ""; e.Secure {
@@ -151,11 +160,7 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 		})
 	}
 	if r.Orders != nil {
-		part(func() (err error) {
-			_, err = r.Orders.Judge(ctx)
-			e.Orders = r.Orders.Evidence
-			return err
-		})
+		part(func() error { return r.runOrders(ctx, load, e) })
 	}
 	if r.Clients != nil {
 		r.Clients.Addresses, r.Clients.Healed = r.Fleet.Addresses(), healed
@@ -179,6 +184,16 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	watching.Wait()
 	e.Leaders, e.Faults, e.Seconds = r.leaders, r.struck, time.Since(e.Began).Seconds()
 	return e, err
+}
+
+// runOrders runs the orders workload and adds its results to the evidence.
+func (r *Run) runOrders(ctx, load context.Context, e *Evidence) error {
+	if r.AllFaultsWithin > 0 {
+		r.Orders.Extend = func() bool { return load.Err() == nil }
+	}
+	_, err := r.Orders.Judge(ctx)
+	e.Orders = r.Orders.Evidence
+	return err
 }
 
 // inspectNodes adds the final state of the nodes and of the backup to the evidence.
@@ -242,11 +257,12 @@ func (r *Run) omitWorkers() error {
 	return nil
 }
 
-// strike injects faults repeatedly until the load ends.
+// strike injects faults repeatedly until the load ends, or until Duration has passed and every fault has occurred.
 func (r *Run) strike(ctx, load context.Context) error {
-	random := rand.New(rand.NewPCG(r.Seed, 0))
+	plan := schedule{random: rand.New(rand.NewPCG(r.Seed, 0)), faults: r.Faults, leaderOnly: r.LeaderOnly}
+	began := time.Now()
 	for {
-		if workload.Pause(load, calm) != nil {
+		if workload.Pause(load, calm) != nil || time.Since(began) >= r.Duration && len(missingFaults(r.Faults, r.struck)) == 0 {
 			return ctx.Err()
 		}
 		leader, err := r.Fleet.Leader(ctx)
@@ -254,9 +270,12 @@ func (r *Run) strike(ctx, load context.Context) error {
 			return err
 		}
 		r.recordMemory() // killing a process resets its peak memory
-		b := r.draw(random, leader)
+		b := plan.draw(r.Fleet.Nodes, leader)
 		if b[0].loss && !r.awaitHistory(load) {
 			return ctx.Err()
+		}
+		if b[0].applies != nil && !b[0].applies(b[0].nodes[0]) {
+			continue // the next shuffled list has this fault again
 		}
 		var both sync.WaitGroup
 		failed := make(chan error, len(b))
@@ -283,55 +302,6 @@ func (r *Run) recordMemory() {
 // workersName represents the workers in a list of affected nodes.
 const workersName = "workers"
 
-// plannedFault is a fault that is about to be injected.
-type plannedFault struct {
-	*kind
-	nodes []*fleet.Node
-	leads bool // nodes includes the leader
-	after time.Duration
-	long  time.Duration
-}
-
-// draw chooses the next faults. It usually targets one node, most often the leader. Sometimes it chooses two
-// simultaneous faults, or enough nodes to break the quorum.
-func (r *Run) draw(random *rand.Rand, leader *fleet.Node) []plannedFault {
-	nodes := slices.Clone(r.Fleet.Nodes)
-	random.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-	at := slices.Index(nodes, leader)
-	if random.IntN(3) > 0 {
-		nodes[0], nodes[at] = nodes[at], nodes[0]
-	}
-	one := func(nodes []*fleet.Node) plannedFault {
-		return plannedFault{kind: find(r.Faults[random.IntN(len(r.Faults))]), nodes: nodes, leads: slices.Contains(nodes, leader),
-			long: shortest + time.Duration(random.Int64N(int64(longest-shortest)))}
-	}
-	first := one(nodes[:1])
-	if first.worker {
-		first.nodes, first.leads = nil, false
-	}
-	if first.worker || first.loss {
-		return []plannedFault{first}
-	}
-	switch chance := random.IntN(10); {
-	case chance == 0 && first.many:
-		first.nodes, first.leads = nodes, true
-	case chance == 1 && first.many:
-		most := len(nodes)/2 + 1
-		first.nodes, first.leads = nodes[:most], slices.Contains(nodes[:most], leader)
-	case chance < 4:
-		second := one(nodes[1:2])
-		if second.loss {
-			return []plannedFault{second}
-		}
-		if second.worker {
-			second.nodes, second.leads = nil, false
-		}
-		second.after = time.Duration(random.Int64N(int64(shortest)))
-		return []plannedFault{first, second}
-	}
-	return []plannedFault{first}
-}
-
 // lookEvery is the poll interval for the leader.
 const lookEvery = 250 * time.Millisecond
 
@@ -345,9 +315,6 @@ func (r *Run) watchLeaders(ctx context.Context) {
 		}
 	}
 }
-
-// mayEnd is how many times a server may still exit because of a disk fault that has ended.
-const mayEnd = 3
 
 // hit injects a fault for its duration, and waits until the nodes serve again.
 func (r *Run) hit(ctx context.Context, b plannedFault) error {
@@ -385,11 +352,11 @@ func (r *Run) hit(ctx context.Context, b plannedFault) error {
 		err = errors.Join(err, h())
 	}
 	if err != nil {
-		return err
+		return fmt.Errorf("end the fault %s on %s: %w", b.name, f.Who(), err)
 	}
 	f.Ended = time.Now().UnixMilli()
 	if err := b.awaitRecovery(ctx); err != nil {
-		return err
+		return fmt.Errorf("recover from the fault %s: %w", b.name, err)
 	}
 	f.Back = time.Now().UnixMilli()
 	if b.count != nil {
@@ -405,19 +372,26 @@ func (r *Run) hit(ctx context.Context, b plannedFault) error {
 func (b plannedFault) awaitRecovery(ctx context.Context) error {
 	back, cancel := context.WithTimeout(ctx, backWithin)
 	defer cancel()
-	for _, p := range b.nodes {
-		err := p.Ready(back)
-		for range mayEnd {
-			if b.order == "" || err == nil || p.Running() {
-				break
-			}
-			if err = p.Start(); err == nil { // the server was exiting when the fault ended
-				err = p.Ready(back)
-			}
-		}
-		if err != nil {
-			return err
-		}
+	errs := make([]error, len(b.nodes))
+	var all sync.WaitGroup // a node needs a quorum to become ready, so all nodes must restart together
+	for i, p := range b.nodes {
+		all.Go(func() { errs[i] = b.recoverNode(back, p) })
 	}
-	return nil
+	all.Wait()
+	return errors.Join(errs...)
+}
+
+// recoverNode waits until a node serves. It restarts the node once if a disk fault made it exit. Any other exit is an error.
+func (b plannedFault) recoverNode(ctx context.Context, p *fleet.Node) error {
+	err := p.Ready(ctx)
+	if err == nil || p.Running() {
+		return err
+	}
+	if code, _ := p.Ended(ctx); !inject.ExplainsExit(b.order, code) {
+		return fmt.Errorf("unexpected exit code %d: %w", code, err)
+	}
+	if err := p.Start(); err != nil {
+		return err
+	}
+	return p.Ready(ctx)
 }

@@ -1,22 +1,29 @@
-# What a minute each is spent on: processes and machines, wires, workers and clients, disks and clocks.
-CHAOS = kill,restart,pause,lost,gutted,old-disk,dismissed cut,deaf,mute,link,flap,reset,slow,jitter,narrow away,zombie,storm
-CHAOS_DISKS = disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,clock-ahead,clock-behind,clock-drift
+# The runs of "make chaos". CHAOS_RUNS=disks selects one. TestMakeChaosRequiresEveryFaultAndWorkload checks their coverage.
+CHAOS_RUNS = outage history processes network disks
+# With this seed, all nodes are killed together once, and all nodes lose power together once.
+CHAOS_SEED = 343
+CHAOS_BINARY = bin/pawl-faults
+CHAOS_REPORTS = bin/chaos
+
+# This run checks the documented outage bound of 3 s, which is the default of --patience. Its light load leaves CPU time to spare.
+CHAOS_outage = --leader-only --nemesis kill,restart,pause,cut,away,disk-hang,clock-ahead --workload timers,keys,rates,schedules
+
+# The other runs check safety. They can saturate two cores, so their latency limit only detects a cluster that is stuck.
+CHAOS_history = --patience 15s --nemesis snapshot,turnover,corrupt,unlink --workload history
+CHAOS_processes = $(CHAOS_LOAD) --nemesis kill,restart,pause,zombie,storm,lost,gutted,old-disk,dismissed
+CHAOS_network = $(CHAOS_LOAD) --nemesis cut,deaf,mute,away,link,flap,reset,slow,jitter,narrow
+CHAOS_disks = $(CHAOS_LOAD),history --nemesis disk-slow,disk-hang,disk-fail,disk-full,disk-torn,power,clock-ahead,clock-behind,clock-drift
+# Without --pace, a faster machine writes a longer log, so rebuilds take no less time and nodes use more memory.
+CHAOS_LOAD = --pace 200ms --patience 15s --workload orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,functions,sagas,tenants,breakers,bursts$(if $(CHAOS_SECURE),$(COMMA)access)
 
 # The clusters are secure and rotate their keys, unless SECURE=0.
 CHAOS_SECURE = $(if $(filter 0,$(SECURE)),,--secure)
-CHAOS_WORK = orders,signals,registers,families,effects,limits,rates,keys,schedules,messages,verbs,rest,lists,functions,sagas,tenants,breakers,bursts$(if $(CHAOS_SECURE),$(COMMA)access)
+CHAOS_FLAGS = $(CHAOS_SECURE) --seed $(CHAOS_SEED) --duration 20s --all-faults-within 3m --memory 1s --footprint 1024
 
-# Promises about time depend on the machine, so that no build fails for them: clients may wait for
-# long, and timers are left out.
-CHAOS_FOR = 1m
+.PHONY: chaos chaos-build
+chaos-build:
+	$(GO) build -tags faults -ldflags='$(STAMP)' -o $(CHAOS_BINARY) ./cmd/pawl
 
-# The faults of archived history get a shorter run of their own. With this seed, each of them occurs in it.
-CHAOS_HISTORY = --duration 30s --nemesis snapshot,turnover,corrupt,unlink --workload history
-
-CHAOS_RUN = bin/pawl-faults chaos run $(CHAOS_SECURE) --seed 1 --patience 15s --memory 1s --footprint 1024
-
-chaos: ## real servers under five kinds of faults, four of them for CHAOS_FOR each; only a broken promise is a failure
-	$(GO) build -tags faults -ldflags='$(STAMP)' -o bin/pawl-faults ./cmd/pawl
-	$(CHAOS_RUN) $(CHAOS_HISTORY) || [ $$? != 8 ]
-	for faults in $(CHAOS); do $(CHAOS_RUN) --duration $(CHAOS_FOR) --nemesis $$faults --workload $(CHAOS_WORK) || [ $$? != 8 ] || exit 1; done
-	$(CHAOS_RUN) --duration $(CHAOS_FOR) --nemesis $(CHAOS_DISKS) --workload $(CHAOS_WORK),history || [ $$? != 8 ]
+chaos: chaos-build ## inject every fault into real servers, and require a valid verdict; reports are in bin/chaos
+	@sh jepsen/chaos/suite.sh $(CHAOS_BINARY) $(CHAOS_REPORTS) \
+	  $(foreach run,$(CHAOS_RUNS),$(run) '$(CHAOS_FLAGS) $(or $(CHAOS_$(run)),$(error there is no chaos run "$(run)"))')

@@ -21,6 +21,8 @@ type Evidence struct {
 	Secure    bool              `json:"secure"`        // the cluster had keys, TLS and access control
 	Rotations int               `json:"key_rotations"` // of the cluster key and the CA together
 	Nemesis   []string          `json:"nemesis"`
+	AllFaults bool              `json:"all_faults_required"` // the run is inconclusive unless every fault of Nemesis occurred
+	Profile   string            `json:"profile,omitempty"`   // the timing profile of the nodes
 	Began     time.Time         `json:"began"`
 	Seconds   float64           `json:"seconds"`
 	Faults    []Struck          `json:"faults"`
@@ -192,7 +194,7 @@ func (e *Evidence) lackedQuorum(from, to int64) bool {
 
 // Judge checks the evidence and returns the report.
 func (e *Evidence) Judge() (*Report, error) {
-	r := &Report{Evidence: e, Why: []string{}}
+	r := &Report{Evidence: e, Why: []string{}, MissingFaults: missingFaults(e.Nemesis, e.Faults)}
 	var err error
 	if r.Promises, r.Orders, err = e.promises(); err != nil {
 		return nil, err
@@ -230,10 +232,13 @@ func (r *Report) conclude() {
 		case p.Checked == 0:
 			r.Why = append(r.Why, p.Promise+": "+cmp.Or(p.Note, "the run did not exercise this guarantee"))
 		case !p.Sharp:
+			r.CheckerFailed = true
 			r.Why = append(r.Why, p.Promise+": the checker missed an injected false result")
 		}
 	}
 	switch {
+	case r.AllFaults && len(r.MissingFaults) > 0:
+		r.Why = append(r.Why, "required faults did not occur: "+strings.Join(r.MissingFaults, ", "))
 	case len(r.Faults) == 0:
 		r.Why = append(r.Why, "the run ended before any fault was injected: increase --duration")
 	case unseat && len(r.Leaders) < 2:

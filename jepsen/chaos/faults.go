@@ -31,6 +31,8 @@ type kind struct {
 	fastMaintenance bool
 	// brief is set if the fault takes effect at once, so that recovery begins without a wait.
 	brief bool
+	// applies reports whether the node has the data that a loss destroys. If it is nil, the fault always applies.
+	applies func(node *fleet.Node) bool
 	// count returns a number that changes when the node has had the fault. It replaces the probe.
 	count func(node *fleet.Node) int
 	// do starts the fault and returns a function that ends it.
@@ -122,12 +124,7 @@ func (k *kind) begin(r *Run, p *fleet.Node) (heal func() error, err error) {
 	if k.order == "" {
 		return k.do(r, p)
 	}
-	return func() error {
-		if err := inject.Order(p.Dir, ""); err != nil || p.Running() {
-			return err
-		}
-		return p.Start() // the fault made the server exit
-	}, inject.Order(p.Dir, k.order)
+	return func() error { return inject.Order(p.Dir, "") }, inject.Order(p.Dir, k.order)
 }
 
 // each sets a fault on both directions of the links between a node and the others.

@@ -41,16 +41,21 @@ func (r *Run) probe(ctx context.Context, b plannedFault) (seen func() bool) {
 // feltWithin is the extra time, after the planned end of a fault, for the fault to affect a busy server.
 const feltWithin = 3 * time.Second
 
-// felt waits until an order has affected a server or made it exit. It returns false on timeout.
+// felt waits until an order has affected a server. It returns false on timeout, or if the server exited for another reason.
 func felt(ctx context.Context, p *fleet.Node, order string) bool {
 	ctx, cancel := context.WithTimeout(ctx, feltWithin)
 	defer cancel()
-	for p.Running() && !inject.Felt(p.Dir, order) {
+	for p.Running() {
+		if inject.Felt(p.Dir, order) {
+			return true
+		}
 		if workload.Pause(ctx, 10*time.Millisecond) != nil {
 			return false
 		}
 	}
-	return true
+	// A disk error can stop the server before it records the order.
+	code, err := p.Ended(ctx)
+	return err == nil && inject.ExplainsExit(order, code)
 }
 
 // answerTime is the timeout of a readiness check.

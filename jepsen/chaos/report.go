@@ -34,6 +34,10 @@ type Report struct {
 	Orders       *judge.Verdict     `json:"verdict_on_orders,omitempty"`
 	Outages      []Outage           `json:"outages"`
 	Rate         []int              `json:"acknowledged_by_second"`
+	// MissingFaults lists the requested faults that were not injected or had no observed effect.
+	MissingFaults []string `json:"missing_faults"`
+	// CheckerFailed is set if the run is inconclusive because a checker missed its injected false result.
+	CheckerFailed bool `json:"checker_failed"`
 	*Evidence
 }
 
@@ -49,7 +53,7 @@ func (r *Report) MarshalJSON() ([]byte, error) {
 
 // Line returns a one-line summary.
 func (r *Report) Line() string {
-	if r.Outcome == Violated {
+	if r.Outcome != Valid {
 		return fmt.Sprintf("%s: %s", r.Outcome, r.Why[0])
 	}
 	return fmt.Sprintf("%s: acknowledged %d, lost 0, done twice 0", r.Outcome, r.Acknowledged)

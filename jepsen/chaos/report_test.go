@@ -25,18 +25,20 @@ func TestOutcomeIsValidOnlyWhenAllWasPutToTheTest(t *testing.T) {
 		doctor func(*Evidence)
 		want   Outcome
 	}{
-		"all held":                   {func(*Evidence) {}, Valid},
-		"something is lost":          {func(e *Evidence) { e.Orders.Seen[0].Status = "RUNNING" }, Violated},
-		"something is done twice":    {func(e *Evidence) { e.Orders.Seen[0].Tasks[0].DoneLease = 2 }, Violated},
-		"a node is small enough":     {func(e *Evidence) { e.Memory, e.Footprint = 2, 2 }, Valid},
-		"a node is too large":        {func(e *Evidence) { e.Memory, e.Footprint = 3, 2 }, Violated},
-		"the nodes differ":           {func(e *Evidence) { e.Equal = false }, Violated},
-		"lost, and a fault not seen": {func(e *Evidence) { e.Orders.Seen[0].Tasks, e.Faults[0].Confirmed = nil, false }, Violated},
-		"a fault was not seen":       {func(e *Evidence) { e.Faults[0].Confirmed = false }, NotProven},
-		"nothing was broken":         {func(e *Evidence) { e.Faults = nil }, NotProven},
-		"the leader stayed":          {func(e *Evidence) { e.Leaders = e.Leaders[:1] }, NotProven},
-		"a slow leader may stay":     {func(e *Evidence) { e.Leaders, e.Faults[0].Kind = e.Leaders[:1], "slow" }, Valid},
-		"no client did anything":     {func(e *Evidence) { e.History, e.Workloads = &workload.History{}, []string{"timers"} }, NotProven},
+		"all held":                     {func(*Evidence) {}, Valid},
+		"something is lost":            {func(e *Evidence) { e.Orders.Seen[0].Status = "RUNNING" }, Violated},
+		"something is done twice":      {func(e *Evidence) { e.Orders.Seen[0].Tasks[0].DoneLease = 2 }, Violated},
+		"a node is small enough":       {func(e *Evidence) { e.Memory, e.Footprint = 2, 2 }, Valid},
+		"a node is too large":          {func(e *Evidence) { e.Memory, e.Footprint = 3, 2 }, Violated},
+		"the nodes differ":             {func(e *Evidence) { e.Equal = false }, Violated},
+		"lost, and a fault not seen":   {func(e *Evidence) { e.Orders.Seen[0].Tasks, e.Faults[0].Confirmed = nil, false }, Violated},
+		"a fault was not seen":         {func(e *Evidence) { e.Faults[0].Confirmed = false }, NotProven},
+		"an optional fault is missing": {func(e *Evidence) { e.Nemesis = []string{"kill", "cut"} }, Valid},
+		"a required fault is missing":  {func(e *Evidence) { e.Nemesis, e.AllFaults = []string{"kill", "cut"}, true }, NotProven},
+		"nothing was broken":           {func(e *Evidence) { e.Faults = nil }, NotProven},
+		"the leader stayed":            {func(e *Evidence) { e.Leaders = e.Leaders[:1] }, NotProven},
+		"a slow leader may stay":       {func(e *Evidence) { e.Leaders, e.Faults[0].Kind = e.Leaders[:1], "slow" }, Valid},
+		"no client did anything":       {func(e *Evidence) { e.History, e.Workloads = &workload.History{}, []string{"timers"} }, NotProven},
 	} {
 		e := good()
 		x.doctor(e)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/disk"
+	"github.com/pawlhq/pawl/cluster/guard"
 )
 
 // orders maps the content of the order file to disk fault rules.
@@ -141,11 +142,30 @@ const feltSuffix = ".felt"
 
 // Order sends an order to the server that uses the given data directory.
 func Order(data, order string) error {
+	// An earlier order of the same kind must not confirm this one.
+	if err := os.Remove(orderPath(data) + feltSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
 	next := orderPath(data) + ".next"
 	if err := os.WriteFile(next, []byte(order), 0o600); err != nil {
 		return err
 	}
 	return os.Rename(next, orderPath(data))
+}
+
+// ExplainsExit reports whether a correct server may exit with the given code because of an order.
+func ExplainsExit(order string, code int) bool {
+	switch order {
+	case power: // a disk call can fail between the power loss and the exit
+		return code == exitCode || code == guard.ExitStorage
+	case "fail", "torn":
+		return code == guard.ExitStorage
+	case "full":
+		return code == guard.ExitNoSpace || code == guard.ExitStorage
+	case "hang": // the watchdog normally uses SIGKILL, which is reported as -1
+		return code == -1 || code == guard.ExitWatchdog
+	}
+	return false
 }
 
 // fastMaintenanceFile is the marker that EnableFastMaintenance writes.

@@ -45,6 +45,14 @@ func TestDiskAndClockAreBrokenAsOrderedAndHealed(t *testing.T) {
 	testwait.Until(t, "the clock is right", func() bool { return time.Until(b.Wall()) < time.Minute })
 }
 
+func TestRepeatedOrderNeedsItsOwnConfirmation(t *testing.T) {
+	data := filepath.Join(t.TempDir(), "n1")
+	(&Injector{path: orderPath(data)}).felt("slow")
+	if err := Order(data, "slow"); err != nil || Felt(data, "slow") {
+		t.Errorf("got error %v and confirmation %t, want neither", err, Felt(data, "slow"))
+	}
+}
+
 func TestPowerLossSkipsOnlyTheVoteStore(t *testing.T) {
 	for name, want := range map[string]string{"raft/stable.db": "kept", "history/1.history": ""} {
 		data := filepath.Join(t.TempDir(), "n1")

@@ -87,6 +87,8 @@ type Run struct {
 	Kinds           []string // workloads to run; see Kinds
 	Own             *Own     // the user's workflow, if any
 	Seed            uint64
+	// Pace is the minimum duration of one iteration of a client; 0 means no limit.
+	Pace time.Duration
 	// Healed is closed when the last fault is over. If it is not nil, the final listings wait for it.
 	Healed <-chan struct{}
 
@@ -210,10 +212,12 @@ func (r *Run) clients(whole, load context.Context, c *pawl.Client, chosen []*kin
 			one := &client{Client: c, run: r, kind: k, index: n, random: rand.New(rand.NewPCG(r.Seed, uint64(i*100+n)))}
 			all.Go(func() {
 				for load.Err() == nil {
+					next := time.Now().Add(r.Pace)
 					if err := one.live(ctx); err != nil {
 						stop(fmt.Errorf("%s: %w", k.name, err))
 						return
 					}
+					_ = Pause(load, time.Until(next)) // the loop sees that the load has ended
 				}
 			})
 		}
