@@ -11,9 +11,9 @@ import pytest
 from support import DEADLINE
 
 import pawl
-from pawl._invocation import Invocation, silence_replays
 from pawl._payload import encode
 from pawl._replay import outbox
+from pawl._replay.invocation import Invocation, silence_replays
 from pawl.api.v1.function_pb2 import AdvanceReport, RecordedCall
 
 a, b, undo = (pawl.Step(lambda value=None: None, name) for name in ("a", "b", "undo"))

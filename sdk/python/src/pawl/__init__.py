@@ -1,7 +1,6 @@
 """Durable functions for Pawl. Declare them with `step` and `function`, and run them with `serve`."""
 
 from pawl import aio
-from pawl._attempt import Attempt, attempt, emit, flush
 from pawl._calls import (
     after,
     compensate,
@@ -18,8 +17,9 @@ from pawl._calls import (
     uuid,
     wait_for,
 )
-from pawl._check import Finding, check
-from pawl._client import AsyncClient, Client
+from pawl._client.client import AsyncClient, Client
+from pawl._client.execution import AsyncExecution, Execution
+from pawl._client.records import Change, Chunk, ExecutionInfo, ScheduleInfo, TaskInfo, WaitReason
 from pawl._errors import (
     AlreadyExists,
     BadSignal,
@@ -45,10 +45,8 @@ from pawl._errors import (
     Unauthenticated,
     Unavailable,
 )
-from pawl._execution import AsyncExecution, Execution
-from pawl._future import Future
 from pawl._parallel import each, race, select, spawn
-from pawl._records import Change, Chunk, ExecutionInfo, ScheduleInfo, TaskInfo, WaitReason
+from pawl._replay.future import Future
 from pawl._sealed import PayloadKeys, Sealed
 from pawl._targets import (
     Function,
@@ -64,7 +62,9 @@ from pawl._targets import (
     workflow,
 )
 from pawl._version import __version__
-from pawl._worker import Worker, serve
+from pawl._worker.attempt import Attempt, attempt, emit, flush
+from pawl._worker.check import Finding, check
+from pawl._worker.worker import Worker, serve
 
 __all__ = [
     "AlreadyExists", "AsyncClient", "AsyncExecution", "Attempt", "BadSignal", "CallError", "Canceled", "Change",

@@ -7,13 +7,14 @@ from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any, NoReturn, ParamSpec, TypeVar, overload
 
+from pawl._duration import Duration, to_millis
 from pawl._errors import PayloadError
-from pawl._future import Future, enter, invoke, outcome, perform
-from pawl._invocation import Continue, Invocation, current_invocation
 from pawl._payload import decoder_of, digest, digest_value, encode, encode_object
 from pawl._replay.branches import Branch
+from pawl._replay.future import Future, enter, invoke, outcome, perform
+from pawl._replay.invocation import Continue, Invocation, current_invocation
 from pawl._replay.records import SIGNAL, SLEEP, STATE, STEP, VALUE, Call
-from pawl._replay.results import Duration, sleep_call, to_millis
+from pawl._replay.results import sleep_call
 from pawl._targets import Target
 
 P = ParamSpec("P")

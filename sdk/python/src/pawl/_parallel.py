@@ -5,8 +5,8 @@ from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, ParamSpec, TypeVar, overload
 
 from pawl._calls import invocation_of
-from pawl._future import Future, enter, invoke, outcome, perform
 from pawl._replay.branches import Body, Branch
+from pawl._replay.future import Future, enter, invoke, outcome, perform
 from pawl._replay.records import Promise
 from pawl._targets import Target
 

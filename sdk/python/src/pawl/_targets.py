@@ -7,19 +7,19 @@ import functools
 import inspect
 import os
 from collections.abc import Callable, Coroutine, Iterable, Mapping
-from typing import TYPE_CHECKING, Any, Generic, Literal, ParamSpec, Self, TypeVar, cast, overload
+from typing import Any, Generic, Literal, ParamSpec, Self, TypeVar, cast, overload
 
+from pawl._client.client import default_async_client, default_client
+from pawl._client.execution import AsyncExecution, Execution
+from pawl._client.startable import Startable
 from pawl._errors import PayloadError
-from pawl._future import enter, invoke, perform
-from pawl._invocation import Code
 from pawl._payload import Decoder, Signature, decoder_of, digest_value, encode
 from pawl._replay.branches import Branch, current_branch
+from pawl._replay.future import enter, invoke, perform
+from pawl._replay.invocation import Code
 from pawl._replay.records import CHILD, START, STEP, TASK, Call
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
 from pawl.api.v1.function_pb2 import CallKind
-
-if TYPE_CHECKING:
-    from pawl._execution import AsyncExecution, Execution
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -36,15 +36,10 @@ _declared: dict[tuple[str, str, str], Step[..., Any, Any] | Function[..., Any, A
 remote_steps: set[str] = set()
 
 
-class Target(Generic[P, T]):
+class Target(Startable[P, T]):
     """A step, function, JSON workflow or task type, with the parameters P and the result type T."""
 
-    name: str
-    version = 0
     was: tuple[str, ...] = ()
-    _kind: CallKind
-    _wraps = True  # The other side knows how the SDKs wrap payloads.
-    _options: StartExecutionRequest | None = None
 
     def options(
         self,
@@ -72,19 +67,23 @@ class Target(Generic[P, T]):
 
     def start(self, /, *args: P.args, **kwargs: P.kwargs) -> Execution[T]:
         """Starts an execution with the default client. A step runs as a job."""
-        return self._clients().default_client().start(self, *args, **kwargs)
+        self._require_outside_function()
+        return default_client().start(self, *args, **kwargs)
 
     def run(self, /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Starts an execution with the default client, and waits for its result."""
-        return self._clients().default_client().run(self, *args, **kwargs)
+        self._require_outside_function()
+        return default_client().run(self, *args, **kwargs)
 
     async def start_async(self, /, *args: P.args, **kwargs: P.kwargs) -> AsyncExecution[T]:
         """Like `start`, for asyncio."""
-        return await self._clients().default_async_client().start(self, *args, **kwargs)
+        self._require_outside_function()
+        return await default_async_client().start(self, *args, **kwargs)
 
     async def run_async(self, /, *args: P.args, **kwargs: P.kwargs) -> T:
         """Like `run`, for asyncio."""
-        return await self._clients().default_async_client().run(self, *args, **kwargs)
+        self._require_outside_function()
+        return await default_async_client().run(self, *args, **kwargs)
 
     def detach(self, /, *args: P.args, **kwargs: P.kwargs) -> Any:
         """In a function, starts an execution that outlives the caller, and returns its id."""
@@ -102,19 +101,9 @@ class Target(Generic[P, T]):
     def __repr__(self) -> str:
         return f"<pawl.{type(self).__name__} {self.name}>"
 
-    def _clients(self) -> _Clients:
+    def _require_outside_function(self) -> None:
         if current_branch.get() is not None:
             raise RuntimeError(f"a function cannot use a client; call {self.name}(...) or {self.name}.detach(...)")
-        from pawl import _client  # The two modules refer to each other.
-
-        return _client
-
-    def _input(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        raise NotImplementedError
-
-    @property
-    def _result(self) -> Decoder:
-        raise NotImplementedError
 
     def _new_call(self, branch: Branch, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Call:
         if self._options is not None:
@@ -132,28 +121,6 @@ class Target(Generic[P, T]):
             raise RuntimeError(f"only a @pawl.function can call {self.name} directly; elsewhere, {advice}")
         branch = enter(self.name)
         return perform(branch, self.name, invoke(self._new_call(branch, args, kwargs), self._result))
-
-    def _start_request(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StartExecutionRequest:
-        if self._kind == TASK:
-            raise TypeError(f"the task type {self.name} can only be called in a function")
-        try:
-            text = encode(self._input(args, kwargs), self._wraps)
-        except PayloadError as error:
-            raise PayloadError(f"input of {self.name}: {error}") from None
-        request = StartExecutionRequest(name=self.name, version=self.version, input=text, job=self._kind == STEP)
-        if self._options is not None:
-            request.MergeFrom(self._options)
-        return request
-
-
-if TYPE_CHECKING:
-    from typing import Protocol
-
-    from pawl._client import AsyncClient, Client
-
-    class _Clients(Protocol):
-        def default_client(self) -> Client: ...
-        def default_async_client(self) -> AsyncClient: ...
 
 
 class _Declaration(Target[P, T]):
@@ -206,6 +173,7 @@ class Function(_Declaration[P, T], Generic[P, R, T]):
     """A durable function, from `@pawl.function`."""
 
     _kind = CHILD
+    _registrable = True
 
     def __init__(
         self, body: Callable[P, R], name: str | None = None, version: int = 1, dropped: str | Iterable[str] = ()
@@ -241,15 +209,6 @@ class Remote(Target[..., T]):
         """The same call with the type that an async def function needs."""
         result: T = await self._call(args, kwargs)
         return result
-
-    @property
-    def _result(self) -> Decoder:
-        return decoder_of(self._returns)
-
-    def _input(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-        if len(args) + bool(kwargs) > 1:
-            raise TypeError(f"{self.name}() takes keyword arguments or one positional value, because it is remote")
-        return args[0] if args and (args[0] is not None or self._wraps) else kwargs
 
 
 def _declare(declaration: Any) -> Any:

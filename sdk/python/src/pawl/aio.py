@@ -5,10 +5,10 @@ from datetime import datetime
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from pawl import _calls, _parallel
-from pawl._attempt import emit_async as emit
-from pawl._attempt import flush_async as flush
-from pawl._future import Future
-from pawl._replay.results import Duration
+from pawl._duration import Duration
+from pawl._replay.future import Future
+from pawl._worker.attempt import emit_async as emit
+from pawl._worker.attempt import flush_async as flush
 
 __all__ = ["each", "emit", "flush", "race", "select", "sleep", "sleep_until", "wait_for"]
 

@@ -14,17 +14,16 @@ from collections.abc import Callable
 from typing import Any, ParamSpec, Self, TypeVar, overload
 from urllib.parse import urlencode, urlsplit
 
-from pawl import _client
-from pawl._attempt import Attempt
-from pawl._client import AsyncClient, Client
-from pawl._execution import Execution
-from pawl._invocation import Code
-from pawl._job import StepCode
+from pawl._client.client import AsyncClient, Client, default_async_client, default_client
+from pawl._client.execution import Execution
+from pawl._duration import Duration, to_millis, to_seconds
 from pawl._payload import Signature
-from pawl._replay.results import Duration, to_millis, to_seconds
+from pawl._replay.invocation import Code
 from pawl._targets import Step, Target, declared
 from pawl._threads import run_in_thread, run_to_end
-from pawl._worker import Declaration, Worker, collect
+from pawl._worker.attempt import Attempt
+from pawl._worker.job import StepCode
+from pawl._worker.worker import Declaration, Worker, collect
 
 __all__ = ["Mock", "Sandbox", "SandboxError"]
 
@@ -118,8 +117,8 @@ class Sandbox:
         self._environment = {f"PAWL_{name}": os.environ.pop(f"PAWL_{name}", None) for name in names}
         os.environ["PAWL_ADDR"] = self.address
         _forget_default_clients()
-        self.client = _client.default_client()
-        self._async_client: AsyncClient = _client.default_async_client()
+        self.client = default_client()
+        self._async_client: AsyncClient = default_async_client()
         for client in (self.client, self._async_client):
             client._link.before_start, client._link.before_wait = self.serve, self._skip_to_end
         return self
@@ -254,7 +253,7 @@ class Sandbox:
         worker, self._worker = self._worker, None
         if worker is None or (service := worker._service) is None:
             return ""
-        service.lane.engine.post(service.kill)
+        service.work_stream.engine.post(service.kill)
         service.ended.exception(_STOP_SECONDS)
         return worker._name
 
@@ -279,5 +278,5 @@ class Sandbox:
 
 
 def _forget_default_clients() -> None:
-    _client.default_client.cache_clear()
-    _client.default_async_client.cache_clear()
+    default_client.cache_clear()
+    default_async_client.cache_clear()

@@ -10,17 +10,17 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from pawl._attempt import Attempt, current_attempt
 from pawl._errors import ClusterError, Failure, LeaseLost, PayloadError, RetryAfter, Snooze, Terminal, cluster_error
-from pawl._invocation import Code
 from pawl._payload import Signature, describe_error, encode, explain, message_of
+from pawl._replay.invocation import Code
 from pawl._threads import run_in_thread
 from pawl._tracing import NO_TRACE, TraceContext, attach_trace
+from pawl._worker.attempt import Attempt, current_attempt
 from pawl.api.v1.worker_pb2 import CompleteReport, FailReport, ProgressReport, Report
 
 if TYPE_CHECKING:
-    from pawl._driver import Driver
-    from pawl._lane import Lane
+    from pawl._worker.driver import Driver
+    from pawl._worker.work_stream import WorkStream
 
 # The outcome of a task, as the worker reports it.
 Verdict = CompleteReport | FailReport | ProgressReport
@@ -74,8 +74,8 @@ class Job:
             task.get_loop().call_soon_threadsafe(task.cancel)
 
 
-def start_step(lane: Lane, job: Job, code: StepCode) -> None:
-    """Runs the body of a step, and then calls lane.finish on the I/O thread."""
+def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
+    """Runs the body of a step, and then calls work_stream.finish on the I/O thread."""
 
     def run() -> None:
         current_attempt.set(job.attempt)
@@ -83,11 +83,11 @@ def start_step(lane: Lane, job: Job, code: StepCode) -> None:
             attach_trace(job.trace)
             value = code.body(**_arguments(job, code))
             if inspect.iscoroutine(value):  # A decorator hides an async def body.
-                value = asyncio.run_coroutine_threadsafe(value, lane.step_loop().loop).result()
+                value = asyncio.run_coroutine_threadsafe(value, work_stream.step_loop().loop).result()
             verdict = _success(job, value)
         except BaseException as error:
-            verdict = _failure(lane, job, error)
-        _conclude(lane, job, verdict)
+            verdict = _failure(work_stream, job, error)
+        _conclude(work_stream, job, verdict)
 
     async def run_async() -> None:
         current_attempt.set(job.attempt)
@@ -98,14 +98,16 @@ def start_step(lane: Lane, job: Job, code: StepCode) -> None:
             attach_trace(job.trace)
             verdict = _success(job, await code.body(**_arguments(job, code)))
         except BaseException as error:
-            verdict = _failure(lane, job, error)
+            verdict = _failure(work_stream, job, error)
         job.task = None
-        _conclude(lane, job, verdict)
+        _conclude(work_stream, job, verdict)
 
     if not code.asynchronous:
         run_in_thread(lambda: contextvars.Context().run(run))
-    elif (mailbox := lane.step_loop()).loop.is_closed():
-        lane.engine.post(lane.finish, job, _failure(lane, job, RuntimeError("the worker's event loop is closed")))
+    elif (mailbox := work_stream.step_loop()).loop.is_closed():
+        work_stream.engine.post(
+            work_stream.finish, job, _failure(work_stream, job, RuntimeError("the worker's event loop is closed"))
+        )
     else:
         mailbox.post(mailbox.loop.create_task, run_async())
 
@@ -124,7 +126,7 @@ def _success(job: Job, value: Any) -> Verdict:
         raise Terminal(f"output: {error}") from None
 
 
-def _failure(lane: Lane, job: Job, error: BaseException) -> Verdict:
+def _failure(work_stream: WorkStream, job: Job, error: BaseException) -> Verdict:
     attempt = job.attempt
     if isinstance(error, Snooze):
         return ProgressReport(callback_seconds=math.ceil(min(max(error.seconds, 0), 2**31 - 1)))
@@ -133,7 +135,7 @@ def _failure(lane: Lane, job: Job, error: BaseException) -> Verdict:
     expected = isinstance(error, Failure)
     details = attempt.step, attempt.execution_id, attempt.number, message_of(error)
     text = "step %s failed in execution %s, attempt %d: %s"
-    lane.step_log.warn(attempt.step, text, *details, error=None if expected else error)
+    work_stream.step_log.warn(attempt.step, text, *details, error=None if expected else error)
     reason = (message_of(error) or type(error).__name__) if expected else explain(error)
     report = FailReport(reason=reason, terminal=isinstance(error, Terminal), output=describe_error(error))
     if isinstance(error, RetryAfter) and error.seconds > 0:
@@ -141,17 +143,17 @@ def _failure(lane: Lane, job: Job, error: BaseException) -> Verdict:
     return report
 
 
-def _conclude(lane: Lane, job: Job, verdict: Verdict) -> None:
+def _conclude(work_stream: WorkStream, job: Job, verdict: Verdict) -> None:
     """Passes the verdict on after the step's last chunks. Losing them does not fail the step, which has had effects."""
     job.attempt._ended = True
     if (emitter := job.attempt._emitter) is None:
-        lane.engine.post(lane.finish, job, verdict)
+        work_stream.engine.post(work_stream.finish, job, verdict)
         return
 
     def flushed(error: BaseException | None) -> None:
         if isinstance(error, ClusterError) and not isinstance(error, LeaseLost):
             text = "failed to store the stream chunks of task %s: %s"
-            lane.step_log.warn(job.attempt.step, text, job.attempt.task_id, error)
-        lane.engine.post(lane.finish, job, verdict)
+            work_stream.step_log.warn(job.attempt.step, text, job.attempt.task_id, error)
+        work_stream.engine.post(work_stream.finish, job, verdict)
 
     emitter.flush().add_done_callback(lambda future: flushed(future.exception()))

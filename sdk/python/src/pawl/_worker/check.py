@@ -5,12 +5,12 @@ import threading
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from pawl._client import Client, default_client
+from pawl._client.client import Client, default_client
 from pawl._errors import NotFound
-from pawl._invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
 from pawl._payload import to_json
+from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation, silence_replays
 from pawl._targets import declared, remote_steps
-from pawl._worker import Declaration, collect
+from pawl._worker.worker import Declaration, collect
 from pawl.api.v1.execution_pb2 import GetExecutionRequest
 from pawl.api.v1.function_pb2 import ListCallsRequest
 

@@ -11,17 +11,17 @@ from typing import Any, Literal, ParamSpec, Self, TypeVar, overload
 
 from google.protobuf.message import Message
 
-from pawl._blocking import blocking, iterating
-from pawl._channel import method_of, new_request_id
+from pawl._client.blocking import blocking, iterating
+from pawl._client.execution import AsyncExecution, Execution
+from pawl._client.link import Link
+from pawl._client.records import ExecutionInfo, ScheduleInfo, TaskInfo
+from pawl._client.startable import Startable, as_startable
 from pawl._errors import ClusterError, NotFound, PermissionDenied, from_detail
-from pawl._execution import AsyncExecution, Execution
-from pawl._link import Link
 from pawl._payload import decoder_of, to_json
-from pawl._records import ExecutionInfo, ScheduleInfo, TaskInfo
 from pawl._replay.records import STEP
-from pawl._settings import Settings
-from pawl._targets import Function, Target, remote_function
 from pawl._threads import log, run_to_end
+from pawl._transport.channel import method_of, new_request_id
+from pawl._transport.settings import Settings
 from pawl.api.v1 import schedule_pb2
 from pawl.api.v1.definition_pb2 import ApplyDefinitionRequest
 from pawl.api.v1.execution_pb2 import BulkExecutionsRequest, ListExecutionsRequest, StartExecutionRequest
@@ -71,14 +71,6 @@ class _Connected:
         self._link.close()
 
 
-def _target(target: Target[Any, Any] | str) -> Target[Any, Any]:
-    if isinstance(target, str):
-        return remote_function(target)
-    if not isinstance(target, Target):
-        raise TypeError(f"{target!r} is not a function, a step, a pawl.workflow or a name")
-    return target
-
-
 class AsyncClient(_Connected):
     """A client for asyncio. It follows the leader, and retries with request ids, so that nothing is done twice.
 
@@ -94,21 +86,21 @@ class AsyncClient(_Connected):
         self.close()
 
     @overload
-    async def start(self, target: Target[P, T], /, *args: P.args, **kwargs: P.kwargs) -> AsyncExecution[T]: ...
+    async def start(self, target: Startable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> AsyncExecution[T]: ...
     @overload
     async def start(self, target: str, /, *args: Any, **kwargs: Any) -> AsyncExecution[Any]: ...
-    async def start(self, target: Target[Any, Any] | str, /, *args: Any, **kwargs: Any) -> AsyncExecution[Any]:
+    async def start(self, target: Startable[Any, Any] | str, /, *args: Any, **kwargs: Any) -> AsyncExecution[Any]:
         """Starts a function, a workflow or a job, and returns when the start is durable on a quorum of nodes."""
-        target = _target(target)
+        target = as_startable(target)
         return await self._start(target, target._start_request(args, kwargs))
 
     @overload
-    async def run(self, target: Target[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
+    async def run(self, target: Startable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
     @overload
     async def run(self, target: str, /, *args: Any, **kwargs: Any) -> Any: ...
-    async def run(self, target: Target[Any, Any] | str, /, *args: Any, **kwargs: Any) -> Any:
+    async def run(self, target: Startable[Any, Any] | str, /, *args: Any, **kwargs: Any) -> Any:
         """Starts an execution and waits for its result. Concurrent calls share messages, so this is the fastest way."""
-        target = _target(target)
+        target = as_startable(target)
         request = target._start_request(args, kwargs)
         request.request_id = new_request_id()
         run = await self._link.run(request)
@@ -118,10 +110,10 @@ class AsyncClient(_Connected):
         return await execution.result() if run.ended is None else execution._outcome(run.ended)
 
     @overload
-    def execution(self, id: str, target: Target[Any, T]) -> AsyncExecution[T]: ...
+    def execution(self, id: str, target: Startable[Any, T]) -> AsyncExecution[T]: ...
     @overload
     def execution(self, id: str, target: None = None) -> AsyncExecution[Any]: ...
-    def execution(self, id: str, target: Target[Any, Any] | None = None) -> AsyncExecution[Any]:
+    def execution(self, id: str, target: Startable[Any, Any] | None = None) -> AsyncExecution[Any]:
         """Returns the handle of an existing execution, without a request. target provides the type of the result."""
         if target is None:
             return AsyncExecution(self._link, id, decoder_of(Any), wraps=True)
@@ -196,14 +188,14 @@ class AsyncClient(_Connected):
         /,
         name: str,
         cron: str,
-        target: Target[Any, Any] | str,
+        target: Startable[Any, Any] | str,
         input: Any = None,
         *,
         time_zone: str = "UTC",
         **fields: Any,
     ) -> None:
         """Creates or replaces a schedule. fields are further keys of its document, such as overlapPolicy."""
-        target = _target(target)
+        target = as_startable(target)
         if target._kind == STEP:
             raise TypeError(f"a schedule starts a function or a workflow, but {target.name} is a step")
         await self._register(target)
@@ -245,7 +237,7 @@ class AsyncClient(_Connected):
         return await self._link.call(request)
 
     async def _start(
-        self, target: Target[Any, T], request: StartExecutionRequest, unknown: bool = False
+        self, target: Startable[Any, T], request: StartExecutionRequest, unknown: bool = False
     ) -> AsyncExecution[T]:
         await self._link.hook(self._link.before_start)
         try:
@@ -260,9 +252,9 @@ class AsyncClient(_Connected):
             self._link, response.execution_id, target._result, target._wraps, response.position, existing
         )
 
-    async def _register(self, target: Target[Any, Any]) -> bool:
+    async def _register(self, target: Startable[Any, Any]) -> bool:
         """Registers a function before any worker has, if the caller is permitted to."""
-        if isinstance(target, Function):
+        if target._registrable:
             with contextlib.suppress(PermissionDenied):
                 await self._link.call(RegisterFunctionRequest(name=target.name, version=target.version))
                 return True
@@ -302,7 +294,7 @@ class Client(_Connected):
         self.close()
 
     @overload
-    def start(self, target: Target[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Execution[T]: ...
+    def start(self, target: Startable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Execution[T]: ...
     @overload
     def start(self, target: str, /, *args: Any, **kwargs: Any) -> Execution[Any]: ...
     def start(self, target: Any, /, *args: Any, **kwargs: Any) -> Execution[Any]:
@@ -310,7 +302,7 @@ class Client(_Connected):
         return Execution(run_to_end(self._async.start(target, *args, **kwargs)))
 
     @overload
-    def run(self, target: Target[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
+    def run(self, target: Startable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> T: ...
     @overload
     def run(self, target: str, /, *args: Any, **kwargs: Any) -> Any: ...
     def run(self, target: Any, /, *args: Any, **kwargs: Any) -> Any:
@@ -318,10 +310,10 @@ class Client(_Connected):
         return run_to_end(self._async.run(target, *args, **kwargs))
 
     @overload
-    def execution(self, id: str, target: Target[Any, T]) -> Execution[T]: ...
+    def execution(self, id: str, target: Startable[Any, T]) -> Execution[T]: ...
     @overload
     def execution(self, id: str, target: None = None) -> Execution[Any]: ...
-    def execution(self, id: str, target: Target[Any, Any] | None = None) -> Execution[Any]:
+    def execution(self, id: str, target: Startable[Any, Any] | None = None) -> Execution[Any]:
         """Returns the handle of an existing execution, without a request. target provides the type of the result."""
         return Execution(self._async.execution(id, target))
 

@@ -6,9 +6,9 @@ from collections.abc import Coroutine, Generator
 from typing import Any, Generic, TypeVar
 
 from pawl._errors import BadSignal, Dropped, PayloadError
-from pawl._invocation import current_invocation
 from pawl._payload import Decoder, decoder_of
 from pawl._replay.branches import Branch, current_branch
+from pawl._replay.invocation import current_invocation
 from pawl._replay.records import COMPLETED, SIGNAL, Call, Promise
 from pawl._replay.results import call_error
 from pawl._threads import run_to_end

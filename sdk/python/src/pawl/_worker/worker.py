@@ -14,16 +14,16 @@ import time
 from collections.abc import Iterable
 from typing import Any, Self
 
-from pawl._channel import Channel
-from pawl._client import AsyncClient, Client
+from pawl._client.client import AsyncClient, Client
+from pawl._duration import Duration, to_seconds
 from pawl._errors import ClusterError, Conflict, PermissionDenied, Unauthenticated, cluster_error
-from pawl._invocation import Code, silence_replays
-from pawl._job import StepCode
-from pawl._lane import MAX_LEASES, Lane, Options
-from pawl._nodes import Backoff
-from pawl._replay.results import Duration, to_seconds
+from pawl._replay.invocation import Code, silence_replays
 from pawl._targets import Function, Step, declared
 from pawl._threads import Mailbox, engine, log, start_loop
+from pawl._transport.channel import Channel
+from pawl._transport.nodes import Backoff
+from pawl._worker.job import StepCode
+from pawl._worker.work_stream import MAX_LEASES, Options, WorkStream
 from pawl.api.v1.function_pb2 import RegisterFunctionRequest
 from pawl.api.v1.worker_pb2 import WorkRequest, WorkResponse
 
@@ -152,7 +152,11 @@ class Worker:
         return collect(self._declarations or declared())
 
     def _start(self, loop: asyncio.AbstractEventLoop | None) -> _Service:
-        if self._service is not None and self._service.lane.engine is engine() and not self._service.ended.done():
+        if (
+            self._service is not None
+            and self._service.work_stream.engine is engine()
+            and not self._service.ended.done()
+        ):
             raise RuntimeError("the worker is already running")
         steps, functions = self._collect()
         if not 0 < (count := len(steps) + len(functions)) <= _MAX_QUEUES:
@@ -166,7 +170,7 @@ class Worker:
         return self._service
 
     def _stop(self) -> _Service | None:
-        if self._service is None or self._service.lane.engine is not engine():
+        if self._service is None or self._service.work_stream.engine is not engine():
             return None
         self._service.request_stop()
         return self._service
@@ -184,7 +188,7 @@ class _Service:
         loop: asyncio.AbstractEventLoop | None,
         drain: float,
     ) -> None:
-        self.lane = Lane(channel, options, steps, functions, self._step_loop)
+        self.work_stream = WorkStream(channel, options, steps, functions, self._step_loop)
         self._channel = channel
         self._mailbox, self._owns_loop = None if loop is None else Mailbox(loop), loop is None
         self._loop_lock = threading.Lock()
@@ -197,7 +201,7 @@ class _Service:
         self._channel.engine.post(self._stopping.set)
 
     def kill(self) -> None:
-        self.lane.kill()
+        self.work_stream.kill()
         self._stopping.set()
 
     def log_failure(self) -> None:
@@ -222,40 +226,40 @@ class _Service:
         finally:
             serving.cancel()
             stopping.cancel()
-            self.lane.kill()
-            self.lane.step_log.flush()
+            self.work_stream.kill()
+            self.work_stream.step_log.flush()
             self._channel.close()
             if self._owns_loop and (mailbox := self._mailbox) is not None:
                 mailbox.post(mailbox.loop.call_later, _STOP_SECONDS, mailbox.loop.stop)
 
     async def _shut_down(self) -> None:
-        lane = self.lane
-        lane.leave()
+        work_stream = self.work_stream
+        work_stream.leave()
         if not await self._drained(self._drain):
-            for job in lane.jobs:
+            for job in work_stream.jobs:
                 job.stop(lost=False)
             if not await self._drained(_STOP_SECONDS):
-                log.warning("the drain timeout has passed; returning %d tasks to their queues", len(lane.jobs))
-                lane.abandon()
+                log.warning("the drain timeout has passed; returning %d tasks to their queues", len(work_stream.jobs))
+                work_stream.abandon()
                 if not await self._drained(_LAST_REPORTS_SECONDS):
-                    log.warning("stopped with %d unacknowledged reports", len(lane.pending))
-        if (stream := lane.stream) is not None:  # The node returns the tasks that it has not sent.
+                    log.warning("stopped with %d unacknowledged reports", len(work_stream.pending))
+        if (stream := work_stream.stream) is not None:  # The node returns the tasks that it has not sent.
             stream.close_request()
             await asyncio.wait([stream.ended], timeout=_CLOSE_SECONDS)
-            if lane.pending:  # Tasks have arrived since, and the next stream returns them.
+            if work_stream.pending:  # Tasks have arrived since, and the next stream returns them.
                 await self._drained(_CLOSE_SECONDS)
 
     async def _drained(self, seconds: float) -> bool:
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
-                while self.lane.jobs or self.lane.pending:
-                    self.lane.drained.clear()
-                    await self.lane.drained.wait()
-        return not self.lane.jobs and not self.lane.pending
+                while self.work_stream.jobs or self.work_stream.pending:
+                    self.work_stream.drained.clear()
+                    await self.work_stream.drained.wait()
+        return not self.work_stream.jobs and not self.work_stream.pending
 
     async def _serve(self) -> None:
         """Registers the functions, and opens one stream after another. It ends only with an error."""
-        unregistered = list(self.lane.functions.values())
+        unregistered = list(self.work_stream.functions.values())
         backoff, healthy, announced = Backoff(0.02, 2), time.monotonic(), False
         while True:
             began = time.monotonic()
@@ -265,7 +269,7 @@ class _Service:
                     unregistered.pop()
                 if not announced:
                     announced = True
-                    names = ", ".join(sorted([*self.lane.functions, *self.lane.steps]))
+                    names = ", ".join(sorted([*self.work_stream.functions, *self.work_stream.steps]))
                     log.info(
                         "serving %s for %s", names, ", ".join(host for host, _ in self._channel.settings.addresses)
                     )
@@ -294,22 +298,22 @@ class _Service:
             raise
 
     async def _serve_stream(self) -> None:
-        lane = self.lane
+        work_stream = self.work_stream
 
         def receive(response: WorkResponse) -> None:
-            lane.receive(response)
+            work_stream.receive(response)
             if response.HasField("go_elsewhere"):  # The node answers the reports that it has, and ends the stream.
-                lane.stream = None
+                work_stream.stream = None
                 stream.close_request()
-                lane.engine.loop.call_later(_CLOSE_SECONDS, stream.cancel)
+                work_stream.engine.loop.call_later(_CLOSE_SECONDS, stream.cancel)
 
         node, stream = await self._channel.open(WorkRequest.DESCRIPTOR, receive, duplex=True)
         try:
-            if not lane.killed:
-                lane.attach(stream)
+            if not work_stream.killed:
+                work_stream.attach(stream)
             error = await asyncio.shield(stream.ended)
         finally:
-            lane.stream = None
+            work_stream.stream = None
             stream.cancel()
         if error is not None:
             raise self._channel.note(node, error)

@@ -6,20 +6,20 @@ import math
 import time
 from typing import TYPE_CHECKING
 
-from pawl._attempt import Attempt
 from pawl._errors import LeaseLost, NotFound, from_detail
-from pawl._invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation
-from pawl._job import Job, StepCode, Verdict
 from pawl._payload import shorten, size_of
 from pawl._replay import outbox
+from pawl._replay.invocation import BLOCK_SECONDS, BLOCKED, Code, Invocation
 from pawl._replay.machine import Machine
 from pawl._replay.records import SLEEP, STEP, Call
 from pawl._threads import log
+from pawl._worker.attempt import Attempt
+from pawl._worker.job import Job, StepCode, Verdict
 from pawl.api.v1.function_pb2 import AdvanceReport, CallReceipt, Journal, ReadReport, RecordedCall
 from pawl.api.v1.worker_pb2 import CompleteReport, FailReport, ProgressReport, Report, ReportResult
 
 if TYPE_CHECKING:
-    from pawl._lane import Lane, Pending
+    from pawl._worker.work_stream import Pending, WorkStream
 
 # A waiting function stays loaded for this many times the duration of its replay, within these bounds.
 _KEEP_FACTOR = 100
@@ -32,15 +32,15 @@ _GAP_SECONDS = 0.02
 class Driver:
     """It has at most one unanswered request. Events that arrive while the code runs wait until the code is idle."""
 
-    def __init__(self, lane: Lane, job: Job, code: Code) -> None:
+    def __init__(self, work_stream: WorkStream, job: Job, code: Code) -> None:
         self.job = job
-        self.slots = 1  # of the lane's concurrency, besides those of running steps
+        self.slots = 1  # of the work stream's concurrency, besides those of running steps
         self.steps: dict[str, Job] = {}  # local steps that have not been reported, by reference name
         self.request: Pending | None = None
         self.stale = False  # Pushes may have been lost.
         self.evicted = False  # The function must give up its lease.
         self.over = False
-        self._lane = lane
+        self._work_stream = work_stream
         self._code = code
         self._machine: Machine | None = None  # None while the records are read
         self._earlier: Machine | None = None  # the run that the next replay is compared with
@@ -106,7 +106,7 @@ class Driver:
             self._hand_back()
         elif not machine.pending and not (self._unchecked and self._done is None) and machine.run():
             self._running, self._blocked_seconds = True, 0
-            self._idle_since, self._unchecked = 0, self._lane.options.eager_replay
+            self._idle_since, self._unchecked = 0, self._work_stream.options.eager_replay
         else:
             self._decide(machine)
 
@@ -133,8 +133,8 @@ class Driver:
             return
         self.over = True
         for job, result in self._ended if self._done is None else [self._done, *self._ended]:
-            self._lane.report(job, result)
-        self._lane.close_function(self, verdict)
+            self._work_stream.report(job, result)
+        self._work_stream.close_function(self, verdict)
         if self._machine is not None:
             self._machine.stopping = True
             self._running = self._running or self._machine.unload()
@@ -142,8 +142,10 @@ class Driver:
     def _stall(self, reason: str) -> None:
         attempt, reason = self.job.attempt, shorten(reason)
         details = self._code.name, attempt.execution_id, attempt.number, reason
-        self._lane.step_log.warn(self._code.name, "function %s stalled in execution %s, attempt %d: %s", *details)
-        self._lane.options.on_stall(attempt.execution_id, reason)
+        self._work_stream.step_log.warn(
+            self._code.name, "function %s stalled in execution %s, attempt %d: %s", *details
+        )
+        self._work_stream.options.on_stall(attempt.execution_id, reason)
         self.close(FailReport(reason=reason))
 
     def _hand_back(self) -> None:
@@ -164,7 +166,7 @@ class Driver:
             if alone and isinstance(verdict, CompleteReport) and journal.complete(ref, verdict.output):
                 self._done = job, verdict
             else:
-                self._lane.report(job, verdict)
+                self._work_stream.report(job, verdict)
         self._ended.clear()
 
     def _on_idle(self) -> None:
@@ -185,8 +187,8 @@ class Driver:
 
     def _decide(self, machine: Machine, after_run: bool = False) -> None:
         if self._load_start:  # The first run after a load is the replay.
-            if self._lane.options.keep_time is not None:
-                self._keep = self._lane.options.keep_time
+            if self._work_stream.options.keep_time is not None:
+                self._keep = self._work_stream.options.keep_time
             elif self.job.replay:
                 replay = time.monotonic() - self._load_start
                 self._keep = min(max(_KEEP_FACTOR * replay, _MIN_KEEP_SECONDS), _MAX_KEEP_SECONDS)
@@ -207,13 +209,13 @@ class Driver:
         if not gap:
             self._gap_since = 0
             if self.steps and not self.stale and not self.evicted:
-                self._lane.rest(self)
+                self._work_stream.rest(self)
                 return
         now = time.monotonic()
         self._idle_since = self._idle_since or now
         if gap and not self._gap_since:
             self._gap_since = now
-            self._lane.engine.loop.call_later(_GAP_SECONDS * 1.1, self.pump)
+            self._work_stream.engine.loop.call_later(_GAP_SECONDS * 1.1, self.pump)
         if self.evicted and (gap or (self._unchecked and machine.horizon < journal.known)):
             self._hand_back()
         elif self.evicted:
@@ -224,7 +226,7 @@ class Driver:
             self._advance(machine, suspend=True)
         else:
             self._deadline = now if gap else self._idle_since + self._keep
-            self._lane.rest(self)
+            self._work_stream.rest(self)
 
     def _sleeps_long(self, machine: Machine) -> bool:
         """Reports whether the function waits only for timers that are longer than the keep time."""
@@ -246,7 +248,7 @@ class Driver:
         self._sent = outbox.fill(advance, machine.outbox, size, machine.ending)
         local = []
         if machine.ending is None and not self.evicted:
-            served = self._lane.steps
+            served = self._work_stream.steps
             local = [
                 i for i, c in enumerate(self._sent) if c.kind == STEP and c.name in served and c.ref in journal.open
             ]
@@ -256,9 +258,9 @@ class Driver:
         if suspend:
             advance.suspend.SetInParent()
             self._suspended = self.evicted
-        for index in local[: self._lane.reserve(self, len(local))]:
+        for index in local[: self._work_stream.reserve(self, len(local))]:
             advance.calls[index].local = True
-        self.request = self._lane.send(self.job, report, self)
+        self.request = self._work_stream.send(self.job, report, self)
 
     def _advanced(self, request: Pending, result: ReportResult) -> None:
         advance: AdvanceReport = request.report.advance
@@ -272,7 +274,7 @@ class Driver:
                 self._start_step(calls[index], receipt, request.first_sent)
         if outcome.released:
             for job in self.steps.values():  # The end of the function cancels its steps, but a pause does not.
-                self._lane.renew(job)
+                self._work_stream.renew(job)
             self.close(None)
             return
         for ref in advance.drops:
@@ -280,13 +282,13 @@ class Driver:
                 self.steps[ref].stop(lost=True)
 
     def _start_step(self, call: Call, receipt: CallReceipt, since: float) -> None:
-        code: StepCode = self._lane.steps[call.name]
-        execution, key, channel = self.job.attempt.execution_id, receipt.idempotency_key, self._lane.channel
+        code: StepCode = self._work_stream.steps[call.name]
+        execution, key, channel = self.job.attempt.execution_id, receipt.idempotency_key, self._work_stream.channel
         attempt = Attempt(execution, receipt.task_id, call.name, call.ref, 1, receipt.lease, key, {}, channel)
         job = self.steps[call.ref] = Job(code, attempt, call.input, receipt.response_millis / 1000, caller=self)
         job.trace = receipt.traceparent or self.job.trace[0], self.job.trace[1]
         self.slots -= 1
-        self._lane.start_local(job, since)
+        self._work_stream.start_local(job, since)
 
     def _read(self, first: int, above_entry: int) -> None:
         self.stale, self._gap_since, self._reported, self._records = False, 0, 0, None
@@ -296,8 +298,8 @@ class Driver:
         report = Report(task_id=self.job.attempt.task_id, lease=self.job.attempt.lease)
         report.read.above_entry = above_entry
         setattr(report.read, "from", first)
-        self._lane.reserve(self, 0)
-        self.request = self._lane.send(self.job, report, self)
+        self._work_stream.reserve(self, 0)
+        self.request = self._work_stream.send(self.job, report, self)
 
     def _receive_page(self, read: ReadReport, page: Journal) -> None:
         if self._records is None:
@@ -317,12 +319,12 @@ class Driver:
             self._load(records, known)
 
     def _load(self, records: list[RecordedCall], known: int) -> None:
-        lane, execution = self._lane, self.job.attempt.execution_id
+        work_stream, execution = self._work_stream, self.job.attempt.execution_id
         machine = self._machine = Invocation(
-            self._code, execution, self.job.input, records, known, lane.declares, self.job.trace
+            self._code, execution, self.job.input, records, known, work_stream.declares, self.job.trace
         ).machine
-        machine.on_idle = lambda: lane.engine.post(self._on_idle)
-        if lane.options.check_replay:
+        machine.on_idle = lambda: work_stream.engine.post(self._on_idle)
+        if work_stream.options.check_replay:
             machine.trace = {}
         if self._earlier is None:
             machine.matcher.on_change = self._warn_of_change
@@ -333,7 +335,7 @@ class Driver:
 
     def _warn_of_change(self, ref: str) -> None:
         text = "call %s of execution %s has other arguments than its record; using the recorded result"
-        self._lane.engine.post(log.warning, text, ref, self.job.attempt.execution_id)
+        self._work_stream.engine.post(log.warning, text, ref, self.job.attempt.execution_id)
 
     def _reload(self, machine: Machine) -> None:
         """Starts an eager replay."""
@@ -345,7 +347,7 @@ class Driver:
     def _compare(self, machine: Machine) -> None:
         earlier, self._earlier, self._repeating = self._earlier, None, False
         assert earlier is not None
-        if not self._lane.options.check_replay:
+        if not self._work_stream.options.check_replay:
             if machine.fault:
                 self._stall(machine.fault)
         elif difference := machine.fault or machine.differs(earlier):

@@ -7,9 +7,9 @@ import time
 from urllib.parse import urlsplit
 
 from pawl._errors import ClusterError, cluster_error
-from pawl._http2 import NEEDS_HTTP2, Connection
-from pawl._settings import Settings
 from pawl._threads import Engine
+from pawl._transport.http2 import NEEDS_HTTP2, Connection
+from pawl._transport.settings import Settings
 
 _MAX_NODES = 64
 # The connect timeout doubles for a node that does not respond, because the node may be far away.

@@ -12,15 +12,15 @@ from typing import Any, TypeVar
 
 from google.protobuf.message import Message
 
-from pawl._channel import MAX_TIMEOUT, Channel
+from pawl._client.session import Run, Session
 from pawl._errors import ClusterError, Unauthenticated, cluster_error
-from pawl._http2 import Stream
-from pawl._nodes import Backoff
 from pawl._replay.branches import current_branch
-from pawl._session import Run, Session
-from pawl._settings import Settings
 from pawl._threads import Mailbox, engine
 from pawl._tracing import NO_TRACE, current_trace
+from pawl._transport.channel import MAX_TIMEOUT, Channel
+from pawl._transport.http2 import Stream
+from pawl._transport.nodes import Backoff
+from pawl._transport.settings import Settings
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
 
 T = TypeVar("T")

@@ -14,11 +14,11 @@ from google.protobuf.message import Message
 from google.protobuf.message_factory import GetMessageClass
 
 from pawl._errors import ClusterError, Misconfigured, Unauthenticated, Unavailable, cluster_error
-from pawl._http2 import NEEDS_HTTP2, Stream
-from pawl._nodes import Backoff, Node, Nodes
-from pawl._settings import Settings
 from pawl._threads import Engine, log
 from pawl._tracing import NO_TRACE, TraceContext
+from pawl._transport.http2 import NEEDS_HTTP2, Stream
+from pawl._transport.nodes import Backoff, Node, Nodes
+from pawl._transport.settings import Settings
 from pawl._version import __version__
 from pawl.api.v1 import execution_pb2, task_pb2
 from pawl.api.v1.cluster_pb2 import ClusterStatusRequest

@@ -8,9 +8,9 @@ import threading
 from dataclasses import dataclass, field
 from typing import Any
 
-from pawl._channel import Channel
 from pawl._errors import ClusterError, PayloadError, cluster_error
 from pawl._payload import size_of, to_json
+from pawl._transport.channel import Channel
 from pawl.api.v1.stream_pb2 import AppendChunksRequest
 
 # Chunks are collected for this long, because each request costs one commit.

@@ -9,12 +9,9 @@ from typing import Any, Generic, Literal, TypeVar
 
 from google.protobuf.message import Message
 
-from pawl._blocking import blocking, iterating
-from pawl._errors import ClusterError, ExecutionFailed, PayloadError, cluster_error
-from pawl._link import Link
-from pawl._nodes import Backoff
-from pawl._payload import Decoder, encode, encode_object, error_details
-from pawl._records import (
+from pawl._client.blocking import blocking, iterating
+from pawl._client.link import Link
+from pawl._client.records import (
     Change,
     Chunk,
     ExecutionInfo,
@@ -25,8 +22,11 @@ from pawl._records import (
     task_status_name,
     time_of,
 )
-from pawl._replay.results import Duration, to_seconds
+from pawl._duration import Duration, to_seconds
+from pawl._errors import ClusterError, ExecutionFailed, PayloadError, cluster_error
+from pawl._payload import Decoder, encode, encode_object, error_details
 from pawl._threads import run_to_end
+from pawl._transport.nodes import Backoff
 from pawl.api.v1 import execution_pb2 as pb
 from pawl.api.v1.stream_pb2 import StreamExecutionRequest
 from pawl.api.v1.task_pb2 import UpdateTaskRequest

@@ -14,17 +14,17 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from pawl._attempt import Attempt
-from pawl._channel import Channel
-from pawl._driver import Driver
 from pawl._errors import LeaseLost, NotFound, Unauthenticated, from_detail
-from pawl._http2 import Stream
-from pawl._invocation import Code
-from pawl._job import Job, StepCode, Verdict, start_step
-from pawl._nodes import Backoff
-from pawl._step_log import StepLog
+from pawl._replay.invocation import Code
 from pawl._targets import remote_steps
 from pawl._threads import Mailbox, log
+from pawl._transport.channel import Channel
+from pawl._transport.http2 import Stream
+from pawl._transport.nodes import Backoff
+from pawl._worker.attempt import Attempt
+from pawl._worker.driver import Driver
+from pawl._worker.job import Job, StepCode, Verdict, start_step
+from pawl._worker.step_log import StepLog
 from pawl.api.v1.task_pb2 import LeasedTask
 from pawl.api.v1.worker_pb2 import FailReport, Hello, ProgressReport, Report, ReportResult, WorkRequest, WorkResponse
 
@@ -75,8 +75,8 @@ class Pending:
         return self.job.caller is None and self.driver is None and not self.renews
 
 
-class Lane:
-    """It outlives the streams that carry its messages."""
+class WorkStream:
+    """Holds the leases and unanswered reports of a worker. After a reconnect, it continues on a new HTTP/2 stream."""
 
     def __init__(
         self,
@@ -93,7 +93,7 @@ class Lane:
         self.stream: Stream | None = None
         self.leaving = False
         self.killed = False
-        self.drained = asyncio.Event()  # The lane is leaving, and has nothing left to do.
+        self.drained = asyncio.Event()  # The worker is shutting down, and has no tasks or reports left.
         self.jobs: dict[Job, None] = {}  # the leases to renew
         self.pending: dict[int, Pending] = {}
         self._queue: deque[Pending] = deque()
@@ -185,7 +185,7 @@ class Lane:
             self.stream.send(bytes(request))
 
     def _room(self) -> int:
-        """Returns the credit that the lane could grant."""
+        """Returns the credit that the work stream could grant."""
         if self.leaving:
             return 0
         dispatched = len(self.jobs) - self._locals + self._verdicts
@@ -420,7 +420,7 @@ class Lane:
         self._wake()
 
     def kill(self) -> None:
-        """Stops as a crash does: the lane sends nothing more, and its leases expire."""
+        """Stops as a crash does: the work stream sends nothing more, and its leases expire."""
         self.killed = self.leaving = True
         self._backlog.clear()
         self.abandon()

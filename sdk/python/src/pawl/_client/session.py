@@ -5,9 +5,9 @@ import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from pawl._channel import Channel
 from pawl._errors import ClusterError
-from pawl._http2 import Stream
+from pawl._transport.channel import Channel
+from pawl._transport.http2 import Stream
 from pawl.api.v1.execution_pb2 import SessionEnded, SessionRequest, SessionResponse, StartExecutionRequest
 
 _MAX_BATCH = 1000

@@ -1,0 +1,1 @@
+"""The sync and async clients, which start, query and manage executions."""

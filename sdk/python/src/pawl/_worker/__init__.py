@@ -1,0 +1,1 @@
+"""The worker, which leases tasks, runs steps and functions, and reports their results."""
