@@ -11,7 +11,7 @@ import {
 } from './errors.js'
 import { CallKind, RecordedCall_Outcome as Outcome } from './gen/function_pb.js'
 import { parse } from './json.js'
-import type { Ending, NewCall } from './lane/messages.js'
+import type { Ending, NewCall } from './work-stream/messages.js'
 import type { Logger } from './log.js'
 import { decode, encode, isObject } from './payload.js'
 import type { CallRecord } from './replay/journal.js'

@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import type * as OTel from '@opentelemetry/api'
-import { directory } from './lane/location.cjs'
+import { directory } from './work-stream/location.cjs'
 
 export interface TraceContext {
   traceparent?: string | undefined

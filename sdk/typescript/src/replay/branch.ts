@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { promiseHooks } from 'node:v8'
-import type { NewCall } from '../lane/messages.js'
+import type { NewCall } from '../work-stream/messages.js'
 import type { CallRecord } from './journal.js'
 import type { Machine } from './machine.js'
 

@@ -1,7 +1,7 @@
 // Runs the code of a durable function against its recorded calls, without I/O. docs/protocol.md specifies the rules.
 import { Dropped, messageOf } from '../errors.js'
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
-import type { Ending, NewCall } from '../lane/messages.js'
+import type { Ending, NewCall } from '../work-stream/messages.js'
 import { bindTrace } from '../tracing.js'
 import { Branch, currentBranch, preventUnhandledRejections, scope, Slot, type Waiter } from './branch.js'
 import { type CallRecord, holdsSignal, isEffect, isInstant, Journal } from './journal.js'

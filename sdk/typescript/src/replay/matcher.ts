@@ -1,5 +1,5 @@
 import { CallKind, RecordedCall_Outcome as Outcome } from '../gen/function_pb.js'
-import type { NewCall } from '../lane/messages.js'
+import type { NewCall } from '../work-stream/messages.js'
 import { type CallRecord, isEffect, isInstant, type Journal } from './journal.js'
 
 /** Marks the reference name of a wait that replaces a dropped one. */

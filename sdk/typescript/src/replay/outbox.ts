@@ -1,5 +1,5 @@
 import { CallKind } from '../gen/function_pb.js'
-import type { Advance, Ending, NewCall } from '../lane/messages.js'
+import type { Advance, Ending, NewCall } from '../work-stream/messages.js'
 import { maxPayload } from '../payload.js'
 import type { CallRecord } from './journal.js'
 
@@ -60,7 +60,7 @@ export function newestFirst(a: CallRecord, b: CallRecord): number {
 }
 
 /**
- * Reports whether a call could receive a later signal than the one that a drop returns to the inbox.
+ * Dropping a wait returns its signal to the inbox. Reports whether this call could take a newer signal first.
  * The server applies the calls of a report before its drops.
  */
 function overtakes(call: NewCall, drops: CallRecord[]): boolean {

@@ -1,4 +1,11 @@
-import { type Command, type Commands, handBack, type LaneEvent, type Task, type Verdict } from '../lane/messages.js'
+import {
+  type Command,
+  type Commands,
+  handBack,
+  type WorkStreamEvent,
+  type Task,
+  type Verdict,
+} from '../work-stream/messages.js'
 import { type Logger, warner } from '../log.js'
 import { scope } from '../replay/branch.js'
 import type { Connection } from '../rpc/connection.js'
@@ -25,7 +32,7 @@ export interface TestHooks {
 }
 
 /**
- * Runs the tasks of a lane on the main thread, within the worker's concurrency.
+ * Runs the tasks of a work stream on the main thread, within the worker's concurrency.
  *
  * A function holds one slot from its dispatch until it waits. It lends the slot to its local step, and gets it
  * back when the step ends, so a sequence of steps stays local even when the worker is full.
@@ -58,7 +65,7 @@ export class Dispatcher {
     this.flushSoon()
   }
 
-  handle(event: LaneEvent): void {
+  handle(event: WorkStreamEvent): void {
     if (this.killed) return
     if (event.type === 'task') {
       this.received++

@@ -1,6 +1,6 @@
 import { TaskService } from '../gen/task_pb.js'
 import { PayloadError, stringify } from '../json.js'
-import type { Task } from '../lane/messages.js'
+import type { Task } from '../work-stream/messages.js'
 import type { Connection } from '../rpc/connection.js'
 
 /** How long chunks are collected before they are sent. Each request costs one commit. */

@@ -1,6 +1,6 @@
 import { Activation } from '../activation.js'
 import { CallKind, type RecordedCall } from '../gen/function_pb.js'
-import { type Advance, handBack, type Page, type RunEvent, type Task, type Verdict } from '../lane/messages.js'
+import { type Advance, handBack, type Page, type RunEvent, type Task, type Verdict } from '../work-stream/messages.js'
 import { difference } from '../replay/machine.js'
 import type { Spec } from '../spec.js'
 import type { Dispatcher } from './dispatcher.js'

@@ -1,5 +1,5 @@
 import { describeError, findCause, messageOf, RetryAfter, Snooze, Terminal, traceOf } from '../errors.js'
-import { handBack, type Task, type Verdict } from '../lane/messages.js'
+import { handBack, type Task, type Verdict } from '../work-stream/messages.js'
 import type { Logger } from '../log.js'
 import { decode, encode } from '../payload.js'
 import { scope } from '../replay/branch.js'

@@ -3,9 +3,9 @@ import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { Worker as Thread } from 'node:worker_threads'
 import { type Duration, toMillis } from '../duration.js'
-import { directory } from '../lane/location.cjs'
-import type { Commands, LaneConfig } from '../lane/messages.js'
-import { packCommand, type PackedEvent, unpackEvent } from '../lane/packing.js'
+import { directory } from '../work-stream/location.cjs'
+import type { Commands, WorkStreamConfig } from '../work-stream/messages.js'
+import { packCommand, type PackedEvent, unpackEvent } from '../work-stream/packing.js'
 import { type Logger, warner } from '../log.js'
 import { Connection } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
@@ -57,7 +57,7 @@ export class Worker {
     }
     this.drainMillis = Math.min(toMillis(options.drainTimeout ?? '10s'), 2 ** 31 - 1 - lastReportsMillis)
     const catalog = new Catalog(options.serve)
-    const config = laneConfig(options, catalog)
+    const config = workStreamConfig(options, catalog)
     const connection = new Connection(config.settings, warner(logger))
     // The thread runs no user code, so it needs neither loaders nor preloaded modules.
     const env = { ...process.env, NODE_OPTIONS: process.env.NODE_OPTIONS?.match(/--use-\S+-ca/g)?.join(' ') ?? '' }
@@ -114,7 +114,7 @@ export class Worker {
   }
 }
 
-function laneConfig(options: WorkerOptions, catalog: Catalog): LaneConfig {
+function workStreamConfig(options: WorkerOptions, catalog: Catalog): WorkStreamConfig {
   const { name = `${hostname()}:${process.pid}`, domain, leaseTime } = options
   const leaseMillis = toMillis(leaseTime ?? '15s')
   if (leaseMillis < 1000 || leaseMillis > 3_600_000) {

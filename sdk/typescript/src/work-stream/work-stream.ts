@@ -5,7 +5,7 @@ import type { LeasedTask } from '../gen/task_pb.js'
 import type { ReportResult, ReportSchema, WorkRequestSchema, WorkResponse } from '../gen/worker_pb.js'
 import { Backoff } from '../rpc/backoff.js'
 import { fromDetail } from '../rpc/error.js'
-import type { Advance, Command, Commands, LaneConfig, LaneEvent, Receipt, Verdict } from './messages.js'
+import type { Advance, Command, Commands, WorkStreamConfig, WorkStreamEvent, Receipt, Verdict } from './messages.js'
 
 /** The limit for the reports of one message, and for the leases that a hello can list. */
 const maxBatch = 1000
@@ -45,14 +45,14 @@ interface Report {
   backoff?: Backoff
 }
 
-export interface LaneStream {
+export interface RpcStream {
   send(message: Request): void
   /** Closes the sending side. The node may still dispatch tasks until it has ended the stream. */
   close(): void
 }
 
-/** Holds a worker's leases and unanswered reports, which outlive each stream. */
-export class Lane {
+/** Holds a worker's leases and unanswered reports, and continues on a new RPC stream after a reconnect. */
+export class WorkStream {
   private readonly drain = new AbortController()
   /** Aborted when the worker is leaving and nothing is left to report. */
   readonly drained: AbortSignal = this.drain.signal
@@ -60,8 +60,8 @@ export class Lane {
   private readonly dispatched = new Map<string, Lease>()
   private readonly reports = new Map<number, Report>()
   private readonly queue = new Set<Report>()
-  private events: LaneEvent[] = []
-  private stream: LaneStream | undefined
+  private events: WorkStreamEvent[] = []
+  private stream: RpcStream | undefined
   private lastHandle = 0
   private lastCall = 0
   private streams = 0
@@ -74,14 +74,14 @@ export class Lane {
   private leaving = false
 
   constructor(
-    private readonly config: LaneConfig,
-    private readonly post: (events: LaneEvent[]) => void,
+    private readonly config: WorkStreamConfig,
+    private readonly post: (events: WorkStreamEvent[]) => void,
   ) {
     setInterval(() => this.renewDue(), renewalCheckMillis)
   }
 
   /** Starts to use a new stream. It lists the leases, and sends all unanswered reports again. */
-  attach(connected: LaneStream): void {
+  attach(connected: RpcStream): void {
     this.stream = connected
     this.queue.clear()
     for (const [call, report] of this.reports) {

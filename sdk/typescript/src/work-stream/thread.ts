@@ -1,4 +1,4 @@
-// The entry point of the lane thread. The thread owns the worker's stream and renews its leases, so a
+// The entry point of the work stream thread. The thread owns the connection and renews the leases, so a
 // step that blocks the main thread's event loop loses neither its own lease nor that of another task.
 import { parentPort, workerData } from 'node:worker_threads'
 import { messageOf } from '../errors.js'
@@ -7,11 +7,11 @@ import { WorkerService, type WorkResponse } from '../gen/worker_pb.js'
 import { Backoff, pause } from '../rpc/backoff.js'
 import { Connection } from '../rpc/connection.js'
 import { PawlError } from '../rpc/error.js'
-import { Lane } from './lane.js'
-import type { LaneConfig, LaneEvent } from './messages.js'
+import { WorkStream } from './work-stream.js'
+import type { WorkStreamConfig, WorkStreamEvent } from './messages.js'
 import { type PackedCommand, packEvent, unpackCommand } from './packing.js'
 
-/** How long a node may take to answer the remaining reports after the lane has closed its side. */
+/** How long a node may take to answer the remaining reports after the work stream has closed its side. */
 const closeMillis = 2000
 /** How long refused credentials are retried if they come from files. It covers the update of a Kubernetes secret. */
 const credentialMillis = 300_000
@@ -20,16 +20,16 @@ const acceptedMillis = 12_000
 /** How long a conflict is retried. A new cluster refuses functions until its leader knows the versions of all nodes. */
 const enableMillis = 3000
 
-const config = workerData as LaneConfig
-const post = (events: LaneEvent[]) => parentPort?.postMessage(events.map(packEvent))
+const config = workerData as WorkStreamConfig
+const post = (events: WorkStreamEvent[]) => parentPort?.postMessage(events.map(packEvent))
 const warn = (message: string) => post([{ type: 'warning', message }])
 const connection = new Connection(config.settings, warn)
-const lane = new Lane(config, post)
+const workStream = new WorkStream(config, post)
 let deniedAt: number | undefined
 let conflictAt: number | undefined
 
 parentPort?.on('message', ([capacity, commands]: [number, PackedCommand[]]) =>
-  lane.execute({ capacity, commands: commands.map(unpackCommand) }),
+  workStream.execute({ capacity, commands: commands.map(unpackCommand) }),
 )
 run().then(
   () => post([{ type: 'stopped' }]),
@@ -42,7 +42,7 @@ run().then(
 async function run(): Promise<void> {
   const backoff = new Backoff()
   let failingSince = performance.now()
-  while (!lane.drained.aborted) {
+  while (!workStream.drained.aborted) {
     const began = performance.now()
     let error: unknown
     try {
@@ -51,7 +51,7 @@ async function run(): Promise<void> {
     } catch (thrown) {
       error = thrown
     }
-    if (lane.drained.aborted) return
+    if (workStream.drained.aborted) return
     const lasted = performance.now() - began
     if (lasted > acceptedMillis) deniedAt = undefined
     if (lasted > closeMillis) {
@@ -66,10 +66,12 @@ async function run(): Promise<void> {
 async function register(): Promise<void> {
   for (let next; (next = config.functions[0]); config.functions.shift()) {
     const { name } = next
-    await connection.call(FunctionService.method.register, next, { signal: lane.drained }).catch((error: unknown) => {
-      if (error instanceof PawlError) error.message = `register function ${name}: ${error.message}`
-      throw error
-    })
+    await connection
+      .call(FunctionService.method.register, next, { signal: workStream.drained })
+      .catch((error: unknown) => {
+        if (error instanceof PawlError) error.message = `register function ${name}: ${error.message}`
+        throw error
+      })
   }
 }
 
@@ -81,16 +83,16 @@ async function serve(): Promise<PawlError | undefined> {
     timer ??= setTimeout(() => stream.abort(), closeMillis)
   }
   const receive = (message: WorkResponse) => {
-    lane.receive(message)
-    if (message.goElsewhere) lane.closeStream()
+    workStream.receive(message)
+    if (message.goElsewhere) workStream.closeStream()
   }
-  const stream = await connection.open(WorkerService.method.work, receive, lane.drained)
-  if (lane.drained.aborted) return undefined
-  lane.drained.addEventListener('abort', close)
-  lane.attach({ send: stream.send, close })
+  const stream = await connection.open(WorkerService.method.work, receive, workStream.drained)
+  if (workStream.drained.aborted) return undefined
+  workStream.drained.addEventListener('abort', close)
+  workStream.attach({ send: stream.send, close })
   const error = await stream.ended
-  lane.drained.removeEventListener('abort', close)
-  lane.streamEnded()
+  workStream.drained.removeEventListener('abort', close)
+  workStream.streamEnded()
   clearTimeout(timer)
   return error
 }

@@ -1,9 +1,9 @@
-// The messages between a worker's main thread and its lane thread. They are copied, so they are plain data.
+// The messages between a worker's main thread and its work stream thread. They are copied, so they are plain data.
 import type { NewCall as WireCall, RecordedCall } from '../gen/function_pb.js'
 import type { Settings } from '../rpc/settings.js'
 import type { TraceContext } from '../tracing.js'
 
-export interface LaneConfig {
+export interface WorkStreamConfig {
   settings: Settings
   /** The name of the stream, which no other stream has. */
   name: string
@@ -95,7 +95,7 @@ export type RunEvent = { handle: number } & (
   | { type: 'lost' }
 )
 
-export type LaneEvent =
+export type WorkStreamEvent =
   | RunEvent
   | { type: 'task'; task: Task }
   /** The functions are registered, and the stream is open. */
@@ -103,5 +103,5 @@ export type LaneEvent =
   /** Pushed results may have been lost. */
   | { type: 'stale' }
   | { type: 'warning'; message: string }
-  /** The lane has left and has no unanswered report, or it has failed permanently. */
+  /** The worker is shutting down and all reports are answered, or the work stream has failed permanently. */
   | { type: 'stopped'; error?: { code: string; message: string } }

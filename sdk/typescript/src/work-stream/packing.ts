@@ -1,5 +1,5 @@
 // postMessage copies and looks up the name of every property, so the most frequent messages travel as arrays.
-import type { Command, LaneEvent, NewCall, Receipt } from './messages.js'
+import type { Command, WorkStreamEvent, NewCall, Receipt } from './messages.js'
 
 export type PackedCommand = ReturnType<typeof packCommand>
 export type PackedEvent = ReturnType<typeof packEvent>
@@ -26,12 +26,12 @@ function unpackCall(packed: ReturnType<typeof packCall>): NewCall {
   return { ref, kind, name, digest, input, local, compensation, version, millis, until }
 }
 
-export function packEvent(event: LaneEvent) {
+export function packEvent(event: WorkStreamEvent) {
   if (event.type !== 'advanced') return event
   return [event.handle, event.entries, event.released, event.receipts.map(packReceipt)] as const
 }
 
-export function unpackEvent(packed: PackedEvent): LaneEvent {
+export function unpackEvent(packed: PackedEvent): WorkStreamEvent {
   if ('type' in packed) return packed
   const [handle, entries, released, receipts] = packed
   return { type: 'advanced', handle, entries, released, receipts: receipts.map(unpackReceipt) }
