@@ -5,18 +5,16 @@ PY_EXAMPLES = $(wildcard examples/functions/*/python)
 PY_CODE = $(PY_SDK) $(PY_EXAMPLES) examples/quickstart/python test/conformance/programs/python test/peers/python test/release/tracing/programs/python
 PY_TEST = PAWL_BINARY='$(CURDIR)/bin/pawl' $(PY_BIN)/python -m pytest -q -p no:cacheprovider -c $(PY_SDK)/pyproject.toml
 
-.PHONY: python-sdk python-sdk-packages python-sdk-lint python-sdk-test python-sdk-install-test \
+.PHONY: python-sdk python-sdk-packages python-sdk-build python-sdk-lint python-sdk-test \
   python-sdk-generate python-sdk-dist python-sdk-leak
 
-python-sdk: python-sdk-packages program ## lint and test the Python SDK, its examples and its wheel; needs Python 3.11 with venv
-	$(MAKE) --no-print-directory -j3 python-sdk-lint python-sdk-test python-sdk-install-test
+# The tests depend on real time, so they start after the linters have finished, even with make -j.
+python-sdk: python-sdk-lint python-sdk-build program ## lint and test the Python SDK, its examples and its wheel; needs Python 3.11 with venv
+	$(MAKE) --no-print-directory python-sdk-test
 
-# These two need bin/pawl.
-python-sdk-test: python-sdk-packages
-	$(PY_TEST) $(PY_SDK)/tests $(PY_EXAMPLES) --ignore $(PY_SDK)/tests/test_packaging.py
-
-python-sdk-install-test: python-sdk-packages
-	$(PY_TEST) $(PY_SDK)/tests/test_packaging.py
+# This target needs bin/pawl.
+python-sdk-test: python-sdk-build
+	$(PY_TEST) $(PY_SDK)/tests $(PY_EXAMPLES)
 
 python-sdk-lint: python-sdk-packages
 	$(PY_BIN)/python $(PY_SDK)/scripts/generate.py --check
@@ -31,12 +29,16 @@ python-sdk-generate: python-sdk-packages ## the Python SDK's code from the schem
 python-sdk-dist: python-sdk-packages ## only the Python SDK's wheel in dist/
 	@$(PY_BIN)/python $(PY_SDK)/scripts/build_wheel.py '$(or $(VERSION:v%=%),0.0.0)' '$(or $(DIST),dist)'
 
-python-sdk-leak: python-sdk-packages program
+python-sdk-leak: python-sdk-build program
 	PAWL_LEAK_EXECUTIONS=100000 $(PY_TEST) -s $(PY_SDK)/tests/test_memory.py
 
+python-sdk-build: $(PY_SDK)/.venv/installed
+$(PY_SDK)/.venv/installed: $(PY_SDK)/.venv/ready $(PY_SDK)/pyproject.toml
+	$(@D)/bin/pip install --quiet --disable-pip-version-check --no-build-isolation --no-deps --editable $(PY_SDK)
+	touch $@
+
 python-sdk-packages: $(PY_SDK)/.venv/ready
-$(PY_SDK)/.venv/ready: $(PY_SDK)/requirements.txt $(PY_SDK)/pyproject.toml
+$(PY_SDK)/.venv/ready: $(PY_SDK)/requirements.txt
 	$(PYTHON) -m venv --clear $(@D)
 	$(@D)/bin/pip install --quiet --disable-pip-version-check -r $<
-	$(@D)/bin/pip install --quiet --disable-pip-version-check --no-build-isolation --no-deps --editable $(PY_SDK)
 	touch $@

@@ -30,7 +30,8 @@ typescript-sdk-dist: typescript-sdk-build ## only the TypeScript SDK's tarball i
 	@node $(TS_SDK)/scripts/pack.js '$(or $(VERSION:v%=%),0.0.0)' '$(or $(DIST),dist)'
 
 typescript-sdk-build: $(TS_SDK)/dist/cjs/package.json
-$(TS_SDK)/dist/cjs/package.json: $(TS_SDK)/node_modules/ready $(TS_SDK)/tsconfig.json $(wildcard $(TS_SDK)/src/*.ts $(TS_SDK)/src/*/*ts)
+# find also lists the directories, so deleting or renaming a source file causes a rebuild.
+$(TS_SDK)/dist/cjs/package.json: $(addprefix $(TS_SDK)/,node_modules/ready package.json tsconfig.json scripts/build.js) $(shell find $(TS_SDK)/src)
 	node $(TS_SDK)/scripts/build.js
 
 typescript-sdk-packages: $(TS_SDK)/node_modules/ready
