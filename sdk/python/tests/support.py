@@ -13,6 +13,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Self
 
+from pawl.testing import _ServerProcess
+
 BINARY = os.environ.get("PAWL_BINARY", "pawl")
 PROGRAMS = Path(__file__).parent / "programs"
 DEADLINE = 60
@@ -37,17 +39,15 @@ def request(host: str, method: str, path: str) -> Any:
 
 class Cluster:
     def __init__(self, nodes: int) -> None:
-        command = [BINARY, "sandbox", "--skip-time", "--nodes", str(nodes)]
-        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        ready = json.loads(self._process.stdout.readline())
+        self._server = _ServerProcess("sandbox", "--skip-time", "--nodes", str(nodes))
+        ready = self._server.ready()
         self.address, self._control = ready["addr"], ready["control"].removeprefix("http://")
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._process.terminate()
-        self._process.communicate(timeout=DEADLINE)
+        self._server.close()
 
     def control(self, path: str) -> Any:
         return request(self._control, "POST", path)

@@ -4,10 +4,12 @@ import signal
 import socket
 import subprocess
 import sys
+from contextlib import closing
 
-from support import BINARY, DEADLINE, PROGRAMS, eventually, python, request
+from support import DEADLINE, PROGRAMS, eventually, python, request
 
 import pawl
+from pawl.testing import _ServerProcess
 
 
 def listen() -> tuple[socket.socket, str]:
@@ -52,5 +54,6 @@ def test_sigterm_lets_a_step_finish_and_the_next_worker_repeats_no_log_line(clus
 
 
 def test_tls_and_tokens_come_from_the_environment():
-    command = BINARY, "sandbox", "--secure", "--nodes", "1", "--", sys.executable, PROGRAMS / "secure.py"
-    subprocess.run(command, check=True, timeout=DEADLINE)
+    command = "sandbox", "--secure", "--nodes", "1", "--", sys.executable, str(PROGRAMS / "secure.py")
+    with closing(_ServerProcess(*command)) as sandbox:
+        assert sandbox.process.wait(DEADLINE) == 0

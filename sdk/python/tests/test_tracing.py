@@ -1,18 +1,19 @@
 """Propagation of the trace context, with only the OpenTelemetry API. make ship-tracing tests the exported spans."""
 
 import asyncio
-import json
 import os
 import socket
 import subprocess
 import threading
+from contextlib import closing
 
 import pytest
 from opentelemetry import trace
-from support import BINARY, DEADLINE, eventually, python
+from support import DEADLINE, eventually, python
 
 import pawl
 from pawl.api.v1.execution_pb2 import GetExecutionRequest
+from pawl.testing import _ServerProcess
 
 
 def caller(trace_id, flags=1):
@@ -30,19 +31,17 @@ def seen():
 @pytest.fixture(scope="module")
 def address():
     """A node with tracing on. Its receiver never responds."""
-    command = [BINARY, "dev", "--nodes=1", "--listen=127.0.0.1:0", "--output=json", "--log-level=error"]
+    command = ["dev", "--nodes=1", "--listen=127.0.0.1:0", "--output=json", "--log-level=error"]
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("OTEL_", "PAWL_"))}
     with socket.create_server(("127.0.0.1", 0)) as receiver:
         environment["OTEL_EXPORTER_OTLP_ENDPOINT"] = f"http://127.0.0.1:{receiver.getsockname()[1]}"
-        with subprocess.Popen(command, stdout=subprocess.PIPE, env=environment) as node:
-            try:
-                [address] = json.loads(node.stdout.readline())["addresses"]
-                with pawl.Client(address) as client:
-                    client.apply({"name": "probe", "tasks": [{"name": "n", "taskReferenceName": "n", "type": "NOOP"}]})
-                    eventually(lambda: trace_of_new_execution(client))
-                yield address
-            finally:
-                node.kill()
+        with closing(_ServerProcess(*command, env=environment)) as node:
+            [address] = node.ready()["addresses"]
+            with pawl.Client(address) as client:
+                client.apply({"name": "probe", "tasks": [{"name": "n", "taskReferenceName": "n", "type": "NOOP"}]})
+                eventually(lambda: trace_of_new_execution(client))
+            yield address
+            node.process.kill()  # A graceful shutdown would wait for the receiver.
 
 
 def trace_of_new_execution(client):

@@ -1,11 +1,9 @@
 // The test kit. It runs functions on real nodes with skipped time, and works with node:test and Vitest.
-import { type ChildProcess, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { createInterface } from 'node:readline'
 import { Client, type StartOptions } from './client/client.js'
 import type { Execution } from './client/execution.js'
 import type { Startable, Step } from './declarations.js'
 import { type Duration, toMillis } from './duration.js'
+import { type ServerProcess, startServer } from './server-process.js'
 import { type Declaration, type Spec, spec } from './spec.js'
 import type { Json } from './types.js'
 import { Worker, type WorkerOptions } from './worker/worker.js'
@@ -28,23 +26,14 @@ export interface KitOptions extends Pick<WorkerOptions, 'serve' | 'concurrency' 
 
 /** Starts a cluster and a worker for one test, and stops them when the test ends. */
 export async function testKit(test?: TestContext, options: KitOptions = {}): Promise<Kit> {
-  const binary = options.binary ?? (process.env.PAWL_BINARY || 'pawl')
   const args = ['sandbox', '--skip-time', '--nodes', String(options.nodes ?? 1)]
-  // The sandbox exits when its standard input closes, so it never outlives this process.
-  const sandbox = spawn(binary, args, { stdio: ['pipe', 'pipe', 'inherit'] })
-  const line = await new Promise<string>((resolve, reject) => {
-    createInterface(sandbox.stdout).once('line', resolve)
-    sandbox.once('exit', (code) => reject(new Error(`${binary} sandbox exited with code ${code}`)))
-    sandbox.once('error', (cause) => {
-      reject(new Error(`cannot run ${binary}; put pawl on the PATH, or set PAWL_BINARY`, { cause }))
-    })
-  })
-  const { addr, control } = JSON.parse(line) as { addr: string; control: string }
+  const sandbox = await startServer(args, { binary: options.binary })
+  const { addr, control } = sandbox.ready
   let kit: Kit
   try {
     kit = new Kit(sandbox, addr, control, options)
   } catch (error) {
-    sandbox.stdin.end()
+    await sandbox.stop()
     throw error
   }
   if (test && 'onTestFinished' in test) test.onTestFinished(() => kit.close())
@@ -67,7 +56,7 @@ export class Kit {
 
   /** @internal */
   constructor(
-    private readonly sandbox: ChildProcess,
+    private readonly sandbox: ServerProcess<unknown>,
     /** The value of PAWL_ADDR for other clients and workers. */
     readonly address: string,
     private readonly control: string,
@@ -136,8 +125,7 @@ export class Kit {
     await this.background
     await this.worker.kill().catch(() => {}) // The error is among the problems.
     this.client.close()
-    this.sandbox.stdin?.end()
-    if (this.sandbox.exitCode === null && this.sandbox.signalCode === null) await once(this.sandbox, 'exit')
+    await this.sandbox.stop()
     for (const step of this.crashes) this.problems.push(`the crash after ${step} never happened`)
     this.throwProblems()
   }

@@ -1,12 +1,10 @@
 import assert from 'node:assert/strict'
-import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import http from 'node:http'
 import net from 'node:net'
 import { test, type TestContext } from 'node:test'
-import { promisify } from 'node:util'
 import * as pawl from '../dist/esm/index.js'
-import { binary, cluster, collect, gate, recorder, until, work } from './support.js'
+import { cluster, collect, gate, recorder, until, work } from './support.js'
 
 const { address, control, client } = await cluster(3)
 const [node = ''] = address.split(',')
@@ -198,23 +196,4 @@ test('a closed client fails its open calls', async () => {
   await until(async () => (await collect(client.search('correlationId = closing'))).length > 0)
   own.close()
   await assert.rejects(result, { code: 'closed' })
-})
-
-test('TLS and tokens come from the environment', async () => {
-  const program = `
-    import * as pawl from '${new URL('../dist/esm/index.js', import.meta.url)}'
-    const f = pawl.fn('secure', () => 'ok')
-    const worker = new pawl.Worker()
-    console.log(await f.run())
-    await worker.stop()
-    const address = process.env.PAWL_ADDR.replace(/^(https:..)?/, 'https://')
-    for (const options of [{ token: '', tokenFile: '' }, { address, caFile: '' }]) {
-      await new pawl.Client(options).run(f).catch((error) => console.log(error.code, error.message))
-      await pawl.serve(options).catch((error) => console.log(error.code))
-    }`
-  // The sandbox also sets NODE_EXTRA_CA_CERTS, which would hide the effect of PAWL_CA_FILE.
-  const command = ['env', '-u', 'NODE_EXTRA_CA_CERTS', process.execPath, '--input-type=module', '-e', program]
-  const args = ['sandbox', '--secure', '--nodes', '1', '--', ...command]
-  const { stdout } = await promisify(execFile)(binary, args)
-  assert.match(stdout, /^ok\nunauthenticated .*\nunauthenticated\ntls .*set PAWL_CA_FILE.*\ntls\n$/)
 })

@@ -1,13 +1,13 @@
 // Client certificates and token files, on a node that enforces access control. It needs the openssl command.
 import assert from 'node:assert/strict'
-import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
+import { execFile, execFileSync } from 'node:child_process'
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
+import { promisify } from 'node:util'
 import * as pawl from '../dist/esm/index.js'
+import { startServer } from '../dist/esm/server-process.js'
 import { binary, recorder, work } from './support.js'
 
 const cwd = mkdtempSync(join(tmpdir(), 'pawl-credentials-'))
@@ -23,21 +23,18 @@ function certificate(name: string, issuer?: string) {
 }
 
 const clientCa = certificate('clients').certFile
-const report = 'echo "$PAWL_ADDR $PAWL_CA_FILE $PAWL_TOKEN"; read line; true'
-const sandbox = spawn(binary, ['sandbox', '--secure', '--nodes', '1', '--', 'sh', '-c', report], {
-  env: { ...process.env, PAWL_TLS_CLIENT_CA_FILE: clientCa },
-  stdio: ['pipe', 'pipe', 'inherit'],
-})
-after(() => {
-  sandbox.stdin.end()
+const report = `printf '["%s", "%s", "%s"]\\n' "$PAWL_ADDR" "$PAWL_CA_FILE" "$PAWL_TOKEN"; read line; true`
+const command = ['sandbox', '--secure', '--nodes', '1', '--', 'sh', '-c', report]
+const sandbox = await startServer<string[]>(command, { env: { ...process.env, PAWL_TLS_CLIENT_CA_FILE: clientCa } })
+after(async () => {
+  await sandbox.stop()
   rmSync(cwd, { recursive: true })
 })
-const [line] = (await once(createInterface(sandbox.stdout), 'line')) as [string]
-const [address = '', caFile = '', adminToken = ''] = line.split(' ')
+const [address = '', caFile = '', adminToken = ''] = sandbox.ready
+const env = { ...process.env, PAWL_ADDR: address, PAWL_CA_FILE: caFile, PAWL_TOKEN: adminToken }
 const base = { address, caFile, token: '', logger: recorder() }
 
 function administer(...args: string[]): string {
-  const env = { ...process.env, PAWL_ADDR: address, PAWL_CA_FILE: caFile, PAWL_TOKEN: adminToken }
   return execFileSync(binary, args, { env, encoding: 'utf8', stdio: 'pipe' })
 }
 
@@ -80,4 +77,21 @@ test('a client and a worker continue with a rotated token file', async (t) => {
   administer('account', 'delete', 'first')
   await run.signal('go', 4)
   assert.deepEqual(await Promise.all([run.result(), client.run(doubled, 2)]), [8, 4])
+})
+
+test('TLS and tokens come from the environment', async (t) => {
+  const program = `
+    import * as pawl from '${new URL('../dist/esm/index.js', import.meta.url)}'
+    const f = pawl.fn('secure', () => 'ok')
+    const worker = new pawl.Worker()
+    console.log(await f.run())
+    await worker.stop()
+    const address = process.env.PAWL_ADDR.replace(/^(https:..)?/, 'https://')
+    for (const options of [{ token: '', tokenFile: '' }, { address, caFile: '' }]) {
+      await new pawl.Client(options).run(f).catch((error) => console.log(error.code, error.message))
+      await pawl.serve(options).catch((error) => console.log(error.code))
+    }`
+  const args = ['--input-type=module', '-e', program]
+  const { stdout } = await promisify(execFile)(process.execPath, args, { env, signal: t.signal })
+  assert.match(stdout, /^ok\nunauthenticated .*\nunauthenticated\ntls .*set PAWL_CA_FILE.*\ntls\n$/)
 })

@@ -1,12 +1,10 @@
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { after, type TestContext } from 'node:test'
 import { setTimeout } from 'node:timers/promises'
 import * as pawl from '../dist/esm/index.js'
+import { startServer } from '../dist/esm/server-process.js'
 
 export const binary = process.env.PAWL_BINARY || 'pawl'
 
@@ -19,12 +17,9 @@ export function recorder(): pawl.Logger & { lines: string[] } {
 
 /** Starts a cluster for all tests of a file, and returns its addresses. */
 export async function cluster(nodes = 1) {
-  const child = spawn(binary, ['sandbox', '--skip-time', '--nodes', String(nodes)], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-  })
-  after(() => void child.stdin.end())
-  const [line] = (await once(createInterface(child.stdout), 'line')) as [string]
-  const { addr: address, control } = JSON.parse(line) as { addr: string; control: string }
+  const sandbox = await startServer(['sandbox', '--skip-time', '--nodes', String(nodes)])
+  after(() => sandbox.stop())
+  const { addr: address, control } = sandbox.ready
   return { address, control, client: new pawl.Client({ address, logger: recorder() }) }
 }
 

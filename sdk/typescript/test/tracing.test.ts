@@ -1,14 +1,13 @@
 // Propagation of the trace context, with only the OpenTelemetry API. make ship-tracing tests the exported spans.
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
-import { createInterface } from 'node:readline'
 import { after, test } from 'node:test'
 import { context, createTraceState, trace } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import * as pawl from '../dist/esm/index.js'
-import { binary, cluster, gate, until, work } from './support.js'
+import { startServer } from '../dist/esm/server-process.js'
+import { cluster, gate, until, work } from './support.js'
 
 context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
 
@@ -18,10 +17,9 @@ await once(receiver.listen(0, '127.0.0.1').unref(), 'listening')
 const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(OTEL|PAWL)_/.test(name)))
 env.OTEL_EXPORTER_OTLP_ENDPOINT = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}`
 const flags = ['--nodes=1', '--listen=127.0.0.1:0', '--output=json', '--log-level=error']
-const node = spawn(binary, ['dev', ...flags], { env, stdio: ['ignore', 'pipe', 'inherit'] })
-after(() => void node.kill('SIGKILL'))
-const [line] = (await once(createInterface(node.stdout), 'line')) as [string]
-const [address] = (JSON.parse(line) as { addresses: [string] }).addresses
+const node = await startServer<{ addresses: [string] }>(['dev', ...flags], { env })
+after(() => node.stop('SIGKILL'))
+const [address] = node.ready.addresses
 const client = new pawl.Client({ address })
 const untraced = await cluster()
 await client.apply({ name: 'probe', tasks: [{ name: 'noop', taskReferenceName: 'noop', type: 'NOOP' }] })

@@ -61,6 +61,37 @@ def _any_arguments(**arguments: Any) -> Any:
     """Describes the parameters of a step or task type that this process does not declare."""
 
 
+class _ServerProcess:
+    """Runs the server binary with the given arguments, for the test kit and for the SDK's own tests."""
+
+    def __init__(self, *args: str, env: dict[str, str] | None = None) -> None:
+        binary = os.environ.get("PAWL_BINARY") or shutil.which("pawl")
+        if not binary:
+            raise SandboxError("the test kit needs the pawl binary; add it to the PATH, or set PAWL_BINARY")
+        self._command = [binary, *args]
+        self.process = subprocess.Popen(self._command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=env)
+
+    def ready(self) -> Any:
+        """Waits until the server prints its addresses as one line of JSON, and returns them."""
+        watchdog = threading.Timer(_START_SECONDS, self.process.kill)
+        watchdog.start()
+        line = self.process.stdout.readline() if self.process.stdout else b""
+        watchdog.cancel()
+        if not line.startswith(b"{"):
+            self.close()
+            raise SandboxError(f"{' '.join(self._command)} did not start; see its standard error")
+        return json.loads(line)
+
+    def close(self) -> None:
+        """Stops the server, and kills it if it does not exit in time."""
+        self.process.terminate()  # Closing its input is not enough, because a forked child may hold the pipe open.
+        try:
+            self.process.communicate(timeout=_STOP_SECONDS)
+        except subprocess.TimeoutExpired:
+            self.process.kill()
+            self.process.communicate()
+
+
 class _TestWorker(Worker):
     steps: dict[str, StepCode]
     functions: dict[str, Code]
@@ -97,19 +128,8 @@ class Sandbox:
         self._closed = False
 
     def __enter__(self) -> Self:
-        binary = os.environ.get("PAWL_BINARY") or shutil.which("pawl")
-        if not binary:
-            raise SandboxError("the test kit needs the pawl binary; add it to the PATH, or set PAWL_BINARY")
-        command = [binary, "sandbox", "--skip-time", "--nodes", str(self._nodes)]
-        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        watchdog = threading.Timer(_START_SECONDS, self._process.kill)
-        watchdog.start()
-        line = self._process.stdout.readline() if self._process.stdout else b""
-        watchdog.cancel()
-        if not line.startswith(b"{"):
-            self._stop_process()
-            raise SandboxError(f"{' '.join(command)} did not start; see its standard error")
-        ready = json.loads(line)
+        self._server = _ServerProcess("sandbox", "--skip-time", "--nodes", str(self._nodes))
+        ready = self._server.ready()
         self.address, self._control_host = ready["addr"], urlsplit(ready["control"]).netloc
 
         # The credentials of a real cluster must not apply to the sandbox.
@@ -134,7 +154,7 @@ class Sandbox:
             os.environ.pop(name, None)
             if value is not None:
                 os.environ[name] = value
-        self._stop_process()
+        self._server.close()
         if error is None:
             self._raise_stall()
             if self._crashes:
@@ -267,14 +287,6 @@ class Sandbox:
             connection.close()
         if response.status != 200:
             raise SandboxError(body["message"])
-
-    def _stop_process(self) -> None:
-        self._process.terminate()  # A forked child may hold the pipe open.
-        try:
-            self._process.communicate(timeout=_STOP_SECONDS)
-        except subprocess.TimeoutExpired:
-            self._process.kill()
-            self._process.communicate()
 
 
 def _forget_default_clients() -> None:
