@@ -113,12 +113,7 @@ func (s *Space) Room() Room {
 
 // Refuses gives the answer to a command that begins new work, nil while there is room.
 func (s *Space) Refuses(c *fsm.Command) error {
-	why := s.closed.Load()
-	if why == nil {
-		return nil
-	}
-	switch c.Body.(type) {
-	case *fsm.StartExecution, *fsm.PublishEvent, *fsm.RunSchedule:
+	if why := s.closed.Load(); why != nil && fsm.GrowthOf(c.Body) == fsm.StartsWork {
 		return why
 	}
 	return nil

@@ -54,6 +54,17 @@ func accountRowFields(f *store.Codec, name *string, a *access.Account) {
 	}
 }
 
+func (c *PutAccount) auditTarget() string {
+	target := string(access.AccountSubject(c.Account.Name))
+	if len(c.Roles) > 0 {
+		target = bindingTarget(&access.Binding{Subject: access.Subject(target), Role: joinTexts(c.Roles), Patterns: c.Patterns})
+	}
+	if c.Account.Disabled {
+		return join(target, " (disabled)")
+	}
+	return target
+}
+
 func (c *PutAccount) fields(f *store.Codec) {
 	f.Message(1, func(f *store.Codec) { accountFields(f, &c.Account) })
 	f.Flag(2, &c.CreateOnly)
@@ -62,6 +73,8 @@ func (c *PutAccount) fields(f *store.Codec) {
 	store.Each(f, 5, &c.Patterns, store.Str)
 	f.Flag(6, &c.KeepStatus)
 }
+
+func (c *DeleteAccount) auditTarget() string { return string(access.AccountSubject(c.Name)) }
 
 func (c *DeleteAccount) fields(f *store.Codec) { store.Str(f, 1, &c.Name) }
 func (c *DeleteAccount) validate() *Rejection  { return checkName("name", c.Name, true) }

@@ -48,7 +48,12 @@ func providerRowFields(f *store.Codec, name *string, p *access.Provider) {
 	}
 }
 
-func (c *PutProvider) fields(f *store.Codec)    { providerFields(f, &c.Provider) }
+func (c *PutProvider) auditTarget() string { return join(c.Provider.Name, " at ", c.Provider.Issuer) }
+
+func (c *PutProvider) fields(f *store.Codec) { providerFields(f, &c.Provider) }
+
+func (c *DeleteProvider) auditTarget() string { return c.Name }
+
 func (c *DeleteProvider) fields(f *store.Codec) { store.Str(f, 1, &c.Name) }
 
 func (c *ReencryptSecret) fields(f *store.Codec) {

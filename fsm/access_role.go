@@ -73,9 +73,19 @@ func bindingRowFields(f *store.Codec, k *bindingKey, b *access.Binding) {
 	}
 }
 
-func (c *PutRole) fields(f *store.Codec)       { roleFields(f, &c.Role) }
-func (c *DeleteRole) fields(f *store.Codec)    { store.Str(f, 1, &c.Name) }
+func (c *PutRole) auditTarget() string { return join(c.Role.Name, ": ", joinTexts(c.Role.Permissions)) }
+
+func (c *PutRole) fields(f *store.Codec) { roleFields(f, &c.Role) }
+
+func (c *DeleteRole) auditTarget() string { return c.Name }
+
+func (c *DeleteRole) fields(f *store.Codec) { store.Str(f, 1, &c.Name) }
+
+func (c *DeleteBinding) auditTarget() string { return bindingTarget(&c.Binding) }
+
 func (c *DeleteBinding) fields(f *store.Codec) { bindingFields(f, &c.Binding) }
+
+func (c *PutBinding) auditTarget() string { return bindingTarget(&c.Binding) }
 
 func (c *PutBinding) fields(f *store.Codec) {
 	f.Message(1, func(f *store.Codec) { bindingFields(f, &c.Binding) })

@@ -71,13 +71,15 @@ type RequireKey struct {
 	Enforce bool
 }
 
+func (c *RequireKey) auditTarget() string { return modeName(c.Enforce) }
+
 func (c *RequireKey) fields(f *store.Codec) { f.Flag(1, &c.Enforce) }
 func (c *RequireKey) validate() *Rejection  { return nil }
 
 func (c *RequireKey) do(s *State) (Result, *Rejection) {
 	switch {
 	case !s.since(AccessControl):
-		return Result{}, reject(Conflict, "access control is unavailable until all nodes are upgraded")
+		return Result{}, featureAccess.Unavailable()
 	case s.access != nil:
 		return Result{Repeated: true}, nil
 	}
@@ -87,6 +89,8 @@ func (c *RequireKey) do(s *State) (Result, *Rejection) {
 
 // SetAccessMode switches between the open and the enforced mode.
 type SetAccessMode struct{ Enforced bool }
+
+func (c *SetAccessMode) auditTarget() string { return modeName(c.Enforced) }
 
 func (c *SetAccessMode) fields(f *store.Codec) { f.Flag(1, &c.Enforced) }
 func (c *SetAccessMode) validate() *Rejection  { return nil }

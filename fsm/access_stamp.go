@@ -81,35 +81,24 @@ func (s *State) checkStamp(c *Command) *Rejection {
 
 // checkQueues leaves the rejection of an unknown task to the command.
 func (s *State) checkQueues(b Body, patterns []string) *Rejection {
-	switch c := b.(type) {
-	case *CompleteTask:
-		return s.checkQueueOf(c.Task, patterns)
-	case *FailTask:
-		return s.checkQueueOf(c.Task, patterns)
-	case *ProgressTask:
-		return s.checkQueueOf(c.Task, patterns)
-	case *ReturnLease:
-		return s.checkQueueOf(c.Task, patterns)
-	case *AppendChunks:
-		return s.checkQueueOf(c.Task, patterns)
-	case *AdvanceFunction: // a local step is leased only within the same patterns
-		return s.checkQueueOf(c.Task, patterns)
-	case *AppendLogs:
-		return s.checkQueueOf(c.Task, patterns)
-	case *UpdateTask:
+	if !IsWorkerReport(b) {
+		return nil
+	}
+	if c, ok := b.(*UpdateTask); ok { // it may name a step that has no task yet
 		if t, _ := s.taskToUpdate(c); t != nil && !s.taskAllowed(t, patterns) {
 			return forbiddenTask(t.id)
 		} else if t == nil && s.keepsUpdate(c) && !slices.Contains(patterns, WaitingTasks) {
 			return reject(Forbidden, "step ", quote(c.Ref), " is not in a queue that the caller may work on")
 		}
-	case *ExtendLeases:
-		for _, x := range c.Items {
-			if rej := s.checkQueueOf(x.Task, patterns); rej != nil {
-				return rej
-			}
+		return nil
+	}
+	refs := b.(taskReferrer).tasks()
+	for _, x := range refs.leases {
+		if rej := s.checkQueueOf(x.Task, patterns); rej != nil {
+			return rej
 		}
 	}
-	return nil
+	return s.checkQueueOf(refs.id, patterns)
 }
 
 func (s *State) checkQueueOf(id TaskID, patterns []string) *Rejection {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/pawlhq/pawl/fsm/access"
@@ -61,9 +62,30 @@ func apiTokenRowFields(f *store.Codec, id *access.TokenID, t *access.Token) {
 	}
 }
 
+func (c *IssueToken) auditAction() string {
+	if c.Token.IsLogin() {
+		return "login"
+	}
+	return "token.issue"
+}
+
+func (c *IssueToken) auditTarget() string {
+	return join(c.Token.ID.String(), " for ", string(c.Token.Subject))
+}
+
 func (c *IssueToken) fields(f *store.Codec) {
 	f.Message(1, func(f *store.Codec) { apiTokenFields(f, &c.Token) })
 	store.Signed(f, 2, &c.LifetimeMillis)
+}
+
+func (c *RevokeTokens) auditTarget() string {
+	switch {
+	case c.All:
+		return "all tokens"
+	case c.Logins:
+		return "all logins"
+	}
+	return cmp.Or(c.ID.String(), string(c.Subject))
 }
 
 func (c *RevokeTokens) fields(f *store.Codec) {
@@ -71,6 +93,15 @@ func (c *RevokeTokens) fields(f *store.Codec) {
 	store.Str(f, 2, &c.Subject)
 	f.Flag(3, &c.Logins)
 	f.Flag(4, &c.All)
+}
+
+func (c *SetTokenStatus) auditTarget() string { return c.ID.String() }
+
+func (c *SetTokenStatus) auditAction() string {
+	if c.Disabled {
+		return "token.disable"
+	}
+	return "token.enable"
 }
 
 func (c *SetTokenStatus) fields(f *store.Codec) {

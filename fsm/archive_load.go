@@ -32,6 +32,8 @@ const partBytes = MaxCommandBytes / 2
 // maxRecalled limits the payloads of a record that fits into an entry together with a part.
 const maxRecalled = MaxCommandBytes - partBytes - 64<<10
 
+func (*RecallExecution) maxBytes() int { return maxPieces * pieceBytes }
+
 func (c *RecallExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Num(f, 2, &c.Left)
@@ -121,7 +123,7 @@ func (c *RecallExecution) do(s *State) (Result, *Rejection) {
 	e, here := s.executions.Get(c.Exec)
 	switch {
 	case !s.since(finishedAreArchived):
-		return Result{}, reject(Conflict, "archiving is unavailable until all nodes are upgraded")
+		return Result{}, featureArchive.Unavailable()
 	case here && !e.gone:
 		return Result{Exec: c.Exec, Repeated: true}, nil
 	case here && e.sweep == sweepPurging:

@@ -232,7 +232,7 @@ func (c *AcceptLoss) validate() *Rejection {
 func (c *AcceptLoss) do(s *State) (Result, *Rejection) {
 	switch {
 	case !s.since(historyManifest):
-		return Result{}, reject(Conflict, "a loss of history can be accepted only after all nodes are upgraded")
+		return Result{}, featureManifest.Unavailable()
 	case c.To >= s.index:
 		return Result{}, badField("to", "is not an applied log index")
 	}

@@ -75,6 +75,13 @@ type AssignTask struct {
 	Assignee string // empty leaves the task unassigned
 }
 
+func (c *AssignTask) auditTarget() string { return c.Task.String() }
+func (c *AssignTask) tasks() taskRefs     { return taskRefs{id: c.Task} }
+
+func (c *AssignTask) describe(*State) operation {
+	return operation{verb: "assign", assignee: c.Assignee}
+}
+
 func (c *AssignTask) fields(f *store.Codec) {
 	taskID(f, 1, &c.Task)
 	store.Str(f, 2, &c.Assignee)
@@ -95,6 +102,10 @@ func (c *AssignTask) do(s *State) (Result, *Rejection) {
 
 // EscalateTask moves a HUMAN task to its next assignment immediately.
 type EscalateTask struct{ Task TaskID }
+
+func (c *EscalateTask) auditTarget() string     { return c.Task.String() }
+func (c *EscalateTask) tasks() taskRefs         { return taskRefs{id: c.Task} }
+func (*EscalateTask) describe(*State) operation { return operation{verb: "escalate"} }
 
 func (c *EscalateTask) fields(f *store.Codec) { taskID(f, 1, &c.Task) }
 

@@ -80,6 +80,9 @@ func (s *State) appendAudit(r access.Record) {
 // command of its own, such as a backup.
 type RecordOperation struct{ Action, Target string }
 
+func (c *RecordOperation) auditAction() string { return c.Action }
+func (c *RecordOperation) auditTarget() string { return c.Target }
+
 func (c *RecordOperation) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Action)
 	store.Str(f, 2, &c.Target)
@@ -139,6 +142,8 @@ func (c *RecordDenials) do(s *State) (Result, *Rejection) {
 // SetAuditSink sets the sink that receives the audit log, starting with the oldest stored record. An empty
 // sink removes it.
 type SetAuditSink struct{ Sink string }
+
+func (c *SetAuditSink) auditTarget() string { return cmp.Or(c.Sink, "none") }
 
 func (c *SetAuditSink) fields(f *store.Codec) { store.Str(f, 1, &c.Sink) }
 

@@ -54,6 +54,30 @@ const (
 	bulkEnd    // one past the last
 )
 
+func (c *Bulk) growth() Growth        { return GrowthOf(c.one(ExecID{})) }
+func (c *Bulk) payloads() payloadRefs { return payloadRefs{first: &c.Input, second: &c.Output} }
+
+func (c *Bulk) feature() *Feature {
+	if c.RetriesOnly || c.TaskType != "" {
+		return featureRetryNow
+	}
+	return featureFunctions.when(c.Verb == BulkCancel)
+}
+
+func (c *Bulk) auditAction() string {
+	if c.Verb == BulkTerminateDelete {
+		return auditActionOf(&DeleteExecution{})
+	}
+	return auditActionOf(c.one(ExecID{}))
+}
+
+func (c *Bulk) reopens() (ids, load []ExecID) {
+	if c.growth() == ReopensWork {
+		ids = c.IDs
+	}
+	return ids, c.IDs
+}
+
 func (c *Bulk) fields(f *store.Codec) {
 	store.Num(f, 1, &c.Verb)
 	store.Each(f, 2, &c.IDs, execID)
@@ -99,10 +123,10 @@ func (c *Bulk) validate() *Rejection {
 // verb faults, leaves no trace and does not keep the others from it.
 func (c *Bulk) do(s *State) (Result, *Rejection) {
 	if c.Verb == BulkCancel && !s.since(DurableFunctions) { // as a whole, because older nodes reject it too
-		return Result{}, FunctionsUnavailable()
+		return Result{}, featureFunctions.Unavailable()
 	}
-	if SelectsRetries(c) && !s.since(RetryNow) {
-		return Result{}, RetryNowUnavailable()
+	if c.feature() == featureRetryNow && !s.since(RetryNow) {
+		return Result{}, featureRetryNow.Unavailable()
 	}
 	res := Result{Items: make([]BulkItem, 0, len(c.IDs))}
 	for _, id := range c.IDs {

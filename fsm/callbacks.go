@@ -17,6 +17,15 @@ type ResetCallbacks struct {
 	TaskType string
 }
 
+func (c *ResetCallbacks) feature() *Feature { return featureRetryNow.when(c.RetriesOnly) }
+
+func (c *ResetCallbacks) describe(*State) operation {
+	if c.RetriesOnly {
+		return operation{verb: "retry_now", exec: c.Exec}
+	}
+	return operation{verb: "reset_callbacks", exec: c.Exec}
+}
+
 func (c *ResetCallbacks) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	f.Flag(2, &c.RetriesOnly)
@@ -30,25 +39,9 @@ func (c *ResetCallbacks) validate() *Rejection {
 	return first(checkExec("execution", c.Exec), checkName("task_type", c.TaskType, false))
 }
 
-// SelectsRetries reports whether a command needs RetryNow.
-func SelectsRetries(b Body) bool {
-	switch c := b.(type) {
-	case *ResetCallbacks:
-		return c.RetriesOnly
-	case *Bulk:
-		return c.RetriesOnly || c.TaskType != ""
-	}
-	return false
-}
-
-// RetryNowUnavailable returns the rejection of a command that needs RetryNow in an older State.
-func RetryNowUnavailable() *Rejection {
-	return reject(Conflict, "retry-now is unavailable until all nodes are upgraded; reset-callbacks ends all delays of an execution")
-}
-
 func (c *ResetCallbacks) do(s *State) (Result, *Rejection) {
 	if c.RetriesOnly && !s.since(RetryNow) {
-		return Result{}, RetryNowUnavailable()
+		return Result{}, featureRetryNow.Unavailable()
 	}
 	e, rej := s.idle(c.Exec)
 	if rej != nil {

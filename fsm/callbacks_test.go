@@ -61,7 +61,7 @@ func TestRetryNowReachesStepsAndStalledFunctions(t *testing.T) {
 func TestRetryNowNeedsAnUpgradedCluster(t *testing.T) {
 	id := ExecID{Hi: 1}
 	for _, b := range []Body{&ResetCallbacks{Exec: id, RetriesOnly: true}, &Bulk{Verb: BulkResetCallbacks, IDs: []ExecID{id}, RetriesOnly: true}} {
-		if got := RequiredVersion(b); got != RetryNow {
+		if got := RequiredFeature(b).Since; got != RetryNow {
 			t.Errorf("%T: got the version %d, want %d", b, got, RetryNow)
 		}
 		wantRejected(t, Blank(1).Apply(1, &Entry{Commands: []*Command{{Body: b}}}).Results[0], Conflict, "until all nodes are upgraded")

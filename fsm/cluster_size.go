@@ -20,7 +20,7 @@ func (c *SetClusterSize) validate() *Rejection {
 
 func (c *SetClusterSize) do(s *State) (Result, *Rejection) {
 	if !s.since(ClusterSizeIsStored) {
-		return Result{}, reject(Conflict, "a cluster can be resized only after all of its nodes are upgraded")
+		return Result{}, featureResize.Unavailable()
 	}
 	if s.clusterSize == c.Size {
 		return Result{Repeated: true}, nil

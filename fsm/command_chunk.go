@@ -87,7 +87,7 @@ func (c *Piece) do(s *State) (Result, *Rejection) {
 	u, _ := s.uploads.Get(c.Upload)
 	switch {
 	case !s.since(chunkedCommands):
-		return Result{}, reject(Conflict, "large requests are unavailable until all nodes are upgraded")
+		return Result{}, featureChunks.Unavailable()
 	case int(c.N) <= len(u.pieces):
 		return Result{Repeated: true}, nil
 	case !c.follows(u):

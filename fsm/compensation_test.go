@@ -569,7 +569,7 @@ func TestOptionsAreCheckedOnlyFromTheirVersion(t *testing.T) {
 	wantRejected(t, w.do(&StartExecution{Definition: []byte(invalid)}), InvalidDefinition, "tasks[0].pawl.compensation.nonsense")
 	wantRejected(t, w.do(&PutDefinition{Source: []byte(workflow("h", `{"name":"a","taskReferenceName":"a","pawl":{"compensation":{"type":"HTTP"}}}`))}),
 		InvalidDefinition, "must contain http_request")
-	if got := RequiredVersion(&PutDefinition{Source: []byte(invalid)}); got != StepOptions {
+	if got := RequiredFeature(&PutDefinition{Source: []byte(invalid)}).Since; got != StepOptions {
 		t.Errorf("got the required version %d, want %d", got, StepOptions)
 	}
 

@@ -126,6 +126,8 @@ type PutDefinition struct {
 	Overwrite bool
 }
 
+func (c *PutDefinition) feature() *Feature { return featureStepOptions.when(def.UsesOptions(c.Source)) }
+
 func (c *PutDefinition) fields(f *store.Codec) {
 	f.Bytes(1, &c.Source)
 	f.Flag(2, &c.Overwrite)
@@ -186,6 +188,8 @@ type DeleteDefinition struct {
 	Name    string
 	Version int32
 }
+
+func (c *DeleteDefinition) auditTarget() string { return versioned(c.Name, c.Version) }
 
 func (c *DeleteDefinition) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Name)

@@ -155,7 +155,7 @@ func (c *RegisterFunction) validate() *Rejection {
 
 func (c *RegisterFunction) do(s *State) (Result, *Rejection) {
 	if !s.since(DurableFunctions) {
-		return Result{}, FunctionsUnavailable()
+		return Result{}, featureFunctions.Unavailable()
 	}
 	d, exists := s.lookup(c.Name, c.Version)
 	if !exists {
@@ -172,29 +172,4 @@ func (c *RegisterFunction) do(s *State) (Result, *Rejection) {
 		return Result{Version: c.Version, Repeated: true}, nil
 	}
 	return (&PutDefinition{Source: def.FunctionDefinition(c.Name, c.Version)}).do(s)
-}
-
-// RequiredVersion returns the State version without which a command of functions must not be proposed, because
-// older nodes cannot read it. It returns 0 for other commands.
-func RequiredVersion(b Body) Version {
-	switch c := b.(type) {
-	case *AdvanceFunction, *CancelExecution, *RegisterFunction:
-		return DurableFunctions
-	case *Bulk:
-		if c.Verb == BulkCancel {
-			return DurableFunctions
-		}
-	}
-	if UsesStepOptions(b) {
-		return StepOptions
-	}
-	if SelectsRetries(b) {
-		return RetryNow
-	}
-	return 0
-}
-
-// FunctionsUnavailable returns the rejection of a command that needs DurableFunctions in an older State.
-func FunctionsUnavailable() *Rejection {
-	return reject(Conflict, "durable functions and cancellation are unavailable until all nodes are upgraded")
 }

@@ -71,6 +71,34 @@ type CallReceipt struct {
 	Context        SpanContext // as in Leased
 }
 
+func (c *AdvanceFunction) tasks() taskRefs { return taskRefs{id: c.Task, localStep: c.Done} }
+
+func (c *AdvanceFunction) growth() Growth {
+	if len(c.Calls) > 0 || c.Then == ThenContinue {
+		return AddsToWork
+	}
+	return FinishesWork
+}
+
+// masks omits the data that a step or a replay of the function receives.
+func (c *AdvanceFunction) masks() (m MaskedFields) {
+	if c.Then == ThenReturn || c.Then == ThenFail {
+		m = MaskedFields{Output: &c.Payload, Failed: c.Then == ThenFail, Reason: &c.Reason}
+	}
+	if slices.ContainsFunc(c.Calls, func(x Call) bool { return x.Kind == def.CallState }) {
+		m.StateCalls = c.Calls
+	}
+	return m
+}
+
+func (c *AdvanceFunction) payloads() payloadRefs {
+	p := payloadRefs{first: &c.Payload, calls: c.Calls, large: "payload"}
+	if c.Done != nil {
+		p.second = &c.Done.Output
+	}
+	return p
+}
+
 func (c *AdvanceFunction) fields(f *store.Codec) {
 	taskID(f, 1, &c.Task)
 	store.Num(f, 2, &c.Lease)
@@ -93,7 +121,7 @@ func (x *StepResult) fields(f *store.Codec) {
 }
 
 func (c *AdvanceFunction) validate() *Rejection {
-	switch size := c.payloadBytes(); {
+	switch size := c.payloads().size(); {
 	case len(c.Calls) > MaxAdvanceCalls || len(c.Drops) > MaxAdvanceCalls:
 		return badField("calls", "at most ", itoa(MaxAdvanceCalls), " calls and as many drops are allowed in one report")
 	case c.Then > ThenContinue:
@@ -121,22 +149,6 @@ func (c *AdvanceFunction) validate() *Rejection {
 	}
 	return first(checkTask("task", c.Task), checkLease(c.Lease), checkObject("output", c.Payload),
 		checkText("reason", c.Reason), checkName("cause", c.Cause, false))
-}
-
-// payloads calls f for each payload of the command.
-func (c *AdvanceFunction) payloads(f func(*[]byte)) {
-	if c.Done != nil {
-		f(&c.Done.Output)
-	}
-	for i := range c.Calls {
-		f(&c.Calls[i].Input)
-	}
-	f(&c.Payload)
-}
-
-func (c *AdvanceFunction) payloadBytes() (n int) {
-	c.payloads(func(p *[]byte) { n += len(*p) })
-	return n
 }
 
 // clone returns a copy whose payloads can be replaced.

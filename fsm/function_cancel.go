@@ -19,6 +19,10 @@ type CancelExecution struct {
 	Reason string
 }
 
+func (c *CancelExecution) describe(*State) operation {
+	return operation{verb: "cancel", exec: c.Exec, reason: &c.Reason}
+}
+
 func (c *CancelExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Str(f, 2, &c.Reason)
@@ -32,7 +36,7 @@ func (c *CancelExecution) do(s *State) (Result, *Rejection) {
 	e, ok := s.find(c.Exec)
 	switch {
 	case !s.since(DurableFunctions):
-		return Result{}, FunctionsUnavailable()
+		return Result{}, featureFunctions.Unavailable()
 	case !ok:
 		return Result{}, noExecution(c.Exec)
 	case e.status == Terminated, !e.status.Terminal() && e.canceling():

@@ -30,6 +30,8 @@ const (
 // DeleteHandler forgets an event handler.
 type DeleteHandler struct{ Name string }
 
+func (c *PutHandler) document() []byte { return c.Source }
+
 func (c *PutHandler) fields(f *store.Codec) {
 	f.Bytes(1, &c.Source)
 	store.Num(f, 2, &c.When)

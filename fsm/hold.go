@@ -15,6 +15,13 @@ type HoldSchedules struct {
 	Full bool
 }
 
+func (c *HoldSchedules) auditAction() string {
+	if c.Hold {
+		return "schedule.pause_all"
+	}
+	return "schedule.resume_all"
+}
+
 func (c *HoldSchedules) fields(f *store.Codec) {
 	f.Flag(1, &c.Hold)
 	f.Flag(2, &c.Full)

@@ -157,6 +157,8 @@ type PushMessage struct {
 	Message []byte // JSON object; empty means {}
 }
 
+func (c *PushMessage) payloads() payloadRefs { return payloadRefs{first: &c.Message} }
+
 func (c *PushMessage) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	f.Bytes(2, &c.Message)

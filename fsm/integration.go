@@ -28,6 +28,8 @@ type PutIntegration struct{ Source []byte }
 // DeleteIntegration forgets an integration. Sinks that name it fail from then on.
 type DeleteIntegration struct{ Name string }
 
+func (c *PutIntegration) document() []byte { return c.Source }
+
 func (c *PutIntegration) fields(f *store.Codec)    { f.Bytes(1, &c.Source) }
 func (c *DeleteIntegration) fields(f *store.Codec) { store.Str(f, 1, &c.Name) }
 func (c *PutIntegration) validate() *Rejection {

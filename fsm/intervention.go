@@ -88,52 +88,27 @@ func (s *State) doTraced(b Body, reason string) (Result, *Rejection) {
 // describe fills in i from a command, and leaves Verb empty if the command is not an intervention. It returns the
 // execution and the task that the command names; either may be missing.
 func (s *State) describe(b Body, i *Intervention) (id ExecID, t *task) {
-	switch c := b.(type) {
-	case *PauseExecution:
-		i.Verb, id = "pause", c.Exec
-	case *ResumeExecution:
-		i.Verb, id = "resume", c.Exec
-	case *TerminateExecution:
-		i.Verb, i.Reason, id = "terminate", c.Reason, c.Exec
-	case *CancelExecution:
-		i.Verb, i.Reason, id = "cancel", c.Reason, c.Exec
-	case *RestartExecution:
-		i.Verb, id = "restart", c.Exec
-	case *RetryExecution:
-		i.Verb, id = "retry", c.Exec
-	case *RerunExecution:
-		i.Verb, id = "rerun", c.Exec
-		t, _ = s.findTask(c.Task)
-	case *SkipTask:
-		i.Verb, i.Ref, id = "skip", c.Ref, c.Exec
-	case *JumpTo:
-		i.Verb, i.Ref, id = "jump", c.Ref, c.Exec
-	case *UpgradeExecution:
-		i.Verb, id = "upgrade", c.Exec
-	case *SetVariables:
-		i.Verb, id = "set_variables", c.Exec
-	case *ResetCallbacks:
-		i.Verb, id = "reset_callbacks", c.Exec
-		if c.RetriesOnly {
-			i.Verb = "retry_now"
-		}
-	case *AssignTask:
-		i.Verb, i.Assignee = "assign", c.Assignee
-		t, _ = s.findTask(c.Task)
-	case *EscalateTask:
-		i.Verb = "escalate"
-		t, _ = s.findTask(c.Task)
-	case *Signal:
-		if c.Reason != "" { // a signal without a reason is routine application traffic
-			i.Verb, i.Reason, id = "signal", c.Reason, c.Exec
-			t, _ = s.signaled(c)
-		}
-	case *UpdateTask:
-		if t, _ = s.taskToUpdate(c); t != nil && c.intervenes(t) {
-			i.Verb, i.Reason = "update", c.Reason
-		}
+	c, ok := b.(intervener)
+	if !ok {
+		return id, nil
 	}
-	return id, t
+	op := c.describe(s)
+	i.Verb, i.Ref, i.Assignee = op.verb, op.ref, op.assignee
+	if op.reason != nil {
+		i.Reason = *op.reason
+	}
+	if c, ok := b.(taskReferrer); ok && op.verb != "" && op.task == nil {
+		op.task, _ = s.findTask(c.tasks().id)
+	}
+	return op.exec, op.task
+}
+
+// operation is the part of an Intervention that the command supplies. The zero value means no intervention.
+type operation struct {
+	verb, ref, assignee string
+	exec                ExecID
+	task                *task   // needed only if the command does not name the task by its id
+	reason              *string // replaces Command.Reason
 }
 
 // intervenes reports whether an update is an intervention. Progress updates are not. Neither are the reports of

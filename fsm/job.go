@@ -215,6 +215,9 @@ type FinishJob struct {
 	Line    int32  // of the script that failed, from 1; 0 when it is not known
 }
 
+func (c *FinishJob) tasks() taskRefs { return taskRefs{id: c.Task} }
+func (c *FinishJob) maxBytes() int   { return MaxCommandBytes + min(len(c.Result), MaxPayload) }
+
 func (c *FinishJob) fields(f *store.Codec) {
 	taskID(f, 1, &c.Task)
 	store.Num(f, 2, &c.Lease)

@@ -15,6 +15,9 @@ type JumpTo struct {
 	Input []byte // JSON object: the step's input; empty evaluates the definition's
 }
 
+func (c *JumpTo) payloads() payloadRefs     { return payloadRefs{first: &c.Input} }
+func (c *JumpTo) describe(*State) operation { return operation{verb: "jump", exec: c.Exec, ref: c.Ref} }
+
 func (c *JumpTo) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Str(f, 2, &c.Ref)

@@ -17,6 +17,8 @@ type Extension struct {
 	Lease Lease
 }
 
+func (c *ExtendLeases) tasks() taskRefs { return taskRefs{leases: c.Items} }
+
 func (c *ExtendLeases) fields(f *store.Codec) {
 	store.List(f, 1, &c.Items, (*Extension).fields)
 	store.Signed(f, 2, &c.SkipUntil)
@@ -83,6 +85,8 @@ type ReturnLease struct {
 	Task  TaskID
 	Lease Lease
 }
+
+func (c *ReturnLease) tasks() taskRefs { return taskRefs{id: c.Task} }
 
 func (c *ReturnLease) fields(f *store.Codec) {
 	taskID(f, 1, &c.Task)

@@ -161,6 +161,20 @@ type HoldKey struct {
 	Reason  string
 }
 
+func (c *HoldKey) auditAction() string {
+	if c.Release {
+		return "policy.close"
+	}
+	return "policy.open"
+}
+
+func (c *HoldKey) auditTarget() string {
+	if c.Key == "" {
+		return "" // the event names the policy
+	}
+	return join(c.Policy, " key ", c.Key)
+}
+
 func (c *HoldKey) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Policy)
 	store.Str(f, 2, &c.Key)

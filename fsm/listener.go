@@ -23,8 +23,13 @@ type ForgetNotices struct {
 	To   NoticeID
 }
 
+func (c *PutListener) document() []byte { return c.Source }
+
 func (c *PutListener) fields(f *store.Codec)    { f.Bytes(1, &c.Source) }
 func (c *DeleteListener) fields(f *store.Codec) { store.Str(f, 1, &c.Name) }
+
+func (c *ForgetNotices) auditTarget() string { return c.Sink }
+
 func (c *ForgetNotices) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Sink)
 	store.Num(f, 2, &c.To.Index)

@@ -29,6 +29,9 @@ type LogLine struct {
 	N uint32
 }
 
+func (c *AppendLogs) tasks() taskRefs     { return taskRefs{id: c.Task} }
+func (c *AppendLogs) masks() MaskedFields { return MaskedFields{Lines: c.Lines} }
+
 func (c *AppendLogs) fields(f *store.Codec) {
 	taskID(f, 1, &c.Task)
 	store.List(f, 2, &c.Lines, (*LogLine).fields)

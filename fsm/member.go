@@ -107,6 +107,8 @@ func (c *PutToken) fields(f *store.Codec) {
 	store.Signed(f, 2, &c.Life)
 }
 
+func (c *AdmitMember) auditTarget() string { return c.Member.ID.String() }
+
 func (c *AdmitMember) fields(f *store.Codec) {
 	f.Fixed(1, c.Token[:])
 	f.Message(2, c.Member.fields)

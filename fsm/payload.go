@@ -2,115 +2,67 @@ package fsm
 
 import (
 	"bytes"
+	"reflect"
 
 	"github.com/pawlhq/pawl/fsm/expr"
 )
 
-// carried gives the one payload of a start or a report, and its field; nothing for other commands.
-func carried(b Body) (field string, payload []byte) {
-	switch c := b.(type) {
-	case *StartExecution:
-		return "input", c.Input
-	case *CompleteTask:
-		return "output", c.Output
-	case *FailTask:
-		return "output", c.Output
-	case *ProgressTask:
-		return "output", c.Output
-	case *UpdateTask:
-		return "output", c.Output
-	}
-	return "", nil
+// payloadRefs points to the payloads of a command: its JSON data, but not its definitions or templates.
+type payloadRefs struct {
+	first, second *[]byte
+	calls         []Call // the input of each
+	// large is set if the payloads may total MaxPayload, in addition to MaxCommandBytes. It names them in errors.
+	large string
 }
 
-// withPayloads gives a body with its payloads, which are data and no templates, as change
-// makes them. It is b itself when nothing changes.
-func withPayloads(b Body, change func([]byte) []byte) Body {
-	changed := false
-	to := func(p *[]byte) {
-		if now := change(*p); !bytes.Equal(now, *p) {
-			*p, changed = now, true
+func payloadsOf(b Body) payloadRefs {
+	if c, ok := b.(payloadCarrier); ok {
+		return c.payloads()
+	}
+	return payloadRefs{}
+}
+
+// each calls f for every payload that is not empty.
+func (r payloadRefs) each(f func(*[]byte)) {
+	visit := func(p *[]byte) {
+		if p != nil && len(*p) > 0 {
+			f(p)
 		}
 	}
-	var out Body
-	switch c := b.(type) {
-	case *StartExecution:
-		d := *c
-		to(&d.Input)
-		out = &d
-	case *CompleteTask:
-		d := *c
-		to(&d.Output)
-		out = &d
-	case *FailTask:
-		d := *c
-		to(&d.Output)
-		out = &d
-	case *ProgressTask:
-		d := *c
-		to(&d.Output)
-		out = &d
-	case *UpdateTask:
-		d := *c
-		to(&d.Output)
-		out = &d
-	case *AdvanceFunction:
-		d := c.clone()
-		d.payloads(to)
-		out = d
-	case *Signal:
-		d := *c
-		to(&d.Output)
-		out = &d
-	default:
-		out = verbWithPayloads(b, to)
+	visit(r.first)
+	visit(r.second)
+	for i := range r.calls {
+		visit(&r.calls[i].Input)
 	}
-	if !changed {
-		return b
-	}
-	return out
 }
 
-func verbWithPayloads(b Body, to func(*[]byte)) Body {
-	switch c := b.(type) {
-	case *RerunExecution:
-		d := *c
-		to(&d.TaskInput)
-		to(&d.WorkflowInput)
-		return &d
-	case *SkipTask:
-		d := *c
-		to(&d.Input)
-		to(&d.Output)
-		return &d
-	case *JumpTo:
-		d := *c
-		to(&d.Input)
-		return &d
-	case *SetVariables:
-		d := *c
-		to(&d.Variables)
-		return &d
-	case *UpgradeExecution:
-		d := *c
-		to(&d.Input)
-		to(&d.Output)
-		return &d
-	case *Bulk:
-		d := *c
-		to(&d.Input)
-		to(&d.Output)
-		return &d
-	case *PushMessage:
-		d := *c
-		to(&d.Message)
-		return &d
-	case *PublishEvent:
-		d := *c
-		to(&d.Payload)
-		return &d
+func (r payloadRefs) size() (n int) {
+	r.each(func(p *[]byte) { n += len(*p) })
+	return n
+}
+
+// withPayloads returns a body whose payloads have passed through change. It does not modify b.
+func withPayloads(b Body, change func([]byte) []byte) Body {
+	if payloadsOf(b).size() == 0 {
+		return b
 	}
+	b = cloneBody(b)
+	payloadsOf(b).each(func(p *[]byte) {
+		if now := change(*p); !bytes.Equal(now, *p) {
+			*p = now
+		}
+	})
 	return b
+}
+
+// cloneBody returns a copy whose payloads can be replaced.
+func cloneBody(b Body) Body {
+	if c, ok := b.(*AdvanceFunction); ok { // its payloads are nested
+		return c.clone()
+	}
+	clone := declarationOf(b).empty()
+	reflect.ValueOf(clone).Elem().Set(reflect.ValueOf(b).Elem())
+	return clone
 }
 
 // kept is a payload in the form in which State has it: one for all spellings of its texts,
@@ -143,12 +95,9 @@ func (s *State) taken(b Body) Body {
 	if !s.since(Version2) { // version 1 kept payloads as they were spelled
 		return b
 	}
-	if _, p := carried(b); len(p) > 0 && bytes.Equal(expr.Keep(p), p) { // which validate has checked
-		return b
-	}
-	if c, ok := b.(*AdvanceFunction); ok {
+	if refs := payloadsOf(b); refs.large != "" { // validate has checked their JSON
 		canonical := true
-		c.payloads(func(p *[]byte) { canonical = canonical && (len(*p) == 0 || bytes.Equal(expr.Keep(*p), *p)) })
+		refs.each(func(p *[]byte) { canonical = canonical && bytes.Equal(expr.Keep(*p), *p) })
 		if canonical {
 			return b
 		}

@@ -237,6 +237,8 @@ func (s *State) markSeen(name Queue) {
 // PauseQueue stops the hand-out of a queue's tasks.
 type PauseQueue struct{ Queue Queue }
 
+func (c *PauseQueue) auditTarget() string { return string(c.Queue) }
+
 func (c *PauseQueue) fields(f *store.Codec) { store.Str(f, 1, &c.Queue) }
 
 func (c *PauseQueue) validate() *Rejection { return checkName("queue", string(c.Queue), true) }
@@ -245,6 +247,8 @@ func (c *PauseQueue) do(s *State) (Result, *Rejection) { return s.setQueuePaused
 
 // ResumeQueue undoes PauseQueue.
 type ResumeQueue struct{ Queue Queue }
+
+func (c *ResumeQueue) auditTarget() string { return string(c.Queue) }
 
 func (c *ResumeQueue) fields(f *store.Codec) { store.Str(f, 1, &c.Queue) }
 

@@ -24,9 +24,7 @@ const (
 )
 
 // PoliciesUnavailable returns the rejection for a policy in a cluster that has not reached Policies.
-func PoliciesUnavailable() *Rejection {
-	return reject(Conflict, "policies and revisions are unavailable until all nodes are upgraded")
-}
+func PoliciesUnavailable() *Rejection { return featurePolicies.Unavailable() }
 
 // policy is a registered policy.
 type policy struct {

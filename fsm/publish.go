@@ -30,6 +30,9 @@ type PublishEvent struct {
 	Payload []byte
 }
 
+func (c *PublishEvent) payloads() payloadRefs { return payloadRefs{first: &c.Payload} }
+func (*PublishEvent) acceptsTrace()           {}
+
 func (c *PublishEvent) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Event)
 	store.Str(f, 2, &c.ID)

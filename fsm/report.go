@@ -71,6 +71,10 @@ type CompleteTask struct {
 	Worker string
 }
 
+func (c *CompleteTask) tasks() taskRefs       { return taskRefs{id: c.Task} }
+func (c *CompleteTask) masks() MaskedFields   { return MaskedFields{Output: &c.Output} }
+func (c *CompleteTask) payloads() payloadRefs { return payloadRefs{first: &c.Output, large: "output"} }
+
 func (c *CompleteTask) fields(f *store.Codec) {
 	taskID(f, 1, &c.Task)
 	store.Num(f, 2, &c.Lease)
@@ -113,6 +117,13 @@ type FailTask struct {
 	RetryAfter Millis
 	// Neutral keeps the failure out of circuit breakers, because it says nothing about the health of the provider.
 	Neutral bool
+}
+
+func (c *FailTask) tasks() taskRefs       { return taskRefs{id: c.Task} }
+func (c *FailTask) payloads() payloadRefs { return payloadRefs{first: &c.Output, large: "output"} }
+
+func (c *FailTask) masks() MaskedFields {
+	return MaskedFields{Output: &c.Output, Failed: true, Reason: &c.Reason}
 }
 
 func (c *FailTask) fields(f *store.Codec) {
@@ -227,6 +238,10 @@ type ProgressTask struct {
 	Worker          string
 	RetryAfter      Millis // as in FailTask
 }
+
+func (c *ProgressTask) tasks() taskRefs       { return taskRefs{id: c.Task} }
+func (c *ProgressTask) masks() MaskedFields   { return MaskedFields{Output: &c.Output} }
+func (c *ProgressTask) payloads() payloadRefs { return payloadRefs{first: &c.Output, large: "output"} }
 
 func (c *ProgressTask) fields(f *store.Codec) {
 	taskID(f, 1, &c.Task)

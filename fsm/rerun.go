@@ -16,6 +16,20 @@ type RerunExecution struct {
 	Correlation   string // empty keeps what it had
 }
 
+func (c *RerunExecution) tasks() taskRefs           { return taskRefs{id: c.Task} }
+func (c *RerunExecution) describe(*State) operation { return operation{verb: "rerun", exec: c.Exec} }
+
+func (c *RerunExecution) payloads() payloadRefs {
+	return payloadRefs{first: &c.TaskInput, second: &c.WorkflowInput}
+}
+
+func (c *RerunExecution) reopens() (ids, load []ExecID) {
+	if ids = []ExecID{c.Exec}; c.Task.IsZero() {
+		return ids, ids
+	}
+	return ids, []ExecID{c.Task.Exec, c.Exec}
+}
+
 func (c *RerunExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	taskID(f, 2, &c.Task)

@@ -23,6 +23,11 @@ type RestartExecution struct {
 	Latest bool
 }
 
+func (c *RestartExecution) describe(*State) operation {
+	return operation{verb: "restart", exec: c.Exec}
+}
+func (c *RestartExecution) reopens() (ids, load []ExecID) { return []ExecID{c.Exec}, []ExecID{c.Exec} }
+
 func (c *RestartExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	f.Flag(2, &c.Latest)

@@ -66,6 +66,8 @@ type SetRetention struct {
 	Remove bool // deletes the rule instead
 }
 
+func (c *SetRetention) auditTarget() string { return cmp.Or(c.Definition, "all definitions") }
+
 func (c *SetRetention) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Definition)
 	store.Num(f, 2, &c.Status)
@@ -153,6 +155,8 @@ type CutRetention struct {
 	Status     Status
 	Cut        Micros // executions with a Kept.LeftAt up to this time expire
 }
+
+func (c *CutRetention) auditTarget() string { return cmp.Or(c.Definition, "all definitions") }
 
 func (c *CutRetention) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Definition)

@@ -17,6 +17,9 @@ type RetryExecution struct {
 	ResumeSubworkflows bool
 }
 
+func (c *RetryExecution) describe(*State) operation     { return operation{verb: "retry", exec: c.Exec} }
+func (c *RetryExecution) reopens() (ids, load []ExecID) { return []ExecID{c.Exec}, []ExecID{c.Exec} }
+
 func (c *RetryExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	f.Flag(2, &c.ResumeSubworkflows)

@@ -69,6 +69,9 @@ type Occurrence struct {
 	Cron uint32 // which of the schedule's expressions it comes from
 }
 
+func (c *PutSchedule) document() []byte    { return c.Source }
+func (c *RunSchedule) auditTarget() string { return c.Name }
+
 func (c *PutSchedule) fields(f *store.Codec)    { f.Bytes(1, &c.Source) }
 func (c *DeleteSchedule) fields(f *store.Codec) { store.Str(f, 1, &c.Name) }
 func (c *ResumeSchedule) fields(f *store.Codec) { store.Str(f, 1, &c.Name) }

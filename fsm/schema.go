@@ -29,10 +29,14 @@ type DeleteSchema struct {
 	Version int32
 }
 
+func (c *PutSchema) document() []byte { return c.Source }
+
 func (c *PutSchema) fields(f *store.Codec) {
 	f.Bytes(1, &c.Source)
 	f.Flag(2, &c.NewVersion)
 }
+
+func (c *DeleteSchema) auditTarget() string { return versioned(c.Name, c.Version) }
 
 func (c *DeleteSchema) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Name)

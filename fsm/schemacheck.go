@@ -40,6 +40,10 @@ type AnswerSchemaCheck struct {
 	Proof  Proof
 }
 
+func (c *AnswerSchemaCheck) tasks() taskRefs {
+	return taskRefs{id: TaskID{Exec: c.Exec, Serial: c.Serial}}
+}
+
 func (c *AnswerSchemaCheck) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Num(f, 2, &c.Proof.Sum)

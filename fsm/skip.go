@@ -13,6 +13,12 @@ type SkipTask struct {
 	Output []byte
 }
 
+func (c *SkipTask) payloads() payloadRefs { return payloadRefs{first: &c.Input, second: &c.Output} }
+
+func (c *SkipTask) describe(*State) operation {
+	return operation{verb: "skip", exec: c.Exec, ref: c.Ref}
+}
+
 func (c *SkipTask) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Str(f, 2, &c.Ref)

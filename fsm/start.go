@@ -44,6 +44,13 @@ type Domain struct {
 	Domain string // comma list tried in order; NO_DOMAIN for the plain queue
 }
 
+func (c *StartExecution) payloads() payloadRefs { return payloadRefs{first: &c.Input, large: "input"} }
+func (*StartExecution) acceptsTrace()           {}
+
+func (c *StartExecution) feature() *Feature {
+	return featureStepOptions.when(def.UsesOptions(c.Definition))
+}
+
 func (c *StartExecution) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Name)
 	store.Signed(f, 2, &c.Version)

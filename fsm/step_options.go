@@ -6,22 +6,6 @@ import "github.com/pawlhq/pawl/fsm/def"
 // ignore it, and their logs must replay in the same way, so the API refuses it before the command is proposed.
 const StepOptions = Version11
 
-// UsesStepOptions reports whether a command has a definition in which a step has the member "pawl".
-func UsesStepOptions(b Body) bool {
-	switch c := b.(type) {
-	case *PutDefinition:
-		return def.UsesOptions(c.Source)
-	case *StartExecution:
-		return def.UsesOptions(c.Definition)
-	}
-	return false
-}
-
-// StepOptionsUnavailable returns the rejection of such a command in a State before StepOptions.
-func StepOptionsUnavailable() *Rejection {
-	return reject(Conflict, `the member "pawl" of a step is unavailable until all nodes are upgraded`)
-}
-
 // adoptOptions prepares an execution for the members of a dynamic fork, or returns the first problem in their options.
 func (s *State) adoptOptions(e *execution, members *def.Plan) (failure string) {
 	switch problems := members.Options.Problems; {

@@ -40,6 +40,9 @@ type AppendChunks struct {
 	Chunks [][]byte // JSON values
 }
 
+func (c *AppendChunks) tasks() taskRefs     { return taskRefs{id: c.Task} }
+func (c *AppendChunks) masks() MaskedFields { return MaskedFields{Chunks: c.Chunks} }
+
 func (c *AppendChunks) fields(f *store.Codec) {
 	taskID(f, 1, &c.Task)
 	store.Num(f, 2, &c.Lease)
@@ -68,7 +71,7 @@ func (c *AppendChunks) validate() *Rejection {
 
 func (c *AppendChunks) do(s *State) (Result, *Rejection) {
 	if !s.since(Streams) {
-		return Result{}, StreamsUnavailable()
+		return Result{}, featureStreams.Unavailable()
 	}
 	t, done, rej := s.workerFenced(c.Task, c.Lease)
 	if done {
@@ -90,11 +93,6 @@ func (c *AppendChunks) do(s *State) (Result, *Rejection) {
 	s.trimStream(s.appendBatch(t.id.Exec, b))
 	s.emit(Event{Kind: ChunksAppended, Exec: t.id.Exec, Serial: t.id.Serial, Ref: b.ref})
 	return Result{Exec: t.id.Exec, Task: t.id}, nil
-}
-
-// StreamsUnavailable returns the rejection of AppendChunks in a cluster whose State is older than Streams.
-func StreamsUnavailable() *Rejection {
-	return reject(Conflict, "streams are unavailable until all nodes are upgraded")
 }
 
 // chunkCountFields encodes the number of chunks that the current lease of a task has appended. The row is deleted

@@ -11,6 +11,9 @@ type PutTaskType struct {
 	Change Change
 }
 
+func (c *PutTaskType) feature() *Feature { return featurePolicies.when(c.Change != Change{}) }
+func (c *PutTaskType) document() []byte  { return c.Source }
+
 func (c *PutTaskType) fields(f *store.Codec) {
 	f.Bytes(1, &c.Source)
 	change(f, 2, &c.Change)
@@ -54,6 +57,8 @@ type DeleteTaskType struct {
 	Name   string
 	Change Change
 }
+
+func (c *DeleteTaskType) feature() *Feature { return featurePolicies.when(c.Change != Change{}) }
 
 func (c *DeleteTaskType) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Name)

@@ -78,7 +78,7 @@ func (c *SetTracing) validate() *Rejection {
 
 func (c *SetTracing) do(s *State) (Result, *Rejection) {
 	if !s.since(Tracing) {
-		return Result{}, tracingUnavailable()
+		return Result{}, featureTracing.Unavailable()
 	}
 	next := &tracingState{TracingSettings: c.TracingSettings, salt: c.Salt}
 	if s.tracing != nil {
@@ -99,16 +99,12 @@ func (c *MarkSpansSent) validate() *Rejection { return nil }
 func (c *MarkSpansSent) do(s *State) (Result, *Rejection) {
 	switch {
 	case !s.since(Tracing):
-		return Result{}, tracingUnavailable()
+		return Result{}, featureTracing.Unavailable()
 	case c.Number > s.spansMade:
 		return Result{}, reject(Conflict, "number: is above the number of the newest span")
 	}
 	s.spansSent = max(s.spansSent, c.Number)
 	return Result{}, nil
-}
-
-func tracingUnavailable() *Rejection {
-	return reject(Conflict, "tracing is unavailable until all nodes are upgraded")
 }
 
 // resetTracing deletes the salt and the unsent spans of the cluster that a backup came from.

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/fsm/store"
 )
@@ -23,6 +25,35 @@ type UpdateTask struct {
 	ExtendLease bool
 	// CallbackSeconds is when a worker's task that is in progress becomes ready again.
 	CallbackSeconds int32
+}
+
+func (c *UpdateTask) isRoutine() bool       { return c.ExtendLease }
+func (c *UpdateTask) payloads() payloadRefs { return payloadRefs{first: &c.Output, large: "output"} }
+func (*UpdateTask) acceptsTrace()           {}
+
+func (c *UpdateTask) growth() Growth {
+	switch {
+	case c.ExtendLease:
+		return NoGrowth
+	case c.Status.Terminal() && !c.Task.IsZero(): // an update by reference name may be stored as a signal
+		return FinishesWork
+	}
+	return AddsToWork
+}
+
+func (c *UpdateTask) tasks() taskRefs {
+	return taskRefs{id: cmp.Or(c.Task, TaskID{Exec: c.Exec}), ref: c.Ref}
+}
+
+func (c *UpdateTask) masks() MaskedFields {
+	return MaskedFields{Output: &c.Output, Failed: c.Status == TaskStatusFailed || c.Status == TaskStatusFailedTerminal, Reason: &c.Reason}
+}
+
+func (c *UpdateTask) describe(s *State) operation {
+	if t, _ := s.taskToUpdate(c); t != nil && c.intervenes(t) {
+		return operation{verb: "update", task: t, reason: &c.Reason}
+	}
+	return operation{}
 }
 
 func (c *UpdateTask) fields(f *store.Codec) {

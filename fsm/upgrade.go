@@ -25,6 +25,14 @@ type UpgradeExecution struct {
 	Input  []byte // JSON object: the execution's input; empty keeps what it has
 }
 
+func (c *UpgradeExecution) describe(*State) operation {
+	return operation{verb: "upgrade", exec: c.Exec}
+}
+
+func (c *UpgradeExecution) payloads() payloadRefs {
+	return payloadRefs{first: &c.Input, second: &c.Output}
+}
+
 func (c *UpgradeExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Signed(f, 2, &c.Version)

@@ -14,8 +14,8 @@ func Validate(c *Command) error {
 	if c.Body == nil {
 		return reject(Malformed, "a command needs a body")
 	}
-	if field, p := carried(c.Body); len(p) > MaxPayload {
-		return tooLarge(field, len(p), MaxPayload)
+	if p := payloadsOf(c.Body); p.large != "" && p.size() > MaxPayload {
+		return tooLarge(p.large, p.size(), MaxPayload)
 	}
 	if rej := c.check(c.Size(), mostOf(c.Body)); rej != nil {
 		return rej
@@ -25,16 +25,13 @@ func Validate(c *Command) error {
 
 // mostOf bounds the bytes of a command, if it may come in pieces.
 func mostOf(b Body) int {
-	_, p := carried(b)
-	switch c := b.(type) {
-	case *RecallExecution:
-		return maxPieces * pieceBytes
-	case *AdvanceFunction:
-		return MaxCommandBytes + min(c.payloadBytes(), MaxPayload)
-	case *FinishJob:
-		p = c.Result
+	if c, ok := b.(sizeLimiter); ok {
+		return c.maxBytes()
 	}
-	return MaxCommandBytes + min(len(p), MaxPayload)
+	if p := payloadsOf(b); p.large != "" {
+		return MaxCommandBytes + min(p.size(), MaxPayload)
+	}
+	return MaxCommandBytes
 }
 
 func tooLarge(what string, size, most int) *Rejection {

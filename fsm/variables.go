@@ -13,6 +13,12 @@ type SetVariables struct {
 	Append bool
 }
 
+func (c *SetVariables) payloads() payloadRefs { return payloadRefs{first: &c.Variables} }
+
+func (c *SetVariables) describe(*State) operation {
+	return operation{verb: "set_variables", exec: c.Exec}
+}
+
 func (c *SetVariables) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	f.Bytes(2, &c.Variables)

@@ -40,6 +40,8 @@ func busy(e *execution) *Rejection {
 // PauseExecution stops an execution from making further tasks.
 type PauseExecution struct{ Exec ExecID }
 
+func (c *PauseExecution) describe(*State) operation { return operation{verb: "pause", exec: c.Exec} }
+
 func (c *PauseExecution) fields(f *store.Codec) { execID(f, 1, &c.Exec) }
 
 func (c *PauseExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
@@ -65,6 +67,8 @@ func (c *PauseExecution) do(s *State) (Result, *Rejection) {
 
 // ResumeExecution lets a paused execution go on.
 type ResumeExecution struct{ Exec ExecID }
+
+func (c *ResumeExecution) describe(*State) operation { return operation{verb: "resume", exec: c.Exec} }
 
 func (c *ResumeExecution) fields(f *store.Codec) { execID(f, 1, &c.Exec) }
 
@@ -131,6 +135,10 @@ type TerminateExecution struct {
 	TriggerFailureWorkflow bool
 }
 
+func (c *TerminateExecution) describe(*State) operation {
+	return operation{verb: "terminate", exec: c.Exec, reason: &c.Reason}
+}
+
 func (c *TerminateExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Str(f, 2, &c.Reason)
@@ -176,6 +184,18 @@ type Signal struct {
 	Status TaskStatus // 0 or Completed, Failed, FailedTerminal
 	Output []byte
 	Reason string
+}
+
+func (c *Signal) isRoutine() bool       { return c.Reason == "" }
+func (c *Signal) payloads() payloadRefs { return payloadRefs{first: &c.Output} }
+func (*Signal) acceptsTrace()           {}
+
+func (c *Signal) describe(s *State) operation {
+	if c.isRoutine() {
+		return operation{}
+	}
+	t, _ := s.signaled(c)
+	return operation{verb: "signal", exec: c.Exec, task: t, reason: &c.Reason}
 }
 
 func (c *Signal) fields(f *store.Codec) {

@@ -17,6 +17,8 @@ type PutWebhook struct{ Source []byte }
 // DeleteWebhook forgets a webhook.
 type DeleteWebhook struct{ Name string }
 
+func (c *PutWebhook) document() []byte { return c.Source }
+
 func (c *PutWebhook) fields(f *store.Codec)    { f.Bytes(1, &c.Source) }
 func (c *DeleteWebhook) fields(f *store.Codec) { store.Str(f, 1, &c.Name) }
 func (c *PutWebhook) validate() *Rejection     { return checkSource(c.Source) }

@@ -88,7 +88,7 @@ func (g *gate) applyStamp(req *request, state accessState, c *fsm.Command) {
 		return
 	}
 	c.Stamp = fsm.AccessStamp{PolicyAt: state.policy.Revision, Credential: req.caller.Token}
-	if state.policy.Enforced && isTaskCommand(c.Body) {
+	if state.policy.Enforced && fsm.IsWorkerReport(c.Body) {
 		c.Stamp.Queues = req.taskPatterns(state.policy)
 	}
 	if !fsm.NeedsPrincipal(c.Body) {
@@ -268,11 +268,6 @@ var (
 	manageAccounts   = managing(access.AccessManage)
 	managePolicy     = managing(access.ClusterAdmin)
 )
-
-func isTaskCommand(body fsm.Body) bool {
-	q, _ := commandRequirement(body)
-	return q == &updateTask
-}
 
 // commandRequirement is the table of commands. It returns nil for a command that no caller may propose. name
 // is the value that the caller's patterns must match.

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -41,44 +40,4 @@ func (g *gate) checkCalls(req *request, p *access.Rules, calls []fsm.Call) error
 // isJob reports whether a start has the inline definition of a job, which needs no right to write definitions.
 func isJob(c *fsm.StartExecution) bool {
 	return bytes.Equal(c.Definition, def.JobDefinition(fsm.DefinitionName(c.Definition)))
-}
-
-// checkVersion refuses a command that a node of an earlier version could not read.
-func (g *gate) checkVersion(ctx context.Context, body fsm.Body) error {
-	needed := fsm.RequiredVersion(body)
-	if isPolicyCommand(body) {
-		needed = fsm.Policies
-	}
-	if uint32(needed) <= g.knownVersion.Load() {
-		return nil
-	}
-	v, _ := g.views.Stale()
-	if v.Index() == 0 || v.Version() < needed {
-		ctx, cancel := context.WithTimeout(ctx, defaultDeadline)
-		defer cancel()
-		var err error
-		if v, err = g.views.Linearizable(ctx); err != nil {
-			return err
-		}
-	}
-	switch {
-	case v.Version() >= needed:
-		g.knownVersion.Store(uint32(v.Version()))
-		return nil
-	case isPolicyCommand(body):
-		return fsm.PoliciesUnavailable()
-	case fsm.UsesStepOptions(body):
-		return fsm.StepOptionsUnavailable()
-	case fsm.SelectsRetries(body):
-		return fsm.RetryNowUnavailable()
-	}
-	return fsm.FunctionsUnavailable()
-}
-
-func isPolicyCommand(body fsm.Body) bool {
-	switch body.(type) {
-	case *fsm.PutPolicy, *fsm.DeletePolicy, *fsm.HoldKey:
-		return true
-	}
-	return false
 }

@@ -46,9 +46,9 @@ func (x *humans) List(ctx context.Context, req *apiv1.ListHumanTasksRequest) (*a
 
 // Assign reassigns a task.
 func (x *humans) Assign(ctx context.Context, req *apiv1.AssignHumanTaskRequest) (*apiv1.AssignHumanTaskResponse, error) {
-	id, err := x.target(ctx, req.TaskId)
+	id, err := taskID("taskId", req.TaskId)
 	if err != nil {
-		return nil, err
+		return nil, changeError(err)
 	}
 	out, err := x.s.intervene(ctx, req, &fsm.AssignTask{Task: id, Assignee: req.Assignee})
 	if err != nil {
@@ -59,9 +59,9 @@ func (x *humans) Assign(ctx context.Context, req *apiv1.AssignHumanTaskRequest) 
 
 // Escalate passes a task on to its next assignment.
 func (x *humans) Escalate(ctx context.Context, req *apiv1.EscalateHumanTaskRequest) (*apiv1.EscalateHumanTaskResponse, error) {
-	id, err := x.target(ctx, req.TaskId)
+	id, err := taskID("taskId", req.TaskId)
 	if err != nil {
-		return nil, err
+		return nil, changeError(err)
 	}
 	out, err := x.s.intervene(ctx, req, &fsm.EscalateTask{Task: id})
 	if err != nil {
@@ -74,20 +74,6 @@ func (x *humans) Escalate(ctx context.Context, req *apiv1.EscalateHumanTaskReque
 		resp.Assignee = validText(h.Assignee)
 	}
 	return resp, nil
-}
-
-// target parses a task id, and checks that all nodes support the assignment commands.
-func (x *humans) target(ctx context.Context, text string) (fsm.TaskID, error) {
-	id, err := taskID("taskId", text)
-	if err != nil {
-		return id, changeError(err)
-	}
-	const humanAssignment = fsm.Version4
-	known, err := x.s.knows(ctx, humanAssignment)
-	if err == nil && !known {
-		err = changeError(&fsm.Rejection{Code: fsm.Conflict, Message: "tasks cannot be assigned until all nodes run this version: upgrade the other nodes"})
-	}
-	return id, err
 }
 
 func humanTask(h *fsm.HumanTask) *apiv1.HumanTask {

@@ -35,24 +35,15 @@ type reasoned interface {
 func (s *Server) intervene(ctx context.Context, req reasoned, body fsm.Body) (fsm.Outcome, error) {
 	reason := req.GetReason()
 	if reason != "" {
-		known, err := s.knows(ctx, fsm.Version4)
+		known, err := s.gate.hasVersion(ctx, fsm.InterventionsRecorded)
 		if err != nil {
-			return fsm.Outcome{}, err
+			return fsm.Outcome{}, readError(s.noted(err))
 		}
 		if !known {
 			reason = ""
 		}
 	}
 	return s.changeFor(ctx, req.GetRequestId(), proposal{body: body, reason: reason})
-}
-
-// knows reports whether State has reached a version. Its errors are ready for the client.
-func (s *Server) knows(ctx context.Context, version fsm.Version) (bool, error) {
-	if v, _ := s.gate.Stale(); v.Index() > 0 && v.Version() >= version {
-		return true, nil
-	}
-	v, err := s.view(ctx, nil)
-	return err == nil && v.Version() >= version, err
 }
 
 // dryRun is change that changes nothing, for what fsm.DryRun takes.

@@ -4,57 +4,44 @@ import (
 	"context"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/internal/redact"
 )
 
 // redactReport masks a task's secrets in a report on that task, in place, and shortens the reason.
 // It runs before the report is proposed, so that the secrets never reach the Raft log. Other commands
 // are not changed.
-func (s *Server) redactReport(ctx context.Context, body fsm.Body) (err error) {
-	var m redact.Mask
-	switch c := body.(type) {
-	case *fsm.CompleteTask:
-		m, err = s.maskOf(ctx, c.Task, "")
-		c.Output = m.JSON(c.Output)
-	case *fsm.AdvanceFunction: // the arguments of its calls stay, because the steps need them
-		if c.Then == fsm.ThenReturn || c.Then == fsm.ThenFail {
-			if m, err = s.maskOf(ctx, c.Task, ""); c.Then == fsm.ThenFail {
-				m = m.Strict()
-			}
-			c.Payload, c.Reason = m.JSON(c.Payload), redactReason(m, c.Reason)
-		}
-	case *fsm.ProgressTask:
-		m, err = s.maskOf(ctx, c.Task, "")
-		c.Output = m.JSON(c.Output)
-	case *fsm.FailTask:
-		m, err = s.maskOf(ctx, c.Task, "")
-		c.Output, c.Reason = m.Strict().JSON(c.Output), redactReason(m, c.Reason)
-	case *fsm.UpdateTask:
-		id := c.Task
-		if id.IsZero() {
-			id.Exec = c.Exec
-		}
-		m, err = s.maskOf(ctx, id, c.Ref)
-		if c.Status == fsm.TaskStatusFailed || c.Status == fsm.TaskStatusFailedTerminal {
-			m = m.Strict()
-		}
-		c.Output, c.Reason = m.JSON(c.Output), redactReason(m, c.Reason)
-	case *fsm.AppendChunks:
-		m, err = s.maskOf(ctx, c.Task, "")
-		for i := range c.Chunks {
-			c.Chunks[i] = m.Strict().JSON(c.Chunks[i])
-		}
-	case *fsm.AppendLogs:
-		m, err = s.maskOf(ctx, c.Task, "")
-		for i := range c.Lines {
-			c.Lines[i].Text = m.Strict().Text(c.Lines[i].Text)
+func (s *Server) redactReport(ctx context.Context, body fsm.Body) error {
+	f, ok := fsm.FieldsToMask(body)
+	if !ok {
+		return nil
+	}
+	m, err := s.maskOf(ctx, f.Task, f.Ref)
+	if err != nil {
+		return err
+	}
+	for i := range f.StateCalls {
+		if c := &f.StateCalls[i]; c.Kind == def.CallState {
+			c.Input = m.JSON(c.Input)
 		}
 	}
-	return err
-}
-
-func redactReason(m redact.Mask, reason string) string {
-	return redact.Shorten(m.Strict().Text(reason), fsm.MaxReason)
+	strict := m.Strict()
+	if f.Failed {
+		m = strict
+	}
+	if f.Output != nil {
+		*f.Output = m.JSON(*f.Output)
+	}
+	if f.Reason != nil {
+		*f.Reason = redact.Shorten(strict.Text(*f.Reason), fsm.MaxReason)
+	}
+	for i := range f.Chunks {
+		f.Chunks[i] = strict.JSON(f.Chunks[i])
+	}
+	for i := range f.Lines {
+		f.Lines[i].Text = strict.Text(f.Lines[i].Text)
+	}
+	return nil
 }
 
 // maskOf returns the mask for the secrets of a task. An id without a serial names only the execution,

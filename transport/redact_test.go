@@ -8,6 +8,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
+	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 func TestSecretsAreMaskedInWorkerReports(t *testing.T) {
@@ -66,5 +67,35 @@ func TestSecretsAreMaskedInWorkerReports(t *testing.T) {
 		if name == "fail by REST" && (err != nil || len(logs.Lines) != 1 || logs.Lines[0].Text != "using ***") {
 			t.Errorf("got the log %v, %v, want a masked line", logs, err)
 		}
+	}
+}
+
+func TestSecretsAreMaskedInTheStateOfAFunction(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	c := s.clients(s.h2)
+	setUpSecrets(t, c)
+	s.post(t, apiv1connect.FunctionServiceRegisterProcedure, `{"name":"f","version":1}`)
+	const parent = `{"name":"parent","version":1,"schemaVersion":2,"tasks":[{"name":"f","taskReferenceName":"f","type":"SUB_WORKFLOW",
+ "subWorkflowParam":{"name":"f"},"inputParameters":{"key":"${workflow.secrets.KEY}"}}]}`
+	if _, err := c.definitions.Apply(t.Context(), &apiv1.ApplyDefinitionRequest{Source: parent}); err != nil {
+		t.Fatal(err)
+	}
+	s.start(t, c, "parent")
+	w := leaseFunction(t, c, "f.v1")
+	const data = `{"key":"s3cret"}`
+	if r := w.report(&apiv1.Report{What: &apiv1.Report_Advance{Advance: &apiv1.AdvanceReport{Calls: []*apiv1.NewCall{
+		{Ref: "state", Kind: apiv1.CallKind_CALL_KIND_STATE, Name: "state", Input: data},
+		{Ref: "charge", Kind: apiv1.CallKind_CALL_KIND_STEP, Name: "charge", Input: data},
+	}}}}); r.Error != nil {
+		t.Fatal(r.Error)
+	}
+	got, err := c.executions.Get(t.Context(), &apiv1.GetExecutionRequest{ExecutionId: w.task.ExecutionId})
+	if state, want := got.GetExecution().GetVariables(), `{"key":"***"}`; err != nil || state != want {
+		t.Errorf("got the state %s, %v, want %s", state, err, want)
+	}
+	polled, err := c.tasks.Poll(t.Context(), &apiv1.PollTasksRequest{Worker: "w", Types: []string{"charge"}, TimeoutMillis: 5000})
+	if err != nil || len(polled.Tasks) != 1 || polled.Tasks[0].Input != data {
+		t.Errorf("got %v, %v, want a step with the input %s", polled, err, data)
 	}
 }

@@ -55,7 +55,10 @@ func (x *retention) Remove(ctx context.Context, req *apiv1.RemoveRetentionReques
 
 // change computes the history that a rule change expires, and applies the change unless this is a dry run.
 func (x *retention) change(ctx context.Context, c *fsm.SetRetention, dry bool, requestID string) (freed HistoryUsage, at string, err error) {
-	v, err := x.view(ctx)
+	if err := x.s.gate.checkVersion(ctx, c); err != nil { // also for a dry run
+		return freed, "", readError(x.s.noted(err))
+	}
+	v, err := x.s.view(ctx, nil)
 	if err != nil {
 		return freed, "", err
 	}
@@ -75,23 +78,10 @@ func (x *retention) change(ctx context.Context, c *fsm.SetRetention, dry bool, r
 	return freed, at, err
 }
 
-// view returns a View, or an error unless all nodes support retention rules.
-func (x *retention) view(ctx context.Context) (fsm.View, error) {
-	const retentionRules = fsm.Version3
-	v, err := x.s.view(ctx, nil)
-	if err == nil && v.Version() < retentionRules {
-		err = changeError(&fsm.Rejection{Code: fsm.Conflict, Message: "executions stay in memory until all nodes run this version: upgrade the other nodes"})
-	}
-	return v, err
-}
-
 // SetMemory sets how long finished executions stay in memory.
 func (x *retention) SetMemory(ctx context.Context, req *apiv1.SetMemoryRequest) (*apiv1.SetMemoryResponse, error) {
 	if req.Seconds != 0 && (req.Seconds < int64(fsm.MinStay/1000) || req.Seconds > int64(fsm.MaxStay/1000)) {
 		return nil, changeError(badField("seconds", "must be from 1 to 86400, or 0 for the default of 300"))
-	}
-	if _, err := x.view(ctx); err != nil {
-		return nil, err
 	}
 	at, err := x.s.changed(ctx, req.RequestId, &fsm.SetStay{For: fsm.Millis(req.Seconds * 1000)})
 	return &apiv1.SetMemoryResponse{Position: at}, err

@@ -181,22 +181,20 @@ func (s *Server) revise(ctx context.Context, e edit) (edited, error) {
 	return edited{position: out.Position.String(), revision: out.Result.Version, unchanged: out.Result.Repeated, skipped: out.Result.Ignored}, err
 }
 
-// changeOf returns the conditions of an edit, if all nodes can read them.
+// changeOf returns the conditions of an edit. It omits Default during an upgrade, so that workers can still start.
 func (s *Server) changeOf(ctx context.Context, e *edit) (fsm.Change, error) {
 	change := fsm.Change{IfRevision: uint32(e.ifRevision), IfAbsent: e.ifAbsent, Default: e.asDefault, Reason: e.reason}
 	if e.ifRevision < 0 {
 		return change, changeError(badField("ifRevision", "must be positive, or 0 to accept any revision"))
 	}
-	if change == (fsm.Change{}) || e.kind == fsm.DocumentPolicy { // the gate checks the version for policies
-		return change, nil
+	if e.kind != fsm.DocumentPolicy && e.asDefault && !e.ifAbsent && e.ifRevision == 0 {
+		if known, err := s.gate.hasVersion(ctx, fsm.DocumentsHaveRevisions); err != nil {
+			return change, readError(s.noted(err))
+		} else if !known {
+			return fsm.Change{}, nil
+		}
 	}
-	switch known, err := s.knows(ctx, fsm.DocumentsHaveRevisions); {
-	case known || err != nil:
-		return change, err
-	case e.asDefault && !e.ifAbsent && e.ifRevision == 0: // programs must be able to start during an upgrade
-		return fsm.Change{}, nil
-	}
-	return change, changeError(fsm.PoliciesUnavailable())
+	return change, nil
 }
 
 // preview is the dry run of an edit whose command is body.

@@ -72,31 +72,18 @@ func slips(v fsm.View, source []byte) []def.Problem {
 // checkDocument refuses a document that the state machine would register under an unusable name, and a
 // schedule whose inline definition cannot work.
 func (s *Server) checkDocument(body fsm.Body) error {
-	var source []byte
+	source, ok := fsm.DocumentOf(body)
+	if !ok {
+		return nil
+	}
 	var problems []def.Problem
-	switch c := body.(type) {
-	case *fsm.PutTaskType:
-		source = c.Source
-	case *fsm.PutHandler:
-		source = c.Source
-	case *fsm.PutSchema:
-		source = c.Source
-	case *fsm.PutIntegration:
-		source = c.Source
-	case *fsm.PutListener:
-		source = c.Source
-	case *fsm.PutWebhook:
-		source = c.Source
-	case *fsm.PutSchedule:
-		source = c.Source
+	if _, schedule := body.(*fsm.PutSchedule); schedule {
 		if x, _ := def.ParseSchedule(source); x != nil && x.Start.Plan != nil {
 			v, _ := s.gate.Stale()
 			for _, p := range slips(v, x.Start.Plan.Source) {
 				problems = append(problems, def.Problem{Path: "startWorkflowRequest.workflowDef." + p.Path, Message: p.Message})
 			}
 		}
-	default:
-		return nil
 	}
 	if problems = append(problems, def.NameProblems(fsm.DefinitionName(source))...); len(problems) > 0 {
 		return fsm.Invalid(problems)

@@ -29,11 +29,6 @@ func (t *tasks) AppendChunks(ctx context.Context, req *apiv1.AppendChunksRequest
 	if err != nil {
 		return nil, changeError(err)
 	}
-	if supported, err := t.s.knows(ctx, fsm.Streams); err != nil {
-		return nil, err
-	} else if !supported {
-		return nil, changeError(fsm.StreamsUnavailable())
-	}
 	body := &fsm.AppendChunks{Task: id, Lease: fsm.Lease(req.Lease), Number: req.Number, Chunks: make([][]byte, len(req.Chunks))}
 	for i, chunk := range req.Chunks {
 		body.Chunks[i] = []byte(chunk)

@@ -21,9 +21,7 @@ func traceOfStart(req *apiv1.StartExecutionRequest) traceHeaders {
 // traceCaller returns the trace context for a proposal's command, or nil. The context in the request's message
 // takes precedence over the HTTP headers.
 func (g *gate) traceCaller(ctx context.Context, p proposal) *fsm.SpanContext {
-	switch p.body.(type) {
-	case *fsm.StartExecution, *fsm.PublishEvent, *fsm.Signal, *fsm.UpdateTask:
-	default:
+	if !fsm.AcceptsTrace(p.body) {
 		return nil
 	}
 	trace, req := p.trace, requestOf(ctx)

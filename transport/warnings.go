@@ -40,19 +40,7 @@ func (r rest) Warnings(ctx context.Context, body fsm.Body) (texts []string, err 
 // compensationWarnings returns one text for each execution that a command runs again, and nil for other
 // commands. A text is empty unless a failure workflow has already been started.
 func (s *Server) compensationWarnings(ctx context.Context, by caller, body fsm.Body) (texts []string, err error) {
-	var ids []fsm.ExecID
-	switch c := body.(type) {
-	case *fsm.RetryExecution:
-		ids = []fsm.ExecID{c.Exec}
-	case *fsm.RestartExecution:
-		ids = []fsm.ExecID{c.Exec}
-	case *fsm.RerunExecution:
-		ids = []fsm.ExecID{c.Exec}
-	case *fsm.Bulk:
-		if c.Verb == fsm.BulkRetry || c.Verb == fsm.BulkRestart || c.Verb == fsm.BulkRerun {
-			ids = c.IDs
-		}
-	}
+	ids, _ := fsm.Reopens(body)
 	if len(ids) == 0 || len(ids) > fsm.MaxBulk { // validation refuses the latter
 		return nil, nil
 	}

@@ -207,20 +207,8 @@ func (p *Proposer) Holder(ctx context.Context, v fsm.View, key fsm.StartKey) (fs
 
 // revives returns the executions that a command may run again. Their relatives may continue with them.
 func revives(b fsm.Body) []fsm.ExecID {
-	switch b := b.(type) {
-	case *fsm.RestartExecution:
-		return []fsm.ExecID{b.Exec}
-	case *fsm.RetryExecution:
-		return []fsm.ExecID{b.Exec}
-	case *fsm.RerunExecution:
-		if !b.Task.IsZero() {
-			return []fsm.ExecID{b.Task.Exec, b.Exec}
-		}
-		return []fsm.ExecID{b.Exec}
-	case *fsm.Bulk:
-		return b.IDs
-	}
-	return nil
+	_, load := fsm.Reopens(b)
+	return load
 }
 
 // loadFamilies loads executions, and the relatives that may continue with them.
