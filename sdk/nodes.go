@@ -124,7 +124,7 @@ func (ns *nodes) pick() (n, again *node) {
 	defer ns.mu.Unlock()
 	now := time.Now()
 	for _, n := range ns.all {
-		if n.silent && !n.asked && !now.Before(n.downUntil) {
+		if n.silent && !n.asked && ns.probeDueLocked(n, now) {
 			n.asked, again = true, n
 			break
 		}
@@ -146,6 +146,16 @@ func (ns *nodes) pick() (n, again *node) {
 	return best, again
 }
 
+// probeDueLocked reports whether it is time to probe a silent node. If no node is up, the probe does not wait for
+// the backoff, because the silent node may have recovered and be the only one that can serve.
+func (ns *nodes) probeDueLocked(n *node, now time.Time) bool {
+	return !now.Before(n.downUntil) || now.Sub(n.failed) >= downFirst && !ns.anyUpLocked(now)
+}
+
+func (ns *nodes) anyUpLocked(now time.Time) bool {
+	return slices.ContainsFunc(ns.all, func(n *node) bool { return n.up(now) })
+}
+
 // up reports whether the node may be asked as far as is known.
 func (n *node) up(now time.Time) bool { return !n.silent && !now.Before(n.downUntil) }
 
@@ -153,8 +163,7 @@ func (n *node) up(now time.Time) bool { return !n.silent && !now.Before(n.downUn
 func (ns *nodes) spare() bool {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
-	now := time.Now()
-	return slices.ContainsFunc(ns.all, func(n *node) bool { return n.up(now) })
+	return ns.anyUpLocked(time.Now())
 }
 
 // heard notes that n answered and named leader, which may be empty.
