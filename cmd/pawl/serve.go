@@ -80,7 +80,7 @@ func serverFlags(f *pflag.FlagSet, d *server.Config) {
 	f.StringVar(&d.Profile, "profile", d.Profile, "Raft timing profile, which sets the leader election timeout: lan, fast or wan (PAWL_PROFILE)")
 	f.StringVar(&d.KeyDirectory, "keys", d.KeyDirectory, "key directory from \"pawl init\", identical on all nodes; it enables TLS, access control and encryption at rest (PAWL_KEYS)")
 	f.StringVar(&d.ClusterKeyCommand, "cluster-key-command", d.ClusterKeyCommand, "shell command that prints the cluster keys, in place of the file cluster.key; it runs at the start and every 30 seconds (PAWL_CLUSTER_KEY_COMMAND)")
-	f.StringVar(&d.SecretKeyFile, "secret-key-file", d.SecretKeyFile, "file with the encryption keys for secrets, identical on all nodes (PAWL_SECRET_KEY_FILE, or the keys in PAWL_SECRET_KEY)")
+	f.StringVar(&d.SecretKeyFile, "secret-key-file", d.SecretKeyFile, "legacy file with the encryption keys for secrets, identical on all nodes; prefer --keys (PAWL_SECRET_KEY_FILE, or the keys in PAWL_SECRET_KEY)")
 	f.StringVar(&d.DebugListen, "debug-listen", d.DebugListen, "loopback address for pprof profiles; empty disables them (PAWL_DEBUG_LISTEN)")
 	f.StringVar(&d.MetricsListen, "metrics-listen", d.MetricsListen, "additional address that serves only /metrics, without TLS or credentials; empty disables it (PAWL_METRICS_LISTEN)")
 	f.IntVar(&d.RequestRateLimit, "request-rate-limit", d.RequestRateLimit, "maximum requests per second for each caller on this node, excluding task reports; 0 means no limit (PAWL_REQUEST_RATE_LIMIT)")
