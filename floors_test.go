@@ -88,7 +88,7 @@ var floors = map[string][]string{
 	"test/planted":    nil,
 	"jepsen/seed":     nil,
 	"jepsen/sim":      nil,
-	"jepsen/fleet":    {"internal/keyring", "jepsen/nemesis", "builtin", "cluster/guard", "cmd/pawl/ports", "cmd/pawl/server", "sdk", "proto/gen"},
+	"jepsen/fleet":    {"internal/keyring", "jepsen/nemesis", "cluster/guard", "cmd/pawl/ports", "sdk", "proto/gen"},
 	"jepsen/judge":    {"proto/gen"},
 	"jepsen/orders":   {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen"},
 	"test/upgrade":    {"jepsen/fleet", "jepsen/judge", "examples/order", "sdk", "proto/gen", "cluster/guard", "fsm"},
@@ -98,7 +98,7 @@ var floors = map[string][]string{
 
 	"test/conformance": {"jepsen/fleet", "sdk", "proto/gen"},
 	"test/release":     {"jepsen/fleet", "jepsen/judge", "jepsen/orders", "examples/order", "cmd/pawl/ports", "internal/keyring", "meter", "sdk", "proto/gen"},
-	"test/peers":       {"cmd/pawl/ports", "sdk", "proto/gen"},
+	"test/peers":       {"jepsen/fleet", "cmd/pawl/ports", "sdk", "proto/gen"},
 
 	"jepsen/chaos": {"fsm/access", "internal/keyring", "sdk", "jepsen/inject", "jepsen/workload", "jepsen/fleet", "jepsen/judge", "jepsen/nemesis", "jepsen/orders", "cmd/pawl/server", "proto/gen"},
 	"tools":        nil,

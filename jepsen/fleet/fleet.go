@@ -19,9 +19,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pawlhq/pawl/builtin"
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
-	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/platform"
 	"github.com/pawlhq/pawl/jepsen/nemesis"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
@@ -60,7 +59,7 @@ func New(dir string, n int, profile string) (*Fleet, error) {
 		return nil, err
 	}
 	keys := filepath.Join(dir, secretKeyFile)
-	if err := os.WriteFile(keys, []byte(builtin.RandomKey()+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(keys, []byte(keyring.NewKey().Encode()+"\n"), 0o600); err != nil {
 		return nil, err
 	}
 	peers := strings.Join(addrs[n:2*n], ",")
@@ -69,7 +68,7 @@ func New(dir string, n int, profile string) (*Fleet, error) {
 		p := &Node{fleet: f, Name: name, Client: addrs[i], Front: addrs[i], Peer: addrs[n+i], Debug: addrs[2*n+i], Dir: filepath.Join(dir, name), Program: program}
 		p.Args = []string{"server", "--data", p.Dir, "--listen", p.Client, "--peer-listen", p.Peer, "--expect", fmt.Sprint(n),
 			"--join", peers, "--profile", profile, "--secret-key-file", keys, "--gossip=false", "--log-level", "warn", "--debug-listen", p.Debug,
-			"--allow-addresses", server.Loopback}
+			"--allow-addresses", "127.0.0.0/8,::1"}
 		f.Nodes = append(f.Nodes, p)
 	}
 	return f, f.record()

@@ -3,6 +3,8 @@ package fleet
 import (
 	"context"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"strings"
@@ -10,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pawlhq/pawl/cmd/pawl/server"
 	"github.com/pawlhq/pawl/internal/platform"
 )
 
@@ -150,7 +151,7 @@ func (p *Node) Ready(ctx context.Context) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		if server.Ready(ctx, p.Client) {
+		if Responds(ctx, "http://"+p.Client+"/readyz") {
 			return nil
 		}
 		select {
@@ -161,6 +162,21 @@ func (p *Node) Ready(ctx context.Context) error {
 		case <-tick.C:
 		}
 	}
+}
+
+// Responds reports whether a GET request for url returns status 200.
+func Responds(ctx context.Context, url string) bool {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return false
+	}
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return false
+	}
+	defer res.Body.Close()
+	_, _ = io.Copy(io.Discard, res.Body) // This lets the client reuse the connection.
+	return res.StatusCode == http.StatusOK
 }
 
 // maxLogTail bounds what is shown of a log.

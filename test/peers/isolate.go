@@ -19,7 +19,11 @@ const isolatedVariable = "PAWL_PEERS_ISOLATED"
 // that turns this off. In the namespace, that request cannot leave the machine.
 func runIsolated(ctx context.Context) (int, error) {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", os.Args[1:]...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), isolatedVariable+"=1"), os.Stdout, os.Stderr
+	// All servers and programs inherit this minimal environment, so no variable of the caller can enable telemetry,
+	// select a proxy or point a client at another server.
+	cmd.Env = []string{isolatedVariable + "=1", "PATH=" + os.Getenv("PATH"), "TMPDIR=" + os.TempDir(),
+		"LC_ALL=C", "DO_NOT_TRACK=true", "NODE_ENV=production", "RESTATE_LOGGING=WARN"}
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	attr := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGTERM}
 	if uid, gid := os.Geteuid(), os.Getegid(); uid != 0 {

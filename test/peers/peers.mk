@@ -6,14 +6,20 @@ POSTGRES ?= $(CURDIR)/bin/postgresql/bin
 # Restate's SDK does not run on Node 20.
 PEERS_NODE ?= $(CURDIR)/bin/nodejs/bin/node
 
-.PHONY: bench-peers bench-peers-lint bench-peers-packages bench-peers-typescript
+.PHONY: bench-peers bench-peers-lint bench-peers-packages bench-peers-typescript peers-test peers-test-packages
 
 bench-peers: bench-peers-packages $(if $(PAWL_BINARY),,build) ## compare with DBOS and Restate; needs Linux, Python 3.11 with venv, Node 20 with npm, and micromamba
 	cd $(PEERS) && ../../bin/peers/peers -pawl '$(abspath $(or $(PAWL_BINARY),bin/pawl))' -postgres '$(abspath $(POSTGRES))' -node '$(PEERS_NODE)' \
 	  -languages '$(PEERS_LANGUAGES)' -systems '$(PEERS_SYSTEMS)' $(if $(BENCH_SECONDS),-seconds $(BENCH_SECONDS)) $(if $(ROUNDS),-rounds $(ROUNDS))
 
-bench-peers-lint: bench-peers-typescript $(PEERS)/python/.venv/ready python-sdk-packages
-	cd $(PEERS) && $(GO) vet ./... && $(STATICCHECK) && $(GO) test -vet=off .
+peers-test:
+	cd $(PEERS) && $(GO) vet ./... && $(STATICCHECK) && $(GO) test $(TEST_FLAGS) .
+
+# Unlike "go mod download", this downloads only the modules that provide an imported package.
+peers-test-packages:
+	$(GO) -C $(PEERS) list -deps -test ./... >/dev/null
+
+bench-peers-lint: peers-test bench-peers-typescript $(PEERS)/python/.venv/ready python-sdk-packages
 	cd $(PEERS)/python && $(PY_BIN)/mypy --strict --python-executable .venv/bin/python *.py
 
 # The flags replace any compiler flags in GOFLAGS, so that every SDK is fully optimized.

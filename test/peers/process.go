@@ -11,13 +11,12 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/jepsen/fleet"
 )
 
-// command returns a command with a minimal environment, so that no variable of the caller can enable
-// telemetry, select a proxy or point a client at another server.
+// command returns a command that runs in its own process group.
 func command(ctx context.Context, name string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "LC_ALL=C", "DO_NOT_TRACK=true", "NODE_ENV=production", "RESTATE_LOGGING=WARN"}
 	platform.OwnGroup(cmd) // Only the driver receives ^C. It then stops the other processes.
 	return cmd
 }
@@ -38,12 +37,10 @@ func tail(log string) string {
 
 // servers owns the server processes of one measurement, and their temporary directory.
 type servers struct {
-	dir     string
-	running []server
-}
+	dir   string
+	nodes []*fleet.Node // Pawl's nodes
 
-type server struct {
-	cmd    *exec.Cmd
+	peer   *exec.Cmd // PostgreSQL or Restate; nil if neither has started
 	log    string
 	exited chan struct{}
 }
@@ -53,7 +50,7 @@ func newServers() (*servers, error) {
 	return &servers{dir: dir}, err
 }
 
-// start starts a server. close calls cmd.Cancel to stop it.
+// start starts the peer's server. close calls cmd.Cancel to stop it.
 func (s *servers) start(name string, cmd *exec.Cmd) error {
 	log, err := os.Create(filepath.Join(s.dir, name+".log"))
 	if err != nil {
@@ -64,26 +61,20 @@ func (s *servers) start(name string, cmd *exec.Cmd) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	p := server{cmd, log.Name(), make(chan struct{})}
-	s.running = append(s.running, p)
+	s.peer, s.log, s.exited = cmd, log.Name(), make(chan struct{})
 	go func() {
 		_ = cmd.Wait() // The log has the reason.
-		close(p.exited)
+		close(s.exited)
 	}()
 	return nil
 }
 
-// await polls ready until it returns true. It fails as soon as a server exits.
+// await polls ready until it returns true. It fails as soon as the peer's server exits.
 func (s *servers) await(ctx context.Context, ready func() bool) error {
 	for !ready() {
-		for _, p := range s.running {
-			select {
-			case <-p.exited:
-				return fmt.Errorf("%s exited: %s", p.cmd.Path, p.cmd.ProcessState)
-			default:
-			}
-		}
 		select {
+		case <-s.exited:
+			return fmt.Errorf("%s exited: %s", s.peer.Path, s.peer.ProcessState)
 		case <-ctx.Done():
 			return fmt.Errorf("wait for the server: %w", ctx.Err())
 		case <-time.After(50 * time.Millisecond):
@@ -94,13 +85,16 @@ func (s *servers) await(ctx context.Context, ready func() bool) error {
 
 // close stops the servers and deletes their data. If the measurement failed, it adds their logs to the failure.
 func (s *servers) close(failure error) error {
-	for _, p := range s.running {
-		_ = p.cmd.Cancel() // An error means that the process has already exited.
+	for _, n := range s.nodes {
+		if n.Kill(); failure != nil {
+			failure = fmt.Errorf("%w\n%s: %s", failure, n.Name, n.LastLog())
+		}
 	}
-	for _, p := range s.running {
-		<-p.exited
-		if log, _ := os.ReadFile(p.log); failure != nil && len(log) > 0 {
-			failure = fmt.Errorf("%w\n%s: %s", failure, filepath.Base(p.log), tail(string(log)))
+	if s.peer != nil {
+		_ = s.peer.Cancel() // An error means that the process has already exited.
+		<-s.exited
+		if log, _ := os.ReadFile(s.log); failure != nil && len(log) > 0 {
+			failure = fmt.Errorf("%w\n%s: %s", failure, filepath.Base(s.log), tail(string(log)))
 		}
 	}
 	return errors.Join(failure, os.RemoveAll(s.dir))

@@ -4,42 +4,30 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"os/user"
 	"path/filepath"
 	"runtime"
-	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/test/peers/go/load"
 )
 
-// startPawl starts a cluster with the default settings.
+// startPawl starts a cluster with the default timing profile.
 func (s *servers) startPawl(ctx context.Context, binary string, nodes int) (load.Settings, error) {
-	addresses, err := ports.Free(2 * nodes)
+	f, err := fleet.New(s.dir, nodes, "lan")
 	if err != nil {
 		return load.Settings{}, err
 	}
-	clients, peers := addresses[:nodes], addresses[nodes:]
-	for i := range nodes {
-		name := fmt.Sprint("pawl", i+1)
-		err := s.start(name, command(ctx, binary, "server", "--data", filepath.Join(s.dir, name), "--listen", clients[i],
-			"--peer-listen", peers[i], "--expect", strconv.Itoa(nodes), "--join", strings.Join(peers, ","), "--log-level", "warn"))
-		if err != nil {
-			return load.Settings{}, err
-		}
+	s.nodes = f.Nodes
+	for _, n := range f.Nodes {
+		n.Program, n.Args = binary, append(n.Args, "--gossip=true") // A fleet disables gossip, but the default is on.
 	}
-	for _, client := range clients {
-		if err := s.await(ctx, func() bool { return responds("http://" + client + "/readyz") }); err != nil {
-			return load.Settings{}, err
-		}
-	}
-	return load.Settings{Address: strings.Join(clients, ",")}, nil
+	return load.Settings{Address: strings.Join(f.Addresses(), ",")}, f.Start(ctx)
 }
 
 // startPostgres starts the database of DBOS with the settings in postgresql.conf.
@@ -109,6 +97,7 @@ func (s *servers) startRestate(ctx context.Context) (load.Settings, error) {
 	}
 	node, ingress, admin := addresses[0], addresses[1], addresses[2]
 	cmd := command(ctx, restateServer(), "--config-file", "restate.toml", "--base-dir", filepath.Join(s.dir, "data"), "--no-logo")
+	cmd.Env = os.Environ()
 	for prefix, address := range map[string]string{"RESTATE_": node, "RESTATE_INGRESS__": ingress, "RESTATE_ADMIN__": admin} {
 		cmd.Env = append(cmd.Env, prefix+"BIND_ADDRESS="+address)
 	}
@@ -117,17 +106,6 @@ func (s *servers) startRestate(ctx context.Context) (load.Settings, error) {
 	}
 	settings := load.Settings{Address: "http://" + ingress, Admin: "http://" + admin, Endpoint: addresses[3]}
 	return settings, s.await(ctx, func() bool {
-		return responds(settings.Admin+"/health") && responds(settings.Address+"/restate/health")
+		return fleet.Responds(ctx, settings.Admin+"/health") && fleet.Responds(ctx, settings.Address+"/restate/health")
 	})
-}
-
-var probe = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 2 * time.Second}
-
-func responds(url string) bool {
-	resp, err := probe.Get(url)
-	if err != nil {
-		return false
-	}
-	defer resp.Body.Close()
-	return resp.StatusCode == http.StatusOK
 }
