@@ -1,15 +1,15 @@
 # Tests of the release artefacts and integrations with real third-party programs. They need Linux, root, apt and micromamba.
 SHIP_TOOLS ?= $(CURDIR)/bin/ship-tools
-SHIP_TEST = PATH="$(SHIP_TOOLS)/bin:$$PATH" $(GO) test -vet=off -count=1 -timeout 30m
+SHIP_TEST = PATH="$(SHIP_TOOLS)/bin:$$PATH" $(CURDIR)/test/release/no-skips $(GO) test $(TEST_FLAGS) -v -count=1 -timeout 30m
 
 .PHONY: ship-test ship-tools ship-program ship-packages ship-kubernetes ship-compose ship-tracing ship-monitoring
 
 ship-test: ship-packages ship-kubernetes ship-compose ship-tracing ship-monitoring ## packages, image, Helm chart, Compose, tracing and alerts; needs Debian, root and micromamba
 
 ship-tools: $(SHIP_TOOLS)/bin/helm
-	@for program in prometheus skopeo umoci bwrap lintian rpm ip systemd-analyze; do command -v $$program >/dev/null || { \
+	@for program in prometheus skopeo umoci bwrap lintian rpm ip strace systemd-analyze; do command -v $$program >/dev/null || { \
 	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends \
-	    prometheus skopeo umoci bubblewrap lintian rpm iproute2 systemd >/dev/null; exit; }; done
+	    prometheus skopeo umoci bubblewrap lintian rpm iproute2 strace systemd >/dev/null; exit; }; done
 
 $(SHIP_TOOLS)/bin/helm:
 	micromamba create -y -q -p $(SHIP_TOOLS) -c conda-forge kubernetes-helm kubernetes-server kubernetes-client etcd docker-compose syft actionlint
@@ -31,7 +31,6 @@ ship-program:
 # Packages and image
 # The tests have no network, so everything that they use is downloaded first. RUN selects tests by name.
 ship-packages: ship-tools ship-program python-sdk-packages typescript-sdk-build
-	command -v strace >/dev/null || { apt-get update -qq && apt-get install -qq -y --no-install-recommends strace; } >/dev/null
 	$(GO) -C tools/nfpm tool -n nfpm >/dev/null
 	$(GO) build -o bin/dist ./cmd/dist
 	$(SHIP_TEST) -run '$(RUN)' ./test/release/packages -args -pawl '$(CURDIR)/bin/pawl-static' -dist '$(CURDIR)/bin/dist'
@@ -47,10 +46,10 @@ ship-image: ship-program
 
 # The tests mostly wait for pods, so all of them run at once. Pass flags such as -run in SHIP_FLAGS.
 ship-kubernetes: ship-tools ship-image
-	$(SHIP_TEST) ./test/release/kubernetes -v -parallel 8 -image $(SHIP_IMAGE) $(SHIP_FLAGS)
+	$(SHIP_TEST) ./test/release/kubernetes -parallel 8 -image $(SHIP_IMAGE) $(SHIP_FLAGS)
 
 ship-compose: ship-tools ship-image
-	$(SHIP_TEST) ./test/release/compose -v -image $(SHIP_IMAGE) $(SHIP_FLAGS)
+	$(SHIP_TEST) ./test/release/compose -image $(SHIP_IMAGE) $(SHIP_FLAGS)
 
 
 # Tracing
@@ -59,7 +58,7 @@ TRACING = test/release/tracing/programs
 ship-tracing: ship-program typescript-sdk-build $(TRACING)/python/.venv/ready $(TRACING)/typescript/node_modules/ready
 	$(GO) -C tools/otlpreceiver build -o '$(CURDIR)/bin/otlpreceiver' .
 	$(GO) -C $(TRACING)/go build -o '$(CURDIR)/bin/tracing-program' .
-	$(SHIP_TEST) -v ./test/release/tracing -args -bin '$(CURDIR)/bin'
+	$(SHIP_TEST) ./test/release/tracing -args -bin '$(CURDIR)/bin'
 
 $(TRACING)/python/.venv/ready: $(TRACING)/python/requirements.txt
 	$(PYTHON) -m venv --clear $(@D)
@@ -72,14 +71,17 @@ $(TRACING)/typescript/node_modules/ready: $(TRACING)/typescript/package-lock.jso
 
 
 # Monitoring
-.PHONY: ship-alerts ship-prometheus
+.PHONY: ship-alerts ship-alerts-packages ship-prometheus
 
 ship-prometheus:
 	@command -v promtool >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends prometheus >/dev/null; }
 
-ship-alerts: ship-prometheus ## alert rules against simulated series, and dashboards against Grafana's types; starts no cluster
-	$(SHIP_TEST) ./test/release/monitoring -promtool promtool
-	$(GO) -C test/release/monitoring/grafana test -count=1 .
+ship-alerts-packages: ship-prometheus
+	$(GO) -C test/release/monitoring/grafana mod download
+
+ship-alerts: ship-alerts-packages ## alert rules against simulated series, and dashboards against Grafana's types; starts no cluster
+	$(SHIP_TEST) -skip RealCluster ./test/release/monitoring -promtool promtool
+	cd test/release/monitoring/grafana && $(SHIP_TEST) .
 
 ship-monitoring: ship-alerts ship-program ## also a real Prometheus that scrapes a real cluster
-	$(SHIP_TEST) -v -run RealCluster ./test/release/monitoring -promtool promtool -program $(CURDIR)/bin/pawl-static
+	$(SHIP_TEST) -run RealCluster ./test/release/monitoring -promtool promtool -program $(CURDIR)/bin/pawl-static
