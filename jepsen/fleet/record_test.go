@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
-	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 )
 
@@ -16,7 +16,7 @@ func TestCleanEndsTheServersOfAnOwnerThatHasGone(t *testing.T) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	f, err := fleet.New(dir, 1, "fast")
+	f, err := fleet.New(dir, 1, "lan")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,11 +28,7 @@ func TestCleanEndsTheServersOfAnOwnerThatHasGone(t *testing.T) {
 		t.Fatalf("got %v, want that the fleet is in use", err)
 	}
 	f.Nodes[0].Signal(syscall.SIGSTOP)
-	for deadline := time.Now().Add(5 * time.Second); !fleet.Frozen(f.Nodes[0].PID()); {
-		if time.Now().After(deadline) {
-			t.Fatal("a stopped process does not count as frozen")
-		}
-	}
+	testwait.Until(t, "the process to freeze", func() bool { return fleet.Frozen(f.Nodes[0].PID()) })
 	// Simulate that this process has died and another process has reused its id.
 	if err := os.WriteFile(filepath.Join(dir, "owner"), []byte("1 another program"), 0o600); err != nil {
 		t.Fatal(err)

@@ -18,16 +18,21 @@ import (
 // ledger what it sees. A ledger that cannot be written proves nothing: fail is told, and has
 // to end the process. Without functions, the worker also runs on a cluster that does not support them.
 func Work(ctx context.Context, addresses []string, ledger string, seed uint64, functions bool, fail func(error)) error {
-	l, err := judge.OpenLedger(ledger)
-	if err != nil {
-		return err
-	}
-	defer l.Close()
 	c, err := pawl.Dial(ctx, pawl.WithAddresses(addresses...), quiet)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
+	return Serve(ctx, c, ledger, order.Realistic(seed), functions, fail)
+}
+
+// Serve is like Work, but uses the caller's client and service options. It replaces o.Began.
+func Serve(ctx context.Context, c *pawl.Client, ledger string, o order.Options, functions bool, fail func(error)) error {
+	l, err := judge.OpenLedger(ledger)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
 	must := func(n judge.Note) {
 		if err := l.Write(n); err != nil {
 			fail(err)
@@ -47,13 +52,12 @@ func Work(ctx context.Context, addresses []string, ledger string, seed uint64, f
 		}
 		must(n)
 	}))
-	o := order.Realistic(seed)
 	o.Began = func(execution, task string, lease uint64) {
 		must(judge.Note{Kind: judge.Began, Task: task, Execution: execution, Lease: lease})
 	}
 	order.Handlers(w, o)
 	if functions {
-		addFunction(w, seed, o.Began)
+		addFunction(w, o.Seed, o.Began)
 	}
 	return w.Run(ctx)
 }

@@ -3,7 +3,6 @@ package compose
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"maps"
 	"net/url"
 	"os"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/test/release/testbed"
 )
@@ -86,12 +86,7 @@ func TestCluster(t *testing.T) {
 	step("HealthCheckFailsWithoutAQuorum", func(t *testing.T) {
 		e.remove(t, "pawl-1")
 		e.remove(t, "pawl-2")
-		testbed.Eventually(t, func() error {
-			if e.checkHealth("pawl-3") == nil {
-				return fmt.Errorf("pawl-3 is healthy without its peers")
-			}
-			return nil
-		})
+		testwait.Until(t, "pawl-3 to become unhealthy", func() bool { return e.checkHealth("pawl-3") != nil })
 		e.up(t, nodes...)
 	})
 	step("LostVolumeIsReplaced", func(t *testing.T) {

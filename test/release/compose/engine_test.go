@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/test/release/testbed"
 )
 
@@ -95,7 +96,7 @@ func (e *engine) up(t *testing.T, names ...string) {
 		}
 	}
 	for _, name := range names {
-		testbed.Eventually(t, func() error { return e.checkHealth(name) })
+		testwait.NoError(t, name+" to become healthy", func() error { return e.checkHealth(name) })
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/test/release/testbed"
 )
 
@@ -67,8 +68,12 @@ func startControlPlane(bed *testbed.Bed) (*apiServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := testbed.Poll(context.Background(), func() error { return api.connect(certificate) }); err != nil {
-		return nil, err
+	ctx, cancel := context.WithTimeout(context.Background(), testbed.Timeout)
+	defer cancel()
+	for err := api.connect(certificate); err != nil; err = api.connect(certificate) {
+		if !syncx.Sleep(ctx, 250*time.Millisecond) {
+			return nil, err
+		}
 	}
 	for i := range machines {
 		if err := api.do("POST", "/api/v1/nodes", json.RawMessage(fmt.Sprintf(machine, fmt.Sprint("machine-", i), i%3)), nil); err != nil {

@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/test/release/testbed"
 )
 
@@ -46,11 +46,9 @@ func TestRestoreAfterQuorumLoss(t *testing.T) {
 		before := r.uids(2)
 		r.kubectl(t, "delete", "pod", r.podName(0), r.podName(1), "--wait=false")
 		r.kubectl(t, "scale", "statefulset", r.name, "--replicas", "5")
-		testbed.Eventually(t, func() error {
-			if now := r.uids(2); now[0] == before[0] || now[1] == before[1] {
-				return errors.New("the old pods still exist")
-			}
-			return nil
+		testwait.Until(t, "the deletion of the old pods", func() bool {
+			now := r.uids(2)
+			return now[0] != before[0] && now[1] != before[1]
 		})
 		repair0()
 		repair1()
@@ -60,7 +58,7 @@ func TestRestoreAfterQuorumLoss(t *testing.T) {
 		}
 		for _, i := range []int{0, 1, 3, 4} {
 			var metrics string
-			testbed.Eventually(t, func() (err error) { // the pod's name may not resolve yet
+			testwait.NoError(t, "the metrics", func() (err error) { // the pod's name may not resolve yet
 				metrics, err = testbed.Get("http://" + r.host(i) + ":9090/metrics")
 				return err
 			})
@@ -98,7 +96,7 @@ func testKeyRotation(t *testing.T, r *release) {
 	rotate("promote")
 	r.waitForOutput(t, 0, "safe to retire", "cluster", "status")
 	rotate("retire")
-	testbed.Eventually(t, func() error {
+	testwait.NoError(t, "the retirement of the old key", func() error {
 		if out, err := r.exec(0, "cluster", "status"); err != nil || strings.Contains(out, oldKey) {
 			return fmt.Errorf("got %q, %v, want a status without the key %s", out, err, oldKey)
 		}

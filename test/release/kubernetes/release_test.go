@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/test/release/testbed"
 )
@@ -20,8 +21,8 @@ const (
 	maxPods = 5
 )
 
-// fast shortens the waits of the chart, and makes elections rare on a loaded machine.
-var fast = []string{"--set", "drainSeconds=1,minReadySeconds=1,settings.profile=wan"}
+// fast shortens the waits of the chart.
+var fast = []string{"--set", "drainSeconds=1,minReadySeconds=1"}
 
 var (
 	bed *testbed.Bed
@@ -180,18 +181,16 @@ func (r *release) wantSamePods(t *testing.T, before []string) {
 // waitForNewPod waits until the pod with the given UID has been replaced by one that runs.
 func (r *release) waitForNewPod(t *testing.T, i int, oldUID string) {
 	t.Helper()
-	testbed.Eventually(t, func() error {
-		if p := r.pod(i); p.uid == oldUID || p.process == nil {
-			return fmt.Errorf("%s has not been replaced", r.podName(i))
-		}
-		return nil
+	testwait.Until(t, "the replacement of "+r.podName(i), func() bool {
+		p := r.pod(i)
+		return p.uid != oldUID && p.process != nil
 	})
 }
 
 // waitForPods waits until exactly n pods exist, and all are ready.
 func (r *release) waitForPods(t *testing.T, n int) {
 	t.Helper()
-	testbed.Eventually(t, func() error {
+	testwait.NoError(t, "ready pods", func() error {
 		for i := range maxPods {
 			if p := r.pod(i); i < n && !p.ready || i >= n && p.uid != "" {
 				return fmt.Errorf("want %d ready pods, but %s has the UID %q, ready: %t, exit codes %v", n, r.podName(i), p.uid, p.ready, p.exits)
@@ -227,11 +226,9 @@ func (r *release) killContainer(t *testing.T, i int) {
 	before := len(r.pod(i).exits)
 	k.pod(r.podKey(i)).kill()
 	r.load.Progress(t)
-	testbed.Eventually(t, func() error {
-		if p := r.pod(i); len(p.exits) == before || !p.ready {
-			return fmt.Errorf("%s has not restarted", r.podName(i))
-		}
-		return nil
+	testwait.Until(t, "the restart of "+r.podName(i), func() bool {
+		p := r.pod(i)
+		return len(p.exits) != before && p.ready
 	})
 }
 
@@ -279,7 +276,7 @@ func (r *release) readyPods() (n int) {
 // waitForLog waits until the log of the current pod contains the given text.
 func (r *release) waitForLog(t *testing.T, i int, want string) {
 	t.Helper()
-	testbed.Eventually(t, func() error {
+	testwait.NoError(t, "a log message", func() error {
 		if text, err := os.ReadFile(bed.LogFile(r.pod(i).container.Name)); !strings.Contains(string(text), want) {
 			return fmt.Errorf("the log of %s lacks %q (%v):\n%s", r.podName(i), want, err, text[max(0, len(text)-2000):])
 		}
@@ -300,7 +297,7 @@ func (r *release) hookLog() string {
 // waitForOutput waits until a command in a pod succeeds and prints the given text.
 func (r *release) waitForOutput(t *testing.T, pod int, want string, args ...string) {
 	t.Helper()
-	testbed.Eventually(t, func() error {
+	testwait.NoError(t, "the output of a command", func() error {
 		if out, err := r.exec(pod, args...); err != nil || !strings.Contains(out, want) {
 			return fmt.Errorf("pawl %v: got %q, %v, want %q", args, out, err, want)
 		}

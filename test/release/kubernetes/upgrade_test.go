@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/test/release/testbed"
 )
 
@@ -81,7 +82,7 @@ func TestFailedUpgrades(t *testing.T) {
 		if err := r.tryUpgrade("--set", "settings.log_level=loud"); err != nil {
 			t.Fatal(err, r.hookLog())
 		}
-		testbed.Eventually(t, func() error {
+		testwait.NoError(t, "a crash loop", func() error {
 			if exits := r.pod(2).exits; len(exits) < 3 || exits[2] != exitUsage {
 				return fmt.Errorf("pod 2 has the exit codes %v, want %d three times", exits, exitUsage)
 			}

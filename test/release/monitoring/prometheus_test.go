@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 )
 
@@ -21,8 +22,6 @@ const (
 	scrapeInterval = 3 * time.Second
 	// shortWindow is the shortest range that reliably contains two scrapes.
 	shortWindow = "10s"
-	// awaitLimit bounds each wait for Prometheus, including the minute that PawlNoLeader waits.
-	awaitLimit = 2 * time.Minute
 )
 
 // prometheus is a Prometheus server on loopback that evaluates the shipped rules.
@@ -104,15 +103,12 @@ func (p *prometheus) since(from time.Time, query string) ([]series, error) {
 // await waits until a query has a result other than NaN, or until it has none.
 func (p *prometheus) await(query string, wantData bool) {
 	p.t.Helper()
-	for deadline := time.Now().Add(awaitLimit); ; <-time.After(200 * time.Millisecond) {
-		result, err := p.since(time.Now(), query)
-		if err == nil && hasNumber(result) == wantData {
-			return
+	testwait.NoError(p.t, query, func() error {
+		if result, err := p.since(time.Now(), query); err != nil || hasNumber(result) != wantData {
+			return fmt.Errorf("got %v (%v), want data: %v", result, err, wantData)
 		}
-		if time.Now().After(deadline) {
-			p.t.Fatalf("%s: got %v (%v), want data: %v", query, result, err, wantData)
-		}
-	}
+		return nil
+	})
 }
 
 func hasNumber(result []series) bool {

@@ -23,8 +23,6 @@ import (
 	"time"
 
 	"golang.org/x/crypto/x509roots/fallback/bundle"
-
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
 )
 
 // image is one architecture of the image, as skopeo and umoci read it.
@@ -64,11 +62,13 @@ func (i image) container(user, volume string, args ...string) []string {
 // start runs the image's default command as a secure cluster of one node.
 func (i image) start(t *testing.T, user string, flags ...string) *node {
 	// Like a new Docker volume, this one gets the owner and the mode of the image's directory.
-	volume, addresses := scratchDir()+"/data", must(ports.Free(2))
+	volume := scratchDir() + "/data"
 	run(t, "cp", "--archive", i.root+"/data", volume)
 	run(t, i.container(user, volume, "init", "/data/keys")...)
-	flags = append(flags, "--keys", "/data/keys", "--expect", "1", "--listen", addresses[0], "--peer-listen", addresses[1])
-	return startNode(t, addresses[0], volume+"/keys", i.container(user, volume, slices.Concat(i.Config.Cmd, flags)...)...)
+	n := newNode(t, volume+"/keys")
+	flags = append(flags, "--keys", "/data/keys", "--expect", "1", "--listen", n.Client, "--peer-listen", n.Peer)
+	n.start(i.container(user, volume, slices.Concat(i.Config.Cmd, flags)...)...)
+	return n
 }
 
 func TestImageHasTheBinaryOfEachArchitecture(t *testing.T) {
@@ -87,7 +87,7 @@ func TestImageRunsReadOnlyAsPID1UnderAnyUser(t *testing.T) {
 		t.Run(user, func(t *testing.T) {
 			n := i.start(t, user)
 			uid, _, _ := strings.Cut(user, ":")
-			contains(t, read(fmt.Sprintf("/proc/%d/status", n.pid())), fmt.Sprintf("\nNSpid:\t%d\t1\n", n.pid()), "\nUid:\t"+uid+"\t")
+			contains(t, read(fmt.Sprintf("/proc/%d/status", n.serverPID())), fmt.Sprintf("\nNSpid:\t%d\t1\n", n.serverPID()), "\nUid:\t"+uid+"\t")
 			n.finishExecution(n.startExecution())
 			n.stop()
 		})

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
 )
 
 // machine is a writable overlay of the root file system. Its changes stay in memory.
@@ -93,11 +91,10 @@ func TestNodeSurvivesTheUpgradeAndItsDataSurvivesTheRemoval(t *testing.T) {
 			}
 
 			m.run("sh", "-c", "pawl init /etc/pawl/keys && chown -R pawl:pawl /etc/pawl/keys")
-			addresses := must(ports.Free(2))
-			keys, settingsPath := m.root+"/etc/pawl/keys", m.root+"/etc/pawl/pawl.yaml"
-			settings := strings.NewReplacer("127.0.0.1:8080", addresses[0], "127.0.0.1:7401", addresses[1], "#expect: 3", "expect: 1").Replace(read(settingsPath))
+			n, settingsPath := newNode(t, m.root+"/etc/pawl/keys"), m.root+"/etc/pawl/pawl.yaml"
+			settings := strings.NewReplacer("127.0.0.1:8080", n.Client, "127.0.0.1:7401", n.Peer, "#expect: 3", "expect: 1").Replace(read(settingsPath))
 			write(settingsPath, settings)
-			n := startNode(t, addresses[0], keys, m.service()...)
+			n.start(m.service()...)
 			first, second := n.startExecution(), n.startExecution()
 
 			// The new binary cannot run scripts, so new script processes must use the binary of the running node.
@@ -105,7 +102,7 @@ func TestNodeSurvivesTheUpgradeAndItsDataSurvivesTheRemoval(t *testing.T) {
 			if got := m.run("pawl"); got != stubVersion {
 				t.Fatalf("got the version %s, want %s", got, stubVersion)
 			}
-			children := childrenOf(n.pid())
+			children := childrenOf(n.serverPID())
 			if len(children) == 0 {
 				t.Fatal("the node has no script process")
 			}
@@ -130,7 +127,7 @@ func TestNodeSurvivesTheUpgradeAndItsDataSurvivesTheRemoval(t *testing.T) {
 
 			install("/mnt/real/", realVersion)
 			write(settingsPath, settings)
-			n = startNode(t, addresses[0], keys, m.service()...)
+			n.start(m.service()...)
 			n.finishExecution(second)
 			n.stop()
 		})

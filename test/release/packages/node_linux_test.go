@@ -1,19 +1,19 @@
 package packages
 
 import (
+	"context"
+	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
-)
 
-// nodeTimeout bounds the start and the shutdown of a node on a busy machine.
-const nodeTimeout = 2 * time.Minute
+	"github.com/pawlhq/pawl/internal/testwait"
+	"github.com/pawlhq/pawl/jepsen/fleet"
+)
 
 // scripts is a definition that runs a jq task, waits for a signal, and then runs a JavaScript task.
 const scripts = `{"name": "scripts", "version": 1, "schemaVersion": 2, "tasks": [
@@ -24,57 +24,54 @@ const scripts = `{"name": "scripts", "version": 1, "schemaVersion": 2, "tasks": 
 
 // node is a Pawl server that runs as the child of a wrapper, which is bwrap or strace.
 type node struct {
-	t             *testing.T
-	address, keys string
-	wrapper       *exec.Cmd
-	exited        chan struct{}
+	*fleet.Node // Its process is the wrapper.
+	t           *testing.T
+	keys        string
 }
 
-// startNode runs a command that starts a server, and waits until the server accepts a definition.
-func startNode(t *testing.T, address, keys string, command ...string) *node {
-	t.Helper()
-	n := &node{t, address, keys, exec.Command(command[0], command[1:]...), make(chan struct{})}
-	n.wrapper.Stdout, n.wrapper.Stderr = t.Output(), t.Output()
-	n.wrapper.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	check(n.wrapper.Start())
-	go func() {
-		_ = n.wrapper.Wait() // stop checks the exit code.
-		close(n.exited)
-	}()
+// newNode reserves the addresses of a node. The CLI reads its credentials from the directory keys.
+func newNode(t *testing.T, keys string) *node {
+	n := &node{must(fleet.New(t.TempDir(), 1, "lan")).Nodes[0], t, keys}
 	t.Cleanup(func() {
-		select {
-		case <-n.exited:
-		default:
-			_ = syscall.Kill(-n.wrapper.Process.Pid, syscall.SIGKILL)
-			<-n.exited
+		if n.Running() {
+			_ = syscall.Kill(-n.PID(), syscall.SIGKILL) // The server would outlive its wrapper.
+			n.Kill()
+		}
+		if t.Failed() {
+			t.Log(n.LastLog())
 		}
 	})
-	definition := filepath.Join(t.TempDir(), "scripts.json")
-	write(definition, scripts)
-	n.await("", "definition", "apply", definition)
 	return n
 }
 
+// start runs a command that starts a server, and waits until the server accepts a definition. The command replaces
+// all of the fleet's flags, so that the settings of the package or the image apply.
+func (n *node) start(command ...string) {
+	n.t.Helper()
+	n.Program, n.Args = command[0], command[1:]
+	check(n.Start())
+	definition := filepath.Join(n.t.TempDir(), "scripts.json")
+	write(definition, scripts)
+	n.await("", "definition", "apply", definition)
+}
+
 func (n *node) command(args ...string) []string {
-	return slices.Concat([]string{*pawl}, args, []string{"--address", "https://" + n.address, "--keys", n.keys})
+	return slices.Concat([]string{*pawl}, args, []string{"--address", "https://" + n.Client, "--keys", n.keys})
 }
 
 // await repeats a CLI command until it succeeds and prints the wanted text, and returns its output.
-func (n *node) await(want string, args ...string) string {
+func (n *node) await(want string, args ...string) (out string) {
 	n.t.Helper()
-	for deadline := time.After(nodeTimeout); ; {
-		out, err := try(n.command(args...)...)
-		if err == nil && strings.Contains(out, want) {
-			return out
+	testwait.NoError(n.t, strings.Join(args, " "), func() (err error) {
+		if !n.Running() {
+			n.t.Fatal("the node exited")
 		}
-		select {
-		case <-n.exited:
-			n.t.Fatalf("the node exited: %s", n.wrapper.ProcessState)
-		case <-deadline:
-			n.t.Fatalf("got %s, %v; want %q", out, err, want)
-		case <-time.After(100 * time.Millisecond):
+		if out, err = try(n.command(args...)...); err == nil && !strings.Contains(out, want) {
+			return fmt.Errorf("got %s, want %q", out, want)
 		}
-	}
+		return err
+	})
+	return out
 }
 
 // startExecution returns the id of a new execution that has completed its jq task.
@@ -92,10 +89,10 @@ func (n *node) finishExecution(id string) {
 	n.await(`{"answer": 42}`, "execution", "get", id)
 }
 
-// pid returns the server's process id in the namespace of the test.
-func (n *node) pid() int {
+// serverPID returns the server's process id in the namespace of the test.
+func (n *node) serverPID() int {
 	n.t.Helper()
-	children := childrenOf(n.wrapper.Process.Pid)
+	children := childrenOf(n.PID())
 	if len(children) != 1 {
 		n.t.Fatalf("got the processes %v, want one server", children)
 	}
@@ -105,14 +102,11 @@ func (n *node) pid() int {
 // stop sends SIGTERM to the server, and checks that it exits with 0.
 func (n *node) stop() {
 	n.t.Helper()
-	check(syscall.Kill(n.pid(), syscall.SIGTERM))
-	select {
-	case <-n.exited:
-	case <-time.After(nodeTimeout):
-		n.t.Fatal("the node is still running after SIGTERM")
-	}
-	if !n.wrapper.ProcessState.Success() {
-		n.t.Errorf("got %s after SIGTERM, want exit code 0", n.wrapper.ProcessState)
+	check(syscall.Kill(n.serverPID(), syscall.SIGTERM))
+	ctx, cancel := context.WithTimeout(n.t.Context(), testwait.Timeout)
+	defer cancel()
+	if code, err := n.Ended(ctx); err != nil || code != 0 {
+		n.t.Fatalf("got exit code %d, %v after SIGTERM, want 0", code, err)
 	}
 }
 

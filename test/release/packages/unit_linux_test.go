@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/pawlhq/pawl/cmd/pawl/ports"
 )
 
 // setting returns the values of all lines of a unit that set a key.
@@ -57,11 +55,12 @@ func TestUnitAllowsTheSystemCallsOfARealNode(t *testing.T) {
 	}
 
 	// The wildcard address makes the node list its interfaces. The test's network namespace has only loopback.
-	dir, addresses := t.TempDir(), must(ports.Free(2))
+	dir := t.TempDir()
 	run(t, *pawl, "init", dir+"/keys")
-	n := startNode(t, addresses[0], dir+"/keys", "strace", "--follow-forks", "--output", dir+"/trace", *pawl, "server",
+	n := newNode(t, dir+"/keys")
+	n.start("strace", "--follow-forks", "--output", dir+"/trace", *pawl, "server",
 		"--data", dir+"/data", "--keys", dir+"/keys", "--cluster-key-command", "cat "+dir+"/keys/cluster.key", "--backup", t.TempDir(), "--expect", "1",
-		"--listen", strings.Replace(addresses[0], "127.0.0.1", "0.0.0.0", 1), "--advertise", addresses[0], "--peer-listen", addresses[1])
+		"--listen", strings.Replace(n.Client, "127.0.0.1", "0.0.0.0", 1), "--advertise", n.Client, "--peer-listen", n.Peer)
 	n.finishExecution(n.startExecution())
 	run(t, n.command("retention", "erase")...) // It writes a snapshot and replaces the log.
 	n.stop()

@@ -1,43 +1,35 @@
 package testbed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net/http"
-	"slices"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/examples/order"
 	"github.com/pawlhq/pawl/internal/syncx"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/judge"
+	"github.com/pawlhq/pawl/jepsen/orders"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
 const (
-	// callers is the number of executions in flight. Each caller pauses for callerPause between two of them.
-	callers     = 3
-	callerPause = 600 * time.Millisecond
+	// startInterval is the time between two orders. An order takes about two seconds.
+	startInterval = 400 * time.Millisecond
+	// maxInFlight limits the orders that accumulate during an outage.
+	maxInFlight = 8
 	// statusTimeout limits one request for the status of a node.
 	statusTimeout = 5 * time.Second
-
-	definition = `[
-	  {"name": "relay", "retryCount": 10, "retryDelaySeconds": 0, "responseTimeoutSeconds": 20},
-	  {"name": "relay_twice", "version": 1, "outputParameters": {"value": "${second.output.value}"}, "tasks": [
-	    {"name": "relay", "taskReferenceName": "first", "inputParameters": {"value": "${workflow.input.value}"}},
-	    {"name": "relay", "taskReferenceName": "second", "inputParameters": {"value": "${first.output.value}"}}]}]`
 )
-
-type payload struct {
-	Value int `json:"value"`
-}
-
-var relayTwice = pawl.Definition[payload, payload]{Name: "relay_twice"}
 
 // Target describes a cluster as its users see it.
 type Target struct {
@@ -49,35 +41,30 @@ type Target struct {
 	Nodes func() []string
 }
 
-// Load runs executions and their tasks through the Go SDK, and keeps a ledger of every acknowledgement. Its
-// callers never retry, so any error that the SDK returns is a lost call. It also records the cluster id of every node.
+// Load runs the order workflow with the worker of package orders, and records every acknowledgement. It never
+// retries a call, so any error from the SDK fails the test. A second cluster id on any node also fails the test.
 type Load struct {
+	t      *testing.T
 	target Target
 	client *pawl.Client
 	http   *http.Client
+	ledger string // the path of the worker's ledger
 
-	stopping   chan struct{} // closed to stop the callers
-	callers    sync.WaitGroup
-	cancel     context.CancelFunc
-	background sync.WaitGroup
+	stopOrders, stopAll context.CancelFunc
+	callers, background sync.WaitGroup
 
-	mu         sync.Mutex
-	evidence   judge.Evidence
-	completed  int
-	failures   []error
-	clusterIDs map[string]string // the first node that reported each id
+	mu        sync.Mutex
+	evidence  judge.Evidence
+	completed int
+	clusterID string
 }
 
 // StartLoad starts the load. It ends with Stop or with the test.
 func StartLoad(t *testing.T, target Target) *Load {
 	t.Helper()
-	ctx, cancel := context.WithCancel(context.Background())
-	l := &Load{target: target, cancel: cancel, stopping: make(chan struct{}), clusterIDs: map[string]string{}}
-	t.Cleanup(func() {
-		cancel()
-		l.callers.Wait()
-		l.background.Wait()
-	})
+	ctx, stopAll := context.WithCancel(t.Context())
+	ordering, stopOrders := context.WithCancel(ctx)
+	l := &Load{t: t, target: target, ledger: filepath.Join(t.TempDir(), "ledger"), stopOrders: stopOrders, stopAll: stopAll}
 	options := append([]pawl.Option{pawl.WithAddresses(target.Addresses...), pawl.WithLogger(slog.New(slog.DiscardHandler))}, target.Options...)
 	setup, done := context.WithTimeout(ctx, Timeout)
 	defer done()
@@ -88,73 +75,67 @@ func StartLoad(t *testing.T, target Target) *Load {
 	if l.client, err = pawl.Dial(setup, options...); err != nil {
 		t.Fatal(err)
 	}
-	if err := l.client.Apply(setup, []byte(definition)); err != nil {
+	t.Cleanup(func() { l.drain(); l.client.Close() })
+	if err := order.Register(setup, l.client); err != nil {
 		t.Fatal(err)
 	}
-	l.background.Go(func() { l.work(ctx) })
-	l.background.Go(func() { l.watchClusterIDs(ctx) })
-	for range callers {
-		l.callers.Go(func() { l.callUntilStopped(ctx) })
-	}
+	l.background.Go(func() {
+		if err := orders.Serve(ctx, l.client, l.ledger, order.Options{SMSConcurrency: maxInFlight}, false, l.fail); ctx.Err() == nil {
+			l.fail(fmt.Errorf("the worker stopped: %w", err))
+		}
+	})
+	l.background.Go(func() { l.watchClusterID(ctx) })
+	l.callers.Go(func() {
+		inFlight := make(chan struct{}, maxInFlight)
+		for syncx.Sleep(ordering, startInterval) {
+			inFlight <- struct{}{}
+			l.callers.Go(func() {
+				if err := l.placeOrder(ctx); err != nil && ctx.Err() == nil {
+					l.fail(err)
+				}
+				<-inFlight
+			})
+		}
+	})
 	return l
 }
 
-// Progress waits until more executions have completed. It fails the test if a call was lost, or if the nodes
-// have reported more than one cluster id.
+// Progress waits until at least three orders have started and completed. It stops t if the load's test has failed.
 func (l *Load) Progress(t *testing.T) {
 	t.Helper()
 	l.mu.Lock()
-	want := l.completed + 2*callers
+	want := l.evidence.Wanted + 3
 	l.mu.Unlock()
-	Eventually(t, func() error {
+	testwait.Until(t, "new completed orders and a cluster id", func() bool {
+		if l.t.Failed() {
+			t.FailNow()
+		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if len(l.failures) > 0 {
-			t.Fatalf("%d calls were lost; the first: %v", len(l.failures), l.failures[0])
-		}
-		if l.completed < want || len(l.clusterIDs) == 0 {
-			return fmt.Errorf("%d executions completed, want %d; the cluster ids are %v", l.completed, want, l.clusterIDs)
-		}
-		return nil
+		return l.completed >= want && l.clusterID != ""
 	})
-	l.ClusterID(t)
 }
 
-// ClusterID returns the only cluster id that the nodes have reported. It fails the test if there are several.
-func (l *Load) ClusterID(t *testing.T) string {
-	t.Helper()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if len(l.clusterIDs) != 1 {
-		t.Fatalf("got the cluster ids %v, want one", l.clusterIDs)
-	}
-	return slices.Collect(maps.Keys(l.clusterIDs))[0]
-}
-
-// Stop waits for the executions in flight, and stops the worker.
+// Stop waits for the orders in flight, and stops the worker.
 func (l *Load) Stop(t *testing.T) {
 	t.Helper()
 	l.Progress(t)
-	close(l.stopping)
-	l.callers.Wait()
-	l.cancel()
-	l.background.Wait()
-	l.client.Close()
-	for _, err := range l.failures {
-		t.Errorf("lost call: %v", err)
-	}
-	l.ClusterID(t)
+	l.drain()
 }
 
 // Check reads every execution from every running node, and compares it with the ledger. Call it after Stop.
 func (l *Load) Check(t *testing.T) {
 	t.Helper()
 	nodes, position := l.target.Nodes(), ""
-	Eventually(t, func() error {
+	testwait.NoError(t, "the cluster position", func() error {
 		status, err := l.Status(t.Context(), nodes[0])
 		position = status.GetPosition()
 		return err
 	})
+	var err error
+	if l.evidence.Notes, err = judge.ReadLedger(l.ledger); err != nil || len(l.evidence.Notes) == 0 {
+		t.Fatalf("got no entries from the worker's ledger: %v", err)
+	}
 	l.evidence.Seen = judge.Read(t.Context(), l.http, nodes, position, l.evidence.Started)
 	v := l.evidence.Judge()
 	t.Logf("%d executions and %d tasks on %d nodes: %d lost, %d completed twice, %d redelivered; longest gap %d ms",
@@ -175,7 +156,7 @@ func (l *Load) Status(ctx context.Context, node string) (*apiv1.ClusterStatusRes
 // node ids by the hosts of their peer addresses.
 func (l *Load) WaitForVoters(t *testing.T, n int) (ids map[string]string) {
 	t.Helper()
-	Eventually(t, func() error {
+	testwait.NoError(t, "the voters", func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), statusTimeout)
 		defer cancel()
 		status, err := l.client.Cluster().Status(ctx, &apiv1.ClusterStatusRequest{})
@@ -196,44 +177,34 @@ func (l *Load) WaitForVoters(t *testing.T, n int) (ids map[string]string) {
 	return ids
 }
 
-func (l *Load) callUntilStopped(ctx context.Context) {
-	for {
-		select {
-		case <-l.stopping:
-			return
-		case <-ctx.Done():
-			return
-		case <-time.After(callerPause):
-		}
-		if err := l.call(ctx); err != nil {
-			l.fail(err)
-			return
-		}
-	}
+func (l *Load) drain() {
+	l.stopOrders()
+	l.callers.Wait()
+	l.stopAll()
+	l.background.Wait()
 }
 
-// call starts one execution, and checks its result.
-func (l *Load) call(ctx context.Context) error {
+// placeOrder runs one order, and checks its receipt. Unlike orders.Run, it passes no idempotency key, because a key
+// would hide a duplicate start by the SDK.
+func (l *Load) placeOrder(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	l.mu.Lock()
 	l.evidence.Wanted++
 	n := l.evidence.Wanted
 	l.mu.Unlock()
-	e, err := relayTwice.Start(ctx, l.client, payload{n})
+	in := order.Order{ID: fmt.Sprint(n), Country: "DE", Items: []order.Item{{Quantity: n, PriceCents: 100}}}
+	want := order.Receipt{ID: in.ID, Errors: "none", Invoice: "INV-" + in.ID, TotalCents: 119 * n, Message: "INV-" + in.ID + " is being packed"}
+	e, err := order.Workflow.Start(ctx, l.client, in)
 	if err != nil {
-		return fmt.Errorf("start execution %d: %w", n, err)
+		return fmt.Errorf("start order %d: %w", n, err)
 	}
 	l.mu.Lock()
 	l.evidence.Started = append(l.evidence.Started, e.ID)
 	l.evidence.Acks = append(l.evidence.Acks, time.Now().UnixMilli())
 	l.mu.Unlock()
-	out, err := e.Wait(ctx)
-	if err != nil {
-		return fmt.Errorf("wait for execution %s: %w", e.ID, err)
-	}
-	if out.Value != n+2 {
-		return fmt.Errorf("execution %s returned %d, want %d", e.ID, out.Value, n+2)
+	if got, err := e.Wait(ctx); err != nil || got != want {
+		return fmt.Errorf("execution %s: got %+v, %v, want %+v", e.ID, got, err, want)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -241,27 +212,7 @@ func (l *Load) call(ctx context.Context) error {
 	return nil
 }
 
-func (l *Load) work(ctx context.Context) {
-	w := pawl.NewWorker(l.client, pawl.WithCompletionHook(func(c pawl.Completion) {
-		n := judge.Note{Kind: judge.Stale, Task: c.Task, Execution: c.Execution, Lease: c.Lease}
-		if c.Outcome == pawl.Acknowledged {
-			if c.Verdict != pawl.VerdictCompleted {
-				return // The worker returned a lease without running the task.
-			}
-			n.Kind = judge.Done
-		}
-		l.note(n)
-	}))
-	pawl.Handle(w, "relay", func(_ context.Context, task *pawl.Task[payload]) (payload, error) {
-		l.note(judge.Note{Kind: judge.Began, Task: task.ID, Execution: task.Execution, Lease: task.Lease})
-		return payload{task.Input.Value + 1}, nil
-	})
-	if err := w.Run(ctx); ctx.Err() == nil {
-		l.fail(fmt.Errorf("the worker stopped: %w", err))
-	}
-}
-
-func (l *Load) watchClusterIDs(ctx context.Context) {
+func (l *Load) watchClusterID(ctx context.Context) {
 	for syncx.Sleep(ctx, time.Second) {
 		for _, node := range l.target.Nodes() {
 			status, err := l.Status(ctx, node)
@@ -269,25 +220,18 @@ func (l *Load) watchClusterIDs(ctx context.Context) {
 				continue // The node is down, or belongs to no cluster yet.
 			}
 			l.mu.Lock()
-			if l.clusterIDs[status.ClusterId] == "" {
-				l.clusterIDs[status.ClusterId] = node
+			if l.clusterID = cmp.Or(l.clusterID, status.ClusterId); status.ClusterId != l.clusterID {
+				l.fail(fmt.Errorf("%s has the cluster id %s, want %s", node, status.ClusterId, l.clusterID))
 			}
 			l.mu.Unlock()
 		}
 	}
 }
 
-func (l *Load) note(n judge.Note) {
-	n.At = time.Now().UnixMilli()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.evidence.Notes = append(l.evidence.Notes, n)
-}
-
+// fail fails the test, and prints the time for comparison with the nodes' logs.
 func (l *Load) fail(err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.failures = append(l.failures, fmt.Errorf("%s: %w", time.Now().Format(time.TimeOnly), err))
+	l.t.Errorf("%s: %v", time.Now().Format(time.TimeOnly), err)
+	l.stopOrders()
 }
 
 // TokenIn returns the token in the output of "pawl account create".

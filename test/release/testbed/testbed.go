@@ -7,7 +7,6 @@
 package testbed
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -20,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pawlhq/pawl/internal/syncx"
+	"github.com/pawlhq/pawl/internal/testwait"
 )
 
 var (
@@ -31,10 +30,8 @@ var (
 const (
 	// isolatedVariable is set in the process that runs inside the namespaces.
 	isolatedVariable = "SHIP_TESTBED_ISOLATED"
-	// Timeout limits each wait. It is generous, because the tests must pass on a loaded machine.
+	// Timeout limits an operation that can span several restarts, such as a Helm upgrade or an order during an outage.
 	Timeout = 4 * time.Minute
-	// pollInterval is the time between two checks of a condition.
-	pollInterval = 250 * time.Millisecond
 )
 
 // Bed is the isolated environment of a test binary.
@@ -142,26 +139,6 @@ func MustRun(t *testing.T, name string, args ...string) string {
 	return out
 }
 
-// Poll calls check until it returns nil. After Timeout, it returns the last error.
-func Poll(ctx context.Context, check func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	for {
-		err := check()
-		if err == nil || !syncx.Sleep(ctx, pollInterval) {
-			return err
-		}
-	}
-}
-
-// Eventually is Poll for a condition that a test needs.
-func Eventually(t *testing.T, check func() error) {
-	t.Helper()
-	if err := Poll(t.Context(), check); err != nil {
-		t.Fatalf("after %s: %v", Timeout, err)
-	}
-}
-
 // Get returns the body of a plain HTTP request, whatever its status.
 func Get(url string) (string, error) {
 	client := &http.Client{Timeout: statusTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
@@ -177,7 +154,7 @@ func Get(url string) (string, error) {
 // WaitForBody waits until the response from a URL contains the given text.
 func WaitForBody(t *testing.T, url, want string) {
 	t.Helper()
-	Eventually(t, func() error {
+	testwait.NoError(t, "an HTTP response", func() error {
 		if body, err := Get(url); !strings.Contains(body, want) {
 			return fmt.Errorf("%s: got %.500q, %v, want %q", url, body, err, want)
 		}

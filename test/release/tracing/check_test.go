@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -92,7 +93,7 @@ func (c *cluster) awaitTraces() (x *traces, executions []*apiv1.GetExecutionResp
 			executions = append(executions, e)
 		}
 	}
-	c.eventually(func() (err error) {
+	testwait.NoError(c.t, "complete traces", func() (err error) {
 		if x, err = index(c.receiver.received()); err != nil {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -23,7 +24,6 @@ var bin = flag.String("bin", "", "directory with pawl-static, otlpreceiver and t
 
 const (
 	testTimeout = 4 * time.Minute
-	waitTimeout = time.Minute
 	traceURL    = "https://traces.example/trace/"
 )
 
@@ -62,7 +62,7 @@ func newCluster(t *testing.T, nodes int) *cluster {
 	t.Cleanup(cancel)
 	c := &cluster{t: t, ctx: ctx, receiver: startReceiver(t)}
 	var err error
-	c.Fleet, err = fleet.New(t.TempDir(), nodes, "fast")
+	c.Fleet, err = fleet.New(t.TempDir(), nodes, "lan")
 	must(t, err)
 	c.Program = filepath.Join(*bin, "pawl-static")
 	for _, n := range c.Nodes {
@@ -91,12 +91,7 @@ func (c *cluster) start(protocol, address string) {
 	c.t.Cleanup(c.client.Close)
 	c.apply(`{"name": "probe", "version": 1, "tasks": [{"name": "noop", "taskReferenceName": "noop", "type": "NOOP"}]}`)
 	// A new cluster turns tracing on shortly after its first election.
-	c.eventually(func() error {
-		if c.get(c.run("probe")).Execution.TraceId == "" {
-			return fmt.Errorf("executions have no trace")
-		}
-		return nil
-	})
+	testwait.Until(c.t, "an execution with a trace", func() bool { return c.get(c.run("probe")).Execution.TraceId != "" })
 }
 
 func (c *cluster) apply(format string, args ...any) {
@@ -125,27 +120,11 @@ func (c *cluster) wait(id string) {
 	must(c.t, err)
 }
 
-// eventually fails the test if check still returns an error after waitTimeout.
-func (c *cluster) eventually(check func() error) {
-	c.t.Helper()
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(waitTimeout); ; <-tick.C {
-		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			c.t.Fatal(err)
-		}
-	}
-}
-
 // awaitExport waits until every node knows that all spans have been sent. It fails if a node has dropped any.
 func (c *cluster) awaitExport() {
 	c.t.Helper()
 	for _, n := range c.Nodes {
-		c.eventually(func() error {
+		testwait.NoError(c.t, "the export of all spans", func() error {
 			resp, err := c.HTTPClient().Get(c.URL(n.Client) + "/metrics")
 			if err != nil {
 				return err

@@ -1,7 +1,6 @@
 package tracing
 
 import (
-	"fmt"
 	"io"
 	"log"
 	"net/http"
@@ -12,6 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 )
 
@@ -84,12 +84,7 @@ func TestFailoversUnderLoadLoseNoSpan(t *testing.T) {
 	}
 	for round := range kills {
 		target := completed.Load() + executionsPerKill
-		c.eventually(func() error {
-			if n := completed.Load(); n < target {
-				return fmt.Errorf("%d executions have completed, want %d", n, target)
-			}
-			return nil
-		})
+		testwait.Until(c.t, "more completed executions", func() bool { return completed.Load() >= target })
 		c.killLeader(victims, round%2 == 0)
 	}
 	stopLoad()

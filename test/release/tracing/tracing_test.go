@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -71,7 +72,7 @@ func (c *cluster) applyTour() (headers func() []string) {
 
 func (c *cluster) awaitExecutions(query string, n int) (ids []string) {
 	c.t.Helper()
-	c.eventually(func() error {
+	testwait.NoError(c.t, "the executions", func() error {
 		if ids = c.list(query); len(ids) != n {
 			return fmt.Errorf("got %d executions with %s, want %d", len(ids), query, n)
 		}
@@ -107,7 +108,7 @@ func testTour(t *testing.T, c *cluster) {
 	stop(workers...)
 
 	x, executions := c.awaitTraces()
-	c.eventually(func() error {
+	testwait.NoError(c.t, "the spans of the workers", func() error {
 		x, _ = index(c.receiver.received())
 		return x.checkWorkerSpans(executions)
 	})
@@ -167,7 +168,7 @@ func TestReplaysAndRestartsRepeatNoSpan(t *testing.T) {
 // awaitFunctions waits until a program has registered its functions.
 func (c *cluster) awaitFunctions(prefix string) {
 	for _, name := range []string{prefix + "_flow", prefix + "_child"} {
-		c.eventually(func() error {
+		testwait.NoError(c.t, "the function "+name, func() error {
 			_, err := c.client.Definitions().Get(c.ctx, &apiv1.GetDefinitionRequest{Name: name})
 			return err
 		})
@@ -187,11 +188,8 @@ func TestFunctionKeepsItsTraceOnAnotherWorker(t *testing.T) {
 		ids = append(ids, e.ID)
 	}
 	for _, id := range ids {
-		c.eventually(func() error {
-			if !slices.ContainsFunc(c.get(id).Tasks, func(t *apiv1.Task) bool { return t.Name == "go" }) {
-				return fmt.Errorf("%s does not wait for its signal", id)
-			}
-			return nil
+		testwait.Until(c.t, id+" to wait for its signal", func() bool {
+			return slices.ContainsFunc(c.get(id).Tasks, func(t *apiv1.Task) bool { return t.Name == "go" })
 		})
 	}
 	stop(workers...)
