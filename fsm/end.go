@@ -113,7 +113,7 @@ func (s *State) end(r *run, status Status, reason string, how ending) {
 // closeAfter sweeps what an execution that has ended left open.
 func (s *State) closeAfter(e *execution) {
 	e.revival, e.cutTo = nil, 0
-	if _, _, kept := s.firstRow(e.id, inboxMessages); kept && !s.since(messagesOutliveEnd) || e.openAll > 0 || e.ending > 0 || s.heldAny(e) {
+	if _, _, kept := s.firstRow(e.id, inboxMessages, anyName()); kept && !s.since(messagesOutliveEnd) || e.openAll > 0 || e.ending > 0 || s.heldAny(e) {
 		e.sweep = sweepClosing
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemClose, exec: e.id})
 		return

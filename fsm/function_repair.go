@@ -134,12 +134,11 @@ func (s *State) callAgain(r *run) {
 	}
 	// With the number 0, the wait takes the new payload before any kept signal. The call then records a real
 	// number, so that a drop or another rerun can return the signal to the inbox.
-	s.keepSignal(r.e, 0, message{at: s.now, body: raw(v.input.bytes()), name: c.Name})
+	s.putInbox(r.e, inboxMessages, 0, message{at: s.now, body: raw(v.input.bytes()), name: c.Name})
 	t := s.makeCall(r, &c, r.e.function.entries, nil, &AdvanceFunction{})
 	call := &s.fragments.Mut(s.callOf(t)).call
 	if call.signal = v.call.signal; call.signal == 0 {
-		r.e.received++
-		call.signal = r.e.received
+		call.signal = r.e.nextMessageNumber()
 	}
 }
 

@@ -19,8 +19,7 @@ func (s *State) signalFunction(e *execution, c *Signal) (Result, *Rejection) {
 		return Result{}, reject(Exhausted, why)
 	}
 	r := s.enter(e)
-	r.e.received++
-	s.keepSignal(r.e, r.e.received, message{at: s.now, body: raw(body), name: c.Ref, sender: s.senderToKeep(e)})
+	s.putInbox(r.e, inboxMessages, r.e.nextMessageNumber(), message{at: s.now, body: raw(body), name: c.Ref, sender: s.senderToKeep(e)})
 	res := Result{Exec: e.id}
 	if waits {
 		res.Task = waiting.id
@@ -32,31 +31,13 @@ func (s *State) signalFunction(e *execution, c *Signal) (Result, *Rejection) {
 	return res, nil
 }
 
-func (s *State) keepSignal(e *execution, number uint32, m message) {
-	e.inboxBytes += uint32(len(m.body.raw))
-	s.inbox.Put(inboxKey{exec: e.id, list: inboxMessages, n: number}, m)
-}
-
 // signalWaits returns the number of calls that wait for a signal.
 func (s *State) signalWaits(id ExecID) int {
 	return s.inbox.Rank(inboxKey{exec: id, list: inboxPulls + 1}) - s.inbox.Rank(inboxKey{exec: id, list: inboxPulls})
 }
 
-// firstNamed returns the oldest signal, or the row of the oldest waiting call, with a name.
-func (s *State) firstNamed(e *execution, list inboxList, name string) (inboxKey, message, bool) {
-	for k, m := range s.inbox.From(inboxKey{exec: e.id, list: list}) {
-		if k.exec != e.id || k.list != list {
-			break
-		}
-		if m.name == name {
-			return k, m, true
-		}
-	}
-	return inboxKey{}, message{}, false
-}
-
 func (s *State) firstSignalWait(e *execution, name string) (*task, bool) {
-	k, _, ok := s.firstNamed(e, inboxPulls, name)
+	k, _, ok := s.firstRow(e.id, inboxPulls, withName(name))
 	if !ok {
 		return nil, false
 	}
@@ -72,11 +53,10 @@ func (s *State) awaitSignal(r *run, t *task) {
 
 // takeSignal completes a wait with the oldest kept signal of its name, and reports whether there was one.
 func (s *State) takeSignal(r *run, t *task, name string) bool {
-	k, m, ok := s.firstNamed(r.e, inboxMessages, name)
+	k, m, ok := s.takeInbox(r.e, inboxMessages, withName(name))
 	if !ok {
 		return false
 	}
-	s.forgetMessage(r.e, k, m)
 	s.fragments.Mut(s.callOf(t)).call.signal = k.n
 	s.emit(Event{Kind: SignalReceived, Exec: r.e.id, Serial: t.id.Serial, Ref: t.ref})
 	s.completeInline(r, t, m.body.raw)
@@ -101,7 +81,7 @@ func (s *State) returnSignal(e *execution, t *task) bool {
 	if f.call.signal == 0 {
 		return false
 	}
-	s.keepSignal(e, f.call.signal, message{at: t.end, body: raw(t.output.bytes()), name: f.call.name})
+	s.putInbox(e, inboxMessages, f.call.signal, message{at: t.end, body: raw(t.output.bytes()), name: f.call.name})
 	s.fragments.Mut(f).call.signal = 0
 	return true
 }

@@ -108,9 +108,9 @@ type inboxKey struct {
 type inboxList uint8
 
 const (
-	inboxMessages inboxList = 1 + iota
-	inboxPulls              // records that wait; their messages are empty
-	inboxSignals            // signals that are kept for WAIT steps
+	inboxMessages inboxList = 1 + iota // messages, or the signals of a function
+	inboxPulls                         // records that wait; their messages are empty
+	inboxSignals                       // signals that are kept for WAIT steps
 )
 
 func compareInbox(a, b inboxKey) int {
@@ -138,12 +138,48 @@ func (s *State) messages(id ExecID) int {
 	return t.Rank(inboxKey{exec: id, list: inboxPulls}) - t.Rank(inboxKey{exec: id, list: inboxMessages})
 }
 
-// firstRow is the first row of a list of an execution.
-func (s *State) firstRow(id ExecID, list inboxList) (k inboxKey, m message, ok bool) {
+// firstRow returns the oldest matching row in one list of an execution.
+func (s *State) firstRow(id ExecID, list inboxList, filter inboxFilter) (inboxKey, message, bool) {
 	for k, m := range s.inbox.From(inboxKey{exec: id, list: list}) {
-		return k, m, k.exec == id && k.list == list
+		if k.exec != id || k.list != list {
+			break
+		}
+		if !filter.byName || m.name == filter.name {
+			return k, m, true
+		}
 	}
-	return k, m, false
+	return inboxKey{}, message{}, false
+}
+
+// inboxFilter selects all rows of a list, or the rows with one name.
+type inboxFilter struct {
+	byName bool
+	name   string
+}
+
+func anyName() inboxFilter             { return inboxFilter{} }
+func withName(name string) inboxFilter { return inboxFilter{byName: true, name: name} }
+
+// nextMessageNumber allocates the number of a new message or signal.
+func (e *execution) nextMessageNumber() uint32 {
+	e.received++
+	return e.received
+}
+
+// putInbox stores a message or signal, and adds its size to e.inboxBytes. It does not check the limits; see fullInbox.
+func (s *State) putInbox(e *execution, list inboxList, number uint32, m message) {
+	e.inboxBytes += uint32(len(m.body.raw))
+	s.inbox.Put(inboxKey{exec: e.id, list: list, n: number}, m)
+}
+
+// takeInbox removes and returns the oldest matching message or signal, and subtracts its size from e.inboxBytes.
+func (s *State) takeInbox(e *execution, list inboxList, filter inboxFilter) (inboxKey, message, bool) {
+	k, m, ok := s.firstRow(e.id, list, filter)
+	if ok {
+		s.inbox.Drop(k)
+		e.inboxBytes -= uint32(len(m.body.raw))
+	}
+	return k, m, ok
 }
 
 // PushMessage gives a message to an execution that has not ended. The first step of it
@@ -190,12 +226,10 @@ func (c *PushMessage) do(s *State) (Result, *Rejection) {
 	if why := s.fullInbox(r.e, len(body)); why != "" {
 		return Result{}, reject(Exhausted, why)
 	}
-	r.e.received++
-	r.e.inboxBytes += uint32(len(body))
+	s.putInbox(r.e, inboxMessages, r.e.nextMessageNumber(), message{at: s.now, body: raw(body)})
 	id := messageID(e.id, r.e.received)
-	s.inbox.Put(inboxKey{exec: e.id, list: inboxMessages, n: r.e.received}, message{at: s.now, body: raw(body)})
 	s.emit(Event{Kind: MessageStored, Exec: e.id, Ref: id.String()})
-	if k, _, ok := s.firstRow(e.id, inboxPulls); ok { // also while it is paused: so do timers
+	if k, _, ok := s.firstRow(e.id, inboxPulls, anyName()); ok { // also while it is paused: so do timers
 		s.takeMessages(r, s.taskAt(r.e, k.n))
 	}
 	s.leave(r)
@@ -220,7 +254,7 @@ func (s *State) fullInbox(e *execution, size int) string {
 // waiting when there are some: each that comes goes to one that waits.
 func (s *State) pullMessages(r *run, t *task) {
 	s.expireMessages(r.e)
-	_, _, some := s.firstRow(r.e.id, inboxMessages)
+	_, _, some := s.firstRow(r.e.id, inboxMessages, anyName())
 	if blocking, ok := expr.Get(t.input.bytes(), "blocking"); !some && !(ok && isFalse(blocking)) {
 		s.inbox.Put(pullKey(t.id), message{})
 		return
@@ -244,7 +278,7 @@ func (s *State) takeMessages(r *run, t *task) {
 	out := []byte(`{"messages":[`)
 	n := 0
 	for ; n < batchOf(t); n++ {
-		k, m, ok := s.firstRow(r.e.id, inboxMessages)
+		k, m, ok := s.takeInbox(r.e, inboxMessages, anyName())
 		if !ok {
 			break
 		}
@@ -255,15 +289,9 @@ func (s *State) takeMessages(r *run, t *task) {
 		out = expr.AppendString(append(out, `,"workflowId":`...), k.exec.String())
 		out = append(append(out, `,"payload":`...), m.body.raw...)
 		out = append(def.AppendInstant(append(out, `,"receivedAt":"`...), int64(m.at)), `"}`...)
-		s.forgetMessage(r.e, k, m)
 	}
 	s.spend(n + len(out)/payloadUnit)
 	s.completeInline(r, t, append(appendInt(append(out, `],"count":`...), int64(n)), '}'))
-}
-
-func (s *State) forgetMessage(e *execution, k inboxKey, m message) {
-	s.inbox.Drop(k)
-	e.inboxBytes -= uint32(len(m.body.raw))
 }
 
 // expireMessages forgets what an execution keeps when the newest of it is too old.
@@ -286,15 +314,14 @@ func (s *State) expireMessages(e *execution) {
 // reports whether there was any.
 func (s *State) dropMessages(e *execution) (some bool) {
 	for {
-		k, m, ok := s.firstRow(e.id, inboxMessages)
+		_, _, ok := s.takeInbox(e, inboxMessages, anyName())
 		if !ok {
-			k, m, ok = s.firstRow(e.id, inboxSignals)
+			_, _, ok = s.takeInbox(e, inboxSignals, anyName())
 		}
 		if !ok {
 			return some
 		}
 		s.spend(1)
-		s.forgetMessage(e, k, m)
 		some = true
 	}
 }

@@ -61,9 +61,7 @@ func (s *State) keepForStep(id ExecID, m message, refusal *Rejection) (Result, *
 	}
 	e = s.executions.Mut(e)
 	e.updated = s.now
-	e.received++
-	e.inboxBytes += uint32(m.body.size())
-	s.inbox.Put(inboxKey{exec: e.id, list: inboxSignals, n: e.received}, m)
+	s.putInbox(e, inboxSignals, e.nextMessageNumber(), m)
 	s.emit(Event{Kind: MessageStored, Exec: e.id, Ref: messageID(e.id, e.received).String()})
 	return Result{Exec: e.id}, nil
 }
@@ -78,7 +76,7 @@ func (s *State) cannotKeep(e *execution, n *def.Node) string {
 		outermost = &p.Nodes[outermost.Loop]
 	}
 	t, reached := s.latestOf(e, outermost.Ref)
-	_, _, kept := s.firstNamed(e, inboxSignals, n.Ref)
+	_, _, kept := s.firstRow(e.id, inboxSignals, withName(n.Ref))
 	switch {
 	case reached && !t.open() && outermost != n:
 		return "its loop has ended"
@@ -106,11 +104,10 @@ func (s *State) takeKeptSignal(r *run, t *task) bool {
 	if r.e.inboxBytes == 0 {
 		return false
 	}
-	k, m, ok := s.firstNamed(r.e, inboxSignals, t.ref)
+	_, m, ok := s.takeInbox(r.e, inboxSignals, withName(t.ref))
 	if !ok {
 		return false
 	}
-	s.forgetMessage(r.e, k, m)
 	s.spend(m.body.size() / payloadUnit)
 	s.emit(Event{Kind: SignalReceived, Exec: r.e.id, Serial: t.id.Serial, Ref: visibleRef(s, t)})
 	t = s.tasks.Mut(t)

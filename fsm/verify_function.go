@@ -31,7 +31,7 @@ func (s *State) verifyFunction(e *execution) error {
 
 func (s *State) verifyCall(e *execution, t *task) error {
 	c, id := s.callOf(t).call, t.id.String()
-	_, _, kept := s.firstNamed(e, inboxMessages, c.name)
+	_, _, kept := s.firstRow(e.id, inboxMessages, withName(c.name))
 	switch {
 	case c.after > e.function.entries || t.entry != 0 && t.entry <= c.after:
 		return broken(id, ": has ended before it was made")
