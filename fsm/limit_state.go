@@ -9,10 +9,10 @@ import (
 // maxHold is longer than any real hold, and keeps its end from overflowing.
 const maxHold Millis = 366 * 86_400_000
 
-// keyState holds the state of a key that is not a count: its circuit breaker, its Retry-After pause, its manual hold
-// and its burst of starts. It is never changed in place.
+// keyState holds the circuit breaker, the Retry-After pause, the manual hold and the burst of starts of one key.
+// The key's counters are in its limit. A stored keyState is never changed in place.
 type keyState struct {
-	// epoch is that of the policy when the state was written. Closing all keys of a policy starts a new epoch,
+	// epoch is the policy's epoch at the time of the last write. Closing all keys of a policy starts a new epoch,
 	// which clears the breaker, the pause and the hold of every key at once.
 	epoch       uint64
 	breaker     breaker
@@ -53,7 +53,7 @@ func (h *Hold) active(now Millis) *Hold {
 	return h
 }
 
-// keyStateOf returns a copy of a limit's state, without the parts that its policy has reset or no longer has.
+// keyStateOf returns a copy of a limit's keyState, without the parts that its policy has reset or no longer has.
 func keyStateOf(l *limit, p *policy) keyState {
 	var ks keyState
 	if l.state != nil {
@@ -94,7 +94,7 @@ func (s *State) statePermits(l *limit, p *policy) permits {
 	return unlimited
 }
 
-// stateExpiry returns the time until which an unused key must keep its state. held says that no time ends it.
+// stateExpiry returns the time until which an unused key must keep its state. held reports an indefinite hold.
 func (s *State) stateExpiry(l *limit, p *policy) (at Millis, held bool) {
 	ks := keyStateOf(l, p)
 	if at = ks.pausedUntil; ks.hold != nil {

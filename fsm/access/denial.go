@@ -18,8 +18,8 @@ type DeniedError struct {
 }
 
 // Deny returns the error for a caller that lacks a permission. The name may be empty.
-func (p *Rules) Deny(c *Caller, permission Permission, name string) *DeniedError {
-	return &DeniedError{Subject: c.Subject, Token: c.Token, Permission: permission, Name: name, Patterns: p.Patterns(c, permission)}
+func (rs *Rules) Deny(c *Caller, permission Permission, name string) *DeniedError {
+	return &DeniedError{Subject: c.Subject, Token: c.Token, Permission: permission, Name: name, Patterns: rs.Patterns(c, permission)}
 }
 
 func (e *DeniedError) Error() string {

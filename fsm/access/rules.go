@@ -46,8 +46,8 @@ type Caller struct {
 	Expires int64
 }
 
-// Rules decides calls. It is immutable and safe for concurrent use, and callers must not modify its
-// Contents. Authenticate, Check and the Allows methods do not allocate.
+// Rules authenticates and authorises callers. It is immutable and safe for concurrent use, so its Contents must
+// not be modified. Authenticate, Check and the Allows methods do not allocate.
 type Rules struct {
 	Contents
 	tokens map[TokenID]*indexedToken
@@ -67,7 +67,7 @@ type grantKey struct {
 
 // NewRules indexes the contents, and takes ownership of them.
 func NewRules(c Contents) *Rules {
-	p := &Rules{Contents: c, tokens: make(map[TokenID]*indexedToken, len(c.Tokens)), grants: map[grantKey][]string{}}
+	rs := &Rules{Contents: c, tokens: make(map[TokenID]*indexedToken, len(c.Tokens)), grants: map[grantKey][]string{}}
 	disabled := map[Subject]bool{}
 	for _, a := range c.Accounts {
 		disabled[AccountSubject(a.Name)] = a.Disabled
@@ -78,7 +78,7 @@ func NewRules(c Contents) *Rules {
 		if t.IsLogin() {
 			caller.Name = t.Description
 		}
-		p.tokens[t.ID] = &indexedToken{hash: t.Hash, disabled: t.Disabled || disabled[t.Subject], caller: caller}
+		rs.tokens[t.ID] = &indexedToken{hash: t.Hash, disabled: t.Disabled || disabled[t.Subject], caller: caller}
 	}
 	roles := map[string]Role{}
 	for _, r := range slices.Concat(c.Roles, BuiltInRoles()) {
@@ -91,30 +91,30 @@ func NewRules(c Contents) *Rules {
 		}
 		for _, permission := range roles[b.Role].Permissions {
 			key := grantKey{b.Subject, permission}
-			p.grants[key] = append(p.grants[key], patterns...)
+			rs.grants[key] = append(rs.grants[key], patterns...)
 		}
 	}
-	return p
+	return rs
 }
 
 // Authenticate returns the caller that a credential identifies at a time.
-func (p *Rules) Authenticate(c Credential, now int64) (*Caller, error) {
-	t := p.tokens[c.ID]
+func (rs *Rules) Authenticate(c Credential, now int64) (*Caller, error) {
+	t := rs.tokens[c.ID]
 	// The comparison need not take constant time: knowing the hash of a random secret does not reveal the secret.
 	if t == nil || t.hash != c.Hash {
 		return nil, ErrUnknownToken
 	}
-	if err := p.Check(&t.caller, now); err != nil {
+	if err := rs.Check(&t.caller, now); err != nil {
 		return nil, err
 	}
 	return &t.caller, nil
 }
 
-// Check returns an error if the credential of a caller is no longer valid. The caller may come from an
-// earlier Rules.
-func (p *Rules) Check(c *Caller, now int64) error {
+// Check returns an error if the credential of a caller is no longer valid. The caller may have been
+// authenticated under earlier rules.
+func (rs *Rules) Check(c *Caller, now int64) error {
 	if c.Token != 0 {
-		switch t := p.tokens[c.Token]; {
+		switch t := rs.tokens[c.Token]; {
 		case t == nil:
 			return ErrUnknownToken
 		case t.disabled:
@@ -129,26 +129,26 @@ func (p *Rules) Check(c *Caller, now int64) error {
 
 // Allows reports whether a caller has a permission for at least some names. Like the following methods, it
 // looks only at bindings. It ignores the mode, and does not check the credential.
-func (p *Rules) Allows(c *Caller, permission Permission) bool {
-	return p.anyGrant(c, permission, func(patterns []string) bool { return len(patterns) > 0 })
+func (rs *Rules) Allows(c *Caller, permission Permission) bool {
+	return rs.anyGrant(c, permission, func(patterns []string) bool { return len(patterns) > 0 })
 }
 
 // AllowsName reports whether a caller has a permission for the name of a definition, event or queue.
-func (p *Rules) AllowsName(c *Caller, permission Permission, name string) bool {
-	return p.anyGrant(c, permission, func(patterns []string) bool { return MatchAny(patterns, name) })
+func (rs *Rules) AllowsName(c *Caller, permission Permission, name string) bool {
+	return rs.anyGrant(c, permission, func(patterns []string) bool { return MatchAny(patterns, name) })
 }
 
 // AllowsAll reports whether a caller has a permission without a restriction by patterns.
-func (p *Rules) AllowsAll(c *Caller, permission Permission) bool {
-	return p.anyGrant(c, permission, func(patterns []string) bool { return slices.Contains(patterns, Everything) })
+func (rs *Rules) AllowsAll(c *Caller, permission Permission) bool {
+	return rs.anyGrant(c, permission, func(patterns []string) bool { return slices.Contains(patterns, Everything) })
 }
 
-func (p *Rules) anyGrant(c *Caller, permission Permission, accepts func(patterns []string) bool) bool {
-	if c.Subject == Root || accepts(p.grants[grantKey{c.Subject, permission}]) {
+func (rs *Rules) anyGrant(c *Caller, permission Permission, accepts func(patterns []string) bool) bool {
+	if c.Subject == Root || accepts(rs.grants[grantKey{c.Subject, permission}]) {
 		return true
 	}
 	for _, group := range c.Groups {
-		if accepts(p.grants[grantKey{group, permission}]) {
+		if accepts(rs.grants[grantKey{group, permission}]) {
 			return true
 		}
 	}
@@ -157,31 +157,31 @@ func (p *Rules) anyGrant(c *Caller, permission Permission, accepts func(patterns
 
 // Patterns returns the sorted patterns for which a caller has a permission. The result is empty without the
 // permission, and only Everything without a restriction.
-func (p *Rules) Patterns(c *Caller, permission Permission) []string {
-	if p.AllowsAll(c, permission) {
+func (rs *Rules) Patterns(c *Caller, permission Permission) []string {
+	if rs.AllowsAll(c, permission) {
 		return []string{Everything}
 	}
-	patterns := slices.Clone(p.grants[grantKey{c.Subject, permission}])
+	patterns := slices.Clone(rs.grants[grantKey{c.Subject, permission}])
 	for _, group := range c.Groups {
-		patterns = append(patterns, p.grants[grantKey{group, permission}]...)
+		patterns = append(patterns, rs.grants[grantKey{group, permission}]...)
 	}
 	slices.Sort(patterns)
 	return slices.Compact(patterns)
 }
 
 // Account returns the account with a name.
-func (p *Rules) Account(name string) (Account, bool) {
-	return find(p.Accounts, func(a Account) bool { return a.Name == name })
+func (rs *Rules) Account(name string) (Account, bool) {
+	return find(rs.Accounts, func(a Account) bool { return a.Name == name })
 }
 
 // Token returns the token with an id.
-func (p *Rules) Token(id TokenID) (Token, bool) {
-	return find(p.Tokens, func(t Token) bool { return t.ID == id })
+func (rs *Rules) Token(id TokenID) (Token, bool) {
+	return find(rs.Tokens, func(t Token) bool { return t.ID == id })
 }
 
 // Provider returns the identity provider with a name.
-func (p *Rules) Provider(name string) (Provider, bool) {
-	return find(p.Providers, func(x Provider) bool { return x.Name == name })
+func (rs *Rules) Provider(name string) (Provider, bool) {
+	return find(rs.Providers, func(x Provider) bool { return x.Name == name })
 }
 
 func find[T any](list []T, matches func(T) bool) (found T, ok bool) {
