@@ -111,8 +111,8 @@ func (x *explainer) behindKeyed(q *queue, t *task, blocked bool) bool {
 		own = x.s.subqueued.Rank(k) - x.s.subqueued.Rank(k.start())
 	} else {
 		l, _ := x.s.limits.Get(home.name)
-		id := l.lines[l.lineIndex(t.queue, t.lane)].id
-		own = x.s.lineMembers.Rank(orderKey{group: id, rank: t.rank, task: t.id}) - x.s.lineMembers.Rank(groupStart(id))
+		id := l.waitlists[l.waitlistIndex(t.queue, t.lane)].id
+		own = x.s.waitlistMembers.Rank(orderKey{group: id, rank: t.rank, task: t.id}) - x.s.waitlistMembers.Rank(groupStart(id))
 	}
 	group := laneGroup(t.queue, t.lane)
 	competing := x.s.fronts.Rank(groupStart(group+1)) - x.s.fronts.Rank(groupStart(group))

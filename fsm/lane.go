@@ -22,7 +22,7 @@ type lane struct {
 	n     uint32
 	limit string // the type
 	ready uint32
-	// keyed is the number of its ready tasks that wait in lines, and offered is the sum of line.offered.
+	// keyed is the number of its ready tasks on waitlists, and offered is the sum of waitlist.offered.
 	keyed, offered uint32
 	clock          uint64 // the highest tag that was served
 }
@@ -78,7 +78,7 @@ func (s *State) enterReady(t *task) {
 	}
 	if t.limits().hasKey() {
 		q.lane(t.lane).keyed++
-		s.enterLine(t)
+		s.enterWaitlist(t)
 	} else {
 		s.ready.Put(t.readyKey(), none{})
 	}
@@ -102,7 +102,7 @@ func (s *State) leaveReady(t *task, served bool) {
 		q.nextLane = t.lane + 1
 	}
 	if t.limits().hasKey() {
-		s.leaveLine(t, served)
+		s.leaveWaitlist(t, served)
 		q.lane(t.lane).keyed--
 	} else {
 		s.ready.Drop(t.readyKey())
@@ -201,7 +201,7 @@ func (s *State) isFair(taskType string) bool {
 }
 
 // pick finds the task that a queue dispatches next: the first one of the lanes that have a permit. If it had to move
-// a task or close a line first, it reports again.
+// a task or close a waitlist first, it reports again.
 func (s *State) pick(q *queue) (k readyKey, ok, again bool) {
 	if !q.shared && s.typePermits(q.limit).Free == 0 {
 		return readyKey{}, false, false
@@ -368,10 +368,10 @@ func (s *State) wakeHints(out []Queue, k limitKey) []Queue {
 	if l.queue != 0 {
 		ids = append([]queueID{l.queue}, ids...)
 	}
-	for _, x := range l.lines {
+	for _, x := range l.waitlists {
 		ids = append(ids, x.queue)
 	}
-	if p := s.ruleOf(k).policy; p != nil && l.waiting > 0 && len(l.lines) == 0 {
+	if p := s.ruleOf(k).policy; p != nil && l.waiting > 0 && len(l.waitlists) == 0 {
 		for _, name := range p.parsed.TaskTypes {
 			out = s.wakeHints(out, typeLimit(name))
 		}

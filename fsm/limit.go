@@ -19,11 +19,11 @@ type limit struct {
 	waiting  uint32    // ready tasks; only for limitOfTasks
 	grants   []granted // the most recent leases or starts, ascending, while the rule has a rate
 	// due is armed for the time at which waiting work gets a permit, or at which an unused row expires.
-	due   dueKey
-	lanes []queueID // the queues with a lane for the task type; never changed in place
-	queue queueID   // the queue of the last lease, while the task type has a rate
-	lines []line    // one for each lane in which tasks wait at this limit
-	state *keyState // nil unless the key had a failure, a pause, a hold or a burst of starts
+	due       dueKey
+	lanes     []queueID  // the queues with a lane for the task type; never changed in place
+	queue     queueID    // the queue of the last lease, while the task type has a rate
+	waitlists []waitlist // one for each lane in which tasks wait at this limit
+	state     *keyState  // nil unless the key had a failure, a pause, a hold or a burst of starts
 }
 
 func (l *limit) Key() limitKey { return l.name }
@@ -37,12 +37,12 @@ func (l *limit) Fields(f *store.Codec) {
 	store.Each(f, 6, &l.lanes, store.Num)
 	store.Num(f, 7, &l.queue)
 	store.Num(f, 8, &l.waiting)
-	store.List(f, 9, &l.lines, (*line).fields)
+	store.List(f, 9, &l.waitlists, (*waitlist).fields)
 	store.Optional(f, 10, &l.state, (*keyState).fields)
 }
 
-// detach gives a copy of a limit its own lines.
-func (l *limit) detach() { l.lines = slices.Clone(l.lines) }
+// detach gives a copy of a limit its own waitlists.
+func (l *limit) detach() { l.waitlists = slices.Clone(l.waitlists) }
 
 // rule holds the current settings of one limit.
 type rule struct {
@@ -183,13 +183,13 @@ func (s *State) releasePermits(t *task) {
 	}
 }
 
-// refreshLimit opens or closes the lines of a limit after a change of its permits.
+// refreshLimit opens or closes the waitlists of a limit after a change of its permits.
 func (s *State) refreshLimit(l *limit, r rule) {
-	if len(l.lines) > 0 {
+	if len(l.waitlists) > 0 {
 		free := s.freeUnder(l, r).free
-		for i := range l.lines {
-			if x := &l.lines[i]; x.offered != x.leasable(free) {
-				s.offerLine(l, x, s.frontOf(x), free)
+		for i := range l.waitlists {
+			if x := &l.waitlists[i]; x.offered != x.leasable(free) {
+				s.offerWaitlist(l, x, s.frontOf(x), free)
 			}
 		}
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 // subqueueKey identifies the ready tasks of one lane that have the same limits, several of them keyed.
-// line.go describes their dispatch.
+// limit_waitlist.go describes their dispatch.
 type subqueueKey struct {
 	lane   uint64 // laneGroup
 	limits taskLimits
@@ -20,8 +20,8 @@ type subqueuedKey struct {
 	task TaskID
 }
 
-// subqueuePlace is the line in which a subqueue waits, and the tag of its member row. It is stored only for a
-// subqueue that is not in the line of its first limit.
+// subqueuePlace is the waitlist that holds a subqueue, and the tag of its member row. It is stored only for a
+// subqueue that is not on the waitlist of its first limit.
 type subqueuePlace struct {
 	limit limitKey
 	tag   uint64
@@ -80,12 +80,12 @@ func (s *State) placeOfSubqueue(k subqueueKey) (p subqueuePlace, moved bool) {
 	return p, moved
 }
 
-func (p subqueuePlace) member(line uint64, first subqueuedKey) orderKey {
-	return orderKey{group: line, tag: p.tag, rank: first.rank, task: first.task}
+func (p subqueuePlace) member(waitlistID uint64, first subqueuedKey) orderKey {
+	return orderKey{group: waitlistID, tag: p.tag, rank: first.rank, task: first.task}
 }
 
-// enterSubqueue adds a task to its subqueue. It ends e, the edit of the line of the task's first limit.
-func (s *State) enterSubqueue(t *task, e lineEdit) {
+// enterSubqueue adds a task to its subqueue. It ends e, the edit of the waitlist of the task's first limit.
+func (s *State) enterSubqueue(t *task, e waitlistEdit) {
 	k := t.subqueuedKey()
 	place, moved := s.placeOfSubqueue(k.subqueueKey)
 	if moved {
@@ -95,9 +95,9 @@ func (s *State) enterSubqueue(t *task, e lineEdit) {
 	first, had := s.firstSubqueued(k.subqueueKey)
 	if !had || compareSubqueued(k, first) < 0 {
 		if had {
-			s.lineMembers.Drop(place.member(e.id, first))
+			s.waitlistMembers.Drop(place.member(e.id, first))
 		}
-		s.lineMembers.Put(place.member(e.id, k), none{})
+		s.waitlistMembers.Put(place.member(e.id, k), none{})
 	}
 	s.subqueued.Put(k, none{})
 	e.ready++
@@ -105,7 +105,7 @@ func (s *State) enterSubqueue(t *task, e lineEdit) {
 }
 
 // leaveSubqueue is the reverse of enterSubqueue.
-func (s *State) leaveSubqueue(t *task, e lineEdit) {
+func (s *State) leaveSubqueue(t *task, e waitlistEdit) {
 	k, tag := t.subqueuedKey(), e.tag
 	place, moved := s.placeOfSubqueue(k.subqueueKey)
 	if moved {
@@ -113,7 +113,7 @@ func (s *State) leaveSubqueue(t *task, e lineEdit) {
 		e = s.beginEdit(place.limit, t)
 	}
 	s.subqueued.Drop(k)
-	if s.lineMembers.Drop(place.member(e.id, k)) {
+	if s.waitlistMembers.Drop(place.member(e.id, k)) {
 		next, more := s.firstSubqueued(k.subqueueKey)
 		switch {
 		case !more:
@@ -123,21 +123,21 @@ func (s *State) leaveSubqueue(t *task, e lineEdit) {
 			s.movedSubqueues.Put(k.subqueueKey, place)
 		}
 		if more {
-			s.lineMembers.Put(place.member(e.id, next), none{})
+			s.waitlistMembers.Put(place.member(e.id, next), none{})
 		}
 	}
 	e.ready = count(e.ready, -1)
 	s.endEdit(e)
 }
 
-// moveSubqueue moves the subqueue whose first task is t to the line of one of its limits, with the current tag of
+// moveSubqueue moves the subqueue whose first task is t to the waitlist of one of its limits, with the current tag of
 // its fair key.
 func (s *State) moveSubqueue(t *task, to limitKey) {
 	k := t.subqueuedKey()
 	from, _ := s.placeOfSubqueue(k.subqueueKey)
 	length := s.subqueueLength(k.subqueueKey)
 	e := s.beginEdit(from.limit, t)
-	s.lineMembers.Drop(from.member(e.id, k))
+	s.waitlistMembers.Drop(from.member(e.id, k))
 	e.ready = count(e.ready, -length)
 	s.endEdit(e)
 
@@ -149,7 +149,7 @@ func (s *State) moveSubqueue(t *task, to limitKey) {
 		s.movedSubqueues.Put(k.subqueueKey, place)
 	}
 	e = s.beginEdit(to, t)
-	s.lineMembers.Put(place.member(e.id, k), none{})
+	s.waitlistMembers.Put(place.member(e.id, k), none{})
 	e.ready = count(e.ready, length)
 	s.endEdit(e)
 }

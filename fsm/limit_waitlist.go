@@ -7,13 +7,13 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// A ready task with a keyed limit is not in the ready table. It waits in the line of one of its limits, and the lane
-// lists only the front of each line whose limit has a permit. A key that is blocked therefore costs a dispatch
-// nothing, whatever its backlog, and waking it changes one row.
+// A ready task with a keyed limit is not in the ready table. It is on the waitlist of one of its limits, and the lane
+// lists only the front of each waitlist whose limit has a permit. A blocked key therefore adds no cost to a dispatch,
+// whatever its backlog, and waking it changes one row.
 //
-// A task with one keyed limit is a member of that limit's line. Tasks with several keyed limits form a subqueue for
-// each combination of keys, and only the first task of a subqueue is a member. A subqueue starts in the line of its
-// first limit. If it reaches the front while another of its limits has no permit, it moves to that limit's line.
+// A task with one keyed limit is a member of that limit's waitlist. Tasks with several keyed limits form a subqueue for
+// each combination of keys, and only the first task of a subqueue is a member. A subqueue starts on the waitlist of its
+// first limit. If it reaches the front while another of its limits has no permit, it moves to that limit's waitlist.
 //
 // Fairness is self-clocked fair queueing. A fair key gets the tag clock + tagScale/weight when it gets its first ready
 // task and after each lease. The lowest tag is served next and sets the lane's clock. An idle key thus needs no row
@@ -25,19 +25,19 @@ const (
 	maxRetags = 16
 )
 
-// line holds the tasks of one lane that wait at one limit.
-type line struct {
+// waitlist holds the tasks of one lane that wait at one limit.
+type waitlist struct {
 	queue queueID
 	lane  uint32
-	id    uint64 // numbers its rows in members
+	id    uint64 // numbers its rows in waitlistMembers
 	tag   uint64 // of a fair key with ready tasks, otherwise 0
-	ready uint32 // tasks in the line, including all tasks of its subqueues
-	own   uint32 // ready tasks of the fair key, in whichever line they wait
-	// offered is the number of its tasks that the limit has permits for. The line has a row in fronts if it is above 0.
+	ready uint32 // tasks on the waitlist, including all tasks of its subqueues
+	own   uint32 // ready tasks of the fair key, on any waitlist
+	// offered is the number of its tasks that the limit has permits for. The waitlist has a row in fronts if it is above 0.
 	offered uint32
 }
 
-func (x *line) fields(f *store.Codec) {
+func (x *waitlist) fields(f *store.Codec) {
 	store.Num(f, 1, &x.queue)
 	store.Num(f, 2, &x.lane)
 	store.Num(f, 3, &x.id)
@@ -47,22 +47,22 @@ func (x *line) fields(f *store.Codec) {
 	store.Num(f, 7, &x.offered)
 }
 
-func (x *line) leasable(free int) uint32 {
+func (x *waitlist) leasable(free int) uint32 {
 	if free < 0 {
 		return x.ready
 	}
 	return uint32(min(int(x.ready), free))
 }
 
-func (l *limit) lineIndex(queue queueID, lane uint32) int {
-	return slices.IndexFunc(l.lines, func(x line) bool { return x.queue == queue && x.lane == lane })
+func (l *limit) waitlistIndex(queue queueID, lane uint32) int {
+	return slices.IndexFunc(l.waitlists, func(x waitlist) bool { return x.queue == queue && x.lane == lane })
 }
 
-// orderKey orders the members of a line, and the fronts of a lane.
+// orderKey orders the members of a waitlist, and the fronts of a lane.
 type orderKey struct {
-	// group is the id of the line for a member, and laneGroup for a front.
+	// group is the id of the waitlist for a member, and laneGroup for a front.
 	group uint64
-	// tag is that of the task's fair key. It is 0 for a member of its fair key's own line, which has the tag itself.
+	// tag is that of the task's fair key. It is 0 for a member of its fair key's own waitlist, which has the tag itself.
 	tag  uint64
 	rank int64
 	task TaskID
@@ -97,14 +97,14 @@ func frontFields(f *store.Codec, k *orderKey, limit *limitKey) {
 // groupStart returns the key before all rows of a group.
 func groupStart(group uint64) orderKey { return orderKey{group: group, rank: -1 << 63} }
 
-func (s *State) firstMember(x *line) (orderKey, bool) {
-	for k := range s.lineMembers.From(groupStart(x.id)) {
+func (s *State) firstMember(x *waitlist) (orderKey, bool) {
+	for k := range s.waitlistMembers.From(groupStart(x.id)) {
 		return k, k.group == x.id
 	}
 	return orderKey{}, false
 }
 
-// firstFront returns the first row of a lane in fronts, and the limit of its line.
+// firstFront returns the first row of a lane in fronts, and the limit of its waitlist.
 func (s *State) firstFront(queue queueID, lane uint32) (orderKey, limitKey, bool) {
 	group := laneGroup(queue, lane)
 	for k, limit := range s.fronts.From(groupStart(group)) {
@@ -113,8 +113,8 @@ func (s *State) firstFront(queue queueID, lane uint32) (orderKey, limitKey, bool
 	return orderKey{}, "", false
 }
 
-// frontOf returns the key of a line's row in fronts, or the zero key if it has none.
-func (s *State) frontOf(x *line) orderKey {
+// frontOf returns the key of a waitlist's row in fronts, or the zero key if it has none.
+func (s *State) frontOf(x *waitlist) orderKey {
 	if x.offered == 0 {
 		return orderKey{}
 	}
@@ -123,8 +123,8 @@ func (s *State) frontOf(x *line) orderKey {
 	return k
 }
 
-// offerLine updates the front of a line and the count of its lane. before is its front before the change.
-func (s *State) offerLine(l *limit, x *line, before orderKey, free int) {
+// offerWaitlist updates the front of a waitlist and the count of its lane. before is its front before the change.
+func (s *State) offerWaitlist(l *limit, x *waitlist, before orderKey, free int) {
 	if offered := x.leasable(free); offered != x.offered {
 		lane := s.mutQueue(x.queue).lane(x.lane)
 		lane.offered = lane.offered - x.offered + offered
@@ -140,41 +140,41 @@ func (s *State) offerLine(l *limit, x *line, before orderKey, free int) {
 	}
 }
 
-// lineEdit is a change of one line, between beginEdit and endEdit.
-type lineEdit struct {
-	*line
+// waitlistEdit is a change of one waitlist, between beginEdit and endEdit.
+type waitlistEdit struct {
+	*waitlist
 	limit *limit
 	rule  rule
 	front orderKey
 }
 
-// beginEdit returns the line of a limit in the lane of a task, and creates it if necessary.
-func (s *State) beginEdit(k limitKey, t *task) lineEdit {
+// beginEdit returns the waitlist of a limit in the lane of a task, and creates it if necessary.
+func (s *State) beginEdit(k limitKey, t *task) waitlistEdit {
 	l := s.mutLimit(k)
-	i := l.lineIndex(t.queue, t.lane)
+	i := l.waitlistIndex(t.queue, t.lane)
 	if i < 0 {
 		s.nextTie++
-		i, l.lines = len(l.lines), append(l.lines, line{queue: t.queue, lane: t.lane, id: s.nextTie})
+		i, l.waitlists = len(l.waitlists), append(l.waitlists, waitlist{queue: t.queue, lane: t.lane, id: s.nextTie})
 	}
-	return lineEdit{line: &l.lines[i], limit: l, rule: s.ruleOf(k), front: s.frontOf(&l.lines[i])}
+	return waitlistEdit{waitlist: &l.waitlists[i], limit: l, rule: s.ruleOf(k), front: s.frontOf(&l.waitlists[i])}
 }
 
-func (s *State) endEdit(e lineEdit) {
+func (s *State) endEdit(e waitlistEdit) {
 	if e.own == 0 {
 		e.tag = 0
 	}
-	s.offerLine(e.limit, e.line, e.front, s.freeUnder(e.limit, e.rule).free)
+	s.offerWaitlist(e.limit, e.waitlist, e.front, s.freeUnder(e.limit, e.rule).free)
 	if e.ready == 0 && e.own == 0 {
-		i := e.limit.lineIndex(e.queue, e.lane)
-		if e.limit.lines = slices.Delete(e.limit.lines, i, i+1); len(e.limit.lines) == 0 {
-			e.limit.lines = nil
+		i := e.limit.waitlistIndex(e.queue, e.lane)
+		if e.limit.waitlists = slices.Delete(e.limit.waitlists, i, i+1); len(e.limit.waitlists) == 0 {
+			e.limit.waitlists = nil
 		}
 	}
 	s.touchLimit(e.limit.name)
 }
 
 // nextTag gives a fair key its next turn. If the key was just served, its tag first advances the lane's clock.
-func (s *State) nextTag(e lineEdit, served bool) {
+func (s *State) nextTag(e waitlistEdit, served bool) {
 	lane := s.mutQueue(e.queue).lane(e.lane)
 	if served {
 		lane.clock = max(lane.clock, e.tag)
@@ -182,8 +182,8 @@ func (s *State) nextTag(e lineEdit, served bool) {
 	e.tag = lane.clock + tagScale/uint64(e.rule.weight)
 }
 
-// enterLine adds a ready task that has a keyed limit.
-func (s *State) enterLine(t *task) {
+// enterWaitlist adds a ready task that has a keyed limit.
+func (s *State) enterWaitlist(t *task) {
 	home, keyed := t.limits().home()
 	e := s.beginEdit(home.name, t)
 	if home.fair {
@@ -195,13 +195,13 @@ func (s *State) enterLine(t *task) {
 		s.enterSubqueue(t, e)
 		return
 	}
-	s.lineMembers.Put(orderKey{group: e.id, rank: t.rank, task: t.id}, none{})
+	s.waitlistMembers.Put(orderKey{group: e.id, rank: t.rank, task: t.id}, none{})
 	e.ready++
 	s.endEdit(e)
 }
 
-// leaveLine is the reverse of enterLine. served says that the task is being leased.
-func (s *State) leaveLine(t *task, served bool) {
+// leaveWaitlist is the reverse of enterWaitlist. served says that the task is being leased.
+func (s *State) leaveWaitlist(t *task, served bool) {
 	home, keyed := t.limits().home()
 	e := s.beginEdit(home.name, t)
 	if home.fair {
@@ -213,12 +213,12 @@ func (s *State) leaveLine(t *task, served bool) {
 		s.leaveSubqueue(t, e)
 		return
 	}
-	s.lineMembers.Drop(orderKey{group: e.id, rank: t.rank, task: t.id})
+	s.waitlistMembers.Drop(orderKey{group: e.id, rank: t.rank, task: t.id})
 	e.ready = count(e.ready, -1)
 	s.endEdit(e)
 }
 
-// pickKeyed returns the next task from the lines of a lane. If the first front cannot be leased, it closes that line
+// pickKeyed returns the next task from the waitlists of a lane. If the first front cannot be leased, it closes that waitlist
 // or moves that subqueue, and reports again.
 func (s *State) pickKeyed(queue queueID, lane uint32) (k readyKey, ok, again bool) {
 	front, at, ok := s.firstFront(queue, lane)
@@ -252,5 +252,5 @@ func (s *State) fairTag(t *task) uint64 {
 		return 0
 	}
 	l, _ := s.limits.Get(home.name)
-	return l.lines[l.lineIndex(t.queue, t.lane)].tag
+	return l.waitlists[l.waitlistIndex(t.queue, t.lane)].tag
 }

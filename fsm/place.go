@@ -437,7 +437,7 @@ func (s *State) startLease(e *execution, t *task, o Offer) (silence Millis) {
 // ready and slots were offered.
 func (s *State) addGrant(l Leased) {
 	if grants := s.out.Grants; len(grants) == cap(grants) {
-		s.out.Grants = slices.Grow(grants, min(s.scratch.offers, s.ready.Len()+s.lineMembers.Len()+1))
+		s.out.Grants = slices.Grow(grants, min(s.scratch.offers, s.ready.Len()+s.waitlistMembers.Len()+1))
 	}
 	s.out.Grants = append(s.out.Grants, l)
 }

@@ -135,8 +135,8 @@ func (s *State) oldestWait(l *limit, p *policy) Millis {
 		e, _ := s.executions.Get(id)
 		since = max(e.created, e.lastRetried)
 	}
-	for i := range l.lines {
-		k, ok := s.firstMember(&l.lines[i])
+	for i := range l.waitlists {
+		k, ok := s.firstMember(&l.waitlists[i])
 		note(k.task, ok)
 	}
 	if p.parsed.Key != nil {

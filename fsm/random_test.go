@@ -607,7 +607,7 @@ func (c *chaos) rest() {
 			waiting++
 		}
 	}
-	if n := c.a.ready.Len() + c.a.lineMembers.Len() + c.a.leases.Len() + c.a.agenda.Len() + c.a.held.Len() + c.a.waits.Len() + waiting + c.a.questions.Len() + c.a.hooks.Len(); n != 0 {
+	if n := c.a.ready.Len() + c.a.waitlistMembers.Len() + c.a.leases.Len() + c.a.agenda.Len() + c.a.held.Len() + c.a.waits.Len() + waiting + c.a.questions.Len() + c.a.hooks.Len(); n != 0 {
 		for _, e := range c.a.executions.All() {
 			if !e.status.Terminal() {
 				return // a failure workflow started behind the walk

@@ -182,12 +182,12 @@ type tables struct {
 	revisions *store.Rows[revisionKey, revision]
 	policies  *store.Records[string, policy, *policy]
 	scopes    *store.Rows[scopeKey, scope]
-	// These tables hold the ready tasks that have keyed limits; see line.go.
-	fronts         *store.Rows[orderKey, limitKey]
-	lineMembers    *store.Rows[orderKey, none]
-	subqueued      *store.Rows[subqueuedKey, none]
-	movedSubqueues *store.Rows[subqueueKey, subqueuePlace]
-	failFast       *store.Rows[failFastKey, none]
+	// These tables hold the ready tasks that have keyed limits; see limit_waitlist.go.
+	fronts          *store.Rows[orderKey, limitKey]
+	waitlistMembers *store.Rows[orderKey, none]
+	subqueued       *store.Rows[subqueuedKey, none]
+	movedSubqueues  *store.Rows[subqueueKey, subqueuePlace]
+	failFast        *store.Rows[failFastKey, none]
 
 	compensations *store.Rows[compensationKey, recordedCompensation]
 }
@@ -294,7 +294,7 @@ func (t *tables) enterFlowControl(set *store.Set) {
 	store.AddRecords(set, 67, &t.policies, cmp.Compare)
 	store.AddRows(set, 68, &t.scopes, compareScope, scopeFields)
 	store.AddRows(set, 69, &t.fronts, compareOrder, frontFields)
-	store.AddRows(set, 70, &t.lineMembers, compareOrder, memberRowFields)
+	store.AddRows(set, 70, &t.waitlistMembers, compareOrder, memberRowFields)
 	store.AddRows(set, 71, &t.subqueued, compareSubqueued, subqueuedFields)
 	store.AddRows(set, 72, &t.movedSubqueues, compareSubqueue, subqueuePlaceFields)
 	store.AddRows(set, 73, &t.failFast, compareFailFast, failFastFields)

@@ -66,8 +66,8 @@ func (s *State) verifyScopes() error {
 	return nil
 }
 
-// lineOf identifies a line in a recount.
-type lineOf struct {
+// waitlistKey identifies a waitlist in a recount.
+type waitlistKey struct {
 	limit limitKey
 	lane  uint64
 }
@@ -75,50 +75,50 @@ type lineOf struct {
 // limitRecount holds the counts that the limits of all tasks add up to.
 type limitRecount struct {
 	inflight, waiting                   map[limitKey]uint32
-	ready, own                          map[lineOf]uint32
+	ready, own                          map[waitlistKey]uint32
 	keyed                               map[uint64]uint32
 	members, subqueued, moved, failFast int
 }
 
-// verifyTaskLimits recounts limits, lines and lanes from the tasks.
+// verifyTaskLimits recounts limits, waitlists and lanes from the tasks.
 func (s *State) verifyTaskLimits() error {
 	c := limitRecount{
 		inflight: map[limitKey]uint32{}, waiting: map[limitKey]uint32{},
-		ready: map[lineOf]uint32{}, own: map[lineOf]uint32{}, keyed: map[uint64]uint32{},
+		ready: map[waitlistKey]uint32{}, own: map[waitlistKey]uint32{}, keyed: map[uint64]uint32{},
 	}
 	for id, t := range s.tasks.All() {
 		if err := s.recountLimits(t, &c); err != nil {
 			return broken(id.String(), ": ", err.Error())
 		}
 	}
-	if c.members != s.lineMembers.Len() || c.subqueued != s.subqueued.Len() || c.moved != s.movedSubqueues.Len() || c.failFast != s.failFast.Len() {
-		return broken("a row of a line or a subqueue has no ready task")
+	if c.members != s.waitlistMembers.Len() || c.subqueued != s.subqueued.Len() || c.moved != s.movedSubqueues.Len() || c.failFast != s.failFast.Len() {
+		return broken("a row of a waitlist or a subqueue has no ready task")
 	}
 	offered, fronts := map[uint64]uint32{}, 0
 	for k, l := range s.limits.All() {
 		if k.kind() == limitOfTasks && l.inflight != c.inflight[k] || l.waiting != c.waiting[k] {
 			return broken("limit ", k.String(), ": its counts differ from a recount")
 		}
-		for i := range l.lines {
-			x := &l.lines[i]
-			at := lineOf{k, laneGroup(x.queue, x.lane)}
+		for i := range l.waitlists {
+			x := &l.waitlists[i]
+			at := waitlistKey{k, laneGroup(x.queue, x.lane)}
 			if x.ready != c.ready[at] || x.own != c.own[at] || x.ready+x.own == 0 || x.offered > x.ready || (x.tag != 0) != (x.own > 0) {
-				return broken("limit ", k.String(), ": a line differs from a recount")
+				return broken("limit ", k.String(), ": a waitlist differs from a recount")
 			}
 			if limit, ok := s.fronts.Get(s.frontOf(x)); ok != (x.offered > 0) || ok && limit != k {
-				return broken("limit ", k.String(), ": a line and its front do not match")
+				return broken("limit ", k.String(), ": a waitlist and its front do not match")
 			}
 			offered[at.lane] += x.offered
 			fronts += int(min(x.offered, 1))
 		}
 	}
 	if fronts != s.fronts.Len() {
-		return broken("a front has no line")
+		return broken("a front has no waitlist")
 	}
 	for id, q := range s.queues.All() {
 		for _, l := range q.lanes {
 			if group := laneGroup(id, l.n); l.keyed != c.keyed[group] || l.offered != offered[group] {
-				return broken("queue ", string(q.name), ": the lines of ", l.limit, " differ from a recount")
+				return broken("queue ", string(q.name), ": the waitlists of ", l.limit, " differ from a recount")
 			}
 		}
 	}
@@ -150,22 +150,22 @@ func (s *State) recountLimits(t *task, c *limitRecount) error {
 	if running || !t.limits().hasKey() {
 		return nil
 	}
-	return s.recountLine(t, c)
+	return s.recountWaitlist(t, c)
 }
 
-// recountLine checks that a ready task waits in exactly one line.
-func (s *State) recountLine(t *task, c *limitRecount) error {
+// recountWaitlist checks that a ready task is on exactly one waitlist.
+func (s *State) recountWaitlist(t *task, c *limitRecount) error {
 	k := t.subqueuedKey()
 	home, keyed := t.limits().home()
 	place, moved := s.placeOfSubqueue(k.subqueueKey)
 	c.keyed[k.lane]++
-	c.ready[lineOf{place.limit, k.lane}]++
+	c.ready[waitlistKey{place.limit, k.lane}]++
 	if home.fair {
-		c.own[lineOf{home.name, k.lane}]++
+		c.own[waitlistKey{home.name, k.lane}]++
 	}
 	l, ok := s.limits.Get(place.limit)
-	if !ok || l.lineIndex(t.queue, t.lane) < 0 {
-		return broken("waits in a line that does not exist")
+	if !ok || l.waitlistIndex(t.queue, t.lane) < 0 {
+		return broken("is on a waitlist that does not exist")
 	}
 	if keyed > 1 {
 		if c.subqueued++; !s.subqueued.Has(k) {
@@ -178,8 +178,8 @@ func (s *State) recountLine(t *task, c *limitRecount) error {
 	if c.members++; moved {
 		c.moved++
 	}
-	if !s.lineMembers.Has(place.member(l.lines[l.lineIndex(t.queue, t.lane)].id, k)) {
-		return broken("is missing from its line")
+	if !s.waitlistMembers.Has(place.member(l.waitlists[l.waitlistIndex(t.queue, t.lane)].id, k)) {
+		return broken("is missing from its waitlist")
 	}
 	return nil
 }
@@ -198,9 +198,9 @@ func (s *State) verifyLimitIsSettled(l *limit) error {
 		return broken("has no timer for ", itoa(int64(at)))
 	}
 	free := s.freeUnder(l, r).free
-	for _, x := range l.lines {
+	for _, x := range l.waitlists {
 		if (x.offered > 0) != (x.leasable(free) > 0) {
-			return broken("a line is offered without a permit, or has a permit and is not offered")
+			return broken("a waitlist is offered without a permit, or has a permit and is not offered")
 		}
 	}
 	if _, found := s.firstFailFast(l.name); found && s.failsNow(l, r.policy) {
