@@ -42,7 +42,7 @@ var floors = map[string][]string{
 	"cluster/peer":     {"internal/keyring", "cluster/disk", "cluster/guard", "fsm/types"},
 	"cluster/gossip":   {"internal/keyring", "cluster/disk", "cluster/guard", "fsm/types"},
 	"cluster/spill":    {"cluster/datakey", "cluster/disk", "cluster/guard", "fsm"},
-	"cluster/history":  {"cluster/datakey", "cluster/disk", "cluster/guard", "fsm/types"},
+	"cluster/history":  {"cluster/wire", "cluster/datakey", "cluster/disk", "cluster/guard", "fsm/types"},
 	"cluster/archive":  {"cluster/history", "fsm", "fsm/types", "meter"},
 	"cluster":          {"cluster/datakey", "cluster/journal", "cluster/wire", "internal/keyring", "fsm/access", "cluster/archive", "cluster/clock", "cluster/memberplan", "cluster/raftadapter", "fsm", "meter", "cluster/disk", "cluster/guard", "cluster/wal", "cluster/stable", "cluster/snap", "cluster/peer", "cluster/gossip", "cluster/history", "cluster/spill"},
 	"scheduler":        {"fsm"},
@@ -54,7 +54,7 @@ var floors = map[string][]string{
 	"transport":        {"internal/keyring", "fsm/access", "internal/redact", "internal/charset", "meter", "transport/document", "transport/conductor", "transport/trial", "transport/oidc", "fsm", "fsm/def", "fsm/expr", "proto/gen"},
 
 	"cluster/journal":     {"fsm"},
-	"cluster/wire":        {"fsm"},
+	"cluster/wire":        {"fsm/types"},
 	"cluster/clock":       {"fsm"},
 	"cluster/memberplan":  {"cluster/archive", "fsm"},
 	"cluster/raftadapter": {"cluster/guard", "cluster/peer", "fsm/types"},

@@ -39,7 +39,7 @@ func (x *former) encode() []byte {
 	} else {
 		w.Bytes(x.key.Seed())
 	}
-	w.Texts(x.peers)
+	wire.WriteTexts(&w, x.peers)
 	if x.keyRequired {
 		w.Bool(true)
 	}
@@ -60,7 +60,7 @@ func readFormer(fsys disk.FS) (x former, err error) {
 	if seed := r.Bytes(); len(seed) == ed25519.SeedSize {
 		x.key = ed25519.NewKeyFromSeed(seed)
 	}
-	x.peers = r.Texts()
+	x.peers = wire.ReadTexts[string](&r)
 	x.keyRequired = len(r.Rest) > 0 && r.Byte() == 1
 	return x, r.Err
 }

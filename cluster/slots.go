@@ -202,7 +202,9 @@ func (s *Slots) down(id fsm.NodeID) {
 
 // writeLeased writes a lease as nodes of Version1 know it, without its schema.
 func writeLeased(w *wire.Writer, l *fsm.Leased) {
-	w.Slot(l.Slot)
+	w.Node(l.Slot.Node)
+	w.Uint(uint64(l.Slot.Boot))
+	w.Uint(l.Slot.N)
 	w.Task(l.Task)
 	w.Fixed(uint64(l.Lease))
 	for _, s := range [...]string{string(l.Queue), l.Type, l.Ref, l.Definition, l.Correlation, l.Worker} {
@@ -214,17 +216,18 @@ func writeLeased(w *wire.Writer, l *fsm.Leased) {
 	w.Bytes(l.Input)
 	w.Int(int64(l.Scheduled))
 	w.Int(int64(l.ResponseMillis))
-	w.Queues(l.Hints)
+	wire.WriteTexts(w, l.Hints)
 	w.Uint(l.Index)
-	w.Texts(l.Wants)
+	wire.WriteTexts(w, l.Wants)
 }
 
 func readLeased(r *wire.Reader) fsm.Leased {
 	return fsm.Leased{
-		Slot: r.Slot(), Task: r.Task(), Lease: fsm.Lease(r.Fixed()),
+		Slot: fsm.Slot{Node: r.Node(), Boot: uint32(r.Uint()), N: r.Uint()}, Task: r.Task(), Lease: fsm.Lease(r.Fixed()),
 		Queue: fsm.Queue(r.Text()), Type: r.Text(), Ref: r.Text(), Definition: r.Text(), Correlation: r.Text(), Worker: r.Text(),
 		Retry: uint32(r.Uint()), Iteration: uint32(r.Uint()), Priority: int32(r.Int()), Input: append([]byte(nil), r.Bytes()...),
-		Scheduled: fsm.Millis(r.Int()), ResponseMillis: fsm.Millis(r.Int()), Hints: r.Queues(), Index: r.Uint(), Wants: r.Texts(),
+		Scheduled: fsm.Millis(r.Int()), ResponseMillis: fsm.Millis(r.Int()),
+		Hints: wire.ReadTexts[fsm.Queue](r), Index: r.Uint(), Wants: wire.ReadTexts[string](r),
 	}
 }
 

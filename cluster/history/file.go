@@ -16,6 +16,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm/types"
 	"github.com/pawlhq/pawl/internal/platform"
 )
@@ -246,13 +247,11 @@ func (b tombstone) key() []byte { return binary.BigEndian.AppendUint64(appendID(
 func (b tombstone) put(tx *bbolt.Tx) error { return tx.Bucket(tombstoneRows).Put(b.key(), nil) }
 
 func parseTombstone(k []byte) (tombstone, bool) {
-	c := &cursor{rest: k}
-	b := tombstone{exec: c.id()}
-	at := c.take(8)
-	if c.bad || len(c.rest) > 0 {
+	c := &wire.Reader{Rest: k}
+	b := tombstone{exec: c.Exec(), at: c.Fixed()}
+	if c.Err != nil || len(c.Rest) > 0 {
 		return tombstone{}, false
 	}
-	b.at = binary.BigEndian.Uint64(at)
 	return b, true
 }
 

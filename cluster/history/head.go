@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
@@ -158,32 +159,32 @@ func decodeHead(from uint64, b []byte, intern func([]byte) string) (h head, ok b
 	if !ok {
 		return head{}, false
 	}
-	c := &cursor{rest: b}
-	h = head{span: Range{from, c.uint()}, number: int(c.uint()), oldest: types.Millis(c.int()), newest: types.Millis(c.int()), least: c.id(), most: c.id()}
-	h.ids = append(filter(nil), c.bytes()...)
-	h.tallies = make([]tally, c.count())
+	c := &wire.Reader{Rest: b}
+	h = head{span: Range{from, c.Uint()}, number: int(c.Uint()), oldest: types.Millis(c.Int()), newest: types.Millis(c.Int()), least: c.Exec(), most: c.Exec()}
+	h.ids = append(filter(nil), c.Bytes()...)
+	h.tallies = make([]tally, c.Count())
 	for i := range h.tallies {
 		t := &h.tallies[i]
-		t.definition = intern(c.bytes())
-		if status := c.take(1); !c.bad {
+		t.definition = intern(c.Bytes())
+		if status := c.Take(1); c.Err == nil {
 			t.status = types.Status(status[0])
 		}
-		t.number, t.bytes, t.first = int(c.uint()), int(c.uint()), types.Micros(c.int())
-		t.last = t.first + types.Micros(c.int())
+		t.number, t.bytes, t.first = int(c.Uint()), int(c.Uint()), types.Micros(c.Int())
+		t.last = t.first + types.Micros(c.Int())
 	}
-	if len(c.rest) > 0 {
-		h.keys = make([]uint32, c.count())
+	if len(c.Rest) > 0 {
+		h.keys = make([]uint32, c.Count())
 		for i := range h.keys {
-			h.keys[i] = uint32(c.uint())
+			h.keys[i] = uint32(c.Uint())
 		}
 	}
-	if len(c.rest) > 0 {
-		h.archived = Range{c.uint(), c.uint()}
+	if len(c.Rest) > 0 {
+		h.archived = Range{c.Uint(), c.Uint()}
 		for i := range h.tallies {
-			h.tallies[i].checksum = c.fixed()
+			h.tallies[i].checksum = c.Fixed()
 		}
 	}
-	return h, !c.bad && !h.span.Empty()
+	return h, c.Err == nil && !h.span.Empty()
 }
 
 // termsOf builds the filter of the records' search terms.

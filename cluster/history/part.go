@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/pawlhq/pawl/cluster/wire"
 )
 
 // partFormat is the prefix of every part. It must change when the format changes.
@@ -193,18 +195,19 @@ func readPart(data []byte) (span Range, rows []row, tombstones []tombstone, err 
 	if !ok || len(data) < len(partFormat) || string(data[:len(partFormat)]) != partFormat {
 		return Range{}, nil, nil, ErrPart
 	}
-	c := &cursor{rest: data[len(partFormat):]}
-	span = Range{c.fixed(), c.fixed()}
-	rows = make([]row, c.count())
+	c := &wire.Reader{Rest: data[len(partFormat):]}
+	span = Range{c.Fixed(), c.Fixed()}
+	rows = make([]row, c.Count())
 	for i := range rows {
-		rows[i] = row{from: c.fixed(), head: c.bytes(), terms: c.bytes(), block: c.bytes()}
+		rows[i] = row{from: c.Fixed(), head: c.Bytes(), terms: c.Bytes(), block: c.Bytes()}
 	}
-	tombstones = make([]tombstone, c.count())
+	tombstones = make([]tombstone, c.Count())
 	for i := range tombstones {
-		tombstones[i], ok = parseTombstone(c.take(tombstoneBytes))
-		c.bad = c.bad || !ok
+		if tombstones[i], ok = parseTombstone(c.Take(tombstoneBytes)); !ok {
+			c.Fail()
+		}
 	}
-	if c.bad || len(c.rest) > 0 || span.Empty() {
+	if c.Err != nil || len(c.Rest) > 0 || span.Empty() {
 		return Range{}, nil, nil, ErrPart
 	}
 	return span, rows, tombstones, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/klauspost/compress/s2"
 	"github.com/zeebo/xxh3"
 
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
@@ -137,20 +138,20 @@ func decodeRecords(from uint64, b []byte) (*decoded, error) {
 		return nil, fmt.Errorf("the block after log index %d is truncated", from)
 	}
 	end := binary.BigEndian.Uint64(raw[len(raw)-8:])
-	c := &cursor{rest: raw[end : len(raw)-8]}
-	names := make([]string, c.count())
+	c := &wire.Reader{Rest: raw[end : len(raw)-8]}
+	names := make([]string, c.Count())
 	for i := range names {
-		names[i] = string(c.bytes())
+		names[i] = string(c.Bytes())
 	}
-	shared := make([][]byte, c.count())
+	shared := make([][]byte, c.Count())
 	for i := range shared {
-		shared[i] = slices.Clone(c.bytes())
+		shared[i] = slices.Clone(c.Bytes())
 	}
-	c.rest = raw[:end]
-	d := &decoded{records: make([]record, c.count()), bytes: len(raw)}
+	c.Rest = raw[:end]
+	d := &decoded{records: make([]record, c.Count()), bytes: len(raw)}
 	for i := range d.records {
-		c.record(&d.records[i], names, shared)
-		if c.bad {
+		readRecord(c, &d.records[i], names, shared)
+		if c.Err != nil {
 			return nil, fmt.Errorf("execution %d of the block after log index %d cannot be read", i, from)
 		}
 		d.bytes += weight(&d.records[i].Kept) - len(d.records[i].Body)
@@ -158,25 +159,25 @@ func decodeRecords(from uint64, b []byte) (*decoded, error) {
 	return d, nil
 }
 
-func (c *cursor) record(r *record, names []string, shared [][]byte) {
-	r.Exec = c.id()
-	status := c.take(1)
-	r.Left = c.uint()
-	name := c.uint()
-	r.Created = types.Millis(c.int())
-	r.LeftAt = r.Created.Micros() + types.Micros(c.int())
-	r.Shared = make([][]byte, c.count())
+func readRecord(c *wire.Reader, r *record, names []string, shared [][]byte) {
+	r.Exec = c.Exec()
+	status := c.Take(1)
+	r.Left = c.Uint()
+	name := c.Uint()
+	r.Created = types.Millis(c.Int())
+	r.LeftAt = r.Created.Micros() + types.Micros(c.Int())
+	r.Shared = make([][]byte, c.Count())
 	for i := range r.Shared {
-		at := c.uint()
+		at := c.Uint()
 		if at >= uint64(len(shared)) {
-			c.bad = true
+			c.Fail()
 			return
 		}
 		r.Shared[i] = shared[at]
 	}
-	r.marks, r.Body = c.bytes(), c.bytes()
-	if c.bad || name >= uint64(len(names)) {
-		c.bad = true
+	r.marks, r.Body = c.Bytes(), c.Bytes()
+	if c.Err != nil || name >= uint64(len(names)) {
+		c.Fail()
 		return
 	}
 	r.Status, r.Definition = types.Status(status[0]), names[name]

@@ -18,6 +18,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm/types"
 )
 
@@ -213,11 +214,11 @@ func (s *Store) loadFile(path string, first uint64, gone map[string]bool) (*file
 			return err
 		}
 		return tx.Bucket(headRows).ForEach(func(k, v []byte) error {
-			c := &cursor{rest: k}
-			from := c.fixed()
+			c := &wire.Reader{Rest: k}
+			from := c.Fixed()
 			v, err := f.plaintext(headRows, from, v)
 			h, ok := decodeHead(from, v, s.intern)
-			if err != nil || !ok || c.bad {
+			if err != nil || !ok || c.Err != nil {
 				return f.damaged("a block header cannot be read")
 			}
 			if h.span.To >= s.before {

@@ -1,5 +1,6 @@
 // Package wire encodes the messages between nodes and the small files of a node. Frequent messages use
-// Writer and Reader. Rare ones use MessagePack through Marshal and Unmarshal.
+// Writer and Reader. Rare ones use MessagePack through Marshal and Unmarshal. Reader also decodes the
+// stored history, so its encodings must not change.
 package wire
 
 import (
@@ -9,7 +10,7 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
-	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/types"
 )
 
 // ErrMalformed is the error of a Reader that has met invalid input.
@@ -71,24 +72,16 @@ func (w *Writer) Bytes(v []byte) { w.Uint(uint64(len(v))); w.Buf = append(w.Buf,
 func (w *Writer) Text(v string) { w.Uint(uint64(len(v))); w.Buf = append(w.Buf, v...) }
 
 // Node appends a node id.
-func (w *Writer) Node(n fsm.NodeID) { w.Buf = append(w.Buf, n[:]...) }
+func (w *Writer) Node(n types.NodeID) { w.Buf = append(w.Buf, n[:]...) }
 
 // Exec appends an execution id.
-func (w *Writer) Exec(id fsm.ExecID) { w.Fixed(id.Hi); w.Fixed(id.Lo) }
+func (w *Writer) Exec(id types.ExecID) { w.Fixed(id.Hi); w.Fixed(id.Lo) }
 
 // Task appends a task id.
-func (w *Writer) Task(id fsm.TaskID) { w.Exec(id.Exec); w.Uint(uint64(id.Serial)) }
+func (w *Writer) Task(id types.TaskID) { w.Exec(id.Exec); w.Uint(uint64(id.Serial)) }
 
-// Slot appends a worker slot.
-func (w *Writer) Slot(s fsm.Slot) { w.Node(s.Node); w.Uint(uint64(s.Boot)); w.Uint(s.N) }
-
-// Queues appends a list of queue names after its length.
-func (w *Writer) Queues(list []fsm.Queue) { writeTexts(w, list) }
-
-// Texts appends a list of strings after its length.
-func (w *Writer) Texts(list []string) { writeTexts(w, list) }
-
-func writeTexts[T ~string](w *Writer, list []T) {
+// WriteTexts appends a list of strings after its length.
+func WriteTexts[T ~string](w *Writer, list []T) {
 	w.Uint(uint64(len(list)))
 	for _, s := range list {
 		w.Text(string(s))
@@ -171,26 +164,16 @@ func (r *Reader) Bytes() []byte { return r.Take(r.Count()) }
 func (r *Reader) Text() string { return string(r.Bytes()) }
 
 // Node reads a node id.
-func (r *Reader) Node() (n fsm.NodeID) { copy(n[:], r.Take(len(n))); return n }
+func (r *Reader) Node() (n types.NodeID) { copy(n[:], r.Take(len(n))); return n }
 
 // Exec reads an execution id.
-func (r *Reader) Exec() fsm.ExecID { return fsm.ExecID{Hi: r.Fixed(), Lo: r.Fixed()} }
+func (r *Reader) Exec() types.ExecID { return types.ExecID{Hi: r.Fixed(), Lo: r.Fixed()} }
 
 // Task reads a task id.
-func (r *Reader) Task() fsm.TaskID { return fsm.TaskID{Exec: r.Exec(), Serial: uint32(r.Uint())} }
+func (r *Reader) Task() types.TaskID { return types.TaskID{Exec: r.Exec(), Serial: uint32(r.Uint())} }
 
-// Slot reads a worker slot.
-func (r *Reader) Slot() fsm.Slot {
-	return fsm.Slot{Node: r.Node(), Boot: uint32(r.Uint()), N: r.Uint()}
-}
-
-// Queues reads a list of queue names.
-func (r *Reader) Queues() []fsm.Queue { return readTexts[fsm.Queue](r) }
-
-// Texts reads a list of strings.
-func (r *Reader) Texts() []string { return readTexts[string](r) }
-
-func readTexts[T ~string](r *Reader) []T {
+// ReadTexts reads a list of strings.
+func ReadTexts[T ~string](r *Reader) []T {
 	n := r.Count()
 	if n == 0 {
 		return nil
