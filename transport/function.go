@@ -40,19 +40,6 @@ func (f *functions) Calls(ctx context.Context, req *apiv1.ListCallsRequest) (*ap
 	return &apiv1.ListCallsResponse{Journal: wireJournal("", &page), Position: position(v).String()}, nil
 }
 
-// Cancel asks a function or an execution with compensations to stop, and terminates any other execution.
-func (x *executions) Cancel(ctx context.Context, req *apiv1.CancelExecutionRequest) (*apiv1.CancelExecutionResponse, error) {
-	id, err := execID("executionId", req.ExecutionId)
-	if err != nil {
-		return nil, changeError(err)
-	}
-	out, err := x.s.change(ctx, req.RequestId, &fsm.CancelExecution{Exec: id, Reason: req.Reason})
-	if err != nil {
-		return nil, err
-	}
-	return &apiv1.CancelExecutionResponse{Position: out.Position.String()}, nil
-}
-
 // jobDefinition returns the inline definition of a job.
 func jobDefinition(req *apiv1.StartExecutionRequest) ([]byte, error) {
 	switch {

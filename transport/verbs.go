@@ -65,6 +65,19 @@ func (x *executions) Resume(ctx context.Context, req *apiv1.ResumeExecutionReque
 	return &apiv1.ResumeExecutionResponse{Position: out.Position.String()}, nil
 }
 
+// Cancel asks a function or an execution with compensations to stop, and terminates any other execution.
+func (x *executions) Cancel(ctx context.Context, req *apiv1.CancelExecutionRequest) (*apiv1.CancelExecutionResponse, error) {
+	id, err := execID("executionId", req.ExecutionId)
+	if err != nil {
+		return nil, changeError(err)
+	}
+	out, err := x.s.change(ctx, req.RequestId, &fsm.CancelExecution{Exec: id, Reason: req.Reason})
+	if err != nil {
+		return nil, err
+	}
+	return &apiv1.CancelExecutionResponse{Position: out.Position.String()}, nil
+}
+
 // Terminate ends an execution.
 func (x *executions) Terminate(ctx context.Context, req *apiv1.TerminateExecutionRequest) (*apiv1.TerminateExecutionResponse, error) {
 	id, err := execID("executionId", req.ExecutionId)
