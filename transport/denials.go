@@ -138,7 +138,7 @@ func (ds *denials) take() (list []fsm.Denial) {
 	return list
 }
 
-// restore adds an uncommitted summary to the next one.
+// restore keeps denials whose proposal failed, so that the next summary includes them.
 func (ds *denials) restore(list []fsm.Denial) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
