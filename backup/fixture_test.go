@@ -16,6 +16,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/history"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/pipeline"
 )
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -217,7 +218,8 @@ func (c *testCluster) do(body fsm.Body) fsm.Result {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		defer cancel()
 		var err error
-		out, err = archive.NewProposer(c.leader().p.Archive).Propose(ctx, &fsm.Command{Body: body})
+		p := c.leader().p
+		out, err = pipeline.New(p.Proposer, archive.NewLoader(p.Archive).Step()).Propose(ctx, &fsm.Command{Body: body})
 		return err == nil
 	})
 	if rej := out.Result.Rejection; rej != nil {

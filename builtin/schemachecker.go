@@ -12,12 +12,13 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/internal/pipeline"
 )
 
 const (
-	// maxLooks bounds how often a command is proposed: first without a proof, then again when
-	// the schemas have changed meanwhile.
-	maxLooks = 6
+	// maxProofRetries bounds the retries of one command. The first adds a missing proof, and each later one needs
+	// another change of the schema.
+	maxProofRetries = 5
 	// proveWithin bounds a check that nobody's context does: some evaluations, and the
 	// entry before them.
 	proveWithin = 30 * time.Second
@@ -25,32 +26,19 @@ const (
 	askedAtOnce = 64
 )
 
-// AsyncProposer is a Proposer that does not keep its caller waiting.
-type AsyncProposer interface {
-	Proposer
-	Feed
-}
-
 // SchemaChecker checks payloads against the schemas that are enforced on them. It stands before
 // the log: the machine refuses a command whose payload needs a proof, and only then is
 // anything checked. Once that has happened, payloads are checked before they are proposed.
 type SchemaChecker struct {
 	pool  *Pool
-	next  AsyncProposer
 	views Views
 	log   *slog.Logger
 	met   atomic.Bool // a proof was asked for
 }
 
 // NewSchemaChecker makes the checker of a node, whose checks are done by p.
-func NewSchemaChecker(p *Pool, next AsyncProposer, views Views, log *slog.Logger) *SchemaChecker {
-	return &SchemaChecker{pool: p, next: next, views: views, log: log}
-}
-
-// early is what the node has, without waiting.
-func (p *SchemaChecker) early() fsm.View {
-	v, _ := p.views.Stale()
-	return v
+func NewSchemaChecker(p *Pool, views Views, log *slog.Logger) *SchemaChecker {
+	return &SchemaChecker{pool: p, views: views, log: log}
 }
 
 // Check lists what does not match a schema, nothing when all does. An error says that it
@@ -89,53 +77,44 @@ func (p *SchemaChecker) within(ctx context.Context) fsm.Checker {
 	return func(x *def.Schema, payload []byte) ([]fsm.Problem, error) { return p.Check(ctx, x, payload) }
 }
 
-func unproven(out *fsm.Outcome, err error) bool {
-	return err == nil && out.Result.Rejection != nil && out.Result.Rejection.Code == fsm.Unproven
+// Step returns the pipeline step that validates payloads and attaches their proofs.
+func (p *SchemaChecker) Step() pipeline.Step {
+	return pipeline.Step{Prepare: p.prepare, Handles: unproven, Recover: p.proveAgain, MaxRetries: maxProofRetries, Go: proveInBackground}
 }
 
-// Propose is that of a Proposer. What the machine refuses for want of a proof is proposed again
-// with one, without a pause: nothing has to pass by first.
-func (p *SchemaChecker) Propose(ctx context.Context, c *fsm.Command) (out fsm.Outcome, err error) {
-	v := p.early()
-	for range maxLooks {
-		if p.met.Load() {
-			if c, err = p.prove(ctx, v, c); err != nil {
-				return fsm.Outcome{}, err
-			}
-		}
-		if out, err = p.next.Propose(ctx, c); !unproven(&out, err) {
-			return out, err
-		}
-		p.met.Store(true)
-		if v, err = p.views.AtLeast(ctx, out.Position); err != nil {
-			return fsm.Outcome{}, err
-		}
+func unproven(r *fsm.Rejection) bool { return r.Code == fsm.Unproven }
+
+func (p *SchemaChecker) prepare(ctx context.Context, c *fsm.Command, mayBlock bool) (*fsm.Command, error) {
+	if !p.met.Load() {
+		return c, nil
 	}
-	return out, nil
+	v, _ := p.views.Stale()
+	if mayBlock {
+		return p.prove(ctx, v, c)
+	}
+	if _, needed := v.SchemaCheckOf(c.Body); needed {
+		return nil, pipeline.ErrWouldBlock
+	}
+	return c, nil
 }
 
-// ProposeAsync is that of an AsyncProposer. What needs a proof waits beside the caller;
-// the bounds of streams on reports under way hold for it too.
-func (p *SchemaChecker) ProposeAsync(c *fsm.Command, done func(fsm.Outcome, error)) {
-	beside := func() {
+func (p *SchemaChecker) proveAgain(ctx context.Context, c *fsm.Command, rejected fsm.Outcome) (*fsm.Command, error) {
+	p.met.Store(true)
+	v, err := p.views.AtLeast(ctx, rejected.Position)
+	if err != nil {
+		return nil, err
+	}
+	return p.prove(ctx, v, c)
+}
+
+// proveInBackground needs no limit on its goroutines, because each stream limits its requests in flight.
+func proveInBackground(_ context.Context, work func(context.Context)) error {
+	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), proveWithin)
 		defer cancel()
-		done(p.Propose(ctx, c))
-	}
-	if p.met.Load() {
-		if _, needed := p.early().SchemaCheckOf(c.Body); needed {
-			go beside()
-			return
-		}
-	}
-	p.next.ProposeAsync(c, func(out fsm.Outcome, err error) {
-		if !unproven(&out, err) {
-			done(out, err)
-			return
-		}
-		p.met.Store(true)
-		go beside()
-	})
+		work(ctx)
+	}()
+	return nil
 }
 
 // Enforced is a kind whose tasks are held to the schemas of their inputs before they are
@@ -164,12 +143,13 @@ func (p *SchemaChecker) Enforced(k Kind) Kind {
 }
 
 // SchemaChecks is the duty to check what the machine itself has made.
-func (p *SchemaChecker) SchemaChecks() Duty {
-	return Duty{Name: "schemas", Asked: func(a *fsm.Applied) bool { return a.SchemaChecks }, Do: p.answer}
+func (p *SchemaChecker) SchemaChecks(proposer Proposer) Duty {
+	do := func(ctx context.Context, v fsm.View) error { return p.answer(ctx, proposer, v) }
+	return Duty{Name: "schemas", Asked: func(a *fsm.Applied) bool { return a.SchemaChecks }, Do: do}
 }
 
 // answer checks all that waits, several payloads at a time.
-func (p *SchemaChecker) answer(ctx context.Context, v fsm.View) error {
+func (p *SchemaChecker) answer(ctx context.Context, proposer Proposer, v fsm.View) error {
 	var asked sync.WaitGroup
 	var mu sync.Mutex
 	var failed error
@@ -178,7 +158,7 @@ func (p *SchemaChecker) answer(ctx context.Context, v fsm.View) error {
 		room <- struct{}{}
 		asked.Go(func() {
 			defer func() { <-room }()
-			if err := p.answerOne(ctx, check); err != nil {
+			if err := p.answerOne(ctx, proposer, check); err != nil {
 				mu.Lock()
 				defer mu.Unlock()
 				failed = err
@@ -189,10 +169,10 @@ func (p *SchemaChecker) answer(ctx context.Context, v fsm.View) error {
 	return failed
 }
 
-func (p *SchemaChecker) answerOne(ctx context.Context, check fsm.SchemaCheck) error {
+func (p *SchemaChecker) answerOne(ctx context.Context, proposer Proposer, check fsm.SchemaCheck) error {
 	c, err := check.Answer(p.within(ctx))
 	if err != nil {
 		return err
 	}
-	return ask(ctx, p.next, c)
+	return ask(ctx, proposer, c)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/pipeline"
 )
 
 // recalling returns a cluster with history, and a function that sends a command to a node as a client would.
@@ -23,7 +24,7 @@ func recalling(t *testing.T) (*testCluster, func(*node, fsm.Body) fsm.Result) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		out, err := archive.NewProposer(n.p.Archive).Propose(ctx, &fsm.Command{Body: b})
+		out, err := pipeline.New(n.p.Proposer, archive.NewLoader(n.p.Archive).Step()).Propose(ctx, &fsm.Command{Body: b})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -123,7 +124,7 @@ func TestRepeatedBulkAsksAgainForWhatItHadMissed(t *testing.T) {
 		if _, err := n.p.Proposer.Propose(t.Context(), bulk); err != nil {
 			t.Fatal(err)
 		}
-		out, err := archive.NewProposer(n.p.Archive).Propose(t.Context(), bulk)
+		out, err := pipeline.New(n.p.Proposer, archive.NewLoader(n.p.Archive).Step()).Propose(t.Context(), bulk)
 		if err != nil || !out.Result.Repeated || out.Result.Items[0].Rejection.Code != fsm.Busy {
 			t.Errorf("got %+v and %v, want it busy", out.Result, err)
 		}

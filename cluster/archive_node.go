@@ -44,10 +44,6 @@ func (n archiveNode) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, 
 	return n.p.Proposer.Propose(ctx, c)
 }
 
-func (n archiveNode) ProposeAsync(c *fsm.Command, done func(fsm.Outcome, error)) {
-	n.p.Proposer.ProposeAsync(c, done)
-}
-
 func (n archiveNode) Call(ctx context.Context, to fsm.NodeID, request []byte) ([]byte, error) {
 	return n.p.Net.Call(ctx, to, peer.History, request)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/archive"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/pipeline"
 )
 
 // archivingCluster is a cluster that archives after a second, and whose logs can be compacted entirely.
@@ -40,7 +41,7 @@ func (c *testCluster) joinArchiving(name string, tunes ...func(*Config)) *node {
 func (n *node) call(b fsm.Body) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	out, err := archive.NewProposer(n.p.Archive).Propose(ctx, &fsm.Command{Body: b})
+	out, err := pipeline.New(n.p.Proposer, archive.NewLoader(n.p.Archive).Step()).Propose(ctx, &fsm.Command{Body: b})
 	if err == nil && out.Result.Rejection != nil {
 		err = out.Result.Rejection
 	}
@@ -209,6 +210,38 @@ func TestKeyIsUsedOnceWhileItsExecutionIsArchived(t *testing.T) {
 		}
 		if _, here := c.leader().p.Replica.View().Execution(first); here {
 			t.Error("the execution was never archived")
+		}
+	})
+}
+
+func TestAsynchronousProposalsFindArchivedExecutions(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := archivingCluster(t, 3)
+		defer c.stopAll()
+		for i, id := range c.archiveSome("k", len(c.nodes)) {
+			if _, here := c.leader().p.Replica.View().Execution(id); here {
+				t.Fatalf("execution %s was not archived", id)
+			}
+			p := pipeline.New(c.nodes[i].p.Proposer, archive.NewLoader(c.nodes[i].p.Archive).Step())
+			propose := func(b fsm.Body) fsm.Result {
+				result := make(chan fsm.Result, 1)
+				p.ProposeAsync(t.Context(), &fsm.Command{Body: b}, func(out fsm.Outcome, err error) {
+					if err != nil {
+						t.Errorf("%T: %v", b, err)
+					}
+					result <- out.Result
+				})
+				return <-result
+			}
+			if got := propose(keyedStart("d", fmt.Sprint("k", i))); got.Exec != id {
+				t.Errorf("repeated start: got %s and %v, want %s", got.Exec, got.Rejection, id)
+			}
+			if got := propose(&fsm.DeleteExecution{Exec: id}).Rejection; got != nil {
+				t.Errorf("delete: got %v, want success", got)
+			}
+			if got := propose(&fsm.RestartExecution{Exec: id}).Rejection; got == nil || got.Code != fsm.NotFound {
+				t.Errorf("restart after the deletion: got %v, want %s", got, fsm.NotFound)
+			}
 		}
 	})
 }

@@ -11,24 +11,13 @@ import (
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/pipeline"
 	"github.com/pawlhq/pawl/meter"
 	"github.com/pawlhq/pawl/transport/conductor"
 )
 
-// Proposer takes commands to the log. It is called by many goroutines at once.
-type Proposer interface {
-	// Propose answers once the command is applied, or with an error for which
-	// fsm.Definite says whether that can still happen.
-	Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error)
-}
-
-// AsyncProposer is what a Proposer may offer besides: streams then need no goroutine
-// for each command under way.
-type AsyncProposer interface {
-	// ProposeAsync returns without waiting for the log and calls done exactly once,
-	// perhaps before it returns. It bounds the wait by itself. done does not block.
-	ProposeAsync(c *fsm.Command, done func(fsm.Outcome, error))
-}
+// Proposer appends commands to the log.
+type Proposer = pipeline.Log
 
 // Views gives states to read from. It is called by many goroutines at once.
 type Views interface {
@@ -245,6 +234,9 @@ type Check struct {
 // Deps holds the dependencies of a Server. Checks, Figures, After, Now, TimeZone,
 // Evaluate, Past, History, Hosts, Version and the fields for access control are optional. All other fields are required.
 type Deps struct {
+	// ProposalSteps prepare each command between its authorisation and Proposer. The list may be empty.
+	ProposalSteps []pipeline.Step
+
 	Proposer Proposer
 	Views    Views
 	Parking  Parking

@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/pipeline"
 )
 
 const (
@@ -28,10 +29,9 @@ const (
 //
 // Its methods are safe for concurrent use. Their errors are not yet converted for a protocol.
 type gate struct {
-	proposer      Proposer
-	asyncProposer AsyncProposer // nil if the proposer has no asynchronous method
-	views         Views
-	parking       Parking
+	proposer *pipeline.Pipeline
+	views    Views
+	parking  Parking
 
 	keys        *keyring.Source // nil without a cluster key
 	published   func() (*access.Rules, fsm.Version, <-chan struct{})
@@ -62,11 +62,13 @@ var keylessPolicy = access.NewRules(access.Contents{Settings: access.Settings{Re
 
 func newGate(d *Deps) *gate {
 	g := &gate{
-		proposer: d.Proposer, views: d.Views, parking: d.Parking,
+		views: d.Views, parking: d.Parking,
 		keys: d.ClusterKeys, published: d.Access, keyRequired: d.KeyRequired, verifyJWT: d.VerifyJWT, parseTrace: d.TraceCaller, log: d.Log,
 		clock: cachedClock{read: d.Now, started: time.Now()}, limiters: newRateLimiters(d.RateLimits),
 	}
-	g.asyncProposer, _ = d.Proposer.(AsyncProposer)
+	// The stamp needs no Prepare, because the method command has already attached it.
+	stamp := pipeline.Step{Handles: rejectsStamp, Recover: g.restamp, MaxRetries: maxReconsiderations, Finish: g.convertStampRejection, Go: g.inBackground}
+	g.proposer = pipeline.New(d.Proposer, append([]pipeline.Step{stamp}, d.ProposalSteps...)...)
 	return g
 }
 

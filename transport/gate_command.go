@@ -127,7 +127,6 @@ func (r *request) taskPatterns(p *access.Rules) []string {
 // the command again, so callers never see fsm.Reconsider.
 func (g *gate) propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error) {
 	out, err := g.proposer.Propose(ctx, c)
-	out, err = g.settle(ctx, c, out, err)
 	if q, _ := commandRequirement(c.Body); err == nil && out.Result.Rejection == nil && q != nil && q.managesAccess {
 		// A follower can get the outcome from the leader before it has applied the entry. Its own policy must
 		// include an access change that it acknowledges.
@@ -140,60 +139,54 @@ func (g *gate) propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error)
 
 // proposeAsync is propose without waiting. It calls done exactly once, possibly before it returns.
 func (g *gate) proposeAsync(ctx context.Context, c *fsm.Command, done func(fsm.Outcome, error)) {
-	if g.asyncProposer == nil {
-		g.detach(ctx, done, func(ctx context.Context) { done(g.propose(ctx, c)) })
-		return
-	}
-	if c.Stamp.PolicyAt == 0 {
-		g.asyncProposer.ProposeAsync(c, done)
-		return
-	}
-	g.asyncProposer.ProposeAsync(c, func(out fsm.Outcome, err error) {
-		if err != nil || !rejectsStamp(out.Result.Rejection) {
-			done(out, err)
-			return
-		}
-		g.detach(ctx, done, func(ctx context.Context) { done(g.settle(ctx, c, out, nil)) })
-	})
+	g.proposer.ProposeAsync(ctx, c, done)
 }
 
-// detach runs work in a goroutine that may outlive the call. On a stopped server it calls fail instead.
-func (g *gate) detach(ctx context.Context, fail func(fsm.Outcome, error), work func(context.Context)) {
+// inBackground runs work in a goroutine that may outlive the call. It fails on a stopped server.
+func (g *gate) inBackground(ctx context.Context, work func(context.Context)) error {
 	started := g.jobs.start(func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), defaultDeadline)
 		defer cancel()
 		work(ctx)
 	})
 	if !started {
-		fail(fsm.Outcome{}, errDraining)
+		return errDraining
+	}
+	return nil
+}
+
+// detach is inBackground for callbacks: it passes the error to fail.
+func (g *gate) detach(ctx context.Context, fail func(fsm.Outcome, error), work func(context.Context)) {
+	if err := g.inBackground(ctx, work); err != nil {
+		fail(fsm.Outcome{}, err)
 	}
 }
 
-func rejectsStamp(r *fsm.Rejection) bool {
-	return r != nil && (r.Code == fsm.Reconsider || r.Code == fsm.Forbidden)
+func rejectsStamp(r *fsm.Rejection) bool { return r.Code == fsm.Reconsider || r.Code == fsm.Forbidden }
+
+// restamp authorises a command with an outdated stamp again. It returns nil after fsm.Forbidden, which is final.
+func (g *gate) restamp(ctx context.Context, c *fsm.Command, rejected fsm.Outcome) (*fsm.Command, error) {
+	if rejected.Result.Rejection.Code == fsm.Forbidden {
+		return nil, nil
+	}
+	if _, err := g.views.AtLeast(ctx, rejected.Position); err != nil {
+		return nil, errPolicyUnknown
+	}
+	again := *c // a proposed command is immutable
+	return &again, g.stamp(ctx, requestOf(ctx), &again)
 }
 
-// settle handles the rejections of a stamp, and returns every other outcome unchanged.
-func (g *gate) settle(ctx context.Context, c *fsm.Command, out fsm.Outcome, err error) (fsm.Outcome, error) {
-	for attempt := 0; err == nil && rejectsStamp(out.Result.Rejection); attempt++ {
+// convertStampRejection replaces fsm.Forbidden and fsm.Reconsider, which clients must not see.
+func (g *gate) convertStampRejection(ctx context.Context, out fsm.Outcome) (fsm.Outcome, error) {
+	switch r := out.Result.Rejection; {
+	case r == nil:
+	case r.Code == fsm.Forbidden:
 		req := requestOf(ctx)
-		if out.Result.Rejection.Code == fsm.Forbidden {
-			return fsm.Outcome{}, g.refused(req, forbiddenTask(g.current().policy, req.caller, out.Result.Rejection.Task))
-		}
-		if attempt == maxReconsiderations {
-			out.Result.Rejection = errPolicyUnsettled
-			break
-		}
-		if _, err := g.views.AtLeast(ctx, out.Position); err != nil {
-			return fsm.Outcome{}, errPolicyUnknown
-		}
-		again := *c // a proposed command is immutable
-		if err := g.stamp(ctx, req, &again); err != nil {
-			return fsm.Outcome{}, err
-		}
-		out, err = g.proposer.Propose(ctx, &again)
+		return fsm.Outcome{}, g.refused(req, forbiddenTask(g.current().policy, req.caller, r.Task))
+	case r.Code == fsm.Reconsider:
+		out.Result.Rejection = errPolicyUnsettled
 	}
-	return out, err
+	return out, nil
 }
 
 // forbiddenTask explains why a caller may not update a task. It does not name the task's queue.

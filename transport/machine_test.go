@@ -93,6 +93,11 @@ func (m *machine) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, err
 	return m.applyLocked(c), nil
 }
 
+// ProposeAsync applies each command in its own goroutine, so their order is arbitrary.
+func (m *machine) ProposeAsync(c *fsm.Command, done func(fsm.Outcome, error)) {
+	go func() { done(m.Propose(context.Background(), c)) }()
+}
+
 func (m *machine) applyLocked(c *fsm.Command) fsm.Outcome {
 	e := &fsm.Entry{Commands: []*fsm.Command{c}}
 	a := m.entryLocked(e)

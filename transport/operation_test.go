@@ -107,7 +107,7 @@ func TestOnlyTheGateReachesTheCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		// The REST API has its own interface Views, which this package implements through the gate.
-		reserved := []string{"Proposer", "Views", "Parking", "proposer", "asyncProposer", "views", "parking"}
+		reserved := []string{"Proposer", "ProposalSteps", "Views", "Parking", "proposer", "views", "parking"}
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.SelectorExpr:

@@ -148,15 +148,15 @@ func TestPlainTextEventsAndLastingPausesCauseWarnings(t *testing.T) {
 }
 
 // validating checks the payload of a command before it proposes it, as a server does.
-type validating struct{ m *machine }
+type validating struct{ *machine }
 
 func (p validating) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error) {
-	v, _ := p.m.Stale()
+	v, _ := p.Stale()
 	c, err := v.Prove(c, func(x *def.Schema, payload []byte) ([]fsm.Problem, error) { return engine{}.Check(ctx, x, payload) })
 	if err != nil {
 		return fsm.Outcome{}, err
 	}
-	return p.m.Propose(ctx, c)
+	return p.machine.Propose(ctx, c)
 }
 
 func TestWrongAnswerLeavesAHumanTaskOpen(t *testing.T) {

@@ -22,9 +22,8 @@ type Node interface {
 	Now() fsm.Millis
 	// Leads reports whether the node is the leader.
 	Leads() bool
-	// Propose and ProposeAsync append a command to the log.
+	// Propose appends a command to the log.
 	Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error)
-	ProposeAsync(c *fsm.Command, done func(fsm.Outcome, error))
 	// Members returns all members, this node among them.
 	Members() []Member
 	// Call sends a request to Serve of another member.

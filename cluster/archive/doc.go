@@ -8,6 +8,6 @@
 //   - Run backfills gaps from peers, scrubs the blocks, and applies the retention rules.
 //   - Holdings tells whether a gap is being copied or lost, and whether a member may leave.
 //
-// Proposer attaches the evidence from the archive that commands need, and loads the executions that they
+// Loader attaches the evidence from the archive that commands need, and loads the executions that they
 // name. Only package cluster opens an Archive.
 package archive

@@ -142,6 +142,10 @@ func (c *cluster) cut() {
 	c.conns = nil
 }
 
+func (c *cluster) ProposeAsync(cmd *fsm.Command, done func(fsm.Outcome, error)) {
+	go func() { done(c.Propose(context.Background(), cmd)) }()
+}
+
 // Propose applies the command, and in times of trouble loses its answer or refuses it.
 func (c *cluster) Propose(_ context.Context, cmd *fsm.Command) (fsm.Outcome, error) {
 	c.mu.Lock()

@@ -30,6 +30,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/internal/pipeline"
 	"github.com/pawlhq/pawl/internal/platform"
 	"github.com/pawlhq/pawl/internal/tracing"
 	"github.com/pawlhq/pawl/scheduler"
@@ -135,29 +136,27 @@ type Node struct {
 
 // The proof that the parts fit.
 var (
-	_ cluster.Leader          = (*scheduler.Scheduler)(nil)
-	_ cluster.Stamper         = (*scheduler.Scheduler)(nil)
-	_ cluster.SlotHost        = (*scheduler.Scheduler)(nil)
-	_ scheduler.Proposer      = (*cluster.Proposer)(nil)
-	_ scheduler.Deliverer     = (*cluster.Slots)(nil)
-	_ scheduler.Registrar     = (*cluster.Slots)(nil)
-	_ scheduler.Clock         = (*clock.Clock)(nil)
-	_ scheduler.Events        = (*journal.Cursor)(nil)
-	_ transport.Proposer      = (*builtin.SchemaChecker)(nil)
-	_ transport.AsyncProposer = (*builtin.SchemaChecker)(nil)
-	_ transport.Schemas       = (*builtin.SchemaChecker)(nil)
-	_ transport.Views         = (*cluster.Reads)(nil)
-	_ transport.Parking       = (*scheduler.Scheduler)(nil)
-	_ transport.Scripts       = (*builtin.Pool)(nil)
-	_ transport.Events        = (*journal.Cursor)(nil)
-	_ builtin.Parking         = (*scheduler.Scheduler)(nil)
-	_ builtin.Views           = desk{}
-	_ transport.Secrets       = (*builtin.Keys)(nil)
-	_ builtin.LeaderViews     = (*cluster.Reads)(nil)
-	_ builtin.Events          = (*journal.Cursor)(nil)
-	_ builtin.AsyncProposer   = (*archive.Proposer)(nil)
-	_ broker.Views[fsm.View]  = desk{}
-	_ transport.Integrations  = (*broker.Publisher)(nil)
+	_ cluster.Leader         = (*scheduler.Scheduler)(nil)
+	_ cluster.Stamper        = (*scheduler.Scheduler)(nil)
+	_ cluster.SlotHost       = (*scheduler.Scheduler)(nil)
+	_ scheduler.Proposer     = (*cluster.Proposer)(nil)
+	_ scheduler.Deliverer    = (*cluster.Slots)(nil)
+	_ scheduler.Registrar    = (*cluster.Slots)(nil)
+	_ scheduler.Clock        = (*clock.Clock)(nil)
+	_ scheduler.Events       = (*journal.Cursor)(nil)
+	_ pipeline.Log           = (*cluster.Proposer)(nil)
+	_ transport.Schemas      = (*builtin.SchemaChecker)(nil)
+	_ transport.Views        = (*cluster.Reads)(nil)
+	_ transport.Parking      = (*scheduler.Scheduler)(nil)
+	_ transport.Scripts      = (*builtin.Pool)(nil)
+	_ transport.Events       = (*journal.Cursor)(nil)
+	_ builtin.Parking        = (*scheduler.Scheduler)(nil)
+	_ builtin.Views          = desk{}
+	_ transport.Secrets      = (*builtin.Keys)(nil)
+	_ builtin.LeaderViews    = (*cluster.Reads)(nil)
+	_ builtin.Events         = (*journal.Cursor)(nil)
+	_ broker.Views[fsm.View] = desk{}
+	_ transport.Integrations = (*broker.Publisher)(nil)
 )
 
 // Open builds a node from its configuration and what its folder holds. It returns when
@@ -252,24 +251,23 @@ func (n *Node) open(ctx context.Context, cfg Config, opts Options, waiting func(
 	}
 	keys := n.openSecrets(secretKeys)
 	views := desk{n.parts.Reads, keys}
-	recaller := archive.NewProposer(n.parts.Archive)
-	checker := builtin.NewSchemaChecker(n.pool, recaller, views, opts.Log)
+	loader := archive.NewLoader(n.parts.Archive)
+	checker := builtin.NewSchemaChecker(n.pool, views, opts.Log)
+	steps := []pipeline.Step{checker.Step(), loader.Step()}
+	proposals := pipeline.New(n.parts.Proposer, steps...)
 	n.broker = broker.NewPublisher(views, policy)
 	n.taken = builtin.NewSubscriptions(n.parts.Cluster, n.parts.Proposer, keys.Open, policy, opts.Log)
 	n.taken.TraceCaller = n.traceCaller
 	n.told = builtin.NewNotifier(n.parts.Reads, n.parts.Proposer, n.tell, opts.Log)
 	n.calls = web.Client(policy)
-	kinds := n.kinds(views, recaller)
-	for i, k := range kinds {
-		kinds[i] = checker.Enforced(k)
-	}
-	n.work = builtin.NewWorkers("$builtin@"+n.parts.Node.String(), n.sched, checker, opts.Log, kinds...)
+	n.work = builtin.NewWorkers("$builtin@"+n.parts.Node.String(), n.sched, proposals, opts.Log, n.kinds(views, loader, checker)...)
 	n.duties = builtin.NewDuties(n.parts.Reads, func() (builtin.Events, error) { return n.parts.Journal.Now(), nil }, opts.Log,
-		checker.SchemaChecks(), builtin.Planner(n.parts.Proposer), builtin.Corrector(n.parts.Proposer, n.parts.Reads), builtin.Judge(n.pool, n.parts.Proposer), n.taken.Duty(),
-		n.told.Duty(), builtin.KeyLookups(recaller, n.parts.Proposer), n.auditSink(), n.spanExport())
+		checker.SchemaChecks(proposals), builtin.Planner(n.parts.Proposer), builtin.Corrector(n.parts.Proposer, n.parts.Reads), builtin.Judge(n.pool, n.parts.Proposer), n.taken.Duty(),
+		n.told.Duty(), builtin.KeyLookups(loader, n.parts.Proposer), n.auditSink(), n.spanExport())
 	n.uploader = n.newUploader(backupStore, cfg, opts)
 	n.api = n.newAPI(cfg, transport.Deps{
-		Proposer: checker, Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
+		Proposer: n.parts.Proposer, ProposalSteps: steps,
+		Views: n.parts.Reads, Parking: n.sched, Cluster: (*members)(n.parts), Overview: newOverview(n.parts, n.sched),
 		Scripts: n.pool, Secrets: keys, Schemas: checker, Integrations: n.broker, Log: opts.Log, Version: opts.Version, Hosts: hosts,
 		Events:   func() (transport.Events, error) { return n.parts.Journal.Now(), nil },
 		Evaluate: n.pool.Answer, Upcoming: builtin.Upcoming, TimeZone: builtin.TimeZone, Now: n.parts.Clock.Present,
@@ -321,8 +319,8 @@ func kept(folder string) error {
 }
 
 // kinds lists the work that the machine leases to the server itself.
-func (n *Node) kinds(views builtin.Views, recaller *archive.Proposer) []builtin.Kind {
-	return []builtin.Kind{
+func (n *Node) kinds(views builtin.Views, loader *archive.Loader, checker *builtin.SchemaChecker) []builtin.Kind {
+	kinds := []builtin.Kind{
 		builtin.Scripts(n.pool, views, n.log),
 		builtin.HTTP(n.calls, views),
 		builtin.HTTPPoll(n.calls, n.pool, views),
@@ -330,8 +328,12 @@ func (n *Node) kinds(views builtin.Views, recaller *archive.Proposer) []builtin.
 		builtin.KafkaPublish(n.broker, views, n.log),
 		builtin.Models(n.calls, views),
 		builtin.Tools(n.calls, views),
-		builtin.Recalls(recaller, views, n.log),
+		builtin.Recalls(loader, views, n.log),
 	}
+	for i, k := range kinds {
+		kinds[i] = checker.Enforced(k)
+	}
+	return kinds
 }
 
 // tell takes a notice to the sink of a listener. One that is too large for it goes without

@@ -1,0 +1,278 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/pipeline"
+	"github.com/pawlhq/pawl/internal/syncx"
+)
+
+const (
+	// maxWaiting bounds the asynchronous proposals that wait for the archive.
+	maxWaiting = 256
+	// maxRelatives bounds the executions that are loaded for one command.
+	maxRelatives = 1_000
+	// maxTries bounds how often one command is retried: its evidence may be outdated each time.
+	maxTries = 8
+	// asyncTimeout bounds the work for a command whose caller does not wait.
+	asyncTimeout = 10 * time.Second
+	// busyPause is the wait while State purges or loads the same execution.
+	busyPause = 20 * time.Millisecond
+)
+
+// Loader supplies commands with data from the archive. It looks up idempotency keys, and loads the executions that a
+// command names. Its methods may be called concurrently.
+type Loader struct {
+	node    Node
+	archive *Archive
+	slots   chan struct{}
+}
+
+// NewLoader returns a Loader for the node of an Archive.
+func NewLoader(a *Archive) *Loader {
+	return &Loader{node: a.node, archive: a, slots: make(chan struct{}, maxWaiting)}
+}
+
+// Step returns the pipeline step that lets callers treat archived executions like those in State.
+func (l *Loader) Step() pipeline.Step {
+	return pipeline.Step{
+		Prepare: l.prepare, Handles: needsArchive, Recover: l.provide, MaxRetries: maxTries, Finish: l.retryArchived, Go: l.inBackground,
+	}
+}
+
+// prepare loads the executions that a command may run again, and looks up its idempotency key. A lookup counts as
+// blocking only if the local history has gaps, because it then needs a peer.
+func (l *Loader) prepare(ctx context.Context, c *fsm.Command, mayBlock bool) (*fsm.Command, error) {
+	revived := revives(c.Body)
+	if !mayBlock {
+		_, needsLookup := l.node.View().KeyToLookUp(c.Body)
+		if len(revived) > 0 || needsLookup && len(l.archive.current().gaps) > 0 {
+			return nil, pipeline.ErrWouldBlock
+		}
+		if !needsLookup {
+			return c, nil
+		}
+	}
+	if err := l.loadFamilies(ctx, revived); err != nil {
+		return nil, err
+	}
+	return l.withKeyEvidence(ctx, c)
+}
+
+// retryArchived marks an item of a Bulk as busy if its execution was archived again after it
+// was loaded, so that the caller retries it. A repeated request gets the same response.
+func (l *Loader) retryArchived(ctx context.Context, out fsm.Outcome) (fsm.Outcome, error) {
+	items := slices.Clone(out.Result.Items) // the state machine shares its slice
+	for i, item := range items {
+		if !needsArchive(item.Rejection) {
+			continue
+		}
+		v, err := l.node.At(ctx, out.Position.Index)
+		if err == nil {
+			v, err = v.With(item.Exec, l.archive.Past(ctx, v))
+		}
+		// Failing the call would hide the results of the other items.
+		if _, is := v.Execution(item.Exec); is || err != nil {
+			items[i].Rejection = &fsm.Rejection{Code: fsm.Busy, Message: "execution " + item.Exec.String() + " is being looked up in the archive; try again shortly"}
+		}
+	}
+	out.Result.Items = items
+	return out, nil
+}
+
+func (l *Loader) inBackground(_ context.Context, work func(context.Context)) error {
+	select {
+	case l.slots <- struct{}{}:
+	default:
+		return &fsm.OverloadedError{Reason: "too many calls are waiting for the archive", RetryAfter: 100}
+	}
+	go func() { // ends with its context
+		defer func() { <-l.slots }()
+		ctx, cancel := context.WithTimeout(context.Background(), asyncTimeout)
+		defer cancel()
+		work(ctx)
+	}()
+	return nil
+}
+
+// needsArchive reports whether the archive could turn a rejection into another answer.
+func needsArchive(rej *fsm.Rejection) bool {
+	return rej != nil && (rej.Code == fsm.Unsearched || rej.Code == fsm.NotFound && !rej.Exec.IsZero())
+}
+
+// provide looks up or loads the data that a rejected command needs. It returns nil if a retry cannot succeed.
+func (l *Loader) provide(ctx context.Context, c *fsm.Command, rejected fsm.Outcome) (*fsm.Command, error) {
+	// The leader may have responded before this node applied the entry that caused the rejection.
+	if _, err := l.node.At(ctx, rejected.Position.Index); err != nil {
+		return nil, err
+	}
+	rej := rejected.Result.Rejection
+	if rej.Exec.IsZero() {
+		return l.withKeyEvidence(ctx, c)
+	}
+	v := l.node.View()
+	if _, here := v.Execution(rej.Exec); here {
+		return c, nil // it was loaded meanwhile
+	}
+	k, err := l.archive.Past(ctx, v).Kept(rej.Exec)
+	if err != nil || k == nil && rej.Code != fsm.Unsearched {
+		return nil, err
+	}
+	if k == nil {
+		without := *c
+		without.Outside = fsm.Outside{}
+		return &without, nil
+	}
+	if _, deletes := c.Body.(*fsm.DeleteExecution); deletes && v.Recalled(k.Exec) == 0 {
+		next := *c
+		next.Outside, err = v.CopyEvidence(k)
+		return &next, err
+	}
+	if again := revives(c.Body); len(again) > 0 { // its relatives may be archived too
+		return c, l.loadFamilies(ctx, again)
+	}
+	return c, l.load(ctx, v, k)
+}
+
+// Load implements builtin.Archive.
+func (l *Loader) Load(ctx context.Context, index uint64, id fsm.ExecID) (fsm.Outside, error) {
+	v, err := l.node.At(ctx, index)
+	if err != nil {
+		return fsm.Outside{}, err
+	}
+	found := fsm.Outside{At: v.Index(), Holder: id}
+	if _, here := v.Execution(id); here {
+		return found, nil
+	}
+	k, err := l.archive.Past(ctx, v).Kept(id)
+	if err != nil || k == nil {
+		return fsm.Outside{At: v.Index()}, err
+	}
+	return found, l.load(ctx, v, k)
+}
+
+// withKeyEvidence looks up the idempotency key of a command, if its outcome depends on the archive.
+func (l *Loader) withKeyEvidence(ctx context.Context, c *fsm.Command) (_ *fsm.Command, err error) {
+	v := l.node.View()
+	key, needed := v.KeyToLookUp(c.Body)
+	if !needed {
+		return c, nil
+	}
+	next := *c
+	next.Outside, err = l.Holder(ctx, v, key)
+	return &next, err
+}
+
+// Holder implements builtin.Archive.
+func (l *Loader) Holder(ctx context.Context, v fsm.View, key fsm.StartKey) (fsm.Outside, error) {
+	term := key.Term()
+	cursor := l.archive.Past(ctx, v).Scan(fsm.PastQuery{Any: [][]uint64{{term}}, Key: term, Definitions: []string{key.Definition}, From: -1 << 63, To: 1<<63 - 1})
+	defer cursor.Close()
+	var newest fsm.ExecID
+	for {
+		k, err := cursor.Next()
+		if err != nil || k == nil {
+			return v.KeyEvidence(key, newest), err
+		}
+		if !fsm.HasKey(k, key.Definition, key.Key) {
+			continue
+		}
+		if k.Exec.Compare(newest) > 0 {
+			newest = k.Exec
+		}
+		if !fsm.MayHaveRestarted(k) { // the scan is by start time, so all that follow have lower ids
+			return v.KeyEvidence(key, newest), nil
+		}
+	}
+}
+
+// revives returns the executions that a command may run again. Their relatives may continue with them.
+func revives(b fsm.Body) []fsm.ExecID {
+	_, load := fsm.Reopens(b)
+	return load
+}
+
+// loadFamilies loads executions, and the relatives that may continue with them.
+func (l *Loader) loadFamilies(ctx context.Context, ids []fsm.ExecID) error {
+	if len(ids) == 0 {
+		return nil
+	}
+	v := l.node.View()
+	if v.LastLeft() == 0 {
+		return nil
+	}
+	past, shelf := l.archive.Past(ctx, v), v.Shelf()
+	seen := map[fsm.ExecID]bool{}
+	for n := 0; n < len(ids) && n < fsm.MaxBulk+maxRelatives; n++ {
+		id := ids[n]
+		if seen[id] {
+			continue
+		}
+		seen[id] = true
+		e, here := v.Execution(id)
+		if here && !e.Status.Terminal() {
+			continue
+		}
+		if !here {
+			k, err := past.Kept(id)
+			if err != nil {
+				return err
+			}
+			if k == nil {
+				continue
+			}
+			if err := errors.Join(shelf.Lay(k), l.load(ctx, v, k)); err != nil {
+				return err
+			}
+		}
+		ids = append(ids[:len(ids):len(ids)], shelf.Relatives(id)...)
+	}
+	return nil
+}
+
+// load restores an execution that is archived as of a View. It is not an error if the execution was deleted
+// meanwhile.
+func (l *Loader) load(ctx context.Context, v fsm.View, k *fsm.Kept) error {
+	for try := 1; ; try++ {
+		out, err := l.sendParts(ctx, v, k)
+		rej := out.Result.Rejection
+		if err != nil || rej == nil {
+			return err
+		}
+		switch {
+		case rej.Code != fsm.Unsearched && rej.Code != fsm.Busy:
+			return rej
+		case rej.Code == fsm.Unsearched && try >= maxTries:
+			return &fsm.OverloadedError{Reason: "the archive changes faster than an execution can be loaded", RetryAfter: 100}
+		case rej.Code == fsm.Busy && !syncx.Sleep(ctx, busyPause):
+			return ctx.Err()
+		}
+		if v, err = l.node.At(ctx, out.Position.Index); err != nil {
+			return err
+		}
+		if _, here := v.Execution(k.Exec); here {
+			return nil
+		}
+		if k, err = l.archive.Past(ctx, v).Kept(k.Exec); err != nil || k == nil {
+			return err
+		}
+	}
+}
+
+// sendParts proposes the parts of an execution that State lacks, up to the first rejection.
+func (l *Loader) sendParts(ctx context.Context, v fsm.View, k *fsm.Kept) (out fsm.Outcome, err error) {
+	parts, err := v.Recall(k)
+	if err != nil {
+		return out, err
+	}
+	for _, c := range parts[min(v.Recalled(k.Exec), len(parts)-1):] {
+		if out, err = l.node.Propose(ctx, c); err != nil || out.Result.Rejection != nil {
+			break
+		}
+	}
+	return out, err
+}
