@@ -33,6 +33,7 @@ var floors = map[string][]string{
 	"cluster/disk":     nil,
 	"meter":            nil,
 	"internal/charset": nil,
+	"internal/corpus":  nil,
 	"internal/redact":  {"fsm/expr"},
 	"cluster/guard":    {"cluster/disk", "meter"},
 	"cluster/datakey":  {"cluster/disk", "cluster/guard", "internal/keyring"},
@@ -115,7 +116,7 @@ var floors = map[string][]string{
 }
 
 // testOnly lists what test files may import besides.
-var testOnly = []string{"internal/pipeline", "cmd/pawl/testcluster", "internal/tracing", "cmd/pawl/server", "internal/keyring", "fsm/access", "test/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports", "meter"}
+var testOnly = []string{"internal/corpus", "internal/pipeline", "cmd/pawl/testcluster", "internal/tracing", "cmd/pawl/server", "internal/keyring", "fsm/access", "test/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports", "meter"}
 
 // sourceFiles walks the Go files of the module that people write.
 func sourceFiles(t *testing.T, visit func(path string, file *ast.File, set *token.FileSet)) {

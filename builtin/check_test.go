@@ -3,8 +3,6 @@ package builtin
 import (
 	"context"
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -66,38 +64,5 @@ func TestCheckTellsFaultsInOrderAndNotWithoutEnd(t *testing.T) {
 	p.Close()
 	if found, err := p.Check(t.Context(), programs); !errors.Is(err, ErrPoolClosed) {
 		t.Errorf("got %v, %v from a closed pool, want an error", found, err)
-	}
-}
-
-func TestCorpusProgramsCanBeParsed(t *testing.T) {
-	const dir = "../../shared/corpus/definitions"
-	if _, err := os.Stat(dir); os.IsNotExist(err) {
-		t.Skip("no corpus at " + dir)
-	}
-	files, err := filepath.Glob(dir + "/*.json")
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no files in %s: %v", dir, err)
-	}
-	p := newPool(t, 0)
-	judged := 0
-	for _, file := range files {
-		src, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for i, part := range def.Split(src) {
-			programs := def.Sniff(part).Programs(part)
-			judged += len(programs)
-			found, err := p.Check(t.Context(), programs)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, f := range found {
-				t.Errorf("%s[%d]: %s: %s", filepath.Base(file), i, f.Path, f.Message)
-			}
-		}
-	}
-	if judged < 50 {
-		t.Errorf("%d programs in %d files: most are missing", judged, len(files))
 	}
 }

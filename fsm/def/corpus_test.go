@@ -1,37 +1,13 @@
+//go:build corpus
+
 package def
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/internal/corpus"
 )
-
-// corpusDir holds public definitions that are kept beside the repository.
-const corpusDir = "../../../shared/corpus"
-
-// corpus returns the files that match a pattern. Without a corpus there is
-// nothing to test.
-func corpus(t *testing.T, pattern string) []string {
-	t.Helper()
-	if _, err := os.Stat(corpusDir); os.IsNotExist(err) {
-		t.Skip("no corpus at " + corpusDir)
-	}
-	files, err := filepath.Glob(filepath.Join(corpusDir, pattern))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no files match %s: %v", pattern, err)
-	}
-	return files
-}
-
-func readFile(t *testing.T, file string) []byte {
-	t.Helper()
-	src, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return src
-}
 
 // faulty are the public documents that are refused, and why.
 var faulty = map[string]string{
@@ -47,9 +23,8 @@ var faulty = map[string]string{
 }
 
 func TestCorpusDefinitionsAreValid(t *testing.T) {
-	for _, file := range corpus(t, "definitions/*.json") {
-		name := filepath.Base(file)
-		for i, src := range Split(readFile(t, file)) {
+	for name, source := range corpus.Files(t, "definitions") {
+		for i, src := range Split(source) {
 			problems := Sniff(src).Problems(src)
 			excuse, known := faulty[name]
 			for _, p := range problems {
@@ -92,9 +67,7 @@ func TestCorpusInvalidDefinitionsAreRefused(t *testing.T) {
 			}
 		},
 	}
-	for _, file := range corpus(t, "invalid/*.json") {
-		name := filepath.Base(file)
-		src := readFile(t, file)
+	for name, src := range corpus.Files(t, "invalid") {
 		var problems []Problem
 		if strings.HasPrefix(name, "taskdef") {
 			_, problems = ParseTaskType(src)
@@ -120,17 +93,6 @@ func TestCorpusInvalidDefinitionsAreRefused(t *testing.T) {
 	}
 }
 
-// mentions reports whether one of the problems is at the path wanted, if one
-// is, and says what is wanted.
-func mentions(problems []Problem, want Problem) bool {
-	for _, p := range problems {
-		if (want.Path == "" || p.Path == want.Path) && (strings.Contains(p.Message, want.Message) || strings.Contains(p.Legacy, want.Message)) {
-			return true
-		}
-	}
-	return false
-}
-
 func TestCorpusShapes(t *testing.T) {
 	want := map[string]Shape{
 		"wf":       ShapeWorkflow,
@@ -142,11 +104,23 @@ func TestCorpusShapes(t *testing.T) {
 		"events":   ShapeEventHandler,
 		"schedule": ShapeSchedule,
 	}
-	for _, file := range corpus(t, "definitions/*.json") {
-		name := filepath.Base(file)
+	for name, source := range corpus.Files(t, "definitions") {
 		prefix, _, _ := strings.Cut(name, "-")
-		if got := Sniff(readFile(t, file)); got != want[prefix] {
+		if got := Sniff(source); got != want[prefix] {
 			t.Errorf("%s: got %v, want %v", name, got, want[prefix])
+		}
+	}
+}
+
+func TestCorpusDefinitionsHaveNoTypoWarnings(t *testing.T) {
+	for name, source := range corpus.Files(t, "definitions") {
+		for _, src := range Split(source) {
+			if Sniff(src) != ShapeWorkflow {
+				continue
+			}
+			for _, p := range Slips(src, none) {
+				t.Errorf("%s: %s: %s", name, p.Path, p.Message)
+			}
 		}
 	}
 }

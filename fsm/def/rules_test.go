@@ -231,3 +231,14 @@ func TestHostileDefinitions(t *testing.T) {
 		}
 	}
 }
+
+// mentions reports whether one of the problems is at the path wanted, if one
+// is, and says what is wanted.
+func mentions(problems []Problem, want Problem) bool {
+	for _, p := range problems {
+		if (want.Path == "" || p.Path == want.Path) && (strings.Contains(p.Message, want.Message) || strings.Contains(p.Legacy, want.Message)) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,25 +1,11 @@
 package def
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 )
 
 func none(string) bool { return false }
-
-func TestNoDefinitionInUseIsTakenForASlip(t *testing.T) {
-	for _, file := range corpus(t, "definitions/*.json") {
-		for _, src := range Split(readFile(t, file)) {
-			if Sniff(src) != ShapeWorkflow {
-				continue
-			}
-			for _, p := range Slips(src, none) {
-				t.Errorf("%s: %s: %s", filepath.Base(file), p.Path, p.Message)
-			}
-		}
-	}
-}
 
 func TestSlipsAndIdleSettingsAreFoundInNestedSteps(t *testing.T) {
 	const source = `{"name":"w","tasks":[{"name":"s","taskReferenceName":"s","type":"SWITCH","evaluatorType":"value-param","expression":"x","inputParameters":{"x":1},

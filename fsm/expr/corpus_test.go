@@ -1,41 +1,19 @@
+//go:build corpus
+
 package expr
 
 import (
 	"bytes"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/internal/corpus"
 )
-
-// corpusDir holds public definitions that are kept beside the repository.
-const corpusDir = "../../../shared/corpus"
-
-// corpus returns the JSON documents of the definition corpus by file name. Without a
-// corpus there is nothing to test.
-func corpus(t *testing.T) map[string][]byte {
-	t.Helper()
-	if _, err := os.Stat(corpusDir); os.IsNotExist(err) {
-		t.Skip("no corpus at " + corpusDir)
-	}
-	files, err := filepath.Glob(filepath.Join(corpusDir, "definitions/*.json"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no definitions in %s: %v", corpusDir, err)
-	}
-	docs := map[string][]byte{}
-	for _, file := range files {
-		raw, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		docs[filepath.Base(file)] = bytes.TrimPrefix(raw, []byte("\ufeff"))
-	}
-	return docs
-}
 
 func TestCorpusTemplatesParse(t *testing.T) {
 	refs := 0
-	for name, raw := range corpus(t) {
+	for name, raw := range corpus.Files(t, "definitions") {
+		raw = bytes.TrimPrefix(raw, []byte("\ufeff"))
 		tm, err := ParseTemplateAt(name, raw)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
@@ -72,7 +50,8 @@ func scripts(v Value, key string, out map[string]bool) {
 
 func TestCorpusConditionsAreInTheSubset(t *testing.T) {
 	found := map[string]bool{}
-	for _, raw := range corpus(t) {
+	for _, raw := range corpus.Files(t, "definitions") {
+		raw = bytes.TrimPrefix(raw, []byte("\ufeff"))
 		scripts(Raw(raw), "loopCondition", found)
 		scripts(Raw(raw), "caseExpression", found)
 	}

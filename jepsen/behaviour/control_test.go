@@ -253,16 +253,18 @@ func TestB168BulkCallsJudgeEachId(t *testing.T) {
 // B172: variables that an API call sets on a running workflow are visible to later tasks.
 func TestB172SetVariablesOfARunningWorkflow(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-sync_task_variable_updates.json")
-	for value, taken := range map[string]string{"case1": "wait_task_ref_2", "case2": "wait_task_ref_1"} {
-		r := w.start("sync_task_variable_updates", nil)
-		r.want(fsm.Running, "inline_ref COMPLETED", "wait_task_ref IN_PROGRESS")
+	w.define(flow("f", wait("w"),
+		choice("route", "${workflow.variables.case}", m{"left": list(wait("a")), "right": list(wait("b"))}),
+		jq("last", ".seen", m{"seen": "${workflow.variables.case}"})))
+	for value, taken := range map[string]string{"left": "a", "right": "b"} {
+		r := w.start("f", nil)
+		r.want(fsm.Running, "w IN_PROGRESS")
 		w.must(&fsm.SetVariables{Exec: r.id, Variables: js(m{"case": value})})
 		wantJSON(t, r.info().Variables, m{"case": value})
-		r.update("wait_task_ref", fsm.TaskStatusCompleted, nil)
-		r.want(fsm.Running, "inline_ref COMPLETED", "wait_task_ref COMPLETED", "switch_task_ref COMPLETED", taken+" IN_PROGRESS")
+		r.update("w", fsm.TaskStatusCompleted, nil)
+		r.want(fsm.Running, "w COMPLETED", "route COMPLETED", taken+" IN_PROGRESS")
 		r.update(taken, fsm.TaskStatusCompleted, nil)
 		r.wantStatus(fsm.Completed)
-		wantAt(t, r.task("json_transform_ref").Output, "result.0.user.id", 1)
+		wantAt(t, r.task("last").Output, "result", value)
 	}
 }

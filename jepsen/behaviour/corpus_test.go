@@ -1,25 +1,16 @@
+//go:build corpus
+
 package behaviour
 
 import (
 	"encoding/json"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/internal/corpus"
 )
-
-// corpusFiles lists the files of a folder of the corpus, or skips the test.
-func corpusFiles(t *testing.T, folder string) []string {
-	t.Helper()
-	readCorpus(t, "wf-simple_workflow.json")
-	files, err := filepath.Glob(filepath.Join(corpusDir, folder, "*.json"))
-	if err != nil || len(files) == 0 {
-		t.Fatalf("no files in %s: %v", folder, err)
-	}
-	return files
-}
 
 // specimen is a workflow of the corpus that can be executed.
 type specimen struct {
@@ -33,10 +24,9 @@ type specimen struct {
 func specimens(t *testing.T) []specimen {
 	t.Helper()
 	var out []specimen
-	for _, file := range corpusFiles(t, "definitions") {
-		name := filepath.Base(file)
+	for name, source := range corpus.Files(t, "definitions") {
 		var all []json.RawMessage
-		for _, src := range def.Split(readCorpus(t, name)) {
+		for _, src := range def.Split(source) {
 			shape := def.Sniff(src)
 			if len(shape.Problems(src)) > 0 {
 				continue // the tests of def say which may have some

@@ -17,6 +17,7 @@
 //
 // Without the flag the tests fail when that page does not say what they saw.
 //
-// The package has no code but its tests. Some need the public definitions that are
-// kept beside the repository, and are skipped where those are missing.
+// The package has no code but its tests. Each behaviour test declares its own definitions
+// and must not be skipped. The tests with the build tag "corpus" run third-party
+// definitions instead: make corpus CORPUS=DIR.
 package behaviour

@@ -6,55 +6,51 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-// forked starts DynamicFanInOutTest and has its first task return two tasks.
+// forked starts a workflow whose first task returns two tasks for a dynamic fork.
 func (w *world) forked(one, two m) *run {
 	w.t.Helper()
-	w.corpus("wf-dynamic_fork_join_integration_test.json")
-	w.taskTypes(0, "integration_task_2", "integration_task_3")
-	r := w.start("DynamicFanInOutTest", m{"param1": "one"})
-	r.want(fsm.Running, "dt1 SCHEDULED")
-	r.complete("dt1", m{"dynamicTasks": l{one, two}, "dynamicTasksInput": m{"xdt1": m{"k1": "v1"}, "xdt2": m{"k2": "v2"}}})
+	w.define(flow("f", simple("plan"), forkOf("fork", "${plan.output.dynamicTasks}", "${plan.output.dynamicTasksInput}"), join("join"), simple("after")))
+	w.taskTypes(0, "left", "right")
+	r := w.start("f", nil)
+	r.want(fsm.Running, "plan SCHEDULED")
+	r.complete("plan", m{"dynamicTasks": l{one, two}, "dynamicTasksInput": m{"left": m{"k1": "v1"}, "right": m{"k2": "v2"}}})
 	return r
-}
-
-func xdt(n string, more ...m) m {
-	return simple("xdt"+n, append([]m{{"name": "integration_task_" + map[string]string{"1": "2", "2": "3"}[n]}}, more...)...)
 }
 
 // B38: a dynamic fork creates the tasks that a list names, each with its own input, and a JOIN on all of
 // them.
 func TestB038DynamicForkMakesTheNamedTasks(t *testing.T) {
 	w := begin(t)
-	r := w.forked(xdt("1"), xdt("2"))
-	r.want(fsm.Running, "dt1 COMPLETED", "dynamicfanouttask COMPLETED", "xdt1 SCHEDULED", "xdt2 SCHEDULED", "dynamicfanouttask_join IN_PROGRESS")
-	wantJSON(t, r.task("xdt1").Input, m{"k1": "v1"})
-	wantJSON(t, r.task("xdt2").Input, m{"k2": "v2"})
-	wantAt(t, r.task("dynamicfanouttask_join").Input, "joinOn", l{"xdt1", "xdt2"})
-	r.complete("xdt1", m{"a": 1})
-	r.wantTasks("dynamicfanouttask_join IN_PROGRESS")
-	r.complete("xdt2", m{"b": 2})
-	wantJSON(t, r.task("dynamicfanouttask_join").Output, m{"xdt1": m{"a": 1}, "xdt2": m{"b": 2}})
-	r.complete("task4", nil)
-	r.want(fsm.Completed, "dt1 COMPLETED", "dynamicfanouttask COMPLETED", "xdt1 COMPLETED", "xdt2 COMPLETED", "dynamicfanouttask_join COMPLETED", "task4 COMPLETED")
+	r := w.forked(simple("left"), simple("right"))
+	r.want(fsm.Running, "plan COMPLETED", "fork COMPLETED", "left SCHEDULED", "right SCHEDULED", "join IN_PROGRESS")
+	wantJSON(t, r.task("left").Input, m{"k1": "v1"})
+	wantJSON(t, r.task("right").Input, m{"k2": "v2"})
+	wantAt(t, r.task("join").Input, "joinOn", l{"left", "right"})
+	r.complete("left", m{"a": 1})
+	r.wantTasks("join IN_PROGRESS")
+	r.complete("right", m{"b": 2})
+	wantJSON(t, r.task("join").Output, m{"left": m{"a": 1}, "right": m{"b": 2}})
+	r.complete("after", nil)
+	r.want(fsm.Completed, "plan COMPLETED", "fork COMPLETED", "left COMPLETED", "right COMPLETED", "join COMPLETED", "after COMPLETED")
 }
 
 // B39: a forked task that fails permanently ends the workflow; retry creates new attempts of it and of the
 // canceled ones, and opens the JOIN again.
 func TestB039RetryAfterAForkedTaskFailed(t *testing.T) {
 	w := begin(t)
-	r := w.forked(xdt("1"), xdt("2"))
-	r.fail("xdt1", "no")
-	r.want(fsm.Failed, "dt1 COMPLETED", "dynamicfanouttask COMPLETED", "xdt1 FAILED", "xdt2 CANCELED", "dynamicfanouttask_join CANCELED")
-	joined := r.task("dynamicfanouttask_join").ID
+	r := w.forked(simple("left"), simple("right"))
+	r.fail("left", "no")
+	r.want(fsm.Failed, "plan COMPLETED", "fork COMPLETED", "left FAILED", "right CANCELED", "join CANCELED")
+	joined := r.task("join").ID
 	w.must(retry(r, false))
 	r.wantN(fsm.Running, 7)
-	r.wantTasks("xdt1 SCHEDULED", "xdt2 SCHEDULED", "dynamicfanouttask_join IN_PROGRESS")
-	if r.task("dynamicfanouttask_join").ID != joined {
+	r.wantTasks("left SCHEDULED", "right SCHEDULED", "join IN_PROGRESS")
+	if r.task("join").ID != joined {
 		t.Error("the join is another record")
 	}
-	wantJSON(t, r.task("xdt1").Input, m{"k1": "v1"})
-	wantJSON(t, r.task("xdt2").Input, m{"k2": "v2"})
-	r.completes("xdt1", "xdt2", "task4")
+	wantJSON(t, r.task("left").Input, m{"k1": "v1"})
+	wantJSON(t, r.task("right").Input, m{"k2": "v2"})
+	r.completes("left", "right", "after")
 	r.wantN(fsm.Completed, 8)
 }
 
@@ -64,26 +60,26 @@ func TestB040ResumeAForkedSubWorkflow(t *testing.T) {
 	w := begin(t)
 	w.define(flow("sub", simple("s1"), simple("s2")))
 	w.taskTypes(0, "s2")
-	r := w.forked(child("xdt1", "sub"), xdt("2"))
-	c := r.child("xdt1")
-	r.complete("xdt2", nil)
+	r := w.forked(child("left", "sub"), simple("right"))
+	c := r.child("left")
+	r.complete("right", nil)
 	c.complete("s1", nil)
 	c.fail("s2", "no")
 	r.wantN(fsm.Failed, 5)
-	sibling := show(r.task("xdt2"))
+	sibling := show(r.task("right"))
 	w.must(retry(r, true))
 	r.wantN(fsm.Running, 5)
-	r.wantTasks("xdt1 IN_PROGRESS", "dynamicfanouttask_join IN_PROGRESS")
-	if r.task("xdt1").Child != c.id {
-		t.Errorf("the child is %s, want the same %s", r.task("xdt1").Child, c.id)
+	r.wantTasks("left IN_PROGRESS", "join IN_PROGRESS")
+	if r.task("left").Child != c.id {
+		t.Errorf("the child is %s, want the same %s", r.task("left").Child, c.id)
 	}
-	if after := show(r.task("xdt2")); after != sibling {
+	if after := show(r.task("right")); after != sibling {
 		t.Errorf("the completed sibling changed:\n%s\n%s", sibling, after)
 	}
 	c.want(fsm.Running, "s1 COMPLETED", "s2 FAILED", "s2 SCHEDULED")
 	c.complete("s2", nil)
 	c.wantN(fsm.Completed, 3)
-	r.complete("task4", nil)
+	r.complete("after", nil)
 	r.wantN(fsm.Completed, 6)
 }
 
@@ -108,14 +104,14 @@ func TestB041BrokenForkInputFailsTheWorkflowNotTheCall(t *testing.T) {
 // input. A dynamically forked SUB_WORKFLOW needs no name.
 func TestB042RuntimeTasksNeedAReferenceName(t *testing.T) {
 	w := begin(t)
-	r := w.forked(m{"name": "integration_task_2", "type": "SIMPLE"}, xdt("2"))
-	r.want(fsm.Failed, "dt1 COMPLETED")
+	r := w.forked(m{"name": "left", "type": "SIMPLE"}, simple("right"))
+	r.want(fsm.Failed, "plan COMPLETED")
 	r.wantReason("Input 'dynamicTasks' is invalid")
 	w.define(flow("sub", simple("inside")))
-	r = w.forked(m{"taskReferenceName": "xdt1", "type": "SUB_WORKFLOW", "subWorkflowParam": m{"name": "sub"}}, xdt("2"))
+	r = w.forked(m{"taskReferenceName": "left", "type": "SUB_WORKFLOW", "subWorkflowParam": m{"name": "sub"}}, simple("right"))
 	r.wantN(fsm.Running, 5)
-	r.child("xdt1").complete("inside", nil)
-	r.completes("xdt2", "task4")
+	r.child("left").complete("inside", nil)
+	r.completes("right", "after")
 	r.wantStatus(fsm.Completed)
 }
 
@@ -123,9 +119,9 @@ func TestB042RuntimeTasksNeedAReferenceName(t *testing.T) {
 // forked task stays open.
 func TestB043RuntimeReferenceNamesAreUnique(t *testing.T) {
 	w := begin(t)
-	r := w.forked(xdt("1"), simple("xdt1"))
+	r := w.forked(simple("left"), simple("left"))
 	r.wantStatus(fsm.Failed)
-	r.wantReason("xdt1")
+	r.wantReason("left")
 	for _, task := range r.records() {
 		if !task.Status.Terminal() {
 			t.Errorf("%s is left %s", task.Ref, task.Status)
@@ -136,13 +132,13 @@ func TestB043RuntimeReferenceNamesAreUnique(t *testing.T) {
 // B44: a dynamically forked task can be optional. After its retries fail, the JOIN continues without it.
 func TestB044RuntimeTasksMayBeOptional(t *testing.T) {
 	w := begin(t)
-	r := w.forked(xdt("1", optional, m{"retryCount": 1}), xdt("2"))
-	r.fail("xdt1", "no")
+	r := w.forked(simple("left", optional, m{"retryCount": 1}), simple("right"))
+	r.fail("left", "no")
 	r.wantN(fsm.Running, 6)
-	r.wantTasks("xdt1 SCHEDULED")
-	r.completes("xdt1", "xdt2")
-	r.wantTasks("dynamicfanouttask_join COMPLETED")
-	r.complete("task4", nil)
+	r.wantTasks("left SCHEDULED")
+	r.completes("left", "right")
+	r.wantTasks("join COMPLETED")
+	r.complete("after", nil)
 	r.wantStatus(fsm.Completed)
 }
 
@@ -187,13 +183,13 @@ func TestB047JoinKeepsItsOwnInput(t *testing.T) {
 // B48: ${CPEWF_TASK_ID} in forked tasks is each one's own id.
 func TestB048ForkedTasksKnowTheirOwnIds(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-cpewf_task_id_dyn_fork_wf.json")
 	own := in(m{"task_id": "$${CPEWF_TASK_ID}"}) // escaped for the fork, whose input it is first
 	for _, run := range []struct {
 		r    *run
 		want int
 	}{
-		{w.start("mailbot_workflow", nil), 1},
+		{w.startFlow(flow("given", forkOf("fork", "${workflow.input.tasks}", m{}), join("join")),
+			m{"tasks": l{simple("x", in(m{"task_id": "${CPEWF_TASK_ID}"}))}}), 1},
 		{w.startFlow(flow("f", forkOf("fork", l{with(simple("x"), own), with(simple("y"), own)}, m{}), join("join")), nil), 2},
 	} {
 		seen := 0

@@ -53,27 +53,26 @@ func (w *world) newest() *run {
 // output, and the next task is scheduled.
 func TestB114EventCompletes(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-event_workflow_integration_test.json")
-	r := w.start("test_event_workflow", m{"a": 1})
-	wantAt(t, r.task("wait0").Input, "sink", "conductor")
-	r.want(fsm.Running, "wait0 COMPLETED", "t1 SCHEDULED")
-	wantAt(t, r.task("wait0").Output, "event_produced", "conductor:test_event_workflow:wait0")
-	wantAt(t, r.task("wait0").Output, "workflowInstanceId", r.id.String())
+	w.define(flow("f", step("EVENT", "announce", m{"name": "publish", "sink": "conductor"}), simple("t1")))
+	r := w.start("f", m{"a": 1})
+	wantAt(t, r.task("announce").Input, "sink", "conductor")
+	r.want(fsm.Running, "announce COMPLETED", "t1 SCHEDULED")
+	wantAt(t, r.task("announce").Output, "event_produced", "conductor:f:announce")
+	wantAt(t, r.task("announce").Output, "workflowInstanceId", r.id.String())
 }
 
 // B115: an EVENT with asyncComplete stays IN_PROGRESS after it is published, until an
 // update completes it; event_produced is still in its output.
 func TestB115AsyncEventWaitsForAnUpdate(t *testing.T) {
 	w := begin(t)
-	f := w.corpusFlow("wf-event_workflow_integration_test.json")
-	f["tasks"].(l)[0].(m)["asyncComplete"] = true
+	f := flow("f", step("EVENT", "announce", m{"name": "publish", "sink": "conductor", "asyncComplete": true}), simple("t1"))
 	r := w.startFlow(f, nil)
-	wantAt(t, r.task("wait0").Input, "asyncComplete", true)
-	r.want(fsm.Running, "wait0 IN_PROGRESS")
-	r.update("wait0", fsm.TaskStatusCompleted, m{"more": 1})
-	r.want(fsm.Running, "wait0 COMPLETED", "t1 SCHEDULED")
-	wantAt(t, r.task("wait0").Output, "more", 1)
-	wantAt(t, r.task("wait0").Output, "event_produced", "conductor:test_event_workflow:wait0")
+	wantAt(t, r.task("announce").Input, "asyncComplete", true)
+	r.want(fsm.Running, "announce IN_PROGRESS")
+	r.update("announce", fsm.TaskStatusCompleted, m{"more": 1})
+	r.want(fsm.Running, "announce COMPLETED", "t1 SCHEDULED")
+	wantAt(t, r.task("announce").Output, "more", 1)
+	wantAt(t, r.task("announce").Output, "event_produced", "conductor:f:announce")
 }
 
 // B116: an EVENT with an unknown sink is FAILED with a reason that names the sink. The workflow fails

@@ -7,21 +7,26 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
+// unevenFork returns a fork with two tasks in one branch and one task in the other.
+func unevenFork() m {
+	return flow("f", fork("fork", list(simple("a"), simple("a2")), list(simple("b"))), join("join", "a2", "b"), simple("after"))
+}
+
 // B25: a FORK_JOIN is COMPLETED immediately with the first task of each branch SCHEDULED and its JOIN
 // IN_PROGRESS; the JOIN completes when the named tasks have.
 func TestB025ForkStartsItsBranchesAndJoins(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-fork_join_integration_test.json")
-	r := w.start("FanInOutTest", m{"param1": "one"})
-	r.want(fsm.Running, "fanouttask COMPLETED", "t1 SCHEDULED", "t2 SCHEDULED", "fanouttask_join IN_PROGRESS")
-	r.complete("t1", nil)
-	r.want(fsm.Running, "fanouttask COMPLETED", "t1 COMPLETED", "t2 SCHEDULED", "fanouttask_join IN_PROGRESS", "t3 SCHEDULED")
-	r.completes("t3", "t2")
-	r.want(fsm.Running, "fanouttask COMPLETED", "t1 COMPLETED", "t2 COMPLETED", "fanouttask_join COMPLETED", "t3 COMPLETED", "t4 SCHEDULED")
-	if kind := r.task("fanouttask").Type; kind != "FORK" {
+	w.define(unevenFork())
+	r := w.start("f", nil)
+	r.want(fsm.Running, "fork COMPLETED", "a SCHEDULED", "b SCHEDULED", "join IN_PROGRESS")
+	r.complete("a", nil)
+	r.want(fsm.Running, "fork COMPLETED", "a COMPLETED", "b SCHEDULED", "join IN_PROGRESS", "a2 SCHEDULED")
+	r.completes("a2", "b")
+	r.want(fsm.Running, "fork COMPLETED", "a COMPLETED", "b COMPLETED", "join COMPLETED", "a2 COMPLETED", "after SCHEDULED")
+	if kind := r.task("fork").Type; kind != "FORK" {
 		t.Errorf("the fork shows as %s, want FORK", kind)
 	}
-	r.complete("t4", nil)
+	r.complete("after", nil)
 	r.wantN(fsm.Completed, 6)
 }
 
@@ -29,73 +34,77 @@ func TestB025ForkStartsItsBranchesAndJoins(t *testing.T) {
 // branches are CANCELED and cannot be polled.
 func TestB026FailedBranchCancelsTheOthers(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-fork_join_integration_test.json")
-	w.taskTypes(0, "integration_task_2")
-	r := w.start("FanInOutTest", m{"param1": "one"})
-	r.complete("t1", nil)
-	r.fail("t2", "no")
-	r.want(fsm.Failed, "fanouttask COMPLETED", "t1 COMPLETED", "t2 FAILED", "fanouttask_join CANCELED", "t3 CANCELED")
-	w.wantNothing("integration_task_3")
+	w.define(unevenFork())
+	w.taskTypes(0, "b")
+	r := w.start("f", nil)
+	r.complete("a", nil)
+	r.fail("b", "no")
+	r.want(fsm.Failed, "fork COMPLETED", "a COMPLETED", "b FAILED", "join CANCELED", "a2 CANCELED")
+	w.wantNothing("a2")
 }
 
 // B27: a permissive branch that fails leaves the workflow RUNNING until the other one
 // has ended; then the JOIN and the workflow are FAILED.
 func TestB027PermissiveBranchFailsTheJoinAtTheEnd(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-fork_join_permissive_integration_test.json")
-	w.integration(0)
-	r := w.start("FanInOutPermissiveTest", m{"param1": "one"})
-	r.fail("t1", "no")
-	r.want(fsm.Running, "fanouttask COMPLETED", "t1 FAILED", "t2 SCHEDULED", "fanouttask_join IN_PROGRESS")
-	r.complete("t2", nil)
-	r.want(fsm.Failed, "fanouttask COMPLETED", "t1 FAILED", "t2 COMPLETED", "fanouttask_join FAILED")
+	w.define(flow("f", fork("fork", list(simple("a", permissive)), list(simple("b", permissive))), join("join", "a", "b"), simple("after")))
+	w.taskTypes(0, "a")
+	r := w.start("f", nil)
+	r.fail("a", "no")
+	r.want(fsm.Running, "fork COMPLETED", "a FAILED", "b SCHEDULED", "join IN_PROGRESS")
+	r.complete("b", nil)
+	r.want(fsm.Failed, "fork COMPLETED", "a FAILED", "b COMPLETED", "join FAILED")
 }
 
 // B28: retry after a branch failed creates new attempts of the failed task and of the canceled sibling, and
 // opens the same JOIN task again; old tasks are kept.
 func TestB028RetryAfterAFailedBranch(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-fork_join_with_no_task_retry_integration_test.json")
-	for i := range 5 {
-		w.taskTypes(0, fmt.Sprintf("integration_task_0_RT_%d", i))
-	}
-	r := w.start("FanInOutTest_2", m{"param1": "one"})
-	r.complete("t1", nil)
-	r.fail("t2", "no")
+	w.define(unevenFork())
+	w.taskTypes(0, "a2", "b")
+	r := w.start("f", nil)
+	r.complete("a", nil)
+	r.fail("b", "no")
 	r.wantN(fsm.Failed, 5)
-	old := r.task("fanouttask_join").ID
+	old := r.task("join").ID
 	w.must(retry(r, false))
 	r.wantN(fsm.Running, 7)
-	r.wantTasks("fanouttask_join IN_PROGRESS", "t2 SCHEDULED", "t3 SCHEDULED")
-	if id := r.task("fanouttask_join").ID; id != old {
+	r.wantTasks("join IN_PROGRESS", "b SCHEDULED", "a2 SCHEDULED")
+	if id := r.task("join").ID; id != old {
 		t.Errorf("the join is %s, want the same record %s", id, old)
 	}
-	if a := r.attempts("t2"); a[0].Status != fsm.TaskStatusFailed || a[1].RetriedOf != a[0].ID {
-		t.Errorf("attempts of t2: %v", a)
+	if a := r.attempts("b"); a[0].Status != fsm.TaskStatusFailed || a[1].RetriedOf != a[0].ID {
+		t.Errorf("attempts of b: %v", a)
 	}
-	if a := r.attempts("t3"); a[0].Status != fsm.TaskStatusCanceled || a[1].RetriedOf != a[0].ID {
-		t.Errorf("attempts of t3: %v", a)
+	if a := r.attempts("a2"); a[0].Status != fsm.TaskStatusCanceled || a[1].RetriedOf != a[0].ID {
+		t.Errorf("attempts of a2: %v", a)
 	}
-	r.completes("t3", "t2", "t4")
+	r.completes("a2", "b", "after")
 	r.wantN(fsm.Completed, 8)
+}
+
+// innerFork returns a fork and its JOIN, which waits for the last task of a DECISION case.
+func innerFork() []m {
+	route := decision("route", "${workflow.input.case}", m{"long": list(simple("c2"), simple("c3"), simple("c4")), "short": list(simple("never"))})
+	return list(fork("inner", list(simple("b"), simple("b2")), list(simple("c"), route)), join("inner_join", "b2", "c4"))
 }
 
 // B29: forks nest: each JOIN waits for the tasks it names, the outer one for the inner
 // JOIN, through a DECISION in a branch.
 func TestB029ForksNest(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-nested_fork_join_integration_test.json")
-	r := w.start("FanInOutNestedTest", m{"param1": "one", "case": "a"})
-	r.want(fsm.Running, "fork1 COMPLETED", "t11 SCHEDULED", "fork2 COMPLETED", "t12 SCHEDULED", "t13 SCHEDULED", "join2 IN_PROGRESS", "join1 IN_PROGRESS")
-	wantAt(t, r.task("join2").Input, "joinOn", l{"t14", "t20"})
-	wantAt(t, r.task("join1").Input, "joinOn", l{"t11", "join2"})
-	r.completes("t11", "t12", "t13", "t14", "t16")
-	r.wantTasks("d1 COMPLETED", "t19 SCHEDULED", "join2 IN_PROGRESS", "join1 IN_PROGRESS")
-	r.complete("t19", nil)
-	r.wantTasks("t20 SCHEDULED", "join2 IN_PROGRESS", "join1 IN_PROGRESS")
-	r.complete("t20", nil)
-	r.wantTasks("join2 COMPLETED", "join1 COMPLETED", "t15 SCHEDULED")
-	r.complete("t15", nil)
+	w.define(flow("f", fork("outer", list(simple("a")), innerFork()), join("outer_join", "a", "inner_join"), simple("after")))
+	r := w.start("f", m{"case": "long"})
+	r.want(fsm.Running, "outer COMPLETED", "a SCHEDULED", "inner COMPLETED", "b SCHEDULED", "c SCHEDULED", "inner_join IN_PROGRESS", "outer_join IN_PROGRESS")
+	wantAt(t, r.task("inner_join").Input, "joinOn", l{"b2", "c4"})
+	wantAt(t, r.task("outer_join").Input, "joinOn", l{"a", "inner_join"})
+	r.completes("a", "b", "c", "b2", "c2")
+	r.wantTasks("route COMPLETED", "c3 SCHEDULED", "inner_join IN_PROGRESS", "outer_join IN_PROGRESS")
+	r.complete("c3", nil)
+	r.wantTasks("c4 SCHEDULED", "inner_join IN_PROGRESS", "outer_join IN_PROGRESS")
+	r.complete("c4", nil)
+	r.wantTasks("inner_join COMPLETED", "outer_join COMPLETED", "after SCHEDULED")
+	r.complete("after", nil)
 	r.wantN(fsm.Completed, 13)
 }
 
@@ -103,20 +112,17 @@ func TestB029ForksNest(t *testing.T) {
 // JOIN, which waits for every named task.
 func TestB030SubWorkflowIsABranch(t *testing.T) {
 	w := begin(t)
-	f := w.corpusFlow("wf-nested_fork_join_integration_test.json")
-	tasks := f["tasks"].(l)
-	outer := tasks[0].(m)
-	outer["forkTasks"] = append(outer["forkTasks"].(l), l{child("sw1", "sub")})
-	tasks[1].(m)["joinOn"] = l{"t11", "join2", "sw1"}
+	f := flow("f", fork("outer", list(simple("a")), innerFork(), list(child("child", "sub"))),
+		join("outer_join", "a", "inner_join", "child"), simple("after"))
 	w.define(f, flow("sub", simple("inside")))
-	r := w.start("FanInOutNestedTest", m{"param1": "one", "case": "a"})
+	r := w.start("f", m{"case": "long"})
 	r.wantN(fsm.Running, 8)
-	wantAt(t, r.task("join1").Input, "joinOn", l{"t11", "join2", "sw1"})
-	r.child("sw1").complete("inside", nil)
-	r.wantTasks("sw1 COMPLETED", "join1 IN_PROGRESS")
-	r.completes("t11", "t12", "t13", "t14", "t16", "t19", "t20")
-	r.wantTasks("join2 COMPLETED", "join1 COMPLETED", "t15 SCHEDULED")
-	r.complete("t15", nil)
+	wantAt(t, r.task("outer_join").Input, "joinOn", l{"a", "inner_join", "child"})
+	r.child("child").complete("inside", nil)
+	r.wantTasks("child COMPLETED", "outer_join IN_PROGRESS")
+	r.completes("a", "b", "c", "b2", "c2", "c3", "c4")
+	r.wantTasks("inner_join COMPLETED", "outer_join COMPLETED", "after SCHEDULED")
+	r.complete("after", nil)
 	r.wantN(fsm.Completed, 14)
 }
 
@@ -125,16 +131,17 @@ func TestB030SubWorkflowIsABranch(t *testing.T) {
 // the parent.
 func TestB031OptionalSubWorkflowsInAFork(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-fork_join_with_optional_sub_workflow_forks_integration_test.json", "wf-simple_one_task_sub_workflow_integration_test.json")
-	w.taskTypes(0, "simple_task_in_sub_wf")
-	r := w.start("integration_test_fork_join_optional_sw", nil)
-	one, two := r.child("st1"), r.child("st2")
-	one.fail("t1", "no")
-	two.fail("t1", "no")
-	r.want(fsm.Completed, "fanouttask COMPLETED", "st1 COMPLETED_WITH_ERRORS", "st2 COMPLETED_WITH_ERRORS", "fanouttask_join COMPLETED_WITH_ERRORS")
+	w.define(flow("sub", simple("s")),
+		flow("f", fork("fork", list(child("c1", "sub", optional)), list(child("c2", "sub", optional))), join("join", "c1", "c2")))
+	w.taskTypes(0, "s")
+	r := w.start("f", nil)
+	one, two := r.child("c1"), r.child("c2")
+	one.fail("s", "no")
+	two.fail("s", "no")
+	r.want(fsm.Completed, "fork COMPLETED", "c1 COMPLETED_WITH_ERRORS", "c2 COMPLETED_WITH_ERRORS", "join COMPLETED_WITH_ERRORS")
 	before := r.snapshot()
 	w.must(rerun(one))
-	one.want(fsm.Running, "t1 SCHEDULED")
+	one.want(fsm.Running, "s SCHEDULED")
 	if after := r.snapshot(); after != before {
 		t.Errorf("the parent changed:\n%s\n%s", before, after)
 	}
@@ -144,12 +151,13 @@ func TestB031OptionalSubWorkflowsInAFork(t *testing.T) {
 // CANCELED and the parent TERMINATED.
 func TestB032TerminatedSubWorkflowsInAFork(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-fork_join_with_permissive_sub_workflow_forks_integration_test.json", "wf-simple_one_task_sub_workflow_integration_test.json")
-	r := w.start("integration_test_fork_join_permissive_sw", nil)
-	r.child("st1").terminate("enough")
+	w.define(flow("sub", simple("s")),
+		flow("f", fork("fork", list(child("c1", "sub", permissive)), list(child("c2", "sub", permissive))), join("join", "c1", "c2")))
+	r := w.start("f", nil)
+	r.child("c1").terminate("enough")
 	r.wantStatus(fsm.Running)
-	r.child("st2").terminate("enough")
-	r.want(fsm.Terminated, "fanouttask COMPLETED", "st1 CANCELED", "st2 CANCELED", "fanouttask_join CANCELED")
+	r.child("c2").terminate("enough")
+	r.want(fsm.Terminated, "fork COMPLETED", "c1 CANCELED", "c2 CANCELED", "join CANCELED")
 }
 
 // B33: a JOIN on the second task of a branch waits for that task, even if it is not scheduled yet and all

@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
@@ -15,7 +13,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pawlhq/pawl/fsm"
-	"github.com/pawlhq/pawl/fsm/def"
 )
 
 type (
@@ -77,6 +74,11 @@ func choice(ref, value string, cases m, more ...m) m {
 		{"evaluatorType": "value-param", "expression": "case", "decisionCases": cases}}, more...)...)
 }
 
+// decision returns a DECISION, the predecessor of SWITCH, over the text of a value.
+func decision(ref, value string, cases m) m {
+	return step("DECISION", ref, in(m{"case": value}), m{"caseValueParam": "case", "decisionCases": cases})
+}
+
 func loop(ref, condition string, body []m, more ...m) m {
 	return step("DO_WHILE", ref, append([]m{{"loopCondition": condition, "loopOver": body}}, more...)...)
 }
@@ -134,50 +136,6 @@ func (w *world) taskTypes(retries int, names ...string) {
 	for _, name := range names {
 		w.taskType(name, m{"retryCount": retries})
 	}
-}
-
-// integration registers the types integration_task_1 to 20.
-func (w *world) integration(retries int) {
-	w.t.Helper()
-	for n := range 21 {
-		w.taskTypes(retries, "integration_task_"+strconv.Itoa(n))
-	}
-}
-
-// corpusDir holds public definitions that are kept beside the repository.
-const corpusDir = "../../../shared/corpus"
-
-// readCorpus reads a file of the corpus, or skips the test where there is none.
-func readCorpus(t testing.TB, name string) []byte {
-	t.Helper()
-	if _, err := os.Stat(corpusDir); os.IsNotExist(err) {
-		t.Skip("the public definitions are not at " + corpusDir)
-	}
-	src, err := os.ReadFile(filepath.Join(corpusDir, "definitions", name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return src
-}
-
-// corpus registers the definitions of files of the corpus.
-func (w *world) corpus(names ...string) {
-	w.t.Helper()
-	for _, name := range names {
-		for _, src := range def.Split(readCorpus(w.t, name)) {
-			w.must(&fsm.PutDefinition{Source: src, Overwrite: true})
-		}
-	}
-}
-
-// corpusFlow reads the one definition of a file of the corpus, to change it.
-func (w *world) corpusFlow(name string) m {
-	w.t.Helper()
-	var out m
-	if err := json.Unmarshal(readCorpus(w.t, name), &out); err != nil {
-		w.t.Fatal(err)
-	}
-	return out
 }
 
 // value reads a JSON document; numbers keep their digits.

@@ -11,22 +11,27 @@ import (
 // in flight, and all complete in the end.
 func TestB153ConcurrencyLimit(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-exec_limit_workflow.json")
-	w.taskType("exec_limit", m{"concurrentExecLimit": 2})
-	r := w.start("exec_limit_check", nil)
+	refs := []string{"t1", "t2", "t3", "t4", "t5", "t6"}
+	var branches [][]m
+	for _, ref := range refs {
+		branches = append(branches, list(simple(ref, m{"name": "limited"})))
+	}
+	w.define(flow("f", fork("fork", branches...), join("join", refs...)))
+	w.taskType("limited", m{"concurrentExecLimit": 2})
+	r := w.start("f", nil)
 	done := 0
 	for done < 6 {
-		batch := w.polls("exec_limit", 10)
+		batch := w.polls("limited", 10)
 		inFlight := 0
 		for _, task := range r.records() {
-			if task.Name == "exec_limit" && task.Status == fsm.TaskStatusInProgress {
+			if task.Name == "limited" && task.Status == fsm.TaskStatusInProgress {
 				inFlight++
 			}
 		}
 		if inFlight != 2 || len(batch) == 0 {
 			t.Fatalf("%d in flight after %d were handed out, want 2", inFlight, len(batch))
 		}
-		w.wantNothing("exec_limit")
+		w.wantNothing("limited")
 		// One or both end before the next poll.
 		for _, l := range batch[:1+w.rng.IntN(len(batch))] {
 			w.must(&fsm.CompleteTask{Task: l.Task, Lease: l.Lease})
@@ -79,11 +84,11 @@ func TestB154FreedSlotIsUsedAtOnce(t *testing.T) {
 // has passed.
 func TestB155RateLimit(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-rate_limited_simple_task_workflow_integration_test.json")
-	w.taskType("test_simple_task_with_rateLimits", m{"rateLimitPerFrequency": 1, "rateLimitFrequencyInSeconds": 10})
-	first := w.start("test_rate_limit_simple_task_workflow", nil)
-	second := w.start("test_rate_limit_simple_task_workflow", nil)
-	const queue = "test_simple_task_with_rateLimits"
+	w.define(flow("f", simple("limited")))
+	w.taskType("limited", m{"rateLimitPerFrequency": 1, "rateLimitFrequencyInSeconds": 10})
+	first := w.start("f", nil)
+	second := w.start("f", nil)
+	const queue = "limited"
 	if l := w.mustPoll(queue); l.Task.Exec != first.id {
 		t.Errorf("polled %s first", l.Task)
 	}
@@ -103,15 +108,15 @@ func TestB155RateLimit(t *testing.T) {
 // SCHEDULED.
 func TestB156RateLimitOfOwnTypes(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-rate_limited_system_task_workflow_integration_test.json")
-	w.taskType("test_task_with_rateLimits", m{"rateLimitPerFrequency": 1, "rateLimitFrequencyInSeconds": 10})
-	first := w.start("test_rate_limit_system_task_workflow", nil)
-	second := w.start("test_rate_limit_system_task_workflow", nil)
-	const ref = "test_task_with_rateLimits"
+	w.define(flow("f", step("CUSTOM", "limited")))
+	w.taskType("limited", m{"rateLimitPerFrequency": 1, "rateLimitFrequencyInSeconds": 10})
+	first := w.start("f", nil)
+	second := w.start("f", nil)
+	const ref = "limited"
 	first.want(fsm.Running, ref+" SCHEDULED")
 	queue := string(first.task(ref).Queue)
-	if queue != "USER_TASK" {
-		t.Errorf("the queue is %s, want the type USER_TASK", queue)
+	if queue != "CUSTOM" {
+		t.Errorf("the queue is %s, want the type CUSTOM", queue)
 	}
 	l := w.mustPoll(queue)
 	w.must(&fsm.CompleteTask{Task: l.Task, Lease: l.Lease})

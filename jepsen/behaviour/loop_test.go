@@ -9,77 +9,88 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
+// counted returns a loop that reads its number of iterations from the workflow input named ref.
+func counted(ref string, body ...m) m {
+	return loop(ref, "$."+ref+"['iteration'] < $.count", body, in(m{"count": "${workflow.input." + ref + "}"}))
+}
+
+// forkingLoop returns a counted loop over one task, a fork with its JOIN, and the given tasks.
+func forkingLoop(more ...m) m {
+	body := list(simple("first"), fork("fork", list(simple("a")), list(simple("b"))), join("join", "a", "b"))
+	return counted("loop", append(body, more...)...)
+}
+
 // B56: tasks in a loop have the suffix __n and the iteration number n, including system tasks between
 // worker tasks. The task after the loop has neither.
 func TestB056LoopRunsItsTasksInRounds(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-do_while_five_loop_over_integration_test.json")
-	r := w.start("do_while_five_loop_over_integration_test", m{"loop": 2})
-	r.want(fsm.Running, "loopTask IN_PROGRESS", "lambda_locs__1 COMPLETED", "jq_add_location__1 COMPLETED", "integration_task_1__1 SCHEDULED")
-	r.complete("integration_task_1__1", nil)
+	w.define(flow("f", counted("loop", lambda("script", "return 1"), jq("query", "1"), simple("a"), jq("between", "2"), simple("b")), simple("after")))
+	r := w.start("f", m{"loop": 2})
+	r.want(fsm.Running, "loop IN_PROGRESS", "script__1 COMPLETED", "query__1 COMPLETED", "a__1 SCHEDULED")
+	r.complete("a__1", nil)
 	r.wantN(fsm.Running, 6)
-	r.wantTasks("jq_create_hydrus_input__1 COMPLETED", "integration_task_2__1 SCHEDULED")
-	r.complete("integration_task_2__1", nil)
+	r.wantTasks("between__1 COMPLETED", "b__1 SCHEDULED")
+	r.complete("b__1", nil)
 	r.wantN(fsm.Running, 9)
-	r.wantTasks("integration_task_1__2 SCHEDULED")
-	r.completes("integration_task_1__2", "integration_task_2__2")
+	r.wantTasks("a__2 SCHEDULED")
+	r.completes("a__2", "b__2")
 	r.wantN(fsm.Running, 12)
-	r.wantTasks("loopTask COMPLETED", "integration_task_3 SCHEDULED")
+	r.wantTasks("loop COMPLETED", "after SCHEDULED")
 	for _, task := range r.records() {
 		want := uint32(0)
 		if _, suffix, ok := strings.Cut(task.Ref, "__"); ok {
 			fmt.Sscan(suffix, &want)
 		}
-		if task.Ref != "loopTask" && task.Iteration != want {
+		if task.Ref != "loop" && task.Iteration != want {
 			t.Errorf("%s has iteration %d, want %d", task.Ref, task.Iteration, want)
 		}
 	}
-	r.complete("integration_task_3", nil)
+	r.complete("after", nil)
 	r.wantStatus(fsm.Completed)
 }
 
 // B57: a fork in a loop has the suffix on all its tasks, the JOIN's too.
 func TestB057ForkInALoop(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-do_while_integration_test.json")
-	r := w.start("Do_While_Workflow", m{"loop": 1})
-	r.want(fsm.Running, "loopTask IN_PROGRESS", "integration_task_0__1 SCHEDULED")
-	r.complete("integration_task_0__1", nil)
-	r.want(fsm.Running, "loopTask IN_PROGRESS", "integration_task_0__1 COMPLETED", "fork__1 COMPLETED", "integration_task_1__1 SCHEDULED",
-		"integration_task_2__1 SCHEDULED", "join__1 IN_PROGRESS")
-	r.completes("integration_task_1__1", "integration_task_2__1")
-	r.wantTasks("join__1 COMPLETED", "loopTask COMPLETED")
+	w.define(flow("f", forkingLoop()))
+	r := w.start("f", m{"loop": 1})
+	r.want(fsm.Running, "loop IN_PROGRESS", "first__1 SCHEDULED")
+	r.complete("first__1", nil)
+	r.want(fsm.Running, "loop IN_PROGRESS", "first__1 COMPLETED", "fork__1 COMPLETED", "a__1 SCHEDULED",
+		"b__1 SCHEDULED", "join__1 IN_PROGRESS")
+	r.completes("a__1", "b__1")
+	r.wantTasks("join__1 COMPLETED", "loop COMPLETED")
 	r.wantN(fsm.Completed, 6)
 }
 
 // B58: a loop that ends in a sub-workflow closes only when the child has completed.
 func TestB058SubWorkflowInALoop(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-do_while_sub_workflow_integration_test.json", "wf-simple_one_task_sub_workflow_integration_test.json")
-	r := w.start("Do_While_Sub_Workflow", m{"loop": 1})
-	r.completes("integration_task_0__1", "integration_task_1__1", "integration_task_2__1")
+	w.define(flow("sub", simple("s")), flow("f", forkingLoop(child("c", "sub"))))
+	r := w.start("f", m{"loop": 1})
+	r.completes("first__1", "a__1", "b__1")
 	r.wantN(fsm.Running, 7)
-	r.wantTasks("st1__1 IN_PROGRESS", "loopTask IN_PROGRESS")
-	r.child("st1__1").complete("t1", nil)
-	r.wantTasks("st1__1 COMPLETED", "loopTask COMPLETED")
+	r.wantTasks("c__1 IN_PROGRESS", "loop IN_PROGRESS")
+	r.child("c__1").complete("s", nil)
+	r.wantTasks("c__1 COMPLETED", "loop COMPLETED")
 	r.wantN(fsm.Completed, 7)
 }
 
 // B59: of two loops in a row the first is COMPLETED before the second begins.
 func TestB059LoopsFollowEachOther(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-do_while_multiple_integration_test.json")
-	r := w.start("Do_While_Multiple", m{"loop": 2, "loop2": 1})
+	w.define(flow("f", forkingLoop(), counted("second", simple("after"))))
+	r := w.start("f", m{"loop": 2, "second": 1})
 	for n := 1; n <= 2; n++ {
-		if r.has("loopTask2") {
+		if r.has("second") {
 			t.Fatal("the second loop has begun")
 		}
-		for _, ref := range []string{"0", "1", "2"} {
-			r.complete(fmt.Sprintf("integration_task_%s__%d", ref, n), nil)
+		for _, ref := range []string{"first", "a", "b"} {
+			r.complete(fmt.Sprintf("%s__%d", ref, n), nil)
 		}
 	}
-	r.wantTasks("loopTask COMPLETED", "loopTask2 IN_PROGRESS", "integration_task_3__1 SCHEDULED")
-	r.complete("integration_task_3__1", nil)
+	r.wantTasks("loop COMPLETED", "second IN_PROGRESS", "after__1 SCHEDULED")
+	r.complete("after__1", nil)
 	r.wantN(fsm.Completed, 13)
 }
 
@@ -87,31 +98,31 @@ func TestB059LoopsFollowEachOther(t *testing.T) {
 // iteration with the same loop task.
 func TestB060RetryGoesOnInTheSameRound(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-do_while_integration_test.json")
-	w.integration(0)
-	r := w.start("Do_While_Workflow", m{"loop": 1})
-	r.fail("integration_task_0__1", "no")
-	r.want(fsm.Failed, "loopTask CANCELED", "integration_task_0__1 FAILED")
-	loopID := r.task("loopTask").ID
+	w.define(flow("f", forkingLoop()))
+	w.taskTypes(0, "first")
+	r := w.start("f", m{"loop": 1})
+	r.fail("first__1", "no")
+	r.want(fsm.Failed, "loop CANCELED", "first__1 FAILED")
+	loopID := r.task("loop").ID
 	w.must(retry(r, false))
-	r.want(fsm.Running, "loopTask IN_PROGRESS", "integration_task_0__1 FAILED", "integration_task_0__1 SCHEDULED")
-	if r.task("loopTask").ID != loopID || r.task("integration_task_0__1").Iteration != 1 {
-		t.Errorf("loop %s, iteration %d; want %s, 1", r.task("loopTask").ID, r.task("integration_task_0__1").Iteration, loopID)
+	r.want(fsm.Running, "loop IN_PROGRESS", "first__1 FAILED", "first__1 SCHEDULED")
+	if r.task("loop").ID != loopID || r.task("first__1").Iteration != 1 {
+		t.Errorf("loop %s, iteration %d; want %s, 1", r.task("loop").ID, r.task("first__1").Iteration, loopID)
 	}
-	r.completes("integration_task_0__1", "integration_task_1__1", "integration_task_2__1")
+	r.completes("first__1", "a__1", "b__1")
 	r.wantN(fsm.Completed, 7)
 }
 
 // B61: a loop may be a branch of a fork; the JOIN waits for it, whichever branch is first.
 func TestB061LoopIsABranch(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-do_while_as_subtask_integration_test.json")
-	for _, order := range [][]string{{"integration_task_0__1", "integration_task_1__1", "integration_task_2"}, {"integration_task_2", "integration_task_0__1", "integration_task_1__1"}} {
-		r := w.start("Do_While_SubTask", m{"loop": 1})
+	w.define(flow("f", fork("fork", list(counted("loop", simple("first"), simple("a"))), list(simple("b"))), join("join", "loop", "b")))
+	for _, order := range [][]string{{"first__1", "a__1", "b"}, {"b", "first__1", "a__1"}} {
+		r := w.start("f", m{"loop": 1})
 		r.completes(order[:2]...)
 		r.wantTasks("join IN_PROGRESS")
 		r.complete(order[2], nil)
-		r.wantTasks("join COMPLETED", "loopTask COMPLETED")
+		r.wantTasks("join COMPLETED", "loop COMPLETED")
 		r.wantN(fsm.Completed, 6)
 	}
 }
@@ -120,15 +131,15 @@ func TestB061LoopIsABranch(t *testing.T) {
 func TestB062TasksReadTheRound(t *testing.T) {
 	w := begin(t)
 	w.restoreEvery = 400
-	w.corpus("wf-do_while_iteration_fix_test.json")
+	w.define(flow("f", counted("loop", lambda("index", "return $.current - 1", m{"current": "${loop['iteration']}"}))))
 	for _, n := range []int{2, 500} {
-		r := w.start("Do_While_Workflow_Iteration_Fix", m{"loop": n})
+		r := w.start("f", m{"loop": n})
 		r.wantN(fsm.Completed, n+1)
 		for i, task := range r.records()[1:] {
 			wantAt(t, task.Output, "result", i)
 		}
-		wantAt(t, r.task("loopTask").Output, "iteration", n)
-		if got := r.task("loopTask").Iteration; int(got) != n {
+		wantAt(t, r.task("loop").Output, "iteration", n)
+		if got := r.task("loop").Iteration; int(got) != n {
 			t.Errorf("the loop's record has iteration %d, want %d", got, n)
 		}
 	}
@@ -137,24 +148,29 @@ func TestB062TasksReadTheRound(t *testing.T) {
 // B63: the condition of an iteration sees variables that the iteration has set.
 func TestB063ConditionSeesVariables(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-do_while_set_variable_fix.json")
-	r := w.start("do_while_Set_variable_fix", m{"value": "1"})
-	r.want(fsm.Completed, "loopTask COMPLETED", "set_variable__1 COMPLETED")
+	untilDone := loop("loop", "$.state != 'done'", list(setVariable("finish", m{"state": "done"})), in(m{"state": "${workflow.variables.state}"}))
+	w.define(with(flow("f", untilDone), m{"variables": m{"state": "busy"}}))
+	r := w.start("f", nil)
+	r.want(fsm.Completed, "loop COMPLETED", "finish__1 COMPLETED")
 }
 
 // B64: a loop over a list that contains a script, a SWITCH and a WAIT runs once for each element.
 func TestB064LoopWithSwitchAndWait(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-do_while_with_decision_task.json")
-	r := w.start("DO_While_with_Decision_task", m{"list": l{1, 2}})
-	r.want(fsm.Running, "LoopTask IN_PROGRESS", "GetNumberAtIndex__1 COMPLETED", "SwitchTask__1 COMPLETED", "WaitTask__1 IN_PROGRESS")
-	r.update("WaitTask", fsm.TaskStatusCompleted, nil)
+	elements := m{"list": "${workflow.input.list}"}
+	w.define(flow("f", loop("loop", "$.loop['iteration'] < $.list.length", list(
+		inline("positive", "$.list[$.n - 1] > 0", elements, m{"n": "${loop.output.iteration}"}),
+		choice("route", "${positive.output.result}", m{"true": list(wait("approval"), inline("approved", "true"))}),
+	), in(elements))))
+	r := w.start("f", m{"list": l{1, 2}})
+	r.want(fsm.Running, "loop IN_PROGRESS", "positive__1 COMPLETED", "route__1 COMPLETED", "approval__1 IN_PROGRESS")
+	r.update("approval", fsm.TaskStatusCompleted, nil)
 	r.wantN(fsm.Running, 8)
-	r.wantTasks("WaitTask__2 IN_PROGRESS")
-	wantAt(t, r.task("LoopTask").Output, "iteration", 2)
-	r.update("WaitTask", fsm.TaskStatusCompleted, nil)
+	r.wantTasks("approval__2 IN_PROGRESS")
+	wantAt(t, r.task("loop").Output, "iteration", 2)
+	r.update("approval", fsm.TaskStatusCompleted, nil)
 	r.wantN(fsm.Completed, 9)
-	wantAt(t, r.task("LoopTask").Output, "iteration", 2)
+	wantAt(t, r.task("loop").Output, "iteration", 2)
 }
 
 // B65: with keepLastN=2, only iterations 4 and 5 remain after iteration 5, in the loop's output and as

@@ -11,9 +11,9 @@ import (
 // continues.
 func TestB022OptionalTaskDoesNotFailTheWorkflow(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-simple_workflow_with_optional_task_integration_test.json")
-	w.taskType("task_optional", m{"retryCount": 1, "timeoutSeconds": 5, "timeoutPolicy": "RETRY", "responseTimeoutSeconds": 5})
-	r := w.start("optional_task_wf", m{"param1": "one"})
+	w.define(flow("f", simple("t1", optional), simple("t2")))
+	w.taskType("t1", m{"retryCount": 1, "timeoutSeconds": 5, "timeoutPolicy": "RETRY", "responseTimeoutSeconds": 5})
+	r := w.start("f", nil)
 	r.fail("t1", "no")
 	r.want(fsm.Running, "t1 FAILED", "t1 SCHEDULED")
 	w.lease(r.task("t1").ID)
@@ -27,8 +27,9 @@ func TestB022OptionalTaskDoesNotFailTheWorkflow(t *testing.T) {
 // is FAILED with that task's reason.
 func TestB023PermissiveTaskFailsTheWorkflowAtTheEnd(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-simple_workflow_with_permissive_task_integration_test.json")
-	r := w.start("permissive_task_wf", m{"param1": "one"})
+	w.define(flow("f", simple("t1", permissive), simple("t2")))
+	w.taskTypes(1, "t1")
+	r := w.start("f", nil)
 	r.fail("t1", "no")
 	r.fail("t1", "no for good")
 	r.want(fsm.Running, "t1 FAILED", "t1 FAILED", "t2 SCHEDULED")

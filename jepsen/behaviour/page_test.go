@@ -7,6 +7,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -40,12 +41,19 @@ type shown struct {
 	failed                 bool
 }
 
-// outcomes holds how the tests of this run ended, by name.
-var outcomes = map[string]bool{}
+// outcome is the result of a test that has run.
+type outcome struct{ failed, skipped bool }
 
-// record notes how a test ends.
-func record(t *testing.T) {
-	t.Cleanup(func() { outcomes[t.Name()] = t.Failed() })
+// outcomes holds the results of this run by test name.
+var outcomes = map[string]outcome{}
+
+// record stores the result of a test when it finishes. A subtest counts for its top-level test.
+func record(t testing.TB) {
+	t.Cleanup(func() {
+		name, _, _ := strings.Cut(t.Name(), "/")
+		old := outcomes[name]
+		outcomes[name] = outcome{failed: old.failed || t.Failed(), skipped: old.skipped || t.Skipped()}
+	})
 }
 
 // TestMain runs the tests, then writes or checks the page.
@@ -62,23 +70,8 @@ func TestMain(m *testing.M) {
 }
 
 func page() error {
-	all, err := declared()
-	if err != nil {
-		return err
-	}
 	whole := flag.Lookup("test.run").Value.String() == "" && flag.Lookup("test.skip").Value.String() == ""
-	for n, s := range all {
-		failed, ran := outcomes[s.test]
-		if whole && !ran {
-			return fmt.Errorf("%s does not record how it ended", s.test)
-		}
-		all[n].failed = failed
-	}
-	more, err := beyond()
-	if err != nil {
-		return err
-	}
-	text, err := render(all, more)
+	text, err := generate(outcomes, whole)
 	if err != nil {
 		return err
 	}
@@ -92,6 +85,33 @@ func page() error {
 		return errors.New("it does not say what the tests saw; go test ./jepsen/behaviour -rewrite")
 	}
 	return nil
+}
+
+// generate returns the page for the given results. It rejects a skipped test. If whole is set,
+// it also rejects a test without a result, such as one that was skipped before it called record.
+func generate(results map[string]outcome, whole bool) (string, error) {
+	all, err := declared()
+	if err != nil {
+		return "", err
+	}
+	more, err := beyond()
+	if err != nil {
+		return "", err
+	}
+	for _, s := range append(slices.Collect(maps.Values(all)), more...) {
+		result, ran := results[s.test]
+		switch {
+		case result.skipped:
+			err = errors.Join(err, fmt.Errorf("%s was skipped", s.test))
+		case whole && !ran:
+			err = errors.Join(err, fmt.Errorf("%s recorded no result", s.test))
+		}
+		s.failed = result.failed
+	}
+	if err != nil {
+		return "", err
+	}
+	return render(all, more)
 }
 
 var testName = regexp.MustCompile(`^TestB(\d{3})[A-Z]`)
@@ -141,16 +161,16 @@ func declared() (map[int]*shown, error) {
 }
 
 // beyond reads the tests without a number that show a difference.
-func beyond() ([]shown, error) {
+func beyond() ([]*shown, error) {
 	funcs, err := tests()
 	if err != nil {
 		return nil, err
 	}
-	var all []shown
+	var all []*shown
 	for _, f := range funcs {
 		given, different, ok := strings.Cut(strings.Join(strings.Fields(f.Doc.Text()), " "), " Different: ")
 		if ok && !testName.MatchString(f.Name.Name) {
-			all = append(all, shown{given: given, different: different, test: f.Name.Name, failed: outcomes[f.Name.Name]})
+			all = append(all, &shown{given: given, different: different, test: f.Name.Name})
 		}
 	}
 	return all, nil
@@ -178,7 +198,8 @@ const intro = `# Conductor compatibility
 Pawl implements Conductor's workflow language. This page lists 202 behaviours, numbered B1 to B202,
 that the tests of Conductor and of its clients require. Each row that is marked *same* or
 *different on purpose* is verified by the named test in ` + "`jepsen/behaviour`" + `. The tests were written from a
-description of Conductor, not from Pawl's code. This page is generated from them; do not edit it.
+description of Conductor, not from Pawl's code. They declare their own workflow definitions, so all of them
+run in a plain clone. This page is generated from their results, and the generator rejects a skipped test. Do not edit it.
 `
 
 // accessControl is the last section of the page. A raw string cannot contain a backtick, so ´ stands for it.
@@ -204,7 +225,7 @@ const accessControl = `
 `
 
 // render writes the page.
-func render(all map[int]*shown, more []shown) (string, error) {
+func render(all map[int]*shown, more []*shown) (string, error) {
 	var b strings.Builder
 	b.WriteString(intro)
 	same, different, failing := 0, 0, 0
@@ -291,5 +312,29 @@ func TestEveryBehaviourIsShownOrListed(t *testing.T) {
 	}
 	if slices.Max(numbers) > sections[len(sections)-1].last {
 		t.Errorf("there is no B%d", slices.Max(numbers))
+	}
+}
+
+// skippedTest imitates a test that has been skipped. A real skip would appear in the results of the suite.
+type skippedTest struct {
+	testing.TB
+	name string
+}
+
+func (s skippedTest) Name() string   { return s.name }
+func (skippedTest) Skipped() bool    { return true }
+func (skippedTest) Cleanup(f func()) { f() }
+
+func TestPageRejectsSkippedTests(t *testing.T) {
+	saved := outcomes
+	defer func() { outcomes = saved }()
+	for _, name := range []string{"TestB001TasksRunOneAfterAnother", "TestDecisionShowsItsInput", "TestRerunTakesBackOnlyWhatFollows/subtest"} {
+		test, _, _ := strings.Cut(name, "/")
+		outcomes = map[string]outcome{}
+		_, err := generate(outcomes, true)
+		wantTexts(t, "the error for a skip before record", fmt.Sprint(err), test+" recorded no result")
+		record(skippedTest{t, name})
+		_, err = generate(outcomes, false)
+		wantTexts(t, "the error for a skip after record", fmt.Sprint(err), test+" was skipped")
 	}
 }

@@ -140,39 +140,46 @@ func TestB130JqAndVariablesDoNotMix(t *testing.T) {
 // B131: a queryExpression that comes from the input is what runs.
 func TestB131JqExpressionFromTheInput(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-sequential_json_jq_transform_integration_test.json")
-	r := w.start("sequential_json_jq_transform_wf", m{"requestTransform": "[.body[] | .a]", "body": l{m{"a": 1}, m{"a": 2}}})
-	r.want(fsm.Completed, "default_variables COMPLETED", "request_transform COMPLETED")
-	wantAt(t, r.task("default_variables").Output, "result.method", "GET")
-	wantAt(t, r.task("request_transform").Output, "result", l{1, 2})
+	w.define(flow("f",
+		jq("prepare", `{query, rows, format: (.format // "csv")}`, m{"query": "${workflow.input.query}", "rows": "${workflow.input.rows}"}),
+		jq("select", "${prepare.output.result.query}", m{"rows": "${prepare.output.result.rows}"})))
+	r := w.start("f", m{"query": "[.rows[] | .a]", "rows": l{m{"a": 1}, m{"a": 2}}})
+	r.want(fsm.Completed, "prepare COMPLETED", "select COMPLETED")
+	wantAt(t, r.task("prepare").Output, "result.format", "csv")
+	wantAt(t, r.task("select").Output, "result", l{1, 2})
 }
 
 // B134: DYNAMIC runs as a task of the name that its parameter gives; a parameter that is
 // missing or empty fails the workflow with a reason that names it.
 func TestB134DynamicTakesItsNameFromTheInput(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-DynamicTask.json")
+	w.define(flow("f", step("DYNAMIC", "d", m{"dynamicTaskNameParam": "workerName"}, in(m{"workerName": "${workflow.input.worker}"}))))
 	w.taskTypes(0, "chosen")
-	r := w.start("TEST_dynamic_task", m{"task_name": "chosen", "count": 3})
-	r.want(fsm.Running, "dynamic_handler SCHEDULED")
-	if task := r.task("dynamic_handler"); task.Type != "chosen" || task.Name != "chosen" {
+	r := w.start("f", m{"worker": "chosen"})
+	r.want(fsm.Running, "d SCHEDULED")
+	if task := r.task("d"); task.Type != "chosen" || task.Name != "chosen" {
 		t.Errorf("type %s, name %s; want chosen", task.Type, task.Name)
 	}
-	if l := w.mustPoll("chosen"); l.Task != r.task("dynamic_handler").ID {
+	if l := w.mustPoll("chosen"); l.Task != r.task("d").ID {
 		t.Errorf("polled %s", l.Task)
 	}
-	for _, input := range []m{{}, {"task_name": ""}, {"task_name": nil}} {
-		r := w.start("TEST_dynamic_task", input)
+	for _, input := range []m{{}, {"worker": ""}, {"worker": nil}} {
+		r := w.start("f", input)
 		r.wantStatus(fsm.Failed)
-		r.wantReason("task_to_execute")
+		r.wantReason("workerName")
 	}
 }
 
-// exclusive runs ExclusiveJoinTestWorkflow with workers that return their own number.
+// exclusive runs two levels of decisions and an EXCLUSIVE_JOIN. Each task returns its reference name.
 func (w *world) exclusive(decisions m) *run {
 	w.t.Helper()
-	w.corpus("wf-exclusive_join_integration_test.json")
-	r := w.start("ExclusiveJoinTestWorkflow", decisions)
+	branch := func(ref string) []m {
+		return list(simple(ref), decision(ref+"_route", "${workflow.input.deeper}", m{"true": list(simple(ref + "2"))}))
+	}
+	w.define(flow("f", simple("first"),
+		decision("route", "${workflow.input.left}", m{"true": branch("a"), "false": branch("b")}),
+		step("EXCLUSIVE_JOIN", "join", m{"joinOn": l{"a2", "b2", "a", "b"}, "defaultExclusiveJoinTask": l{"first"}})))
+	r := w.start("f", decisions)
 	for range 6 {
 		for _, task := range r.records() {
 			if task.Status == fsm.TaskStatusScheduled {
@@ -187,9 +194,9 @@ func (w *world) exclusive(decisions m) *run {
 // by its default list.
 func TestB135ExclusiveJoinTakesTheDefault(t *testing.T) {
 	w := begin(t)
-	r := w.exclusive(m{"decision_1": nil})
-	r.want(fsm.Completed, "task1 COMPLETED", "decision1 COMPLETED", "exclusiveJoin COMPLETED")
-	wantJSON(t, r.task("exclusiveJoin").Output, m{"by": "task1"})
+	r := w.exclusive(m{"left": nil})
+	r.want(fsm.Completed, "first COMPLETED", "route COMPLETED", "join COMPLETED")
+	wantJSON(t, r.task("join").Output, m{"by": "first"})
 }
 
 // B136: EXCLUSIVE_JOIN returns the output of the task that the decisions selected.
@@ -200,14 +207,14 @@ func TestB136ExclusiveJoinTakesTheTaskThatRan(t *testing.T) {
 		n    int
 		from string
 	}{
-		{m{"decision_1": "true", "decision_2": nil}, 5, "task2"},
-		{m{"decision_1": "true", "decision_2": "true"}, 6, "task3"},
-		{m{"decision_1": "false", "decision_3": nil}, 5, "task4"},
-		{m{"decision_1": "false", "decision_3": "true"}, 6, "task5"},
+		{m{"left": "true", "deeper": nil}, 5, "a"},
+		{m{"left": "true", "deeper": "true"}, 6, "a2"},
+		{m{"left": "false", "deeper": nil}, 5, "b"},
+		{m{"left": "false", "deeper": "true"}, 6, "b2"},
 	} {
 		r := w.exclusive(c.in)
 		r.wantN(fsm.Completed, c.n)
-		wantJSON(t, r.task("exclusiveJoin").Output, m{"by": c.from})
+		wantJSON(t, r.task("join").Output, m{"by": c.from})
 	}
 }
 
@@ -215,22 +222,22 @@ func TestB136ExclusiveJoinTakesTheTaskThatRan(t *testing.T) {
 // leaves the task FAILED with a reason and the workflow FAILED.
 func TestB137StartWorkflowTask(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-workflow_that_starts_another_workflow.json")
-	r := w.start("workflow_that_starts_another_workflow", m{"startWorkflow": m{"name": "inline", "input": m{"a": 1}, "workflowDef": flow("inline", simple("s"))}})
-	r.want(fsm.Completed, "st COMPLETED")
+	w.define(flow("f", step("START_WORKFLOW", "start", in(m{"startWorkflow": "${workflow.input.request}"}))))
+	r := w.start("f", m{"request": m{"name": "inline", "input": m{"a": 1}, "workflowDef": flow("inline", simple("s"))}})
+	r.want(fsm.Completed, "start COMPLETED")
 	all := w.started("inline")
 	if len(all) != 1 {
 		t.Fatalf("%d started, want 1", len(all))
 	}
-	wantAt(t, r.task("st").Output, "workflowId", all[0].id.String())
+	wantAt(t, r.task("start").Output, "workflowId", all[0].id.String())
 	wantJSON(t, all[0].info().Input, m{"a": 1})
 	if !all[0].info().Parent.IsZero() {
 		t.Error("it is a child")
 	}
 	all[0].want(fsm.Running, "s SCHEDULED")
-	r = w.start("workflow_that_starts_another_workflow", m{"startWorkflow": m{"input": m{"a": 1}}})
-	r.want(fsm.Failed, "st FAILED")
-	if r.task("st").Reason == "" {
+	r = w.start("f", m{"request": m{"input": m{"a": 1}}})
+	r.want(fsm.Failed, "start FAILED")
+	if r.task("start").Reason == "" {
 		t.Error("the task has no reason")
 	}
 }

@@ -7,33 +7,41 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
+// shipment returns two tasks in sequence. The second task and the workflow's output read the output of the first.
+func shipment() m {
+	return with(flow("f",
+		simple("t1", m{"name": "pack"}, in(m{"item": "${workflow.input.item}", "note": "${workflow.input.note}", "attempt": "${CPEWF_TASK_ID}", "unset": nil})),
+		simple("t2", m{"name": "ship"}, in(m{"item": "${workflow.input.item}", "box": "${t1.output.box}"})),
+	), m{"outputParameters": m{"item": "${workflow.input.item}", "box": "${t1.output.box}", "receipt": "${t2.output.receipt}"}})
+}
+
 // B1: two tasks run in sequence. Each is SCHEDULED, then IN_PROGRESS when polled, then COMPLETED. The
 // second receives input from the first, and outputParameters define the workflow's output.
 func TestB001TasksRunOneAfterAnother(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-simple_workflow_1_integration_test.json")
-	r := w.start("integration_test_wf", m{"param1": "one", "param2": "two"})
+	w.define(shipment())
+	r := w.start("f", m{"item": "one", "note": "two"})
 	r.want(fsm.Running, "t1 SCHEDULED")
 	w.lease(r.task("t1").ID)
 	r.want(fsm.Running, "t1 IN_PROGRESS")
-	r.complete("t1", m{"op": "x"})
+	r.complete("t1", m{"box": "x"})
 	r.want(fsm.Running, "t1 COMPLETED", "t2 SCHEDULED")
-	wantAt(t, r.task("t2").Input, "tp1", "one")
-	wantAt(t, r.task("t2").Input, "tp2", "x")
+	wantAt(t, r.task("t2").Input, "item", "one")
+	wantAt(t, r.task("t2").Input, "box", "x")
 	r.complete("t2", nil)
 	r.want(fsm.Completed, "t1 COMPLETED", "t2 COMPLETED")
-	wantJSON(t, r.info().Output, m{"o1": "one", "o2": nil, "o3": "x"})
+	wantJSON(t, r.info().Output, m{"item": "one", "receipt": nil, "box": "x"})
 }
 
 // B2: a null input keeps its key in the workflow's input and in the task's input, whether it comes from the
 // caller or the definition.
 func TestB002NullInputsAreKept(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-simple_workflow_1_integration_test.json")
-	r := w.start("integration_test_wf", m{"param1": "one", "param2": nil})
+	w.define(shipment())
+	r := w.start("f", m{"item": "one", "note": nil})
 	r.want(fsm.Running, "t1 SCHEDULED")
-	wantJSON(t, r.info().Input, m{"param1": "one", "param2": nil})
-	wantJSON(t, r.task("t1").Input, m{"p1": "one", "p2": nil, "p3": r.task("t1").ID.String(), "someNullKey": nil})
+	wantJSON(t, r.info().Input, m{"item": "one", "note": nil})
+	wantJSON(t, r.task("t1").Input, m{"item": "one", "note": nil, "attempt": r.task("t1").ID.String(), "unset": nil})
 }
 
 // B3: null members of a task's output are kept at any depth, and keys that differ in
@@ -76,19 +84,19 @@ func TestB005RestartOfARunningWorkflowIsRefused(t *testing.T) {
 // is not dispatched to another worker.
 func TestB006SilentWorkerTimesOut(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-simple_workflow_with_resp_time_out_integration_test.json")
-	w.taskType("task_rt", m{"retryCount": 1, "responseTimeoutSeconds": 10})
-	r := w.start("RTOWF", m{"param1": "one"})
-	w.mustPoll("task_rt")
-	w.wantNothing("task_rt")
+	w.define(flow("f", simple("t1", m{"name": "silent"}), simple("t2")))
+	w.taskType("silent", m{"retryCount": 1, "responseTimeoutSeconds": 10})
+	r := w.start("f", nil)
+	w.mustPoll("silent")
+	w.wantNothing("silent")
 	w.pass(9 * time.Second)
 	r.want(fsm.Running, "t1 IN_PROGRESS")
 	w.pass(time.Second)
 	r.want(fsm.Running, "t1 TIMED_OUT", "t1 SCHEDULED")
-	if n := w.waiting("task_rt"); n != 1 {
+	if n := w.waiting("silent"); n != 1 {
 		t.Errorf("the queue holds %d, want 1", n)
 	}
-	if l := w.mustPoll("task_rt"); l.Task != r.task("t1").ID {
+	if l := w.mustPoll("silent"); l.Task != r.task("t1").ID {
 		t.Errorf("polled %s, want the second attempt %s", l.Task, r.task("t1").ID)
 	}
 }
@@ -204,9 +212,9 @@ func TestB011RetriesNameTheAttemptBefore(t *testing.T) {
 // in ${CPEWF_TASK_ID}; the failed names still hold the task after it completed.
 func TestB012RetryAddsAnAttempt(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-simple_workflow_1_integration_test.json")
-	w.integration(1)
-	r := w.start("integration_test_wf", m{"param1": "one", "param2": "two"})
+	w.define(shipment())
+	w.taskTypes(1, "pack")
+	r := w.start("f", m{"item": "one", "note": "two"})
 	r.fail("t1", "no")
 	r.fail("t1", "no again")
 	r.want(fsm.Failed, "t1 FAILED", "t1 FAILED")
@@ -216,7 +224,7 @@ func TestB012RetryAddsAnAttempt(t *testing.T) {
 		t.Errorf("reason %q, want none", reason)
 	}
 	for _, a := range r.attempts("t1") {
-		wantAt(t, a.Input, "p3", a.ID.String())
+		wantAt(t, a.Input, "attempt", a.ID.String())
 	}
 	r.completes("t1", "t2")
 	r.wantN(fsm.Completed, 4)
@@ -260,32 +268,36 @@ func TestB015InputTemplateIsResolved(t *testing.T) {
 // B16: the inputTemplate of a workflow provides default input values, which the caller's values override.
 func TestB016WorkflowInputTemplateGivesDefaults(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-simple_workflow_1_input_template_integration_test.json")
-	r := w.start("integration_test_template_wf", m{"param3": "mine"})
-	object, words := m{"nested_object": m{"nested_key": "nested_value"}}, l{"list", "of", "strings"}
-	wantAt(t, r.task("t1").Input, "p1", object)
-	wantAt(t, r.task("t1").Input, "p2", words)
-	r.complete("t1", m{"op": 1})
-	wantJSON(t, r.info().Output, m{"output": 1, "param1": object, "param2": words, "param3": "mine"})
+	object, words := m{"paper": m{"size": "A4"}}, l{"red", "blue"}
+	w.define(with(flow("f", simple("t1", in(m{"layout": "${workflow.input.layout}", "colours": "${workflow.input.colours}"}))), m{
+		"inputTemplate":    m{"layout": object, "colours": words, "title": "untitled"},
+		"outputParameters": m{"pages": "${t1.output.pages}", "layout": "${workflow.input.layout}", "colours": "${workflow.input.colours}", "title": "${workflow.input.title}"},
+	}))
+	r := w.start("f", m{"title": "mine"})
+	wantAt(t, r.task("t1").Input, "layout", object)
+	wantAt(t, r.task("t1").Input, "colours", words)
+	r.complete("t1", m{"pages": 1})
+	wantJSON(t, r.info().Output, m{"pages": 1, "layout": object, "colours": words, "title": "mine"})
 }
 
 // B17: ${ref.endTime} is the real time in milliseconds at which a task ended.
 func TestB017EndTimeCanBeRead(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-end_time_workflow.json")
-	r := w.start("end_time_issue_wf", nil)
+	read := m{"endTime": "${t1.endTime}"}
+	w.define(flow("f", simple("t1"), inline("script", "$.endTime", read), simple("t2", in(read)), simple("t3", in(read))))
+	r := w.start("f", nil)
 	w.pass(1234 * time.Millisecond)
-	r.complete("simple_ref", nil)
-	end := r.task("simple_ref").Ended
+	r.complete("t1", nil)
+	end := r.task("t1").Ended
 	if end != w.now {
 		t.Fatalf("it ended at %d, want %d", end, w.now)
 	}
-	r.wantTasks("inline_ref COMPLETED")
-	wantAt(t, r.task("inline_ref").Output, "result", end)
-	wantAt(t, r.task("simple_2_ref").Input, "endTime", end)
+	r.wantTasks("script COMPLETED")
+	wantAt(t, r.task("script").Output, "result", end)
+	wantAt(t, r.task("t2").Input, "endTime", end)
 	w.pass(time.Second)
-	r.complete("simple_2_ref", nil)
-	wantAt(t, r.task("simple_ref_3").Input, "endTime", end)
+	r.complete("t2", nil)
+	wantAt(t, r.task("t3").Input, "endTime", end)
 }
 
 // B18: the task of the workflow with the higher priority is polled first, and never one
@@ -330,8 +342,8 @@ func TestBegunWorkflowsAreFinishedFirst(t *testing.T) {
 // it.
 func TestB019SkippedTaskIsJumpedOver(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-simple_workflow_3_integration_test.json")
-	r := w.start("integration_test_wf3", m{"param1": "one"})
+	w.define(flow("f", simple("t1"), simple("t2"), simple("t3")))
+	r := w.start("f", nil)
 	before := show(r.task("t1"))
 	w.must(skip(r, "t2", nil, nil))
 	r.want(fsm.Running, "t1 SCHEDULED", "t2 SKIPPED")

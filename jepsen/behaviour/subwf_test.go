@@ -8,8 +8,17 @@ import (
 	"github.com/pawlhq/pawl/fsm"
 )
 
-const parentFile = "wf-workflow_with_sub_workflow_1_integration_test.json"
-const leafFile = "wf-simple_one_task_sub_workflow_integration_test.json"
+// nextLevel returns a SUB_WORKFLOW that runs the workflow named by the input "child". The input
+// "grandchild" names the child of that workflow, so that one definition serves two levels.
+func nextLevel(ref string) m {
+	return child(ref, "${workflow.input.child}", in(m{"child": "${workflow.input.grandchild}"}))
+}
+
+// parentFlow returns a workflow that runs the task t1 and then the sub-workflow t2.
+func parentFlow() m { return flow("f", simple("t1"), nextLevel("t2")) }
+
+// leafFlow returns a workflow with one task, which does not share a queue with the tasks of its ancestors.
+func leafFlow() m { return flow("leaf", simple("t1", m{"name": "leaf_task"})) }
 
 // levels are three executions, each a child of the one before.
 type levels struct{ root, middle, leaf *run }
@@ -18,10 +27,9 @@ type levels struct{ root, middle, leaf *run }
 // is the one task t1, which is never tried again.
 func (w *world) three() levels {
 	w.t.Helper()
-	w.corpus(parentFile, leafFile)
-	w.integration(0)
-	w.taskTypes(0, "simple_task_in_sub_wf")
-	x := levels{root: w.start("integration_test_wf_with_sub_wf", m{"param1": "one", "subwf": "integration_test_wf_with_sub_wf", "nextSubwf": "sub_workflow"})}
+	w.define(parentFlow(), leafFlow())
+	w.taskTypes(0, "leaf_task")
+	x := levels{root: w.start("f", m{"child": "f", "grandchild": "leaf"})}
 	x.root.complete("t1", nil)
 	x.middle = x.root.child("t2")
 	x.middle.complete("t1", nil)
@@ -74,13 +82,13 @@ func TestB075ParentsTimeOutTerminatesTheChild(t *testing.T) {
 	r, c := w.timedOutParent()
 	r.want(fsm.TimedOut, "t1 COMPLETED", "t2 CANCELED")
 	c.want(fsm.Terminated, "t1 CANCELED")
-	w.wantNothing("simple_task_in_sub_wf")
+	w.wantNothing("leaf_task")
 }
 
 func (w *world) timedOutParent() (parent, child *run) {
 	w.t.Helper()
-	w.corpus("wfs-sub_workflow_tests.json")
-	r := w.start("integration_test_wf_with_sub_wf", m{"param1": "one", "subwf": "sub_workflow"})
+	w.define(with(parentFlow(), m{"timeoutSeconds": 5, "timeoutPolicy": "TIME_OUT_WF"}), leafFlow())
+	r := w.start("f", m{"child": "leaf"})
 	r.complete("t1", nil)
 	c := r.child("t2")
 	c.want(fsm.Running, "t1 SCHEDULED")
@@ -110,9 +118,9 @@ func TestB076RetryOfAChildRevivesItsTimedOutParent(t *testing.T) {
 // its failed task.
 func TestB077ResumeTheChild(t *testing.T) {
 	w := begin(t)
-	w.corpus(parentFile, "wf-simple_workflow_1_integration_test.json")
-	w.integration(0)
-	r := w.start("integration_test_wf_with_sub_wf", m{"param1": "one", "subwf": "integration_test_wf"})
+	w.define(parentFlow(), flow("sub", simple("t1"), simple("t2")))
+	w.taskTypes(0, "t2")
+	r := w.start("f", m{"child": "sub"})
 	r.complete("t1", nil)
 	c := r.child("t2")
 	c.complete("t1", nil)
@@ -256,12 +264,11 @@ func TestB083RestartOfEachLevel(t *testing.T) {
 // fails the leaf's one task when the siblings have completed or not.
 func (w *world) threeForks(siblingsDone bool) levels {
 	w.t.Helper()
-	w.corpus("wf-hierarchical_fork_join_swf.json", leafFile)
-	w.integration(0)
-	w.taskTypes(0, "simple_task_in_sub_wf")
-	x := levels{root: w.start("hierarchical_fork_join_swf", m{"param1": "one", "subwf": "hierarchical_fork_join_swf", "nextSubwf": "sub_workflow"})}
-	x.middle = x.root.child("st1")
-	x.leaf = x.middle.child("st1")
+	w.define(flow("f", fork("fork", list(nextLevel("c")), list(simple("t2"))), join("join", "c", "t2")), leafFlow())
+	w.taskTypes(0, "leaf_task")
+	x := levels{root: w.start("f", m{"child": "f", "grandchild": "leaf"})}
+	x.middle = x.root.child("c")
+	x.leaf = x.middle.child("c")
 	if siblingsDone {
 		x.root.complete("t2", nil)
 		x.middle.complete("t2", nil)
@@ -269,7 +276,7 @@ func (w *world) threeForks(siblingsDone bool) levels {
 	x.leaf.fail("t1", "the leaf is broken")
 	for _, r := range []*run{x.root, x.middle} {
 		r.wantStatus(fsm.Failed)
-		r.wantTasks("fanouttask_join CANCELED", "st1 FAILED")
+		r.wantTasks("join CANCELED", "c FAILED")
 	}
 	return x
 }
@@ -292,7 +299,7 @@ func TestB084RevivedForks(t *testing.T) {
 			w.must(verb(target))
 			for _, above := range []*run{x.root, x.middle}[:min(level, 2)] {
 				above.wantStatus(fsm.Running)
-				above.wantTasks("fanouttask_join IN_PROGRESS", "st1 IN_PROGRESS", "t2 COMPLETED")
+				above.wantTasks("join IN_PROGRESS", "c IN_PROGRESS", "t2 COMPLETED")
 				if n := len(above.attempts("t2")); n != 1 {
 					t.Fatalf("%s of level %d: %d records of t2 above, want 1", name, level, n)
 				}
@@ -307,14 +314,14 @@ func (x levels) finishForks() {
 	w := x.root.w
 	w.t.Helper()
 	for range 12 {
-		for r := x.root; ; r = r.child("st1") {
+		for r := x.root; ; r = r.child("c") {
 			if r.has("t2") && !r.task("t2").Status.Terminal() {
 				r.complete("t2", nil)
 			}
 			if r.has("t1") && !r.task("t1").Status.Terminal() {
 				r.complete("t1", nil)
 			}
-			if !r.has("st1") {
+			if !r.has("c") {
 				break
 			}
 		}
@@ -322,12 +329,12 @@ func (x levels) finishForks() {
 			break
 		}
 	}
-	for r := x.root; ; r = r.child("st1") {
+	for r := x.root; ; r = r.child("c") {
 		r.wantStatus(fsm.Completed)
-		if !r.has("st1") {
+		if !r.has("c") {
 			return
 		}
-		r.wantTasks("fanouttask_join COMPLETED", "st1 COMPLETED", "t2 COMPLETED")
+		r.wantTasks("join COMPLETED", "c COMPLETED", "t2 COMPLETED")
 	}
 }
 

@@ -17,13 +17,16 @@ func TestB049SwitchWithoutAMatchGoesOn(t *testing.T) {
 // that does work.
 func TestB050SwitchesNest(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-conditional_switch_task_workflow_integration_test.json")
-	r := w.start("ConditionalTaskWF", m{"param1": "nested", "param2": "one"})
-	r.want(fsm.Running, "conditional COMPLETED", "nestedCondition COMPLETED", "t1 SCHEDULED")
-	wantAt(t, r.task("conditional").Output, "evaluationResult", l{"nested"})
-	wantAt(t, r.task("conditional").Output, "selectedCase", "nested")
-	wantAt(t, r.task("conditional").Input, "case", "nested")
-	wantAt(t, r.task("conditional").Input, "hasChildren", "true")
+	w.define(flow("f", choice("outer", "${workflow.input.first}", m{
+		"nested": list(choice("inner", "${workflow.input.second}", m{"one": list(simple("t1")), "two": list(simple("t2"))})),
+		"flat":   list(simple("t3")),
+	}), simple("after")))
+	r := w.start("f", m{"first": "nested", "second": "one"})
+	r.want(fsm.Running, "outer COMPLETED", "inner COMPLETED", "t1 SCHEDULED")
+	wantAt(t, r.task("outer").Output, "evaluationResult", l{"nested"})
+	wantAt(t, r.task("outer").Output, "selectedCase", "nested")
+	wantAt(t, r.task("outer").Input, "case", "nested")
+	wantAt(t, r.task("outer").Input, "hasChildren", "true")
 }
 
 // B51: the tasks of a case run in sequence, then the task after the SWITCH.
@@ -42,13 +45,14 @@ func TestB051CaseRunsInOrder(t *testing.T) {
 // B52: a JOIN on the task after a SWITCH in a branch waits through the tasks of the case.
 func TestB052SwitchInABranch(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-switch_and_fork_join_integration_test.json")
-	r := w.start("ForkConditionalTest", m{"case": "c", "param1": "one"})
-	r.want(fsm.Running, "forkTask COMPLETED", "switchTask COMPLETED", "t1 SCHEDULED", "t10 SCHEDULED", "joinTask IN_PROGRESS")
-	r.completes("t10", "t1", "t2")
-	r.wantTasks("joinTask IN_PROGRESS", "t20 SCHEDULED")
-	r.complete("t20", nil)
-	r.wantTasks("joinTask COMPLETED")
+	route := choice("route", "${workflow.input.case}", m{"c": list(simple("t1"), simple("t2")), "d": list(simple("never"))})
+	w.define(flow("f", fork("fork", list(route, simple("last")), list(simple("beside"))), join("join", "last", "beside")))
+	r := w.start("f", m{"case": "c"})
+	r.want(fsm.Running, "fork COMPLETED", "route COMPLETED", "t1 SCHEDULED", "beside SCHEDULED", "join IN_PROGRESS")
+	r.completes("beside", "t1", "t2")
+	r.wantTasks("join IN_PROGRESS", "last SCHEDULED")
+	r.complete("last", nil)
+	r.wantTasks("join COMPLETED")
 	r.wantN(fsm.Completed, 7)
 }
 

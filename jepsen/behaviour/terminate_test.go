@@ -14,12 +14,13 @@ import (
 // reason that says so; what comes after it never runs.
 func TestB097TerminateCompletes(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-terminate_task_completed_workflow_integration_test.json")
-	r := w.start("test_terminate_task_wf", m{"a": 1})
-	r.want(fsm.Completed, "lambda0 COMPLETED", "terminate0 COMPLETED")
-	wantJSON(t, r.info().Output, m{"result": m{"testvalue": true}})
-	wantJSON(t, r.task("terminate0").Output, m{"result": m{"testvalue": true}})
-	r.wantReason("Workflow is COMPLETED by TERMINATE task: " + r.task("terminate0").ID.String())
+	w.define(flow("f", lambda("script", "return {valid: $.a > 0}", m{"a": "${workflow.input.a}"}),
+		terminate("stop", "COMPLETED", m{"workflowOutput": "${script.output}"}), simple("never")))
+	r := w.start("f", m{"a": 1})
+	r.want(fsm.Completed, "script COMPLETED", "stop COMPLETED")
+	wantJSON(t, r.info().Output, m{"result": m{"valid": true}})
+	wantJSON(t, r.task("stop").Output, m{"result": m{"valid": true}})
+	r.wantReason("Workflow is COMPLETED by TERMINATE task: " + r.task("stop").ID.String())
 }
 
 // started gives the executions of a definition, oldest first.
@@ -37,21 +38,22 @@ func (w *world) started(name string) []*run {
 // workflow with the id, reason, status and failed task.
 func TestB098TerminateFailsAndStartsTheFailureWorkflow(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-terminate_task_failed_workflow_integration.json", "wf-failure_workflow_for_terminate_task_workflow.json")
-	r := w.start("test_terminate_task_failed_wf", m{"a": 1})
-	r.want(fsm.Failed, "lambda0 COMPLETED", "terminate0 COMPLETED")
-	r.wantReason("Early exit in terminate")
-	all := w.started("failure_workflow")
+	f := flow("f", lambda("script", "return 1"), terminate("stop", "FAILED", m{"terminationReason": "out of stock"}), simple("never"))
+	w.define(with(f, m{"failureWorkflow": "rescue"}), flow("rescue", lambda("script", "return 2")))
+	r := w.start("f", m{"a": 1})
+	r.want(fsm.Failed, "script COMPLETED", "stop COMPLETED")
+	r.wantReason("out of stock")
+	all := w.started("rescue")
 	if len(all) != 1 {
 		t.Fatalf("%d failure workflows, want 1", len(all))
 	}
 	input := all[0].info().Input
 	wantAt(t, input, "workflowId", r.id.String())
-	wantAt(t, input, "reason", "Early exit in terminate")
+	wantAt(t, input, "reason", "out of stock")
 	wantAt(t, input, "failureStatus", "FAILED")
-	wantAt(t, input, "failureTaskId", r.task("terminate0").ID.String())
+	wantAt(t, input, "failureTaskId", r.task("stop").ID.String())
 	wantAt(t, input, "a", 1)
-	all[0].want(fsm.Completed, "lambda0 COMPLETED")
+	all[0].want(fsm.Completed, "script COMPLETED")
 }
 
 // B99: TERMINATE in one branch ends the workflow while a sub-workflow runs in another:
@@ -74,12 +76,13 @@ func TestB099TerminateEndsRunningChildren(t *testing.T) {
 // after the DECISION are never scheduled.
 func TestB100TerminateInADecision(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-decision_and_terminate_integration_test.json")
-	r := w.start("ConditionalTerminateWorkflow", m{"param1": "one", "case": "two"})
-	r.complete("t1", m{"op": "done"})
-	r.want(fsm.Failed, "t1 COMPLETED", "decision COMPLETED", "terminate0 COMPLETED")
+	stop := terminate("stop", "FAILED", m{"workflowOutput": "${t1.output.note}"})
+	w.define(flow("f", simple("t1"), decision("route", "${workflow.input.case}", m{"accept": list(simple("t2")), "reject": list(stop)}), simple("never")))
+	r := w.start("f", m{"case": "reject"})
+	r.complete("t1", m{"note": "done"})
+	r.want(fsm.Failed, "t1 COMPLETED", "route COMPLETED", "stop COMPLETED")
 	wantJSON(t, r.info().Output, m{"output": "done"})
-	r.wantReason("Workflow is FAILED by TERMINATE task: " + r.task("terminate0").ID.String())
+	r.wantReason("Workflow is FAILED by TERMINATE task: " + r.task("stop").ID.String())
 }
 
 // B101: a terminationStatus that is empty, null or unknown at run time leaves the TERMINATE
@@ -289,14 +292,14 @@ func newWorldAt(t *testing.T, now fsm.Millis) *world {
 // second one.
 func TestB110WaitMayTimeOut(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-simple_wait_task_workflow_integration_test.json")
-	w.taskType("waitTimeout", m{"retryCount": 1, "timeoutSeconds": 2, "timeoutPolicy": "RETRY", "responseTimeoutSeconds": 2})
-	r := w.start("test_wait_timeout", nil)
-	r.want(fsm.Running, "wait0 IN_PROGRESS")
+	w.define(flow("f", wait("w", m{"name": "approval"}), simple("t1")))
+	w.taskType("approval", m{"retryCount": 1, "timeoutSeconds": 2, "timeoutPolicy": "RETRY", "responseTimeoutSeconds": 2})
+	r := w.start("f", nil)
+	r.want(fsm.Running, "w IN_PROGRESS")
 	w.pass(2 * time.Second)
-	r.want(fsm.Running, "wait0 TIMED_OUT", "wait0 IN_PROGRESS")
-	r.update("wait0", fsm.TaskStatusCompleted, nil)
-	r.want(fsm.Running, "wait0 TIMED_OUT", "wait0 COMPLETED", "t1 SCHEDULED")
+	r.want(fsm.Running, "w TIMED_OUT", "w IN_PROGRESS")
+	r.update("w", fsm.TaskStatusCompleted, nil)
+	r.want(fsm.Running, "w TIMED_OUT", "w COMPLETED", "t1 SCHEDULED")
 }
 
 // B111: a start with taskToDomain for all types gives a WAIT no domain: it completes by
@@ -318,34 +321,34 @@ func TestB111WaitHasNoDomain(t *testing.T) {
 // B112: a HUMAN task is IN_PROGRESS until an update sets its final status. Polls never return it.
 func TestB112HumanWaitsForAnUpdate(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-HumanTaskWorkflow.json")
-	r := w.start("human_task_workflow", nil)
-	r.want(fsm.Running, "human_task IN_PROGRESS")
-	for _, q := range []string{"HUMAN", "HUMAN_human_task"} {
+	w.define(flow("f", step("HUMAN", "review"), simple("after", in(m{"score": "${review.output.score}"}))))
+	r := w.start("f", nil)
+	r.want(fsm.Running, "review IN_PROGRESS")
+	for _, q := range []string{"HUMAN", "review"} {
 		w.wantNothing(q)
 	}
 	w.pass(100 * 24 * time.Hour)
-	r.update("human_task", fsm.TaskStatusCompleted, m{"customer_id": 7})
-	r.want(fsm.Running, "human_task COMPLETED", "get_customer SCHEDULED")
-	wantAt(t, r.task("get_customer").Input, "customer_id", 7)
-	r = w.start("human_task_workflow", nil)
-	r.update("human_task", fsm.TaskStatusFailed, nil)
-	r.want(fsm.Failed, "human_task FAILED")
+	r.update("review", fsm.TaskStatusCompleted, m{"score": 7})
+	r.want(fsm.Running, "review COMPLETED", "after SCHEDULED")
+	wantAt(t, r.task("after").Input, "score", 7)
+	r = w.start("f", nil)
+	r.update("review", fsm.TaskStatusFailed, nil)
+	r.want(fsm.Failed, "review FAILED")
 }
 
 // B113: a signal to the parent completes the WAIT inside its child; child and parent
 // complete, and the answer names the task that it ended.
 func TestB113SignalReachesTheChild(t *testing.T) {
 	w := begin(t)
-	w.corpus("wf-signal_sub_wf_parent_integration_test.json", "wf-signal_sub_wf_child_integration_test.json")
-	r := w.start("signal_sub_wf_parent", nil)
-	c := r.child("sub_wf_ref")
-	c.want(fsm.Running, "wait_in_sub_ref IN_PROGRESS")
+	w.define(flow("sub", wait("w")), flow("f", child("c", "sub")))
+	r := w.start("f", nil)
+	c := r.child("c")
+	c.want(fsm.Running, "w IN_PROGRESS")
 	answer := w.must(&fsm.Signal{Exec: r.id, Output: js(m{"signed": true})})
-	if answer.Task != c.task("wait_in_sub_ref").ID {
-		t.Errorf("the answer names %s, want %s", answer.Task, c.task("wait_in_sub_ref").ID)
+	if answer.Task != c.task("w").ID {
+		t.Errorf("the answer names %s, want %s", answer.Task, c.task("w").ID)
 	}
-	c.want(fsm.Completed, "wait_in_sub_ref COMPLETED")
-	wantJSON(t, c.task("wait_in_sub_ref").Output, m{"signed": true})
-	r.want(fsm.Completed, "sub_wf_ref COMPLETED")
+	c.want(fsm.Completed, "w COMPLETED")
+	wantJSON(t, c.task("w").Output, m{"signed": true})
+	r.want(fsm.Completed, "c COMPLETED")
 }
