@@ -14,15 +14,7 @@ func TestSagasAgreeWithModel(t *testing.T) {
 	first, runs := seed.Of(t), seed.Runs(t, 30)
 	counts := map[string]int{}
 	for i := range runs {
-		c, r := randomCase(first+i), rand.New(rand.NewPCG(first+i, 3))
-		c.sagas = true
-		for n, source := range c.definitions {
-			if r.IntN(4) > 0 {
-				document := parse(source)
-				addCompensations(r, document["tasks"])
-				c.definitions[n] = []byte(canonAny(document))
-			}
-		}
+		c := randomSaga(first + i)
 		if err := c.run(counts); err != nil {
 			c, err = c.shrink(err)
 			t.Fatalf("PAWL_SEED=%d PAWL_RUNS=1: %v\n%s", first+i, err, c)
@@ -32,6 +24,42 @@ func TestSagasAgreeWithModel(t *testing.T) {
 	if counts["compensation"] == 0 && runs >= 30 {
 		t.Error("no compensation has run")
 	}
+}
+
+// TestRegressionSeedsAgreeWithModel repeats rare cases in which the model once differed from the state machine.
+// A change to the random generators changes the case that a seed produces.
+func TestRegressionSeedsAgreeWithModel(t *testing.T) {
+	for name, c := range map[string]modelCase{
+		"START_WORKFLOW beside a TERMINATE":          randomSaga(5492),
+		"START_WORKFLOW beside a failed task":        randomSaga(8415),
+		"output of a second canceled child":          randomSaga(7913),
+		"reopened loop in an earlier iteration":      randomSaga(8273),
+		"retry delay after the rerun of a lost task": randomSaga(920850),
+	} {
+		t.Run(name, func(t *testing.T) {
+			counts := map[string]int{}
+			if err := c.run(counts); err != nil {
+				t.Fatalf("%v\n%s", err, c)
+			}
+			if counts["ambiguous"] > 0 {
+				t.Error("the comparison stopped early, because several timers fired together")
+			}
+		})
+	}
+}
+
+// randomSaga returns the random case of a seed, with compensations in most of its definitions.
+func randomSaga(seed uint64) modelCase {
+	c, r := randomCase(seed), rand.New(rand.NewPCG(seed, 3))
+	c.sagas = true
+	for n, source := range c.definitions {
+		if r.IntN(4) > 0 {
+			document := parse(source)
+			addCompensations(r, document["tasks"])
+			c.definitions[n] = []byte(canonAny(document))
+		}
+	}
+	return c
 }
 
 // addCompensations gives a compensation to most worker tasks and calls in a list of steps.

@@ -27,6 +27,7 @@ type outcome struct {
 	// blamed is the task that has failed the execution, if any. because is the task whose output it takes.
 	blamed, because *Task
 	rescue          bool // the failure workflow starts afterwards
+	childrenStopped bool // the running children have been asked to stop
 }
 
 const failedCompensations = "pawl.failed_compensations"
@@ -161,6 +162,7 @@ func (e *Exec) stopSteps() {
 	for _, t := range e.tasks {
 		switch c := t.Child; {
 		case !t.Open() || t.undoes || t.Leased():
+		case c != nil && e.outcome.childrenStopped: // the task waits for the result of its child
 		case c != nil && !c.Ended():
 			e.world.pending = append(e.world.pending, func() { c.cancelChild("~") })
 		case c != nil && c.Status == "COMPLETED": // its result is on its way
@@ -169,6 +171,7 @@ func (e *Exec) stopSteps() {
 			t.owe()
 		}
 	}
+	e.outcome.childrenStopped = true
 }
 
 // listFailedCompensations adds the compensations that have failed permanently to the output.

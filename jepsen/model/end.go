@@ -199,7 +199,7 @@ func (w *World) find(name string, version, inline any) (d *definition, problem s
 
 // startOther starts what a START_WORKFLOW asks for, on its own.
 func (e *Exec) startOther(t *Task) {
-	if !t.Open() || e.Ended() {
+	if !t.Open() || e.Ended() || e.outcome != nil { // a compensating execution cancels the task
 		return
 	}
 	asked, ok := t.Input["startWorkflow"].(map[string]any)

@@ -68,6 +68,9 @@ func (e *Exec) unfold(t *Task) {
 
 // passOn makes what comes after a finished record.
 func (e *Exec) passOn(t *Task) {
+	if t.loop != nil && t.Iteration < t.loop.round {
+		return // a retried task of an earlier iteration must not advance the current one
+	}
 	next := t.step.after()
 	if len(t.taken) > 0 {
 		next = t.taken[0]
@@ -108,7 +111,7 @@ func (t *Task) fresh() {
 	now := t.exec.world.Now
 	t.Status, t.Type, t.Reason, t.own, t.Child, t.Started = "IN_PROGRESS", t.step.Type, "", map[string]any{}, nil, nil
 	t.retried, t.executed, t.begun, t.waits, t.called, t.timed = false, false, false, false, false, false
-	t.decided = false
+	t.decided, t.lost = false, false
 	t.kept, t.round, t.verdict, t.taken, t.on, t.listed, t.items = 0, 0, nil, nil, nil, false, nil
 	t.scheduled, t.first, t.start, t.updated, t.ready, t.delay, t.callback = now, now, 0, 0, now, 0, 0
 	switch t.step.Type {

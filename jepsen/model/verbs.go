@@ -249,7 +249,7 @@ func (t *Task) goOnBelow() bool {
 	if c == nil || c.gone || c.halted() {
 		return false
 	}
-	t.Status, t.Reason = "IN_PROGRESS", ""
+	t.Status, t.Reason, t.executed = "IN_PROGRESS", "", false
 	c.world.cleanup = append(c.world.cleanup, func() {
 		switch {
 		case c.gone || !c.awaited():
