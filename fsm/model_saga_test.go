@@ -29,12 +29,14 @@ func TestSagasAgreeWithModel(t *testing.T) {
 // TestRegressionSeedsAgreeWithModel repeats rare cases in which the model once differed from the state machine.
 // A change to the random generators changes the case that a seed produces.
 func TestRegressionSeedsAgreeWithModel(t *testing.T) {
+	seed.SkipIfShort(t)
 	for name, c := range map[string]modelCase{
 		"START_WORKFLOW beside a TERMINATE":          randomSaga(5492),
 		"START_WORKFLOW beside a failed task":        randomSaga(8415),
 		"output of a second canceled child":          randomSaga(7913),
 		"reopened loop in an earlier iteration":      randomSaga(8273),
 		"retry delay after the rerun of a lost task": randomSaga(920850),
+		"callback reset for a task that is ready":    randomSaga(52000156),
 	} {
 		t.Run(name, func(t *testing.T) {
 			counts := map[string]int{}

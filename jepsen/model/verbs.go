@@ -434,8 +434,8 @@ func (w *World) ResetCallbacks(e *Exec) error {
 		return refuse("execution %s is %s", e.Key(), e.Status)
 	}
 	for _, t := range e.tasks {
-		if t.leased() && t.Status == "SCHEDULED" && t.callback > 0 {
-			t.callback, t.ready = 0, min(t.ready, w.Now)
+		if t.leased() && t.Status == "SCHEDULED" && t.callback > 0 && w.Now < t.ready {
+			t.callback, t.ready = 0, w.Now
 		}
 	}
 	w.settle()
