@@ -28,7 +28,7 @@ func TestRestoreDeletesLoginsAndOptionallyAllTokens(t *testing.T) {
 		if err := b.detach(); err != nil {
 			t.Fatal(err)
 		}
-		p := s.View().Policy()
+		p := s.View().AccessRules()
 		var got []access.Subject
 		for _, token := range p.Tokens {
 			got = append(got, token.Subject)

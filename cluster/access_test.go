@@ -47,7 +47,7 @@ func TestLeaseDoesNotOvertakeAnAccessChange(t *testing.T) {
 		follower.p.Replica.onCommit = func(index, term uint64) { <-resume; onCommit(index, term) }
 
 		c.mustPropose(leader, "work")
-		deliver([]fsm.Lease{1}, 1) // The follower lags, but its policy is current.
+		deliver([]fsm.Lease{1}, 1) // The follower lags, but its rules are current.
 		if err := leader.p.Members.decide(t.Context(), &fsm.Command{Body: &fsm.PutAccount{Account: access.Account{Name: "a"}}}); err != nil {
 			t.Error(err)
 		}
@@ -70,7 +70,7 @@ func TestAccessChangeIsPublishedBeforeLaterResultsReachTheJournal(t *testing.T) 
 			t.Fatalf("%T: got %+v and %v", body, last.results, err)
 		}
 	}
-	if policy, _, _ := r.Access(); len(last.applied.Ends) != 1 || !policy.Enforced {
-		t.Errorf("the journal has %d results under the policy %+v, want one under the enforced policy", len(last.applied.Ends), policy.Settings)
+	if rules, _, _ := r.Access(); len(last.applied.Ends) != 1 || !rules.Enforced {
+		t.Errorf("the journal has %d results under the rules %+v, want one under the enforced rules", len(last.applied.Ends), rules.Settings)
 	}
 }

@@ -104,8 +104,8 @@ func (p *Parts) awaitKeyRequirement(ctx context.Context) {
 	defer tick.Stop()
 	var logged string
 	for !p.KeyRequired() {
-		policy, _, changed := p.Replica.Access()
-		if policy.KeyRequired && p.recordKeyRequirement() {
+		rules, _, changed := p.Replica.Access()
+		if rules.KeyRequired && p.recordKeyRequirement() {
 			return
 		}
 		select {
@@ -178,8 +178,8 @@ func (p *Parts) proposeKeyRequirement(ctx context.Context) (reason string) {
 // a key and State does not show that yet. No client command can precede it. The command has no effect on a
 // State that already requires the key, so a leader that is still replaying its log does not change the mode.
 func (l *Leadership) enforceFromBootstrap(cs []*fsm.Command) []*fsm.Command {
-	policy, version, _ := l.replica.Access()
-	if !l.members.keyRequired.isSet() || policy.KeyRequired {
+	rules, version, _ := l.replica.Access()
+	if !l.members.keyRequired.isSet() || rules.KeyRequired {
 		return cs
 	}
 	raises := slices.ContainsFunc(cs, func(c *fsm.Command) bool { _, ok := c.Body.(*fsm.RaiseVersion); return ok })

@@ -220,7 +220,7 @@ func TestExistingClusterRequiresTheKeyOnceAllMembersHaveIt(t *testing.T) {
 		wantNotRequired := func(why string) {
 			c.transferTo(c.nodes[0])
 			time.Sleep(3 * requireKeyEvery)
-			if policy, _, _ := c.nodes[0].p.Replica.Access(); policy.KeyRequired {
+			if rules, _, _ := c.nodes[0].p.Replica.Access(); rules.KeyRequired {
 				t.Fatalf("the key is required although %s", why)
 			}
 		}

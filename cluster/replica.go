@@ -71,7 +71,7 @@ type Replica struct {
 	mu    sync.Mutex
 	state *fsm.State
 	mark  uint64 // as many were passed
-	// accessChanged is set while the published policy is older than State.
+	// accessChanged is set while the published rules are older than State.
 	accessChanged bool
 
 	turn chan struct{} // capacity 1: held by who takes the next View

@@ -112,16 +112,16 @@ func (s *Slots) send() {
 	s.box = make(map[fsm.NodeID]*leases, len(box))
 	s.mu.Unlock()
 	published := s.replica.access.Load()
-	var policyAt uint64
-	if published.policy.KeyRequired {
-		policyAt = published.index
+	var rulesAt uint64
+	if published.rules.KeyRequired {
+		rulesAt = published.index
 	}
 	for node, q := range box {
-		kind, write := s.leaseFormat(node, published.policy.KeyRequired)
+		kind, write := s.leaseFormat(node, published.rules.KeyRequired)
 		w := wire.Writer{Buf: make([]byte, 0, 1024)}
 		for i := range q.list {
 			if (kind == peer.GuardedLeases || kind == peer.KeyedLeases || kind == peer.TracedLeases) && len(w.Buf) == 0 {
-				w.Uint(policyAt)
+				w.Uint(rulesAt)
 			}
 			write(&w, &q.list[i])
 			if len(w.Buf) >= frameBytes || i == len(q.list)-1 {
@@ -165,15 +165,15 @@ func (s *Slots) takeLeases(read func(r *wire.Reader) fsm.Leased) peer.Handler {
 }
 
 // takeGuardedLeases is takeLeases for a cluster with access control. A lease arrives ahead of the log, so this
-// node may not know yet that the worker's permission is revoked. If its policy is older than the leader's, the
+// node may not know yet that the worker's permission is revoked. If its rules are older than the leader's, the
 // node drops the leases, and takes them from its own log like those of a lost message.
 func (s *Slots) takeGuardedLeases(read func(r *wire.Reader) fsm.Leased) peer.Handler {
 	return func(_ context.Context, _ fsm.NodeID, b []byte) ([]byte, error) {
 		r := wire.Reader{Rest: b}
-		policyIsCurrent := r.Uint() <= s.replica.Applied()
+		rulesAreCurrent := r.Uint() <= s.replica.Applied()
 		for len(r.Rest) > 0 && r.Err == nil {
 			l := read(&r)
-			if isNote := l.Lease == 0; r.Err == nil && (policyIsCurrent || isNote) {
+			if isNote := l.Lease == 0; r.Err == nil && (rulesAreCurrent || isNote) {
 				s.local(l)
 			}
 		}

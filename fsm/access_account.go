@@ -153,7 +153,7 @@ func (c *PutAccount) do(s *State) (Result, *Rejection) {
 			return Result{}, rej
 		}
 	}
-	return s.policyChanged()
+	return s.rulesChanged()
 }
 
 func (c *DeleteAccount) do(s *State) (Result, *Rejection) {
@@ -161,7 +161,7 @@ func (c *DeleteAccount) do(s *State) (Result, *Rejection) {
 		return Result{}, noAccount(c.Name)
 	}
 	s.dropSubjects(func(x access.Subject) bool { return x == access.AccountSubject(c.Name) })
-	return s.policyChanged()
+	return s.rulesChanged()
 }
 
 // dropSubjects deletes the tokens and bindings of the matching subjects.

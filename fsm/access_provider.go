@@ -112,7 +112,7 @@ func (c *PutProvider) do(s *State) (Result, *Rejection) {
 	// Nodes key their caches by Updated, so it must increase even within one millisecond.
 	p.Created, p.Updated = old.Created, max(int64(s.now), old.Updated+1)
 	s.providers.Put(p.Name, p)
-	return s.policyChanged()
+	return s.rulesChanged()
 }
 
 func belongsTo(x access.Subject, provider string) bool {
@@ -125,7 +125,7 @@ func (c *DeleteProvider) do(s *State) (Result, *Rejection) {
 		return Result{}, noProvider(c.Name)
 	}
 	s.dropSubjects(func(x access.Subject) bool { return belongsTo(x, c.Name) })
-	return s.policyChanged()
+	return s.rulesChanged()
 }
 
 func (c *ReencryptSecret) do(s *State) (Result, *Rejection) {

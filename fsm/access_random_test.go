@@ -36,7 +36,7 @@ func everyAccessCommand(id ExecID) (out []*Command) {
 		out = append(out, &Command{Body: b})
 	}
 	return append(out, &Command{Body: &PauseExecution{Exec: id}, Principal: "account:a",
-		Stamp: AccessStamp{PolicyAt: 2, Credential: 1, Queues: []string{"a", WaitingTasks}, Operation: "o", Source: "s"}})
+		Stamp: AccessStamp{RulesAt: 2, Credential: 1, Queues: []string{"a", WaitingTasks}, Operation: "o", Source: "s"}})
 }
 
 // setUpAccess makes half of the histories run in a cluster that requires its key.
@@ -55,10 +55,10 @@ func (c *chaos) stamped(cmd *Command) *Command {
 	if c.a.access == nil || c.r.IntN(3) == 0 {
 		return cmd
 	}
-	cmd.Stamp.PolicyAt = c.a.access.revision()
+	cmd.Stamp.RulesAt = c.a.access.revision()
 	switch c.r.IntN(12) {
 	case 0:
-		cmd.Stamp.PolicyAt--
+		cmd.Stamp.RulesAt--
 	case 1:
 		cmd.Stamp.Credential = access.TokenID(1 + c.r.IntN(3))
 	case 2, 3:

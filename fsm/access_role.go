@@ -169,7 +169,7 @@ func (c *PutRole) do(s *State) (Result, *Rejection) {
 		}
 	}
 	s.roles.Put(r.Name, r)
-	return s.policyChanged()
+	return s.rulesChanged()
 }
 
 func sortedSet[T cmp.Ordered](list []T) []T {
@@ -183,7 +183,7 @@ func (c *DeleteRole) do(s *State) (Result, *Rejection) {
 		return Result{}, s.noRole(c.Name)
 	}
 	dropWhere(s, s.bindings, func(b *access.Binding) bool { return b.Role == c.Name })
-	return s.policyChanged()
+	return s.rulesChanged()
 }
 
 func (s *State) roleNamed(name string) (access.Role, bool) {
@@ -220,7 +220,7 @@ func (c *PutBinding) do(s *State) (Result, *Rejection) {
 	if rej := s.bind(b); rej != nil {
 		return Result{}, rej
 	}
-	return s.policyChanged()
+	return s.rulesChanged()
 }
 
 // bind stores a binding. Its subject and role must exist, or their later creation would activate it unnoticed.
@@ -264,5 +264,5 @@ func (c *DeleteBinding) do(s *State) (Result, *Rejection) {
 		b.Patterns = left
 		s.bindings.Put(key, b)
 	}
-	return s.policyChanged()
+	return s.rulesChanged()
 }

@@ -43,13 +43,13 @@ func (s *State) changeAccess(change func(*accessSettings)) {
 	s.access = &a
 }
 
-// policyChanged outdates every Stamp that was made before this command.
-func (s *State) policyChanged() (Result, *Rejection) {
+// rulesChanged outdates every Stamp that was made before this command.
+func (s *State) rulesChanged() (Result, *Rejection) {
 	s.changeAccess(func(a *accessSettings) { a.changes++ })
 	return s.tokensChanged()
 }
 
-// tokensChanged makes the replica publish a new policy. It leaves stamps valid, so that logins and
+// tokensChanged makes the replica publish new access rules. It leaves stamps valid, so that logins and
 // logouts do not disturb other callers.
 func (s *State) tokensChanged() (Result, *Rejection) {
 	s.out.AccessChanged = true
@@ -84,7 +84,7 @@ func (c *RequireKey) do(s *State) (Result, *Rejection) {
 		return Result{Repeated: true}, nil
 	}
 	s.access = &accessSettings{enforced: c.Enforce}
-	return s.policyChanged()
+	return s.rulesChanged()
 }
 
 // SetAccessMode switches between the open and the enforced mode.
@@ -103,7 +103,7 @@ func (c *SetAccessMode) do(s *State) (Result, *Rejection) {
 		return Result{Repeated: true}, nil
 	}
 	s.changeAccess(func(a *accessSettings) { a.enforced = c.Enforced })
-	return s.policyChanged()
+	return s.rulesChanged()
 }
 
 // AccessSettings returns the cluster-wide switches of access control.
@@ -112,9 +112,9 @@ func (v View) AccessSettings() access.Settings {
 	return access.Settings{KeyRequired: v.s().access != nil, Enforced: a.enforced, Revision: a.revision()}
 }
 
-// Policy copies and indexes all access tables. A node calls it only after an entry with
+// AccessRules copies and indexes all access tables. A node calls it only after an entry with
 // Applied.AccessChanged, and shares the result.
-func (v View) Policy() *access.Rules {
+func (v View) AccessRules() *access.Rules {
 	s := v.s()
 	return access.NewRules(access.Contents{
 		Settings: v.AccessSettings(), Accounts: values(s.accounts.All()), Tokens: values(s.apiTokens.All()),

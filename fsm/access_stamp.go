@@ -24,8 +24,8 @@ const WaitingTasks = "$waiting"
 // Command.Proof, a Stamp may differ when a request is repeated.
 type AccessStamp struct {
 	Namespace access.Namespace
-	// PolicyAt is the revision of the policy that admitted the command.
-	PolicyAt uint64
+	// RulesAt is the revision of the access rules that admitted the command.
+	RulesAt uint64
 	// Credential is the caller's token, or 0 for another kind of credential.
 	Credential access.TokenID
 	// Queues restricts a command about tasks to the queues that match a pattern. Empty means no restriction.
@@ -37,7 +37,7 @@ type AccessStamp struct {
 // fields continues the fields of a Command.
 func (x *AccessStamp) fields(f *store.Codec) {
 	store.Num(f, 15, &x.Namespace)
-	store.Num(f, 16, &x.PolicyAt)
+	store.Num(f, 16, &x.RulesAt)
 	store.Num(f, 17, &x.Credential)
 	store.Each(f, 18, &x.Queues, store.Str)
 	store.Str(f, 19, &x.Operation)
@@ -62,10 +62,10 @@ func checkNamespace(n access.Namespace) *Rejection {
 // It runs before every other check, because other rejections describe the task and its lease.
 func (s *State) checkStamp(c *Command) *Rejection {
 	x := &c.Stamp
-	if x.PolicyAt == 0 {
+	if x.RulesAt == 0 {
 		return nil
 	}
-	if x.PolicyAt != s.settingsOfAccess().revision() {
+	if x.RulesAt != s.settingsOfAccess().revision() {
 		return reject(Reconsider, "the permissions have changed since the request was admitted")
 	}
 	if x.Credential != 0 {

@@ -22,7 +22,7 @@ func newSecureTwin(t testing.TB) *twin {
 
 // admit returns a command as the API boundary would propose it now for token 1.
 func (w *twin) admit(b Body, queues ...string) *Command {
-	c := &Command{Body: b, Stamp: AccessStamp{PolicyAt: w.a.View().AccessSettings().Revision, Credential: 1, Queues: queues}}
+	c := &Command{Body: b, Stamp: AccessStamp{RulesAt: w.a.View().AccessSettings().Revision, Credential: 1, Queues: queues}}
 	if NeedsPrincipal(b) {
 		c.Principal, c.Stamp.Operation, c.Stamp.Source = "account:a0", "Call", "127.0.0.1"
 	}
@@ -148,7 +148,7 @@ func TestNameThatIsCreatedAgainInheritsNothing(t *testing.T) {
 	w.must(&PutAccount{Account: access.Account{Name: "a0"}})
 	w.must(accessSetUp()[1])
 	w.must(accessSetUp()[3])
-	if p := w.a.View().Policy(); len(p.Tokens)+len(p.Bindings) > 0 {
+	if p := w.a.View().AccessRules(); len(p.Tokens)+len(p.Bindings) > 0 {
 		t.Errorf("got the tokens %v and the bindings %v, want none", p.Tokens, p.Bindings)
 	}
 }
@@ -157,7 +157,7 @@ func TestRenamingAnAccountDoesNotEnableIt(t *testing.T) {
 	w := newSecureTwin(t)
 	w.must(&PutAccount{Account: access.Account{Name: "a0", Disabled: true}})
 	w.must(&PutAccount{Account: access.Account{Name: "a0", Description: "renamed"}, KeepStatus: true})
-	if a, _ := w.a.View().Policy().Account("a0"); !a.Disabled || a.Description != "renamed" {
+	if a, _ := w.a.View().AccessRules().Account("a0"); !a.Disabled || a.Description != "renamed" {
 		t.Errorf("got %+v, want a disabled account with the new description", a)
 	}
 }
@@ -169,7 +169,7 @@ func TestPatternsNeverGrantMoreThanTheyShow(t *testing.T) {
 		return access.Binding{Subject: "account:a0", Role: role, Patterns: patterns}
 	}
 	patterns := func() []string {
-		return w.a.View().Policy().Patterns(&access.Caller{Subject: "account:a0"}, access.TaskWork)
+		return w.a.View().AccessRules().Patterns(&access.Caller{Subject: "account:a0"}, access.TaskWork)
 	}
 	w.submit(&Command{Body: &PutBinding{Binding: bind("developer", "a")}}, Malformed)
 	w.submit(&Command{Body: &PutBinding{Binding: bind("worker", WaitingTasks)}}, Malformed)
@@ -199,7 +199,7 @@ func TestTokensExpireByClusterTimeAndStayBounded(t *testing.T) {
 	}
 	w.tick(60_000)
 	w.must(testToken(3, "user:p0/other"))
-	p := w.a.View().Policy()
+	p := w.a.View().AccessRules()
 	if _, err := p.Authenticate(testToken(1, "").Token.Credential, int64(w.now)); !errors.Is(err, access.ErrExpiredToken) || len(p.Tokens) != MaxTokensPerSubject+1 {
 		t.Errorf("got %v and %d tokens, want %v and no expired login", err, len(p.Tokens), access.ErrExpiredToken)
 	}

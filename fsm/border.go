@@ -169,7 +169,7 @@ type Applied struct {
 	NewSegment bool
 	// KeysPending says that View.PendingKeys has something to look up.
 	KeysPending bool
-	// AccessChanged says that View.Policy may have changed.
+	// AccessChanged says that View.AccessRules may have changed.
 	AccessChanged bool
 	// Audited says that the audit log may have new records.
 	Audited bool

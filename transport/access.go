@@ -20,47 +20,47 @@ type accessService struct{ s *Server }
 
 // GetLoginOptions returns the mode and the providers that offer an interactive login.
 func (x *accessService) GetLoginOptions(ctx context.Context, _ *apiv1.GetLoginOptionsRequest) (*apiv1.GetLoginOptionsResponse, error) {
-	p, err := x.s.gate.localPolicy(ctx)
+	rs, err := x.s.gate.localRules(ctx)
 	if err != nil {
 		return nil, readError(x.s.noted(err))
 	}
-	resp := &apiv1.GetLoginOptionsResponse{Mode: accessModeOf(p), KeyRequired: p.KeyRequired}
-	for i := range p.Providers {
-		if provider := &p.Providers[i]; provider.ClientID != "" {
+	resp := &apiv1.GetLoginOptionsResponse{Mode: accessModeOf(rs), KeyRequired: rs.KeyRequired}
+	for i := range rs.Providers {
+		if provider := &rs.Providers[i]; provider.ClientID != "" {
 			resp.Providers = append(resp.Providers, &apiv1.LoginProvider{Name: provider.Name, DisplayName: cmp.Or(provider.DisplayName, provider.Name)})
 		}
 	}
 	return resp, nil
 }
 
-func accessModeOf(p *access.Rules) apiv1.AccessMode {
-	if p.Enforced {
+func accessModeOf(rs *access.Rules) apiv1.AccessMode {
+	if rs.Enforced {
 		return apiv1.AccessMode_ACCESS_MODE_ENFORCED
 	}
 	return apiv1.AccessMode_ACCESS_MODE_OPEN
 }
 
-// WhoAmI describes the caller from this node's policy.
+// WhoAmI describes the caller from this node's access rules.
 func (x *accessService) WhoAmI(ctx context.Context, _ *apiv1.WhoAmIRequest) (*apiv1.WhoAmIResponse, error) {
-	p, err := x.s.gate.localPolicy(ctx)
+	rs, err := x.s.gate.localRules(ctx)
 	if err != nil {
 		return nil, readError(x.s.noted(err))
 	}
 	c := callerOf(ctx)
 	resp := &apiv1.WhoAmIResponse{
 		Subject: validText(string(c.Subject)), Name: validText(c.Name), Groups: convertTexts[string](c.Groups), TokenId: c.Token.String(),
-		Expires: instant(fsm.Millis(c.Expires)), Mode: accessModeOf(p), Namespace: access.DefaultNamespaceName,
-		DeniedProcedures: x.s.gate.deniedProcedures(p, c),
+		Expires: instant(fsm.Millis(c.Expires)), Mode: accessModeOf(rs), Namespace: access.DefaultNamespaceName,
+		DeniedProcedures: x.s.gate.deniedProcedures(rs, c),
 	}
 	for _, permission := range access.Permissions() {
-		switch patterns := x.s.gate.held(p, c, permission); {
+		switch patterns := x.s.gate.held(rs, c, permission); {
 		case slices.Contains(patterns, access.Everything):
 			resp.Permissions = append(resp.Permissions, &apiv1.HeldPermission{Permission: string(permission)})
 		case len(patterns) > 0:
 			resp.Permissions = append(resp.Permissions, &apiv1.HeldPermission{Permission: string(permission), Patterns: patterns})
 		}
 	}
-	for _, b := range bindingsOf(p, c) {
+	for _, b := range bindingsOf(rs, c) {
 		resp.Roles = append(resp.Roles, b.Role)
 	}
 	slices.Sort(resp.Roles)
@@ -69,8 +69,8 @@ func (x *accessService) WhoAmI(ctx context.Context, _ *apiv1.WhoAmIRequest) (*ap
 }
 
 // bindingsOf returns the bindings of a caller's subject and groups.
-func bindingsOf(p *access.Rules, c *access.Caller) (bindings []access.Binding) {
-	for _, b := range p.Bindings {
+func bindingsOf(rs *access.Rules, c *access.Caller) (bindings []access.Binding) {
+	for _, b := range rs.Bindings {
 		if b.Subject == c.Subject || slices.Contains(c.Groups, b.Subject) {
 			bindings = append(bindings, b)
 		}
@@ -104,19 +104,19 @@ func (x *accessService) Can(ctx context.Context, req *apiv1.CanRequest) (*apiv1.
 		}
 		c = &access.Caller{Subject: access.Subject(req.Subject), Groups: convertTexts[access.Subject](req.Groups)}
 	}
-	p, err := x.policy(ctx)
+	rs, err := x.rules(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if name, isAccount := c.Subject.Account(); isAccount {
-		switch a, ok := p.Account(name); {
+		switch a, ok := rs.Account(name); {
 		case !ok:
 			return nil, readError(notFound("account", name))
 		case a.Disabled:
 			return &apiv1.CanResponse{Reason: string(c.Subject) + " is disabled"}, nil
 		}
 	}
-	return explainPermission(p, c, access.Permission(req.Permission), req.Name), nil
+	return explainPermission(rs, c, access.Permission(req.Permission), req.Name), nil
 }
 
 func checkCanRequest(req *apiv1.CanRequest) error {
@@ -146,12 +146,12 @@ func checkSubjectFilter(subject string) error {
 }
 
 // explainPermission names the binding that allows a call, or returns the text of the refusal.
-func explainPermission(p *access.Rules, c *access.Caller, permission access.Permission, name string) *apiv1.CanResponse {
+func explainPermission(rs *access.Rules, c *access.Caller, permission access.Permission, name string) *apiv1.CanResponse {
 	if c.Subject == access.Root {
 		return &apiv1.CanResponse{Allowed: true, Reason: "the holder of the cluster key has every permission"}
 	}
-	roles := slices.Concat(access.BuiltInRoles(), p.Roles)
-	for _, b := range bindingsOf(p, c) {
+	roles := slices.Concat(access.BuiltInRoles(), rs.Roles)
+	for _, b := range bindingsOf(rs, c) {
 		grants := slices.ContainsFunc(roles, func(r access.Role) bool { return r.Name == b.Role && slices.Contains(r.Permissions, permission) })
 		if !grants || name != "" && len(b.Patterns) > 0 && !access.MatchAny(b.Patterns, name) {
 			continue
@@ -162,7 +162,7 @@ func explainPermission(p *access.Rules, c *access.Caller, permission access.Perm
 		}
 		return &apiv1.CanResponse{Allowed: true, Reason: reason}
 	}
-	return &apiv1.CanResponse{Reason: validText(p.Deny(c, permission, name).Error())}
+	return &apiv1.CanResponse{Reason: validText(rs.Deny(c, permission, name).Error())}
 }
 
 // SetMode switches the mode. Unless it is forced, it does not enforce while that would refuse recent callers.
@@ -171,11 +171,11 @@ func (x *accessService) SetMode(ctx context.Context, req *apiv1.SetModeRequest) 
 	if !enforce && req.Mode != apiv1.AccessMode_ACCESS_MODE_OPEN {
 		return nil, changeError(unknownValue("mode", req.Mode.Descriptor()))
 	}
-	p, err := x.policy(ctx)
+	rs, err := x.rules(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if enforce && !p.Enforced && !req.Force {
+	if enforce && !rs.Enforced && !req.Force {
 		report, err := x.s.accessReport(ctx, 0)
 		if err != nil {
 			return nil, err
@@ -211,11 +211,11 @@ func (x *accessService) Report(ctx context.Context, req *apiv1.AccessReportReque
 	return x.s.accessReport(ctx, seconds(req.SinceSeconds))
 }
 
-// policy returns a linearizable policy, or an error that is ready for the client.
-func (x *accessService) policy(ctx context.Context) (*access.Rules, error) {
-	p, err := x.s.gate.policy(ctx)
+// rules returns the access rules after a linearizable read, or an error that is ready for the client.
+func (x *accessService) rules(ctx context.Context) (*access.Rules, error) {
+	rs, err := x.s.gate.rules(ctx)
 	if err != nil {
 		return nil, readError(x.s.noted(err))
 	}
-	return p, nil
+	return rs, nil
 }

@@ -17,7 +17,7 @@ const defaultTokenLifetime = 365 * 24 * time.Hour
 
 // PutAccount creates or replaces an account. It keeps the tags, which only Conductor's API manages.
 func (x *accessService) PutAccount(ctx context.Context, req *apiv1.PutAccountRequest) (*apiv1.PutAccountResponse, error) {
-	before, err := x.policy(ctx)
+	before, err := x.rules(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (x *accessService) PutAccount(ctx context.Context, req *apiv1.PutAccountReq
 	} else {
 		x.s.awaitOwnNode(ctx, out.Position.Index)
 	}
-	after := x.s.gate.current().policy
+	after := x.s.gate.current().rules
 	if stored, ok := after.Account(req.Name); ok { // another caller may already have deleted it
 		account = stored
 	}
@@ -45,11 +45,11 @@ func (x *accessService) PutAccount(ctx context.Context, req *apiv1.PutAccountReq
 
 // ListAccounts returns all accounts.
 func (x *accessService) ListAccounts(ctx context.Context, _ *apiv1.ListAccountsRequest) (*apiv1.ListAccountsResponse, error) {
-	p, err := x.policy(ctx)
+	rs, err := x.rules(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.ListAccountsResponse{Accounts: accountMessages(p, p.Accounts...)}, nil
+	return &apiv1.ListAccountsResponse{Accounts: accountMessages(rs, rs.Accounts...)}, nil
 }
 
 // DeleteAccount deletes an account with its tokens and bindings.
@@ -57,8 +57,8 @@ func (x *accessService) DeleteAccount(ctx context.Context, req *apiv1.DeleteAcco
 	return x.s.reduceAccess(ctx, req.RequestId, &fsm.DeleteAccount{Name: req.Name})
 }
 
-// accountMessages converts accounts, and adds their bindings and token counts from a policy.
-func accountMessages(p *access.Rules, accounts ...access.Account) []*apiv1.Account {
+// accountMessages converts accounts, and adds their bindings and token counts from the access rules.
+func accountMessages(rs *access.Rules, accounts ...access.Account) []*apiv1.Account {
 	list := make([]*apiv1.Account, len(accounts))
 	bySubject := make(map[access.Subject]*apiv1.Account, len(accounts))
 	for i, a := range accounts {
@@ -68,13 +68,13 @@ func accountMessages(p *access.Rules, accounts ...access.Account) []*apiv1.Accou
 		}
 		bySubject[access.AccountSubject(a.Name)] = list[i]
 	}
-	for _, b := range p.Bindings {
+	for _, b := range rs.Bindings {
 		if m := bySubject[b.Subject]; m != nil {
 			m.Bindings = append(m.Bindings, bindingMessage(b))
 		}
 	}
-	for i := range p.Tokens {
-		if m := bySubject[p.Tokens[i].Subject]; m != nil {
+	for i := range rs.Tokens {
+		if m := bySubject[rs.Tokens[i].Subject]; m != nil {
 			m.TokenCount++
 		}
 	}
@@ -104,7 +104,7 @@ func (x *accessService) IssueToken(ctx context.Context, req *apiv1.IssueTokenReq
 	}
 	// The response has the only copy of the secret, so a node that lags estimates the times instead of failing.
 	x.s.awaitOwnNode(ctx, out.Position.Index)
-	if stored, ok := x.s.gate.current().policy.Token(token.ID); ok {
+	if stored, ok := x.s.gate.current().rules.Token(token.ID); ok {
 		token = stored
 	} else if token.Created, token.CreatedBy = x.s.gate.now(), callerOf(ctx).Subject; lifetime != 0 {
 		token.Expires = token.Created + int64(lifetime)
@@ -118,13 +118,13 @@ func (x *accessService) ListTokens(ctx context.Context, req *apiv1.ListTokensReq
 	if err := checkSubjectFilter(req.Subject); err != nil {
 		return nil, readError(err)
 	}
-	p, err := x.policy(ctx)
+	rs, err := x.rules(ctx)
 	if err != nil {
 		return nil, err
 	}
 	resp, now := &apiv1.ListTokensResponse{}, x.s.gate.now()
-	for i := range p.Tokens {
-		if t := &p.Tokens[i]; req.Subject == "" || t.Subject == access.Subject(req.Subject) {
+	for i := range rs.Tokens {
+		if t := &rs.Tokens[i]; req.Subject == "" || t.Subject == access.Subject(req.Subject) {
 			resp.Tokens = append(resp.Tokens, tokenMessage(t, now))
 		}
 	}

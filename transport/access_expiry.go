@@ -20,11 +20,11 @@ const (
 )
 
 // expiringTokens returns the usable tokens of accounts that expire within expiryNotice, soonest first.
-func expiringTokens(p *access.Rules, now int64) (tokens []*access.Token) {
-	for i := range p.Tokens {
-		t := &p.Tokens[i]
+func expiringTokens(rs *access.Rules, now int64) (tokens []*access.Token) {
+	for i := range rs.Tokens {
+		t := &rs.Tokens[i]
 		longLived := !t.IsLogin() && t.Expires-t.Created > shortLifetime.Milliseconds()
-		if longLived && t.Expires-now <= expiryNotice.Milliseconds() && p.Check(&access.Caller{Token: t.ID, Expires: t.Expires}, now) == nil {
+		if longLived && t.Expires-now <= expiryNotice.Milliseconds() && rs.Check(&access.Caller{Token: t.ID, Expires: t.Expires}, now) == nil {
 			tokens = append(tokens, t)
 		}
 	}
@@ -33,8 +33,8 @@ func expiringTokens(p *access.Rules, now int64) (tokens []*access.Token) {
 }
 
 // expiryWarnings describes the tokens that expire soon.
-func expiryWarnings(p *access.Rules, now int64) (warnings []string) {
-	tokens := expiringTokens(p, now)
+func expiryWarnings(rs *access.Rules, now int64) (warnings []string) {
+	tokens := expiringTokens(rs, now)
 	for _, t := range tokens[:min(len(tokens), maxExpiryWarnings)] {
 		warnings = append(warnings, fmt.Sprintf("token %s of %s expires at %s", t.ID, t.Subject, time.UnixMilli(t.Expires).UTC().Format(time.RFC3339)))
 	}
@@ -46,8 +46,8 @@ func expiryWarnings(p *access.Rules, now int64) (warnings []string) {
 
 // accessMetrics returns the number of tokens that expire soon, and the backlog of the audit sink.
 func (s *Server) accessMetrics() []meter.Sample {
-	p := s.gate.current().policy
-	samples := []meter.Sample{meter.TokensExpiring.Is(float64(len(expiringTokens(p, s.gate.now()))))}
+	rs := s.gate.current().rules
+	samples := []meter.Sample{meter.TokensExpiring.Is(float64(len(expiringTokens(rs, s.gate.now()))))}
 	v, _ := s.gate.Stale()
 	for _, chain := range access.Chains() {
 		backlog := uint64(0)

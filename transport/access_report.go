@@ -78,8 +78,8 @@ type nodeFindings struct {
 
 // noteCall adds an admitted call to the access report if it has no credential or no TLS. Plain text on
 // loopback is always allowed, so it is not a finding.
-func (g *gate) noteCall(req *request, p *access.Rules, plainText bool) {
-	if !g.hasKey() || !plainText && p.Enforced {
+func (g *gate) noteCall(req *request, rs *access.Rules, plainText bool) {
+	if !g.hasKey() || !plainText && rs.Enforced {
 		return
 	}
 	var permission access.Permission
@@ -156,7 +156,7 @@ func (s *Server) accessReport(ctx context.Context, since time.Duration) (*apiv1.
 	since = cmp.Or(since, defaultReportWindow)
 	nodes, unreached := s.gatherFindings(ctx)
 	resp := &apiv1.AccessReportResponse{Mode: apiv1.AccessMode_ACCESS_MODE_OPEN, UnreachedNodes: unreached}
-	if s.gate.current().policy.Enforced {
+	if s.gate.current().rules.Enforced {
 		resp.Mode = apiv1.AccessMode_ACCESS_MODE_ENFORCED
 	}
 	for name, node := range nodes {

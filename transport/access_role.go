@@ -18,12 +18,12 @@ func (x *accessService) PutRole(ctx context.Context, req *apiv1.PutRoleRequest) 
 
 // ListRoles returns the built-in roles, followed by the custom roles.
 func (x *accessService) ListRoles(ctx context.Context, _ *apiv1.ListRolesRequest) (*apiv1.ListRolesResponse, error) {
-	p, err := x.policy(ctx)
+	rs, err := x.rules(ctx)
 	if err != nil {
 		return nil, err
 	}
 	resp, builtIn := &apiv1.ListRolesResponse{Permissions: convertTexts[string](access.Permissions())}, access.BuiltInRoles()
-	for i, r := range slices.Concat(builtIn, p.Roles) {
+	for i, r := range slices.Concat(builtIn, rs.Roles) {
 		_, unrestricted := r.WithoutPatterns()
 		resp.Roles = append(resp.Roles, &apiv1.Role{
 			Name: r.Name, Description: validText(r.Description), Permissions: convertTexts[string](r.Permissions),
@@ -56,12 +56,12 @@ func (x *accessService) ListBindings(ctx context.Context, req *apiv1.ListBinding
 	if err := checkSubjectFilter(req.Subject); err != nil {
 		return nil, readError(err)
 	}
-	p, err := x.policy(ctx)
+	rs, err := x.rules(ctx)
 	if err != nil {
 		return nil, err
 	}
 	resp := &apiv1.ListBindingsResponse{}
-	for _, b := range p.Bindings {
+	for _, b := range rs.Bindings {
 		if req.Subject == "" || b.Subject == access.Subject(req.Subject) {
 			resp.Bindings = append(resp.Bindings, bindingMessage(b))
 		}

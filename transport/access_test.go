@@ -95,7 +95,7 @@ func TestPutAccountKeepsTagsAndBindings(t *testing.T) {
 	s, tags := serveEnforced(t), []access.Tag{{Key: "team", Value: "a"}}
 	s.commit(&fsm.PutAccount{Account: access.Account{Name: "app", Tags: tags}, Roles: []string{access.RoleWorker}})
 	s.expect(t, s.rootToken(), accessRPC+"PutAccount", `{"name":"app","disabled":true}`, 200, `"role":"worker"`)
-	if a, _ := s.latest().Policy().Account("app"); !a.Disabled || !slices.Equal(a.Tags, tags) {
+	if a, _ := s.latest().AccessRules().Account("app"); !a.Disabled || !slices.Equal(a.Tags, tags) {
 		t.Errorf("got %+v, want a disabled account with its tags", a)
 	}
 }
@@ -126,11 +126,11 @@ func TestNodeWithoutAKeyReportsTheOpenMode(t *testing.T) {
 	s.expect(t, "", accessRPC+"Logout", "{}", 200)
 }
 
-func TestCanAgreesWithThePolicy(t *testing.T) {
+func TestCanAgreesWithTheRules(t *testing.T) {
 	s := serveEnforced(t)
 	s.groupLogin()
 	worker := s.account("mailer", access.RoleWorker, "mail*")
-	p, root := s.latest().Policy(), s.accessClient(s.rootToken())
+	p, root := s.latest().AccessRules(), s.accessClient(s.rootToken())
 	for _, c := range []access.Caller{{Subject: "account:mailer"}, {Subject: "user:sso/bob"}, {Subject: "user:sso/bob", Groups: []access.Subject{"group:sso/ops"}}} {
 		for _, q := range [][2]string{{"task.work", ""}, {"task.work", "mail1"}, {"task.work", "mail:x"}, {"execution.read", ""}} {
 			res, err := root.Can(t.Context(), &apiv1.CanRequest{Permission: q[0], Name: q[1], Subject: string(c.Subject), Groups: convertTexts[string](c.Groups)})

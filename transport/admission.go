@@ -27,7 +27,7 @@ func (s *Server) admitted(next http.Handler) http.Handler {
 		switch err := s.gate.admit(req, r); {
 		case err == nil:
 			next.ServeHTTP(w, r)
-		case isScrapeWithCredential(r) && errors.Is(err, errPolicyUnknown) && !s.gate.isUsable(s.gate.current().policy):
+		case isScrapeWithCredential(r) && errors.Is(err, errRulesUnknown) && !s.gate.isUsable(s.gate.current().rules):
 			writeMinimalMetrics(w, s.deps.Version)
 		case req.admitted || !req.isAnonymous():
 			s.refuseAndDrain(w, r, err)

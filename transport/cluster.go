@@ -35,7 +35,7 @@ func (c *cluster) Status(ctx context.Context, _ *apiv1.ClusterStatusRequest) (*a
 		KeyRequired:   st.KeyRequired,
 		Size:          uint32(v.ClusterSize()),
 	}
-	resp.AccessWarnings = expiryWarnings(c.s.gate.current().policy, c.s.gate.now())
+	resp.AccessWarnings = expiryWarnings(c.s.gate.current().rules, c.s.gate.now())
 	for _, k := range st.Keys {
 		resp.ClusterKeys = append(resp.ClusterKeys, &apiv1.ClusterKey{Id: k.ID, InUse: k.InUse})
 	}
@@ -78,7 +78,7 @@ func (c *cluster) Status(ctx context.Context, _ *apiv1.ClusterStatusRequest) (*a
 }
 
 func (c *cluster) accessMode() string {
-	if c.s.gate.current().policy.Enforced {
+	if c.s.gate.current().rules.Enforced {
 		return "enforced"
 	}
 	return "open"

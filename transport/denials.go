@@ -164,7 +164,7 @@ func (g *gate) auditDenials(ctx context.Context) {
 }
 
 func (g *gate) flushDenials(ctx context.Context) {
-	if !g.current().policy.KeyRequired {
+	if !g.current().rules.KeyRequired {
 		return // the cluster has no audit log yet
 	}
 	list := g.denials.take()

@@ -291,14 +291,14 @@ type Deps struct {
 
 	// ClusterKeys is nil for a node without a cluster key. Such a node admits every caller.
 	ClusterKeys *keyring.Source
-	// Access returns the node's policy and State version, and a channel that is closed when either changes. It must
+	// Access returns the node's access rules and State version, and a channel that is closed when either changes. It must
 	// be cheap, and must include every entry that a View or an outcome has shown. ClusterKeys requires it.
 	Access func() (*access.Rules, fsm.Version, <-chan struct{})
 	// KeyRequired reports whether the node requires the cluster key, which it knows before State does.
 	KeyRequired func() bool
 	// VerifyJWT returns the caller of a JWT. An error for which fsm.Definite is true means that the issuer is unreachable.
 	// If it is nil, the server verifies JWTs with package oidc.
-	VerifyJWT func(ctx context.Context, p *access.Rules, token string) (*access.Caller, error)
+	VerifyJWT func(ctx context.Context, rs *access.Rules, token string) (*access.Caller, error)
 	// PeerFindings returns Server.AccessFindings of every other node by node name, and the names of those that did not respond.
 	PeerFindings func(ctx context.Context) (findings map[string][]byte, unreached []string)
 	// RateLimits limits the callers of this node.

@@ -50,15 +50,15 @@ type gate struct {
 	knownVersion atomic.Uint32 // a version that State has reached
 }
 
-// accessState is a policy with the State version at which the node published it.
+// accessState holds the access rules and the State version at which the node published them.
 type accessState struct {
-	policy  *access.Rules
+	rules   *access.Rules
 	version fsm.Version
-	changed <-chan struct{} // closed when a newer policy is published
+	changed <-chan struct{} // closed when newer rules are published
 }
 
-// keylessPolicy is the policy of a node without a cluster key.
-var keylessPolicy = access.NewRules(access.Contents{Settings: access.Settings{Revision: 1}})
+// keylessRules are the access rules of a node without a cluster key.
+var keylessRules = access.NewRules(access.Contents{Settings: access.Settings{Revision: 1}})
 
 func newGate(d *Deps) *gate {
 	g := &gate{
@@ -85,13 +85,13 @@ func (g *gate) run(ctx context.Context) {
 
 func (g *gate) hasKey() bool { return g.keys != nil }
 
-// current returns the node's policy with one atomic load.
+// current returns the node's access rules with one atomic load.
 func (g *gate) current() accessState {
 	if !g.hasKey() {
-		return accessState{policy: keylessPolicy}
+		return accessState{rules: keylessRules}
 	}
-	policy, version, changed := g.published()
-	return accessState{policy, version, changed}
+	rules, version, changed := g.published()
+	return accessState{rules, version, changed}
 }
 
 // now returns cluster time in Unix milliseconds.
@@ -109,20 +109,20 @@ func (g *gate) admit(req *request, r *http.Request) error {
 	if req.op.public {
 		return nil
 	}
-	state, err := g.decide(req, req, func(p *access.Rules) error { return g.checkCall(req, p) })
+	state, err := g.decide(req, req, func(rs *access.Rules) error { return g.checkCall(req, rs) })
 	if err != nil {
 		return err
 	}
 	req.admitted = true
-	req.checked.Store(state.policy)
-	g.noteCall(req, state.policy, r.TLS == nil)
+	req.checked.Store(state.rules)
+	g.noteCall(req, state.rules, r.TLS == nil)
 	if req.op.unmetered {
 		return nil
 	}
 	return g.limit(req, g.limiters.requests, "requests")
 }
 
-// Linearizable implements Views. It checks the call again if the policy has changed since its admission.
+// Linearizable implements Views. It checks the call again if the rules have changed since its admission.
 func (g *gate) Linearizable(ctx context.Context) (fsm.View, error) {
 	v, err := g.views.Linearizable(ctx)
 	if err != nil {
@@ -134,7 +134,7 @@ func (g *gate) Linearizable(ctx context.Context) (fsm.View, error) {
 // AtLeast implements Views, with the checks of recent.
 func (g *gate) AtLeast(ctx context.Context, p fsm.Position) (fsm.View, error) {
 	v, err := g.views.AtLeast(ctx, p)
-	if err == nil && g.current().policy.Enforced {
+	if err == nil && g.current().rules.Enforced {
 		_, err = g.recent(ctx)
 	}
 	if err != nil {
@@ -151,7 +151,7 @@ func (g *gate) Stale() (fsm.View, time.Duration) { return g.views.Stale() }
 // the node may have missed revocations for more than maxStaleness.
 func (g *gate) recent(ctx context.Context) (fsm.View, error) {
 	v, age := g.views.Stale()
-	if age > maxStaleness && g.current().policy.Enforced {
+	if age > maxStaleness && g.current().rules.Enforced {
 		if req := requestOf(ctx); req.admitted && !req.isRoot() {
 			return fsm.View{}, fmt.Errorf("%w: this node has had no contact with a leader for more than %v, so its permissions may be outdated", fsm.ErrNoLeader, maxStaleness)
 		}
@@ -159,8 +159,8 @@ func (g *gate) recent(ctx context.Context) (fsm.View, error) {
 	return g.released(ctx, v)
 }
 
-// released returns v if the call may still continue. A node publishes a policy before any View that
-// includes its entry, so the check covers all of v.
+// released returns v if the call may still continue. A node publishes new rules before any View that
+// includes their entry, so the check covers all of v.
 func (g *gate) released(ctx context.Context, v fsm.View) (fsm.View, error) {
 	if err := g.recheck(ctx); err != nil {
 		return fsm.View{}, err
@@ -172,12 +172,12 @@ func (g *gate) released(ctx context.Context, v fsm.View) (fsm.View, error) {
 func (g *gate) Park(ctx context.Context, spec fsm.SlotSpec) (fsm.StreamID, <-chan fsm.Leased, error) {
 	if g.hasKey() {
 		req, queues := requestOf(ctx), spec.Queues
-		if _, err := g.decide(ctx, req, func(p *access.Rules) error { return g.checkQueues(req, p, queues) }); err != nil {
+		if _, err := g.decide(ctx, req, func(rs *access.Rules) error { return g.checkQueues(req, rs, queues) }); err != nil {
 			return 0, nil, err
 		}
-		// The policy may have changed in between, and a concurrent check would not have seen the queues.
+		// The rules may have changed in between, and a concurrent check would not have seen the queues.
 		req.queues.Store(&queues)
-		if err := g.revalidate(ctx, req, g.current().policy); err != nil {
+		if err := g.revalidate(ctx, req, g.current().rules); err != nil {
 			return 0, nil, err
 		}
 		if !req.isAnonymous() {

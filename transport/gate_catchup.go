@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// catchUpTimeout bounds a read round, and the wait for a usable policy. It is longer than an election,
+	// catchUpTimeout bounds a read round, and the wait for usable rules. It is longer than an election,
 	// and short enough for a client to fail over within its deadline.
 	catchUpTimeout = 2 * time.Second
 	// roundInterval is the minimum time between the starts of two read rounds. It bounds the load that invalid
@@ -23,10 +23,10 @@ const (
 	startRetry = 100 * time.Millisecond
 )
 
-// errPolicyUnknown is retryable, so clients fail over to another node.
-var errPolicyUnknown = fmt.Errorf("%w: this node cannot check credentials until it has caught up with a leader", fsm.ErrNoLeader)
+// errRulesUnknown is retryable, so clients fail over to another node.
+var errRulesUnknown = fmt.Errorf("%w: this node cannot check credentials until it has caught up with a leader", fsm.ErrNoLeader)
 
-// readRounds lets concurrent callers share linearizable reads that bring the node's policy up to date.
+// readRounds lets concurrent callers share linearizable reads that bring the node's access rules up to date.
 type readRounds struct {
 	// succeeded is set by the first successful round. Until then, State may be empty or old, and look open.
 	succeeded atomic.Bool
@@ -43,7 +43,7 @@ type readRound struct {
 	ok   bool
 }
 
-// catchUp returns nil once the node's policy includes every change that was acknowledged before the call.
+// catchUp returns nil once the node's rules include every change that was acknowledged before the call.
 func (g *gate) catchUp(ctx context.Context) error {
 	r := &g.rounds
 	r.mu.Lock()
@@ -66,7 +66,7 @@ func (g *gate) catchUp(ctx context.Context) error {
 	case <-timeout.C:
 	case <-ctx.Done():
 	}
-	return errPolicyUnknown
+	return errRulesUnknown
 }
 
 // runRounds runs one round at a time until no caller waits.
@@ -104,15 +104,15 @@ func (g *gate) catchUpAtStart(ctx context.Context) {
 	}
 }
 
-// isUsable reports whether the node may decide calls with a policy. A new cluster's policy is open until its
+// isUsable reports whether the node may decide calls with the given rules. A new cluster's rules are open until its
 // leader has committed fsm.RequireKey, although the nodes require the key from the start.
-func (g *gate) isUsable(p *access.Rules) bool {
-	return !g.hasKey() || g.rounds.succeeded.Load() && (p.KeyRequired || g.keyRequired == nil || !g.keyRequired())
+func (g *gate) isUsable(rs *access.Rules) bool {
+	return !g.hasKey() || g.rounds.succeeded.Load() && (rs.KeyRequired || g.keyRequired == nil || !g.keyRequired())
 }
 
-// awaitPolicy waits briefly until the node's policy is usable. Every policy that is loaded afterwards is usable.
-func (g *gate) awaitPolicy(ctx context.Context) error {
-	if g.isUsable(g.current().policy) {
+// awaitRules waits briefly until the node's rules are usable. All later rules are usable too.
+func (g *gate) awaitRules(ctx context.Context) error {
+	if g.isUsable(g.current().rules) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
@@ -122,34 +122,34 @@ func (g *gate) awaitPolicy(ctx context.Context) error {
 	}
 	for {
 		state := g.current()
-		if g.isUsable(state.policy) {
+		if g.isUsable(state.rules) {
 			return nil
 		}
 		select {
 		case <-state.changed:
 		case <-ctx.Done():
-			return errPolicyUnknown
+			return errRulesUnknown
 		}
 	}
 }
 
-// policy returns a policy that includes every change that was acknowledged before the call.
-func (g *gate) policy(ctx context.Context) (*access.Rules, error) {
+// rules returns access rules that include every change that was acknowledged before the call.
+func (g *gate) rules(ctx context.Context) (*access.Rules, error) {
 	if g.hasKey() {
 		if err := g.catchUp(ctx); err != nil {
 			return nil, err
 		}
 	}
-	return g.localPolicy(ctx)
+	return g.localRules(ctx)
 }
 
-// localPolicy returns the node's own policy. It needs no leader once the node has caught up, and never
+// localRules returns the node's own rules. It needs no leader once the node has caught up, and never
 // fails for the key holder.
-func (g *gate) localPolicy(ctx context.Context) (*access.Rules, error) {
+func (g *gate) localRules(ctx context.Context) (*access.Rules, error) {
 	req := requestOf(ctx)
-	if err := g.awaitPolicy(ctx); err != nil && !req.isRoot() {
+	if err := g.awaitRules(ctx); err != nil && !req.isRoot() {
 		return nil, err
 	}
-	p := g.current().policy
-	return p, g.recheckAt(ctx, req, p)
+	rs := g.current().rules
+	return rs, g.recheckAt(ctx, req, rs)
 }

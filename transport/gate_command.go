@@ -14,14 +14,14 @@ import (
 
 const (
 	// maxReconsiderations bounds how often one proposal is decided again. Each time needs another change of
-	// the policy between the decision and the commit.
+	// the rules between the decision and the commit.
 	maxReconsiderations = 8
 	// recordTimeout bounds the attempt to audit an operation that may continue without its record.
 	recordTimeout = 3 * time.Second
 )
 
-// errPolicyUnsettled is retried like any other busy rejection.
-var errPolicyUnsettled = &fsm.Rejection{Code: fsm.Busy, Message: "the permissions keep changing; try again shortly"}
+// errRulesUnsettled is retried like any other busy rejection.
+var errRulesUnsettled = &fsm.Rejection{Code: fsm.Busy, Message: "the permissions keep changing; try again shortly"}
 
 // proposal is a change that a handler asks for.
 type proposal struct {
@@ -67,16 +67,16 @@ func (g *gate) command(ctx context.Context, p proposal) (*fsm.Command, error) {
 // precede expensive work.
 func (g *gate) authorize(ctx context.Context, body fsm.Body) error {
 	req := requestOf(ctx)
-	_, err := g.decide(ctx, req, func(p *access.Rules) error { return g.checkCommand(req, p, body) })
+	_, err := g.decide(ctx, req, func(rs *access.Rules) error { return g.checkCommand(req, rs, body) })
 	return err
 }
 
 // stamp authorises a command, and records the decision in it for the state machine to verify.
 func (g *gate) stamp(ctx context.Context, req *request, c *fsm.Command) error {
-	if err := g.awaitPolicy(ctx); err != nil { // the key holder is admitted earlier
+	if err := g.awaitRules(ctx); err != nil { // the key holder is admitted earlier
 		return err
 	}
-	state, err := g.decide(ctx, req, func(p *access.Rules) error { return g.checkCommand(req, p, c.Body) })
+	state, err := g.decide(ctx, req, func(rs *access.Rules) error { return g.checkCommand(req, rs, c.Body) })
 	if err == nil {
 		g.applyStamp(req, state, c)
 	}
@@ -87,9 +87,9 @@ func (g *gate) applyStamp(req *request, state accessState, c *fsm.Command) {
 	if !g.hasKey() || state.version < fsm.AccessControl {
 		return
 	}
-	c.Stamp = fsm.AccessStamp{PolicyAt: state.policy.Revision, Credential: req.caller.Token}
-	if state.policy.Enforced && fsm.IsWorkerReport(c.Body) {
-		c.Stamp.Queues = req.taskPatterns(state.policy)
+	c.Stamp = fsm.AccessStamp{RulesAt: state.rules.Revision, Credential: req.caller.Token}
+	if state.rules.Enforced && fsm.IsWorkerReport(c.Body) {
+		c.Stamp.Queues = req.taskPatterns(state.rules)
 	}
 	if !fsm.NeedsPrincipal(c.Body) {
 		return
@@ -100,22 +100,22 @@ func (g *gate) applyStamp(req *request, state accessState, c *fsm.Command) {
 	}
 }
 
-// taskScope holds the value of Stamp.Queues for one caller under one policy.
+// taskScope holds the value of Stamp.Queues for one caller under one revision of the access rules.
 type taskScope struct {
-	policy   *access.Rules
+	rules    *access.Rules
 	patterns []string
 }
 
 // taskPatterns returns the patterns of the tasks that the caller may update, or nil for all tasks. The caller
 // has passed the requirement updateTask, so a restricted list is never empty.
-func (r *request) taskPatterns(p *access.Rules) []string {
-	if scope := r.taskScope.Load(); scope != nil && scope.policy == p {
+func (r *request) taskPatterns(rs *access.Rules) []string {
+	if scope := r.taskScope.Load(); scope != nil && scope.rules == rs {
 		return scope.patterns
 	}
-	scope := &taskScope{policy: p}
-	if !p.Allows(r.caller, access.ExecutionOperate) {
-		scope.patterns = p.Patterns(r.caller, access.TaskWork)
-		if p.Allows(r.caller, access.ExecutionSignal) {
+	scope := &taskScope{rules: rs}
+	if !rs.Allows(r.caller, access.ExecutionOperate) {
+		scope.patterns = rs.Patterns(r.caller, access.TaskWork)
+		if rs.Allows(r.caller, access.ExecutionSignal) {
 			scope.patterns = append(scope.patterns, fsm.WaitingTasks)
 		}
 	}
@@ -123,12 +123,12 @@ func (r *request) taskPatterns(p *access.Rules) []string {
 	return scope.patterns
 }
 
-// propose proposes a command from the method command. If the policy changes before the commit, it decides
+// propose proposes a command from the method command. If the access rules change before the commit, it decides
 // the command again, so callers never see fsm.Reconsider.
 func (g *gate) propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error) {
 	out, err := g.proposer.Propose(ctx, c)
 	if q, _ := commandRequirement(c.Body); err == nil && out.Result.Rejection == nil && q != nil && q.managesAccess {
-		// A follower can get the outcome from the leader before it has applied the entry. Its own policy must
+		// A follower can get the outcome from the leader before it has applied the entry. Its own rules must
 		// include an access change that it acknowledges.
 		applied, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
@@ -170,7 +170,7 @@ func (g *gate) restamp(ctx context.Context, c *fsm.Command, rejected fsm.Outcome
 		return nil, nil
 	}
 	if _, err := g.views.AtLeast(ctx, rejected.Position); err != nil {
-		return nil, errPolicyUnknown
+		return nil, errRulesUnknown
 	}
 	again := *c // a proposed command is immutable
 	return &again, g.stamp(ctx, requestOf(ctx), &again)
@@ -182,23 +182,23 @@ func (g *gate) convertStampRejection(ctx context.Context, out fsm.Outcome) (fsm.
 	case r == nil:
 	case r.Code == fsm.Forbidden:
 		req := requestOf(ctx)
-		return fsm.Outcome{}, g.refused(req, forbiddenTask(g.current().policy, req.caller, r.Task))
+		return fsm.Outcome{}, g.refused(req, forbiddenTask(g.current().rules, req.caller, r.Task))
 	case r.Code == fsm.Reconsider:
-		out.Result.Rejection = errPolicyUnsettled
+		out.Result.Rejection = errRulesUnsettled
 	}
 	return out, nil
 }
 
 // forbiddenTask explains why a caller may not update a task. It does not name the task's queue.
-func forbiddenTask(p *access.Rules, c *access.Caller, id fsm.TaskID) error {
+func forbiddenTask(rs *access.Rules, c *access.Caller, id fsm.TaskID) error {
 	permission := access.TaskWork
-	if p.AllowsAll(c, access.TaskWork) { // the task is not for workers
+	if rs.AllowsAll(c, access.TaskWork) { // the task is not for workers
 		permission = access.ExecutionSignal
-		if p.Allows(c, access.ExecutionSignal) {
+		if rs.Allows(c, access.ExecutionSignal) {
 			permission = access.ExecutionOperate
 		}
 	}
-	return fmt.Errorf("cannot update task %s: %w", id, p.Deny(c, permission, ""))
+	return fmt.Errorf("cannot update task %s: %w", id, rs.Deny(c, permission, ""))
 }
 
 // record commits the audit record of an operation that has no command of its own. The commit also proves
@@ -208,7 +208,7 @@ func forbiddenTask(p *access.Rules, c *access.Caller, id fsm.TaskID) error {
 // may anybody in the open mode, because a backup of a broken cluster must remain possible.
 func (g *gate) record(ctx context.Context, action, target string) error {
 	req := requestOf(ctx)
-	if state := g.current(); !g.hasKey() || g.isUsable(state.policy) && !state.policy.KeyRequired {
+	if state := g.current(); !g.hasKey() || g.isUsable(state.rules) && !state.rules.KeyRequired {
 		return nil // the cluster has no audit log yet
 	}
 	attempt, cancel := context.WithTimeout(ctx, recordTimeout)
@@ -220,7 +220,7 @@ func (g *gate) record(ctx context.Context, action, target string) error {
 	switch {
 	case err == nil || isDenied(err) || isUnauthenticated(err):
 		return err
-	case !req.isRoot() && g.current().policy.Enforced:
+	case !req.isRoot() && g.current().rules.Enforced:
 		return fmt.Errorf("%w: cannot write the audit record of this operation (%s); without a quorum, use the cluster key (--keys)",
 			fsm.ErrNoLeader, Describe(err).Message)
 	}
@@ -259,7 +259,7 @@ var (
 	writeSecret      = needs(access.SecretWrite)
 	manageCluster    = needs(access.ClusterAdmin)
 	manageAccounts   = managing(access.AccessManage)
-	managePolicy     = managing(access.ClusterAdmin)
+	manageRules      = managing(access.ClusterAdmin)
 )
 
 // commandRequirement is the table of commands. It returns nil for a command that no caller may propose. name
@@ -303,7 +303,7 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 	case *fsm.PutAccount, *fsm.DeleteAccount, *fsm.IssueToken, *fsm.RevokeTokens, *fsm.SetTokenStatus, *fsm.PutBinding, *fsm.DeleteBinding:
 		return &manageAccounts, ""
 	case *fsm.PutRole, *fsm.DeleteRole, *fsm.PutProvider, *fsm.DeleteProvider, *fsm.SetAccessMode, *fsm.SetAuditSink:
-		return &managePolicy, ""
+		return &manageRules, ""
 	case *fsm.RecordOperation:
 		return &anyCredential, "" // the operation's own row decides
 	}
@@ -319,16 +319,16 @@ func startedDefinition(c *fsm.StartExecution) string {
 }
 
 // checkCommand checks the type and the fields of a command.
-func (g *gate) checkCommand(req *request, p *access.Rules, body fsm.Body) error {
+func (g *gate) checkCommand(req *request, rs *access.Rules, body fsm.Body) error {
 	switch c := body.(type) {
 	case *fsm.StartExecution:
 		if len(c.Definition) > 0 && !isJob(c) {
-			if err := g.evaluate(req, p, &writeDefinition, ""); err != nil {
+			if err := g.evaluate(req, rs, &writeDefinition, ""); err != nil {
 				return fmt.Errorf("%w. A start with an inline definition needs it: register the definition, and start it by name", err)
 			}
 		}
 	case *fsm.AdvanceFunction:
-		if err := g.checkCalls(req, p, c.Calls); err != nil {
+		if err := g.checkCalls(req, rs, c.Calls); err != nil {
 			return err
 		}
 	case *fsm.IssueToken:
@@ -344,5 +344,5 @@ func (g *gate) checkCommand(req *request, p *access.Rules, body fsm.Body) error 
 	if q == nil {
 		return fmt.Errorf("the command %T has no requirement in gate_command.go", body)
 	}
-	return g.evaluate(req, p, q, name)
+	return g.evaluate(req, rs, q, name)
 }

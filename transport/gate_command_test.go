@@ -197,7 +197,7 @@ func TestBulkAndItsDryRunNeedThePermissionOfTheOperation(t *testing.T) {
 func TestCallersNeverSeeReconsider(t *testing.T) {
 	s := serveEnforced(t)
 	c := s.as(s.account("dev", access.RoleDeveloper))
-	var changes atomic.Int64 // the number of proposals that a change of the policy will precede
+	var changes atomic.Int64 // the number of proposals that a change of the access rules will precede
 	interfere := func() {
 		if changes.Add(-1) >= 0 {
 			s.commit(&fsm.PutAccount{Account: access.Account{Name: "unrelated"}})

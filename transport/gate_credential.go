@@ -49,7 +49,7 @@ func (g *gate) identifyRequest(req *request, r *http.Request) error {
 	token, fromCookie := credentialOf(r, req.op)
 	certified := certificateCaller(r.TLS)
 	if req.op.public && token == "" && certified == nil {
-		return nil // a probe must not wait for the policy
+		return nil // a probe must not wait for the rules
 	}
 	if certified != nil && !isIssued(token) && !isJWT(token) {
 		token = ""
@@ -136,7 +136,7 @@ func (g *gate) authenticate(ctx context.Context, token string) (*access.Caller, 
 	}
 	req := requestOf(ctx)
 	caller, err := g.identify(ctx, req, token)
-	if err == nil && token == "" && g.current().policy.Enforced {
+	if err == nil && token == "" && g.current().rules.Enforced {
 		err = &unauthenticatedError{cause: errNoCredential}
 	}
 	if err != nil {
@@ -154,21 +154,21 @@ func (g *gate) identify(ctx context.Context, req *request, token string) (*acces
 		}
 		return &access.Caller{Subject: access.Root, Expires: expires.UnixMilli()}, nil
 	}
-	if err := g.awaitPolicy(ctx); err != nil {
+	if err := g.awaitRules(ctx); err != nil {
 		return nil, err
 	}
 	if isIssued(token) {
 		return g.identifyIssued(ctx, req, token)
 	}
-	p, err := g.current().policy, error(nil)
+	rs, err := g.current().rules, error(nil)
 	if isJWT(token) && g.verifyJWT != nil {
 		var caller *access.Caller
-		if caller, err = g.identifyJWT(ctx, p, token); err == nil {
+		if caller, err = g.identifyJWT(ctx, rs, token); err == nil {
 			return caller, nil
 		}
 	}
 	switch {
-	case token == "" || !p.Enforced: // released SDKs send the token "open", and proxies send their own
+	case token == "" || !rs.Enforced: // released SDKs send the token "open", and proxies send their own
 		return anonymous, nil
 	case err == nil:
 		err = &unauthenticatedError{cause: errMalformedToken}
@@ -185,7 +185,7 @@ func (g *gate) identifyIssued(ctx context.Context, req *request, token string) (
 	if !ok {
 		return nil, g.failed(req, token, &unauthenticatedError{cause: errMalformedToken})
 	}
-	caller, err := g.current().policy.Authenticate(credential, g.now())
+	caller, err := g.current().rules.Authenticate(credential, g.now())
 	if err == nil {
 		return caller, nil
 	}
@@ -196,7 +196,7 @@ func (g *gate) identifyIssued(ctx context.Context, req *request, token string) (
 		if err := g.catchUp(ctx); err != nil {
 			return nil, err
 		}
-		if caller, err = g.current().policy.Authenticate(credential, g.now()); err == nil {
+		if caller, err = g.current().rules.Authenticate(credential, g.now()); err == nil {
 			return caller, nil
 		}
 	}
@@ -204,8 +204,8 @@ func (g *gate) identifyIssued(ctx context.Context, req *request, token string) (
 }
 
 // identifyJWT verifies a JWT. An error other than *unauthenticatedError means that the issuer is unreachable.
-func (g *gate) identifyJWT(ctx context.Context, p *access.Rules, token string) (*access.Caller, error) {
-	caller, err := g.verifyJWT(ctx, p, token)
+func (g *gate) identifyJWT(ctx context.Context, rs *access.Rules, token string) (*access.Caller, error) {
+	caller, err := g.verifyJWT(ctx, rs, token)
 	if err == nil || fsm.Definite(err) || ctx.Err() != nil {
 		return caller, err
 	}
@@ -216,8 +216,8 @@ func (g *gate) identifyJWT(ctx context.Context, p *access.Rules, token string) (
 var errProviderChanged = &fsm.Rejection{Code: fsm.Busy, Message: "the identity provider has changed during the call; try again"}
 
 // reverifyJWT returns an error if the JWT of an open call no longer identifies the same caller.
-func (g *gate) reverifyJWT(ctx context.Context, p *access.Rules, req *request) error {
-	caller, err := g.identifyJWT(ctx, p, req.jwt)
+func (g *gate) reverifyJWT(ctx context.Context, rs *access.Rules, req *request) error {
+	caller, err := g.identifyJWT(ctx, rs, req.jwt)
 	if err == nil && (caller.Subject != req.caller.Subject || !slices.Equal(caller.Groups, req.caller.Groups)) {
 		return errProviderChanged
 	}
@@ -225,12 +225,12 @@ func (g *gate) reverifyJWT(ctx context.Context, p *access.Rules, req *request) e
 }
 
 // checkCredential returns an error if the credential of an authenticated caller is no longer valid.
-func (g *gate) checkCredential(req *request, p *access.Rules) error {
+func (g *gate) checkCredential(req *request, rs *access.Rules) error {
 	c := req.caller
 	if c.Token == 0 && c.Expires == 0 || req.outlivesExpiry() {
 		return nil
 	}
-	if err := p.Check(c, g.timeOf(req)); err != nil {
+	if err := rs.Check(c, g.timeOf(req)); err != nil {
 		return &unauthenticatedError{cause: err, token: c.Token}
 	}
 	return nil

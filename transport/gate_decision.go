@@ -17,66 +17,66 @@ var (
 	readResult  = needs(access.ExecutionRead, access.ExecutionStart)
 )
 
-// applies reports whether a policy's mode checks a requirement at all.
-func (q *requirement) applies(p *access.Rules) bool { return p.Enforced || q.managesAccess }
+// applies reports whether the access mode checks a requirement at all.
+func (q *requirement) applies(rs *access.Rules) bool { return rs.Enforced || q.managesAccess }
 
-// evaluate checks a requirement in the mode of a policy. In the open mode it allows a call that the bindings
+// evaluate checks a requirement in the access mode of the rules. In the open mode it allows a call that the bindings
 // do not cover, and adds it to the access report.
-func (g *gate) evaluate(req *request, p *access.Rules, q *requirement, name string) error {
+func (g *gate) evaluate(req *request, rs *access.Rules, q *requirement, name string) error {
 	switch {
 	case q.managesAccess && !g.hasKey():
 		return errNoClusterKey
-	case req.isAnonymous() && q.applies(p):
+	case req.isAnonymous() && q.applies(rs):
 		return &unauthenticatedError{cause: errNoCredential}
 	case req.isAnonymous():
 		return nil
 	}
-	missing := q.missing(p, req.caller, name)
+	missing := q.missing(rs, req.caller, name)
 	switch {
 	case missing == "":
 		return nil
-	case !q.applies(p):
+	case !q.applies(rs):
 		g.findings.add(req, noPermission, missing)
 		return nil
 	case !missing.TakesPatterns():
 		name = "" // the caller may not be allowed to know it
 	}
-	return p.Deny(req.caller, missing, name)
+	return rs.Deny(req.caller, missing, name)
 }
 
 // checkCall checks everything that a call depends on while it lasts: its credential, the requirement of its
 // operation, and its queues.
-func (g *gate) checkCall(req *request, p *access.Rules) error {
-	if err := g.checkCredential(req, p); err != nil {
+func (g *gate) checkCall(req *request, rs *access.Rules) error {
+	if err := g.checkCredential(req, rs); err != nil {
 		return err
 	}
-	if err := g.evaluate(req, p, &req.op.requirement, ""); err != nil {
+	if err := g.evaluate(req, rs, &req.op.requirement, ""); err != nil {
 		return err
 	}
 	if queues := req.queues.Load(); queues != nil {
-		return g.checkQueues(req, p, *queues)
+		return g.checkQueues(req, rs, *queues)
 	}
 	return nil
 }
 
-func (g *gate) checkQueues(req *request, p *access.Rules, queues []fsm.Queue) error {
+func (g *gate) checkQueues(req *request, rs *access.Rules, queues []fsm.Queue) error {
 	for _, q := range queues {
-		if err := g.evaluate(req, p, &workOnQueue, string(q)); err != nil {
+		if err := g.evaluate(req, rs, &workOnQueue, string(q)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// decide runs a check with the current policy, records a refusal, and returns the state that it used. Before
+// decide runs a check with the current access rules, records a refusal, and returns the state that it used. Before
 // the first denial of a call it catches up once, because another node may have just granted the permission.
 func (g *gate) decide(ctx context.Context, req *request, check func(*access.Rules) error) (accessState, error) {
 	for {
 		state := g.current()
-		if err := g.recheckAt(ctx, req, state.policy); err != nil {
+		if err := g.recheckAt(ctx, req, state.rules); err != nil {
 			return state, err
 		}
-		err := check(state.policy)
+		err := check(state.rules)
 		if err == nil {
 			return state, nil
 		}
@@ -91,30 +91,30 @@ func (g *gate) recheck(ctx context.Context) error {
 	if !g.hasKey() {
 		return nil
 	}
-	return g.recheckAt(ctx, requestOf(ctx), g.current().policy)
+	return g.recheckAt(ctx, requestOf(ctx), g.current().rules)
 }
 
-// recheckAt is recheck for a given policy. While the policy is unchanged, it only compares a pointer.
-func (g *gate) recheckAt(ctx context.Context, req *request, p *access.Rules) error {
-	if req.checked.Load() == p {
+// recheckAt is recheck for the given rules. While the rules are unchanged, it only compares a pointer.
+func (g *gate) recheckAt(ctx context.Context, req *request, rs *access.Rules) error {
+	if req.checked.Load() == rs {
 		return nil
 	}
-	return g.revalidate(ctx, req, p)
+	return g.revalidate(ctx, req, rs)
 }
 
 // revalidate repeats the checks of admission. A refusal is final for the call, and is recorded once.
-func (g *gate) revalidate(ctx context.Context, req *request, p *access.Rules) error {
+func (g *gate) revalidate(ctx context.Context, req *request, rs *access.Rules) error {
 	if err := req.revocation(); err != nil || !req.admitted {
 		return err
 	}
-	err := g.checkCall(req, p)
-	if err == nil && req.jwt != "" && req.checked.Load() != p { // the provider may have changed
-		if err = g.reverifyJWT(ctx, p, req); err != nil && ctx.Err() != nil {
+	err := g.checkCall(req, rs)
+	if err == nil && req.jwt != "" && req.checked.Load() != rs { // the provider may have changed
+		if err = g.reverifyJWT(ctx, rs, req); err != nil && ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
 	if err == nil {
-		req.checked.Store(p)
+		req.checked.Store(rs)
 		return nil
 	}
 	refusal := err // only this branch allocates
@@ -131,10 +131,10 @@ func (g *gate) allows(ctx context.Context, permission access.Permission, name st
 	if !g.hasKey() {
 		return !isProtected(permission)
 	}
-	// The order matters: a policy that is loaded after the first check is usable too.
-	req, usable := requestOf(ctx), g.isUsable(g.current().policy)
-	p := g.current().policy
-	return req.isRoot() || usable && (!p.Enforced && !isProtected(permission) || isBound(p, req.caller, permission, name))
+	// The order matters: rules that are loaded after the first check are usable too.
+	req, usable := requestOf(ctx), g.isUsable(g.current().rules)
+	rs := g.current().rules
+	return req.isRoot() || usable && (!rs.Enforced && !isProtected(permission) || isBound(rs, req.caller, permission, name))
 }
 
 // isProtected reports whether only a binding gives a permission, even in the open mode.
@@ -152,7 +152,7 @@ func (g *gate) requireAny(ctx context.Context, q *requirement, name string) erro
 		return nil
 	}
 	req := requestOf(ctx)
-	_, err := g.decide(ctx, req, func(p *access.Rules) error { return g.evaluate(req, p, q, name) })
+	_, err := g.decide(ctx, req, func(rs *access.Rules) error { return g.evaluate(req, rs, q, name) })
 	return err
 }
 
@@ -168,7 +168,7 @@ func (g *gate) requireResult(ctx context.Context, definition string) error {
 // dependsOnDefinition reports whether requireResult needs the name of the definition for this caller.
 func (g *gate) dependsOnDefinition(ctx context.Context) bool {
 	req := requestOf(ctx)
-	return !req.isAnonymous() && !g.current().policy.Allows(req.caller, access.ExecutionRead)
+	return !req.isAnonymous() && !g.current().rules.Allows(req.caller, access.ExecutionRead)
 }
 
 // requireTask refuses a caller that may not read a task. It needs access.ExecutionRead, or access.TaskWork
@@ -178,12 +178,12 @@ func (g *gate) requireTask(ctx context.Context, v fsm.View, id fsm.TaskID) error
 		return nil
 	}
 	req := requestOf(ctx)
-	_, err := g.decide(ctx, req, func(p *access.Rules) error {
-		if _, exists := v.Step(id); !exists || v.TaskAllowed(id, p.Patterns(req.caller, access.TaskWork)) {
+	_, err := g.decide(ctx, req, func(rs *access.Rules) error {
+		if _, exists := v.Step(id); !exists || v.TaskAllowed(id, rs.Patterns(req.caller, access.TaskWork)) {
 			return nil
 		}
 		q := needs(access.ExecutionRead)
-		if err := g.evaluate(req, p, &q, ""); err != nil {
+		if err := g.evaluate(req, rs, &q, ""); err != nil {
 			return fmt.Errorf("task %s is not in a queue that the caller may work on, and %w", id, err)
 		}
 		return nil
@@ -191,12 +191,12 @@ func (g *gate) requireTask(ctx context.Context, v fsm.View, id fsm.TaskID) error
 	return err
 }
 
-// held returns the patterns for which a caller has a permission in the mode of a policy, as Policy.Patterns does.
-func (g *gate) held(p *access.Rules, c *access.Caller, permission access.Permission) []string {
-	if !p.Enforced && !isProtected(permission) {
+// held returns the patterns for which a caller has a permission in the access mode of the rules, as Rules.Patterns does.
+func (g *gate) held(rs *access.Rules, c *access.Caller, permission access.Permission) []string {
+	if !rs.Enforced && !isProtected(permission) {
 		return []string{access.Everything}
 	}
-	return p.Patterns(c, permission)
+	return rs.Patterns(c, permission)
 }
 
 // procedureRows holds the rows of all RPCs that need a permission.
@@ -209,12 +209,12 @@ var procedureRows = func() (list []operation) {
 	return list
 }()
 
-// deniedProcedures returns the RPCs that a caller may not use in the mode of a policy, each with the missing permission.
-func (g *gate) deniedProcedures(p *access.Rules, c *access.Caller) map[string]string {
+// deniedProcedures returns the RPCs that a caller may not use in the access mode of the rules, each with the missing permission.
+func (g *gate) deniedProcedures(rs *access.Rules, c *access.Caller) map[string]string {
 	denied := map[string]string{}
 	for i := range procedureRows {
 		op := &procedureRows[i]
-		if missing := op.missing(p, c, ""); missing != "" && op.applies(p) {
+		if missing := op.missing(rs, c, ""); missing != "" && op.applies(rs) {
 			denied[op.name] = string(missing)
 		}
 	}

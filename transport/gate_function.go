@@ -15,7 +15,7 @@ var registerFunction = needs(access.TaskWork, access.DefinitionWrite)
 // checkCalls refuses the calls of a function that its worker could not cause in another way. The worker may call the
 // tasks and functions that it may work on, and everything that it may start. A built-in task acts with the server's
 // rights, so it needs execution.start for the name of its type.
-func (g *gate) checkCalls(req *request, p *access.Rules, calls []fsm.Call) error {
+func (g *gate) checkCalls(req *request, rs *access.Rules, calls []fsm.Call) error {
 	for i := range calls {
 		c := &calls[i]
 		queue := c.Name
@@ -27,10 +27,10 @@ func (g *gate) checkCalls(req *request, p *access.Rules, calls []fsm.Call) error
 		case c.Kind == def.CallTask && def.IsBuiltIn(c.Name):
 			queue = ""
 		}
-		if req.isAnonymous() || queue != "" && p.AllowsName(req.caller, access.TaskWork, queue) {
+		if req.isAnonymous() || queue != "" && rs.AllowsName(req.caller, access.TaskWork, queue) {
 			continue
 		}
-		if err := g.evaluate(req, p, &startExecution, c.Name); err != nil {
+		if err := g.evaluate(req, rs, &startExecution, c.Name); err != nil {
 			return fmt.Errorf("the function may not call %q: %w", c.Name, err)
 		}
 	}

@@ -42,7 +42,7 @@ func (g *gate) awaitRevocation(ctx context.Context, req *request) bool {
 	defer timer.Stop()
 	for {
 		state := g.current()
-		if g.recheckAt(ctx, req, state.policy) != nil {
+		if g.recheckAt(ctx, req, state.rules) != nil {
 			return req.revocation() != nil
 		}
 		select {
@@ -50,11 +50,11 @@ func (g *gate) awaitRevocation(ctx context.Context, req *request) bool {
 			return false
 		case <-state.changed:
 		case <-timer.C:
-			p := g.current().policy
-			if g.revalidate(ctx, req, p) != nil {
+			rs := g.current().rules
+			if g.revalidate(ctx, req, rs) != nil {
 				return req.revocation() != nil
 			}
-			g.noteCall(req, p, req.hasReported(noTLS))
+			g.noteCall(req, rs, req.hasReported(noTLS))
 			timer.Reset(g.untilNextCheck(req))
 		}
 	}

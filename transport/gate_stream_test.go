@@ -111,8 +111,8 @@ func TestTaskOfARevokedWorkerReturnsToItsQueue(t *testing.T) {
 			// The node learns of the revocation together with the lease, and nothing wakes the call before.
 			s := serveEnforced(t, func(s *secureSite, d *Deps) {
 				d.Access = func() (*access.Rules, fsm.Version, <-chan struct{}) {
-					policy, version, _ := s.replica.access()
-					return policy, version, nil
+					rules, version, _ := s.replica.access()
+					return rules, version, nil
 				}
 			})
 			token := s.account("mailer", access.RoleWorker, "mail", "sms")

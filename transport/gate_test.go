@@ -80,7 +80,7 @@ func TestNodeWithoutAKeyRefusesOnlyAccessManagement(t *testing.T) {
 	s.expect(t, "", clusterStatus, "{}", 200, `"open"`, `"term"`)
 	s.mu.Lock()
 	s.instead = func(c *fsm.Command) (fsm.Outcome, bool) {
-		if c.Principal != "" || c.Stamp.PolicyAt != 0 || c.Stamp.Source != "" {
+		if c.Principal != "" || c.Stamp.RulesAt != 0 || c.Stamp.Source != "" {
 			t.Errorf("%T has the principal %q and the stamp %+v, want neither", c.Body, c.Principal, c.Stamp)
 		}
 		return fsm.Outcome{}, false
@@ -141,7 +141,7 @@ func TestNewClusterIsNeverOpen(t *testing.T) {
 	before := s.replica.rounds.Load()
 	var calling sync.WaitGroup
 	calling.Go(func() { s.expect(t, "", clusterStatus, "{}", 401) })
-	until(t, "the call waits for the policy", func() bool { return s.replica.rounds.Load() > before })
+	until(t, "the call waits for the rules", func() bool { return s.replica.rounds.Load() > before })
 	s.commit(&fsm.RequireKey{Enforce: true})
 	calling.Wait()
 }
@@ -321,7 +321,7 @@ func TestClientCertificateIdentifiesACaller(t *testing.T) {
 	}
 }
 
-func TestJWTIsVerifiedAgainWhenThePolicyChanges(t *testing.T) {
+func TestJWTIsVerifiedAgainWhenTheRulesChange(t *testing.T) {
 	s := serveEnforced(t, func(_ *secureSite, d *Deps) {
 		d.VerifyJWT = func(_ context.Context, p *access.Rules, token string) (*access.Caller, error) {
 			provider, _ := p.Provider("sso")

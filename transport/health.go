@@ -61,7 +61,7 @@ func (s *Server) ready(ctx context.Context) (bool, []verdict) {
 		all = append(all, verdict{c.Name, err, c.Warns})
 	}
 	if ok && s.gate.hasKey() { // this check needs a leader, so it would only delay the response of an unready node
-		err := s.gate.awaitPolicy(ctx)
+		err := s.gate.awaitRules(ctx)
 		ok, all = err == nil, append(all, verdict{name: "access", err: err})
 	}
 	return ok, all

@@ -127,7 +127,7 @@ type checkedConn struct {
 	req  *request
 }
 
-func (c checkedConn) recheck() error { return c.gate.recheckAt(c.req, c.req, c.gate.current().policy) }
+func (c checkedConn) recheck() error { return c.gate.recheckAt(c.req, c.req, c.gate.current().rules) }
 
 // Send sends a message, unless the caller may no longer receive it.
 func (c checkedConn) Send(message any) error {

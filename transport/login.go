@@ -14,9 +14,9 @@ import (
 func (s *Server) mountLogins() {
 	logins := &oidc.Logins{
 		Issuers: s.issuers, Keys: s.deps.ClusterKeys, MaxGroups: fsm.MaxGroups,
-		Policy: func(ctx context.Context) (*access.Rules, error) {
-			p, err := s.gate.policy(ctx)
-			return p, s.loginError(err)
+		Rules: func(ctx context.Context) (*access.Rules, error) {
+			rs, err := s.gate.rules(ctx)
+			return rs, s.loginError(err)
 		},
 		Decrypt: func(name, encrypted string) (string, error) {
 			secret, err := s.deps.Secrets.Open(name, encrypted)
@@ -51,8 +51,8 @@ func (s *Server) loginError(err error) error {
 }
 
 // verifyJWT verifies the JWT of a workload. An unreachable issuer is a retryable error, not an invalid credential.
-func (s *Server) verifyJWT(ctx context.Context, p *access.Rules, token string) (*access.Caller, error) {
-	caller, err := s.issuers.VerifyJWT(ctx, p, token)
+func (s *Server) verifyJWT(ctx context.Context, rs *access.Rules, token string) (*access.Caller, error) {
+	caller, err := s.issuers.VerifyJWT(ctx, rs, token)
 	if errors.Is(err, oidc.ErrUnavailable) {
 		return nil, &fsm.Rejection{Code: fsm.Busy, Message: err.Error()}
 	}

@@ -59,21 +59,21 @@ type limits struct {
 
 // missing returns a permission that the bindings do not give to a caller, or "" if they satisfy q. name is
 // the definition, event or queue of the call, or "" for any.
-func (q *requirement) missing(p *access.Rules, c *access.Caller, name string) access.Permission {
-	if len(q.anyOf) > 0 && !slices.ContainsFunc(q.anyOf, func(x access.Permission) bool { return isBound(p, c, x, name) }) {
+func (q *requirement) missing(rs *access.Rules, c *access.Caller, name string) access.Permission {
+	if len(q.anyOf) > 0 && !slices.ContainsFunc(q.anyOf, func(x access.Permission) bool { return isBound(rs, c, x, name) }) {
 		return q.anyOf[0]
 	}
-	if q.also != "" && !p.Allows(c, q.also) {
+	if q.also != "" && !rs.Allows(c, q.also) {
 		return q.also
 	}
 	return ""
 }
 
-func isBound(p *access.Rules, c *access.Caller, permission access.Permission, name string) bool {
+func isBound(rs *access.Rules, c *access.Caller, permission access.Permission, name string) bool {
 	if name == "" || !permission.TakesPatterns() {
-		return p.Allows(c, permission)
+		return rs.Allows(c, permission)
 	}
-	return p.AllowsName(c, permission, name)
+	return rs.AllowsName(c, permission, name)
 }
 
 // ServeHTTP serves a mounted path within the operation's timeout. A stream has none.

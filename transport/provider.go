@@ -23,12 +23,12 @@ func (x *providers) Put(ctx context.Context, req *apiv1.PutProviderRequest) (*ap
 	if err != nil {
 		return nil, changeError(err)
 	}
-	policy, err := x.s.gate.policy(ctx)
+	rules, err := x.s.gate.rules(ctx)
 	if err != nil {
 		return nil, readError(err)
 	}
 	p := d.Provider
-	old, replaces := policy.Provider(p.Name)
+	old, replaces := rules.Provider(p.Name)
 	if p.ClientSecret, err = x.encryptedSecret(d, &old); err != nil {
 		return nil, changeError(err)
 	}
@@ -36,7 +36,7 @@ func (x *providers) Put(ctx context.Context, req *apiv1.PutProviderRequest) (*ap
 	if err != nil {
 		return nil, err
 	}
-	stored, _ := x.s.gate.current().policy.Provider(p.Name)
+	stored, _ := x.s.gate.current().rules.Provider(p.Name)
 	p.Created, p.Updated = stored.Created, stored.Updated
 	check, cancel := context.WithTimeout(ctx, within(ctx, int32(discoveryTimeout.Milliseconds())))
 	defer cancel()
@@ -91,13 +91,13 @@ func (x *providers) encryptedSecret(d *oidc.Document, old *access.Provider) (enc
 
 // List returns all providers without their client secrets.
 func (x *providers) List(ctx context.Context, _ *apiv1.ListProvidersRequest) (*apiv1.ListProvidersResponse, error) {
-	policy, err := x.s.gate.policy(ctx)
+	rules, err := x.s.gate.rules(ctx)
 	if err != nil {
 		return nil, readError(err)
 	}
 	resp := &apiv1.ListProvidersResponse{}
-	for i := range policy.Providers {
-		resp.Providers = append(resp.Providers, providerMessage(&policy.Providers[i]))
+	for i := range rules.Providers {
+		resp.Providers = append(resp.Providers, providerMessage(&rules.Providers[i]))
 	}
 	return resp, nil
 }

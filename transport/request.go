@@ -24,14 +24,14 @@ type request struct {
 	userAgent       string
 	header          http.Header
 	caller          *access.Caller
-	// jwt is the caller's JWT, which is verified again when the policy changes.
+	// jwt is the caller's JWT, which is verified again when the access rules change.
 	jwt string
 	// isLogin marks a caller that an identity provider has just authenticated. It may be issued its token.
 	isLogin bool
 	// admitted is set once the caller has passed the requirement of an operation that is not public.
 	admitted bool
 
-	// checked is the latest policy under which the call may continue.
+	// checked holds the latest access rules under which the call may continue.
 	checked atomic.Pointer[access.Rules]
 	// revoked holds the reason why the call may not continue. It is set once.
 	revoked atomic.Pointer[error]

@@ -21,11 +21,11 @@ func (r restGate) Authenticate(ctx context.Context, token string) (*access.Calle
 	return r.g.authenticate(ctx, token)
 }
 
-// Policy implements conductor.Gate.
-func (r restGate) Policy(ctx context.Context) (*access.Rules, error) { return r.g.policy(ctx) }
+// Rules implements conductor.Gate.
+func (r restGate) Rules(ctx context.Context) (*access.Rules, error) { return r.g.rules(ctx) }
 
-// LocalPolicy implements conductor.Gate.
-func (r restGate) LocalPolicy() *access.Rules { return r.g.current().policy }
+// LocalRules implements conductor.Gate.
+func (r restGate) LocalRules() *access.Rules { return r.g.current().rules }
 
 // Allows implements conductor.Gate.
 func (r restGate) Allows(ctx context.Context, p access.Permission, name string) bool {

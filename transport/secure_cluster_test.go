@@ -85,7 +85,7 @@ func TestRestartedNodeWithoutALeaderAnswersNobodyAnonymous(t *testing.T) {
 	}
 }
 
-func TestPolicyChangesUnderLoadFailNoCall(t *testing.T) {
+func TestAccessChangesUnderLoadFailNoCall(t *testing.T) {
 	t.Parallel()
 	c := sdktest.StartSecure(t, 3, holdFlow)
 	starter := c.HTTPClient(issueToken(t, c, "shop", "starter"))

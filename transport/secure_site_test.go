@@ -37,7 +37,7 @@ type replica struct {
 	changed  chan struct{}
 }
 
-// apply catches up with the machine, and publishes the policy before the View, as cluster.Replica does.
+// apply catches up with the machine, and publishes the rules before the View, as cluster.Replica does.
 func (r *replica) apply(force bool) fsm.View {
 	r.applying.Lock()
 	defer r.applying.Unlock()
@@ -53,7 +53,7 @@ func (r *replica) apply(force bool) fsm.View {
 	if changed {
 		old := r.changed
 		r.changed = make(chan struct{})
-		r.published.Store(&accessState{latest.Policy(), latest.Version(), r.changed})
+		r.published.Store(&accessState{latest.AccessRules(), latest.Version(), r.changed})
 		if old != nil {
 			close(old)
 		}
@@ -70,7 +70,7 @@ func (r *replica) lag() {
 
 func (r *replica) access() (*access.Rules, fsm.Version, <-chan struct{}) {
 	s := r.published.Load()
-	return s.policy, s.version, s.changed
+	return s.rules, s.version, s.changed
 }
 
 func (r *replica) Propose(ctx context.Context, c *fsm.Command) (fsm.Outcome, error) {

@@ -53,7 +53,7 @@ const Polls Kind = 55
 const AccessFindings Kind = 56
 
 // GuardedLeases replaces Leases in a cluster that requires its key. The leases follow the log index of the
-// leader's access policy.
+// leader's access rules.
 const GuardedLeases Kind = 57
 
 // KeyedLeases replaces Leases and GuardedLeases for a node that supports State version 10. Each lease also has its

@@ -27,7 +27,7 @@ const (
 	doAuditBroken  = "audit chain is broken"
 )
 
-// accessControl checks each node's policy, which is kept outside State, against the acknowledged changes.
+// accessControl checks each node's access rules, which are kept outside State, against the acknowledged changes.
 var accessControl = kind{
 	name: AccessKind, about: "create, use and revoke tokens and bindings at every node; needs --secure",
 	documents: []string{`{"name":"chaos_access","version":1,"ownerEmail":"chaos@example.com","schemaVersion":2,"tasks":[

@@ -48,12 +48,12 @@ func accessKeyOf(t access.Token) AccessKey {
 }
 
 func (a *API) listAccessKeys(c *call) (any, error) {
-	p, account, err := a.account(c, c.path["id"])
+	rs, account, err := a.account(c, c.path["id"])
 	if err != nil {
 		return nil, err
 	}
 	keys := []AccessKey{}
-	for _, t := range p.Tokens {
+	for _, t := range rs.Tokens {
 		if t.Subject == access.AccountSubject(account.Name) {
 			keys = append(keys, accessKeyOf(t))
 		}
@@ -78,17 +78,17 @@ func (a *API) createAccessKey(c *call) (any, error) {
 // accessKey returns the token in the path, and its account. If the path also names an application, the token
 // must belong to it. The error omits the id, because a client may have sent a secret by mistake.
 func (a *API) accessKey(c *call) (access.Token, access.Account, error) {
-	p, err := a.deps.Gate.Policy(c.ctx)
+	rs, err := a.deps.Gate.Rules(c.ctx)
 	if err != nil {
 		return access.Token{}, access.Account{}, err
 	}
 	id, _ := access.ParseTokenID(c.path["keyId"])
-	token, _ := p.Token(id)
+	token, _ := rs.Token(id)
 	name, isAccount := token.Subject.Account()
 	if owner, named := c.path["id"]; !isAccount || named && owner != name {
 		return access.Token{}, access.Account{}, notFound("No such access key")
 	}
-	account, _ := p.Account(name)
+	account, _ := rs.Account(name)
 	return token, account, nil
 }
 

@@ -65,17 +65,17 @@ func applicationOf(account access.Account) Application {
 
 func noApplication(id string) error { return notFound("No such application: " + strconv.Quote(id)) }
 
-// account returns the current policy, and the account of an application.
+// account returns the current access rules, and the account of an application.
 func (a *API) account(c *call, id string) (*access.Rules, access.Account, error) {
-	p, err := a.deps.Gate.Policy(c.ctx)
+	rs, err := a.deps.Gate.Rules(c.ctx)
 	if err != nil {
 		return nil, access.Account{}, err
 	}
-	account, ok := p.Account(id)
+	account, ok := rs.Account(id)
 	if !ok {
-		return p, account, noApplication(id)
+		return rs, account, noApplication(id)
 	}
-	return p, account, nil
+	return rs, account, nil
 }
 
 // reduceAccess proposes a change that removes permissions, and waits until the other nodes enforce it.
@@ -91,12 +91,12 @@ func (a *API) reduceAccess(c *call, body fsm.Body) error {
 }
 
 func (a *API) listApplications(c *call) (any, error) {
-	p, err := a.deps.Gate.Policy(c.ctx)
+	rs, err := a.deps.Gate.Rules(c.ctx)
 	if err != nil {
 		return nil, err
 	}
-	list := make([]Application, len(p.Accounts))
-	for i, account := range p.Accounts {
+	list := make([]Application, len(rs.Accounts))
+	for i, account := range rs.Accounts {
 		list[i] = applicationOf(account)
 	}
 	return list, nil
@@ -145,12 +145,12 @@ func (a *API) renameApplication(c *call, r ApplicationRequest) (any, error) {
 }
 
 // putApplication applies a change and returns the stored application. The response must not fail after the
-// change has succeeded, so it uses the local policy instead of a linearizable read.
+// change has succeeded, so it uses the local rules instead of a linearizable read.
 func (a *API) putApplication(c *call, put *fsm.PutAccount) (any, error) {
 	if _, err := a.change(c, put); err != nil {
 		return nil, err
 	}
-	if stored, ok := a.deps.Gate.LocalPolicy().Account(put.Account.Name); ok {
+	if stored, ok := a.deps.Gate.LocalRules().Account(put.Account.Name); ok {
 		return applicationOf(stored), nil
 	}
 	return applicationOf(put.Account), nil
@@ -166,11 +166,11 @@ const metadataTag = "METADATA"
 // taggedAccount returns the account for a tag route. The tests of Conductor's Go SDK require these routes to
 // succeed for an unknown application, so that case is only a warning.
 func (a *API) taggedAccount(c *call) (account access.Account, found bool, err error) {
-	p, err := a.deps.Gate.Policy(c.ctx)
+	rs, err := a.deps.Gate.Rules(c.ctx)
 	if err != nil {
 		return account, false, err
 	}
-	if account, found = p.Account(c.path["id"]); !found {
+	if account, found = rs.Account(c.path["id"]); !found {
 		c.warn([]string{noApplication(c.path["id"]).Error()})
 	}
 	return account, found, nil

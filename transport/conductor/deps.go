@@ -80,10 +80,10 @@ type Gate interface {
 	Caller(ctx context.Context) *access.Caller
 	// Authenticate verifies a token from the body of a request.
 	Authenticate(ctx context.Context, token string) (*access.Caller, error)
-	// Policy returns a policy that includes every change that was acknowledged before the call.
-	Policy(ctx context.Context) (*access.Rules, error)
-	// LocalPolicy returns the node's policy, which includes every change that this node has acknowledged.
-	LocalPolicy() *access.Rules
+	// Rules returns access rules that include every change that was acknowledged before the call.
+	Rules(ctx context.Context) (*access.Rules, error)
+	// LocalRules returns the node's access rules, which include every change that this node has acknowledged.
+	LocalRules() *access.Rules
 	// Allows reports whether the caller has a permission in the current mode. An empty name means any name.
 	Allows(ctx context.Context, p access.Permission, name string) bool
 	// Require refuses a caller for which Allows is false, and records the refusal.

@@ -56,19 +56,19 @@ func grantRoutes() []route {
 }
 
 // storedBinding returns the binding with the subject and role of b.
-func storedBinding(p *access.Rules, b access.Binding) (access.Binding, bool) {
-	i := slices.IndexFunc(p.Bindings, func(x access.Binding) bool {
+func storedBinding(rs *access.Rules, b access.Binding) (access.Binding, bool) {
+	i := slices.IndexFunc(rs.Bindings, func(x access.Binding) bool {
 		return x.Namespace == b.Namespace && x.Subject == b.Subject && x.Role == b.Role
 	})
 	if i < 0 {
 		return access.Binding{}, false
 	}
-	return p.Bindings[i], true
+	return rs.Bindings[i], true
 }
 
-// roleBinding returns the current policy, and the binding for the application and role in the path.
+// roleBinding returns the current access rules, and the binding for the application and role in the path.
 func (a *API) roleBinding(c *call) (*access.Rules, access.Binding, error) {
-	p, account, err := a.account(c, c.path["id"])
+	rs, account, err := a.account(c, c.path["id"])
 	if err != nil {
 		return nil, access.Binding{}, err
 	}
@@ -77,7 +77,7 @@ func (a *API) roleBinding(c *call) (*access.Rules, access.Binding, error) {
 		return nil, access.Binding{}, badRequest("role: found " + strconv.Quote(c.path["role"]) +
 			", want ADMIN, METADATA_MANAGER, WORKFLOW_MANAGER, UNRESTRICTED_WORKER or WORKER" + useGrantCommand)
 	}
-	return p, access.Binding{Subject: access.AccountSubject(account.Name), Role: role}, nil
+	return rs, access.Binding{Subject: access.AccountSubject(account.Name), Role: role}, nil
 }
 
 func (a *API) addRole(c *call) (any, error) {
@@ -98,14 +98,14 @@ func (a *API) addRole(c *call) (any, error) {
 // removeRole succeeds if the application does not have the role. Removing WORKER removes the grants on task
 // types and domains, because the caller expects the application to stop receiving those tasks.
 func (a *API) removeRole(c *call) (any, error) {
-	p, b, err := a.roleBinding(c)
+	rs, b, err := a.roleBinding(c)
 	if err != nil {
 		return nil, err
 	}
-	stored, present := storedBinding(p, b)
+	stored, present := storedBinding(rs, b)
 	switch role := c.path["role"]; {
 	case role == workerRole:
-		b.Patterns = slices.DeleteFunc(slices.Clone(stored.Patterns), func(p string) bool { return p == access.Everything })
+		b.Patterns = slices.DeleteFunc(slices.Clone(stored.Patterns), func(rs string) bool { return rs == access.Everything })
 		present = len(b.Patterns) > 0
 	case role == unrestrictedWorkerRole && len(stored.Patterns) > 0:
 		b.Patterns = []string{access.Everything}
@@ -139,7 +139,7 @@ func targetBinding(target Reference) (access.Binding, error) {
 	return b, nil
 }
 
-// grantBinding returns the current policy, and the binding for a request.
+// grantBinding returns the current access rules, and the binding for a request.
 func (a *API) grantBinding(c *call, r AuthorizationRequest) (*access.Rules, access.Binding, error) {
 	b, err := targetBinding(r.Target)
 	id, isApplication := strings.CutPrefix(r.Subject.ID, applicationUserPrefix)
@@ -155,9 +155,9 @@ func (a *API) grantBinding(c *call, r AuthorizationRequest) (*access.Rules, acce
 	case !slices.Contains(r.Access, executeAccess):
 		return nil, b, errOnlyExecute
 	}
-	p, account, err := a.account(c, id)
+	rs, account, err := a.account(c, id)
 	b.Subject = access.AccountSubject(account.Name)
-	return p, b, err
+	return rs, b, err
 }
 
 var errOnlyExecute = absent("access: only EXECUTE can be granted on a single target, so nothing was changed" + useGrantCommand)
@@ -177,17 +177,17 @@ func (a *API) grant(c *call, r AuthorizationRequest) (any, error) {
 // removeGrant succeeds if the application does not have the grant. It warns if another role or pattern still
 // allows the target.
 func (a *API) removeGrant(c *call, r AuthorizationRequest) (any, error) {
-	p, b, err := a.grantBinding(c, r)
+	rs, b, err := a.grantBinding(c, r)
 	if err != nil {
 		return nil, err
 	}
-	if stored, _ := storedBinding(p, b); slices.Contains(stored.Patterns, b.Patterns[0]) {
+	if stored, _ := storedBinding(rs, b); slices.Contains(stored.Patterns, b.Patterns[0]) {
 		if err := a.reduceAccess(c, &fsm.DeleteBinding{Binding: b}); err != nil {
 			return nil, err
 		}
 	}
 	role, _ := access.BuiltInRole(b.Role)
-	if a.deps.Gate.LocalPolicy().AllowsName(&access.Caller{Subject: b.Subject}, role.Permissions[0], b.Patterns[0]) {
+	if a.deps.Gate.LocalRules().AllowsName(&access.Caller{Subject: b.Subject}, role.Permissions[0], b.Patterns[0]) {
 		c.warn([]string{"another role or pattern of " + string(b.Subject) + " still allows the target"})
 	}
 	return Confirmation{"The grant was removed"}, nil
@@ -198,12 +198,12 @@ func (a *API) listGrants(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := a.deps.Gate.Policy(c.ctx)
+	rs, err := a.deps.Gate.Rules(c.ctx)
 	if err != nil {
 		return nil, err
 	}
 	subjects := map[string][]Reference{}
-	for _, b := range p.Bindings {
+	for _, b := range rs.Bindings {
 		if name, ok := b.Subject.Account(); ok && b.Role == wanted.Role && slices.Contains(b.Patterns, wanted.Patterns[0]) {
 			subjects[executeAccess] = append(subjects[executeAccess], Reference{Type: "USER", ID: applicationUserPrefix + name})
 		}

@@ -97,18 +97,18 @@ func (a *API) userInfo(c *call) (any, error) {
 	if caller.Subject == access.Anonymous {
 		return user, nil
 	}
-	p, err := a.deps.Gate.Policy(c.ctx)
+	rs, err := a.deps.Gate.Rules(c.ctx)
 	if err != nil {
 		return nil, err
 	}
 	if name, ok := caller.Subject.Account(); ok {
-		account, _ := p.Account(name)
+		account, _ := rs.Account(name)
 		user.ID, user.Name, user.ApplicationUser = applicationUserPrefix+name, cmp.Or(account.Description, name), true
 	}
 	for _, group := range caller.Groups {
 		user.Groups = append(user.Groups, UserGroup{string(group)})
 	}
-	for _, b := range p.Bindings {
+	for _, b := range rs.Bindings {
 		if (b.Subject == caller.Subject || slices.Contains(caller.Groups, b.Subject)) && !slices.Contains(user.Roles, UserRole{b.Role}) {
 			user.Roles = append(user.Roles, UserRole{b.Role})
 		}

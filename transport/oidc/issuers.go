@@ -12,7 +12,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/access"
 )
 
-// Issuers holds a client for each provider of the latest Policy that it was given. A change to a provider
+// Issuers holds a client for each provider of the latest access rules that it was given. A change to a provider
 // discards everything that was cached for it.
 type Issuers struct {
 	now      func() time.Time
@@ -25,7 +25,7 @@ type Issuers struct {
 
 // issuerList is immutable.
 type issuerList struct {
-	policy  *access.Rules
+	rules   *access.Rules
 	issuers []*issuer
 }
 
@@ -59,15 +59,15 @@ func (s *Issuers) Check(ctx context.Context, p access.Provider) (warnings []stri
 	return warnings
 }
 
-// of returns the issuers of a policy, in the order of its providers.
-func (s *Issuers) of(policy *access.Rules) []*issuer {
-	if list := s.current.Load(); list.policy == policy {
+// of returns the issuers of the access rules, in the order of their providers.
+func (s *Issuers) of(rules *access.Rules) []*issuer {
+	if list := s.current.Load(); list.rules == rules {
 		return list.issuers
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	previous, list := s.current.Load().issuers, &issuerList{policy: policy}
-	for _, p := range policy.Providers {
+	previous, list := s.current.Load().issuers, &issuerList{rules: rules}
+	for _, p := range rules.Providers {
 		if n := slices.IndexFunc(previous, func(i *issuer) bool { return reflect.DeepEqual(i.config, p) }); n >= 0 {
 			list.issuers = append(list.issuers, previous[n])
 		} else {

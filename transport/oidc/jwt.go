@@ -34,8 +34,8 @@ func (unknownJWTError) Unwrap() error { return access.ErrUnknownToken }
 // VerifyJWT returns the caller that a workload's JWT identifies. The error matches access.ErrUnknownToken if no
 // provider lists the issuer and audience, access.ErrExpiredToken after the expiry, and ErrUnavailable if the
 // keys cannot be fetched. A repeated call for the same token costs a hash and a map lookup.
-func (s *Issuers) VerifyJWT(ctx context.Context, policy *access.Rules, token string) (*access.Caller, error) {
-	issuers, key, now := s.of(policy), sha256.Sum256([]byte(token)), s.now()
+func (s *Issuers) VerifyJWT(ctx context.Context, rules *access.Rules, token string) (*access.Caller, error) {
+	issuers, key, now := s.of(rules), sha256.Sum256([]byte(token)), s.now()
 	if cached, ok := s.verified.get(key); ok && now.Before(cached.until) && slices.Contains(issuers, cached.issuer) {
 		return cached.caller, nil
 	}

@@ -39,7 +39,7 @@ type keyServer struct {
 	clock
 	t       testing.TB
 	url     string
-	policy  *access.Rules
+	rules   *access.Rules
 	issuers *Issuers
 	key     jose.JSONWebKey
 	fetches atomic.Int64
@@ -67,7 +67,7 @@ func newKeyServer(t testing.TB) *keyServer {
 	s.responses.Store(discoveryPath, fmt.Sprintf(
 		`{"issuer":%q,"jwks_uri":"%[1]s/keys","authorization_endpoint":"%[1]s/authorize","token_endpoint":"%[1]s/token","userinfo_endpoint":"%[1]s/userinfo"}`, s.url))
 	s.publish(s.key)
-	s.policy = access.NewRules(access.Contents{Providers: []access.Provider{{
+	s.rules = access.NewRules(access.Contents{Providers: []access.Provider{{
 		Name: "ci", Issuer: s.url, ClientID: "console", Audiences: []string{"pawl"}, Algorithms: []string{"ES256"}, GroupsClaim: "groups",
 		CA: string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})),
 	}}})
@@ -106,14 +106,14 @@ func (s *keyServer) sign(key jose.JSONWebKey, changes claims) string {
 }
 
 func (s *keyServer) verify(token string) error {
-	_, err := s.issuers.VerifyJWT(s.t.Context(), s.policy, token)
+	_, err := s.issuers.VerifyJWT(s.t.Context(), s.rules, token)
 	return err
 }
 
 func (s *keyServer) change(edit func(*access.Provider)) {
-	p := s.policy.Providers[0]
+	p := s.rules.Providers[0]
 	edit(&p)
-	s.policy = access.NewRules(access.Contents{Providers: []access.Provider{p}})
+	s.rules = access.NewRules(access.Contents{Providers: []access.Provider{p}})
 }
 
 func wantError(t *testing.T, what string, err error, want string) {
@@ -128,13 +128,13 @@ func TestJWTIdentifiesAWorkload(t *testing.T) {
 	s.change(func(p *access.Provider) { p.GroupsClaim = "realm.roles" })
 	expires := s.now().Add(time.Hour).Unix()
 	token := s.sign(s.key, claims{"aud": []string{"other", "pawl"}, "exp": expires, "realm": claims{"roles": []any{"b", "a", "b", 7, "", "x\n"}}})
-	got, err := s.issuers.VerifyJWT(t.Context(), s.policy, token)
+	got, err := s.issuers.VerifyJWT(t.Context(), s.rules, token)
 	want := &access.Caller{Subject: "user:ci/deploy", Groups: []access.Subject{"group:ci/a", "group:ci/b"}, Expires: expires * 1000}
 	if diff := cmp.Diff(got, want); err != nil || diff != "" {
 		t.Fatalf("got the error %v and this difference (-got +want):\n%s", err, diff)
 	}
-	s.change(func(*access.Provider) {}) // every login publishes a new Policy with the same providers
-	if again, _ := s.issuers.VerifyJWT(t.Context(), s.policy, token); again != got {
+	s.change(func(*access.Provider) {}) // every login publishes new rules with the same providers
+	if again, _ := s.issuers.VerifyJWT(t.Context(), s.rules, token); again != got {
 		t.Error("the token was verified again, want the cached caller")
 	}
 }
@@ -166,7 +166,7 @@ func TestInvalidJWTsAreRefused(t *testing.T) {
 func TestCachedJWTEndsWithItsExpiryAndItsProvider(t *testing.T) {
 	for name, end := range map[string]func(*keyServer){
 		"expiry":           func(s *keyServer) { s.advance(time.Minute) },
-		"deleted provider": func(s *keyServer) { s.policy = access.NewRules(access.Contents{}) },
+		"deleted provider": func(s *keyServer) { s.rules = access.NewRules(access.Contents{}) },
 		"removed audience": func(s *keyServer) { s.change(func(p *access.Provider) { p.Audiences = []string{"other"} }) },
 		"other algorithm":  func(s *keyServer) { s.change(func(p *access.Provider) { p.Algorithms = []string{"RS256"} }) },
 	} {
@@ -255,11 +255,11 @@ func TestCheckReportsProblemsOfTheIssuer(t *testing.T) {
 		},
 	} {
 		s := newKeyServer(t)
-		if got := s.issuers.Check(t.Context(), s.policy.Providers[0]); got != nil {
+		if got := s.issuers.Check(t.Context(), s.rules.Providers[0]); got != nil {
 			t.Fatalf("got %q for a healthy issuer, want no warning", got)
 		}
 		edit(s)
-		if got := s.issuers.Check(t.Context(), s.policy.Providers[0]); !strings.Contains(fmt.Sprint(got), want) {
+		if got := s.issuers.Check(t.Context(), s.rules.Providers[0]); !strings.Contains(fmt.Sprint(got), want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -289,7 +289,7 @@ func FuzzVerifyJWT(f *testing.F) {
 	f.Add(s.sign(newKey(f, "first"), nil))
 	f.Add(s.sign(newKey(f, ""), claims{"aud": []any{"pawl", 1}}))
 	f.Fuzz(func(t *testing.T, token string) {
-		if caller, err := s.issuers.VerifyJWT(t.Context(), s.policy, token); err == nil {
+		if caller, err := s.issuers.VerifyJWT(t.Context(), s.rules, token); err == nil {
 			t.Fatalf("got %+v for a token that the issuer has not signed", caller)
 		}
 	})

@@ -34,8 +34,8 @@ const (
 type Logins struct {
 	Issuers *Issuers
 	Keys    *keyring.Source
-	// Policy returns a linearizable Policy.
-	Policy func(ctx context.Context) (*access.Rules, error)
+	// Rules returns the access rules after a linearizable read.
+	Rules func(ctx context.Context) (*access.Rules, error)
 	// Decrypt returns the plain text of a client secret.
 	Decrypt func(name, encrypted string) (string, error)
 	// Authenticate returns nil if a well-formed token is valid.
@@ -60,11 +60,11 @@ func (l *Logins) Start(w http.ResponseWriter, r *http.Request) {
 }
 
 func (l *Logins) start(w http.ResponseWriter, r *http.Request, to destination) (next string, _ error) {
-	policy, err := l.Policy(r.Context())
+	rules, err := l.Rules(r.Context())
 	if err != nil {
 		return "", err
 	}
-	i, err := l.issuer(policy, r.PathValue("provider"))
+	i, err := l.issuer(rules, r.PathValue("provider"))
 	if err != nil {
 		return "", err
 	}
@@ -89,8 +89,8 @@ func (l *Logins) start(w http.ResponseWriter, r *http.Request, to destination) (
 }
 
 // issuer returns the provider with a name, if it offers logins.
-func (l *Logins) issuer(policy *access.Rules, name string) (*issuer, error) {
-	for _, i := range l.Issuers.of(policy) {
+func (l *Logins) issuer(rules *access.Rules, name string) (*issuer, error) {
+	for _, i := range l.Issuers.of(rules) {
 		if i.config.Name == name && i.config.ClientID != "" && l.Keys.Ring() != nil {
 			return i, nil
 		}
@@ -179,11 +179,11 @@ func (l *Logins) exchange(r *http.Request) (string, error) {
 
 // finish redeems the provider's code and issues a token. It is the only step of a login that appends an entry.
 func (l *Logins) finish(r *http.Request, s *loginState) (string, error) {
-	policy, err := l.Policy(r.Context())
+	rules, err := l.Rules(r.Context())
 	if err != nil {
 		return "", err
 	}
-	i, err := l.issuer(policy, s.Provider)
+	i, err := l.issuer(rules, s.Provider)
 	switch {
 	case err != nil:
 		return "", err
@@ -202,7 +202,7 @@ func (l *Logins) finish(r *http.Request, s *loginState) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	groups, err := l.groupsToStore(policy, person)
+	groups, err := l.groupsToStore(rules, person)
 	if err != nil {
 		return "", err
 	}
@@ -214,14 +214,14 @@ func (l *Logins) finish(r *http.Request, s *loginState) (string, error) {
 
 // groupsToStore returns all groups of a person if they fit in a token, and otherwise those with bindings. In
 // the enforced mode it refuses a person without any binding, because a provider may authenticate strangers.
-func (l *Logins) groupsToStore(policy *access.Rules, person *access.Caller) ([]access.Subject, error) {
+func (l *Logins) groupsToStore(rules *access.Rules, person *access.Caller) ([]access.Subject, error) {
 	hasBinding := map[access.Subject]bool{}
-	for _, b := range policy.Bindings {
+	for _, b := range rules.Bindings {
 		hasBinding[b.Subject] = true
 	}
 	bound := slices.DeleteFunc(slices.Clone(person.Groups), func(g access.Subject) bool { return !hasBinding[g] })
 	switch {
-	case policy.Enforced && len(bound) == 0 && !hasBinding[person.Subject]:
+	case rules.Enforced && len(bound) == 0 && !hasBinding[person.Subject]:
 		return nil, forbidden("%s has no role; ask an administrator to grant one to this user or to one of its groups (%s)", person.Subject, listGroups(person.Groups))
 	case len(person.Groups) <= l.MaxGroups:
 		return person.Groups, nil

@@ -43,11 +43,11 @@ func newCluster(t *testing.T, p access.Provider) *cluster {
 	for n := range c.nodes {
 		l := &Logins{
 			Issuers: NewIssuers(c.now, slog.New(slog.DiscardHandler)), Keys: keyring.NewSource(c.ring), MaxGroups: 64,
-			Policy:  func(context.Context) (*access.Rules, error) { return c.policy(), nil },
+			Rules:   func(context.Context) (*access.Rules, error) { return c.rules(), nil },
 			Decrypt: func(name, encrypted string) (string, error) { return strings.TrimPrefix(encrypted, name+":"), nil },
 			Authenticate: func(_ context.Context, token string) error {
 				credential, _ := access.ParseToken(token)
-				_, err := c.policy().Authenticate(credential, c.now().UnixMilli())
+				_, err := c.rules().Authenticate(credential, c.now().UnixMilli())
 				return err
 			},
 			Issue: func(_ *http.Request, token access.Token) error {
@@ -73,7 +73,7 @@ func (c *cluster) change(edit func(*access.Contents)) {
 	edit(&c.contents)
 }
 
-func (c *cluster) policy() *access.Rules {
+func (c *cluster) rules() *access.Rules {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return access.NewRules(c.contents)
@@ -149,9 +149,9 @@ func (p *pendingLogin) editState(edit func(*loginState)) {
 
 func (p *pendingLogin) wantRefusal(want string) {
 	p.c.t.Helper()
-	before := len(p.c.policy().Tokens)
+	before := len(p.c.rules().Tokens)
 	next, cookie := p.finish()
-	if next.Path != "/login" || !strings.Contains(next.Query().Get("error"), want) || cookie != nil || len(p.c.policy().Tokens) != before {
+	if next.Path != "/login" || !strings.Contains(next.Query().Get("error"), want) || cookie != nil || len(p.c.rules().Tokens) != before {
 		p.c.t.Errorf("got the location %s and the cookie %v, want the error %q and no token", next, cookie, want)
 	}
 }
@@ -168,7 +168,7 @@ func (p *pendingLogin) wantCaller() *access.Caller {
 func (c *cluster) caller(token string) *access.Caller {
 	c.t.Helper()
 	credential, _ := access.ParseToken(token)
-	caller, err := c.policy().Authenticate(credential, 0)
+	caller, err := c.rules().Authenticate(credential, 0)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -277,7 +277,7 @@ func TestForgedIDTokenIsRefused(t *testing.T) {
 		}
 		s.responses.Store("/token", `{"access_token":"a","id_token":"`+s.sign(s.key, c)+`"}`)
 		s.responses.Store("/userinfo", `{"sub":"other","groups":["admins"]}`)
-		_, err := s.issuers.of(s.policy)[0].redeem(t.Context(), &loginState{Nonce: "n"}, "")
+		_, err := s.issuers.of(s.rules)[0].redeem(t.Context(), &loginState{Nonce: "n"}, "")
 		wantError(t, "ID token", err, want)
 	}
 }
@@ -313,7 +313,7 @@ func TestCodeOfTheCLIWorksOnceWithItsVerifier(t *testing.T) {
 	code, _ = start()
 	c.advance(codeTimeout)
 	exchange(0, code, verifier, "has expired")
-	if got := len(c.policy().Tokens); got != 1 {
+	if got := len(c.rules().Tokens); got != 1 {
 		t.Errorf("got %d tokens, want 1", got)
 	}
 }

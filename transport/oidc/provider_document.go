@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// The limits keep a provider small, because every Policy contains a copy of it.
+	// The limits keep a provider small, because every access.Rules contains a copy of it.
 	maxSecretBytes = 4 << 10
 	maxCABytes     = 64 << 10
 	maxListItems   = 16
