@@ -42,11 +42,9 @@ func (s *session) fullIsDue(ctx context.Context, v fsm.View) bool {
 	if !ok || s.fullErr != nil {
 		return v.Index() > 0
 	}
-	if end := s.timeline.Reach(last).To; end < v.Index() {
-		if _, err := s.node.ReadLog(end + 1); errors.Is(err, cluster.ErrCompacted) {
-			s.log.Info("the log was compacted before its upload, so a full backup follows", "index", end+1)
-			return true
-		}
+	if index, ok := s.compactedEntry(last, v); ok {
+		s.log.Info("the log was compacted before its upload, so a full backup follows", "index", index)
+		return true
 	}
 	if label := s.encryptor().label(); label != "" && last.Encryption() != label {
 		if v.Index() > last.To {
@@ -66,6 +64,29 @@ func (s *session) fullIsDue(ctx context.Context, v fsm.View) bool {
 		return false
 	}
 	return v.Index() > last.To
+}
+
+// compactedEntry returns the first index after a full backup that the store lacks, and reports whether
+// the node has compacted that entry.
+func (s *session) compactedEntry(full store.Part, v fsm.View) (index uint64, compacted bool) {
+	index = s.timeline.Reach(full).To + 1
+	if index > v.Index() {
+		return index, false
+	}
+	_, err := s.node.ReadLog(index)
+	return index, errors.Is(err, cluster.ErrCompacted)
+}
+
+// resetBackoffIfCompacted allows a full backup at once if the log was compacted before its upload, because
+// no later entry can be restored without one. The backoff stays if the last full backup failed or was lost.
+func (s *session) resetBackoffIfCompacted(v fsm.View) {
+	last, ok := s.timeline.NewestFull()
+	if !ok || s.fullErr != nil || last.To < s.fullIndex {
+		return
+	}
+	if _, compacted := s.compactedEntry(last, v); compacted {
+		s.nextFull, s.fullBackoff = time.Time{}, uploadInterval
+	}
 }
 
 // reviewHistory checks that the listed objects cover the history that the newest full backup needs.
@@ -117,7 +138,7 @@ func (s *session) startFull(ctx context.Context) {
 	stored, daily := s.timeline.HistoryAsOf(v.Index()), last.Time.Before(f.part.Time.Truncate(s.day))
 	names := store.Timeline{Cluster: s.timeline.Cluster, Incarnation: s.timeline.Incarnation}
 	ctx, f.cancel = context.WithTimeout(ctx, fullTimeout)
-	s.full = f
+	s.full, s.fullIndex = f, f.part.To
 	go func() {
 		defer close(f.done)
 		f.err = s.uploadHistory(ctx, e, names, v, stored, daily) // first, so that no full backup exists without it

@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"path/filepath"
 	"slices"
@@ -149,6 +150,17 @@ func (h *harness) nextFull() {
 		full, _ := timeline.NewestFull()
 		return full.To >= v.Index()
 	})
+}
+
+// compactLog writes entries and compacts them. The cluster needs the option shortLog.
+func (h *harness) compactLog() {
+	h.t.Helper()
+	for i := range 20 {
+		h.write(fmt.Sprint("compacted-", i))
+	}
+	if err := h.leader().p.Snapshots.Take(h.t.Context()); err != nil {
+		h.t.Fatal(err)
+	}
 }
 
 func (h *harness) timeline() store.Timeline {

@@ -39,6 +39,7 @@ type session struct {
 	index    uint64
 
 	full        *fullUpload // nil unless one is running
+	fullIndex   uint64      // of the last attempt
 	fullErr     error       // of the last attempt
 	fullBackoff time.Duration
 	nextFull    time.Time // no attempt starts before
@@ -65,6 +66,7 @@ func (s *session) step(ctx context.Context) error {
 	if !s.idleLeader.IsZero() {
 		monitorErr = fmt.Errorf("the leader, node %s, runs without --backup and writes no backups: restart it with that setting", s.idleLeader)
 	}
+	fullWasRunning := s.full != nil
 	s.finishFull()
 	if !time.Now().Before(s.nextList) {
 		if err := s.list(ctx); err != nil {
@@ -77,6 +79,9 @@ func (s *session) step(ctx context.Context) error {
 		return monitorErr
 	}
 	err := s.uploadLog(ctx, v)
+	if !fullWasRunning { // The end of a full backup triggers a step, which must not start the next one.
+		s.resetBackoffIfCompacted(v)
+	}
 	if s.full == nil && !begin.Before(s.nextFull) && s.fullIsDue(ctx, v) {
 		s.startFull(ctx)
 	}

@@ -3,9 +3,11 @@ package backup
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -152,12 +154,7 @@ func TestFullBackupFollowsACompactedLog(t *testing.T) {
 	withHarness(t, 1, func(t *testing.T, h *harness) {
 		before := h.saved()
 		h.store.fail("")
-		for i := range 20 {
-			h.write(fmt.Sprint("meanwhile-", i))
-		}
-		if err := h.leader().p.Snapshots.Take(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		h.compactLog()
 		h.store.setHook(nil)
 		h.checkLoad(store.Target{}, h.saved())
 		h.checkLoad(store.Target{Index: before.Index()}, before)
@@ -166,6 +163,62 @@ func TestFullBackupFollowsACompactedLog(t *testing.T) {
 		}
 		h.checkVerify("")
 	}, shortLog)
+}
+
+func TestCompactedLogStartsAFullBackupWithoutBackoff(t *testing.T) {
+	withHarness(t, 1, func(t *testing.T, h *harness) {
+		h.saved()
+		for i := range 6 {
+			h.compactLog()
+			start := time.Now()
+			v := h.saved()
+			if got, limit := time.Since(start), uploadInterval+time.Second; got > limit {
+				t.Errorf("compaction %d: the backup was up to date after %s, want at most %s", i+1, got, limit)
+			}
+			h.checkLoad(store.Target{}, v)
+		}
+	}, shortLog)
+}
+
+func TestFullBackupsAreRateLimitedDuringConstantCompaction(t *testing.T) {
+	const intervals = 12
+	for _, c := range []struct {
+		store    string
+		min, max int32 // attempts at a full backup
+	}{
+		{"healthy", intervals - 1, intervals + 1},
+		{"failing", 2, 4},
+		{"losing", 2, 4},
+	} {
+		t.Run(c.store, func(t *testing.T) {
+			withHarness(t, 1, func(t *testing.T, h *harness) {
+				h.saved()
+				var attempts atomic.Int32
+				var newest string
+				h.store.setHook(func(ctx context.Context, op, name string) error {
+					if op == "list" && c.store == "losing" && newest != "" {
+						return h.store.Store.Delete(ctx, newest)
+					}
+					if op != "put" || !strings.Contains(name, "full-") {
+						return nil
+					}
+					newest = name
+					attempts.Add(1)
+					time.Sleep(uploadInterval / 2) // The log is compacted again during the upload.
+					if c.store == "failing" {
+						return errors.New("injected failure")
+					}
+					return nil
+				})
+				for start := time.Now(); time.Since(start) < intervals*uploadInterval; time.Sleep(uploadInterval / 3) {
+					h.compactLog()
+				}
+				if got := attempts.Load(); got < c.min || got > c.max {
+					t.Errorf("got %d attempts at a full backup, want %d to %d", got, c.min, c.max)
+				}
+			}, shortLog)
+		})
+	}
 }
 
 func TestLeaderReplacesLostObjects(t *testing.T) {
