@@ -418,12 +418,16 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
+// newestReleased is the State version of the latest release, 0.3.0.
+const newestReleased = Version12
+
 // TestRecordedLogsGiveTheirDigests replays the logs that each version wrote. A change of
-// what the machine does with old entries shows here first. Only the newest is recorded anew.
+// what the machine does with old entries shows here first. The flag -rewrite records only
+// the newest version, and only until it is released.
 func TestRecordedLogsGiveTheirDigests(t *testing.T) {
 	for v := Version1; v <= Newest; v++ {
 		path := fmt.Sprintf("testdata/log%d.golden", v)
-		if *rewrite && v == Newest {
+		if *rewrite && v == Newest && v > newestReleased {
 			recordLog(t, path)
 		}
 		t.Run(path, func(t *testing.T) { replay(t, path) })
