@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -105,7 +106,7 @@ func caseF15UnloadCatchAll(r *run) {
 		}
 	})
 	r.reply("c", `["threads"]`)
-	r.until("the threads to end", func() bool {
+	testwait.Until(r, "the threads to end", func() bool {
 		threads, err := r.startJob("c", 0).Wait(r.ctx)
 		check(r, err)
 		return threads.(float64) < allowed
@@ -159,7 +160,7 @@ func caseF21Logging(r *run) {
 		want += echoes("a", i, i+1) + `signal go COMPLETED {"result":0}` + "\n"
 	}
 	x.expect(want + `COMPLETED {"result":null}`)
-	r.until("the last line of the log", func() bool { return r.printed(r.name+" end") > 0 })
+	testwait.Until(r, "the last line of the log", func() bool { return r.printed(r.name+" end") > 0 })
 	for i := range replays {
 		for _, place := range []string{"before", "after"} {
 			if line := fmt.Sprint(r.name, " ", place, " ", i); r.printed(line) != 1 {

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -26,15 +27,15 @@ func caseF16FrozenWorker(r *run) {
 	x := r.start(`["list", ["step","a",1], ["step","b",2], ["step","c",3]]`)
 	r.awaitStart("a")
 	check(r, frozen.cmd.Process.Signal(syscall.SIGSTOP))
-	r.until("the function's lease to expire", func() bool { return x.task("$function").Retry > 0 })
+	testwait.Until(r, "the function's lease to expire", func() bool { return x.task("$function").Retry > 0 })
 	r.release("a")
 	r.launch(basicCode)
 	r.awaitStart("b")
 	// The thawed worker may take new leases, so the case pauses the queues that it could take them from.
 	r.pauseQueues(true, "main.v1", "b")
 	check(r, frozen.cmd.Process.Signal(syscall.SIGCONT))
-	r.until("the thawed worker to end its step", func() bool { return strings.Contains(frozen.log.text(), "a ends") })
-	r.until("the thawed worker to connect", func() bool { return r.connected("main.v1") == 2 })
+	testwait.Until(r, "the thawed worker to end its step", func() bool { return strings.Contains(frozen.log.text(), "a ends") })
+	testwait.Until(r, "the thawed worker to connect", func() bool { return r.connected("main.v1") == 2 })
 	r.stop(frozen)
 	r.pauseQueues(false, "main.v1", "b")
 	r.release("b")
@@ -214,7 +215,7 @@ func caseRetryAfterAndBreaker(r *run) {
 	r.reply("b", `["error","down"]`)
 	x := r.start(`["list", ["step","a","busy"], ["try",["step","b",1]]]`)
 	for attempt := uint32(1); attempt <= 2; attempt++ { // The first attempt is local, and the second one is queued.
-		r.until("the pause of the key", func() bool {
+		testwait.Until(r, "the pause of the key", func() bool {
 			if x.task("a").GetRetry() != attempt {
 				return false
 			}
@@ -275,7 +276,7 @@ func caseGracefulShutdown(r *run) {
 	x := r.start(`["list", ["step","a",1], ["step","b",2]]`)
 	r.awaitStart("a")
 	r.awaitRounds() // An election must not use up the time for the shutdown.
-	w.terminate()
+	r.terminate(w)
 	x.awaitUnloaded()
 	r.release("a")
 	r.awaitExit(w)
@@ -334,7 +335,7 @@ func caseF32SkippedTime(outer *run) {
 		x := r.start(fmt.Sprintf(`["do", ["sleep",%d], ["step","a",1]]`, (29 * day).Milliseconds()))
 		x.awaitSuspended()
 		r.inProcess.Advance(29 * day)
-		r.until("the retry to be scheduled", func() bool { return x.task("a").GetRetry() == 1 })
+		testwait.Until(r, "the retry to be scheduled", func() bool { return x.task("a").GetRetry() == 1 })
 		x.awaitUnloaded()
 		r.inProcess.Advance(day)
 		x.expect("sleep sleep COMPLETED\n" + echoes("a", 1, 2) + `COMPLETED {"result":1}`)

@@ -21,8 +21,7 @@ type cluster struct {
 }
 
 func startProcesses(t *testing.T) cluster {
-	// With shorter Raft timeouts, a busy machine causes one election after another.
-	f, err := fleet.New(t.TempDir(), 3, "wan")
+	f, err := fleet.New(t.TempDir(), 3, "lan")
 	check(t, err)
 	binary, err := filepath.Abs(*serverBinary)
 	check(t, err)

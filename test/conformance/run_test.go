@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -215,7 +216,7 @@ func (r *run) started(selector string) []start {
 
 func (r *run) awaitStart(selector string) {
 	r.Helper()
-	r.until("the start of "+selector, func() bool { return len(r.started(selector)) > 0 })
+	testwait.Until(r, "the start of "+selector, func() bool { return len(r.started(selector)) > 0 })
 }
 
 // expectCalls checks the steps that have run, in the order of their first starts, such as "a 1, b 2".
@@ -240,22 +241,6 @@ func (r *run) printed(text string) (n int) {
 	return n
 }
 
-// until waits for a condition.
-func (r *run) until(description string, condition func() bool) {
-	r.Helper()
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, 300*time.Millisecond) {
-		began := time.Now()
-		if condition() {
-			return
-		}
-		select {
-		case <-time.After(max(pause, time.Since(began))): // Slow responses reduce the load.
-		case <-r.ctx.Done():
-			r.Fatalf("timed out waiting for %s", description)
-		}
-	}
-}
-
 var namedOperation = regexp.MustCompile(`\["(step|compensate|child|detach)", *"`)
 
 // qualify adds the prefix to the steps and functions in a script or a definition. It also replaces
@@ -277,7 +262,7 @@ func (r *run) taskType(name, fields string) string {
 
 func (r *run) awaitDefinition(w *worker, f function) {
 	r.Helper()
-	r.until("the registration of "+f.Name, func() bool {
+	testwait.Until(r, "the registration of "+f.Name, func() bool {
 		if !w.running() {
 			r.Fatalf("the worker has exited:\n%s", w.log.tail())
 		}

@@ -8,11 +8,15 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/pawlhq/pawl/internal/testwait"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
 // code is the part of a program's configuration that a case chooses. Its names have no prefix.
@@ -59,7 +63,6 @@ type worker struct {
 	mu      sync.Mutex
 	cmd     *exec.Cmd
 	exited  chan struct{}
-	crashed bool // a fault has replaced its process
 	stopped bool // it is expected to exit, so a fault must not start it again
 }
 
@@ -157,18 +160,29 @@ func (r *run) evaluate(c code, script string) string {
 func (r *run) stop(w *worker) {
 	r.Helper()
 	r.awaitJoined()
-	w.terminate()
+	r.terminate(w)
 	r.awaitExit(w)
+}
+
+// terminate sends SIGTERM after the worker's current process has connected. A process that is still
+// starting has no signal handler yet.
+func (r *run) terminate(w *worker) {
+	r.Helper()
+	w.mu.Lock()
+	w.stopped = true
+	name := regexp.MustCompile(fmt.Sprintf(`[/:]%d$`, w.cmd.Process.Pid))
+	w.mu.Unlock()
+	testwait.Until(r, "the worker to connect", func() bool {
+		list, err := r.client.Workers().List(r.ctx, &apiv1.ListWorkersRequest{})
+		return err == nil && slices.ContainsFunc(list.Workers, func(listed *apiv1.Worker) bool { return name.MatchString(listed.Name) })
+	})
+	w.end(syscall.SIGTERM)
 }
 
 func (r *run) awaitExit(w *worker) {
 	r.Helper()
-	r.until("the worker to exit", func() bool { return !w.running() })
-	state := w.cmd.ProcessState
-	if w.crashed && state.Sys().(syscall.WaitStatus).Signal() == syscall.SIGTERM {
-		return // The new process had not installed its signal handler yet.
-	}
-	if !state.Success() {
+	testwait.Until(r, "the worker to exit", func() bool { return !w.running() })
+	if state := w.cmd.ProcessState; !state.Success() {
 		r.Fatalf("the worker has ended with %v, want exit code 0", state)
 	}
 }
@@ -206,15 +220,11 @@ func (w *worker) crash() error {
 	}
 	_ = w.cmd.Process.Kill() // It fails only if the process has ended.
 	<-w.exited
-	w.crashed = true
 	return w.start()
 }
 
 // kill stops the worker permanently with SIGKILL.
 func (w *worker) kill() { <-w.end(syscall.SIGKILL) }
-
-// terminate sends SIGTERM, and does not wait.
-func (w *worker) terminate() { w.end(syscall.SIGTERM) }
 
 func (w *worker) end(s os.Signal) (exited <-chan struct{}) {
 	w.mu.Lock()
