@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -31,7 +32,7 @@ func (j *upgradeRun) functionsRefused(t *testing.T, ctx context.Context) {
 		}
 		c.Close()
 	}
-	j.load.more(t, ctx, between)
+	j.load.more(t, between)
 	for _, n := range j.Nodes {
 		if !n.Running() {
 			t.Fatalf("%s stopped after a function was refused: %s", n.Name, n.LastLog())
@@ -39,10 +40,10 @@ func (j *upgradeRun) functionsRefused(t *testing.T, ctx context.Context) {
 	}
 }
 
-// functionRuns runs a function on the upgraded cluster.
+// functionRuns runs a function with the current SDK.
 func (j *upgradeRun) functionRuns(t *testing.T, ctx context.Context) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, testwait.Timeout)
 	defer cancel()
 	c := dial(t, ctx, j.Fleet)
 	defer c.Close()

@@ -11,41 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	"github.com/pawlhq/pawl/jepsen/judge"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
-
-const (
-	// tick is the poll interval for conditions, and patience is the timeout for each condition.
-	tick     = 50 * time.Millisecond
-	patience = time.Minute
-)
-
-// until waits for a condition.
-func until(t *testing.T, ctx context.Context, what string, cond func() bool) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	if !holds(ctx, cond) {
-		t.Fatalf("%s: %v", what, ctx.Err())
-	}
-}
-
-// holds polls a condition until it is true or ctx ends.
-func holds(ctx context.Context, cond func() bool) bool {
-	next := time.NewTicker(tick)
-	defer next.Stop()
-	for !cond() {
-		select {
-		case <-next.C:
-		case <-ctx.Done():
-			return false
-		}
-	}
-	return true
-}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -69,7 +40,13 @@ func start(t *testing.T, name string, environment []string, program string, args
 	if err := b.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = b.cmd.Process.Kill() }) // an error means that the process has exited
+	t.Cleanup(func() {
+		_ = b.cmd.Process.Kill() // Both calls fail if end has stopped the process.
+		_ = b.cmd.Wait()
+		if t.Failed() {
+			t.Logf("the output of the %s:\n%.4000s", name, &b.says)
+		}
+	})
 	return b
 }
 
@@ -78,7 +55,7 @@ func (b *process) end(t *testing.T) {
 	t.Helper()
 	_ = b.cmd.Process.Signal(syscall.SIGTERM) // Wait returns the exit status
 	if err := b.cmd.Wait(); err != nil {
-		t.Errorf("the %s: %v\n%s", b.name, err, &b.says)
+		t.Errorf("the %s: %v", b.name, err)
 	}
 }
 
@@ -139,10 +116,10 @@ func (l *load) orders(t *testing.T) (all [][]judge.Note) {
 }
 
 // more waits until each running customer has started n more orders, which shows that the cluster serves both versions.
-func (l *load) more(t *testing.T, ctx context.Context, n int) {
+func (l *load) more(t *testing.T, n int) {
 	t.Helper()
 	before := l.orders(t)
-	until(t, ctx, "orders are not taken any more", func() bool {
+	testwait.Until(t, "more orders", func() bool {
 		for i, now := range l.orders(t) {
 			if i >= len(l.books)-len(l.running) && len(now) < len(before[i])+n {
 				return false

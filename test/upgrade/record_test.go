@@ -1,3 +1,5 @@
+//go:build record
+
 package upgrade
 
 import (
@@ -5,16 +7,22 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-var record = flag.String("record", "", "absolute path of a directory for fixtures of the one commit in -released")
+var (
+	release = flag.String("release", "", "the release that writes the fixtures, such as 0.2.0")
+	record  = flag.String("record", "", "absolute path of the directory for the fixtures")
+)
 
 // recorder is a single node of a released version, with the ledger of its executions.
 type recorder struct {
@@ -44,12 +52,9 @@ func newRecorder(t *testing.T, old program, backup bool) *recorder {
 // until its file is trimmed, which takes a minute.
 func (r *recorder) awaitArchived(n int) {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.ctx, 2*patience)
-	defer cancel()
-	held := func() uint64 { return status(r.t, r.ctx, r.Fleet, r.Nodes[0]).History.Executions }
-	if !holds(ctx, func() bool { return held() == uint64(n) }) {
-		r.t.Fatalf("the history holds %d executions, want %d", held(), n)
-	}
+	testwait.Until(r.t, fmt.Sprint(n, " archived executions"), func() bool {
+		return status(r.t, r.ctx, r.Fleet, r.Nodes[0]).History.Executions == uint64(n)
+	})
 }
 
 // awaitBackup waits until the released version can restore the ledger from its continuous backup.
@@ -71,15 +76,26 @@ func (r *recorder) startWaiting() {
 func (r *recorder) save(name string, files ...string) {
 	ledger, err := json.Marshal(r.ledger)
 	must(r.t, errors.Join(err, os.WriteFile(filepath.Join(r.Dir, "ledger.json"), ledger, 0o600), os.MkdirAll(*record, 0o755)))
-	command(r.t, r.ctx, r.Dir, "tar", append([]string{"--exclude", "reserve", "-czf", filepath.Join(*record, name+".tar.gz"), "ledger.json", "secret.key"}, files...)...)
+	r.run("tar", append([]string{"--exclude", "reserve", "-czf", filepath.Join(*record, name+".tar.gz"), "ledger.json", "secret.key"}, files...)...)
 }
 
-// TestRecordFixtures records data and backups of a released version for cmd/pawl/released_test.go.
-func TestRecordFixtures(t *testing.T) {
-	if *record == "" {
-		t.Skip("records fixtures: -released COMMIT -record DIRECTORY")
+// run runs a command in the fleet's directory.
+func (r *recorder) run(name string, args ...string) {
+	c := exec.CommandContext(r.ctx, name, args...)
+	c.Dir = r.Dir
+	if out, err := c.CombinedOutput(); err != nil {
+		r.t.Fatalf("%s: %v\n%s", c, err, out)
 	}
-	old := releasedProgram(t, *released)
+}
+
+// TestRecordFixtures records data and backups of a release for cmd/pawl/released_test.go. After "make upgrade-build", run:
+//
+//	go test -tags record -run RecordFixtures ./test/upgrade -args -programs $PWD/bin/upgrade -release 0.2.0 -record $PWD/cmd/pawl/testdata/0.2.0
+func TestRecordFixtures(t *testing.T) {
+	if *programDir == "" || *release == "" || *record == "" {
+		t.Fatal("the flags -programs, -release and -record are required")
+	}
+	old := programOf(*release)
 	t.Run("complete", func(t *testing.T) {
 		t.Parallel()
 		r := newRecorder(t, old, true)
@@ -100,7 +116,7 @@ func TestRecordFixtures(t *testing.T) {
 		must(t, r.ledger.Change(r.ctx, r.client, 1, 1)) // and these are still in the log
 		must(t, r.ledger.Add(r.ctx, r.client, 2))
 		r.awaitBackup()
-		command(t, r.ctx, r.Dir, old.pawl, "backup", "create", "full.pawl", "--address", r.Nodes[0].Client)
+		r.run(old.pawl, "backup", "create", "full.pawl", "--address", r.Nodes[0].Client)
 		r.Nodes[0].Stop()
 		r.save("complete", "n1", "backups", "full.pawl")
 	})

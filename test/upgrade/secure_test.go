@@ -8,6 +8,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/testwait"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
@@ -21,12 +22,12 @@ func (j *upgradeRun) secure(t *testing.T, ctx context.Context, now program) {
 	for _, n := range j.Nodes {
 		stop(t, n)
 		must(t, j.Start(ctx, n))
-		j.load.more(t, ctx, between)
+		j.load.more(t, between)
 	}
 	for _, n := range j.Nodes {
-		until(t, ctx, n.Name+" does not require the key", func() bool { return status(t, ctx, j.Fleet, n).KeyRequired })
+		testwait.Until(t, n.Name+" to require the key", func() bool { return status(t, ctx, j.Fleet, n).KeyRequired })
 	}
-	j.load.more(t, ctx, between)
+	j.load.more(t, between)
 
 	customer, err := j.NewAccount(ctx, "customer", "developer")
 	must(t, err)
@@ -34,7 +35,7 @@ func (j *upgradeRun) secure(t *testing.T, ctx context.Context, now program) {
 	must(t, err)
 	anonymous := len(j.load.running)
 	j.load.add(t, "secure", now, customer.Environment(), worker.Environment())
-	j.load.more(t, ctx, between)
+	j.load.more(t, between)
 	if out, err := j.Command("access", "enforce").CombinedOutput(); err == nil || !strings.Contains(string(out), "pawl access report") {
 		t.Errorf("access enforce: got %v and %q, want a refusal, because callers have no token", err, out)
 	}
@@ -53,7 +54,7 @@ func (j *upgradeRun) secure(t *testing.T, ctx context.Context, now program) {
 	}
 	for _, step := range []func(context.Context) error{j.AddKeys, j.PromoteKeys, j.RetireKeys} {
 		must(t, step(ctx))
-		j.load.more(t, ctx, between)
+		j.load.more(t, between)
 	}
 	if j.ledger != nil {
 		j.client = dial(t, ctx, j.Fleet)

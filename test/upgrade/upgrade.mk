@@ -1,5 +1,43 @@
-# The commits of 0.1.0 and 0.2.0. Their binaries are cached in the user's cache directory, below pawl/released.
-RELEASED = 897863e,6a53815
+# The upgrade test. To add a release, list it here and in the table "releases" of upgrade_test.go.
+RELEASES = 0.1.0 0.2.0 $(SDK_RELEASES)
+# These releases include the Python and TypeScript SDKs.
+SDK_RELEASES = 0.3.0
+COMMIT_0.1.0 = 897863e
+COMMIT_0.2.0 = 6a53815
+COMMIT_0.3.0 = 3dfeea19
 
-upgrade: ## rolling upgrades from each release under load, and back: two minutes, and several more to build each release once
-	$(GO) test $(TEST_FLAGS) -count=1 -v -timeout 40m -run Upgraded ./test/upgrade -released $(RELEASED)
+# Each version has a directory in UPGRADE. The source tree of a release is in a hidden subdirectory, which code checks ignore.
+UPGRADE = $(CURDIR)/bin/upgrade
+UPGRADE_BUILD = GO='$(GO)' test/upgrade/build.sh
+
+.PHONY: upgrade upgrade-build upgrade-packages
+
+upgrade: upgrade-build ## rolling upgrades from each release under load, and rollbacks; needs the git history, Python 3.11 and Node 20
+	$(GO) test $(TEST_FLAGS) -count=1 -v -timeout 20m ./test/upgrade -args -programs '$(UPGRADE)'
+
+upgrade-build: upgrade-packages typescript-sdk-build $(RELEASES:%=$(UPGRADE)/%/built)
+	$(UPGRADE_BUILD) '$(CURDIR)' '$(UPGRADE)/current'
+	for release in $(SDK_RELEASES); do $(MAKE) -C '$(UPGRADE)'/$$release/.source typescript-sdk-build || exit 1; done
+	$(GO) list -test -export ./test/upgrade >/dev/null
+
+upgrade-packages: python-sdk-packages typescript-sdk-packages $(RELEASES:%=$(UPGRADE)/%/downloaded) $(SDK_RELEASES:%=$(UPGRADE)/%/sdk-packages)
+
+# Disabling inlining halves the compile time. Dependencies keep their flags, so all versions share them in the build cache.
+$(UPGRADE)/%/built: $(UPGRADE)/%/downloaded test/upgrade/build.sh test/upgrade/customer/main.go
+	$(UPGRADE_BUILD) '$(@D)/.source' '$(@D)' -gcflags='github.com/pawlhq/pawl/...=-l -dwarf=false'
+	touch '$@'
+
+$(UPGRADE)/%/downloaded:
+	@git cat-file -e '$(COMMIT_$*)^{commit}' 2>/dev/null || { \
+	  echo 'The repository lacks commit $(COMMIT_$*), which is release $*. In a shallow clone, run "git fetch --unshallow".' >&2; exit 1; }
+	mkdir -p '$(@D)/.source'
+	git archive $(COMMIT_$*) | tar -xf - -C '$(@D)/.source'
+	$(GO) -C '$(@D)/.source' list -buildvcs=false -deps ./cmd/pawl >/dev/null
+	touch '$@'
+
+# The released Python SDK gets its own virtual environment with its pinned runtime dependencies, but no development tools.
+$(UPGRADE)/%/sdk-packages: $(UPGRADE)/%/downloaded | python-sdk-packages
+	cd '$(@D)/.source/sdk/python' && $(PYTHON) -m venv --clear --without-pip .venv && \
+	  '$(PY_BIN)/pip' install --quiet --disable-pip-version-check --no-build-isolation --ignore-installed --prefix .venv --constraint requirements.txt .
+	$(MAKE) -C '$(@D)/.source' typescript-sdk-packages
+	touch '$@'

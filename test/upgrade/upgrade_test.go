@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -16,25 +15,42 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/jepsen/fleet"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
-var released = flag.String("released", "", "the commits to upgrade from, comma separated; without one there is no test")
+var programDir = flag.String("programs", "", `absolute path of the directory that "make upgrade-build" writes`)
 
-// firstRelease is the commit of 0.1.0, which keeps all executions in memory.
-const firstRelease = "897863e"
+// releases maps each release in upgrade.mk to its newest State version.
+var releases = map[string]fsm.Version{"0.1.0": fsm.Version1, "0.2.0": fsm.Version7, "0.3.0": fsm.Version12}
 
 const (
-	// testLimit bounds the run without the builds, which takes a minute or so.
-	testLimit = 5 * time.Minute
-	// longestWait is the maximum time that a customer may wait for a response. A failover takes half a second on an
-	// idle machine; the limit also allows for a stalled disk or several elections on a busy one.
-	longestWait = 15 * time.Second
+	// testLimit bounds the run for one release, which takes one to two minutes.
+	testLimit = 8 * time.Minute
+	// longestWait is the maximum time that a customer may wait for a response. A failover takes about a second.
+	longestWait = 5 * time.Second
+	// restoreLimit allows for the next full backup and its restore, but not for a long backoff.
+	restoreLimit = 30 * time.Second
 	// between is the number of orders that each customer starts between two node restarts.
 	between = 15
 )
+
+// program holds the paths of the executables that build.sh has built for one version.
+type program struct {
+	pawl     string
+	customer string
+	workers  map[string]string // the conformance programs by language; they exist since 0.3.0
+}
+
+// programOf returns the executables of a release, or of this checkout for "current".
+func programOf(version string) program {
+	path := func(name string) string { return filepath.Join(*programDir, version, name) }
+	return program{pawl: path("pawl"), customer: path("customer"), workers: map[string]string{
+		"go": path("functions"), "python": path("functions-python"), "typescript": path("functions-typescript"),
+	}}
+}
 
 // upgradeRun is a cluster whose nodes are upgraded and downgraded.
 type upgradeRun struct {
@@ -43,6 +59,9 @@ type upgradeRun struct {
 	// These are nil if the released version does not archive executions.
 	client *pawl.Client
 	ledger *Ledger
+	// These are nil if the released version has no functions and policies.
+	functions *openFunctions
+	policy    *tenantPolicy
 }
 
 // awaitHistory waits until no node lacks archived executions, as docs/upgrades.md requires before a node is stopped.
@@ -51,7 +70,7 @@ type upgradeRun struct {
 func (j *upgradeRun) awaitHistory(t *testing.T, ctx context.Context) {
 	t.Helper()
 	for _, n := range j.Nodes {
-		until(t, ctx, n.Name+" does not copy the missing history", func() bool { return n.HasHistory(ctx) })
+		testwait.Until(t, n.Name+" to copy the missing history", func() bool { return n.HasHistory(ctx) })
 	}
 }
 
@@ -70,7 +89,7 @@ func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*
 	for _, n := range nodes {
 		j.awaitHistory(t, ctx)
 		stop(t, n)
-		j.load.more(t, ctx, between) // two nodes do the work
+		j.load.more(t, between) // two nodes do the work
 		must(t, j.CompactLogs(ctx))
 		before := n.SnapshotsInstalled()
 		n.Program = p.pawl
@@ -80,7 +99,7 @@ func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*
 		if n.SnapshotsInstalled() == before {
 			t.Errorf("%s was sent no snapshot", n.Name)
 		}
-		j.load.more(t, ctx, between)
+		j.load.more(t, between)
 	}
 }
 
@@ -88,7 +107,7 @@ func (j *upgradeRun) to(t *testing.T, ctx context.Context, p program, nodes ...*
 func (j *upgradeRun) version(t *testing.T, ctx context.Context, want fsm.Version) {
 	t.Helper()
 	for _, n := range j.Nodes {
-		until(t, ctx, n.Name+" does not get the newest version", func() bool { return status(t, ctx, j.Fleet, n).StateVersion == uint32(want) })
+		testwait.Until(t, n.Name+" to reach the State version", func() bool { return status(t, ctx, j.Fleet, n).StateVersion == uint32(want) })
 	}
 }
 
@@ -118,7 +137,7 @@ func newFleet(t *testing.T, nodes int, p program) *fleet.Fleet {
 			must(t, os.RemoveAll(dir))
 		}
 	})
-	f, err := fleet.New(dir, nodes, "fast")
+	f, err := fleet.New(dir, nodes, "lan")
 	must(t, err)
 	t.Cleanup(f.Stop)
 	f.Program = p.pawl
@@ -129,9 +148,9 @@ func newFleet(t *testing.T, nodes int, p program) *fleet.Fleet {
 	return f
 }
 
-func dial(t *testing.T, ctx context.Context, f *fleet.Fleet) *pawl.Client {
+func dial(t *testing.T, ctx context.Context, f *fleet.Fleet, opts ...pawl.Option) *pawl.Client {
 	t.Helper()
-	c, err := pawl.Dial(ctx, f.ClientOptions()...)
+	c, err := pawl.Dial(ctx, f.ClientOptions(opts...)...)
 	must(t, err)
 	t.Cleanup(c.Close)
 	return c
@@ -153,10 +172,10 @@ func (j *upgradeRun) changeHistory(t *testing.T, ctx context.Context) {
 	must(t, j.ledger.Change(ctx, j.client, 4, 2))
 	must(t, j.ledger.Add(ctx, j.client, 6))
 	// Older versions can start a second execution for a key while the first is being archived.
-	j.load.more(t, ctx, 2*between)
+	j.load.more(t, 2*between)
 	for _, n := range j.Nodes {
 		var err error
-		until(t, ctx, n.Name+" stays unavailable", func() bool { // as during an election
+		testwait.Until(t, n.Name+" to become available", func() bool { // as during an election
 			err = j.ledger.Check(ctx, j.HTTPClient(), n.Client)
 			failed, ok := errors.AsType[*connect.Error](err)
 			return !ok || failed.Code() != connect.CodeUnavailable && failed.Code() != connect.CodeUnknown
@@ -168,42 +187,44 @@ func (j *upgradeRun) changeHistory(t *testing.T, ctx context.Context) {
 }
 
 // restore checks a cluster that is restored from the backup, which both versions have written. These nodes compact
-// their log before its upload, so the restore needs a full backup. A new leader starts one without a backoff.
+// their log before its upload, so the restore needs a full backup.
 func (j *upgradeRun) restore(t *testing.T, ctx context.Context, now program) {
 	t.Helper()
 	if j.ledger == nil {
 		return
 	}
-	leader, err := j.Leader(ctx)
-	must(t, err)
-	stop(t, leader)
-	must(t, j.Start(ctx, leader))
 	j.Program = now.pawl
-	restored, err := j.Restore(ctx)
+	limited, cancel := context.WithTimeout(ctx, restoreLimit)
+	defer cancel()
+	restored, err := j.Restore(limited)
 	must(t, err)
 	defer restored.Kill()
 	if err := j.ledger.Check(ctx, j.HTTPClient(), restored.Client); err != nil {
 		t.Errorf("the restored cluster: %v", err)
 	}
+	if j.policy != nil {
+		for _, c := range []*pawl.Client{dial(t, ctx, j.Fleet, pawl.WithAddresses(restored.Client)), j.client} {
+			j.policy.checkEnforced(t, ctx, c)
+			j.policy.checkRelease(t, ctx, c)
+		}
+	}
 }
 
 func TestNodesAreUpgradedOneByOneAndGoBack(t *testing.T) {
-	if *released == "" {
-		t.Skip("builds released commits, -released COMMIT,COMMIT: make upgrade")
+	if *programDir == "" {
+		t.Skip(`run "make upgrade"`)
 	}
-	now := currentProgram(t)
-	for commit := range strings.SplitSeq(*released, ",") {
-		t.Run(commit, func(t *testing.T) {
-			old := releasedProgram(t, commit)
-			t.Parallel() // after the build, which would slow the servers of the other commits down
-			upgradeFrom(t, old, now, !strings.HasPrefix(commit, firstRelease))
+	for name, version := range releases {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			upgradeFrom(t, programOf(name), programOf("current"), version)
 		})
 	}
 }
 
-// upgradeFrom upgrades a cluster, downgrades it, upgrades it again and secures it. archives states whether the old
-// program has archived history and backups.
-func upgradeFrom(t *testing.T, old, now program, archives bool) {
+// upgradeFrom upgrades a cluster, rolls it back, upgrades it again, secures it and restores its backup.
+func upgradeFrom(t *testing.T, old, now program, oldVersion fsm.Version) {
+	archives := oldVersion >= fsm.Version3
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
 	f := newFleet(t, 3, old)
@@ -217,39 +238,56 @@ func upgradeFrom(t *testing.T, old, now program, archives bool) {
 		archiveEarly(t, ctx, j.client)
 		must(t, j.ledger.Add(ctx, j.client, 30))
 	}
-	j.load.more(t, ctx, between)
+	if oldVersion >= fsm.Policies {
+		j.version(t, ctx, oldVersion)
+		j.functions, j.policy = startFunctions(t, ctx, f, old), newTenantPolicy(t, ctx, j.client)
+	}
+	j.load.more(t, between)
 	j.changeHistory(t, ctx)
 
 	j.to(t, ctx, now, f.Nodes[:2]...)
-	j.functionsRefused(t, ctx)
+	if j.functions == nil {
+		j.functionsRefused(t, ctx)
+	} else {
+		j.functionRuns(t, ctx)
+		j.policy.checkEnforced(t, ctx, j.client)
+	}
 	j.changeHistory(t, ctx)
 	j.to(t, ctx, old, f.Nodes[2]) // one of the upgraded nodes is the leader meanwhile
-	j.awaitHistory(t, ctx)
-	leader, err := f.Leader(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if !leader.Kill() {
-		t.Fatalf("%s had ended before it was killed: %s", leader.Name, leader.LastLog())
-	}
-	j.load.more(t, ctx, between)
-	if err := f.Start(ctx, leader); err != nil {
-		t.Fatal(err)
-	}
+	j.killLeader(t, ctx)
 	j.to(t, ctx, old, f.Nodes[:2]...)
 
 	j.to(t, ctx, now, f.Nodes...)
 	j.version(t, ctx, fsm.Newest)
 	j.functionRuns(t, ctx)
-	until(t, ctx, "no snapshot of the newest version", func() bool { return written(t, f.Nodes[0]) })
-	for range 2 { // an operator may try again
-		j.refused(t, ctx, old)
+	if j.functions != nil {
+		j.functions.finish(t, ctx, now)
+		j.policy.checkEnforced(t, ctx, j.client)
+	}
+	if oldVersion < fsm.Newest {
+		testwait.Until(t, "a snapshot of the newest version", func() bool { return written(t, f.Nodes[0]) })
+		for range 2 { // an operator may try again
+			j.refused(t, ctx, old)
+		}
 	}
 	j.changeHistory(t, ctx)
 	j.secure(t, ctx, now)
 	j.changeHistory(t, ctx)
 	j.load.judge(t, ctx, longestWait)
 	j.restore(t, ctx, now)
+}
+
+// killLeader kills the leader, and starts it again after the other nodes have served some orders.
+func (j *upgradeRun) killLeader(t *testing.T, ctx context.Context) {
+	t.Helper()
+	j.awaitHistory(t, ctx)
+	leader, err := j.Leader(ctx)
+	must(t, err)
+	if !leader.Kill() {
+		t.Fatalf("%s had ended before it was killed: %s", leader.Name, leader.LastLog())
+	}
+	j.load.more(t, between)
+	must(t, j.Start(ctx, leader))
 }
 
 // refused starts a node with an old binary to which it cannot be downgraded. The attempt must do no harm.
