@@ -20,7 +20,7 @@ func TestChaosBreaksACutAndAKilledNodeAndReports(t *testing.T) {
 	seed.SkipIfShort(t)
 	dir := filepath.Join(t.TempDir(), "report")
 	r := runWithin(t, chaosLimit, nil, "", "chaos", "run", "--duration", "1s", "--all-faults-within", "1m", "--nemesis", "kill,cut",
-		"--pace", "500ms", "--seed", "3", "--report", dir, "-o", "json")
+		"--workload", "orders,timers,keys", "--pace", "200ms", "--seed", "3", "--report", dir, "-o", "json")
 	if r.code != 0 {
 		t.Fatalf("exit code %d\n%s%s", r.code, r.out, r.errs)
 	}
