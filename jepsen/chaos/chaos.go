@@ -129,17 +129,18 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 		defer r.Worker.keep(ctx, r.workerEnvironment())()
 	}
 	e.Began = time.Now().UTC()
+	ctx, abort := context.WithCancel(ctx)
+	defer abort()
 	load, stop := context.WithTimeout(ctx, max(r.Duration, r.AllFaultsWithin))
 	defer stop()
 	var parts sync.WaitGroup
-	failed := make(chan error, 4)
+	failed := make(chan error, 4) // one for each part
 	part := func(do func() error) {
 		parts.Go(func() {
-			err := do()
-			if err != nil {
-				stop() // the results of the other parts are now useless
+			if err := do(); err != nil {
+				failed <- err
+				abort() // the other parts could wait for minutes for a cluster that is down
 			}
-			failed <- err
 		})
 	}
 	seen, unseen := context.WithCancel(ctx)
@@ -172,14 +173,10 @@ func (r *Run) Evidence(ctx context.Context) (*Evidence, error) {
 	}
 	parts.Wait()
 	close(failed)
-	var err error
-	for one := range failed {
-		err = errors.Join(err, one)
-	}
-	if err != nil {
+	if err := <-failed; err != nil { // later errors only result from the first one
 		return nil, err
 	}
-	err = r.inspectNodes(ctx, e)
+	err := r.inspectNodes(ctx, e)
 	unseen()
 	watching.Wait()
 	e.Leaders, e.Faults, e.Seconds = r.leaders, r.struck, time.Since(e.Began).Seconds()
