@@ -74,6 +74,17 @@ func (p *tenantPolicy) checkEnforced(t *testing.T, ctx context.Context, c *pawl.
 	}
 }
 
+// checkRestored checks the policy on a restored cluster, which dispatches the running task again.
+func (p *tenantPolicy) checkRestored(t *testing.T, ctx context.Context, c *pawl.Client) {
+	t.Helper()
+	restored := &tenantPolicy{running: pollOnly(t, ctx, c, "busy")}
+	if got, want := restored.running.TaskId, p.running.TaskId; got != want {
+		t.Errorf("the restored cluster dispatched task %s, want %s", got, want)
+	}
+	restored.checkEnforced(t, ctx, c)
+	restored.checkRelease(t, ctx, c)
+}
+
 // checkRelease frees the permit, closes the breaker and ends the hold. Each action must dispatch one waiting task.
 func (p *tenantPolicy) checkRelease(t *testing.T, ctx context.Context, c *pawl.Client) {
 	t.Helper()

@@ -203,10 +203,8 @@ func (j *upgradeRun) restore(t *testing.T, ctx context.Context, now program) {
 		t.Errorf("the restored cluster: %v", err)
 	}
 	if j.policy != nil {
-		for _, c := range []*pawl.Client{dial(t, ctx, j.Fleet, pawl.WithAddresses(restored.Client)), j.client} {
-			j.policy.checkEnforced(t, ctx, c)
-			j.policy.checkRelease(t, ctx, c)
-		}
+		j.policy.checkRestored(t, ctx, dial(t, ctx, j.Fleet, pawl.WithAddresses(restored.Client)))
+		j.policy.checkRelease(t, ctx, j.client)
 	}
 }
 
