@@ -1,6 +1,4 @@
-# Targets that need only Go: help demo dev quick test race chaos sim planted upgrade bench fuzz lint generate soak.
-# The conductor targets run Conductor's published SDKs and download them; each says what else it
-# needs. PAWL_OUTAGE_SECONDS=60 makes the outage that workers have to outlive a minute long.
+# "make help" lists the targets, and the tools that each needs besides Go. test/suites/table.go lists those that CI runs.
 GO ?= go
 PYTHON ?= python3
 # What "pawl version" and reports name, also where Go is told not to ask git.
@@ -11,10 +9,10 @@ COMMA = ,
 TEST_FLAGS = -vet=off
 
 .PHONY: help demo dev build test race lint generate check-generate zones soak sim planted upgrade bench fuzz chaos conductor-go conductor-python conductor-js conductor-java \
-  conductor-go-packages conductor-python-packages conductor-js-packages conductor-java-packages javac-21
+  conductor-go-packages conductor-python-packages conductor-js-packages conductor-java-packages conductor-go-build conductor-java-build
 
 help: ## list the targets
-	@awk -F':.*## ' '/^[a-z-]+:.*## /{printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-24s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 demo: ## three servers and a worker run 400 orders, while two leaders and two workers are killed
 	@echo "Building Pawl. The first time this takes some minutes; each package is named as it is compiled."
@@ -34,58 +32,68 @@ VERSION ?= $(shell git describe --tags --exact-match --dirty --match='v*' 2>/dev
 dist: ## all release files in dist/; VERSION=1.2.3 names them, TARGETS=linux/arm64 and ONLY=image,packages select fewer
 	$(GO) run ./cmd/dist -go '$(GO)' -version '$(VERSION)' -commit '$(COMMIT)' -only '$(ONLY)' $(TARGETS)
 
-# Packages whose goroutines share data: the others have nothing to show the race detector, which
-# makes tests take several times as long. What is long of itself is cut short under it, and so
-# runs once without: LONG names those tests. What goes on in transport/conductor and sdk/sdktest is
-# watched in transport and in cmd/pawl/server. CI has vetted all before, so tests are not vetted again.
-CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./transport ./transport/trial ./sdk ./sdk/internal/... ./sdk/e2e ./cmd/pawl/server ./jepsen/nemesis
-LONG = Hour|EveryTaskFindsASlot|EveryPrefixOfTheTrace|ComesBackWithLess|CrashAnywhere|QuietTenMinutes|AwayForLong|GeneratedScripts
-
-# On two slow cores, the largest packages come close to the default timeout of ten minutes.
-TIMEOUT = -timeout 20m
-
-test: ## all tests; RACE=1 has the race detector watch those of packages with goroutines
-ifdef RACE
-	$(GO) test $(TIMEOUT) -vet=off -race -short $(CONCURRENT)
-	$(GO) test -vet=off -run '$(LONG)' ./cluster ./cluster/peer ./cluster/wal ./scheduler ./builtin
-	$(GO) test $(TIMEOUT) -vet=off $$({ $(GO) list $(CONCURRENT); $(GO) list ./...; } | sort | uniq -u)
-else
-	$(GO) test $(TIMEOUT) ./...
-endif
-
-.PHONY: quick test-first
+.PHONY: quick test-all test-long test-compiling test-race test-build test-all-build go-packages release-check corpus
 quick: ## lint and short tests for the uncommitted change; SINCE=main adds commits, DEEP=1 tests all dependents
 	@. .ci/env && $(GO) run ./cmd/quick -go '$(GO)' -since '$(SINCE)' $(if $(DEEP),-deep)
 
-# The tests that CI runs first: they start no server. make test RACE=1 reuses their cached results.
-test-first:
-	$(GO) test $(TIMEOUT) -vet=off . ./internal/charset ./internal/redact ./cmd/quick ./docs/... ./fsm/... ./jepsen/model ./internal/platform ./transport/document
+test: test-build ## the short Go tests, which include a failover on three nodes
+	$(GO) test $(TEST_FLAGS) -short ./...
 
-# The slowest race tests that use virtual time, so that a busy machine does not affect them.
-.PHONY: test-slowest
-test-slowest:
-	$(GO) test $(TIMEOUT) -vet=off -race -short -p 1 ./cluster ./backup ./cluster/wal ./cluster/history
+test-all: test-long test-compiling test-race ## the Go tests at full size, then with the race detector; needs git, curl and a C compiler
 
-# Compiles what make test RACE=1 needs, and runs nothing.
-.PHONY: compile-tests
-compile-tests:
-	$(GO) list -race -test -export $(CONCURRENT) >/dev/null
-	$(GO) list -test -export ./... >/dev/null
+# These packages, and these tests of cmd/pawl, call the compiler. They run apart from the tests that use real time.
+COMPILING = ./cmd/dist ./cmd/quick ./internal/platform ./proto ./test/planted ./test/suites
+COMPILING_PAGES = ^Test(QuickStarts|Examples)Run$$
+
+test-long: test-all-build
+	$(GO) test $(TEST_FLAGS) -timeout 20m -skip '$(COMPILING_PAGES)' $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPILING))")
+
+test-compiling: test-all-build
+	$(GO) test $(TEST_FLAGS) $(COMPILING)
+	$(GO) test $(TEST_FLAGS) -parallel 1 -run '$(COMPILING_PAGES)' ./cmd/pawl
+
+# The packages whose goroutines share data. The tests of transport and cmd/pawl/server also cover transport/conductor and sdk/sdktest.
+CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./internal/tracing ./transport ./transport/trial ./sdk ./sdk/internal/... ./sdk/e2e ./cmd/pawl/server ./jepsen/nemesis
+
+# The race detector is slow, so -short reduces the number of seeds. PAWL_LONG keeps the long tests.
+test-race: test-all-build
+	PAWL_LONG=1 $(GO) test $(TEST_FLAGS) -timeout 20m -race -short $(CONCURRENT)
+
+test-build:
+	@echo "Compiling the tests. The first time, this takes several minutes."
+	@$(GO) list -test -export ./... >/dev/null
+
+test-all-build: test-build
+	@$(GO) list -race -test -export $(CONCURRENT) >/dev/null
+	@for tool in gofakes3 nats-server oidcprovider validate; do $(GO) -C tools tool -n $$tool >/dev/null || exit 1; done
+
+go-packages:
+	$(GO) mod download
+	$(GO) -C tools mod download
+
+release-check: ## ship-test, all planted bugs, and the random tests with new seeds; takes hours, and needs Debian, root and micromamba
+	.ci/run release
+
+corpus: ## test a collection of Conductor definitions in CORPUS=DIRECTORY
+	@test -d '$(CORPUS)' || { echo "CORPUS must name a directory; see docs/contributing.md" >&2; exit 1; }
+	PAWL_CORPUS='$(abspath $(CORPUS))' $(GO) test $(TEST_FLAGS) -count=1 -tags corpus -run Corpus ./builtin ./fsm/def ./fsm/expr ./jepsen/behaviour
 
 race: ## all tests under the race detector
 	$(GO) test -race ./...
 
-STATICCHECK = $$($(GO) -C $(CURDIR)/tools tool -n staticcheck) ./...
+# The tags add the tests that run only on request.
+LINT_TAGS = -tags corpus,record
+STATICCHECK = GOGC=200 $$($(GO) -C $(CURDIR)/tools tool -n staticcheck) $(LINT_TAGS) ./...
 
 lint: ## formatting, vet and staticcheck
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); exit 1; }
-	$(GO) vet ./...
+	$(GO) vet $(LINT_TAGS) ./...
 	$(STATICCHECK)
 	cd tools && $(GO) vet ./... && $(STATICCHECK)
 
 .PHONY: pawlotel pawlotel-packages
 pawlotel: ## lint and test sdk/pawlotel, which is a separate module
-	cd sdk/pawlotel && $(GO) vet ./... && $(STATICCHECK) && $(GO) test ./...
+	cd sdk/pawlotel && $(GO) vet ./... && $(STATICCHECK) && $(GO) test $(TEST_FLAGS) ./...
 
 pawlotel-packages:
 	$(GO) -C sdk/pawlotel mod download
@@ -104,11 +112,19 @@ zones: ## the zone data in the binary, TZDATA=2027.1 for a newer one; needs Pyth
 	  $(PYTHON) -m pip download --quiet --disable-pip-version-check --no-deps --only-binary :all: --dest $$d tzdata==$(TZDATA) && \
 	  $(GO) run ./cmd/zonegen $$d/*.whl
 
-.PHONY: console console-test console-pictures console-packages program
+.PHONY: console console-check chromium-packages console-test console-pictures console-packages program
 
 console: console-packages ## check the console's sources, and build web/dist from them; needs Node 20 with npm
 	npm --prefix web run check
 	npm --prefix web run build
+
+console-check: console
+	@test -z "$$(git status --porcelain web/dist)" || { echo "web/dist is outdated; run make console and commit the result" >&2; exit 1; }
+
+APT_INSTALL = apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends
+
+chromium-packages:
+	command -v $(or $(CHROMIUM),chromium) || { $(APT_INSTALL) chromium; } >/dev/null
 
 console-test: console-packages program ## the console in a browser, against real nodes; needs Chromium too, or CHROMIUM=PATH
 	cp "$$($(GO) -C tools tool -n oidcprovider)" bin/oidcprovider
@@ -126,33 +142,35 @@ web/node_modules/ready: web/package-lock.json
 program:
 	$(GO) build -o bin/pawl ./cmd/pawl
 
-SOAK = PAWL_SEED=new $(GO) test -count=1 -failfast -timeout 1h
+SOAK = PAWL_SEED=new $(GO) test $(TEST_FLAGS) -count=1 -failfast -timeout 1h
 
-soak: ## random tests with new seeds, up to the first failure, which says how to repeat it
-	PAWL_RUNS=1000 $(SOAK) -run 'Random|EveryVerb|TrueReason|Agrees|NeverComes|Upgraded|FullScan|EachTime|EveryWindow' ./fsm
+# The first command finds the packages with random tests in the source. The others add runs for the most important tests.
+soak: test-build ## all random tests with new seeds, up to the first failure, which says how to repeat it
+	$(SOAK) $$(git grep -lE 'seed\.Of\(' -- '*_test.go' | sed 's|^|./|; s|/[^/]*$$||' | sort -u)
+	PAWL_RUNS=1000 $(SOAK) -run 'Random|EveryVerb|TrueReason|Agree|Model|NeverComes|Upgraded|FullScan|EachTime|EveryWindow' ./fsm
 	PAWL_RUNS=10000 $(SOAK) -run EveryTaskFindsASlot ./scheduler
 	PAWL_RUNS=20 $(SOAK) -run RandomVerbs ./jepsen/behaviour
 	PAWL_RUNS=500000 $(SOAK) -run GeneratedScripts ./builtin
 	$(SOAK) -count=20 ./fsm/def ./fsm/expr ./fsm/table ./jepsen/model ./builtin/cron ./cluster/wal
 	$(SOAK) -count=5 -run 'EveryOrder|Hour|LeadersAreKilled|LeadersDie|WhoeverDies' ./cluster ./sdk/sdktest
-	$(GO) test -run BadDay ./examples/order -seed $$(date +%s)
+	$(GO) test $(TEST_FLAGS) -run BadDay ./examples/order -seed $$(date +%s)
 
 .PHONY: s3 s3-packages
 SEAWEEDFS ?= $(CURDIR)/bin/seaweedfs
 
 s3: s3-packages ## backups in SeaweedFS, an S3 server that checks signatures; needs micromamba
-	SEAWEEDFS_BINARY=$(SEAWEEDFS)/bin/weed $(GO) test -vet=off -count=1 -timeout 5m -run SeaweedFS ./backup/store ./cmd/pawl
+	SEAWEEDFS_BINARY=$(SEAWEEDFS)/bin/weed $(GO) test $(TEST_FLAGS) -count=1 -p 1 -timeout 5m -run SeaweedFS ./backup/store ./cmd/pawl
 
 s3-packages: $(SEAWEEDFS)/bin/weed
 $(SEAWEEDFS)/bin/weed:
 	micromamba create -y -q -p $(SEAWEEDFS) -c conda-forge seaweedfs
 
 .PHONY: conformance conformance-packages
-conformance: program ## durable functions in every SDK, on real nodes; LANGUAGES=go needs only Go, MODES and CASES select less
-	$(GO) test -vet=off -count=1 -timeout 1h -run Conformance ./test/conformance -args -pawl '$(CURDIR)/bin/pawl' \
+conformance: program $(if $(filter-out go,$(or $(LANGUAGES),all)),python-sdk-packages typescript-sdk-build) ## durable functions in every SDK, on real nodes; LANGUAGES=go needs only Go, MODES and CASES select less
+	$(GO) test $(TEST_FLAGS) -count=1 -timeout 1h -run Conformance ./test/conformance -args -pawl '$(CURDIR)/bin/pawl' \
 	  -languages '$(LANGUAGES)' -modes '$(MODES)' -cases '$(CASES)'
 
-conformance-packages: python-sdk-packages typescript-sdk-build
+conformance-packages: python-sdk-packages typescript-sdk-packages
 
 planted: ## plant bugs, each in turn, and say which test finds it; BUGS="no-sync lose-a-join" for some
 	$(GO) run ./test/planted $(BUGS)
@@ -160,7 +178,7 @@ planted: ## plant bugs, each in turn, and say which test finds it; BUGS="no-sync
 SIM_SECONDS ?= 60
 
 sim: ## a simulated cluster from new seeds, for a minute or SIM_SECONDS
-	SIM_SECONDS=$(SIM_SECONDS) PAWL_SEED=new $(GO) -C jepsen/sim test -count=1 -timeout 0 -run NewSeeds
+	SIM_SECONDS=$(SIM_SECONDS) PAWL_SEED=new $(GO) -C jepsen/sim test $(TEST_FLAGS) -count=1 -timeout 0 -run NewSeeds
 
 bench: ## the figures in docs/performance.md: three fsyncing nodes, driver and worker on this machine
 	$(GO) run ./cmd/pawl bench
@@ -179,20 +197,28 @@ fuzz-list:
 
 # Debian installs nginx outside the PATH of ordinary users.
 NGINX ?= $(or $(shell command -v nginx),/usr/sbin/nginx)
+TRAEFIK ?= $(CURDIR)/bin/traefik/bin/traefik
 
 .PHONY: proxy-test proxy-packages
-proxy-test: program ## the SDK, the CLI and the console's requests behind nginx; TRAEFIK=PATH adds Traefik
-	$(GO) test -vet=off -count=1 -parallel 4 -run RealProxies ./sdk/e2e -args -pawl '$(CURDIR)/bin/pawl' -nginx '$(NGINX)' -traefik '$(TRAEFIK)'
+proxy-test: proxy-packages program ## the SDK, the CLI and the console's requests behind nginx and Traefik; needs micromamba or TRAEFIK=PATH
+	$(GO) test $(TEST_FLAGS) -count=1 -parallel 4 -run RealProxies ./sdk/e2e -args -pawl '$(CURDIR)/bin/pawl' -nginx '$(NGINX)' -traefik '$(TRAEFIK)'
 
-proxy-packages:
-	test -x '$(NGINX)' || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends nginx-light; } >/dev/null
+proxy-packages: $(TRAEFIK)
+	test -x '$(NGINX)' || { $(APT_INSTALL) nginx-light; } >/dev/null
 
+$(CURDIR)/bin/traefik/bin/traefik:
+	micromamba create -y -q -p $(CURDIR)/bin/traefik -c conda-forge traefik
+
+# These targets download Conductor's published SDKs. PAWL_OUTAGE_SECONDS=60 makes their workers survive an outage of a minute.
 CLIENTS = transport/conductor/clients
 # The SDKs use TLS and access keys while the cluster rotates its keys, unless SECURE=0.
 SANDBOX = bin/pawl sandbox $(if $(filter 0,$(SECURE)),,--secure --rotate) --
 
 conductor-go: conductor-go-packages program ## Conductor's Go SDK against three nodes that are killed on the way; needs Go
-	$(SANDBOX) $(GO) -C $(CLIENTS)/go test -count=1 -timeout 5m ./...
+	$(SANDBOX) $(GO) -C $(CLIENTS)/go test $(TEST_FLAGS) -count=1 -timeout 5m ./...
+
+conductor-go-build:
+	$(GO) -C $(CLIENTS)/go list -test -export ./... github.com/conductor-sdk/conductor-go/test/integration_tests >/dev/null
 
 conductor-go-packages:
 	$(GO) -C $(CLIENTS)/go mod download
@@ -219,26 +245,28 @@ JAVA_21 = $(shell for home in $$JAVA_HOME /usr/lib/jvm/*; do \
   version=$$($$home/bin/javac -version 2>/dev/null | sed -n 's/^javac \([0-9]*\).*/\1/p'); \
   [ "$${version:-0}" -ge 21 ] && echo $$home && break; done)
 
-javac-21:
-	@echo $(or $(JAVA_21:%=%/bin/javac),javac-21)
-
 conductor-java: conductor-java-packages program ## the same with its Java SDK; needs Maven and Java 21
 	JAVA_HOME=$(JAVA_21) $(SANDBOX) mvn -B -ntp -f $(CLIENTS)/java test
 
+conductor-java-build:
+	JAVA_HOME=$(JAVA_21) mvn -B -ntp -q -f $(CLIENTS)/java test-compile
+
 conductor-java-packages: $(CLIENTS)/java/target/ready
 $(CLIENTS)/java/target/ready: $(CLIENTS)/java/pom.xml
-	JAVA_HOME=$(JAVA_21) mvn -B -ntp -q -f $(CLIENTS)/java test -DskipTests
+	JAVA_HOME=$(JAVA_21) mvn -B -ntp -q -f $(CLIENTS)/java test -Dmaven.test.skip
 	touch $@
 
-.PHONY: quickstarts quickstart-python quickstart-typescript quickstart-go quickstart-java \
+.PHONY: quickstarts quickstarts-packages quickstart-python quickstart-typescript quickstart-go quickstart-java \
   quickstart-python-packages quickstart-typescript-packages quickstart-go-packages quickstart-java-packages
 
 QUICK = examples/quickstart
-# TYPE_PAGES types what pages of docs/quickstart say. That of Pawl's own SDK is part of make test.
+# TYPE_PAGES types what pages of docs/quickstart say. That of Pawl's own SDK is part of make test-all.
 TYPE_PAGES = PATH="$(CURDIR)/$(CLIENTS)/python/.venv/bin:$$PATH" $(QUICK_TEST)
-QUICK_TEST = $(GO) test -vet=off -count=1 -run QuickStartsRun ./cmd/pawl $(REWRITE) -quickstarts
+QUICK_TEST = $(GO) test $(TEST_FLAGS) -count=1 -parallel 1 -run QuickStartsRun ./cmd/pawl $(REWRITE) -quickstarts
 
 quickstarts: quickstart-python quickstart-typescript quickstart-go quickstart-java ## the quick starts that download packages
+
+quickstarts-packages: quickstart-python-packages quickstart-typescript-packages quickstart-go-packages quickstart-java-packages
 
 quickstart-go: quickstart-go-packages ## that with Conductor's Go SDK
 	cd $(QUICK)/conductor-go && $(GO) vet ./... && $(STATICCHECK)
@@ -265,10 +293,10 @@ $(QUICK)/.venv/ready: $(QUICK)/requirements.txt
 	$(@D)/bin/pip install --quiet --disable-pip-version-check --no-compile -r $<
 	touch $@
 
-quickstart-typescript: quickstart-typescript-packages ## those in TypeScript, checked by tsc; needs Node 20 with npm
+quickstart-typescript: quickstart-typescript-packages typescript-sdk-build ## those in TypeScript, checked by tsc; needs Node 20 with npm
 	$(TYPE_PAGES) 'typescript conductor-typescript'
 
-quickstart-typescript-packages: conductor-js-packages typescript-sdk-build $(QUICK)/typescript/node_modules/ready $(QUICK)/conductor-typescript/node_modules
+quickstart-typescript-packages: conductor-js-packages typescript-sdk-packages $(QUICK)/typescript/node_modules/ready $(QUICK)/conductor-typescript/node_modules
 $(QUICK)/typescript/node_modules/ready: $(QUICK)/typescript/package-lock.json
 	npm --prefix $(QUICK)/typescript ci
 	touch $@

@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call: # The release workflow requires these jobs.
 
 permissions:
   contents: read
@@ -33,10 +34,13 @@ jobs:
           distribution: temurin
           java-version: 21
       - uses: mamba-org/setup-micromamba@v2
-      - run: sudo apt-get update -qq && sudo apt-get install -qq -y --no-install-recommends nginx-light
+      - run: sudo apt-get update -qq && sudo apt-get install -qq -y --no-install-recommends nginx-light prometheus
+      # A test of the watchdog runs as PID 1 in a user namespace.
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
 
   ship-test:
+    if: github.ref_type != 'tag' # For a release, make release-check includes it.
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     # The tests use Debian's packages, and create network and mount namespaces.
@@ -53,4 +57,4 @@ jobs:
       - run: apt-get update -qq && apt-get install -qq -y --no-install-recommends bzip2 python3-venv
       - uses: mamba-org/setup-micromamba@v2
       - run: git config --global --add safe.directory "$PWD"
-      - run: . .ci/env && make ship-test
+      - run: .ci/run ship-test

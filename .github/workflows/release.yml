@@ -8,6 +8,28 @@ permissions:
   contents: read
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+
+  release-check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    # The tests use Debian's packages, and create network and mount namespaces.
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22
+      - run: apt-get update -qq && apt-get install -qq -y --no-install-recommends bzip2 python3-venv
+      - uses: mamba-org/setup-micromamba@v2
+      - run: git config --global --add safe.directory "$PWD"
+      - run: make release-check
+
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
@@ -33,7 +55,7 @@ jobs:
 
   # Only this job has credentials, and it runs no code from the repository or its dependencies.
   publish:
-    needs: build
+    needs: [ci, release-check, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:

@@ -1,5 +1,5 @@
 // Package seed gives random tests their seeds and says how often they run. Every random
-// test of this module takes both from here; nothing else imports it.
+// test of this module takes both from here; only test code imports it.
 package seed
 
 import (
@@ -34,12 +34,13 @@ func Runs(t testing.TB, n uint64) uint64 {
 	return number(t, "PAWL_RUNS", n, "a number")
 }
 
-// SkipIfShort skips a long test under -short, which "make quick" sets. CI runs the packages in
-// the Makefile's CONCURRENT list with -short, so a test there must also match LONG.
+// SkipIfShort keeps a test out of "make test" and "make quick", which set -short. Call it in a test that takes more
+// than two seconds, or that needs a cluster of processes, the compiler or another tool. The race tests of
+// "make test-all" use -short too, and set PAWL_LONG to keep these tests.
 func SkipIfShort(t testing.TB) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("long test; run it without -short")
+	if testing.Short() && os.Getenv("PAWL_LONG") == "" {
+		t.Skip("long test; make test-all runs it")
 	}
 }
 

@@ -1,0 +1,155 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
+
+func TestEveryTestIsInASuite(t *testing.T) {
+	seed.SkipIfShort(t) // needs git
+	t.Chdir("../..")
+	required, orphans, err := assignTests(suites)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, id := range orphans {
+		t.Errorf("%s in %s is in no suite; add it to test/suites/table.go", id.name, id.dir)
+	}
+	for _, s := range suites {
+		for _, selector := range s.goTests {
+			if !slices.ContainsFunc(required[s.target], func(id testID) bool { return selects([]string{selector}, id) }) {
+				t.Errorf("suite %s: %q selects no test", s.target, selector)
+			}
+		}
+		for _, pattern := range s.otherTests {
+			if found, _ := filepath.Glob(pattern); len(found) == 0 {
+				t.Errorf("suite %s: there is no directory %s", s.target, pattern)
+			}
+		}
+	}
+}
+
+// Make does nothing, and succeeds, for a target that is only declared phony or that names a directory.
+func TestEverySuiteRunsCommands(t *testing.T) {
+	for _, s := range suites {
+		for target := range strings.FieldsSeq(s.target + " " + s.download + " " + s.build) {
+			c := exec.CommandContext(t.Context(), "make", "--dry-run", "--always-make", "--silent", "JAVA_21=jdk", "COMMIT=none", target)
+			c.Dir, c.Env = "../..", append(os.Environ(), "MAKEFLAGS=")
+			if out, err := c.CombinedOutput(); err != nil || len(out) == 0 {
+				t.Errorf("make --dry-run %s printed %q (%v), want its commands", target, out, err)
+			}
+		}
+	}
+}
+
+// inRepository changes to a new git repository with these files.
+func inRepository(t *testing.T, files map[string]string) {
+	seed.SkipIfShort(t) // needs git and the compiler
+	t.Chdir(t.TempDir())
+	files["go.mod"] = "module " + module + "\ngo 1.26\n"
+	for name, text := range files {
+		if err := os.MkdirAll(filepath.Dir(name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if out, err := exec.Command("git", "init", "-q").CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+func goTest(body string) string {
+	return "package p\nimport \"testing\"\nfunc TestIt(t *testing.T) { " + body + " }\n"
+}
+
+func TestTestsOfOtherModulesAndLanguagesNeedASuite(t *testing.T) {
+	inRepository(t, map[string]string{"a/a_test.go": goTest(""), "b/go.mod": "", "b/c/c_test.go": goTest(""), "d/test_d.py": "", "e/e.test.ts": ""})
+	required, orphans, err := assignTests([]suite{{target: "node", otherTests: []string{"e"}}})
+	if want := []testID{{"b/c", "TestIt"}, {"d", "test_d.py"}}; err != nil || !slices.Equal(orphans, want) {
+		t.Errorf("got the orphans %v (%v), want %v", orphans, err, want)
+	}
+	if got, want := required[defaultSuite], []testID{{"a", "TestIt"}}; !slices.Equal(got, want) {
+		t.Errorf("the default suite has %v, want %v", got, want)
+	}
+}
+
+func TestOneRunReportsEveryKindOfFailure(t *testing.T) {
+	inRepository(t, map[string]string{
+		"Makefile": `.PHONY: good bad crash skip subtest tagged hidden
+good bad crash skip subtest tagged: ; @go test $(TEST_FLAGS) ./$@
+hidden: ; @-go test $(TEST_FLAGS) ./bad
+flaky flaky-packages flaky-build: ; @test -e $@.ran || { touch $@.ran; exit 1; }
+broken-packages no-tool: ; @no-such-tool
+hang: ; @tail -f /dev/null
+downloaded offline unbuilt: ; @true
+`,
+		"good/p_test.go":    goTest(`t.Log("noise")`),
+		"bad/p_test.go":     goTest(`t.Error("the reason")`),
+		"crash/p_test.go":   goTest(`go func() { panic("the crash") }(); select {}`),
+		"skip/p_test.go":    goTest(`t.Skip()`),
+		"subtest/p_test.go": goTest(`t.Run("part", func(t *testing.T) { t.Skip() })`),
+		"tagged/p.go":       "package p\n",
+		"tagged/p_test.go":  "//go:build never\n\n" + goTest(""),
+	})
+	cases := []struct {
+		suite
+		want string
+	}{
+		{suite{target: "bad"}, "FAILED, tests failed: 1"},
+		{suite{target: "hidden"}, "FAILED, tests failed: 1"},
+		{suite{target: "crash"}, "FAILED"},
+		{suite{target: "skip"}, "FAILED, tests skipped or not run: 1"},
+		{suite{target: "subtest"}, "FAILED, tests skipped or not run: 1"},
+		{suite{target: "tagged"}, "FAILED, tests skipped or not run: 1"},
+		{suite{target: "flaky"}, "FAILED, make flaky: exit status 2"},
+		{suite{target: "no-tool"}, "FAILED, make no-tool"},
+		{suite{target: "hang", timeout: 100 * time.Millisecond}, "FAILED, timed out after 100ms"},
+		{suite{target: "offline", download: "broken-packages"}, "FAILED, could not run: make broken-packages"},
+		{suite{target: "unbuilt", build: "flaky-build"}, "FAILED, could not run: make flaky-build"},
+		{suite{target: "downloaded", download: "flaky-packages"}, "passed"},
+		{suite{target: "good"}, "passed"},
+	}
+	var table []suite
+	for _, c := range cases {
+		if c.goTests = []string{c.target}; c.timeout == 0 {
+			c.timeout = 5 * time.Minute
+		}
+		table = append(table, c.suite)
+	}
+	required, _, err := assignTests(table)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("MAKEFLAGS", "i")
+	var out strings.Builder
+	if err := (runner{out: &out, required: required}).runAll(t.Context(), table); err == nil || !strings.HasPrefix(err.Error(), "11 of 13 ") {
+		t.Errorf("got %v, want 11 of 13 failed suites", err)
+	}
+	t.Log(&out)
+	for _, c := range cases {
+		if !regexp.MustCompile(`(?m)^` + c.target + ` +\d+ s +\d+ s  ` + c.want).MatchString(out.String()) {
+			t.Errorf("the summary does not report %s as %q", c.target, c.want)
+		}
+	}
+	for text, want := range map[string]bool{"the reason": true, "panic: the crash": true, "subtest TestIt/part": true, "ok  \t" + module + "/good": true, "noise": false} {
+		if got := strings.Contains(out.String(), text); got != want {
+			t.Errorf("the output contains %q: got %t, want %t", text, got, want)
+		}
+	}
+}
+
+func TestUnknownSuiteIsRejectedWithTheChoices(t *testing.T) {
+	if _, err := selectSuites([]string{"lint", "caos"}); err == nil || !strings.Contains(err.Error(), "chaos") {
+		t.Errorf("got %v, want an error that lists the suites", err)
+	}
+}
