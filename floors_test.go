@@ -76,7 +76,9 @@ var floors = map[string][]string{
 	"internal/syncx":    nil,
 	"internal/testwait": nil,
 
-	"deploy/monitoring": nil,
+	"builtin/servertest": {"jepsen/seed"},
+	"test/suites":        nil,
+	"deploy/monitoring":  nil,
 
 	"docs":     nil,
 	"web":      nil,
@@ -116,7 +118,7 @@ var floors = map[string][]string{
 }
 
 // testOnly lists what test files may import besides.
-var testOnly = []string{"internal/corpus", "internal/pipeline", "cmd/pawl/testcluster", "internal/tracing", "cmd/pawl/server", "internal/keyring", "fsm/access", "test/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports", "meter"}
+var testOnly = []string{"builtin/servertest", "internal/corpus", "internal/pipeline", "cmd/pawl/testcluster", "internal/tracing", "cmd/pawl/server", "internal/keyring", "fsm/access", "test/upgrade", "jepsen/model", "jepsen/nemesis", "jepsen/seed", "fsm", "fsm/query", "fsm/types", "fsm/search", "fsm/def", "fsm/expr", "cluster/disk", "cluster/guard", "scheduler", "builtin", "builtin/web", "sdk/sdktest", "sdk", "proto/gen", "transport", "cmd/pawl/ports", "meter"}
 
 // sourceFiles walks the Go files of the module that people write.
 func sourceFiles(t *testing.T, visit func(path string, file *ast.File, set *token.FileSet)) {
@@ -338,7 +340,7 @@ func exportedReceiver(r *ast.FieldList) bool {
 }
 
 func TestDirectDependenciesHaveAReason(t *testing.T) {
-	page, err := os.ReadFile("ARCHITECTURE.md")
+	page, err := os.ReadFile("docs/dependencies.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -351,7 +353,7 @@ func TestDirectDependenciesHaveAReason(t *testing.T) {
 			name, version, ok := strings.Cut(strings.TrimSpace(line), " ")
 			if ok && strings.Contains(name, ".") && strings.HasPrefix(version, "v") && !strings.Contains(version, "// indirect") &&
 				!strings.Contains(string(page), "`"+name+"`") {
-				t.Errorf("ARCHITECTURE.md gives no reason for %s of %s", name, file)
+				t.Errorf("docs/dependencies.md gives no reason for %s of %s", name, file)
 			}
 		}
 	}
