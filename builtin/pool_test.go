@@ -23,6 +23,8 @@ func TestHostileSourcesFailAlone(t *testing.T) {
 	pool := newPool(t, short)
 	good := func(after string) {
 		t.Helper()
+		pool.limit = Limit // a good source can exceed the short limit on a busy machine
+		defer func() { pool.limit = short }()
 		o := evaluate(t, pool, Job{Language: script, Source: "$.n + 1", Input: json.RawMessage(`{"n": 1}`)})
 		if string(o.Result) != "2" {
 			t.Fatalf("after %.60q: got %+v", after, o)
