@@ -40,7 +40,7 @@ var groupTimeouts = map[string]time.Duration{ci: 85 * minutes, release: 345 * mi
 var suites = []suite{
 	{target: "lint", group: ci, timeout: 20 * minutes, download: "go-packages"},
 	{target: "test", group: ci, timeout: 15 * minutes, download: "go-packages", build: "test-build",
-		goTests: []string{"sdk/sdktest ^FAILOVER$"}},
+		goTests: []string{"sdk/sdktest ^TestExecutionsOutliveTheLeader$"}},
 	{target: "test-all", group: ci, timeout: 40 * minutes, download: "go-packages", build: "test-all-build",
 		otherTests: []string{quickstart + "go", quickstart + "go-json"}},
 	{target: "demo", group: ci, timeout: 10 * minutes, download: "go-packages"},
