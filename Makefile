@@ -45,8 +45,9 @@ test-all: test-long test-compiling test-race ## the Go tests at full size, then 
 COMPILING = ./cmd/dist ./cmd/quick ./internal/platform ./proto ./test/planted ./test/suites
 COMPILING_PAGES = ^Test(QuickStarts|Examples)Run$$
 
+# ship-alerts runs the test of the scrape configuration, which needs promtool.
 test-long: test-all-build
-	$(GO) test $(TEST_FLAGS) -timeout 20m -skip '$(COMPILING_PAGES)' $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPILING))")
+	$(GO) test $(TEST_FLAGS) -timeout 20m -skip '$(COMPILING_PAGES)|ScrapeConfiguration' $$($(GO) list ./... | grep -vxF "$$($(GO) list $(COMPILING))")
 
 test-compiling: test-all-build
 	$(GO) test $(TEST_FLAGS) $(COMPILING)

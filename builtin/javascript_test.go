@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 const script = JavaScript
@@ -134,6 +135,7 @@ func TestScriptsSeeTheirJobAndNotTheWorld(t *testing.T) {
 }
 
 func TestResultsAreBounded(t *testing.T) {
+	seed.SkipIfShort(t)
 	for _, source := range []string{
 		"'x'.repeat(11e6)", "var a = []; a.length = 4e9; a", "var a = [1,1,1,1]; for (var i = 0; i < 20; i++) a = [a, a, a, a]; a",
 		"new Proxy([], {get: (o, k) => k == 'length' ? 1e15 : 1})",

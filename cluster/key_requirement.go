@@ -39,9 +39,6 @@ func (l latch) isSet() bool {
 // valid before State has caught up. It takes no lock, and never changes from true to false.
 func (p *Parts) KeyRequired() bool { return p.keyRequired.isSet() }
 
-// KeyRequiredSignal returns a channel that is closed once KeyRequired returns true.
-func (p *Parts) KeyRequiredSignal() <-chan struct{} { return p.keyRequired }
-
 // missingKeyError returns the error of a node without a key. subject names the reason why it needs one.
 func missingKeyError(subject string) *FieldError {
 	return &FieldError{"keys", subject + " a cluster that requires its cluster key, and this node has none: start it with --keys DIR, " +

@@ -17,6 +17,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/journal"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // late makes everything that goes to or from a node take as long as it says; 0 ends it.
@@ -279,6 +280,7 @@ func TestOneWayCutToLeader(t *testing.T) {
 
 // A node promises itself once: of two groups that share it, one founds a cluster.
 func TestTwoBootstraps(t *testing.T) {
+	seed.SkipIfShort(t)
 	inBubble(t, func(t *testing.T) {
 		c := &testCluster{t: t, net: newWires(), log: testLog(t)}
 		groups := [][]string{{"n0", "n1", "n2"}, {"n0", "n1", "n2"}, nil, {"n2", "n3", "n4"}, {"n2", "n3", "n4"}}
@@ -597,6 +599,7 @@ func TestKillBetweenSnapshotAndCompaction(t *testing.T) {
 
 // A node that dies anywhere in the install of a snapshot gets it again.
 func TestKillDuringInstallEachChunk(t *testing.T) {
+	seed.SkipIfShort(t)
 	inBubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(_ int, n *node) { n.cfg.TrailingLogs, n.cfg.WALKeep, n.cfg.WALSegment = 1, 1, 32<<10 })
 		defer c.stopAll()

@@ -16,6 +16,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/wal"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // folder is what a data folder holds, by name.
@@ -167,6 +168,7 @@ func TestFirstStartBeginsAgainAfterACrashAnywhere(t *testing.T) {
 
 // An older copy of a folder knows nothing of what its node has promised since.
 func TestOlderCopyOfAFolderLosesNothing(t *testing.T) {
+	seed.SkipIfShort(t)
 	for name, again := range map[string]int{"made while the node ran": 0, "made of a stopped node": 1, "started three times since": 3} {
 		t.Run(name, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {

@@ -5,9 +5,12 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func TestGeneratedCodeIsWhatTheSchemasGive(t *testing.T) {
+	seed.SkipIfShort(t)
 	// Opening every file makes the cached result of this test depend on it.
 	err := fs.WalkDir(os.DirFS("."), ".", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {

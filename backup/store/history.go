@@ -39,13 +39,6 @@ func (l *Timeline) NameHistory(h HistoryPart) HistoryPart {
 	return h
 }
 
-// AddHistory records a history part that is in the store. Adding it again changes nothing.
-func (l *Timeline) AddHistory(h HistoryPart) {
-	if !slices.ContainsFunc(l.History, func(o HistoryPart) bool { return o.Name == h.Name }) {
-		l.History = append(l.History, h)
-	}
-}
-
 // HistoryCandidates returns the parts from which the history of the full backup at an index can be
 // restored, best first. The versions as of that index or earlier come first, newest to oldest. Later
 // versions follow, oldest to newest: they may lack executions that existed at the index.

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/pawlhq/pawl/builtin/servertest"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 const (
@@ -82,6 +83,7 @@ func try(t *testing.T, typ, rest string, logins []login) {
 }
 
 func TestKafkaIsUsedByTLSAndLogin(t *testing.T) {
+	seed.SkipIfShort(t)
 	ours, other := newAuthority(t), newAuthority(t)
 	options := []kfake.Opt{kfake.NumBrokers(1), kfake.SeedTopics(1, "t"), kfake.EnableSASL(), kfake.TLS(ours.server(false))}
 	for _, m := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"} {

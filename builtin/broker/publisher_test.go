@@ -19,6 +19,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pawlhq/pawl/builtin/web"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 var paid = Message{ID: "m-1", Index: 42, Key: "order-7", Headers: map[string]string{"Kind": "paid"}, Body: []byte(`{"order":7}`)}
@@ -178,6 +179,7 @@ func TestSinkThatCannotTakeAMessageIsNamed(t *testing.T) {
 }
 
 func TestBrokerThatHangsOrIsDownIsLeftInTime(t *testing.T) {
+	seed.SkipIfShort(t)
 	hangs, err := net.Listen("tcp", "127.0.0.1:0") // connections are made, and nobody answers
 	if err != nil {
 		t.Fatal(err)

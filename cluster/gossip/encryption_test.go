@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func sourceOf(t *testing.T, keys ...keyring.Key) *keyring.Source {
@@ -38,6 +39,7 @@ func listenUDP(t *testing.T) *net.UDPConn {
 
 // One node advertises a socket of the test, so the test receives the other node's packets.
 func TestCapturedPacketsContainNoMarkOnceTheKeyIsRequired(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	const mark = "MARKED-CLUSTER"
 	for _, required := range []bool{false, true} {

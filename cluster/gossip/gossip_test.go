@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/pawlhq/pawl/fsm/types"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func metaOf(b byte) Meta {
@@ -111,6 +112,7 @@ func TestNodesFindEachOther(t *testing.T) {
 // A node that is asked by another before its own seed is up still finds the seed, which
 // knows nobody.
 func TestASeedThatComesLateIsFound(t *testing.T) {
+	seed.SkipIfShort(t)
 	// Gossip needs the port for TCP and UDP. Other tests occupy far more TCP ports.
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -32,6 +32,7 @@ func useEncryption(t *testing.T) {
 
 // TestWithEncryption repeats the model, crash, corruption and scrub tests with encrypted files.
 func TestWithEncryption(t *testing.T) {
+	seed.SkipIfShort(t)
 	useEncryption(t)
 	for name, test := range map[string]func(*testing.T){
 		"model":        func(t *testing.T) { story(t, seed.Of(t)) },

@@ -76,6 +76,7 @@ func TestQuotasKeepTheNewest(t *testing.T) {
 }
 
 func TestQuotaOfBytesIsThatOfTheDisk(t *testing.T) {
+	seed.SkipIfShort(t)
 	s := open(t, Options{Dir: t.TempDir()})
 	for index := uint64(1); index <= 20_000; index++ {
 		k := kept(int(index), index)

@@ -10,10 +10,12 @@ import (
 	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // TestWithEncryption repeats the crash and corruption tests with encrypted snapshots.
 func TestWithEncryption(t *testing.T) {
+	seed.SkipIfShort(t)
 	testOptions.Keys = datakey.Ephemeral()
 	defer func() { testOptions.Keys = nil }()
 	for name, test := range map[string]func(*testing.T){

@@ -14,6 +14,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/datakey"
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func encryptedOptions() Options {
@@ -24,6 +25,7 @@ func encryptedOptions() Options {
 
 // TestWithEncryption repeats the crash and corruption tests with an encrypted log.
 func TestWithEncryption(t *testing.T) {
+	seed.SkipIfShort(t)
 	plain := testOptions
 	testOptions = encryptedOptions()
 	defer func() { testOptions = plain }()

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"testing/fstest"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func must[T any](v T, err error) T {
@@ -40,6 +42,7 @@ func enterModule(t *testing.T) {
 }
 
 func TestArchiveHasAProgramThatKnowsItsVersion(t *testing.T) {
+	seed.SkipIfShort(t)
 	enterModule(t)
 	r := release{goCommand: "go", version: "v1.2.3", commit: "abc", dir: "dist", only: "archives", log: t.Output()}
 	if err := r.write([]string{runtime.GOOS + "/" + runtime.GOARCH}); err != nil {
@@ -61,6 +64,7 @@ func TestArchiveHasAProgramThatKnowsItsVersion(t *testing.T) {
 }
 
 func TestWindowsGetsAZip(t *testing.T) {
+	seed.SkipIfShort(t)
 	enterModule(t)
 	files := must(release{version: "1.2.3"}.archives([]binary{{"windows", "arm64", []byte("program")}}))
 	if len(files) != 1 || files[0].name != "pawl_1.2.3_windows_arm64.zip" {

@@ -7,11 +7,14 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func TestSDKPackagesGetTheVersionAndAChecksum(t *testing.T) {
+	seed.SkipIfShort(t)
 	if _, err := exec.LookPath("make"); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	enterModule(t)
 	if err := os.WriteFile("Makefile", []byte("small-sdk-dist:\n\tprintf code > $(DIST)/small-$(VERSION).tgz\n"), 0o600); err != nil {

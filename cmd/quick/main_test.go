@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // newRepository commits a small module. In it, api imports fsm, fsm imports def, def imports
@@ -60,6 +62,7 @@ func commit(t *testing.T, r repository) {
 }
 
 func TestPlanSelectsAffectedPackages(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	g, err := newRepository(t).packages()
 	if err != nil {
@@ -91,6 +94,7 @@ func TestPlanSelectsAffectedPackages(t *testing.T) {
 }
 
 func TestChangedFilesIncludeUntrackedRenamedAndCommittedFiles(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	r := newRepository(t)
 	write(t, r, "docs/page.md", "committed")
@@ -111,6 +115,7 @@ func TestChangedFilesIncludeUntrackedRenamedAndCommittedFiles(t *testing.T) {
 }
 
 func TestCheckFindsFaultsInPackagesThatItDoesNotTest(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	for want, change := range map[string]func(repository){
 		"api_test.go:5":           func(r repository) { write(t, r, "expr/expr.go", "package expr\n\ntype Value string\n") },

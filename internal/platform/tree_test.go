@@ -11,6 +11,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // listed is a package in the output of "go list". It is also the importer for the package's files.
@@ -35,6 +37,7 @@ func (p listed) Import(path string) (*types.Package, error) {
 
 // Type checking takes seconds, and finds the errors that a cross-compilation would find in minutes.
 func TestModuleHasNoTypeErrorsOnOtherSystems(t *testing.T) {
+	seed.SkipIfShort(t)
 	set, parsed := token.NewFileSet(), map[string]*ast.File{}
 	for _, system := range []string{"darwin", "windows"} {
 		list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap,DepOnly", "../../...")

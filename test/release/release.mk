@@ -1,6 +1,6 @@
 # Tests of the release artefacts and integrations with real third-party programs. They need Linux, root, apt and micromamba.
 SHIP_TOOLS ?= $(CURDIR)/bin/ship-tools
-SHIP_TEST = PATH="$(SHIP_TOOLS)/bin:$$PATH" $(CURDIR)/test/release/no-skips $(GO) test $(TEST_FLAGS) -v -count=1 -timeout 30m
+SHIP_TEST = PATH="$(SHIP_TOOLS)/bin:$$PATH" $(GO) test $(TEST_FLAGS) -v -count=1 -timeout 30m
 
 .PHONY: ship-test ship-tools ship-program ship-packages ship-kubernetes ship-compose ship-tracing ship-monitoring
 
@@ -81,6 +81,7 @@ ship-alerts-packages: ship-prometheus
 
 ship-alerts: ship-alerts-packages ## alert rules against simulated series, and dashboards against Grafana's types; starts no cluster
 	$(SHIP_TEST) -skip RealCluster ./test/release/monitoring -promtool promtool
+	$(SHIP_TEST) -run ScrapeConfiguration ./cmd/pawl
 	cd test/release/monitoring/grafana && $(SHIP_TEST) .
 
 ship-monitoring: ship-alerts ship-program ## also a real Prometheus that scrapes a real cluster

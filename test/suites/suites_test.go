@@ -39,9 +39,10 @@ func TestEveryTestIsInASuite(t *testing.T) {
 
 // Make does nothing, and succeeds, for a target that is only declared phony or that names a directory.
 func TestEverySuiteRunsCommands(t *testing.T) {
+	seed.SkipIfShort(t)
 	for _, s := range suites {
 		for target := range strings.FieldsSeq(s.target + " " + s.download + " " + s.build) {
-			c := exec.CommandContext(t.Context(), "make", "--dry-run", "--always-make", "--silent", "JAVA_21=jdk", "COMMIT=none", target)
+			c := exec.CommandContext(t.Context(), "make", "--dry-run", "--always-make", "--silent", "MAKE=echo", "JAVA_21=jdk", "COMMIT=none", target)
 			c.Dir, c.Env = "../..", append(os.Environ(), "MAKEFLAGS=")
 			if out, err := c.CombinedOutput(); err != nil || len(out) == 0 {
 				t.Errorf("make --dry-run %s printed %q (%v), want its commands", target, out, err)

@@ -71,8 +71,8 @@ var suites = []suite{
 	{target: "s3", group: ci, timeout: 10 * minutes, download: "s3-packages",
 		goTests: []string{"backup/store SeaweedFS", "cmd/pawl SeaweedFS"}},
 	{target: "ship-lint", group: ci, timeout: 10 * minutes, download: "ship-lint-packages"},
-	{target: "ship-alerts", group: ci, timeout: 10 * minutes, download: "ship-prometheus ship-lint-packages",
-		goTests: []string{"test/release/monitoring Alert|Fire|Promtool", "test/release/monitoring/grafana"}},
+	{target: "ship-alerts", group: ci, timeout: 10 * minutes, download: "ship-alerts-packages",
+		goTests: []string{"test/release/monitoring Alert|Fire|Promtool", "test/release/monitoring/grafana", "cmd/pawl ScrapeConfiguration"}},
 	{target: "peers-test", group: ci, timeout: 10 * minutes, download: "peers-test-packages", goTests: []string{"test/peers"}},
 
 	{target: "ship-test", group: release, timeout: 60 * minutes, download: "go-packages ship-tools ship-lint-packages",

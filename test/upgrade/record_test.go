@@ -88,9 +88,7 @@ func (r *recorder) run(name string, args ...string) {
 	}
 }
 
-// TestRecordFixtures records data and backups of a release for cmd/pawl/released_test.go. After "make upgrade-build", run:
-//
-//	go test -tags record -run RecordFixtures ./test/upgrade -args -programs $PWD/bin/upgrade -release 0.2.0 -record $PWD/cmd/pawl/testdata/0.2.0
+// TestRecordFixtures records data and backups of a release for cmd/pawl/released_test.go. "make upgrade-fixtures" runs it.
 func TestRecordFixtures(t *testing.T) {
 	if *programDir == "" || *release == "" || *record == "" {
 		t.Fatal("the flags -programs, -release and -record are required")
