@@ -23,6 +23,12 @@
       <artifactId>junit-jupiter</artifactId>
       <version>6.1.3</version>
     </dependency>
+    <!-- Surefire would otherwise download the launcher during the test run. -->
+    <dependency>
+      <groupId>org.junit.platform</groupId>
+      <artifactId>junit-platform-launcher</artifactId>
+      <version>6.1.3</version>
+    </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>

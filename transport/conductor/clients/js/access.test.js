@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { before, describe, test } from 'node:test';
 import { OrkesClients, TaskHandler, noopLogger, simpleTask } from '@io-orkes/conductor-javascript';
-import { clients, executor, named, nodes, reached, register, secure, until } from './cluster.js';
+import { clients, executor, named, nodes, reached, register, until } from './cluster.js';
 
 const applications = clients.getApplicationClient();
 const grants = clients.getAuthorizationClient();
@@ -17,7 +17,7 @@ async function logIn(t, key, logger = noopLogger) {
   return own;
 }
 
-describe('access control', { skip: !secure }, () => {
+describe('access control', { skip: process.env.SECURE === '0' }, () => {
   before(() => until('the cluster key and the CA have rotated', async () => (await nodes()).rotations > 0));
 
   test('an application has a name, tags, roles and access keys', async (t) => {

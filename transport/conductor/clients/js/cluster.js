@@ -29,9 +29,6 @@ export function named(what) {
   return `js_${what}_${process.pid}_${Date.now().toString(36)}_${++made}`;
 }
 
-// secure is true if the sandbox runs with --secure --rotate.
-export const secure = Boolean(process.env.CONDUCTOR_AUTH_KEY);
-
 export const clients = await OrkesClients.from({ logger: noopLogger });
 // The timer that refreshes the token would keep the process alive.
 after(() => clients.getClient().stopBackgroundRefresh());

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { ConductorWorkflow, OrkesClients, noopLogger, simpleTask, taskDefinition } from '@io-orkes/conductor-javascript';
-import { clients, executor, metadata, named, secure } from './cluster.js';
+import { ConductorWorkflow, simpleTask, taskDefinition } from '@io-orkes/conductor-javascript';
+import { clients, executor, metadata, named } from './cluster.js';
 
 test('a definition is registered, read back, replaced and deleted', async () => {
   const name = named('orders');
@@ -75,11 +75,4 @@ test('secrets are told by their names only', async () => {
   await assert.rejects(secrets.getSecret(key), /Only workers/);
   await secrets.deleteSecret(key);
   assert.ok(!(await secrets.listAllSecretNames()).includes(key));
-});
-
-test('a cluster without access control accepts any key', { skip: secure }, async (t) => {
-  const other = await OrkesClients.from({ keyId: 'key', keySecret: 'secret', logger: noopLogger });
-  t.after(() => other.getClient().stopBackgroundRefresh());
-  assert.ok((await other.getClient().getAuthenticationHeaders())['X-Authorization']);
-  assert.ok(Array.isArray(await other.getMetadataClient().getAllTaskDefs()));
 });

@@ -19,7 +19,7 @@ from conductor.client.workflow.task.simple_task import simple_task
 
 from conftest import PATIENCE, eventually
 
-pytestmark = pytest.mark.skipif(not os.environ.get("CONDUCTOR_AUTH_KEY"), reason="the cluster has no access control")
+pytestmark = pytest.mark.skipif(os.environ.get("SECURE") == "0", reason="SECURE=0 disables access control")
 
 
 @pytest.fixture(scope="module")

@@ -29,10 +29,10 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfEnvironmentVariable;
+import org.junit.jupiter.api.condition.DisabledIfEnvironmentVariable;
 import org.junit.jupiter.api.function.Executable;
 
-@EnabledIfEnvironmentVariable(named = "CONDUCTOR_AUTH_KEY", matches = ".+")
+@DisabledIfEnvironmentVariable(named = "SECURE", matches = "0")
 class AccessTest {
     private static final AuthorizationClient ADMIN = CLIENTS.getAuthorizationClient();
 

@@ -17,10 +17,10 @@ import com.netflix.conductor.sdk.workflow.def.tasks.SimpleTask;
 import io.orkes.conductor.client.OrkesClients;
 import io.orkes.conductor.client.http.OrkesAuthentication;
 import io.orkes.conductor.client.model.TagObject;
+import java.io.IOException;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.DisabledIfEnvironmentVariable;
 
 class DefinitionsTest {
     private static WorkflowDef orders(String name, int version, String description) {
@@ -111,11 +111,18 @@ class DefinitionsTest {
     }
 
     @Test
-    @DisabledIfEnvironmentVariable(named = "CONDUCTOR_AUTH_KEY", matches = ".+")
-    void aClusterWithoutAccessControlAcceptsAnyKey() {
-        var credentials = new OrkesAuthentication("key", "secret");
-        var client = ConductorClient.builder().useEnvVariables(true).addHeaderSupplier(credentials).build();
-        assertFalse(credentials.getToken().isEmpty());
-        assertEquals(METADATA.getAllTaskDefs().isEmpty(), new OrkesClients(client).getMetadataClient().getAllTaskDefs().isEmpty());
+    void aClusterWithoutAccessControlAcceptsAnyKey() throws IOException {
+        // The other tests share a cluster with access control, so this test starts its own node.
+        var sandbox = new ProcessBuilder("../../../../bin/pawl", "sandbox", "--skip-time", "--nodes=1")
+            .redirectError(ProcessBuilder.Redirect.INHERIT).start();
+        try {
+            String url = sandbox.inputReader().readLine().replaceAll(".*\"conductor\":\"([^\"]+)\".*", "$1");
+            var credentials = new OrkesAuthentication("key", "secret");
+            var client = ConductorClient.builder().basePath(url).addHeaderSupplier(credentials).build();
+            assertFalse(credentials.getToken().isEmpty());
+            assertEquals(List.of(), new OrkesClients(client).getMetadataClient().getAllTaskDefs());
+        } finally {
+            sandbox.destroy();
+        }
     }
 }
