@@ -10,6 +10,7 @@ const onPath = (name: string) =>
 export default defineConfig({
   testDir: 'test',
   workers: 1,
+  forbidOnly: true,
   reporter: 'list',
   timeout: 180_000,
   expect: { timeout: 20_000 },

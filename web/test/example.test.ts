@@ -56,16 +56,13 @@ test('orders wait behind a circuit breaker while the carrier is off', async ({ p
 
 test('work goes on when the leader is killed, also if it served the page', async ({ page, expected }) => {
   expected.push(/Failed to load resource/)
-  // A busy machine may fail a hand-over, and hold elections of its own.
   for (const [node, role] of [
     [row(page, 'Follower').filter({ hasNotText: 'this node' }), 'Follower'],
     [row(page, 'this node'), 'Leader'],
   ] as const) {
-    await expect(async () => {
-      await open(page, '/cluster')
-      if (await button(node, 'Make leader').count()) await act(node, 'Make leader')
-      await expect(row(page, 'this node')).toContainText(role)
-    }).toPass()
+    await open(page, '/cluster')
+    await act(node, 'Make leader')
+    await expect(row(page, 'this node')).toContainText(role)
   }
   await button(page, 'Kill the leader').click()
   await expect(card(page, 'Test failover')).toContainText(': down')
