@@ -19,7 +19,7 @@ upgrade-fixtures: upgrade-build ## record the data and backups of RELEASE=0.2.0 
 	$(GO) test $(TEST_FLAGS) -count=1 -tags record -run RecordFixtures ./test/upgrade -args -programs '$(UPGRADE)' \
 	  -release '$(RELEASE)' -record '$(CURDIR)/cmd/pawl/testdata/$(RELEASE)'
 
-upgrade-build: upgrade-packages typescript-sdk-build $(RELEASES:%=$(UPGRADE)/%/built)
+upgrade-build: upgrade-packages python-sdk-build typescript-sdk-build $(RELEASES:%=$(UPGRADE)/%/built)
 	$(UPGRADE_BUILD) '$(CURDIR)' '$(UPGRADE)/current'
 	for release in $(SDK_RELEASES); do $(MAKE) -C '$(UPGRADE)'/$$release/.source typescript-sdk-build || exit 1; done
 	$(GO) list -test -export ./test/upgrade >/dev/null
