@@ -170,7 +170,7 @@ func (r *run) terminate(w *worker) {
 	r.Helper()
 	w.mu.Lock()
 	w.stopped = true
-	name := regexp.MustCompile(fmt.Sprintf(`[/:]%d$`, w.cmd.Process.Pid))
+	name := regexp.MustCompile(fmt.Sprintf(`[/:]%d\b`, w.cmd.Process.Pid))
 	w.mu.Unlock()
 	testwait.Until(r, "the worker to connect", func() bool {
 		list, err := r.client.Workers().List(r.ctx, &apiv1.ListWorkersRequest{})
