@@ -167,7 +167,7 @@ $(SEAWEEDFS)/bin/weed:
 	micromamba create -y -q -p $(SEAWEEDFS) -c conda-forge seaweedfs
 
 .PHONY: conformance conformance-packages
-conformance: program $(if $(filter-out go,$(or $(LANGUAGES),all)),python-sdk-packages typescript-sdk-build) ## durable functions in every SDK, on real nodes; LANGUAGES=go needs only Go, MODES and CASES select less
+conformance: program ## durable functions in every SDK, on real nodes; LANGUAGES=go needs only Go, MODES and CASES select less
 	$(GO) test $(TEST_FLAGS) -count=1 -timeout 1h -run Conformance ./test/conformance -args -pawl '$(CURDIR)/bin/pawl' \
 	  -languages '$(LANGUAGES)' -modes '$(MODES)' -cases '$(CASES)'
 
@@ -283,7 +283,7 @@ quickstart-java-packages: conductor-java-packages
 	JAVA_HOME=$(JAVA_21) mvn -B -ntp -q -f $(QUICK)/conductor-java exec:help
 
 # Conductor's SDK for Python declares no types.
-quickstart-python: quickstart-python-packages ## those in Python; needs Python 3.11 with venv
+quickstart-python: quickstart-python-packages python-sdk-build ## those in Python; needs Python 3.11 with venv
 	cd $(QUICK) && .venv/bin/mypy --strict --ignore-missing-imports conductor-python
 	$(TYPE_PAGES) conductor-python
 	PATH="$(PY_BIN):$$PATH" $(QUICK_TEST) python

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 var noon = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
@@ -151,7 +153,7 @@ func TestObjectsStayWhileARetainedFullBackupNeedsThem(t *testing.T) {
 }
 
 func TestCoverageAgreesWithASetOfIndexes(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(seed.Of(t), 2))
 	for range 200 {
 		var c Coverage
 		var set [41]bool

@@ -47,7 +47,7 @@ var suites = []suite{
 	{target: "chaos", group: ci, timeout: 20 * minutes, download: "go-packages", build: "chaos-build"},
 	{target: "upgrade", group: ci, timeout: 20 * minutes, download: "upgrade-packages", build: "upgrade-build",
 		goTests: []string{"test/upgrade Upgraded"}},
-	{target: "conformance", group: ci, timeout: 15 * minutes, download: "conformance-packages",
+	{target: "conformance", group: ci, timeout: 15 * minutes, download: "conformance-packages", build: "program python-sdk-build typescript-sdk-build",
 		goTests: []string{"test/conformance Conformance"}},
 	{target: "python-sdk", group: ci, timeout: 10 * minutes, download: "python-sdk-packages",
 		otherTests: []string{"sdk/python/tests", "examples/functions/*/python"}},
