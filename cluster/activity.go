@@ -103,9 +103,7 @@ func (a *Activity) run(ctx context.Context) {
 			next = next.Add(sampleEvery)
 		}
 		end = next
-		select {
-		case <-time.After(time.Until(end)):
-		case <-ctx.Done():
+		if !syncx.Sleep(ctx, time.Until(end)) {
 			return
 		}
 		s := a.read()

@@ -179,7 +179,7 @@ func (e *Eraser) begin(ctx context.Context) (*erasureRound, error) {
 		return nil, fmt.Errorf("catch up with the leader: %w", err)
 	}
 	r.index = v.Index()
-	for v.More() && pauseFor(limited, erasePoll) {
+	for v.More() && syncx.Sleep(limited, erasePoll) {
 		v = e.p.Replica.View()
 	}
 	if err := ctx.Err(); err != nil {
@@ -259,7 +259,7 @@ func (e *Eraser) eraseHistory(ctx context.Context, r *erasureRound) error {
 		return e.p.Archive.Holdings().Own()
 	}
 	status := own()
-	for status.State != archive.Complete && pauseFor(limited, 10*erasePoll) {
+	for status.State != archive.Complete && syncx.Sleep(limited, 10*erasePoll) {
 		status = own()
 	}
 	v, err := e.p.Replica.At(ctx, r.keep)
@@ -303,7 +303,7 @@ func (e *Eraser) awaitLogReaders(ctx context.Context, r *erasureRound) (warnings
 		if len(warnings) == 0 || urgent && time.Now().After(soon) {
 			return warnings, nil
 		}
-		if !pauseFor(ctx, pause) {
+		if !syncx.Sleep(ctx, pause) {
 			return nil, ctx.Err()
 		}
 	}
@@ -332,14 +332,4 @@ func (e *Eraser) save(r erasureRecord) error {
 		return err
 	}
 	return writeSealed(e.p.cfg.FS, erasureFile, erasureMagic, erasureVersion, body)
-}
-
-// pauseFor waits for d, and reports false if ctx ends first.
-func pauseFor(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/peer"
 	"github.com/pawlhq/pawl/cluster/wire"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/meter"
 )
 
@@ -91,7 +92,7 @@ func (e *Eraser) awaitNode(ctx context.Context, id fsm.NodeID, index uint64) (n 
 		}
 		if err != nil {
 			time.Sleep(2 * erasePoll) // Bounded by eraseReachWait.
-		} else if !pauseFor(ctx, 2*erasePoll) {
+		} else if !syncx.Sleep(ctx, 2*erasePoll) {
 			return n
 		}
 	}

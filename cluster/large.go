@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 // chunkedCommands is the State version that introduced commands split over several entries.
@@ -70,9 +71,7 @@ func (p *Proposer) proposeChunked(ctx context.Context, c *fsm.Command, large *la
 		case err != nil && ctx.Err() == nil:
 			return fsm.Outcome{}, err
 		}
-		select {
-		case <-time.After(largePause):
-		case <-ctx.Done():
+		if !syncx.Sleep(ctx, largePause) {
 			return fsm.Outcome{}, late
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 // maxShedding bounds how long a node rejects commands without asking the leader. The leader's queue holds more
@@ -63,8 +64,5 @@ func (c *loadShedder) hold(ctx context.Context, err error) {
 	if end, ok := ctx.Deadline(); ok {
 		wait = min(wait, time.Until(end)/2)
 	}
-	select {
-	case <-time.After(wait):
-	case <-ctx.Done():
-	}
+	syncx.Sleep(ctx, wait)
 }

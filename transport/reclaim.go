@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (
@@ -44,10 +45,7 @@ func (r *reclaimer) add(id fsm.StreamID, held []fsm.Lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.streams[id] = &recentStream{held: held}
-	select {
-	case r.wake <- struct{}{}:
-	default:
-	}
+	syncx.Notify(r.wake)
 }
 
 // drop stops tracking a stream that has ended.

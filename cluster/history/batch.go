@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/pawlhq/pawl/fsm/types"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (
@@ -227,8 +228,5 @@ func (s *Store) until(ctx context.Context, so func() bool) error {
 
 // wakeWriter wakes the writer.
 func (s *Store) wakeWriter() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	syncx.Notify(s.wake)
 }

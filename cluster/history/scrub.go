@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"time"
+
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 // A scrub reads scrubStep bytes and then waits for scrubPause: 4 MiB a second, or 14 GiB an hour.
@@ -34,9 +36,7 @@ func (s *Store) Scrub(ctx context.Context) (read int, err error) {
 		}
 		size = 0
 		b.file.releasePages()
-		select {
-		case <-time.After(scrubPause):
-		case <-ctx.Done():
+		if !syncx.Sleep(ctx, scrubPause) {
 			return read, ctx.Err()
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/pawlhq/pawl/fsm/types"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 // Commit announces that an entry is committed. The leader sends it to the followers, because Raft informs them
@@ -76,10 +77,7 @@ func (t *Transport) Committed(from types.NodeID, c Commit) {
 
 // signalCommit wakes join, which passes the pending Commit to Raft.
 func (t *Transport) signalCommit() {
-	select {
-	case t.told <- struct{}{}:
-	default:
-	}
+	syncx.Notify(t.told)
 }
 
 // passCommit passes the pending Commit to Raft, unless it is outdated or not from this node's current leader.

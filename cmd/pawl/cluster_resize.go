@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/internal/syncx"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -93,9 +94,7 @@ func awaitRemoval(ctx context.Context, c *pawl.Client, ids []string) error {
 		} else if errors.Is(err, pawl.ErrPermissionDenied) || errors.Is(err, pawl.ErrUnauthenticated) {
 			return fmt.Errorf("the size is stored and the removal continues, but its progress is not readable: %w", err)
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
+		if !syncx.Sleep(ctx, pollInterval) {
 			return &codedError{exitUnknown, errors.New("the size is stored and the removal continues, but " + pending + "; run the command again to keep waiting")}
 		}
 	}

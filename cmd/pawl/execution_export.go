@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/internal/platform"
+	"github.com/pawlhq/pawl/internal/syncx"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -181,10 +182,7 @@ func (x *export) run(ctx context.Context, c *pawl.Client, follow bool) error {
 				return err
 			}
 		}
-		select {
-		case <-time.After(exportPoll):
-		case <-ctx.Done():
-		}
+		syncx.Sleep(ctx, exportPoll)
 	}
 }
 

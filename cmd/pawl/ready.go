@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/pawlhq/pawl/cmd/pawl/server"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (
@@ -85,9 +86,7 @@ func awaitProbes(ctx context.Context, addrs []string, path string, timeout, wait
 		if failedProbes(results) == 0 || !time.Now().Before(end) {
 			return results
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
+		if !syncx.Sleep(ctx, pollInterval) {
 			return results
 		}
 	}

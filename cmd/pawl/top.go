@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/pawlhq/pawl/internal/syncx"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -125,12 +126,7 @@ func liveTop(ctx context.Context, c *pawl.Client, tty *os.File, f topFrame) erro
 
 // takeFrames sends the frames after f until ctx ends. If a poll fails, it sends the last frame with the error.
 func takeFrames(ctx context.Context, c *pawl.Client, f topFrame, frames chan<- topFrame) {
-	for {
-		select {
-		case <-time.After(topEvery):
-		case <-ctx.Done():
-			return
-		}
+	for syncx.Sleep(ctx, topEvery) {
 		one, cancel := context.WithTimeout(ctx, topWithin)
 		next, err := takeFrame(one, c)
 		cancel()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/internal/syncx"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
@@ -93,12 +94,10 @@ func (f *Fleet) run(ctx context.Context, args ...string) ([]byte, error) {
 }
 
 func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
+	if !syncx.Sleep(ctx, d) {
 		return ctx.Err()
 	}
+	return nil
 }
 
 // extra prepares a node that has the settings of the fleet and addresses of its own, without

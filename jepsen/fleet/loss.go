@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/guard"
+	"github.com/pawlhq/pawl/internal/syncx"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -118,10 +119,8 @@ func (f *Fleet) awaitVoter(ctx context.Context, p *Node) error {
 		if err == nil && len(st.Members) == len(f.Nodes) && slices.ContainsFunc(st.Members, voting) {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !syncx.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("%s does not vote: %w: %s", p.Name, ctx.Err(), p.LastLog())
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/internal/syncx"
 	"github.com/pawlhq/pawl/jepsen/judge"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -365,12 +366,8 @@ func watchStalls(ctx context.Context) <-chan int64 {
 
 // Pause waits for a while, or until ctx ends.
 func Pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
+	if !syncx.Sleep(ctx, d) {
 		return ctx.Err()
 	}
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/cluster"
+	"github.com/pawlhq/pawl/internal/syncx"
 )
 
 const (
@@ -20,14 +21,7 @@ const (
 // the node is serving.
 func logProgress(ctx context.Context, log *slog.Logger, waits func() string) {
 	pause, silent := firstProgressDelay, true
-	for {
-		timer := time.NewTimer(pause)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			timer.Stop()
-			return
-		}
+	for syncx.Sleep(ctx, pause) {
 		switch what := waits(); {
 		case what != "":
 			log.Info("not serving yet", "because", what)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pawlhq/pawl/internal/syncx"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -99,10 +100,8 @@ func oneOf[T any](all []T) T { return all[rand.IntN(len(all))] }
 
 // spend sleeps for a random duration, or until ctx ends.
 func spend(ctx context.Context, least, most time.Duration) error {
-	select {
-	case <-time.After(least + rand.N(most-least)):
-		return nil
-	case <-ctx.Done():
+	if !syncx.Sleep(ctx, least+rand.N(most-least)) {
 		return ctx.Err()
 	}
+	return nil
 }
