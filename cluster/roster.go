@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -24,11 +25,7 @@ func (m Member) fact() peer.Fact {
 func (m *Members) stored() []Member {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	list := make([]Member, 0, len(m.known))
-	for _, k := range m.known {
-		list = append(list, k)
-	}
-	return list
+	return slices.AppendSeq(make([]Member, 0, len(m.known)), maps.Values(m.known))
 }
 
 // member returns a known member, or a Member with a zero id.

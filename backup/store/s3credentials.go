@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -56,12 +57,7 @@ func credentialsFromEnv(transport *http.Transport) (*credentials.Credentials, er
 }
 
 func anySet(variables ...string) bool {
-	for _, name := range variables {
-		if os.Getenv(name) != "" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(variables, func(name string) bool { return os.Getenv(name) != "" })
 }
 
 // sharedFileExists checks the file that a variable names, or else the one in ~/.aws.

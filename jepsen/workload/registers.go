@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -134,11 +135,7 @@ var register = porcupine.Model{
 			of := o.Input.(Op).Of
 			by[of] = append(by[of], o)
 		}
-		var out [][]porcupine.Operation
-		for _, part := range by {
-			out = append(out, part)
-		}
-		return out
+		return slices.Collect(maps.Values(by))
 	},
 	Init: func() any { return "" },
 	Step: func(state, input, output any) (bool, any) {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"slices"
@@ -333,11 +334,7 @@ func (r *Run) readBack(ctx context.Context, c *pawl.Client, h *History) error {
 	if err != nil {
 		return err
 	}
-	var ids []string
-	for id := range h.started() {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
+	ids := slices.Sorted(maps.Keys(h.started()))
 	h.Seen = judge.Read(ctx, r.HTTP, r.Addresses, st.Position, ids)
 	return ctx.Err()
 }
