@@ -135,9 +135,6 @@ console-pictures: console-packages program ## the pictures in docs/images, and h
 	npm --prefix web run pictures
 
 console-packages: web/node_modules/ready
-web/node_modules/ready: web/package-lock.json
-	npm --prefix web ci
-	touch $@
 
 # bin/pawl from the packages that tests have compiled already.
 program:
@@ -228,18 +225,11 @@ conductor-python: conductor-python-packages program ## the same with its Python 
 	$(SANDBOX) $(CLIENTS)/python/.venv/bin/python -m pytest $(CLIENTS)/python
 
 conductor-python-packages: $(CLIENTS)/python/.venv/ready
-$(CLIENTS)/python/.venv/ready: $(CLIENTS)/python/requirements.txt
-	$(PYTHON) -m venv --clear $(@D)
-	$(@D)/bin/pip install --quiet --disable-pip-version-check -r $<
-	touch $@
 
 conductor-js: conductor-js-packages program ## the same with its JavaScript SDK; needs Node 20 with npm
 	$(SANDBOX) npm --prefix $(CLIENTS)/js test
 
 conductor-js-packages: $(CLIENTS)/js/node_modules/ready
-$(CLIENTS)/js/node_modules/ready: $(CLIENTS)/js/package-lock.json
-	npm --prefix $(CLIENTS)/js ci
-	touch $@
 
 # The classes of the SDK are made for Java 21, and the default one may be older.
 JAVA_21 = $(shell for home in $$JAVA_HOME /usr/lib/jvm/*; do \
@@ -298,14 +288,21 @@ quickstart-typescript: quickstart-typescript-packages typescript-sdk-build ## th
 	$(TYPE_PAGES) 'typescript conductor-typescript'
 
 quickstart-typescript-packages: conductor-js-packages typescript-sdk-packages $(QUICK)/typescript/node_modules/ready $(QUICK)/conductor-typescript/node_modules
-$(QUICK)/typescript/node_modules/ready: $(QUICK)/typescript/package-lock.json
-	npm --prefix $(QUICK)/typescript ci
-	touch $@
 
 # What this one needs, the other two have installed.
 $(QUICK)/conductor-typescript/node_modules:
 	mkdir $@
 	ln -s ../../typescript/node_modules/.bin ../../typescript/node_modules/@types ../../../../$(CLIENTS)/js/node_modules/@io-orkes $@
+
+# These rules install the dependencies of a directory, unless it has its own rule.
+%/.venv/ready: %/requirements.txt
+	$(PYTHON) -m venv --clear $(@D)
+	$(@D)/bin/pip install --quiet --disable-pip-version-check -r $<
+	touch $@
+
+%/node_modules/ready: %/package-lock.json
+	npm --prefix $* ci
+	touch $@
 
 include sdk/typescript/sdk.mk
 include sdk/python/sdk.mk

@@ -38,7 +38,3 @@ $(PY_SDK)/.venv/installed: $(PY_SDK)/.venv/ready $(PY_SDK)/pyproject.toml
 	touch $@
 
 python-sdk-packages: $(PY_SDK)/.venv/ready
-$(PY_SDK)/.venv/ready: $(PY_SDK)/requirements.txt
-	$(PYTHON) -m venv --clear $(@D)
-	$(@D)/bin/pip install --quiet --disable-pip-version-check -r $<
-	touch $@

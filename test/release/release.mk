@@ -8,7 +8,7 @@ ship-test: ship-packages ship-kubernetes ship-compose ship-tracing ship-monitori
 
 ship-tools: $(SHIP_TOOLS)/bin/helm
 	@for program in prometheus skopeo umoci bwrap lintian rpm ip strace systemd-analyze; do command -v $$program >/dev/null || { \
-	  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends \
+	  $(APT_INSTALL) \
 	    prometheus skopeo umoci bubblewrap lintian rpm iproute2 strace systemd >/dev/null; exit; }; done
 
 $(SHIP_TOOLS)/bin/helm:
@@ -60,11 +60,6 @@ ship-tracing: ship-program typescript-sdk-build $(TRACING)/python/.venv/ready $(
 	$(GO) -C $(TRACING)/go build -o '$(CURDIR)/bin/tracing-program' .
 	$(SHIP_TEST) ./test/release/tracing -args -bin '$(CURDIR)/bin'
 
-$(TRACING)/python/.venv/ready: $(TRACING)/python/requirements.txt
-	$(PYTHON) -m venv --clear $(@D)
-	$(@D)/bin/pip install --quiet --disable-pip-version-check -r $<
-	touch $@
-
 $(TRACING)/typescript/node_modules/ready: $(TRACING)/typescript/package-lock.json
 	npm --prefix $(TRACING)/typescript ci --ignore-scripts --loglevel=error
 	touch $@
@@ -74,7 +69,7 @@ $(TRACING)/typescript/node_modules/ready: $(TRACING)/typescript/package-lock.jso
 .PHONY: ship-alerts ship-alerts-packages ship-prometheus
 
 ship-prometheus:
-	@command -v promtool >/dev/null || { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends prometheus >/dev/null; }
+	@command -v promtool >/dev/null || { $(APT_INSTALL) prometheus >/dev/null; }
 
 ship-alerts-packages: ship-prometheus
 	$(GO) -C test/release/monitoring/grafana mod download
