@@ -245,7 +245,7 @@ conductor-java-build:
 conductor-java-packages: $(CLIENTS)/java/target/ready
 $(CLIENTS)/java/target/ready: $(CLIENTS)/java/pom.xml
 	JAVA_HOME=$(JAVA_21) mvn -B -ntp -q -f $(CLIENTS)/java test -Dmaven.test.skip
-	touch $@
+	mkdir -p $(@D) && touch $@
 
 .PHONY: quickstarts quickstarts-packages quickstart-python quickstart-typescript quickstart-go quickstart-java \
   quickstart-python-packages quickstart-typescript-packages quickstart-go-packages quickstart-java-packages

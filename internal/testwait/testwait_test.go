@@ -2,21 +2,16 @@ package testwait
 
 import (
 	"fmt"
-	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-// failureRecorder sends a fatal message to a channel instead of failing the test.
-type failureRecorder struct {
-	testing.TB
-	message chan string
-}
+// failureRecorder panics with a fatal message instead of failing the test.
+type failureRecorder struct{ testing.TB }
 
 func (r failureRecorder) Fatalf(format string, args ...any) {
-	r.message <- fmt.Sprintf(format, args...)
-	runtime.Goexit()
+	panic(fmt.Sprintf(format, args...))
 }
 
 func TestUntilReturnsSoonAfterTheConditionHolds(t *testing.T) {
@@ -33,10 +28,12 @@ func TestUntilReturnsSoonAfterTheConditionHolds(t *testing.T) {
 
 func TestTimeoutReportsTheLastError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, start := failureRecorder{t, make(chan string)}, time.Now()
-		go NoError(r, "a leader", func() error { return fmt.Errorf("none after %s", time.Since(start).Truncate(time.Second)) })
-		if got, want := <-r.message, `timed out after 2m0s waiting for "a leader": none after 2m0s`; got != want {
-			t.Errorf("got %q, want %q", got, want)
-		}
+		defer func() {
+			if got, want := recover(), `timed out after 2m0s waiting for "a leader": none after 2m0s`; got != want {
+				t.Errorf("got %v, want %q", got, want)
+			}
+		}()
+		start := time.Now()
+		NoError(failureRecorder{t}, "a leader", func() error { return fmt.Errorf("none after %s", time.Since(start).Truncate(time.Second)) })
 	})
 }
