@@ -105,6 +105,13 @@ func TestChaosNamesWhatItKnows(t *testing.T) {
 	}
 }
 
+func TestChaosRefusesToWaitForAFaultThatCannotOccur(t *testing.T) {
+	r := run(t, nil, "", "chaos", "run", "--all-faults-within", "5m", "--nemesis", "kill,pause-workers", "--workload", "keys", "--report", t.TempDir())
+	if r.code == 0 || !strings.Contains(r.errs, "pause-workers needs the orders workload") {
+		t.Errorf("got the exit code %d and %q, want an error that names the fault", r.code, r.errs)
+	}
+}
+
 func TestFaultAliasesResolveToTheReportedNames(t *testing.T) {
 	t.Parallel()
 	f := chaosFlags{nodes: 3, profile: "lan", duration: time.Minute, patience: servedWithin, workload: defaultWorkloads(false), nemesis: []string{

@@ -245,11 +245,15 @@ func (r *Run) start(ctx context.Context) error {
 
 // omitWorkers removes the worker faults if no worker runs as a separate process.
 func (r *Run) omitWorkers() error {
+	requested := len(r.Faults)
 	if r.Orders == nil && r.Worker == nil {
 		r.Faults = slices.DeleteFunc(slices.Clone(r.Faults), func(name string) bool { return find(name).worker })
 	}
 	if len(r.Faults) == 0 {
 		return errors.New("no fault applies: worker faults need the orders workload or --worker")
+	}
+	if len(r.Faults) < requested && r.AllFaultsWithin > 0 {
+		return errors.New("--all-faults-within cannot succeed: pause-workers needs the orders workload or --worker; add one, or select other faults with --nemesis")
 	}
 	return nil
 }
