@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // short is the limit of tests whose sources never end.
@@ -20,6 +21,7 @@ const short = 60 * time.Millisecond
 
 // A source that misbehaves ends its own evaluation: each is followed by a good one. B125.
 func TestHostileSourcesFailAlone(t *testing.T) {
+	seed.SkipIfShort(t)
 	pool := newPool(t, short)
 	good := func(after string) {
 		t.Helper()

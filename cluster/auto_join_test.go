@@ -13,6 +13,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/internal/keyring"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // podNames is the join list of every node in these tests, as in a StatefulSet.
@@ -193,6 +194,7 @@ func TestAutoJoinNeedsTheKeyAndAFreeAddress(t *testing.T) {
 }
 
 func TestEmptyNodesNeverBootstrapBesideASurvivor(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Run("a survivor without a quorum answers, and then is down", func(t *testing.T) {
 		inBubble(t, func(t *testing.T) {
 			c := newPods(t, 3)

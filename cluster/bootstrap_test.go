@@ -13,6 +13,7 @@ import (
 	"github.com/pawlhq/pawl/cluster/guard"
 	"github.com/pawlhq/pawl/cluster/wal"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // emptyNode is a node with an empty disk that expects a cluster of three.
@@ -58,6 +59,7 @@ func allWaitFor(d time.Duration, nodes ...*node) []string {
 }
 
 func TestEmptyNodesDoNotBootstrapBesideAnExistingCluster(t *testing.T) {
+	seed.SkipIfShort(t)
 	peers, all := []string{"a", "b", "c"}, []string{"a", "b", "c", "n0"}
 	for name, joins := range map[string][3][]string{
 		"all see it":               {all, all, all},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func largeStart() *fsm.StartExecution {
@@ -45,6 +46,7 @@ func TestLargeInputGoesToAFileToHistoryAndBack(t *testing.T) {
 }
 
 func TestLargeCommandGoesOnUnderTheNextLeader(t *testing.T) {
+	seed.SkipIfShort(t)
 	inBubble(t, func(t *testing.T) {
 		c, _ := recalling(t)
 		defer c.stopAll()

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // newSecureTwin returns state machines that require the key, with the rows of accessSetUp.
@@ -278,6 +279,7 @@ func TestEveryCommandIsAuditedOrExempt(t *testing.T) {
 }
 
 func TestEveryRecordOfARandomHistoryNamesItsTarget(t *testing.T) {
+	seed.SkipIfShort(t)
 	actions := map[string]bool{}
 	for seed := range uint64(12) {
 		c := newChaos(t, 4*seed+1, &coverage{done: map[string]int{}, refused: map[Code]int{}})

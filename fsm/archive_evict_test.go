@@ -120,6 +120,7 @@ const longLoop = `{"name":"w","version":1,"schemaVersion":2,"outputParameters":{
  "type":"DO_WHILE","loopCondition":"$.l.iteration < 3000","loopOver":[{"name":"n","taskReferenceName":"n","type":"NOOP"}]}]}`
 
 func TestLongLoopLeavesWithoutBeingReadAndComesBack(t *testing.T) {
+	seed.SkipIfShort(t)
 	w, o := leavers(t)
 	w.blind = true // Verify would read every record
 	w.define(longLoop)
@@ -199,6 +200,7 @@ func TestEndedExecutionLeavesAndIsReadAsBefore(t *testing.T) {
 }
 
 func TestLargeExecutionIsFoundWhileItLeavesAndComesBack(t *testing.T) {
+	seed.SkipIfShort(t)
 	w, o := leavers(t)
 	w.define(`{"name":"fan","version":1,"schemaVersion":2,"tasks":[{"name":"f","taskReferenceName":"f","type":"FORK_JOIN_DYNAMIC",
 		"inputParameters":{"forkTaskName":"a","forkTaskInputs":"${workflow.input.all}"}},{"name":"j","taskReferenceName":"j","type":"JOIN"}]}`)
@@ -305,6 +307,7 @@ func described(v View, id ExecID) string {
 // TestRandomDepartures runs random histories that archive executions after a second, and restores some of them.
 // Lookups by id and random searches must return the same results as without archiving.
 func TestRandomDepartures(t *testing.T) {
+	seed.SkipIfShort(t)
 	first, runs := seed.Of(t), seed.Runs(t, 30)
 	left, back := 0, 0
 	for i := range runs {

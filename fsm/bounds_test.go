@@ -104,6 +104,7 @@ func TestFinishingOneMemberTouchesAFewRecordsHoweverWideTheDynamicFork(t *testin
 }
 
 func TestAWideDynamicForkMayFailPauseAndEndWhileItIsMade(t *testing.T) {
+	seed.SkipIfShort(t)
 	for what, verb := range map[string]func(w *twin, id ExecID){
 		"terminate": func(w *twin, id ExecID) { w.must(&TerminateExecution{Exec: id}) },
 		"fail": func(w *twin, id ExecID) {
@@ -347,6 +348,7 @@ func TestOutputsOfReportsStayWithinABound(t *testing.T) {
 }
 
 func TestAWideForkThatNoJoinWaitsForIsMadeInFull(t *testing.T) {
+	seed.SkipIfShort(t)
 	inner := wide(3000, `{"name":"n","taskReferenceName":"b%d","type":"NOOP"}`)
 	inner = inner[strings.Index(inner, `"tasks":[`)+len(`"tasks":[`) : len(inner)-2]
 	fork := `{"name":"o","taskReferenceName":"o","type":"FORK_JOIN","forkTasks":[[` + inner + `],[{"name":"n","taskReferenceName":"z","type":"NOOP"}]]},

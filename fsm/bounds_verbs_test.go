@@ -175,6 +175,7 @@ func TestVerbsOnATreeAreBoundedAndLeaveNothingBehind(t *testing.T) {
 }
 
 func TestOneBulkOfAThousandIsBounded(t *testing.T) {
+	seed.SkipIfShort(t)
 	w := newTwin(t)
 	w.restoreEvery = 1 << 40
 	w.define(twoSteps)

@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/pawlhq/pawl/fsm/store"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // everyCommand is one command of each kind, every field filled.
@@ -261,6 +262,7 @@ func TestBytesOfRecordsAreForEver(t *testing.T) {
 }
 
 func TestLoadRefusesWhatIsNotWhatWasWritten(t *testing.T) {
+	seed.SkipIfShort(t)
 	v := lived(t).a.View()
 	if _, err := Load(copyTables(v), Digest{Lo: 1}, Loading{}); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("another digest: %v", err)

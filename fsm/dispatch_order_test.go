@@ -1,6 +1,10 @@
 package fsm
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
+)
 
 // steps returns a definition of n sequential tasks of one type.
 func steps(name string, n int) string {
@@ -46,6 +50,7 @@ func (w *twin) drain(workers int) (most int) {
 }
 
 func TestExecutionsAreFinishedBeforeOthersBegin(t *testing.T) {
+	seed.SkipIfShort(t)
 	const workers, backlog = 5, 400
 	w := newTwin(t)
 	w.define(steps("three", 3),

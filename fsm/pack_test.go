@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm/store"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // packAll packs a State as an idle node does.
@@ -16,6 +17,7 @@ func (s *State) packAll(to Spill) {
 }
 
 func TestOldIterationsAndLargePayloadsAreSpilled(t *testing.T) {
+	seed.SkipIfShort(t)
 	const rounds, each, large = 100, 4 << 10, 200 << 10
 	w := newTwin(t)
 	w.define(`{"name":"w","version":1,"schemaVersion":2,"tasks":[{"name":"l","taskReferenceName":"l","type":"DO_WHILE",

@@ -88,6 +88,7 @@ func closest(rules map[retentionKey]Retain, x *leftOne) retentionKey {
 }
 
 func TestRulesOfRetentionAreBounded(t *testing.T) {
+	seed.SkipIfShort(t)
 	w := newTwin(t)
 	w.must(&SetRetention{}) // no limit
 	for n := range MaxRetentions - 1 {

@@ -128,6 +128,7 @@ func (c *chaos) correct(u Planned, after Millis) *PlanSchedule {
 // with answers that come late, twice or after a change: every time that was planned and
 // has come has run exactly once, whatever it ran into.
 func TestEachTimeRunsOnce(t *testing.T) {
+	seed.SkipIfShort(t)
 	c := newChaos(t, seed.Of(t), &coverage{done: map[string]int{}, refused: map[Code]int{}})
 	c.define(twoSteps)
 	put := func(text string) {

@@ -172,6 +172,7 @@ func scanAll(t *testing.T, q Query, fields []search.Named, all []search.Subject,
 // TestSearchFindsWhatAFullScanFinds compares pages, totals and orders of random
 // searches on random states with a scan of everything. Shows B175 and B176.
 func TestSearchFindsWhatAFullScanFinds(t *testing.T) {
+	seed.SkipIfShort(t)
 	first, found := seed.Of(t), 0
 	for i := range seed.Runs(t, 2) {
 		c := searched(t, first+i)

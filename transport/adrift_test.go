@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -85,6 +86,7 @@ func TestNodeThatLosesTheOthersEndsAParkedPoll(t *testing.T) {
 }
 
 func TestNodeThatLosesTheOthersSaysSoOverREST(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	s := serve(t)
 	s.lose()

@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
@@ -93,6 +94,7 @@ func upload(t *testing.T, s *site, path string, announced, sent int) net.Conn {
 }
 
 func TestSlowUploadsLeaveRoomForOthers(t *testing.T) {
+	seed.SkipIfShort(t)
 	s := serve(t)
 	s.apply(t, s.clients(s.h2))
 	s.server.uploads.most = 16 << 20

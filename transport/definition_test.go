@@ -7,6 +7,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -67,6 +68,7 @@ const unparsable = `{"name":"odd","tasks":[{"name":"i","taskReferenceName":"i","
 	`{"name":"i","taskReferenceName":"i","type":"HTTP"}]}`
 
 func TestScriptsThatNoEngineCanParseAreRefusedWithEverythingElse(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	s := serve(t)
 	c := s.clients(s.h2)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -94,6 +95,7 @@ var others = map[string][]string{
 }
 
 func TestNoPageOfAnotherSiteChangesAnything(t *testing.T) {
+	seed.SkipIfShort(t)
 	s := serve(t)
 	c := s.clients(s.h2)
 	s.apply(t, c)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pawlhq/pawl/fsm"
 	"github.com/pawlhq/pawl/fsm/access"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
@@ -66,6 +67,7 @@ func (w *functionWorker) read(from uint32) *apiv1.ReportResult {
 }
 
 func TestWorkerStreamRunsAFunction(t *testing.T) {
+	seed.SkipIfShort(t)
 	s := serve(t)
 	c := s.clients(s.h2)
 	s.post(t, apiv1connect.FunctionServiceRegisterProcedure, `{"name":"f","version":1}`)
@@ -172,6 +174,7 @@ func TestJobNeedsOnlyThePermissionToStartItsStep(t *testing.T) {
 }
 
 func TestCommandsOfFunctionsAreNotProposedBeforeTheUpgrade(t *testing.T) {
+	seed.SkipIfShort(t)
 	m := newMachine()
 	m.state = fsm.Blank(0)
 	s := serveMachine(t, m)

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 func TestSecretsAreMaskedInWorkerReports(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	s := serve(t)
 	c := s.clients(s.h2)
@@ -71,6 +73,7 @@ func TestSecretsAreMaskedInWorkerReports(t *testing.T) {
 }
 
 func TestSecretsAreMaskedInTheStateOfAFunction(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	s := serve(t)
 	c := s.clients(s.h2)

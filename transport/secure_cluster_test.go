@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/internal/testwait"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -55,6 +56,7 @@ func TestHTTPTaskHasNoAuthorityOverItsOwnNode(t *testing.T) {
 }
 
 func TestRestartedNodeWithoutALeaderAnswersNobodyAnonymous(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	c := sdktest.StartSecure(t, 3, holdFlow)
 	monitor := c.HTTPClient(issueToken(t, c, "monitor", "monitor"))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -38,6 +39,7 @@ func wantFilled(t *testing.T, task *apiv1.LeasedTask) {
 }
 
 func TestSecretsAreFilledInForWorkersAlone(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	s := serve(t)
 	c := s.clients(s.h2)

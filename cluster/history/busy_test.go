@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/fsm/types"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 const patience = 30 * time.Second
@@ -80,6 +81,7 @@ func TestFailingDiskIsToldToWhoeverAdds(t *testing.T) {
 
 // TestEverybodyAtOnce calls all methods while entries are added, for the race detector.
 func TestEverybodyAtOnce(t *testing.T) {
+	seed.SkipIfShort(t)
 	s, other := open(t, small(t.TempDir())), open(t, small(""))
 	const entries = 2_000
 	var wg sync.WaitGroup

@@ -199,6 +199,7 @@ func (s shell) polled(kind string) polledTask {
 }
 
 func TestADamagedBackupIsRefused(t *testing.T) {
+	seed.SkipIfShort(t)
 	_, addrs := startDev(t)
 	file := filepath.Join(t.TempDir(), "b.pawl")
 	if r := run(t, nil, "", "backup", "create", file, "--address", addrs[0]); r.code != 0 {

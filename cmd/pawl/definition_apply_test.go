@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // everything is a document of each kind, with those first that need others.
@@ -17,6 +19,7 @@ const everything = `
 `
 
 func TestApplyRegistersEachKindBeforeWhatNeedsIt(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}

@@ -4,10 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
 func TestVerbsAreTriedDryAndTracedWithTheirReasons(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	addr := sdktest.Start(t, 1).Address(0)
 	s := shell{t, []string{"PAWL_ADDR=" + addr}}

@@ -8,6 +8,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // recorded is what a Conductor server has, in the shapes in which the open and the commercial
@@ -129,6 +131,7 @@ SCHEDULE asleep 0 new is also paused on the source server; its priority is enfor
 }
 
 func TestImportFromAnotherClusterTakesAllAndThenNothing(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, from := startDev(t, "--nodes", "1")
 	_, to := startDev(t, "--nodes", "1")
@@ -151,6 +154,7 @@ func TestImportFromAnotherClusterTakesAllAndThenNothing(t *testing.T) {
 }
 
 func TestImportSaysWhyItCannotRead(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	closed := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "<html>") }))

@@ -406,6 +406,7 @@ func TestServerThatWaitsForOthersEndsWhenAskedTo(t *testing.T) {
 }
 
 func TestDevelopmentClusterKeepsItsDataOnDiskOnly(t *testing.T) {
+	seed.SkipIfShort(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	dev, addrs := startDev(t, "--data", dir)
 	s := shell{t, []string{"PAWL_ADDR=" + addrs[0]}}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/internal/testwait"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -90,6 +91,7 @@ func (p *past) run(line string) string {
 }
 
 func TestRulesOfRetentionLetGoOfWhatTheySay(t *testing.T) {
+	seed.SkipIfShort(t)
 	p := newPast(t, 3)
 	old := p.end(6, "order", "FAILED")
 	good, refunds := p.end(4, "order", "COMPLETED"), p.end(3, "refund", "")
@@ -190,6 +192,7 @@ func exported(t *testing.T, dir string) (ids []string) {
 }
 
 func TestExportGoesOnWithoutLossOrDoubles(t *testing.T) {
+	seed.SkipIfShort(t)
 	p, dir := newPast(t, 3), filepath.Join(t.TempDir(), "out")
 	all := p.end(5, "order", "COMPLETED")
 	want := func() {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pawlhq/pawl/jepsen/fleet"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -67,6 +68,7 @@ func (s *skippingSandbox) work(w *pawl.Worker, ds ...pawl.Declaration) <-chan st
 }
 
 func TestSandboxSkipsTimeForAFixture(t *testing.T) {
+	seed.SkipIfShort(t)
 	renew := pawl.NewStep("renew", func(context.Context, string) (string, error) { return "renewed", nil })
 	trial := pawl.NewFunction("trial", func(c *pawl.Context, in string) (string, error) {
 		if in == "bug" {

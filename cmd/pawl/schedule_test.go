@@ -3,9 +3,12 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func TestScheduleIsSteeredFromTheCommandLine(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}

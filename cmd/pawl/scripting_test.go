@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -197,6 +198,7 @@ func eachCommand(c *cobra.Command, visit func(*cobra.Command)) {
 }
 
 func TestEveryCommandPrintsOneDocumentAndChangesHaveADryRun(t *testing.T) {
+	seed.SkipIfShort(t)
 	d, root, seen := newDesk(t), newRoot(), map[*cobra.Command]bool{}
 	d.vars["place"] = t.TempDir()
 	t.Setenv("TMPDIR", t.TempDir()) // the directory that chaos clean searches

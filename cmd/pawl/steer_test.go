@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // threeSteps is a definition whose steps a test ends by hand.
@@ -63,6 +65,7 @@ func (s shell) steer(status, verb, id string, more ...string) string {
 }
 
 func TestEachVerbSteersOneExecution(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ","), "PAWL_OUTPUT=json"}}
@@ -119,6 +122,7 @@ func TestEachVerbSteersOneExecution(t *testing.T) {
 }
 
 func TestRetryNowEndsTheRetryDelaysThatItSelects(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
@@ -156,6 +160,7 @@ func TestRetryNowEndsTheRetryDelaysThatItSelects(t *testing.T) {
 }
 
 func TestVerbsOnManyExecutionsTellWhatBecameOfEach(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ","), "PAWL_OUTPUT=json"}}
@@ -252,6 +257,7 @@ func TestTheEndOfATreeIsNoFailure(t *testing.T) {
 }
 
 func TestWatchTellsAnExecutionToItsEnd(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t)
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
@@ -304,6 +310,7 @@ func TestWatchTellsAnExecutionToItsEnd(t *testing.T) {
 }
 
 func TestStartWaitsForNamedTasks(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/internal/testwait"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // watched is a running pawl process whose output the test reads.
@@ -50,6 +51,7 @@ func (w *watched) sees(pattern string) string {
 }
 
 func TestTerminalGetsTheExampleAndALiveTop(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	keys, screen := terminal(t)
 	dev := watchOn(t, keys, screen, "dev", "--listen", "127.0.0.1:0")

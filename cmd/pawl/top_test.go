@@ -9,11 +9,13 @@ import (
 	"unicode/utf8"
 
 	"github.com/pawlhq/pawl/internal/testwait"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 )
 
 func TestEveryNodeListsTheWorkersOfAll(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t)
 	c, s := dialDev(t, addrs), shell{t, []string{"PAWL_ADDR=" + addrs[0]}}

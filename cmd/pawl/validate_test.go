@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func TestValidateTellsFilesByTheirShapeAndCountsThem(t *testing.T) {
@@ -134,6 +136,7 @@ func TestApplyTakesYAML(t *testing.T) {
 }
 
 func TestValidateSaysWhatWasMeant(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	s := shell{t: t}
 	for typ, want := range map[string]string{

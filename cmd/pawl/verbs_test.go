@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/pawlhq/pawl/cmd/pawl/ports"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func TestEveryCommandSaysWhatItDoesAndShowsAnExample(t *testing.T) {
@@ -74,6 +75,7 @@ func field(t *testing.T, text, name string) string {
 }
 
 func TestVerbsCarryAnExecutionFromStartToEnd(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ","), "PAWL_OUTPUT=json"}}
@@ -205,6 +207,7 @@ func (s shell) integrations() {
 }
 
 func TestWorkerRunsACommandAndStartWaitsForTheEnd(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t)
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
@@ -231,6 +234,7 @@ func TestWorkerRunsACommandAndStartWaitsForTheEnd(t *testing.T) {
 }
 
 func TestMistakesAreNamedAndNothingIsHalfDone(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	_, addrs := startDev(t, "--nodes", "1")
 	s := shell{t, []string{"PAWL_ADDR=" + strings.Join(addrs, ",")}}
@@ -323,6 +327,7 @@ func TestMistakesAreNamedAndNothingIsHalfDone(t *testing.T) {
 }
 
 func TestAClusterThatDoesNotAnswerIsToldSoon(t *testing.T) {
+	seed.SkipIfShort(t)
 	addr, err := ports.Free(1)
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
 
@@ -32,6 +33,7 @@ func TestTaskEndsWithItsCommandDespiteABackgroundProcess(t *testing.T) {
 }
 
 func TestCanceledTaskStopsItsWholeProcessGroup(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	fifo := filepath.Join(t.TempDir(), "fifo")
 	if err := syscall.Mkfifo(fifo, 0o600); err != nil {

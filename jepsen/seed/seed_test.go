@@ -55,8 +55,12 @@ func TestSeedIsTheSameUnlessToldOtherwise(t *testing.T) {
 func TestRunsAreThoseOfTheTestUnlessToldOtherwise(t *testing.T) {
 	seven := func(t testing.TB) uint64 { return seed.Runs(t, 7) }
 	t.Setenv("PAWL_RUNS", "")
-	if got, _ := ask(t, seven); got != 7 {
-		t.Errorf("got %d, want 7", got)
+	want := uint64(7)
+	if testing.Short() {
+		want = 1
+	}
+	if got, _ := ask(t, seven); got != want {
+		t.Errorf("got %d, want %d", got, want)
 	}
 	t.Setenv("PAWL_RUNS", "12")
 	if got, _ := ask(t, seven); got != 12 {

@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
@@ -67,6 +68,7 @@ func TestClientWorksBehindAnHTTP1Proxy(t *testing.T) {
 }
 
 func TestTokenWorksBehindAnHTTP1Proxy(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	cluster := sdktest.StartSecure(t, 1, leasedType, leasedWorkflow)
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: cluster.Address(0)})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pawlhq/pawl/internal/keyring/keydir"
 	"github.com/pawlhq/pawl/internal/testwait"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -35,6 +36,7 @@ func must[T any](value T, err error) func(*testing.T) T {
 
 // The worker knows one address and has only the role worker, so it sees only the restricted status.
 func TestRestrictedWorkerSurvivesFailoverAndRotationOfTheCA(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

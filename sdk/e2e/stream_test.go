@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -49,6 +50,7 @@ func readChunks(t *testing.T, e *pawl.Execution[nothing], seen func(pawl.Chunk))
 }
 
 func TestStreamSurvivesARetryAndFailovers(t *testing.T) {
+	seed.SkipIfShort(t)
 	c := sdktest.Start(t, 3, speakType, chatDefinition)
 	read := make(chan struct{}, 8)
 	e := startChat(t, c, func(ctx context.Context, attempt int) error {

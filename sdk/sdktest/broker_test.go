@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -47,6 +48,7 @@ func next(t *testing.T, c *kgo.Client) []*kgo.Record {
 // TestMessagesActOnceAndEventsArriveWhenTheLeaderIsKilled sends orders in by one topic and
 // has an execution answer each by another.
 func TestMessagesActOnceAndEventsArriveWhenTheLeaderIsKilled(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	const each = 20
 	servers, k := kafka(t, "answers", "orders")
@@ -103,6 +105,7 @@ func TestMessagesActOnceAndEventsArriveWhenTheLeaderIsKilled(t *testing.T) {
 // TestExamplesOfPagesOnBrokersRun registers the documents of the pages and starts what
 // they define.
 func TestExamplesOfPagesOnBrokersRun(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	c := sdktest.Start(t, 1)
 	for page, topic := range map[string]string{"event": "shipped", "kafka-publish": "audit"} {

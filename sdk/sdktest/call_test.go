@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -44,6 +45,7 @@ func (s *shop) orders() int {
 }
 
 func TestNoCallIsLostWithTheNodesThatMakeIt(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	s := openShop(t)
 	c := sdktest.Start(t, 3, document(values{"name": "buy", "version": 1, "tasks": []values{
@@ -79,6 +81,7 @@ func TestNoCallIsLostWithTheNodesThatMakeIt(t *testing.T) {
 }
 
 func TestAPollGoesOnWithAnotherNode(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	var calls atomic.Int32
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

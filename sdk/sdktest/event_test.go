@@ -20,6 +20,7 @@ func insist(t *testing.T, what string, f func() error) {
 // killed at random. One handler's condition the machine judges by itself, the other's a
 // script engine.
 func TestMessagesActOnceWhenLeadersAreKilled(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	c := sdktest.Start(t, 3, document(values{"name": "noted", "tasks": []values{{"name": "n", "taskReferenceName": "n", "type": "NOOP"}}}))

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
 	pawl "github.com/pawlhq/pawl/sdk"
@@ -19,6 +20,7 @@ const largeFlow = `{"name":"large","version":1,"schemaVersion":2,"tasks":[
 func largeText() string { return strings.Repeat("x", 10<<20-len(`{"p":""}`)) }
 
 func TestPayloadOfTenMiBGoesToAWorkerAndBack(t *testing.T) {
+	seed.SkipIfShort(t)
 	c := sdktest.Start(t, 3, largeFlow)
 	w := pawl.NewWorker(c.Client)
 	pawl.Handle(w, "shout", func(_ context.Context, task *pawl.Task[map[string]string]) (values, error) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
@@ -80,6 +81,7 @@ var (
 // TestModelsAndToolsAnswerAsTheirPagesShow runs the examples of two pages with servers
 // at the addresses that the pages name.
 func TestModelsAndToolsAnswerAsTheirPagesShow(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	c := sdktest.Start(t, 3)
 	there := strings.NewReplacer("http://127.0.0.1:11434", llama(t).URL, "http://127.0.0.1:3001", weather(t).URL)

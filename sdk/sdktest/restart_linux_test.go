@@ -6,11 +6,13 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
 // Each child process briefly has a copy of the node's listeners.
 func TestNodeRestartsWhileTheTestStartsProcesses(t *testing.T) {
+	seed.SkipIfShort(t)
 	c := sdktest.Start(t, 1)
 	var starting sync.WaitGroup
 	defer starting.Wait()

@@ -48,6 +48,7 @@ func ticks(t *testing.T, c *sdktest.Cluster, definition string) (out []int64) {
 // for what it missed, while leaders are killed at random: no minute is missing, and none
 // comes twice.
 func TestEveryTickRunsOnceThoughLeadersDie(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	r := rand.New(rand.NewPCG(seed.Of(t), 1))
 	c := sdktest.Start(t, 3, document(values{"name": "tick", "version": 1, "tasks": []values{{"name": "n", "taskReferenceName": "n", "type": "NOOP"}}}))

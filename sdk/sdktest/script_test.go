@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -28,6 +29,7 @@ var scripted = document(values{"name": "scripted", "version": 1, "tasks": []valu
 }, "outputParameters": values{"double": "${pick.output.result.double}", "rounds": "${loop.output.iteration}"}})
 
 func TestScriptsAreEvaluatedByTheNodesAndGoOnWhenOneIsKilled(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	c := sdktest.Start(t, 3, scripted, taskType("done", 0, 0, 0))
 	w := pawl.NewWorker(c.Client)

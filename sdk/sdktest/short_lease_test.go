@@ -13,6 +13,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/meter"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/proto/gen/pawl/api/v1/apiv1connect"
@@ -123,6 +124,7 @@ func errorCodes(results []*apiv1.ReportResult) string {
 }
 
 func TestTaskOfAKilledWorkerIsRetriedWithinSeconds(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	c := sdktest.Start(t, 3, simple("pay", "charge"))
 	follower := c.URL((c.Leader() + 1) % 3)
@@ -160,6 +162,7 @@ func TestTaskOfAKilledWorkerIsRetriedWithinSeconds(t *testing.T) {
 }
 
 func TestShortLeaseSurvivesAFailover(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	c := sdktest.Start(t, 3, simple("pay", "charge"))
 	leader := c.Leader()
@@ -175,6 +178,7 @@ func TestShortLeaseSurvivesAFailover(t *testing.T) {
 }
 
 func TestAdvanceExpiresOnlyTheShortLeasesOfDeadWorkers(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	c := sdktest.Start(t, 1, simple("pay", "charge"))
 	w := connectWorker(t, plainHTTP2(t), c.URL(0), &apiv1.Hello{Worker: "w", Queues: []string{"charge"}, LeaseMillis: 15_000})
@@ -243,6 +247,7 @@ func TestBlockedHandlerKeepsItsLeaseThroughAFailoverAndASkip(t *testing.T) {
 
 // The default response timeout is an hour, so the execution completes only if each short lease expires.
 func TestSuccessiveWorkerLossesAreEachNoticed(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	const lease = time.Second
 	c := sdktest.Start(t, 3, `{"name":"charge","retryCount":3,"retryDelaySeconds":0}`, simple("pay", "charge"))

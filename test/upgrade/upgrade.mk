@@ -13,7 +13,7 @@ UPGRADE_BUILD = GO='$(GO)' test/upgrade/build.sh
 .PHONY: upgrade upgrade-fixtures upgrade-build upgrade-packages
 
 upgrade: upgrade-build ## rolling upgrades from each release under load, and rollbacks; needs the git history, Python 3.11 and Node 20
-	$(GO) test $(TEST_FLAGS) -count=1 -v -timeout 20m ./test/upgrade -args -programs '$(UPGRADE)'
+	$(GO) test $(TEST_FLAGS) -count=1 -parallel 3 -v -timeout 20m ./test/upgrade -args -programs '$(UPGRADE)'
 
 upgrade-fixtures: upgrade-build ## record the data and backups of RELEASE=0.2.0 as test fixtures
 	$(GO) test $(TEST_FLAGS) -count=1 -tags record -run RecordFixtures ./test/upgrade -args -programs '$(UPGRADE)' \

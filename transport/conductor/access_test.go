@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
@@ -138,6 +139,7 @@ func TestTokenRouteJoinsTheKeyAndRefusesOnlyWrongPairs(t *testing.T) {
 }
 
 func TestTokenRouteSucceedsWithoutALeader(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	cluster, root := serveSecure(t, 3)
 	app, leader := root.newApplication("Mailer"), cluster.Leader()

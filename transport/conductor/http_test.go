@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/sdk/sdktest"
 )
 
@@ -113,6 +114,7 @@ func TestBodiesAreBounded(t *testing.T) {
 }
 
 func TestAnOutputThatCannotBeKeptFailsItsTask(t *testing.T) {
+	seed.SkipIfShort(t)
 	_, c := serve(t, 1, mailFlow)
 	for output, reason := range map[string]string{
 		`"` + strings.Repeat("x", 10<<20) + `"`:                   "at most 10485760 are allowed",
@@ -284,6 +286,7 @@ func TestALeaderKilledIsNotNoticed(t *testing.T) {
 // nothing to do, and others when to ask again, before Java's client gives up. A leader that
 // is left could not say that a start has not happened.
 func TestWithoutAMajority(t *testing.T) {
+	seed.SkipIfShort(t)
 	cluster, c := serve(t, 3, mailFlow)
 	leader := cluster.Leader()
 	c.url = "http://" + cluster.Address((leader+1)%3)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -21,6 +22,7 @@ const (
 )
 
 func TestPagesAreBoundedInBytesAndKeepAllRows(t *testing.T) {
+	seed.SkipIfShort(t)
 	const executions = 6
 	cluster, c := serve(t, 1, copyFlow)
 	var ids []string

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 // rule is something that a published client counts on, shown by a request.
@@ -208,6 +209,7 @@ var shapes = map[string]string{
 }
 
 func TestClientsCanCountOn(t *testing.T) {
+	seed.SkipIfShort(t)
 	_, c := serve(t, 1, flow, `{"name":"wait","version":1,"failureWorkflow":"flow","tasks":[{"name":"w","taskReferenceName":"w","type":"WAIT"}]}`,
 		`{"name":"echo","version":1,"tasks":[{"name":"s","taskReferenceName":"s","type":"NOOP"}],"outputParameters":{"back":"${workflow.input.a}"}}`,
 		`{"name":"two","version":1,"tasks":[{"name":"a","taskReferenceName":"m"},{"name":"b","taskReferenceName":"n"}]}`,
@@ -315,6 +317,7 @@ func holdValue(t *testing.T, at string, value any) {
 }
 
 func TestDefinitionsAsSDKsWriteThem(t *testing.T) {
+	seed.SkipIfShort(t)
 	_, c := serve(t, 1)
 	for tasks, want := range shapes {
 		id := c.must("POST", "/api/workflow", `{"workflowDef":{"name":"shape","tasks":[`+tasks+`]}}`)

@@ -21,6 +21,7 @@ import (
 	"github.com/pawlhq/pawl/fsm/access"
 	"github.com/pawlhq/pawl/internal/keyring"
 	"github.com/pawlhq/pawl/internal/keyring/keydir"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/transport"
 )
 
@@ -138,6 +139,7 @@ func TestKeyIsInUseWhileANodeOrASecretMayNeedIt(t *testing.T) {
 }
 
 func TestSecretsMoveFromTheSecretKeyToEachPrimaryClusterKey(t *testing.T) {
+	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
 	secretKeys, old, next, dir := keyring.Generate(), keyring.NewKey(), keyring.NewKey(), t.TempDir()
@@ -178,6 +180,7 @@ func TestSecretsMoveFromTheSecretKeyToEachPrimaryClusterKey(t *testing.T) {
 }
 
 func TestKeyIsInUseWhileOnlyItDecryptsTheCA(t *testing.T) {
+	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
 	dir, next := t.TempDir(), keyring.NewKey()

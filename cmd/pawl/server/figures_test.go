@@ -12,6 +12,7 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/internal/testwait"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	"github.com/pawlhq/pawl/meter"
 )
 
@@ -67,6 +68,7 @@ func worked(t *testing.T, ctx context.Context) string {
 }
 
 func TestFiguresTellWhatANodeDoes(t *testing.T) {
+	seed.SkipIfShort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()
 	all := worked(t, ctx)

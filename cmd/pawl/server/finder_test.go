@@ -9,9 +9,11 @@ import (
 
 	"github.com/pawlhq/pawl/cluster/disk"
 	"github.com/pawlhq/pawl/internal/testwait"
+	"github.com/pawlhq/pawl/jepsen/seed"
 )
 
 func TestGossipSpreadsTheAdvertisedPeerAddress(t *testing.T) {
+	seed.SkipIfShort(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	defer cancel()

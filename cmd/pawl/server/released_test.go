@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -107,6 +108,7 @@ func told(ctx context.Context, t *testing.T, c *pawl.Client) (lines []string) {
 // TestFolderOfTheFirstVersionOpensWhole starts a node on folders that a program of the
 // first version has left, one stopped and one killed.
 func TestFolderOfTheFirstVersionOpensWhole(t *testing.T) {
+	seed.SkipIfShort(t)
 	want, err := os.ReadFile("testdata/version1/executions.txt")
 	if err != nil {
 		t.Fatal(err)

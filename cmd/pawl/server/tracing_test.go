@@ -22,6 +22,7 @@ import (
 	"github.com/pawlhq/pawl/internal/testwait"
 	"github.com/pawlhq/pawl/internal/tracing"
 	"github.com/pawlhq/pawl/internal/tracing/receivertest"
+	"github.com/pawlhq/pawl/jepsen/seed"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 )
@@ -278,6 +279,7 @@ func (c *tracedCluster) startInSession(n *testcluster.Node, traceparent string) 
 }
 
 func TestFailoverLosesNoSpanAndRestartRepeatsNone(t *testing.T) {
+	seed.SkipIfShort(t)
 	c := newTracedCluster(t, 3)
 	// The receiver accepts the first request, but its response never arrives.
 	c.receiver.Intercept(func(_ http.ResponseWriter, request *http.Request) bool {
@@ -330,6 +332,7 @@ func TestShutdownSendsTheWaitingSpans(t *testing.T) {
 }
 
 func TestRestartReplaysUnsentSpansAndCountsThoseBeforeItsSnapshot(t *testing.T) {
+	seed.SkipIfShort(t)
 	c := newTracedCluster(t, 1)
 	c.receiver.Intercept(func(w http.ResponseWriter, _ *http.Request) bool {
 		w.WriteHeader(http.StatusServiceUnavailable)
