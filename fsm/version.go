@@ -22,9 +22,10 @@ const (
 	Version10 // durable functions, streams, short leases and idempotency keys of steps
 	Version11 // policies, revisions, kept signals and compensations of JSON steps
 	Version12 // tracing, the desired cluster size, and fixes for abandoned functions and reopened loops
+	Version13 // compensations of functions on the server, stalls, and idempotency keys that survive a restore
 
 	// Newest is the version that this program raises a cluster to.
-	Newest = Version12
+	Newest = Version13
 )
 
 // since reports whether State is at v or above, so that what came with v holds.

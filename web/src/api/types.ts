@@ -52,6 +52,7 @@ export interface Calls {
   'Execution.Resume': [ResumeExecutionRequest, ResumeExecutionResponse]
   'Execution.Terminate': [TerminateExecutionRequest, TerminateExecutionResponse]
   'Execution.Cancel': [CancelExecutionRequest, CancelExecutionResponse]
+  'Execution.Compensate': [CompensateExecutionRequest, CompensateExecutionResponse]
   'Execution.Restart': [RestartExecutionRequest, RestartExecutionResponse]
   'Execution.Retry': [RetryExecutionRequest, RetryExecutionResponse]
   'Execution.Rerun': [RerunExecutionRequest, RerunExecutionResponse]
@@ -223,9 +224,9 @@ export interface AppendChunksResponse { position?: string; }
 export interface StreamExecutionRequest { executionId?: string; after?: string; }
 export interface StreamExecutionResponse { chunks?: Chunk[]; ended?: boolean; status?: string; goElsewhere?: GoElsewhere; }
 export interface Chunk { cursor?: string; taskId?: string; ref?: string; attempt?: number; first?: boolean; missed?: string; time?: string; data?: string; }
-export interface Task { id?: string; executionId?: string; serial?: number; ref?: string; name?: string; type?: string; kind?: string; status?: TaskStatus; seq?: number; retry?: number; iteration?: number; retriedOf?: string; retried?: boolean; executed?: boolean; scheduled?: string; started?: string; ended?: string; updated?: string; input?: string; output?: string; reason?: string; worker?: string; lease?: string; doneLease?: string; unfenced?: boolean; queue?: string; childId?: string; polls?: number; startDelaySeconds?: string; callbackSeconds?: string; due?: string; within?: number; step?: string; after?: number; entry?: number; suspended?: boolean; compensation?: boolean; }
+export interface Task { id?: string; executionId?: string; serial?: number; ref?: string; name?: string; type?: string; kind?: string; status?: TaskStatus; seq?: number; retry?: number; iteration?: number; retriedOf?: string; retried?: boolean; executed?: boolean; scheduled?: string; started?: string; ended?: string; updated?: string; input?: string; output?: string; reason?: string; worker?: string; lease?: string; doneLease?: string; unfenced?: boolean; queue?: string; childId?: string; polls?: number; startDelaySeconds?: string; callbackSeconds?: string; due?: string; within?: number; step?: string; after?: number; entry?: number; suspended?: boolean; compensation?: boolean; changedArguments?: boolean; }
 export type TaskStatus = 'STATUS_UNSPECIFIED' | 'SCHEDULED' | 'IN_PROGRESS' | 'COMPLETED' | 'COMPLETED_WITH_ERRORS' | 'SKIPPED' | 'FAILED' | 'FAILED_WITH_TERMINAL_ERROR' | 'TIMED_OUT' | 'CANCELED'
-export interface LeasedTask { taskId?: string; executionId?: string; lease?: string; queue?: string; type?: string; ref?: string; definition?: string; retry?: number; iteration?: number; priority?: number; correlation?: string; input?: string; scheduled?: string; responseMillis?: string; runtimeMetadata?: Record<string, string>; idempotencyKey?: string; replay?: boolean; step?: boolean; traceparent?: string; tracestate?: string; }
+export interface LeasedTask { taskId?: string; executionId?: string; lease?: string; queue?: string; type?: string; ref?: string; definition?: string; retry?: number; iteration?: number; priority?: number; correlation?: string; input?: string; scheduled?: string; responseMillis?: string; runtimeMetadata?: Record<string, string>; idempotencyKey?: string; replay?: boolean; step?: boolean; traceparent?: string; tracestate?: string; valueSeed?: string; compensatedKey?: string; }
 export interface GetTaskRequest { taskId?: string; read?: Read; }
 export interface GetTaskResponse { task?: Task; position?: string; }
 export interface TaskLogsRequest { taskId?: string; read?: Read; }
@@ -236,15 +237,15 @@ export interface ListTasksResponse { tasks?: FoundTask[]; next?: string; total?:
 export interface FoundTask { task?: Task; definition?: string; correlation?: string; priority?: number; }
 export interface CompleteTaskRequest { taskId?: string; lease?: string; output?: string; worker?: string; requestId?: string; }
 export interface CompleteTaskResponse { position?: string; }
-export interface FailTaskRequest { taskId?: string; lease?: string; reason?: string; terminal?: boolean; output?: string; worker?: string; requestId?: string; retryAfterMillis?: string; }
+export interface FailTaskRequest { taskId?: string; lease?: string; reason?: string; terminal?: boolean; output?: string; worker?: string; requestId?: string; retryAfterMillis?: string; codeMismatch?: boolean; }
 export interface FailTaskResponse { position?: string; }
 export interface UpdateTaskRequest { taskId?: string; executionId?: string; ref?: string; status?: TaskStatus; output?: string; reason?: string; worker?: string; requestId?: string; replace?: boolean; extendLease?: boolean; callbackSeconds?: number; }
 export interface UpdateTaskResponse { taskId?: string; position?: string; ignored?: boolean; kept?: boolean; }
 export interface ExtendTaskRequest { taskId?: string; lease?: string; requestId?: string; }
-export interface ExtendTaskResponse { position?: string; }
+export interface ExtendTaskResponse { position?: string; cancelRequested?: boolean; dropped?: boolean; }
 export interface PollTasksRequest { worker?: string; types?: string[]; domain?: string; count?: number; timeoutMillis?: number; }
 export interface PollTasksResponse { tasks?: LeasedTask[]; }
-export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; function?: boolean; canceling?: boolean; supersededBy?: string; policy?: string; policyKey?: string; compensating?: boolean; compensated?: boolean; traceId?: string; traceUrl?: string; }
+export interface Execution { id?: string; definition?: string; version?: number; status?: ExecutionStatus; reason?: string; created?: string; updated?: string; ended?: string; input?: string; output?: string; variables?: string; correlation?: string; priority?: number; key?: string; createdBy?: string; parentTaskId?: string; failedRefs?: string[]; failedTaskId?: string; taskCount?: number; unreadMessageCount?: number; failureWorkflowId?: string; failedExecutionId?: string; failureWorkflowError?: string; startedBy?: string; function?: boolean; canceling?: boolean; supersededBy?: string; policy?: string; policyKey?: string; compensating?: boolean; compensated?: boolean; traceId?: string; traceUrl?: string; stalled?: boolean; stallReason?: string; failedCompensations?: number; changedArguments?: string[]; }
 export type ExecutionStatus = 'STATUS_UNSPECIFIED' | 'RUNNING' | 'PAUSED' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'TERMINATED'
 export interface UnreadMessage { id?: string; received?: string; body?: string; name?: string; }
 export interface StartExecutionRequest { name?: string; version?: number; input?: string; key?: string; strategy?: StartExecutionRequestStrategy; correlation?: string; priority?: number; taskToDomain?: Record<string, string>; definition?: string; createdBy?: string; requestId?: string; job?: boolean; traceparent?: string; tracestate?: string; }
@@ -271,7 +272,9 @@ export interface ResumeExecutionRequest { executionId?: string; requestId?: stri
 export interface ResumeExecutionResponse { position?: string; }
 export interface TerminateExecutionRequest { executionId?: string; reason?: string; requestId?: string; triggerFailureWorkflow?: boolean; }
 export interface TerminateExecutionResponse { position?: string; }
-export interface CancelExecutionRequest { executionId?: string; reason?: string; requestId?: string; }
+export interface CompensateExecutionRequest { executionId?: string; reason?: string; requestId?: string; }
+export interface CompensateExecutionResponse { position?: string; compensations?: number; }
+export interface CancelExecutionRequest { executionId?: string; reason?: string; requestId?: string; force?: boolean; }
 export interface CancelExecutionResponse { position?: string; }
 export interface RestartExecutionRequest { executionId?: string; latest?: boolean; requestId?: string; reason?: string; }
 export interface RestartExecutionResponse { position?: string; warning?: string; }
@@ -385,25 +388,28 @@ export interface ListWebhooksRequest { read?: Read; }
 export interface ListWebhooksResponse { webhooks?: Webhook[]; position?: string; }
 export interface DeleteWebhookRequest { name?: string; requestId?: string; }
 export interface DeleteWebhookResponse { position?: string; }
-export type CallKind = 'CALL_KIND_UNSPECIFIED' | 'CALL_KIND_STEP' | 'CALL_KIND_TASK' | 'CALL_KIND_CHILD' | 'CALL_KIND_START' | 'CALL_KIND_SLEEP' | 'CALL_KIND_SIGNAL' | 'CALL_KIND_VALUE' | 'CALL_KIND_STATE'
-export interface RegisterFunctionRequest { name?: string; version?: number; }
-export interface RegisterFunctionResponse { existing?: boolean; position?: string; }
+export type CallKind = 'CALL_KIND_UNSPECIFIED' | 'CALL_KIND_STEP' | 'CALL_KIND_TASK' | 'CALL_KIND_CHILD' | 'CALL_KIND_START' | 'CALL_KIND_SLEEP' | 'CALL_KIND_SIGNAL' | 'CALL_KIND_VALUE' | 'CALL_KIND_STATE' | 'CALL_KIND_COMPENSATION' | 'CALL_KIND_CANCELLATION'
+export interface RegisterFunctionRequest { name?: string; version?: number; protocol?: number; }
+export interface RegisterFunctionResponse { existing?: boolean; position?: string; protocol?: number; }
 export interface ListCallsRequest { executionId?: string; from?: number; read?: Read; }
 export interface ListCallsResponse { journal?: Journal; position?: string; }
-export interface NewCall { ref?: string; kind?: CallKind; name?: string; digest?: string; input?: string; local?: boolean; compensation?: boolean; version?: number; millis?: string; until?: string; }
-export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; }
+export interface NewCall { ref?: string; kind?: CallKind; name?: string; digest?: string; input?: string; local?: boolean; compensation?: boolean; version?: number; millis?: string; until?: string; shielded?: boolean; compensatedBy?: string; interrupted?: boolean; replaces?: string; }
+export interface RecordedCall { id?: number; ref?: string; kind?: CallKind; name?: string; digest?: string; outcome?: RecordedCallOutcome; entry?: number; output?: string; reason?: string; compensation?: boolean; compensatedBy?: string; changedArguments?: boolean; cleanup?: boolean; }
 export type RecordedCallOutcome = 'OPEN' | 'COMPLETED' | 'FAILED' | 'TIMED_OUT' | 'CANCELED' | 'DROPPED'
 export interface Journal { taskId?: string; entries?: number; calls?: RecordedCall[]; next?: number; }
-export interface AdvanceReport { known?: number; done?: StepResult; calls?: NewCall[]; drops?: string[]; suspend?: SuspendFunction; return?: ReturnFunction; fail?: FailFunction; canceled?: CancelFunction; continue?: ContinueFunction; }
+export interface AdvanceReport { known?: number; done?: StepResult; calls?: NewCall[]; drops?: string[]; suspend?: SuspendFunction; return?: ReturnFunction; fail?: FailFunction; canceled?: CancelFunction; continue?: ContinueFunction; protocol?: number; interrupts?: string[]; notes?: CallNote[]; partial?: boolean; }
+export interface CallNote { ref?: string; kind?: CallNoteKind; reason?: string; }
+export type CallNoteKind = 'KIND_UNSPECIFIED' | 'CHANGED_ARGUMENTS' | 'CLEANUP' | 'REJECTED_SIGNAL'
 export interface StepResult { taskId?: string; lease?: string; output?: string; }
 export interface SuspendFunction { }
 export interface ReturnFunction { output?: string; }
 export interface FailFunction { reason?: string; output?: string; cause?: string; }
 export interface CancelFunction { }
-export interface ContinueFunction { input?: string; }
+export interface ContinueFunction { input?: string; compensations?: ContinueFunctionCompensations; }
+export type ContinueFunctionCompensations = 'HOLD' | 'KEEP' | 'DISCARD'
 export interface AdvanceResult { entries?: number; released?: boolean; calls?: CallReceipt[]; }
 export interface CallReceipt { id?: number; taskId?: string; lease?: string; responseMillis?: string; idempotencyKey?: string; traceparent?: string; }
-export interface ReadReport { from?: number; aboveEntry?: number; }
+export interface ReadReport { from?: number; aboveEntry?: number; protocol?: number; }
 export interface HumanTask { task?: Task; definition?: string; title?: string; assignee?: string; escalates?: string; nextAssignee?: string; overdue?: boolean; schema?: string; due?: string; problems?: Problem[]; }
 export interface ListHumanTasksRequest { assignee?: string; limit?: number; cursor?: string; read?: Read; }
 export interface ListHumanTasksResponse { tasks?: HumanTask[]; next?: string; position?: string; }
@@ -505,13 +511,13 @@ export interface ListWorkersRequest { }
 export interface ListWorkersResponse { workers?: Worker[]; unreached?: string[]; }
 export interface Worker { name?: string; node?: string; queues?: string[]; polls?: boolean; free?: number; leased?: number; rate?: number; seen?: string; }
 export interface WorkRequest { hello?: Hello; credit?: number; reports?: Report[]; }
-export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[]; returnOthers?: boolean; stream?: string; leaseMillis?: string; leaseOverrides?: boolean; }
+export interface Hello { worker?: string; queues?: string[]; held?: HeldLease[]; returnOthers?: boolean; stream?: string; leaseMillis?: string; leaseOverrides?: boolean; functionProtocol?: number; }
 export interface HeldLease { call?: string; taskId?: string; lease?: string; }
 export interface Report { call?: string; taskId?: string; lease?: string; complete?: CompleteReport; fail?: FailReport; progress?: ProgressReport; extend?: ExtendReport; return?: ReturnReport; advance?: AdvanceReport; read?: ReadReport; }
 export interface CompleteReport { output?: string; }
-export interface FailReport { reason?: string; terminal?: boolean; output?: string; retryAfterMillis?: string; }
+export interface FailReport { reason?: string; terminal?: boolean; output?: string; retryAfterMillis?: string; codeMismatch?: boolean; }
 export interface ProgressReport { output?: string; callbackSeconds?: number; }
 export interface ExtendReport { }
 export interface ReturnReport { }
 export interface WorkResponse { tasks?: LeasedTask[]; results?: ReportResult[]; goElsewhere?: GoElsewhere; journals?: Journal[]; journalsDropped?: boolean; }
-export interface ReportResult { call?: string; position?: string; error?: ErrorDetail; advance?: AdvanceResult; journal?: Journal; }
+export interface ReportResult { call?: string; position?: string; error?: ErrorDetail; advance?: AdvanceResult; journal?: Journal; cancelRequested?: boolean; dropped?: boolean; }

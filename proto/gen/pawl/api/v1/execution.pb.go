@@ -224,7 +224,7 @@ func (x BulkExecutionsRequest_Verb) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use BulkExecutionsRequest_Verb.Descriptor instead.
 func (BulkExecutionsRequest_Verb) EnumDescriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49, 0}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51, 0}
 }
 
 // Execution is one run of a definition.
@@ -279,17 +279,24 @@ type Execution struct {
 	// The policy whose start rules apply to the execution, and the execution's key in it.
 	Policy    string `protobuf:"bytes,28,opt,name=policy,proto3" json:"policy,omitempty"`
 	PolicyKey string `protobuf:"bytes,29,opt,name=policy_key,json=policyKey,proto3" json:"policy_key,omitempty"`
-	// The JSON execution has failed, timed out or was canceled, and is undoing its steps.
+	// The execution has failed, timed out or was canceled, and is undoing its steps.
 	Compensating bool `protobuf:"varint,32,opt,name=compensating,proto3" json:"compensating,omitempty"`
-	// A compensation of a JSON step has started, so the execution can be restarted but not retried.
+	// A compensation has started, so the execution can be restarted but not retried.
 	Compensated bool `protobuf:"varint,33,opt,name=compensated,proto3" json:"compensated,omitempty"`
 	// The id of the execution's OpenTelemetry trace, as 32 hex digits. It is empty if the execution is
 	// not sampled.
 	TraceId string `protobuf:"bytes,34,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
 	// A link to the trace, from the node's trace_url setting. It is empty without that setting.
-	TraceUrl      string `protobuf:"bytes,35,opt,name=trace_url,json=traceUrl,proto3" json:"trace_url,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	TraceUrl string `protobuf:"bytes,35,opt,name=trace_url,json=traceUrl,proto3" json:"trace_url,omitempty"`
+	// The code of the function, or of one of its steps, cannot continue until it is fixed.
+	Stalled     bool   `protobuf:"varint,36,opt,name=stalled,proto3" json:"stalled,omitempty"`
+	StallReason string `protobuf:"bytes,37,opt,name=stall_reason,json=stallReason,proto3" json:"stall_reason,omitempty"`
+	// The number of compensations that have failed permanently or did not run. Compensate runs them.
+	FailedCompensations int32 `protobuf:"varint,38,opt,name=failed_compensations,json=failedCompensations,proto3" json:"failed_compensations,omitempty"`
+	// The reference names of the first 100 calls whose result a replay has used for other arguments.
+	ChangedArguments []string `protobuf:"bytes,39,rep,name=changed_arguments,json=changedArguments,proto3" json:"changed_arguments,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Execution) Reset() {
@@ -551,6 +558,34 @@ func (x *Execution) GetTraceUrl() string {
 		return x.TraceUrl
 	}
 	return ""
+}
+
+func (x *Execution) GetStalled() bool {
+	if x != nil {
+		return x.Stalled
+	}
+	return false
+}
+
+func (x *Execution) GetStallReason() string {
+	if x != nil {
+		return x.StallReason
+	}
+	return ""
+}
+
+func (x *Execution) GetFailedCompensations() int32 {
+	if x != nil {
+		return x.FailedCompensations
+	}
+	return 0
+}
+
+func (x *Execution) GetChangedArguments() []string {
+	if x != nil {
+		return x.ChangedArguments
+	}
+	return nil
 }
 
 // UnreadMessage is a message that an execution has accepted and that no task has read yet.
@@ -2497,19 +2532,135 @@ func (x *TerminateExecutionResponse) GetPosition() string {
 	return ""
 }
 
-type CancelExecutionRequest struct {
+type CompensateExecutionRequest struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
-	// Recorded in the execution's interventions, and used as its termination reason.
+	// Recorded in the execution's interventions.
 	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	RequestId     string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
+func (x *CompensateExecutionRequest) Reset() {
+	*x = CompensateExecutionRequest{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompensateExecutionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompensateExecutionRequest) ProtoMessage() {}
+
+func (x *CompensateExecutionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompensateExecutionRequest.ProtoReflect.Descriptor instead.
+func (*CompensateExecutionRequest) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *CompensateExecutionRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *CompensateExecutionRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *CompensateExecutionRequest) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+type CompensateExecutionResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// The number of compensations that will run.
+	Compensations int32 `protobuf:"varint,2,opt,name=compensations,proto3" json:"compensations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CompensateExecutionResponse) Reset() {
+	*x = CompensateExecutionResponse{}
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CompensateExecutionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CompensateExecutionResponse) ProtoMessage() {}
+
+func (x *CompensateExecutionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CompensateExecutionResponse.ProtoReflect.Descriptor instead.
+func (*CompensateExecutionResponse) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *CompensateExecutionResponse) GetPosition() string {
+	if x != nil {
+		return x.Position
+	}
+	return ""
+}
+
+func (x *CompensateExecutionResponse) GetCompensations() int32 {
+	if x != nil {
+		return x.Compensations
+	}
+	return 0
+}
+
+type CancelExecutionRequest struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	// Recorded in the execution's interventions, and used as its termination reason.
+	Reason    string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Compensate and end a function even if it is stalled or ignores the request.
+	Force         bool `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
 func (x *CancelExecutionRequest) Reset() {
 	*x = CancelExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2521,7 +2672,7 @@ func (x *CancelExecutionRequest) String() string {
 func (*CancelExecutionRequest) ProtoMessage() {}
 
 func (x *CancelExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[25]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2534,7 +2685,7 @@ func (x *CancelExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelExecutionRequest.ProtoReflect.Descriptor instead.
 func (*CancelExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{25}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CancelExecutionRequest) GetExecutionId() string {
@@ -2558,6 +2709,13 @@ func (x *CancelExecutionRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *CancelExecutionRequest) GetForce() bool {
+	if x != nil {
+		return x.Force
+	}
+	return false
+}
+
 type CancelExecutionResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
@@ -2567,7 +2725,7 @@ type CancelExecutionResponse struct {
 
 func (x *CancelExecutionResponse) Reset() {
 	*x = CancelExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2579,7 +2737,7 @@ func (x *CancelExecutionResponse) String() string {
 func (*CancelExecutionResponse) ProtoMessage() {}
 
 func (x *CancelExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[26]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2592,7 +2750,7 @@ func (x *CancelExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelExecutionResponse.ProtoReflect.Descriptor instead.
 func (*CancelExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{26}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CancelExecutionResponse) GetPosition() string {
@@ -2616,7 +2774,7 @@ type RestartExecutionRequest struct {
 
 func (x *RestartExecutionRequest) Reset() {
 	*x = RestartExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2628,7 +2786,7 @@ func (x *RestartExecutionRequest) String() string {
 func (*RestartExecutionRequest) ProtoMessage() {}
 
 func (x *RestartExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[27]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2641,7 +2799,7 @@ func (x *RestartExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RestartExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{27}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *RestartExecutionRequest) GetExecutionId() string {
@@ -2684,7 +2842,7 @@ type RestartExecutionResponse struct {
 
 func (x *RestartExecutionResponse) Reset() {
 	*x = RestartExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2696,7 +2854,7 @@ func (x *RestartExecutionResponse) String() string {
 func (*RestartExecutionResponse) ProtoMessage() {}
 
 func (x *RestartExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[28]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2709,7 +2867,7 @@ func (x *RestartExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestartExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RestartExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{28}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RestartExecutionResponse) GetPosition() string {
@@ -2740,7 +2898,7 @@ type RetryExecutionRequest struct {
 
 func (x *RetryExecutionRequest) Reset() {
 	*x = RetryExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2752,7 +2910,7 @@ func (x *RetryExecutionRequest) String() string {
 func (*RetryExecutionRequest) ProtoMessage() {}
 
 func (x *RetryExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[29]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2765,7 +2923,7 @@ func (x *RetryExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RetryExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{29}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *RetryExecutionRequest) GetExecutionId() string {
@@ -2808,7 +2966,7 @@ type RetryExecutionResponse struct {
 
 func (x *RetryExecutionResponse) Reset() {
 	*x = RetryExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2820,7 +2978,7 @@ func (x *RetryExecutionResponse) String() string {
 func (*RetryExecutionResponse) ProtoMessage() {}
 
 func (x *RetryExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[30]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2833,7 +2991,7 @@ func (x *RetryExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetryExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RetryExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{30}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RetryExecutionResponse) GetPosition() string {
@@ -2871,7 +3029,7 @@ type RerunExecutionRequest struct {
 
 func (x *RerunExecutionRequest) Reset() {
 	*x = RerunExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2883,7 +3041,7 @@ func (x *RerunExecutionRequest) String() string {
 func (*RerunExecutionRequest) ProtoMessage() {}
 
 func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[31]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2896,7 +3054,7 @@ func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{31}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RerunExecutionRequest) GetExecutionId() string {
@@ -2966,7 +3124,7 @@ type RerunExecutionResponse struct {
 
 func (x *RerunExecutionResponse) Reset() {
 	*x = RerunExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2978,7 +3136,7 @@ func (x *RerunExecutionResponse) String() string {
 func (*RerunExecutionResponse) ProtoMessage() {}
 
 func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[32]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2991,7 +3149,7 @@ func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{32}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RerunExecutionResponse) GetPosition() string {
@@ -3025,7 +3183,7 @@ type SkipExecutionRequest struct {
 
 func (x *SkipExecutionRequest) Reset() {
 	*x = SkipExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3037,7 +3195,7 @@ func (x *SkipExecutionRequest) String() string {
 func (*SkipExecutionRequest) ProtoMessage() {}
 
 func (x *SkipExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[33]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3050,7 +3208,7 @@ func (x *SkipExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipExecutionRequest.ProtoReflect.Descriptor instead.
 func (*SkipExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{33}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SkipExecutionRequest) GetExecutionId() string {
@@ -3106,7 +3264,7 @@ type SkipExecutionResponse struct {
 
 func (x *SkipExecutionResponse) Reset() {
 	*x = SkipExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3118,7 +3276,7 @@ func (x *SkipExecutionResponse) String() string {
 func (*SkipExecutionResponse) ProtoMessage() {}
 
 func (x *SkipExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[34]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3131,7 +3289,7 @@ func (x *SkipExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SkipExecutionResponse.ProtoReflect.Descriptor instead.
 func (*SkipExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{34}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *SkipExecutionResponse) GetTaskId() string {
@@ -3164,7 +3322,7 @@ type JumpExecutionRequest struct {
 
 func (x *JumpExecutionRequest) Reset() {
 	*x = JumpExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3176,7 +3334,7 @@ func (x *JumpExecutionRequest) String() string {
 func (*JumpExecutionRequest) ProtoMessage() {}
 
 func (x *JumpExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[35]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3189,7 +3347,7 @@ func (x *JumpExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpExecutionRequest.ProtoReflect.Descriptor instead.
 func (*JumpExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{35}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *JumpExecutionRequest) GetExecutionId() string {
@@ -3236,7 +3394,7 @@ type JumpExecutionResponse struct {
 
 func (x *JumpExecutionResponse) Reset() {
 	*x = JumpExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3248,7 +3406,7 @@ func (x *JumpExecutionResponse) String() string {
 func (*JumpExecutionResponse) ProtoMessage() {}
 
 func (x *JumpExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[36]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3261,7 +3419,7 @@ func (x *JumpExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JumpExecutionResponse.ProtoReflect.Descriptor instead.
 func (*JumpExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{36}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *JumpExecutionResponse) GetPosition() string {
@@ -3291,7 +3449,7 @@ type UpgradeExecutionRequest struct {
 
 func (x *UpgradeExecutionRequest) Reset() {
 	*x = UpgradeExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3303,7 +3461,7 @@ func (x *UpgradeExecutionRequest) String() string {
 func (*UpgradeExecutionRequest) ProtoMessage() {}
 
 func (x *UpgradeExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[37]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3316,7 +3474,7 @@ func (x *UpgradeExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeExecutionRequest.ProtoReflect.Descriptor instead.
 func (*UpgradeExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{37}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *UpgradeExecutionRequest) GetExecutionId() string {
@@ -3381,7 +3539,7 @@ type UpgradeExecutionResponse struct {
 
 func (x *UpgradeExecutionResponse) Reset() {
 	*x = UpgradeExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3393,7 +3551,7 @@ func (x *UpgradeExecutionResponse) String() string {
 func (*UpgradeExecutionResponse) ProtoMessage() {}
 
 func (x *UpgradeExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[38]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3406,7 +3564,7 @@ func (x *UpgradeExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpgradeExecutionResponse.ProtoReflect.Descriptor instead.
 func (*UpgradeExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{38}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *UpgradeExecutionResponse) GetVersion() int32 {
@@ -3446,7 +3604,7 @@ type SetExecutionVariablesRequest struct {
 
 func (x *SetExecutionVariablesRequest) Reset() {
 	*x = SetExecutionVariablesRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3458,7 +3616,7 @@ func (x *SetExecutionVariablesRequest) String() string {
 func (*SetExecutionVariablesRequest) ProtoMessage() {}
 
 func (x *SetExecutionVariablesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[39]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3471,7 +3629,7 @@ func (x *SetExecutionVariablesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecutionVariablesRequest.ProtoReflect.Descriptor instead.
 func (*SetExecutionVariablesRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{39}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SetExecutionVariablesRequest) GetExecutionId() string {
@@ -3518,7 +3676,7 @@ type SetExecutionVariablesResponse struct {
 
 func (x *SetExecutionVariablesResponse) Reset() {
 	*x = SetExecutionVariablesResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3530,7 +3688,7 @@ func (x *SetExecutionVariablesResponse) String() string {
 func (*SetExecutionVariablesResponse) ProtoMessage() {}
 
 func (x *SetExecutionVariablesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[40]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3543,7 +3701,7 @@ func (x *SetExecutionVariablesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetExecutionVariablesResponse.ProtoReflect.Descriptor instead.
 func (*SetExecutionVariablesResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{40}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SetExecutionVariablesResponse) GetPosition() string {
@@ -3570,7 +3728,7 @@ type ResetExecutionCallbacksRequest struct {
 
 func (x *ResetExecutionCallbacksRequest) Reset() {
 	*x = ResetExecutionCallbacksRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3582,7 +3740,7 @@ func (x *ResetExecutionCallbacksRequest) String() string {
 func (*ResetExecutionCallbacksRequest) ProtoMessage() {}
 
 func (x *ResetExecutionCallbacksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[41]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3595,7 +3753,7 @@ func (x *ResetExecutionCallbacksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetExecutionCallbacksRequest.ProtoReflect.Descriptor instead.
 func (*ResetExecutionCallbacksRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{41}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ResetExecutionCallbacksRequest) GetExecutionId() string {
@@ -3642,7 +3800,7 @@ type ResetExecutionCallbacksResponse struct {
 
 func (x *ResetExecutionCallbacksResponse) Reset() {
 	*x = ResetExecutionCallbacksResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3654,7 +3812,7 @@ func (x *ResetExecutionCallbacksResponse) String() string {
 func (*ResetExecutionCallbacksResponse) ProtoMessage() {}
 
 func (x *ResetExecutionCallbacksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[42]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3667,7 +3825,7 @@ func (x *ResetExecutionCallbacksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetExecutionCallbacksResponse.ProtoReflect.Descriptor instead.
 func (*ResetExecutionCallbacksResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{42}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ResetExecutionCallbacksResponse) GetPosition() string {
@@ -3687,7 +3845,7 @@ type DecideExecutionRequest struct {
 
 func (x *DecideExecutionRequest) Reset() {
 	*x = DecideExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3699,7 +3857,7 @@ func (x *DecideExecutionRequest) String() string {
 func (*DecideExecutionRequest) ProtoMessage() {}
 
 func (x *DecideExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[43]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3712,7 +3870,7 @@ func (x *DecideExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DecideExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{43}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *DecideExecutionRequest) GetExecutionId() string {
@@ -3738,7 +3896,7 @@ type DecideExecutionResponse struct {
 
 func (x *DecideExecutionResponse) Reset() {
 	*x = DecideExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3750,7 +3908,7 @@ func (x *DecideExecutionResponse) String() string {
 func (*DecideExecutionResponse) ProtoMessage() {}
 
 func (x *DecideExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[44]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3763,7 +3921,7 @@ func (x *DecideExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DecideExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{44}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DecideExecutionResponse) GetPosition() string {
@@ -3785,7 +3943,7 @@ type DeleteExecutionRequest struct {
 
 func (x *DeleteExecutionRequest) Reset() {
 	*x = DeleteExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3797,7 +3955,7 @@ func (x *DeleteExecutionRequest) String() string {
 func (*DeleteExecutionRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[45]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3810,7 +3968,7 @@ func (x *DeleteExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{45}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DeleteExecutionRequest) GetExecutionId() string {
@@ -3843,7 +4001,7 @@ type DeleteExecutionResponse struct {
 
 func (x *DeleteExecutionResponse) Reset() {
 	*x = DeleteExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3855,7 +4013,7 @@ func (x *DeleteExecutionResponse) String() string {
 func (*DeleteExecutionResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[46]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3868,7 +4026,7 @@ func (x *DeleteExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{46}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DeleteExecutionResponse) GetPosition() string {
@@ -3893,7 +4051,7 @@ type DeleteExecutionTreeRequest struct {
 
 func (x *DeleteExecutionTreeRequest) Reset() {
 	*x = DeleteExecutionTreeRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3905,7 +4063,7 @@ func (x *DeleteExecutionTreeRequest) String() string {
 func (*DeleteExecutionTreeRequest) ProtoMessage() {}
 
 func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[47]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3918,7 +4076,7 @@ func (x *DeleteExecutionTreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionTreeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionTreeRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{47}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DeleteExecutionTreeRequest) GetExecutionId() string {
@@ -3963,7 +4121,7 @@ type DeleteExecutionTreeResponse struct {
 
 func (x *DeleteExecutionTreeResponse) Reset() {
 	*x = DeleteExecutionTreeResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3975,7 +4133,7 @@ func (x *DeleteExecutionTreeResponse) String() string {
 func (*DeleteExecutionTreeResponse) ProtoMessage() {}
 
 func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[48]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3988,7 +4146,7 @@ func (x *DeleteExecutionTreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteExecutionTreeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteExecutionTreeResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{48}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DeleteExecutionTreeResponse) GetDeleted() uint32 {
@@ -4052,7 +4210,7 @@ type BulkExecutionsRequest struct {
 
 func (x *BulkExecutionsRequest) Reset() {
 	*x = BulkExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4064,7 +4222,7 @@ func (x *BulkExecutionsRequest) String() string {
 func (*BulkExecutionsRequest) ProtoMessage() {}
 
 func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[49]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4077,7 +4235,7 @@ func (x *BulkExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{49}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *BulkExecutionsRequest) GetVerb() BulkExecutionsRequest_Verb {
@@ -4210,7 +4368,7 @@ type BulkExecutionsResponse struct {
 
 func (x *BulkExecutionsResponse) Reset() {
 	*x = BulkExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4222,7 +4380,7 @@ func (x *BulkExecutionsResponse) String() string {
 func (*BulkExecutionsResponse) ProtoMessage() {}
 
 func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[50]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4235,7 +4393,7 @@ func (x *BulkExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*BulkExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{50}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *BulkExecutionsResponse) GetResults() []*BulkResult {
@@ -4267,7 +4425,7 @@ type BulkResult struct {
 
 func (x *BulkResult) Reset() {
 	*x = BulkResult{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4279,7 +4437,7 @@ func (x *BulkResult) String() string {
 func (*BulkResult) ProtoMessage() {}
 
 func (x *BulkResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[51]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4292,7 +4450,7 @@ func (x *BulkResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BulkResult.ProtoReflect.Descriptor instead.
 func (*BulkResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{51}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *BulkResult) GetExecutionId() string {
@@ -4330,7 +4488,7 @@ type ExplainExecutionRequest struct {
 
 func (x *ExplainExecutionRequest) Reset() {
 	*x = ExplainExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4342,7 +4500,7 @@ func (x *ExplainExecutionRequest) String() string {
 func (*ExplainExecutionRequest) ProtoMessage() {}
 
 func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[52]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4355,7 +4513,7 @@ func (x *ExplainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{52}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ExplainExecutionRequest) GetId() string {
@@ -4394,7 +4552,7 @@ type ExplainExecutionResponse struct {
 
 func (x *ExplainExecutionResponse) Reset() {
 	*x = ExplainExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4406,7 +4564,7 @@ func (x *ExplainExecutionResponse) String() string {
 func (*ExplainExecutionResponse) ProtoMessage() {}
 
 func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[53]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4419,7 +4577,7 @@ func (x *ExplainExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainExecutionResponse.ProtoReflect.Descriptor instead.
 func (*ExplainExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{53}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ExplainExecutionResponse) GetStatus() Execution_Status {
@@ -4490,7 +4648,7 @@ type WaitReason struct {
 
 func (x *WaitReason) Reset() {
 	*x = WaitReason{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4502,7 +4660,7 @@ func (x *WaitReason) String() string {
 func (*WaitReason) ProtoMessage() {}
 
 func (x *WaitReason) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[54]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4515,7 +4673,7 @@ func (x *WaitReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitReason.ProtoReflect.Descriptor instead.
 func (*WaitReason) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{54}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WaitReason) GetTaskId() string {
@@ -4619,7 +4777,7 @@ type InspectExecutionRequest struct {
 
 func (x *InspectExecutionRequest) Reset() {
 	*x = InspectExecutionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4631,7 +4789,7 @@ func (x *InspectExecutionRequest) String() string {
 func (*InspectExecutionRequest) ProtoMessage() {}
 
 func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[55]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4644,7 +4802,7 @@ func (x *InspectExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionRequest.ProtoReflect.Descriptor instead.
 func (*InspectExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{55}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *InspectExecutionRequest) GetExecutionId() string {
@@ -4695,7 +4853,7 @@ type InspectExecutionResponse struct {
 
 func (x *InspectExecutionResponse) Reset() {
 	*x = InspectExecutionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4707,7 +4865,7 @@ func (x *InspectExecutionResponse) String() string {
 func (*InspectExecutionResponse) ProtoMessage() {}
 
 func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[56]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4720,7 +4878,7 @@ func (x *InspectExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectExecutionResponse.ProtoReflect.Descriptor instead.
 func (*InspectExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{56}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *InspectExecutionResponse) GetExecution() *Execution {
@@ -4816,7 +4974,7 @@ type Fold struct {
 
 func (x *Fold) Reset() {
 	*x = Fold{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4828,7 +4986,7 @@ func (x *Fold) String() string {
 func (*Fold) ProtoMessage() {}
 
 func (x *Fold) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[57]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4841,7 +4999,7 @@ func (x *Fold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fold.ProtoReflect.Descriptor instead.
 func (*Fold) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{57}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Fold) GetSerial() uint32 {
@@ -4889,7 +5047,7 @@ type Intervention struct {
 
 func (x *Intervention) Reset() {
 	*x = Intervention{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4901,7 +5059,7 @@ func (x *Intervention) String() string {
 func (*Intervention) ProtoMessage() {}
 
 func (x *Intervention) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[58]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4914,7 +5072,7 @@ func (x *Intervention) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Intervention.ProtoReflect.Descriptor instead.
 func (*Intervention) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{58}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Intervention) GetVerb() string {
@@ -4971,7 +5129,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4983,7 +5141,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[59]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4996,7 +5154,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{59}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SessionRequest) GetStarts() []*SessionStart {
@@ -5026,7 +5184,7 @@ type SessionStart struct {
 
 func (x *SessionStart) Reset() {
 	*x = SessionStart{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5038,7 +5196,7 @@ func (x *SessionStart) String() string {
 func (*SessionStart) ProtoMessage() {}
 
 func (x *SessionStart) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[60]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5051,7 +5209,7 @@ func (x *SessionStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStart.ProtoReflect.Descriptor instead.
 func (*SessionStart) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{60}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SessionStart) GetCall() uint64 {
@@ -5085,7 +5243,7 @@ type SessionWait struct {
 
 func (x *SessionWait) Reset() {
 	*x = SessionWait{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5097,7 +5255,7 @@ func (x *SessionWait) String() string {
 func (*SessionWait) ProtoMessage() {}
 
 func (x *SessionWait) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[61]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5110,7 +5268,7 @@ func (x *SessionWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionWait.ProtoReflect.Descriptor instead.
 func (*SessionWait) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{61}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SessionWait) GetCall() uint64 {
@@ -5138,7 +5296,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5150,7 +5308,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[62]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5163,7 +5321,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{62}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SessionResponse) GetStarted() []*SessionStarted {
@@ -5202,7 +5360,7 @@ type SessionStarted struct {
 
 func (x *SessionStarted) Reset() {
 	*x = SessionStarted{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5214,7 +5372,7 @@ func (x *SessionStarted) String() string {
 func (*SessionStarted) ProtoMessage() {}
 
 func (x *SessionStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[63]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5227,7 +5385,7 @@ func (x *SessionStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionStarted.ProtoReflect.Descriptor instead.
 func (*SessionStarted) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{63}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SessionStarted) GetCall() uint64 {
@@ -5282,7 +5440,7 @@ type SessionEnded struct {
 
 func (x *SessionEnded) Reset() {
 	*x = SessionEnded{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5294,7 +5452,7 @@ func (x *SessionEnded) String() string {
 func (*SessionEnded) ProtoMessage() {}
 
 func (x *SessionEnded) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[64]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5307,7 +5465,7 @@ func (x *SessionEnded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionEnded.ProtoReflect.Descriptor instead.
 func (*SessionEnded) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{64}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SessionEnded) GetCall() uint64 {
@@ -5370,7 +5528,7 @@ type ExportExecutionsRequest struct {
 
 func (x *ExportExecutionsRequest) Reset() {
 	*x = ExportExecutionsRequest{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5382,7 +5540,7 @@ func (x *ExportExecutionsRequest) String() string {
 func (*ExportExecutionsRequest) ProtoMessage() {}
 
 func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[65]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5395,7 +5553,7 @@ func (x *ExportExecutionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsRequest.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsRequest) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{65}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ExportExecutionsRequest) GetBehind() string {
@@ -5420,7 +5578,7 @@ type ExportExecutionsResponse struct {
 
 func (x *ExportExecutionsResponse) Reset() {
 	*x = ExportExecutionsResponse{}
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5432,7 +5590,7 @@ func (x *ExportExecutionsResponse) String() string {
 func (*ExportExecutionsResponse) ProtoMessage() {}
 
 func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_execution_proto_msgTypes[66]
+	mi := &file_pawl_api_v1_execution_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5445,7 +5603,7 @@ func (x *ExportExecutionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportExecutionsResponse.ProtoReflect.Descriptor instead.
 func (*ExportExecutionsResponse) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{66}
+	return file_pawl_api_v1_execution_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ExportExecutionsResponse) GetData() []byte {
@@ -5473,7 +5631,7 @@ var File_pawl_api_v1_execution_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\n" +
-	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\xf9\t\n" +
+	"\x1bpawl/api/v1/execution.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\x1a\x16pawl/api/v1/task.proto\"\x96\v\n" +
 	"\tExecution\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -5515,7 +5673,11 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\fcompensating\x18  \x01(\bR\fcompensating\x12 \n" +
 	"\vcompensated\x18! \x01(\bR\vcompensated\x12\x19\n" +
 	"\btrace_id\x18\" \x01(\tR\atraceId\x12\x1b\n" +
-	"\ttrace_url\x18# \x01(\tR\btraceUrl\"s\n" +
+	"\ttrace_url\x18# \x01(\tR\btraceUrl\x12\x18\n" +
+	"\astalled\x18$ \x01(\bR\astalled\x12!\n" +
+	"\fstall_reason\x18% \x01(\tR\vstallReason\x121\n" +
+	"\x14failed_compensations\x18& \x01(\x05R\x13failedCompensations\x12+\n" +
+	"\x11changed_arguments\x18' \x03(\tR\x10changedArguments\"s\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\v\n" +
 	"\aRUNNING\x10\x01\x12\n" +
@@ -5709,12 +5871,21 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x128\n" +
 	"\x18trigger_failure_workflow\x18\x04 \x01(\bR\x16triggerFailureWorkflow\"8\n" +
 	"\x1aTerminateExecutionResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"r\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"v\n" +
+	"\x1aCompensateExecutionRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\"_\n" +
+	"\x1bCompensateExecutionResponse\x12\x1a\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\x12$\n" +
+	"\rcompensations\x18\x02 \x01(\x05R\rcompensations\"\x88\x01\n" +
 	"\x16CancelExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"5\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12\x14\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force\"5\n" +
 	"\x17CancelExecutionResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\"\x8b\x01\n" +
 	"\x17RestartExecutionRequest\x12!\n" +
@@ -5964,7 +6135,7 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x18ExportExecutionsResponse\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12.\n" +
-	"\x04left\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04left2\xdf\x13\n" +
+	"\x04left\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04left2\xc0\x14\n" +
 	"\x10ExecutionService\x12P\n" +
 	"\x05Start\x12\".pawl.api.v1.StartExecutionRequest\x1a#.pawl.api.v1.StartExecutionResponse\x12O\n" +
 	"\x03Get\x12 .pawl.api.v1.GetExecutionRequest\x1a!.pawl.api.v1.GetExecutionResponse\"\x03\x90\x02\x01\x12T\n" +
@@ -5979,7 +6150,9 @@ const file_pawl_api_v1_execution_proto_rawDesc = "" +
 	"\x05Pause\x12\".pawl.api.v1.PauseExecutionRequest\x1a#.pawl.api.v1.PauseExecutionResponse\x12S\n" +
 	"\x06Resume\x12#.pawl.api.v1.ResumeExecutionRequest\x1a$.pawl.api.v1.ResumeExecutionResponse\x12\\\n" +
 	"\tTerminate\x12&.pawl.api.v1.TerminateExecutionRequest\x1a'.pawl.api.v1.TerminateExecutionResponse\x12S\n" +
-	"\x06Cancel\x12#.pawl.api.v1.CancelExecutionRequest\x1a$.pawl.api.v1.CancelExecutionResponse\x12V\n" +
+	"\x06Cancel\x12#.pawl.api.v1.CancelExecutionRequest\x1a$.pawl.api.v1.CancelExecutionResponse\x12_\n" +
+	"\n" +
+	"Compensate\x12'.pawl.api.v1.CompensateExecutionRequest\x1a(.pawl.api.v1.CompensateExecutionResponse\x12V\n" +
 	"\aRestart\x12$.pawl.api.v1.RestartExecutionRequest\x1a%.pawl.api.v1.RestartExecutionResponse\x12P\n" +
 	"\x05Retry\x12\".pawl.api.v1.RetryExecutionRequest\x1a#.pawl.api.v1.RetryExecutionResponse\x12P\n" +
 	"\x05Rerun\x12\".pawl.api.v1.RerunExecutionRequest\x1a#.pawl.api.v1.RerunExecutionResponse\x12M\n" +
@@ -6010,7 +6183,7 @@ func file_pawl_api_v1_execution_proto_rawDescGZIP() []byte {
 }
 
 var file_pawl_api_v1_execution_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 70)
+var file_pawl_api_v1_execution_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
 var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(Execution_Status)(0),                   // 0: pawl.api.v1.Execution.Status
 	(StartExecutionRequest_Strategy)(0),     // 1: pawl.api.v1.StartExecutionRequest.Strategy
@@ -6040,179 +6213,183 @@ var file_pawl_api_v1_execution_proto_goTypes = []any{
 	(*ResumeExecutionResponse)(nil),         // 25: pawl.api.v1.ResumeExecutionResponse
 	(*TerminateExecutionRequest)(nil),       // 26: pawl.api.v1.TerminateExecutionRequest
 	(*TerminateExecutionResponse)(nil),      // 27: pawl.api.v1.TerminateExecutionResponse
-	(*CancelExecutionRequest)(nil),          // 28: pawl.api.v1.CancelExecutionRequest
-	(*CancelExecutionResponse)(nil),         // 29: pawl.api.v1.CancelExecutionResponse
-	(*RestartExecutionRequest)(nil),         // 30: pawl.api.v1.RestartExecutionRequest
-	(*RestartExecutionResponse)(nil),        // 31: pawl.api.v1.RestartExecutionResponse
-	(*RetryExecutionRequest)(nil),           // 32: pawl.api.v1.RetryExecutionRequest
-	(*RetryExecutionResponse)(nil),          // 33: pawl.api.v1.RetryExecutionResponse
-	(*RerunExecutionRequest)(nil),           // 34: pawl.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),          // 35: pawl.api.v1.RerunExecutionResponse
-	(*SkipExecutionRequest)(nil),            // 36: pawl.api.v1.SkipExecutionRequest
-	(*SkipExecutionResponse)(nil),           // 37: pawl.api.v1.SkipExecutionResponse
-	(*JumpExecutionRequest)(nil),            // 38: pawl.api.v1.JumpExecutionRequest
-	(*JumpExecutionResponse)(nil),           // 39: pawl.api.v1.JumpExecutionResponse
-	(*UpgradeExecutionRequest)(nil),         // 40: pawl.api.v1.UpgradeExecutionRequest
-	(*UpgradeExecutionResponse)(nil),        // 41: pawl.api.v1.UpgradeExecutionResponse
-	(*SetExecutionVariablesRequest)(nil),    // 42: pawl.api.v1.SetExecutionVariablesRequest
-	(*SetExecutionVariablesResponse)(nil),   // 43: pawl.api.v1.SetExecutionVariablesResponse
-	(*ResetExecutionCallbacksRequest)(nil),  // 44: pawl.api.v1.ResetExecutionCallbacksRequest
-	(*ResetExecutionCallbacksResponse)(nil), // 45: pawl.api.v1.ResetExecutionCallbacksResponse
-	(*DecideExecutionRequest)(nil),          // 46: pawl.api.v1.DecideExecutionRequest
-	(*DecideExecutionResponse)(nil),         // 47: pawl.api.v1.DecideExecutionResponse
-	(*DeleteExecutionRequest)(nil),          // 48: pawl.api.v1.DeleteExecutionRequest
-	(*DeleteExecutionResponse)(nil),         // 49: pawl.api.v1.DeleteExecutionResponse
-	(*DeleteExecutionTreeRequest)(nil),      // 50: pawl.api.v1.DeleteExecutionTreeRequest
-	(*DeleteExecutionTreeResponse)(nil),     // 51: pawl.api.v1.DeleteExecutionTreeResponse
-	(*BulkExecutionsRequest)(nil),           // 52: pawl.api.v1.BulkExecutionsRequest
-	(*BulkExecutionsResponse)(nil),          // 53: pawl.api.v1.BulkExecutionsResponse
-	(*BulkResult)(nil),                      // 54: pawl.api.v1.BulkResult
-	(*ExplainExecutionRequest)(nil),         // 55: pawl.api.v1.ExplainExecutionRequest
-	(*ExplainExecutionResponse)(nil),        // 56: pawl.api.v1.ExplainExecutionResponse
-	(*WaitReason)(nil),                      // 57: pawl.api.v1.WaitReason
-	(*InspectExecutionRequest)(nil),         // 58: pawl.api.v1.InspectExecutionRequest
-	(*InspectExecutionResponse)(nil),        // 59: pawl.api.v1.InspectExecutionResponse
-	(*Fold)(nil),                            // 60: pawl.api.v1.Fold
-	(*Intervention)(nil),                    // 61: pawl.api.v1.Intervention
-	(*SessionRequest)(nil),                  // 62: pawl.api.v1.SessionRequest
-	(*SessionStart)(nil),                    // 63: pawl.api.v1.SessionStart
-	(*SessionWait)(nil),                     // 64: pawl.api.v1.SessionWait
-	(*SessionResponse)(nil),                 // 65: pawl.api.v1.SessionResponse
-	(*SessionStarted)(nil),                  // 66: pawl.api.v1.SessionStarted
-	(*SessionEnded)(nil),                    // 67: pawl.api.v1.SessionEnded
-	(*ExportExecutionsRequest)(nil),         // 68: pawl.api.v1.ExportExecutionsRequest
-	(*ExportExecutionsResponse)(nil),        // 69: pawl.api.v1.ExportExecutionsResponse
-	nil,                                     // 70: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	nil,                                     // 71: pawl.api.v1.ListExecutionsResponse.StatusesEntry
-	nil,                                     // 72: pawl.api.v1.Fold.CountsEntry
-	(*timestamppb.Timestamp)(nil),           // 73: google.protobuf.Timestamp
-	(*Problem)(nil),                         // 74: pawl.api.v1.Problem
-	(*Read)(nil),                            // 75: pawl.api.v1.Read
-	(*Task)(nil),                            // 76: pawl.api.v1.Task
-	(*GoElsewhere)(nil),                     // 77: pawl.api.v1.GoElsewhere
-	(Task_Status)(0),                        // 78: pawl.api.v1.Task.Status
-	(*ErrorDetail)(nil),                     // 79: pawl.api.v1.ErrorDetail
-	(*StreamExecutionRequest)(nil),          // 80: pawl.api.v1.StreamExecutionRequest
-	(*StreamExecutionResponse)(nil),         // 81: pawl.api.v1.StreamExecutionResponse
+	(*CompensateExecutionRequest)(nil),      // 28: pawl.api.v1.CompensateExecutionRequest
+	(*CompensateExecutionResponse)(nil),     // 29: pawl.api.v1.CompensateExecutionResponse
+	(*CancelExecutionRequest)(nil),          // 30: pawl.api.v1.CancelExecutionRequest
+	(*CancelExecutionResponse)(nil),         // 31: pawl.api.v1.CancelExecutionResponse
+	(*RestartExecutionRequest)(nil),         // 32: pawl.api.v1.RestartExecutionRequest
+	(*RestartExecutionResponse)(nil),        // 33: pawl.api.v1.RestartExecutionResponse
+	(*RetryExecutionRequest)(nil),           // 34: pawl.api.v1.RetryExecutionRequest
+	(*RetryExecutionResponse)(nil),          // 35: pawl.api.v1.RetryExecutionResponse
+	(*RerunExecutionRequest)(nil),           // 36: pawl.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),          // 37: pawl.api.v1.RerunExecutionResponse
+	(*SkipExecutionRequest)(nil),            // 38: pawl.api.v1.SkipExecutionRequest
+	(*SkipExecutionResponse)(nil),           // 39: pawl.api.v1.SkipExecutionResponse
+	(*JumpExecutionRequest)(nil),            // 40: pawl.api.v1.JumpExecutionRequest
+	(*JumpExecutionResponse)(nil),           // 41: pawl.api.v1.JumpExecutionResponse
+	(*UpgradeExecutionRequest)(nil),         // 42: pawl.api.v1.UpgradeExecutionRequest
+	(*UpgradeExecutionResponse)(nil),        // 43: pawl.api.v1.UpgradeExecutionResponse
+	(*SetExecutionVariablesRequest)(nil),    // 44: pawl.api.v1.SetExecutionVariablesRequest
+	(*SetExecutionVariablesResponse)(nil),   // 45: pawl.api.v1.SetExecutionVariablesResponse
+	(*ResetExecutionCallbacksRequest)(nil),  // 46: pawl.api.v1.ResetExecutionCallbacksRequest
+	(*ResetExecutionCallbacksResponse)(nil), // 47: pawl.api.v1.ResetExecutionCallbacksResponse
+	(*DecideExecutionRequest)(nil),          // 48: pawl.api.v1.DecideExecutionRequest
+	(*DecideExecutionResponse)(nil),         // 49: pawl.api.v1.DecideExecutionResponse
+	(*DeleteExecutionRequest)(nil),          // 50: pawl.api.v1.DeleteExecutionRequest
+	(*DeleteExecutionResponse)(nil),         // 51: pawl.api.v1.DeleteExecutionResponse
+	(*DeleteExecutionTreeRequest)(nil),      // 52: pawl.api.v1.DeleteExecutionTreeRequest
+	(*DeleteExecutionTreeResponse)(nil),     // 53: pawl.api.v1.DeleteExecutionTreeResponse
+	(*BulkExecutionsRequest)(nil),           // 54: pawl.api.v1.BulkExecutionsRequest
+	(*BulkExecutionsResponse)(nil),          // 55: pawl.api.v1.BulkExecutionsResponse
+	(*BulkResult)(nil),                      // 56: pawl.api.v1.BulkResult
+	(*ExplainExecutionRequest)(nil),         // 57: pawl.api.v1.ExplainExecutionRequest
+	(*ExplainExecutionResponse)(nil),        // 58: pawl.api.v1.ExplainExecutionResponse
+	(*WaitReason)(nil),                      // 59: pawl.api.v1.WaitReason
+	(*InspectExecutionRequest)(nil),         // 60: pawl.api.v1.InspectExecutionRequest
+	(*InspectExecutionResponse)(nil),        // 61: pawl.api.v1.InspectExecutionResponse
+	(*Fold)(nil),                            // 62: pawl.api.v1.Fold
+	(*Intervention)(nil),                    // 63: pawl.api.v1.Intervention
+	(*SessionRequest)(nil),                  // 64: pawl.api.v1.SessionRequest
+	(*SessionStart)(nil),                    // 65: pawl.api.v1.SessionStart
+	(*SessionWait)(nil),                     // 66: pawl.api.v1.SessionWait
+	(*SessionResponse)(nil),                 // 67: pawl.api.v1.SessionResponse
+	(*SessionStarted)(nil),                  // 68: pawl.api.v1.SessionStarted
+	(*SessionEnded)(nil),                    // 69: pawl.api.v1.SessionEnded
+	(*ExportExecutionsRequest)(nil),         // 70: pawl.api.v1.ExportExecutionsRequest
+	(*ExportExecutionsResponse)(nil),        // 71: pawl.api.v1.ExportExecutionsResponse
+	nil,                                     // 72: pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	nil,                                     // 73: pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	nil,                                     // 74: pawl.api.v1.Fold.CountsEntry
+	(*timestamppb.Timestamp)(nil),           // 75: google.protobuf.Timestamp
+	(*Problem)(nil),                         // 76: pawl.api.v1.Problem
+	(*Read)(nil),                            // 77: pawl.api.v1.Read
+	(*Task)(nil),                            // 78: pawl.api.v1.Task
+	(*GoElsewhere)(nil),                     // 79: pawl.api.v1.GoElsewhere
+	(Task_Status)(0),                        // 80: pawl.api.v1.Task.Status
+	(*ErrorDetail)(nil),                     // 81: pawl.api.v1.ErrorDetail
+	(*StreamExecutionRequest)(nil),          // 82: pawl.api.v1.StreamExecutionRequest
+	(*StreamExecutionResponse)(nil),         // 83: pawl.api.v1.StreamExecutionResponse
 }
 var file_pawl_api_v1_execution_proto_depIdxs = []int32{
 	0,  // 0: pawl.api.v1.Execution.status:type_name -> pawl.api.v1.Execution.Status
-	73, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
-	73, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
-	73, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
-	73, // 4: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
+	75, // 1: pawl.api.v1.Execution.created:type_name -> google.protobuf.Timestamp
+	75, // 2: pawl.api.v1.Execution.updated:type_name -> google.protobuf.Timestamp
+	75, // 3: pawl.api.v1.Execution.ended:type_name -> google.protobuf.Timestamp
+	75, // 4: pawl.api.v1.UnreadMessage.received:type_name -> google.protobuf.Timestamp
 	1,  // 5: pawl.api.v1.StartExecutionRequest.strategy:type_name -> pawl.api.v1.StartExecutionRequest.Strategy
-	70, // 6: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
-	74, // 7: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
-	75, // 8: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
+	72, // 6: pawl.api.v1.StartExecutionRequest.task_to_domain:type_name -> pawl.api.v1.StartExecutionRequest.TaskToDomainEntry
+	76, // 7: pawl.api.v1.StartExecutionResponse.warnings:type_name -> pawl.api.v1.Problem
+	77, // 8: pawl.api.v1.GetExecutionRequest.read:type_name -> pawl.api.v1.Read
 	3,  // 9: pawl.api.v1.GetExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	76, // 10: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	78, // 10: pawl.api.v1.GetExecutionResponse.tasks:type_name -> pawl.api.v1.Task
 	4,  // 11: pawl.api.v1.GetExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
 	0,  // 12: pawl.api.v1.ListExecutionsRequest.status:type_name -> pawl.api.v1.Execution.Status
-	75, // 13: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
+	77, // 13: pawl.api.v1.ListExecutionsRequest.read:type_name -> pawl.api.v1.Read
 	3,  // 14: pawl.api.v1.ListExecutionsResponse.executions:type_name -> pawl.api.v1.Execution
-	71, // 15: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
+	73, // 15: pawl.api.v1.ListExecutionsResponse.statuses:type_name -> pawl.api.v1.ListExecutionsResponse.StatusesEntry
 	3,  // 16: pawl.api.v1.WaitExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	76, // 17: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
+	78, // 17: pawl.api.v1.WaitExecutionResponse.reached:type_name -> pawl.api.v1.Task
 	5,  // 18: pawl.api.v1.StartAndWaitRequest.start:type_name -> pawl.api.v1.StartExecutionRequest
 	3,  // 19: pawl.api.v1.StartAndWaitResponse.execution:type_name -> pawl.api.v1.Execution
-	76, // 20: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
-	74, // 21: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
+	78, // 20: pawl.api.v1.StartAndWaitResponse.reached:type_name -> pawl.api.v1.Task
+	76, // 21: pawl.api.v1.StartAndWaitResponse.warnings:type_name -> pawl.api.v1.Problem
 	3,  // 22: pawl.api.v1.WatchExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	76, // 23: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	78, // 23: pawl.api.v1.WatchExecutionResponse.tasks:type_name -> pawl.api.v1.Task
 	17, // 24: pawl.api.v1.WatchExecutionResponse.changes:type_name -> pawl.api.v1.ExecutionChange
-	77, // 25: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	73, // 26: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
+	79, // 25: pawl.api.v1.WatchExecutionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	75, // 26: pawl.api.v1.ExecutionChange.time:type_name -> google.protobuf.Timestamp
 	0,  // 27: pawl.api.v1.ExecutionChange.status:type_name -> pawl.api.v1.Execution.Status
-	78, // 28: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
-	78, // 29: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
+	80, // 28: pawl.api.v1.ExecutionChange.task_status:type_name -> pawl.api.v1.Task.Status
+	80, // 29: pawl.api.v1.SignalExecutionRequest.status:type_name -> pawl.api.v1.Task.Status
 	2,  // 30: pawl.api.v1.BulkExecutionsRequest.verb:type_name -> pawl.api.v1.BulkExecutionsRequest.Verb
-	54, // 31: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
-	79, // 32: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
-	75, // 33: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
+	56, // 31: pawl.api.v1.BulkExecutionsResponse.results:type_name -> pawl.api.v1.BulkResult
+	81, // 32: pawl.api.v1.BulkResult.error:type_name -> pawl.api.v1.ErrorDetail
+	77, // 33: pawl.api.v1.ExplainExecutionRequest.read:type_name -> pawl.api.v1.Read
 	0,  // 34: pawl.api.v1.ExplainExecutionResponse.status:type_name -> pawl.api.v1.Execution.Status
-	57, // 35: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	73, // 36: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
-	75, // 37: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
+	59, // 35: pawl.api.v1.ExplainExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	75, // 36: pawl.api.v1.WaitReason.until:type_name -> google.protobuf.Timestamp
+	77, // 37: pawl.api.v1.InspectExecutionRequest.read:type_name -> pawl.api.v1.Read
 	3,  // 38: pawl.api.v1.InspectExecutionResponse.execution:type_name -> pawl.api.v1.Execution
-	73, // 39: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
-	76, // 40: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
-	60, // 41: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
-	57, // 42: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
-	61, // 43: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
+	75, // 39: pawl.api.v1.InspectExecutionResponse.now:type_name -> google.protobuf.Timestamp
+	78, // 40: pawl.api.v1.InspectExecutionResponse.tasks:type_name -> pawl.api.v1.Task
+	62, // 41: pawl.api.v1.InspectExecutionResponse.folds:type_name -> pawl.api.v1.Fold
+	59, // 42: pawl.api.v1.InspectExecutionResponse.reasons:type_name -> pawl.api.v1.WaitReason
+	63, // 43: pawl.api.v1.InspectExecutionResponse.interventions:type_name -> pawl.api.v1.Intervention
 	4,  // 44: pawl.api.v1.InspectExecutionResponse.unread_messages:type_name -> pawl.api.v1.UnreadMessage
-	72, // 45: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
-	73, // 46: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
-	63, // 47: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
-	64, // 48: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
+	74, // 45: pawl.api.v1.Fold.counts:type_name -> pawl.api.v1.Fold.CountsEntry
+	75, // 46: pawl.api.v1.Intervention.time:type_name -> google.protobuf.Timestamp
+	65, // 47: pawl.api.v1.SessionRequest.starts:type_name -> pawl.api.v1.SessionStart
+	66, // 48: pawl.api.v1.SessionRequest.waits:type_name -> pawl.api.v1.SessionWait
 	5,  // 49: pawl.api.v1.SessionStart.start:type_name -> pawl.api.v1.StartExecutionRequest
-	66, // 50: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
-	67, // 51: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
-	77, // 52: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
-	79, // 53: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
+	68, // 50: pawl.api.v1.SessionResponse.started:type_name -> pawl.api.v1.SessionStarted
+	69, // 51: pawl.api.v1.SessionResponse.ended:type_name -> pawl.api.v1.SessionEnded
+	79, // 52: pawl.api.v1.SessionResponse.go_elsewhere:type_name -> pawl.api.v1.GoElsewhere
+	81, // 53: pawl.api.v1.SessionStarted.error:type_name -> pawl.api.v1.ErrorDetail
 	0,  // 54: pawl.api.v1.SessionEnded.status:type_name -> pawl.api.v1.Execution.Status
-	79, // 55: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
-	73, // 56: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
+	81, // 55: pawl.api.v1.SessionEnded.error:type_name -> pawl.api.v1.ErrorDetail
+	75, // 56: pawl.api.v1.ExportExecutionsResponse.left:type_name -> google.protobuf.Timestamp
 	5,  // 57: pawl.api.v1.ExecutionService.Start:input_type -> pawl.api.v1.StartExecutionRequest
 	7,  // 58: pawl.api.v1.ExecutionService.Get:input_type -> pawl.api.v1.GetExecutionRequest
 	9,  // 59: pawl.api.v1.ExecutionService.List:input_type -> pawl.api.v1.ListExecutionsRequest
 	13, // 60: pawl.api.v1.ExecutionService.StartAndWait:input_type -> pawl.api.v1.StartAndWaitRequest
 	11, // 61: pawl.api.v1.ExecutionService.Wait:input_type -> pawl.api.v1.WaitExecutionRequest
-	68, // 62: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
+	70, // 62: pawl.api.v1.ExecutionService.Export:input_type -> pawl.api.v1.ExportExecutionsRequest
 	15, // 63: pawl.api.v1.ExecutionService.Watch:input_type -> pawl.api.v1.WatchExecutionRequest
-	80, // 64: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
+	82, // 64: pawl.api.v1.ExecutionService.Stream:input_type -> pawl.api.v1.StreamExecutionRequest
 	18, // 65: pawl.api.v1.ExecutionService.Signal:input_type -> pawl.api.v1.SignalExecutionRequest
 	20, // 66: pawl.api.v1.ExecutionService.PushMessage:input_type -> pawl.api.v1.PushMessageRequest
 	22, // 67: pawl.api.v1.ExecutionService.Pause:input_type -> pawl.api.v1.PauseExecutionRequest
 	24, // 68: pawl.api.v1.ExecutionService.Resume:input_type -> pawl.api.v1.ResumeExecutionRequest
 	26, // 69: pawl.api.v1.ExecutionService.Terminate:input_type -> pawl.api.v1.TerminateExecutionRequest
-	28, // 70: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
-	30, // 71: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
-	32, // 72: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
-	34, // 73: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
-	36, // 74: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
-	38, // 75: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
-	40, // 76: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
-	42, // 77: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
-	44, // 78: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
-	46, // 79: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
-	48, // 80: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
-	50, // 81: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
-	52, // 82: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
-	55, // 83: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
-	58, // 84: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
-	62, // 85: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
-	6,  // 86: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
-	8,  // 87: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
-	10, // 88: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
-	14, // 89: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
-	12, // 90: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
-	69, // 91: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
-	16, // 92: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
-	81, // 93: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
-	19, // 94: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
-	21, // 95: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
-	23, // 96: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
-	25, // 97: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
-	27, // 98: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
-	29, // 99: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
-	31, // 100: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
-	33, // 101: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
-	35, // 102: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
-	37, // 103: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
-	39, // 104: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
-	41, // 105: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
-	43, // 106: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
-	45, // 107: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
-	47, // 108: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
-	49, // 109: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
-	51, // 110: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
-	53, // 111: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
-	56, // 112: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
-	59, // 113: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
-	65, // 114: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
-	86, // [86:115] is the sub-list for method output_type
-	57, // [57:86] is the sub-list for method input_type
+	30, // 70: pawl.api.v1.ExecutionService.Cancel:input_type -> pawl.api.v1.CancelExecutionRequest
+	28, // 71: pawl.api.v1.ExecutionService.Compensate:input_type -> pawl.api.v1.CompensateExecutionRequest
+	32, // 72: pawl.api.v1.ExecutionService.Restart:input_type -> pawl.api.v1.RestartExecutionRequest
+	34, // 73: pawl.api.v1.ExecutionService.Retry:input_type -> pawl.api.v1.RetryExecutionRequest
+	36, // 74: pawl.api.v1.ExecutionService.Rerun:input_type -> pawl.api.v1.RerunExecutionRequest
+	38, // 75: pawl.api.v1.ExecutionService.Skip:input_type -> pawl.api.v1.SkipExecutionRequest
+	40, // 76: pawl.api.v1.ExecutionService.Jump:input_type -> pawl.api.v1.JumpExecutionRequest
+	42, // 77: pawl.api.v1.ExecutionService.Upgrade:input_type -> pawl.api.v1.UpgradeExecutionRequest
+	44, // 78: pawl.api.v1.ExecutionService.SetVariables:input_type -> pawl.api.v1.SetExecutionVariablesRequest
+	46, // 79: pawl.api.v1.ExecutionService.ResetCallbacks:input_type -> pawl.api.v1.ResetExecutionCallbacksRequest
+	48, // 80: pawl.api.v1.ExecutionService.Decide:input_type -> pawl.api.v1.DecideExecutionRequest
+	50, // 81: pawl.api.v1.ExecutionService.Delete:input_type -> pawl.api.v1.DeleteExecutionRequest
+	52, // 82: pawl.api.v1.ExecutionService.DeleteTree:input_type -> pawl.api.v1.DeleteExecutionTreeRequest
+	54, // 83: pawl.api.v1.ExecutionService.Bulk:input_type -> pawl.api.v1.BulkExecutionsRequest
+	57, // 84: pawl.api.v1.ExecutionService.Explain:input_type -> pawl.api.v1.ExplainExecutionRequest
+	60, // 85: pawl.api.v1.ExecutionService.Inspect:input_type -> pawl.api.v1.InspectExecutionRequest
+	64, // 86: pawl.api.v1.ExecutionService.Session:input_type -> pawl.api.v1.SessionRequest
+	6,  // 87: pawl.api.v1.ExecutionService.Start:output_type -> pawl.api.v1.StartExecutionResponse
+	8,  // 88: pawl.api.v1.ExecutionService.Get:output_type -> pawl.api.v1.GetExecutionResponse
+	10, // 89: pawl.api.v1.ExecutionService.List:output_type -> pawl.api.v1.ListExecutionsResponse
+	14, // 90: pawl.api.v1.ExecutionService.StartAndWait:output_type -> pawl.api.v1.StartAndWaitResponse
+	12, // 91: pawl.api.v1.ExecutionService.Wait:output_type -> pawl.api.v1.WaitExecutionResponse
+	71, // 92: pawl.api.v1.ExecutionService.Export:output_type -> pawl.api.v1.ExportExecutionsResponse
+	16, // 93: pawl.api.v1.ExecutionService.Watch:output_type -> pawl.api.v1.WatchExecutionResponse
+	83, // 94: pawl.api.v1.ExecutionService.Stream:output_type -> pawl.api.v1.StreamExecutionResponse
+	19, // 95: pawl.api.v1.ExecutionService.Signal:output_type -> pawl.api.v1.SignalExecutionResponse
+	21, // 96: pawl.api.v1.ExecutionService.PushMessage:output_type -> pawl.api.v1.PushMessageResponse
+	23, // 97: pawl.api.v1.ExecutionService.Pause:output_type -> pawl.api.v1.PauseExecutionResponse
+	25, // 98: pawl.api.v1.ExecutionService.Resume:output_type -> pawl.api.v1.ResumeExecutionResponse
+	27, // 99: pawl.api.v1.ExecutionService.Terminate:output_type -> pawl.api.v1.TerminateExecutionResponse
+	31, // 100: pawl.api.v1.ExecutionService.Cancel:output_type -> pawl.api.v1.CancelExecutionResponse
+	29, // 101: pawl.api.v1.ExecutionService.Compensate:output_type -> pawl.api.v1.CompensateExecutionResponse
+	33, // 102: pawl.api.v1.ExecutionService.Restart:output_type -> pawl.api.v1.RestartExecutionResponse
+	35, // 103: pawl.api.v1.ExecutionService.Retry:output_type -> pawl.api.v1.RetryExecutionResponse
+	37, // 104: pawl.api.v1.ExecutionService.Rerun:output_type -> pawl.api.v1.RerunExecutionResponse
+	39, // 105: pawl.api.v1.ExecutionService.Skip:output_type -> pawl.api.v1.SkipExecutionResponse
+	41, // 106: pawl.api.v1.ExecutionService.Jump:output_type -> pawl.api.v1.JumpExecutionResponse
+	43, // 107: pawl.api.v1.ExecutionService.Upgrade:output_type -> pawl.api.v1.UpgradeExecutionResponse
+	45, // 108: pawl.api.v1.ExecutionService.SetVariables:output_type -> pawl.api.v1.SetExecutionVariablesResponse
+	47, // 109: pawl.api.v1.ExecutionService.ResetCallbacks:output_type -> pawl.api.v1.ResetExecutionCallbacksResponse
+	49, // 110: pawl.api.v1.ExecutionService.Decide:output_type -> pawl.api.v1.DecideExecutionResponse
+	51, // 111: pawl.api.v1.ExecutionService.Delete:output_type -> pawl.api.v1.DeleteExecutionResponse
+	53, // 112: pawl.api.v1.ExecutionService.DeleteTree:output_type -> pawl.api.v1.DeleteExecutionTreeResponse
+	55, // 113: pawl.api.v1.ExecutionService.Bulk:output_type -> pawl.api.v1.BulkExecutionsResponse
+	58, // 114: pawl.api.v1.ExecutionService.Explain:output_type -> pawl.api.v1.ExplainExecutionResponse
+	61, // 115: pawl.api.v1.ExecutionService.Inspect:output_type -> pawl.api.v1.InspectExecutionResponse
+	67, // 116: pawl.api.v1.ExecutionService.Session:output_type -> pawl.api.v1.SessionResponse
+	87, // [87:117] is the sub-list for method output_type
+	57, // [57:87] is the sub-list for method input_type
 	57, // [57:57] is the sub-list for extension type_name
 	57, // [57:57] is the sub-list for extension extendee
 	0,  // [0:57] is the sub-list for field type_name
@@ -6232,7 +6409,7 @@ func file_pawl_api_v1_execution_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_execution_proto_rawDesc), len(file_pawl_api_v1_execution_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   70,
+			NumMessages:   72,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

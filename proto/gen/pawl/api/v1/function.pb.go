@@ -43,31 +43,41 @@ const (
 	CallKind_CALL_KIND_VALUE CallKind = 7
 	// A change of the execution's variables. It ends at once and gets no journal entry.
 	CallKind_CALL_KIND_STATE CallKind = 8
+	// The registration of a step as a compensation, with its arguments. It ends at once and gets no
+	// journal entry. The server runs the step if the execution ends without success.
+	CallKind_CALL_KIND_COMPENSATION CallKind = 9
+	// A request to cancel the execution. Only the server creates this record. It has a journal entry,
+	// and the name "cancel", or "stop" if the function may make no further calls.
+	CallKind_CALL_KIND_CANCELLATION CallKind = 10
 )
 
 // Enum value maps for CallKind.
 var (
 	CallKind_name = map[int32]string{
-		0: "CALL_KIND_UNSPECIFIED",
-		1: "CALL_KIND_STEP",
-		2: "CALL_KIND_TASK",
-		3: "CALL_KIND_CHILD",
-		4: "CALL_KIND_START",
-		5: "CALL_KIND_SLEEP",
-		6: "CALL_KIND_SIGNAL",
-		7: "CALL_KIND_VALUE",
-		8: "CALL_KIND_STATE",
+		0:  "CALL_KIND_UNSPECIFIED",
+		1:  "CALL_KIND_STEP",
+		2:  "CALL_KIND_TASK",
+		3:  "CALL_KIND_CHILD",
+		4:  "CALL_KIND_START",
+		5:  "CALL_KIND_SLEEP",
+		6:  "CALL_KIND_SIGNAL",
+		7:  "CALL_KIND_VALUE",
+		8:  "CALL_KIND_STATE",
+		9:  "CALL_KIND_COMPENSATION",
+		10: "CALL_KIND_CANCELLATION",
 	}
 	CallKind_value = map[string]int32{
-		"CALL_KIND_UNSPECIFIED": 0,
-		"CALL_KIND_STEP":        1,
-		"CALL_KIND_TASK":        2,
-		"CALL_KIND_CHILD":       3,
-		"CALL_KIND_START":       4,
-		"CALL_KIND_SLEEP":       5,
-		"CALL_KIND_SIGNAL":      6,
-		"CALL_KIND_VALUE":       7,
-		"CALL_KIND_STATE":       8,
+		"CALL_KIND_UNSPECIFIED":  0,
+		"CALL_KIND_STEP":         1,
+		"CALL_KIND_TASK":         2,
+		"CALL_KIND_CHILD":        3,
+		"CALL_KIND_START":        4,
+		"CALL_KIND_SLEEP":        5,
+		"CALL_KIND_SIGNAL":       6,
+		"CALL_KIND_VALUE":        7,
+		"CALL_KIND_STATE":        8,
+		"CALL_KIND_COMPENSATION": 9,
+		"CALL_KIND_CANCELLATION": 10,
 	}
 )
 
@@ -161,11 +171,122 @@ func (RecordedCall_Outcome) EnumDescriptor() ([]byte, []int) {
 	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{5, 0}
 }
 
+type CallNote_Kind int32
+
+const (
+	CallNote_KIND_UNSPECIFIED CallNote_Kind = 0
+	// A call with other arguments has used the record.
+	CallNote_CHANGED_ARGUMENTS CallNote_Kind = 1
+	// The call may have run only because of a bug, so a later replay must not pass over it.
+	CallNote_CLEANUP CallNote_Kind = 2
+	// The signal that the call has received does not fit its type. The call waits again.
+	CallNote_REJECTED_SIGNAL CallNote_Kind = 3
+)
+
+// Enum value maps for CallNote_Kind.
+var (
+	CallNote_Kind_name = map[int32]string{
+		0: "KIND_UNSPECIFIED",
+		1: "CHANGED_ARGUMENTS",
+		2: "CLEANUP",
+		3: "REJECTED_SIGNAL",
+	}
+	CallNote_Kind_value = map[string]int32{
+		"KIND_UNSPECIFIED":  0,
+		"CHANGED_ARGUMENTS": 1,
+		"CLEANUP":           2,
+		"REJECTED_SIGNAL":   3,
+	}
+)
+
+func (x CallNote_Kind) Enum() *CallNote_Kind {
+	p := new(CallNote_Kind)
+	*p = x
+	return p
+}
+
+func (x CallNote_Kind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (CallNote_Kind) Descriptor() protoreflect.EnumDescriptor {
+	return file_pawl_api_v1_function_proto_enumTypes[2].Descriptor()
+}
+
+func (CallNote_Kind) Type() protoreflect.EnumType {
+	return &file_pawl_api_v1_function_proto_enumTypes[2]
+}
+
+func (x CallNote_Kind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use CallNote_Kind.Descriptor instead.
+func (CallNote_Kind) EnumDescriptor() ([]byte, []int) {
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8, 0}
+}
+
+// Compensations says what happens to the registered compensations.
+type ContinueFunction_Compensations int32
+
+const (
+	// They do not run. If the execution ends without success, it lists them as not undone.
+	ContinueFunction_HOLD ContinueFunction_Compensations = 0
+	// They stay registered.
+	ContinueFunction_KEEP ContinueFunction_Compensations = 1
+	// They are deleted, because the work so far is final.
+	ContinueFunction_DISCARD ContinueFunction_Compensations = 2
+)
+
+// Enum value maps for ContinueFunction_Compensations.
+var (
+	ContinueFunction_Compensations_name = map[int32]string{
+		0: "HOLD",
+		1: "KEEP",
+		2: "DISCARD",
+	}
+	ContinueFunction_Compensations_value = map[string]int32{
+		"HOLD":    0,
+		"KEEP":    1,
+		"DISCARD": 2,
+	}
+)
+
+func (x ContinueFunction_Compensations) Enum() *ContinueFunction_Compensations {
+	p := new(ContinueFunction_Compensations)
+	*p = x
+	return p
+}
+
+func (x ContinueFunction_Compensations) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ContinueFunction_Compensations) Descriptor() protoreflect.EnumDescriptor {
+	return file_pawl_api_v1_function_proto_enumTypes[3].Descriptor()
+}
+
+func (ContinueFunction_Compensations) Type() protoreflect.EnumType {
+	return &file_pawl_api_v1_function_proto_enumTypes[3]
+}
+
+func (x ContinueFunction_Compensations) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ContinueFunction_Compensations.Descriptor instead.
+func (ContinueFunction_Compensations) EnumDescriptor() ([]byte, []int) {
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{14, 0}
+}
+
 type RegisterFunctionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// From 1.
-	Version       int32 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	Version int32 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// The version of the function protocol that the worker uses; 0 means 1. The call fails (conflict)
+	// until all nodes support it.
+	Protocol      uint32 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -214,11 +335,20 @@ func (x *RegisterFunctionRequest) GetVersion() int32 {
 	return 0
 }
 
+func (x *RegisterFunctionRequest) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
+}
+
 type RegisterFunctionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The version was already registered.
-	Existing      bool   `protobuf:"varint,1,opt,name=existing,proto3" json:"existing,omitempty"`
-	Position      string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	Existing bool   `protobuf:"varint,1,opt,name=existing,proto3" json:"existing,omitempty"`
+	Position string `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
+	// The highest version of the function protocol that the cluster supports; 0 means 1.
+	Protocol      uint32 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -265,6 +395,13 @@ func (x *RegisterFunctionResponse) GetPosition() string {
 		return x.Position
 	}
 	return ""
+}
+
+func (x *RegisterFunctionResponse) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
 }
 
 type ListCallsRequest struct {
@@ -401,7 +538,17 @@ type NewCall struct {
 	// SLEEP: the duration. SIGNAL: the timeout; 0 means none.
 	Millis int64 `protobuf:"varint,9,opt,name=millis,proto3" json:"millis,omitempty"`
 	// SLEEP, SIGNAL: the deadline, instead of millis.
-	Until         *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=until,proto3" json:"until,omitempty"`
+	Until *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=until,proto3" json:"until,omitempty"`
+	// An ordinary cancellation does not interrupt the call.
+	Shielded bool `protobuf:"varint,11,opt,name=shielded,proto3" json:"shielded,omitempty"`
+	// STEP: the step that undoes this one. It gets the same input, and runs if any attempt was
+	// dispatched.
+	CompensatedBy string `protobuf:"bytes,12,opt,name=compensated_by,json=compensatedBy,proto3" json:"compensated_by,omitempty"`
+	// The SDK delivers a cancellation through this call. The server records it as CANCELED, and never
+	// starts it.
+	Interrupted bool `protobuf:"varint,13,opt,name=interrupted,proto3" json:"interrupted,omitempty"`
+	// COMPENSATION: the reference name of a call whose compensated_by this registration replaces.
+	Replaces      string `protobuf:"bytes,14,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -506,6 +653,34 @@ func (x *NewCall) GetUntil() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *NewCall) GetShielded() bool {
+	if x != nil {
+		return x.Shielded
+	}
+	return false
+}
+
+func (x *NewCall) GetCompensatedBy() string {
+	if x != nil {
+		return x.CompensatedBy
+	}
+	return ""
+}
+
+func (x *NewCall) GetInterrupted() bool {
+	if x != nil {
+		return x.Interrupted
+	}
+	return false
+}
+
+func (x *NewCall) GetReplaces() string {
+	if x != nil {
+		return x.Replaces
+	}
+	return ""
+}
+
 // RecordedCall is the current state of a call, without its arguments.
 type RecordedCall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -522,10 +697,15 @@ type RecordedCall struct {
 	// JSON object: the result, or the output that the last attempt reported with its failure.
 	Output string `protobuf:"bytes,8,opt,name=output,proto3" json:"output,omitempty"`
 	// The reason for the failure.
-	Reason        string `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`
-	Compensation  bool   `protobuf:"varint,10,opt,name=compensation,proto3" json:"compensation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Reason       string `protobuf:"bytes,9,opt,name=reason,proto3" json:"reason,omitempty"`
+	Compensation bool   `protobuf:"varint,10,opt,name=compensation,proto3" json:"compensation,omitempty"`
+	// As in NewCall.
+	CompensatedBy string `protobuf:"bytes,11,opt,name=compensated_by,json=compensatedBy,proto3" json:"compensated_by,omitempty"`
+	// The call has the CallNote of the same name.
+	ChangedArguments bool `protobuf:"varint,12,opt,name=changed_arguments,json=changedArguments,proto3" json:"changed_arguments,omitempty"`
+	Cleanup          bool `protobuf:"varint,13,opt,name=cleanup,proto3" json:"cleanup,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *RecordedCall) Reset() {
@@ -628,6 +808,27 @@ func (x *RecordedCall) GetCompensation() bool {
 	return false
 }
 
+func (x *RecordedCall) GetCompensatedBy() string {
+	if x != nil {
+		return x.CompensatedBy
+	}
+	return ""
+}
+
+func (x *RecordedCall) GetChangedArguments() bool {
+	if x != nil {
+		return x.ChangedArguments
+	}
+	return false
+}
+
+func (x *RecordedCall) GetCleanup() bool {
+	if x != nil {
+		return x.Cleanup
+	}
+	return false
+}
+
 // Journal holds recorded calls of one execution.
 type Journal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -721,7 +922,17 @@ type AdvanceReport struct {
 	//	*AdvanceReport_Fail
 	//	*AdvanceReport_Canceled
 	//	*AdvanceReport_Continue
-	Then          isAdvanceReport_Then `protobuf_oneof:"then"`
+	Then isAdvanceReport_Then `protobuf_oneof:"then"`
+	// The version of the function protocol; 0 means 1.
+	Protocol uint32 `protobuf:"varint,10,opt,name=protocol,proto3" json:"protocol,omitempty"`
+	// The reference names of calls to interrupt as a cancellation does; at most 256. Unlike a dropped
+	// call, each still gets a result. They are applied after drops.
+	Interrupts []string `protobuf:"bytes,11,rep,name=interrupts,proto3" json:"interrupts,omitempty"`
+	// At most 256. They are applied after interrupts.
+	Notes []*CallNote `protobuf:"bytes,12,rep,name=notes,proto3" json:"notes,omitempty"`
+	// The function may have made calls that this report does not contain, because its queue was split
+	// or it is about to stall.
+	Partial       bool `protobuf:"varint,13,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -836,6 +1047,34 @@ func (x *AdvanceReport) GetContinue() *ContinueFunction {
 	return nil
 }
 
+func (x *AdvanceReport) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
+}
+
+func (x *AdvanceReport) GetInterrupts() []string {
+	if x != nil {
+		return x.Interrupts
+	}
+	return nil
+}
+
+func (x *AdvanceReport) GetNotes() []*CallNote {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+func (x *AdvanceReport) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
+}
+
 type isAdvanceReport_Then interface {
 	isAdvanceReport_Then()
 }
@@ -876,6 +1115,68 @@ func (*AdvanceReport_Canceled) isAdvanceReport_Then() {}
 
 func (*AdvanceReport_Continue) isAdvanceReport_Then() {}
 
+// CallNote is something that a replay has learned about a recorded call.
+type CallNote struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Ref   string                 `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
+	Kind  CallNote_Kind          `protobuf:"varint,2,opt,name=kind,proto3,enum=pawl.api.v1.CallNote_Kind" json:"kind,omitempty"`
+	// REJECTED_SIGNAL: the field and the problem.
+	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CallNote) Reset() {
+	*x = CallNote{}
+	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CallNote) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CallNote) ProtoMessage() {}
+
+func (x *CallNote) ProtoReflect() protoreflect.Message {
+	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CallNote.ProtoReflect.Descriptor instead.
+func (*CallNote) Descriptor() ([]byte, []int) {
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *CallNote) GetRef() string {
+	if x != nil {
+		return x.Ref
+	}
+	return ""
+}
+
+func (x *CallNote) GetKind() CallNote_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return CallNote_KIND_UNSPECIFIED
+}
+
+func (x *CallNote) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type StepResult struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	TaskId string                 `protobuf:"bytes,1,opt,name=task_id,json=taskId,proto3" json:"task_id,omitempty"`
@@ -888,7 +1189,7 @@ type StepResult struct {
 
 func (x *StepResult) Reset() {
 	*x = StepResult{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -900,7 +1201,7 @@ func (x *StepResult) String() string {
 func (*StepResult) ProtoMessage() {}
 
 func (x *StepResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[8]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -913,7 +1214,7 @@ func (x *StepResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StepResult.ProtoReflect.Descriptor instead.
 func (*StepResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{8}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StepResult) GetTaskId() string {
@@ -945,7 +1246,7 @@ type SuspendFunction struct {
 
 func (x *SuspendFunction) Reset() {
 	*x = SuspendFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1258,7 @@ func (x *SuspendFunction) String() string {
 func (*SuspendFunction) ProtoMessage() {}
 
 func (x *SuspendFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[9]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1271,7 @@ func (x *SuspendFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SuspendFunction.ProtoReflect.Descriptor instead.
 func (*SuspendFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{9}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10}
 }
 
 type ReturnFunction struct {
@@ -983,7 +1284,7 @@ type ReturnFunction struct {
 
 func (x *ReturnFunction) Reset() {
 	*x = ReturnFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +1296,7 @@ func (x *ReturnFunction) String() string {
 func (*ReturnFunction) ProtoMessage() {}
 
 func (x *ReturnFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[10]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +1309,7 @@ func (x *ReturnFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnFunction.ProtoReflect.Descriptor instead.
 func (*ReturnFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{10}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReturnFunction) GetOutput() string {
@@ -1032,7 +1333,7 @@ type FailFunction struct {
 
 func (x *FailFunction) Reset() {
 	*x = FailFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1345,7 @@ func (x *FailFunction) String() string {
 func (*FailFunction) ProtoMessage() {}
 
 func (x *FailFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[11]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1358,7 @@ func (x *FailFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailFunction.ProtoReflect.Descriptor instead.
 func (*FailFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{11}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FailFunction) GetReason() string {
@@ -1089,7 +1390,7 @@ type CancelFunction struct {
 
 func (x *CancelFunction) Reset() {
 	*x = CancelFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1101,7 +1402,7 @@ func (x *CancelFunction) String() string {
 func (*CancelFunction) ProtoMessage() {}
 
 func (x *CancelFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[12]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1114,20 +1415,21 @@ func (x *CancelFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelFunction.ProtoReflect.Descriptor instead.
 func (*CancelFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{12}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{13}
 }
 
 type ContinueFunction struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// JSON object.
-	Input         string `protobuf:"bytes,1,opt,name=input,proto3" json:"input,omitempty"`
+	Input         string                         `protobuf:"bytes,1,opt,name=input,proto3" json:"input,omitempty"`
+	Compensations ContinueFunction_Compensations `protobuf:"varint,2,opt,name=compensations,proto3,enum=pawl.api.v1.ContinueFunction_Compensations" json:"compensations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ContinueFunction) Reset() {
 	*x = ContinueFunction{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1139,7 +1441,7 @@ func (x *ContinueFunction) String() string {
 func (*ContinueFunction) ProtoMessage() {}
 
 func (x *ContinueFunction) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[13]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1152,7 +1454,7 @@ func (x *ContinueFunction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ContinueFunction.ProtoReflect.Descriptor instead.
 func (*ContinueFunction) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{13}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ContinueFunction) GetInput() string {
@@ -1160,6 +1462,13 @@ func (x *ContinueFunction) GetInput() string {
 		return x.Input
 	}
 	return ""
+}
+
+func (x *ContinueFunction) GetCompensations() ContinueFunction_Compensations {
+	if x != nil {
+		return x.Compensations
+	}
+	return ContinueFunction_HOLD
 }
 
 // AdvanceResult is the response to an AdvanceReport.
@@ -1178,7 +1487,7 @@ type AdvanceResult struct {
 
 func (x *AdvanceResult) Reset() {
 	*x = AdvanceResult{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1499,7 @@ func (x *AdvanceResult) String() string {
 func (*AdvanceResult) ProtoMessage() {}
 
 func (x *AdvanceResult) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[14]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1512,7 @@ func (x *AdvanceResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceResult.ProtoReflect.Descriptor instead.
 func (*AdvanceResult) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{14}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AdvanceResult) GetEntries() uint32 {
@@ -1246,7 +1555,7 @@ type CallReceipt struct {
 
 func (x *CallReceipt) Reset() {
 	*x = CallReceipt{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1567,7 @@ func (x *CallReceipt) String() string {
 func (*CallReceipt) ProtoMessage() {}
 
 func (x *CallReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[15]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1580,7 @@ func (x *CallReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CallReceipt.ProtoReflect.Descriptor instead.
 func (*CallReceipt) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{15}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CallReceipt) GetId() uint32 {
@@ -1323,14 +1632,16 @@ type ReadReport struct {
 	// Return the calls whose id is at least this.
 	From uint32 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`
 	// If not 0, return only the calls with a higher entry.
-	AboveEntry    uint32 `protobuf:"varint,2,opt,name=above_entry,json=aboveEntry,proto3" json:"above_entry,omitempty"`
+	AboveEntry uint32 `protobuf:"varint,2,opt,name=above_entry,json=aboveEntry,proto3" json:"above_entry,omitempty"`
+	// As in AdvanceReport.
+	Protocol      uint32 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReadReport) Reset() {
 	*x = ReadReport{}
-	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1342,7 +1653,7 @@ func (x *ReadReport) String() string {
 func (*ReadReport) ProtoMessage() {}
 
 func (x *ReadReport) ProtoReflect() protoreflect.Message {
-	mi := &file_pawl_api_v1_function_proto_msgTypes[16]
+	mi := &file_pawl_api_v1_function_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1355,7 +1666,7 @@ func (x *ReadReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadReport.ProtoReflect.Descriptor instead.
 func (*ReadReport) Descriptor() ([]byte, []int) {
-	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{16}
+	return file_pawl_api_v1_function_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReadReport) GetFrom() uint32 {
@@ -1372,24 +1683,33 @@ func (x *ReadReport) GetAboveEntry() uint32 {
 	return 0
 }
 
+func (x *ReadReport) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
+}
+
 var File_pawl_api_v1_function_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\n" +
-	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"G\n" +
+	"\x1apawl/api/v1/function.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"c\n" +
 	"\x17RegisterFunctionRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x05R\aversion\"R\n" +
+	"\aversion\x18\x02 \x01(\x05R\aversion\x12\x1a\n" +
+	"\bprotocol\x18\x03 \x01(\rR\bprotocol\"n\n" +
 	"\x18RegisterFunctionResponse\x12\x1a\n" +
 	"\bexisting\x18\x01 \x01(\bR\bexisting\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"p\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\x12\x1a\n" +
+	"\bprotocol\x18\x03 \x01(\rR\bprotocol\"p\n" +
 	"\x10ListCallsRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\rR\x04from\x12%\n" +
 	"\x04read\x18\x03 \x01(\v2\x11.pawl.api.v1.ReadR\x04read\"_\n" +
 	"\x11ListCallsResponse\x12.\n" +
 	"\ajournal\x18\x01 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"\xa6\x02\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\xa7\x03\n" +
 	"\aNewCall\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.pawl.api.v1.CallKindR\x04kind\x12\x12\n" +
@@ -1401,7 +1721,11 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\aversion\x18\b \x01(\x05R\aversion\x12\x16\n" +
 	"\x06millis\x18\t \x01(\x03R\x06millis\x120\n" +
 	"\x05until\x18\n" +
-	" \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"\x88\x03\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x1a\n" +
+	"\bshielded\x18\v \x01(\bR\bshielded\x12%\n" +
+	"\x0ecompensated_by\x18\f \x01(\tR\rcompensatedBy\x12 \n" +
+	"\vinterrupted\x18\r \x01(\bR\vinterrupted\x12\x1a\n" +
+	"\breplaces\x18\x0e \x01(\tR\breplaces\"\xf6\x03\n" +
 	"\fRecordedCall\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x10\n" +
 	"\x03ref\x18\x02 \x01(\tR\x03ref\x12)\n" +
@@ -1413,7 +1737,10 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06output\x18\b \x01(\tR\x06output\x12\x16\n" +
 	"\x06reason\x18\t \x01(\tR\x06reason\x12\"\n" +
 	"\fcompensation\x18\n" +
-	" \x01(\bR\fcompensation\"X\n" +
+	" \x01(\bR\fcompensation\x12%\n" +
+	"\x0ecompensated_by\x18\v \x01(\tR\rcompensatedBy\x12+\n" +
+	"\x11changed_arguments\x18\f \x01(\bR\x10changedArguments\x12\x18\n" +
+	"\acleanup\x18\r \x01(\bR\acleanup\"X\n" +
 	"\aOutcome\x12\b\n" +
 	"\x04OPEN\x10\x00\x12\r\n" +
 	"\tCOMPLETED\x10\x01\x12\n" +
@@ -1426,7 +1753,7 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x18\n" +
 	"\aentries\x18\x02 \x01(\rR\aentries\x12/\n" +
 	"\x05calls\x18\x03 \x03(\v2\x19.pawl.api.v1.RecordedCallR\x05calls\x12\x12\n" +
-	"\x04next\x18\x04 \x01(\rR\x04next\"\xb6\x03\n" +
+	"\x04next\x18\x04 \x01(\rR\x04next\"\xb9\x04\n" +
 	"\rAdvanceReport\x12\x14\n" +
 	"\x05known\x18\x01 \x01(\rR\x05known\x12+\n" +
 	"\x04done\x18\x02 \x01(\v2\x17.pawl.api.v1.StepResultR\x04done\x12*\n" +
@@ -1436,8 +1763,24 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06return\x18\x06 \x01(\v2\x1b.pawl.api.v1.ReturnFunctionH\x00R\x06return\x12/\n" +
 	"\x04fail\x18\a \x01(\v2\x19.pawl.api.v1.FailFunctionH\x00R\x04fail\x129\n" +
 	"\bcanceled\x18\b \x01(\v2\x1b.pawl.api.v1.CancelFunctionH\x00R\bcanceled\x12;\n" +
-	"\bcontinue\x18\t \x01(\v2\x1d.pawl.api.v1.ContinueFunctionH\x00R\bcontinueB\x06\n" +
-	"\x04then\"S\n" +
+	"\bcontinue\x18\t \x01(\v2\x1d.pawl.api.v1.ContinueFunctionH\x00R\bcontinue\x12\x1a\n" +
+	"\bprotocol\x18\n" +
+	" \x01(\rR\bprotocol\x12\x1e\n" +
+	"\n" +
+	"interrupts\x18\v \x03(\tR\n" +
+	"interrupts\x12+\n" +
+	"\x05notes\x18\f \x03(\v2\x15.pawl.api.v1.CallNoteR\x05notes\x12\x18\n" +
+	"\apartial\x18\r \x01(\bR\apartialB\x06\n" +
+	"\x04then\"\xbb\x01\n" +
+	"\bCallNote\x12\x10\n" +
+	"\x03ref\x18\x01 \x01(\tR\x03ref\x12.\n" +
+	"\x04kind\x18\x02 \x01(\x0e2\x1a.pawl.api.v1.CallNote.KindR\x04kind\x12\x16\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\"U\n" +
+	"\x04Kind\x12\x14\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
+	"\x11CHANGED_ARGUMENTS\x10\x01\x12\v\n" +
+	"\aCLEANUP\x10\x02\x12\x13\n" +
+	"\x0fREJECTED_SIGNAL\x10\x03\"S\n" +
 	"\n" +
 	"StepResult\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
@@ -1450,9 +1793,14 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06output\x18\x02 \x01(\tR\x06output\x12\x14\n" +
 	"\x05cause\x18\x03 \x01(\tR\x05cause\"\x10\n" +
-	"\x0eCancelFunction\"(\n" +
+	"\x0eCancelFunction\"\xad\x01\n" +
 	"\x10ContinueFunction\x12\x14\n" +
-	"\x05input\x18\x01 \x01(\tR\x05input\"u\n" +
+	"\x05input\x18\x01 \x01(\tR\x05input\x12Q\n" +
+	"\rcompensations\x18\x02 \x01(\x0e2+.pawl.api.v1.ContinueFunction.CompensationsR\rcompensations\"0\n" +
+	"\rCompensations\x12\b\n" +
+	"\x04HOLD\x10\x00\x12\b\n" +
+	"\x04KEEP\x10\x01\x12\v\n" +
+	"\aDISCARD\x10\x02\"u\n" +
 	"\rAdvanceResult\x12\x18\n" +
 	"\aentries\x18\x01 \x01(\rR\aentries\x12\x1a\n" +
 	"\breleased\x18\x02 \x01(\bR\breleased\x12.\n" +
@@ -1463,12 +1811,13 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x05lease\x18\x03 \x01(\x04R\x05lease\x12'\n" +
 	"\x0fresponse_millis\x18\x04 \x01(\x03R\x0eresponseMillis\x12'\n" +
 	"\x0fidempotency_key\x18\x05 \x01(\tR\x0eidempotencyKey\x12 \n" +
-	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"A\n" +
+	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"]\n" +
 	"\n" +
 	"ReadReport\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\rR\x04from\x12\x1f\n" +
 	"\vabove_entry\x18\x02 \x01(\rR\n" +
-	"aboveEntry*\xcc\x01\n" +
+	"aboveEntry\x12\x1a\n" +
+	"\bprotocol\x18\x03 \x01(\rR\bprotocol*\x84\x02\n" +
 	"\bCallKind\x12\x19\n" +
 	"\x15CALL_KIND_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eCALL_KIND_STEP\x10\x01\x12\x12\n" +
@@ -1478,7 +1827,10 @@ const file_pawl_api_v1_function_proto_rawDesc = "" +
 	"\x0fCALL_KIND_SLEEP\x10\x05\x12\x14\n" +
 	"\x10CALL_KIND_SIGNAL\x10\x06\x12\x13\n" +
 	"\x0fCALL_KIND_VALUE\x10\a\x12\x13\n" +
-	"\x0fCALL_KIND_STATE\x10\b2\xbc\x01\n" +
+	"\x0fCALL_KIND_STATE\x10\b\x12\x1a\n" +
+	"\x16CALL_KIND_COMPENSATION\x10\t\x12\x1a\n" +
+	"\x16CALL_KIND_CANCELLATION\x10\n" +
+	"2\xbc\x01\n" +
 	"\x0fFunctionService\x12\\\n" +
 	"\bRegister\x12$.pawl.api.v1.RegisterFunctionRequest\x1a%.pawl.api.v1.RegisterFunctionResponse\"\x03\x90\x02\x02\x12K\n" +
 	"\x05Calls\x12\x1d.pawl.api.v1.ListCallsRequest\x1a\x1e.pawl.api.v1.ListCallsResponse\"\x03\x90\x02\x01B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"
@@ -1495,56 +1847,62 @@ func file_pawl_api_v1_function_proto_rawDescGZIP() []byte {
 	return file_pawl_api_v1_function_proto_rawDescData
 }
 
-var file_pawl_api_v1_function_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_pawl_api_v1_function_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_pawl_api_v1_function_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_pawl_api_v1_function_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_pawl_api_v1_function_proto_goTypes = []any{
-	(CallKind)(0),                    // 0: pawl.api.v1.CallKind
-	(RecordedCall_Outcome)(0),        // 1: pawl.api.v1.RecordedCall.Outcome
-	(*RegisterFunctionRequest)(nil),  // 2: pawl.api.v1.RegisterFunctionRequest
-	(*RegisterFunctionResponse)(nil), // 3: pawl.api.v1.RegisterFunctionResponse
-	(*ListCallsRequest)(nil),         // 4: pawl.api.v1.ListCallsRequest
-	(*ListCallsResponse)(nil),        // 5: pawl.api.v1.ListCallsResponse
-	(*NewCall)(nil),                  // 6: pawl.api.v1.NewCall
-	(*RecordedCall)(nil),             // 7: pawl.api.v1.RecordedCall
-	(*Journal)(nil),                  // 8: pawl.api.v1.Journal
-	(*AdvanceReport)(nil),            // 9: pawl.api.v1.AdvanceReport
-	(*StepResult)(nil),               // 10: pawl.api.v1.StepResult
-	(*SuspendFunction)(nil),          // 11: pawl.api.v1.SuspendFunction
-	(*ReturnFunction)(nil),           // 12: pawl.api.v1.ReturnFunction
-	(*FailFunction)(nil),             // 13: pawl.api.v1.FailFunction
-	(*CancelFunction)(nil),           // 14: pawl.api.v1.CancelFunction
-	(*ContinueFunction)(nil),         // 15: pawl.api.v1.ContinueFunction
-	(*AdvanceResult)(nil),            // 16: pawl.api.v1.AdvanceResult
-	(*CallReceipt)(nil),              // 17: pawl.api.v1.CallReceipt
-	(*ReadReport)(nil),               // 18: pawl.api.v1.ReadReport
-	(*Read)(nil),                     // 19: pawl.api.v1.Read
-	(*timestamppb.Timestamp)(nil),    // 20: google.protobuf.Timestamp
+	(CallKind)(0),                       // 0: pawl.api.v1.CallKind
+	(RecordedCall_Outcome)(0),           // 1: pawl.api.v1.RecordedCall.Outcome
+	(CallNote_Kind)(0),                  // 2: pawl.api.v1.CallNote.Kind
+	(ContinueFunction_Compensations)(0), // 3: pawl.api.v1.ContinueFunction.Compensations
+	(*RegisterFunctionRequest)(nil),     // 4: pawl.api.v1.RegisterFunctionRequest
+	(*RegisterFunctionResponse)(nil),    // 5: pawl.api.v1.RegisterFunctionResponse
+	(*ListCallsRequest)(nil),            // 6: pawl.api.v1.ListCallsRequest
+	(*ListCallsResponse)(nil),           // 7: pawl.api.v1.ListCallsResponse
+	(*NewCall)(nil),                     // 8: pawl.api.v1.NewCall
+	(*RecordedCall)(nil),                // 9: pawl.api.v1.RecordedCall
+	(*Journal)(nil),                     // 10: pawl.api.v1.Journal
+	(*AdvanceReport)(nil),               // 11: pawl.api.v1.AdvanceReport
+	(*CallNote)(nil),                    // 12: pawl.api.v1.CallNote
+	(*StepResult)(nil),                  // 13: pawl.api.v1.StepResult
+	(*SuspendFunction)(nil),             // 14: pawl.api.v1.SuspendFunction
+	(*ReturnFunction)(nil),              // 15: pawl.api.v1.ReturnFunction
+	(*FailFunction)(nil),                // 16: pawl.api.v1.FailFunction
+	(*CancelFunction)(nil),              // 17: pawl.api.v1.CancelFunction
+	(*ContinueFunction)(nil),            // 18: pawl.api.v1.ContinueFunction
+	(*AdvanceResult)(nil),               // 19: pawl.api.v1.AdvanceResult
+	(*CallReceipt)(nil),                 // 20: pawl.api.v1.CallReceipt
+	(*ReadReport)(nil),                  // 21: pawl.api.v1.ReadReport
+	(*Read)(nil),                        // 22: pawl.api.v1.Read
+	(*timestamppb.Timestamp)(nil),       // 23: google.protobuf.Timestamp
 }
 var file_pawl_api_v1_function_proto_depIdxs = []int32{
-	19, // 0: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
-	8,  // 1: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
+	22, // 0: pawl.api.v1.ListCallsRequest.read:type_name -> pawl.api.v1.Read
+	10, // 1: pawl.api.v1.ListCallsResponse.journal:type_name -> pawl.api.v1.Journal
 	0,  // 2: pawl.api.v1.NewCall.kind:type_name -> pawl.api.v1.CallKind
-	20, // 3: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
+	23, // 3: pawl.api.v1.NewCall.until:type_name -> google.protobuf.Timestamp
 	0,  // 4: pawl.api.v1.RecordedCall.kind:type_name -> pawl.api.v1.CallKind
 	1,  // 5: pawl.api.v1.RecordedCall.outcome:type_name -> pawl.api.v1.RecordedCall.Outcome
-	7,  // 6: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
-	10, // 7: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
-	6,  // 8: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
-	11, // 9: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
-	12, // 10: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
-	13, // 11: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
-	14, // 12: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
-	15, // 13: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
-	17, // 14: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
-	2,  // 15: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
-	4,  // 16: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
-	3,  // 17: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
-	5,  // 18: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
-	17, // [17:19] is the sub-list for method output_type
-	15, // [15:17] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	9,  // 6: pawl.api.v1.Journal.calls:type_name -> pawl.api.v1.RecordedCall
+	13, // 7: pawl.api.v1.AdvanceReport.done:type_name -> pawl.api.v1.StepResult
+	8,  // 8: pawl.api.v1.AdvanceReport.calls:type_name -> pawl.api.v1.NewCall
+	14, // 9: pawl.api.v1.AdvanceReport.suspend:type_name -> pawl.api.v1.SuspendFunction
+	15, // 10: pawl.api.v1.AdvanceReport.return:type_name -> pawl.api.v1.ReturnFunction
+	16, // 11: pawl.api.v1.AdvanceReport.fail:type_name -> pawl.api.v1.FailFunction
+	17, // 12: pawl.api.v1.AdvanceReport.canceled:type_name -> pawl.api.v1.CancelFunction
+	18, // 13: pawl.api.v1.AdvanceReport.continue:type_name -> pawl.api.v1.ContinueFunction
+	12, // 14: pawl.api.v1.AdvanceReport.notes:type_name -> pawl.api.v1.CallNote
+	2,  // 15: pawl.api.v1.CallNote.kind:type_name -> pawl.api.v1.CallNote.Kind
+	3,  // 16: pawl.api.v1.ContinueFunction.compensations:type_name -> pawl.api.v1.ContinueFunction.Compensations
+	20, // 17: pawl.api.v1.AdvanceResult.calls:type_name -> pawl.api.v1.CallReceipt
+	4,  // 18: pawl.api.v1.FunctionService.Register:input_type -> pawl.api.v1.RegisterFunctionRequest
+	6,  // 19: pawl.api.v1.FunctionService.Calls:input_type -> pawl.api.v1.ListCallsRequest
+	5,  // 20: pawl.api.v1.FunctionService.Register:output_type -> pawl.api.v1.RegisterFunctionResponse
+	7,  // 21: pawl.api.v1.FunctionService.Calls:output_type -> pawl.api.v1.ListCallsResponse
+	20, // [20:22] is the sub-list for method output_type
+	18, // [18:20] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_pawl_api_v1_function_proto_init() }
@@ -1565,8 +1923,8 @@ func file_pawl_api_v1_function_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pawl_api_v1_function_proto_rawDesc), len(file_pawl_api_v1_function_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   17,
+			NumEnums:      4,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

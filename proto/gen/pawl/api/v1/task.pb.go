@@ -154,9 +154,11 @@ type Task struct {
 	// The task is a function that waits for its calls without a worker.
 	Suspended bool `protobuf:"varint,36,opt,name=suspended,proto3" json:"suspended,omitempty"`
 	// The task undoes an earlier call or step.
-	Compensation  bool `protobuf:"varint,37,opt,name=compensation,proto3" json:"compensation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Compensation bool `protobuf:"varint,37,opt,name=compensation,proto3" json:"compensation,omitempty"`
+	// A replay has used this call's result for a call with other arguments.
+	ChangedArguments bool `protobuf:"varint,38,opt,name=changed_arguments,json=changedArguments,proto3" json:"changed_arguments,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Task) Reset() {
@@ -448,6 +450,13 @@ func (x *Task) GetCompensation() bool {
 	return false
 }
 
+func (x *Task) GetChangedArguments() bool {
+	if x != nil {
+		return x.ChangedArguments
+	}
+	return false
+}
+
 // LeasedTask is a task that has been dispatched to a worker, with its lease.
 type LeasedTask struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -486,10 +495,14 @@ type LeasedTask struct {
 	Step bool `protobuf:"varint,18,opt,name=step,proto3" json:"step,omitempty"`
 	// The W3C trace context for the worker's spans: the span of this attempt, or the execution's start
 	// span for the task of a function. Both fields are empty while tracing is off.
-	Traceparent   string `protobuf:"bytes,19,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
-	Tracestate    string `protobuf:"bytes,20,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Traceparent string `protobuf:"bytes,19,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Tracestate  string `protobuf:"bytes,20,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
+	// For the task of a function: the seed of its UUIDs and random numbers. It is the same after a restore.
+	ValueSeed []byte `protobuf:"bytes,21,opt,name=value_seed,json=valueSeed,proto3" json:"value_seed,omitempty"`
+	// For a compensation that its step declares: the idempotency key of that step.
+	CompensatedKey string `protobuf:"bytes,22,opt,name=compensated_key,json=compensatedKey,proto3" json:"compensated_key,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *LeasedTask) Reset() {
@@ -658,6 +671,20 @@ func (x *LeasedTask) GetTraceparent() string {
 func (x *LeasedTask) GetTracestate() string {
 	if x != nil {
 		return x.Tracestate
+	}
+	return ""
+}
+
+func (x *LeasedTask) GetValueSeed() []byte {
+	if x != nil {
+		return x.ValueSeed
+	}
+	return nil
+}
+
+func (x *LeasedTask) GetCompensatedKey() string {
+	if x != nil {
+		return x.CompensatedKey
 	}
 	return ""
 }
@@ -1336,8 +1363,10 @@ type FailTaskRequest struct {
 	// The delay that the task's provider asked for, as in a Retry-After header. A policy with
 	// retryAfter pauses the task's key for this time.
 	RetryAfterMillis int64 `protobuf:"varint,8,opt,name=retry_after_millis,json=retryAfterMillis,proto3" json:"retry_after_millis,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// See FailReport.code_mismatch.
+	CodeMismatch  bool `protobuf:"varint,9,opt,name=code_mismatch,json=codeMismatch,proto3" json:"code_mismatch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FailTaskRequest) Reset() {
@@ -1424,6 +1453,13 @@ func (x *FailTaskRequest) GetRetryAfterMillis() int64 {
 		return x.RetryAfterMillis
 	}
 	return 0
+}
+
+func (x *FailTaskRequest) GetCodeMismatch() bool {
+	if x != nil {
+		return x.CodeMismatch
+	}
+	return false
 }
 
 type FailTaskResponse struct {
@@ -1732,10 +1768,13 @@ func (x *ExtendTaskRequest) GetRequestId() string {
 }
 
 type ExtendTaskResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Position      string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Position string                 `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// See ReportResult.
+	CancelRequested bool `protobuf:"varint,2,opt,name=cancel_requested,json=cancelRequested,proto3" json:"cancel_requested,omitempty"`
+	Dropped         bool `protobuf:"varint,3,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *ExtendTaskResponse) Reset() {
@@ -1773,6 +1812,20 @@ func (x *ExtendTaskResponse) GetPosition() string {
 		return x.Position
 	}
 	return ""
+}
+
+func (x *ExtendTaskResponse) GetCancelRequested() bool {
+	if x != nil {
+		return x.CancelRequested
+	}
+	return false
+}
+
+func (x *ExtendTaskResponse) GetDropped() bool {
+	if x != nil {
+		return x.Dropped
+	}
+	return false
 }
 
 type PollTasksRequest struct {
@@ -1904,7 +1957,7 @@ var File_pawl_api_v1_task_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\n" +
-	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\"\xa0\n" +
+	"\x16pawl/api/v1/task.proto\x12\vpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\x1a\x18pawl/api/v1/stream.proto\"\xcd\n" +
 	"\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
@@ -1946,7 +1999,8 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x05after\x18\" \x01(\rR\x05after\x12\x14\n" +
 	"\x05entry\x18# \x01(\rR\x05entry\x12\x1c\n" +
 	"\tsuspended\x18$ \x01(\bR\tsuspended\x12\"\n" +
-	"\fcompensation\x18% \x01(\bR\fcompensation\"\xc0\x01\n" +
+	"\fcompensation\x18% \x01(\bR\fcompensation\x12+\n" +
+	"\x11changed_arguments\x18& \x01(\bR\x10changedArguments\"\xc0\x01\n" +
 	"\x06Status\x12\x16\n" +
 	"\x12STATUS_UNSPECIFIED\x10\x00\x12\r\n" +
 	"\tSCHEDULED\x10\x01\x12\x0f\n" +
@@ -1958,7 +2012,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06FAILED\x10\x06\x12\x1e\n" +
 	"\x1aFAILED_WITH_TERMINAL_ERROR\x10\a\x12\r\n" +
 	"\tTIMED_OUT\x10\b\x12\f\n" +
-	"\bCANCELED\x10\t\"\xd9\x05\n" +
+	"\bCANCELED\x10\t\"\xa1\x06\n" +
 	"\n" +
 	"LeasedTask\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12!\n" +
@@ -1985,7 +2039,10 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\vtraceparent\x18\x13 \x01(\tR\vtraceparent\x12\x1e\n" +
 	"\n" +
 	"tracestate\x18\x14 \x01(\tR\n" +
-	"tracestate\x1aB\n" +
+	"tracestate\x12\x1d\n" +
+	"\n" +
+	"value_seed\x18\x15 \x01(\fR\tvalueSeed\x12'\n" +
+	"\x0fcompensated_key\x18\x16 \x01(\tR\x0ecompensatedKey\x1aB\n" +
 	"\x14RuntimeMetadataEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +
@@ -2037,7 +2094,7 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x05 \x01(\tR\trequestId\"2\n" +
 	"\x14CompleteTaskResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\xf1\x01\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\"\x96\x02\n" +
 	"\x0fFailTaskRequest\x12\x17\n" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\x04R\x05lease\x12\x16\n" +
@@ -2047,7 +2104,8 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\x06worker\x18\x06 \x01(\tR\x06worker\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\a \x01(\tR\trequestId\x12,\n" +
-	"\x12retry_after_millis\x18\b \x01(\x03R\x10retryAfterMillis\".\n" +
+	"\x12retry_after_millis\x18\b \x01(\x03R\x10retryAfterMillis\x12#\n" +
+	"\rcode_mismatch\x18\t \x01(\bR\fcodeMismatch\".\n" +
 	"\x10FailTaskResponse\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\tR\bposition\"\xe2\x02\n" +
 	"\x11UpdateTaskRequest\x12\x17\n" +
@@ -2073,9 +2131,11 @@ const file_pawl_api_v1_task_proto_rawDesc = "" +
 	"\atask_id\x18\x01 \x01(\tR\x06taskId\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\x04R\x05lease\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\tR\trequestId\"0\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\"u\n" +
 	"\x12ExtendTaskResponse\x12\x1a\n" +
-	"\bposition\x18\x01 \x01(\tR\bposition\"\x95\x01\n" +
+	"\bposition\x18\x01 \x01(\tR\bposition\x12)\n" +
+	"\x10cancel_requested\x18\x02 \x01(\bR\x0fcancelRequested\x12\x18\n" +
+	"\adropped\x18\x03 \x01(\bR\adropped\"\x95\x01\n" +
 	"\x10PollTasksRequest\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x14\n" +
 	"\x05types\x18\x02 \x03(\tR\x05types\x12\x16\n" +

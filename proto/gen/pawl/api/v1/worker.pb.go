@@ -307,8 +307,10 @@ type Hello struct {
 	LeaseMillis int64 `protobuf:"varint,6,opt,name=lease_millis,json=leaseMillis,proto3" json:"lease_millis,omitempty"`
 	// Apply lease_millis also to task types that set responseTimeoutSeconds.
 	LeaseOverrides bool `protobuf:"varint,7,opt,name=lease_overrides,json=leaseOverrides,proto3" json:"lease_overrides,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The version of the function protocol, if the worker runs functions. Workers of version 1 send 0.
+	FunctionProtocol uint32 `protobuf:"varint,8,opt,name=function_protocol,json=functionProtocol,proto3" json:"function_protocol,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Hello) Reset() {
@@ -388,6 +390,13 @@ func (x *Hello) GetLeaseOverrides() bool {
 		return x.LeaseOverrides
 	}
 	return false
+}
+
+func (x *Hello) GetFunctionProtocol() uint32 {
+	if x != nil {
+		return x.FunctionProtocol
+	}
+	return 0
 }
 
 type HeldLease struct {
@@ -694,8 +703,11 @@ type FailReport struct {
 	Output   string                 `protobuf:"bytes,3,opt,name=output,proto3" json:"output,omitempty"`
 	// See FailTaskRequest.retry_after_millis.
 	RetryAfterMillis int64 `protobuf:"varint,4,opt,name=retry_after_millis,json=retryAfterMillis,proto3" json:"retry_after_millis,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// This worker's code does not fit the function or the step, and another worker's code may. The
+	// execution is stalled, and the task is dispatched again without using one of its retries.
+	CodeMismatch  bool `protobuf:"varint,5,opt,name=code_mismatch,json=codeMismatch,proto3" json:"code_mismatch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FailReport) Reset() {
@@ -754,6 +766,13 @@ func (x *FailReport) GetRetryAfterMillis() int64 {
 		return x.RetryAfterMillis
 	}
 	return 0
+}
+
+func (x *FailReport) GetCodeMismatch() bool {
+	if x != nil {
+		return x.CodeMismatch
+	}
+	return false
 }
 
 // ProgressReport releases the lease and stores partial output. The same attempt becomes ready
@@ -975,7 +994,13 @@ type ReportResult struct {
 	// The response to an AdvanceReport.
 	Advance *AdvanceResult `protobuf:"bytes,4,opt,name=advance,proto3" json:"advance,omitempty"`
 	// The response to a ReadReport.
-	Journal       *Journal `protobuf:"bytes,5,opt,name=journal,proto3" json:"journal,omitempty"`
+	Journal *Journal `protobuf:"bytes,5,opt,name=journal,proto3" json:"journal,omitempty"`
+	// In the response to a renewal: the task's execution is being canceled or is compensating. The lease
+	// is still valid.
+	CancelRequested bool `protobuf:"varint,6,opt,name=cancel_requested,json=cancelRequested,proto3" json:"cancel_requested,omitempty"`
+	// In the response to a renewal: the function no longer waits for this step. The worker asks the
+	// step to stop, and renews the lease until it reports the outcome.
+	Dropped       bool `protobuf:"varint,7,opt,name=dropped,proto3" json:"dropped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1045,6 +1070,20 @@ func (x *ReportResult) GetJournal() *Journal {
 	return nil
 }
 
+func (x *ReportResult) GetCancelRequested() bool {
+	if x != nil {
+		return x.CancelRequested
+	}
+	return false
+}
+
+func (x *ReportResult) GetDropped() bool {
+	if x != nil {
+		return x.Dropped
+	}
+	return false
+}
+
 var File_pawl_api_v1_worker_proto protoreflect.FileDescriptor
 
 const file_pawl_api_v1_worker_proto_rawDesc = "" +
@@ -1066,7 +1105,7 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\vWorkRequest\x12(\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.pawl.api.v1.HelloR\x05hello\x12\x16\n" +
 	"\x06credit\x18\x02 \x01(\x05R\x06credit\x12-\n" +
-	"\areports\x18\x03 \x03(\v2\x13.pawl.api.v1.ReportR\areports\"\xec\x01\n" +
+	"\areports\x18\x03 \x03(\v2\x13.pawl.api.v1.ReportR\areports\"\x99\x02\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06worker\x18\x01 \x01(\tR\x06worker\x12\x16\n" +
 	"\x06queues\x18\x02 \x03(\tR\x06queues\x12*\n" +
@@ -1074,7 +1113,8 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\rreturn_others\x18\x04 \x01(\bR\freturnOthers\x12\x16\n" +
 	"\x06stream\x18\x05 \x01(\x04R\x06stream\x12!\n" +
 	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12'\n" +
-	"\x0flease_overrides\x18\a \x01(\bR\x0eleaseOverrides\"N\n" +
+	"\x0flease_overrides\x18\a \x01(\bR\x0eleaseOverrides\x12+\n" +
+	"\x11function_protocol\x18\b \x01(\rR\x10functionProtocol\"N\n" +
 	"\tHeldLease\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\x04R\x04call\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x14\n" +
@@ -1093,13 +1133,14 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	" \x01(\v2\x17.pawl.api.v1.ReadReportH\x00R\x04readB\x06\n" +
 	"\x04what\"(\n" +
 	"\x0eCompleteReport\x12\x16\n" +
-	"\x06output\x18\x01 \x01(\tR\x06output\"\x86\x01\n" +
+	"\x06output\x18\x01 \x01(\tR\x06output\"\xab\x01\n" +
 	"\n" +
 	"FailReport\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x1a\n" +
 	"\bterminal\x18\x02 \x01(\bR\bterminal\x12\x16\n" +
 	"\x06output\x18\x03 \x01(\tR\x06output\x12,\n" +
-	"\x12retry_after_millis\x18\x04 \x01(\x03R\x10retryAfterMillis\"S\n" +
+	"\x12retry_after_millis\x18\x04 \x01(\x03R\x10retryAfterMillis\x12#\n" +
+	"\rcode_mismatch\x18\x05 \x01(\bR\fcodeMismatch\"S\n" +
 	"\x0eProgressReport\x12\x16\n" +
 	"\x06output\x18\x01 \x01(\tR\x06output\x12)\n" +
 	"\x10callback_seconds\x18\x02 \x01(\x05R\x0fcallbackSeconds\"\x0e\n" +
@@ -1110,13 +1151,15 @@ const file_pawl_api_v1_worker_proto_rawDesc = "" +
 	"\aresults\x18\x02 \x03(\v2\x19.pawl.api.v1.ReportResultR\aresults\x12;\n" +
 	"\fgo_elsewhere\x18\x03 \x01(\v2\x18.pawl.api.v1.GoElsewhereR\vgoElsewhere\x120\n" +
 	"\bjournals\x18\x04 \x03(\v2\x14.pawl.api.v1.JournalR\bjournals\x12)\n" +
-	"\x10journals_dropped\x18\x05 \x01(\bR\x0fjournalsDropped\"\xd4\x01\n" +
+	"\x10journals_dropped\x18\x05 \x01(\bR\x0fjournalsDropped\"\x99\x02\n" +
 	"\fReportResult\x12\x12\n" +
 	"\x04call\x18\x01 \x01(\x04R\x04call\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\tR\bposition\x12.\n" +
 	"\x05error\x18\x03 \x01(\v2\x18.pawl.api.v1.ErrorDetailR\x05error\x124\n" +
 	"\aadvance\x18\x04 \x01(\v2\x1a.pawl.api.v1.AdvanceResultR\aadvance\x12.\n" +
-	"\ajournal\x18\x05 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal2\xa0\x01\n" +
+	"\ajournal\x18\x05 \x01(\v2\x14.pawl.api.v1.JournalR\ajournal\x12)\n" +
+	"\x10cancel_requested\x18\x06 \x01(\bR\x0fcancelRequested\x12\x18\n" +
+	"\adropped\x18\a \x01(\bR\adropped2\xa0\x01\n" +
 	"\rWorkerService\x12?\n" +
 	"\x04Work\x12\x18.pawl.api.v1.WorkRequest\x1a\x19.pawl.api.v1.WorkResponse(\x010\x01\x12N\n" +
 	"\x04List\x12\x1f.pawl.api.v1.ListWorkersRequest\x1a .pawl.api.v1.ListWorkersResponse\"\x03\x90\x02\x01B4Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3"

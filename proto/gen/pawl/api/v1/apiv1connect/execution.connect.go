@@ -64,6 +64,9 @@ const (
 	ExecutionServiceTerminateProcedure = "/pawl.api.v1.ExecutionService/Terminate"
 	// ExecutionServiceCancelProcedure is the fully-qualified name of the ExecutionService's Cancel RPC.
 	ExecutionServiceCancelProcedure = "/pawl.api.v1.ExecutionService/Cancel"
+	// ExecutionServiceCompensateProcedure is the fully-qualified name of the ExecutionService's
+	// Compensate RPC.
+	ExecutionServiceCompensateProcedure = "/pawl.api.v1.ExecutionService/Compensate"
 	// ExecutionServiceRestartProcedure is the fully-qualified name of the ExecutionService's Restart
 	// RPC.
 	ExecutionServiceRestartProcedure = "/pawl.api.v1.ExecutionService/Restart"
@@ -156,6 +159,10 @@ type ExecutionServiceClient interface {
 	// and its failure workflow starts. Repeating the call succeeds. Errors: conflict if it has ended in
 	// another way, busy.
 	Cancel(context.Context, *v1.CancelExecutionRequest) (*v1.CancelExecutionResponse, error)
+	// Compensate runs the failed and remaining compensations of an execution that has ended without
+	// success. Each keeps its idempotency key. The execution then ends with its earlier status. Errors:
+	// conflict if it is running or has no such compensation, busy.
+	Compensate(context.Context, *v1.CompensateExecutionRequest) (*v1.CompensateExecutionResponse, error)
 	// Restart runs a finished execution again from its first step, with the same id and input. Errors:
 	// conflict if it is running, not_restartable, busy.
 	Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)
@@ -308,6 +315,12 @@ func NewExecutionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(executionServiceMethods.ByName("Cancel")),
 			connect.WithClientOptions(opts...),
 		),
+		compensate: connect.NewClient[v1.CompensateExecutionRequest, v1.CompensateExecutionResponse](
+			httpClient,
+			baseURL+ExecutionServiceCompensateProcedure,
+			connect.WithSchema(executionServiceMethods.ByName("Compensate")),
+			connect.WithClientOptions(opts...),
+		),
 		restart: connect.NewClient[v1.RestartExecutionRequest, v1.RestartExecutionResponse](
 			httpClient,
 			baseURL+ExecutionServiceRestartProcedure,
@@ -419,6 +432,7 @@ type executionServiceClient struct {
 	resume         *connect.Client[v1.ResumeExecutionRequest, v1.ResumeExecutionResponse]
 	terminate      *connect.Client[v1.TerminateExecutionRequest, v1.TerminateExecutionResponse]
 	cancel         *connect.Client[v1.CancelExecutionRequest, v1.CancelExecutionResponse]
+	compensate     *connect.Client[v1.CompensateExecutionRequest, v1.CompensateExecutionResponse]
 	restart        *connect.Client[v1.RestartExecutionRequest, v1.RestartExecutionResponse]
 	retry          *connect.Client[v1.RetryExecutionRequest, v1.RetryExecutionResponse]
 	rerun          *connect.Client[v1.RerunExecutionRequest, v1.RerunExecutionResponse]
@@ -544,6 +558,15 @@ func (c *executionServiceClient) Terminate(ctx context.Context, req *v1.Terminat
 // Cancel calls pawl.api.v1.ExecutionService.Cancel.
 func (c *executionServiceClient) Cancel(ctx context.Context, req *v1.CancelExecutionRequest) (*v1.CancelExecutionResponse, error) {
 	response, err := c.cancel.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// Compensate calls pawl.api.v1.ExecutionService.Compensate.
+func (c *executionServiceClient) Compensate(ctx context.Context, req *v1.CompensateExecutionRequest) (*v1.CompensateExecutionResponse, error) {
+	response, err := c.compensate.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -733,6 +756,10 @@ type ExecutionServiceHandler interface {
 	// and its failure workflow starts. Repeating the call succeeds. Errors: conflict if it has ended in
 	// another way, busy.
 	Cancel(context.Context, *v1.CancelExecutionRequest) (*v1.CancelExecutionResponse, error)
+	// Compensate runs the failed and remaining compensations of an execution that has ended without
+	// success. Each keeps its idempotency key. The execution then ends with its earlier status. Errors:
+	// conflict if it is running or has no such compensation, busy.
+	Compensate(context.Context, *v1.CompensateExecutionRequest) (*v1.CompensateExecutionResponse, error)
 	// Restart runs a finished execution again from its first step, with the same id and input. Errors:
 	// conflict if it is running, not_restartable, busy.
 	Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error)
@@ -881,6 +908,12 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 		connect.WithSchema(executionServiceMethods.ByName("Cancel")),
 		connect.WithHandlerOptions(opts...),
 	)
+	executionServiceCompensateHandler := connect.NewUnaryHandlerSimple(
+		ExecutionServiceCompensateProcedure,
+		svc.Compensate,
+		connect.WithSchema(executionServiceMethods.ByName("Compensate")),
+		connect.WithHandlerOptions(opts...),
+	)
 	executionServiceRestartHandler := connect.NewUnaryHandlerSimple(
 		ExecutionServiceRestartProcedure,
 		svc.Restart,
@@ -1003,6 +1036,8 @@ func NewExecutionServiceHandler(svc ExecutionServiceHandler, opts ...connect.Han
 			executionServiceTerminateHandler.ServeHTTP(w, r)
 		case ExecutionServiceCancelProcedure:
 			executionServiceCancelHandler.ServeHTTP(w, r)
+		case ExecutionServiceCompensateProcedure:
+			executionServiceCompensateHandler.ServeHTTP(w, r)
 		case ExecutionServiceRestartProcedure:
 			executionServiceRestartHandler.ServeHTTP(w, r)
 		case ExecutionServiceRetryProcedure:
@@ -1096,6 +1131,10 @@ func (UnimplementedExecutionServiceHandler) Terminate(context.Context, *v1.Termi
 
 func (UnimplementedExecutionServiceHandler) Cancel(context.Context, *v1.CancelExecutionRequest) (*v1.CancelExecutionResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Cancel is not implemented"))
+}
+
+func (UnimplementedExecutionServiceHandler) Compensate(context.Context, *v1.CompensateExecutionRequest) (*v1.CompensateExecutionResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("pawl.api.v1.ExecutionService.Compensate is not implemented"))
 }
 
 func (UnimplementedExecutionServiceHandler) Restart(context.Context, *v1.RestartExecutionRequest) (*v1.RestartExecutionResponse, error) {
