@@ -24,6 +24,9 @@ const (
 	bootstrapDelay = 5 * time.Second
 	// contactMemory is how long a connection attempt by a member of a cluster prevents a bootstrap.
 	contactMemory = time.Minute
+	// bootstrapCandidates is the number of addresses whose nodes may lead a bootstrap. It does not depend on Expect,
+	// so nodes that expect 3 and 5 members choose the same node. Otherwise they could wait for each other forever.
+	bootstrapCandidates = 3
 )
 
 // survey holds the evidence that a node with AutoJoin has about existing clusters. founder.mu guards it.
@@ -33,7 +36,7 @@ type survey struct {
 	clusters  map[string]string
 	contacted time.Time // when a member of a cluster last tried to reach another node at this address
 
-	group    []fsm.NodeID // the bootstrap nodes in id order; nil unless all of them answered and are empty
+	group    []fsm.NodeID // the bootstrap nodes, of which the first leads; nil unless all of them answered and are empty
 	since    time.Time    // when group last changed
 	missing  []string     // the bootstrap addresses that did not answer as distinct empty nodes
 	complete bool         // every address answered
@@ -69,7 +72,7 @@ func (s *survey) update(cfg Config, self fsm.NodeID, answers map[string]peer.Hel
 	if len(s.missing) > 0 {
 		group = nil
 	}
-	slices.SortFunc(group, func(a, b fsm.NodeID) int { return bytes.Compare(a[:], b[:]) })
+	slices.SortFunc(group[:min(len(group), bootstrapCandidates)], func(a, b fsm.NodeID) int { return bytes.Compare(a[:], b[:]) })
 	if !slices.Equal(group, s.group) {
 		s.group, s.since = group, time.Now()
 	}

@@ -262,6 +262,17 @@ func TestNodesWithDifferentExpectFormOneCluster(t *testing.T) {
 	}
 }
 
+func TestNodesWithDifferentExpectChooseTheSameBootstrapNode(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newPods(t, 0)
+		defer func() { c.stopAll() }()
+		// n3 has the lowest of five ids, and n0 the lowest of the first three.
+		c.add(c.empty(0, 5).withID(2, 0), c.empty(1, 3).withID(3, 0), c.empty(2, 3).withID(4, 0),
+			c.empty(3, 5).withID(1, 0), c.empty(4, 5).withID(5, 0))
+		c.untilSettled(podNames...)
+	})
+}
+
 func TestAutoJoinBootstrapsAfterTheBootstrapNodeLostItsDisk(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := newPods(t, 0)

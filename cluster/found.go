@@ -194,7 +194,7 @@ func (f *founder) look(ctx context.Context) error {
 	return f.bootstrapWith(ctx, group)
 }
 
-// bootstrapWith connects to the bootstrap nodes, and creates the cluster if this node has the lowest id.
+// bootstrapWith connects to the bootstrap nodes, and creates the cluster if this node is the first of them.
 func (f *founder) bootstrapWith(ctx context.Context, group []fsm.NodeID) error {
 	if err := f.net.Hold(group...); err != nil {
 		return err

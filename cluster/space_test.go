@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pawlhq/pawl/cluster/disk"
@@ -47,6 +48,7 @@ func TestDiskThatFillsUpIsToldBeforeNewWorkIsRefused(t *testing.T) {
 		at := func(free uint64) Room {
 			disks[0].free.Store(free)
 			time.Sleep(2 * spaceLook)
+			synctest.Wait() // View returns an older View while the check at this same instant takes a new one
 			return n.p.Space.Room()
 		}
 		if r := at(900 << 20); r.Disk != Ample || len(r.Warnings()) > 0 || n.p.Space.Refuses(aStart) != nil {
