@@ -160,6 +160,11 @@ func (f *chaosFlags) check(cmd *cobra.Command) (*workload.Own, error) {
 	for i, name := range f.nemesis {
 		f.nemesis[i] = chaos.Canonical(name)
 	}
+	for _, name := range f.nemesis {
+		if !slices.Contains(chaos.Kinds(canBreak), name) && slices.Contains(chaos.Kinds(true), name) {
+			return nil, usagef("nemesis: %q needs a binary that was built with -tags faults", name)
+		}
+	}
 	for _, list := range []struct {
 		flag         string
 		given, known []string

@@ -225,6 +225,11 @@ func (r *Report) conclude() {
 		if !f.Confirmed {
 			r.Why = append(r.Why, fmt.Sprintf("no probe confirmed that %s was %s", f.Who(), f.What))
 		}
+		// Clients that were idle or in long polls have no slow call, so the outage may or may not have been real.
+		if gap := time.Duration(f.Silence) * time.Millisecond; r.History != nil && gap > r.Patience &&
+			!slices.Contains(f.Nodes, workersName) && !r.lackedQuorum(f.Began-f.Silence, f.Back+f.Silence) {
+			r.Why = append(r.Why, fmt.Sprintf("no client got a response for %s while %s was %s, which exceeds --patience: a busy workload, such as keys, can check this", gap, f.Who(), f.What))
+		}
 		unseat = unseat || f.Leader && slices.Contains([]string{"kill", "pause", "cut"}, f.Kind)
 	}
 	for _, p := range r.Promises {
