@@ -57,8 +57,10 @@ test-compiling: test-all-build
 CONCURRENT = ./meter ./backup/... ./cluster/... ./scheduler ./builtin/... ./internal/tracing ./transport ./transport/trial ./sdk ./sdk/internal/... ./sdk/e2e ./cmd/pawl/server ./jepsen/nemesis
 
 # The race detector is slow, so -short reduces the number of seeds. PAWL_LONG keeps the long tests.
+# The detector itself crashes if two threads fire timers of one synctest bubble (golang/go#78156), so each test binary
+# runs on one processor. It still finds races, because it checks the happens-before order and not the timing.
 test-race: test-all-build
-	PAWL_LONG=1 $(GO) test $(TEST_FLAGS) -timeout 20m -race -short $(CONCURRENT)
+	PAWL_LONG=1 $(GO) test $(TEST_FLAGS) -timeout 20m -race -cpu 1 -short $(CONCURRENT)
 
 test-build:
 	@echo "Compiling the tests. The first time, this takes several minutes."
@@ -119,7 +121,7 @@ console: console-packages ## check the console's sources, and build web/dist fro
 	npm --prefix web run check
 	npm --prefix web run build
 
-console-check: console
+console-check: console ## also fail if web/dist differs from the commit
 	@test -z "$$(git status --porcelain web/dist)" || { echo "web/dist is outdated; run make console and commit the result" >&2; exit 1; }
 
 APT_INSTALL = apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends

@@ -12,7 +12,7 @@ bench-peers: bench-peers-packages $(if $(PAWL_BINARY),,build) ## compare with DB
 	cd $(PEERS) && ../../bin/peers/peers -pawl '$(abspath $(or $(PAWL_BINARY),bin/pawl))' -postgres '$(abspath $(POSTGRES))' -node '$(PEERS_NODE)' \
 	  -languages '$(PEERS_LANGUAGES)' -systems '$(PEERS_SYSTEMS)' $(if $(BENCH_SECONDS),-seconds $(BENCH_SECONDS)) $(if $(ROUNDS),-rounds $(ROUNDS))
 
-peers-test:
+peers-test: ## lint and test the Go code of that comparison
 	cd $(PEERS) && $(GO) vet ./... && $(STATICCHECK) && $(GO) test $(TEST_FLAGS) .
 
 # Unlike "go mod download", this downloads only the modules that provide an imported package.

@@ -18,7 +18,7 @@ $(SHIP_TOOLS)/bin/helm:
 SHIP_MODULES = tools/otlpreceiver test/release/tracing/programs/go test/release/monitoring/grafana
 
 .PHONY: ship-lint ship-lint-packages
-ship-lint:
+ship-lint: ## lint the separate modules of the release tests
 	for module in $(SHIP_MODULES); do (cd $$module && $(GO) vet ./... && $(STATICCHECK)) || exit 1; done
 
 ship-lint-packages:

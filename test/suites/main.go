@@ -30,9 +30,12 @@ func run(names []string) error {
 	if err != nil {
 		return err
 	}
-	required, _, err := assignTests(suites)
+	required, orphans, err := assignTests(suites)
 	if err != nil {
 		return err
+	}
+	if len(orphans) > 0 {
+		return reportTests(os.Stderr, "in no suite of test/suites/table.go", orphans)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
