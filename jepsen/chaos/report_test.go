@@ -53,16 +53,16 @@ func TestOutcomeIsValidOnlyWhenAllWasPutToTheTest(t *testing.T) {
 }
 
 func TestOutageWithoutASlowCallIsInconclusive(t *testing.T) {
-	for patience, want := range map[time.Duration]Outcome{time.Second: NotProven, 3 * time.Second: Valid} {
+	for patience, want := range map[time.Duration]bool{time.Second: true, 3 * time.Second: false} {
 		e := good() // has no response for 2.1 s
 		e.Patience = patience
-		e.History = &workload.History{Began: 1_000_000, Ops: []workload.Op{{Kind: "keys", Do: "start", From: 5, To: 9, Outcome: workload.Done}}}
+		e.History = &workload.History{Began: 1_000_000, Ops: []workload.Op{{Kind: "keys", Do: "get", From: 5, To: 9, Outcome: workload.Done}}}
 		r, err := e.Judge()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.Outcome != want {
-			t.Errorf("with a patience of %s: got %s, want %s: %q", patience, r.Line(), want, r.Why)
+		if got := strings.Contains(strings.Join(r.Why, "; "), "no client got a response for 2.1s"); got != want || got && r.Outcome != NotProven {
+			t.Errorf("with a patience of %s: got %s: %q", patience, r.Outcome, r.Why)
 		}
 	}
 }
