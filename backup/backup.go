@@ -26,6 +26,8 @@ type Backup struct {
 	Encrypted bool
 	// RevokeTokens makes Restore delete the tokens of accounts. It always deletes logins.
 	RevokeTokens bool
+	// Paused makes Restore pause all queues, so that an operator can reconcile before any task is dispatched.
+	Paused bool
 
 	state          *fsm.State
 	history        *history.Store // nil if only State is wanted
@@ -169,6 +171,9 @@ func (b *Backup) detach() error {
 	}
 	commands := []*fsm.Command{{Body: &fsm.RaiseIncarnation{To: max(b.minIncarnation, b.state.View().Incarnation()+1)}}}
 	commands = append(commands, b.revocation()...)
+	if b.Paused {
+		commands = append(commands, &fsm.Command{Body: &fsm.PauseDispatch{}})
+	}
 	for l := range b.state.View().HeldElsewhere(fsm.NodeID{}, 0) {
 		commands = append(commands, &fsm.Command{Body: &fsm.ReturnLease{Task: l.Task, Lease: l.Lease}})
 	}

@@ -54,3 +54,23 @@ func TestRestoreWhileAnExecutionIsBeingTerminated(t *testing.T) {
 	}
 	restoreDir(t, b)
 }
+
+func TestPausedRestorePausesTheQueuesOfAnyStateVersion(t *testing.T) {
+	for _, s := range []*fsm.State{fsm.Blank(0), fsm.New(0)} {
+		start := &fsm.StartExecution{Definition: []byte(`{"name":"w","schemaVersion":2,"tasks":[{"name":"pay","taskReferenceName":"pay"}]}`)}
+		e, err := fsm.Decode((&fsm.Entry{Time: 1000, Work: fsm.MaxWork, Commands: []*fsm.Command{{Body: start}}}).AppendTo(nil))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.Apply(1, e)
+		b, err := newBackup(Info{Index: s.Index()}, s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.Paused = true
+		restoreDir(t, b)
+		if q, ok := s.View().Queue("pay"); !ok || !q.Paused || q.Ready != 1 {
+			t.Errorf("version %d: got the queue %+v, want it paused with one task", s.Version(), q)
+		}
+	}
+}

@@ -197,8 +197,15 @@ func TestLeaseReachesTheNodeOfItsWorkerWhole(t *testing.T) {
 	l.Schema.Source = nil
 	l.Key.First.Exec = l.Task.Exec
 	w := &wire.Writer{}
-	writeTraced(w, &l)
+	writeIdentified(w, &l)
 	r := &wire.Reader{Rest: w.Buf}
+	if got := readIdentified(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
+		t.Errorf("%s (%v)", cmp.Diff(l, got), r.Err)
+	}
+	l.Key.Work, l.ValueSeed, l.CompensatedKey = fsm.WorkID{}, fsm.WorkID{}, ""
+	w = &wire.Writer{}
+	writeTraced(w, &l)
+	r = &wire.Reader{Rest: w.Buf}
 	if got := readTraced(r); r.Err != nil || len(r.Rest) != 0 || !cmp.Equal(got, l) {
 		t.Errorf("%s (%v)", cmp.Diff(l, got), r.Err)
 	}

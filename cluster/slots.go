@@ -138,7 +138,9 @@ func (s *Slots) send() {
 // unknown version gets the newest one. If it cannot read that, it takes the leases from its own log.
 func (s *Slots) leaseFormat(node fsm.NodeID, guarded bool) (peer.Kind, func(*wire.Writer, *fsm.Leased)) {
 	switch h, known := s.links.Remote(node); {
-	case !known || h.MaxVersion >= uint16(fsm.Tracing):
+	case !known || h.MaxVersion >= uint16(fsm.KeysSurviveRestores):
+		return peer.IdentifiedLeases, writeIdentified
+	case h.MaxVersion >= uint16(fsm.Tracing):
 		return peer.TracedLeases, writeTraced
 	case h.MaxVersion >= uint16(fsm.Version10):
 		return peer.KeyedLeases, writeKeyed
@@ -312,4 +314,22 @@ func readSpanContext(r *wire.Reader) (c fsm.SpanContext) {
 		c.Sampled, c.State = r.Byte() != 0, r.Text()
 	}
 	return c
+}
+
+// writeIdentified adds the fields of State version 13 to writeTraced.
+func writeIdentified(w *wire.Writer, l *fsm.Leased) {
+	writeTraced(w, l)
+	for _, id := range []fsm.WorkID{l.Key.Work, l.ValueSeed} {
+		w.Uint(id.Hi)
+		w.Uint(id.Lo)
+	}
+	w.Text(l.CompensatedKey)
+}
+
+func readIdentified(r *wire.Reader) fsm.Leased {
+	l := readTraced(r)
+	l.Key.Work = fsm.WorkID{Hi: r.Uint(), Lo: r.Uint()}
+	l.ValueSeed = fsm.WorkID{Hi: r.Uint(), Lo: r.Uint()}
+	l.CompensatedKey = r.Text()
+	return l
 }

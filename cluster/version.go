@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	cryptorand "crypto/rand"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -43,7 +44,12 @@ func (l *Leadership) raise() *fsm.Command {
 	if l.blockers = blockers; len(blockers) > 0 {
 		return nil
 	}
-	return &fsm.Command{Body: &fsm.RaiseVersion{To: to, Seed: newIDSeed()}}
+	raise := &fsm.RaiseVersion{To: to, Seed: newIDSeed()}
+	if to >= fsm.KeysSurviveRestores {
+		raise.ValueSecret = make([]byte, fsm.ValueSecretSize)
+		cryptorand.Read(raise.ValueSecret)
+	}
+	return &fsm.Command{Body: raise}
 }
 
 // upgradeBlockers lists the members, standbys included, that run an older binary or are not connected.

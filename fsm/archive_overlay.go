@@ -159,7 +159,7 @@ func (s *State) putRecords(e *execution, r *remains) {
 	for _, x := range r.fragments {
 		own := *x
 		own.Meta = store.Meta{}
-		s.fragments.Insert(&own)
+		s.indexCall(s.fragments.Insert(&own))
 	}
 	for _, l := range r.logs {
 		s.logs.Put(l.logKey, l.logged)

@@ -65,7 +65,7 @@ func (s *State) remake(r *run, t *task, retry uint32, input Data) {
 		rare: s.supersede(t), key: s.idempotencyKey(t), compensation: t.rareState().compensation,
 	}
 	if r.e.runsAgain(t) { // unfinished steps in other branches only continue, so they keep their keys
-		as.key, as.compensation = s.uniqueKey(t.id), 0
+		as.key, as.compensation = s.rerunKey(r.e, t, input), 0
 	}
 	st := step{node: s.base(r.e, t.node), ref: t.ref, member: t.member, loop: t.loop, iteration: t.iteration}
 	s.emit(Event{Kind: TaskReopened, Exec: r.e.id, Serial: as.serial, Ref: visibleRef(s, t), Retry: retry})

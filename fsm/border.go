@@ -74,6 +74,10 @@ type Leased struct {
 	SecretNames []string
 	// Key is the idempotency key of the task's step.
 	Key TaskKey
+	// ValueSeed is the seed of the UUIDs and random numbers of a function.
+	ValueSeed WorkID
+	// CompensatedKey is the idempotency key of the step that a declared compensation undoes.
+	CompensatedKey string
 	// Context is the parent for the worker's spans. It is zero while tracing is off.
 	Context SpanContext
 }

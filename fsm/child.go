@@ -39,6 +39,7 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 		s.failInline(r, t, TaskStatusFailed, why)
 		return
 	}
+	s.identify(x, s.childWork(r.e, t))
 	t = s.tasks.Mut(t)
 	t.input = raw(args.shown)
 	c := s.addExecution(p, x, r.e.origin(t.id.Serial))

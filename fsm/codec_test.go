@@ -97,6 +97,7 @@ func everyCommand() []*Command {
 		&Command{Body: &AdvanceFunction{Task: task, Lease: 7, Then: ThenReturn}},
 		&Command{Body: &CancelExecution{Exec: id, Reason: "r"}}, &Command{Body: &RegisterFunction{Name: "f", Version: 2}},
 		&Command{Body: &SetClusterSize{Size: 3}},
+		&Command{Body: &PauseDispatch{Resume: true}}, &Command{Body: &RaiseVersion{To: Version13, ValueSecret: []byte{1}}},
 		&Command{Body: &SetTracing{TracingSettings: sampleAll, Salt: 9}}, &Command{Body: &MarkSpansSent{Number: 9}},
 		&Command{Body: &Signal{Exec: id}, Caller: &remoteCaller}, &Command{Body: &Signal{Exec: id}, Caller: &SpanContext{}})
 }
@@ -216,7 +217,7 @@ func lived(t *testing.T) *twin {
 	w.apply(&Entry{Commands: []*Command{{Body: &PutToken{Life: 5}}, {Body: &AdmitMember{Member: Member{ID: NodeID{1}, Role: Voter}}}}})
 	w.apply(&Entry{Commands: []*Command{{Body: &PutDefinition{Source: []byte(`{"name":"hooked","version":1,"schemaVersion":2,"tasks":[
  {"name":"h","taskReferenceName":"h","type":"WAIT_FOR_WEBHOOK","inputParameters":{"matches":{"$.a":1}}}]}`)}}, {Body: &StartExecution{Name: "hooked"}}}})
-	w.apply(&Entry{Commands: []*Command{{RequestID: RequestID{2}, Body: &RaiseVersion{To: Newest}}}})
+	w.apply(&Entry{Commands: []*Command{{RequestID: RequestID{2}, Body: &RaiseVersion{To: Version12}}}})
 	w.apply(&Entry{Commands: []*Command{{Body: &BeginTerm{Node: testNode, Seed: 1<<50 | 7}}}})
 	for _, s := range []*State{w.a, w.b} { // the agenda is too long for anything to be archived
 		s.Begin()
@@ -245,20 +246,27 @@ func lived(t *testing.T) *twin {
 const fragmentsTable TableID = 9
 
 func TestBytesOfRecordsAreForEver(t *testing.T) {
-	var lines []string
-	state := lived(t).a
-	for table := range state.View().Tables() {
-		n := 0
-		for row := range table.Rows {
-			if n++; n <= 2 && len(row) < 2000 {
-				lines = append(lines, fmt.Sprintf("%d %x", table.ID, row))
+	f := newFunctionRun(t)
+	f.call(localStep("pay"))
+	rows := map[TableID]int{}
+	for file, state := range map[string]*State{"records.golden": lived(t).a, "records13.golden": f.a} {
+		var lines []string
+		for table := range state.View().Tables() {
+			n := 0
+			for row := range table.Rows {
+				if n++; n <= 2 && len(row) < 2000 {
+					lines = append(lines, fmt.Sprintf("%d %x", table.ID, row))
+				}
 			}
+			rows[table.ID] += n
 		}
-		if n == 0 && table.ID != fragmentsTable {
-			t.Errorf("table %d has no row", table.ID)
+		golden(t, file, lines)
+	}
+	for table, n := range rows {
+		if n == 0 && table != fragmentsTable {
+			t.Errorf("table %d has no row", table)
 		}
 	}
-	golden(t, "records.golden", lines)
 }
 
 func TestLoadRefusesWhatIsNotWhatWasWritten(t *testing.T) {
@@ -481,7 +489,7 @@ func recordLog(t *testing.T, path string) {
 		c := newChaos(t, seed, met)
 		c.seen = func(entry []byte) { fmt.Fprintf(&b, "%x\n", entry) }
 		c.begin(Blank(1), Blank(1))
-		c.must(&RaiseVersion{To: Newest, Seed: 0x5eed_1234_5678_9abc})
+		c.must(&RaiseVersion{To: Newest, Seed: 0x5eed_1234_5678_9abc, ValueSecret: []byte("secret")})
 		c.setUp()
 		for i := range 190 {
 			c.step()

@@ -162,6 +162,8 @@ var commands = [...]declaration{
 	115: {empty[RecordDenials], featureAccess, normal, NoGrowth, noTasks, notMasked, notAudited},
 	116: {empty[SetAuditSink], featureAccess, urgent, NoGrowth, noTasks, notMasked, audit{ofAccess, "audit.sink"}},
 	117: {empty[AcknowledgeAudit], featureAccess, urgent, NoGrowth, noTasks, notMasked, notAudited},
+
+	130: {empty[PauseDispatch], featureDispatchPause, urgent, NoGrowth, noTasks, notMasked, audit{ofRegistry, actionByFields}},
 }
 
 func empty[T any, B interface {

@@ -42,6 +42,7 @@ var opaqueFields = map[string]string{
 	"PlanSchedule.Zones.Data":   "binary",
 	"RecallExecution.Body":      "already in its stored form",
 	"RecallExecution.Shared":    "already in its stored form",
+	"RaiseVersion.ValueSecret":  "binary",
 	"Piece.Bytes":               "binary",
 }
 

@@ -66,6 +66,7 @@ func (s *State) startFailure(e *execution) {
 		s.link(e, func(l *links) { l.failureError = cut(why) })
 		return
 	}
+	s.identify(x, e.failureWork(name))
 	c := s.addExecution(p, x, e.origin(0))
 	s.link(e, func(l *links) { l.failureWorkflow, l.failureName, l.failureError = c.id, name, "" })
 	s.askInput(c)

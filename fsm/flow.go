@@ -392,5 +392,5 @@ func (s *State) emitTask(k EventKind, t *task) {
 
 func (s *State) taskEvent(k EventKind, t *task) Event {
 	return Event{Kind: k, Exec: t.id.Exec, Serial: t.id.Serial, Ref: visibleRef(s, t), Task: t.status,
-		Retry: t.retry, Lost: t.lost, Lease: t.doneLease, Reason: t.reason}
+		Retry: t.retry, Lost: t.rareState().lost, Lease: t.doneLease, Reason: t.reason}
 }

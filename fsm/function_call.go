@@ -76,6 +76,9 @@ func (c *Call) validate() *Rejection {
 type callInfo struct {
 	name   string
 	digest uint64
+	// signature is equal for equal effects of one round, and occurrence numbers them; see identifyCall.
+	signature  uint64
+	occurrence uint32
 	// after is the highest journal number at the time of the call. The call may depend on these results.
 	after   uint32
 	version int32
@@ -93,6 +96,8 @@ func (c *callInfo) fields(f *store.Codec) {
 	store.Signed(f, 5, &c.version)
 	store.Num(f, 6, &c.signal)
 	f.Flag(7, &c.compensation)
+	store.Num(f, 30, &c.signature)
+	store.Num(f, 31, &c.occurrence)
 }
 
 // callOf returns the fragment of the call that t is an attempt of.
@@ -175,6 +180,7 @@ func (s *State) admitCall(e *execution, c *Call) *Rejection {
 func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *AdvanceFunction) *task {
 	f := &fragment{call: callInfo{kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation}}
 	f.id, f.compiled = TaskID{Exec: r.e.id, Serial: r.e.nextSerial}, s.callPlan(&f.call)
+	s.identifyCall(r.e, f, c.Input, report.Drops)
 	s.fragments.Insert(f)
 	n := &f.compiled.Nodes[0]
 	t := s.newTask(r, nodeRef{fragment: f.id.Serial}, n, 0, 0)

@@ -77,6 +77,7 @@ func (s *State) discard(t *task) {
 	s.releaseChild(t)
 	s.dropLogs(t.id)
 	if f, ok := s.fragments.Get(t.id); ok {
+		s.unindexCall(f)
 		s.fragments.Remove(f)
 	}
 	s.tasks.Remove(t)

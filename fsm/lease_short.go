@@ -79,11 +79,11 @@ func (s *State) postponeShortLease(t *task, until Millis) {
 // retriesAtOnce reports whether the retry of an attempt skips its delay. A second lost worker in a row
 // suggests that the task crashes its workers, so the delay applies again.
 func (s *State) retriesAtOnce(t *task) bool {
-	if !t.lost {
+	if !t.rareState().lost {
 		return false
 	}
 	before, ok := s.tasks.Get(TaskID{Exec: t.id.Exec, Serial: t.retriedOf})
-	return !ok || !before.lost
+	return !ok || !before.rareState().lost
 }
 
 func lostWorkerReason(t *task) string {
@@ -113,7 +113,7 @@ func (s *State) verifyShortLease(t *task) error {
 	if t.response != 0 && t.place != placeLeased {
 		return broken(t.id.String(), ": has the response timeout of a lease, but is not leased")
 	}
-	if t.lost && t.open() {
+	if t.rareState().lost && t.open() {
 		return broken(t.id.String(), ": is open although its worker was lost")
 	}
 	return nil

@@ -17,6 +17,8 @@ type links struct {
 	schedule string // the schedule that started this execution
 
 	supersededBy ExecID // the newer execution that replaced it before its first step
+
+	lineage
 }
 
 func (l *links) fields(f *store.Codec) {
@@ -27,6 +29,9 @@ func (l *links) fields(f *store.Codec) {
 	f.Flag(5, &l.truncated)
 	store.Str(f, 6, &l.schedule)
 	execID(f, 7, &l.supersededBy)
+	workID(f, 20, &l.work)
+	store.Num(f, 21, &l.round)
+	store.Num(f, 22, &l.revivals)
 }
 
 // linked returns a copy of the links of an execution.

@@ -122,7 +122,7 @@ func (s *State) newTask(r *run, ref nodeRef, n *def.Node, loop, iteration uint32
 	if loop != 0 { // as Conductor counts
 		t.retry = s.taskAt(r.e, loop).retry
 	}
-	s.assignKey(t)
+	s.assignKey(r.e, t)
 	r.e.nextSerial++
 	r.e.nextSeq++
 	return t

@@ -146,7 +146,8 @@ func (s *State) internQueue(name Queue, limit string) *queue {
 		}
 	}
 	s.nextQueue++
-	q := s.queues.Insert(&queue{id: s.nextQueue, name: name, limit: limit})
+	paused := s.dispatchPaused && !name.onlyComputes()
+	q := s.queues.Insert(&queue{id: s.nextQueue, name: name, limit: limit, paused: paused, pausedWithAll: paused})
 	s.queueIDs[name] = q.id
 	return q
 }
@@ -260,6 +261,9 @@ func (s *State) setQueuePaused(name Queue, paused bool) (Result, *Rejection) {
 	q, ok := s.findQueue(name)
 	if !ok {
 		return Result{}, reject(NotFound, "queue ", quote(string(name)), " not found")
+	}
+	if q.pausedWithAll { // from now on, only an operation on this queue changes it
+		s.mutQueue(q.id).pausedWithAll = false
 	}
 	if q.paused == paused {
 		return Result{Repeated: true}, nil
@@ -396,6 +400,7 @@ func (s *State) grant(e *execution, t *task, o Offer) {
 		ResponseMillis: silence, Hints: hints, Index: s.index, Wants: tt.RuntimeMetadata,
 		Schema: s.enforced(tt.InputSchema), Replay: e.isFunctionTask(t) && s.needsReplay(e),
 		Step: n.Type == def.StepType, Key: s.idempotencyKey(t), Context: s.leaseContext(e, t),
+		ValueSeed: s.valueSeed(e, t),
 	})
 }
 

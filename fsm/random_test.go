@@ -554,6 +554,9 @@ func (c *chaos) verb() Body {
 	case 9:
 		return &PauseQueue{Queue: c.offer().Queue}
 	case 10:
+		if c.a.since(KeysSurviveRestores) && (c.a.dispatchPaused || c.index%8 == 0) {
+			return &PauseDispatch{Resume: c.a.dispatchPaused}
+		}
 		return &ResumeQueue{Queue: c.offer().Queue}
 	case 11:
 		names := c.taskNames()

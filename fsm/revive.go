@@ -89,6 +89,7 @@ func (s *State) revive(e *execution, mode revivalMode, phase revivalPhase) *exec
 	}
 	s.link(e, func(l *links) { l.failureError = "" })
 	s.trackRun(e.linked().schedule, e.id)
+	s.countRevival(e, mode)
 	e.lastRetried = s.now
 	if mode == reviveRestart {
 		e.lastRetried = 0

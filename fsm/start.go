@@ -104,16 +104,16 @@ func (c *StartExecution) do(s *State) (Result, *Rejection) {
 		return Result{}, reject(Exhausted, "the server has too much pending background work; try again later").
 			inVersion7("too much unfinished background work: ask again later")
 	}
-	return s.start(c, true, s.scratch.principal, s.callerOrigin())
+	return s.start(c, true, s.scratch.principal, s.callerOrigin(), WorkID{})
 }
 
 // startAsked is startExecution for those who may start even while much waits: steps of
 // executions that are there. Their input is checked once the execution is made.
 func (s *State) startAsked(c *StartExecution, origin traceOrigin) (Result, *Rejection) {
-	return s.start(c, false, "", origin)
+	return s.start(c, false, "", origin, WorkID{})
 }
 
-func (s *State) start(c *StartExecution, proven bool, startedBy string, origin traceOrigin) (Result, *Rejection) {
+func (s *State) start(c *StartExecution, proven bool, startedBy string, origin traceOrigin, work WorkID) (Result, *Rejection) {
 	compiled, rej := s.planToStart(c)
 	if rej != nil {
 		return Result{}, rej
@@ -141,6 +141,7 @@ func (s *State) start(c *StartExecution, proven bool, startedBy string, origin t
 			return Result{}, rej
 		}
 	}
+	s.identify(x, work)
 	e := s.addExecution(p, x, origin)
 	if !proven {
 		s.askInput(e)

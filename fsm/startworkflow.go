@@ -17,7 +17,7 @@ func (s *State) startByTask(e *execution, t *task) {
 	var res Result
 	if failure == "" {
 		var rej *Rejection
-		if res, rej = s.start(c, false, e.startedBy, e.origin(t.id.Serial)); rej != nil {
+		if res, rej = s.start(c, false, e.startedBy, e.origin(t.id.Serial), s.childWork(e, t)); rej != nil {
 			failure = s.storedReason(rej)
 		}
 	}

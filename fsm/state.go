@@ -57,6 +57,10 @@ type scalars struct {
 	leftWithKey uint64
 	// evidenceFrom outdates evidence about any archived execution from before this index.
 	evidenceFrom uint64
+	// valueSecret is random, never changes once it is set, and is never returned to a client; see valueSeed.
+	valueSecret string
+	// dispatchPaused means that new queues begin paused; see PauseDispatch.
+	dispatchPaused bool
 	// access is nil until the cluster requires its key.
 	access *accessSettings
 	// noShortExpiryBefore protects short leases after an election.
@@ -241,6 +245,8 @@ func (s *scalars) fields(f *store.Codec) {
 	store.Optional(f, 36, &s.tracing, (*tracingState).fields)
 	store.Num(f, 37, &s.spansMade)
 	store.Num(f, 38, &s.spansSent)
+	store.Str(f, 50, &s.valueSecret)
+	f.Flag(51, &s.dispatchPaused)
 }
 
 // planOf is the compiled plan of an execution.

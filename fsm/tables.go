@@ -190,6 +190,7 @@ type tables struct {
 	failFast        *store.Rows[failFastKey, none]
 
 	compensations *store.Rows[compensationKey, recordedCompensation]
+	equalCalls    *store.Rows[equalCallKey, none]
 }
 
 func newTables(log *store.Log) tables {
@@ -299,6 +300,7 @@ func (t *tables) enterFlowControl(set *store.Set) {
 	store.AddRows(set, 72, &t.movedSubqueues, compareSubqueue, subqueuePlaceFields)
 	store.AddRows(set, 73, &t.failFast, compareFailFast, failFastFields)
 	store.AddRows(set, 76, &t.compensations, TaskID.Compare, compensationFields)
+	store.AddRows(set, 90, &t.equalCalls, compareEqualCalls, equalCallFields)
 }
 
 // plan is the compiled form of a definition's bytes, shared by every registered
@@ -375,6 +377,8 @@ type queue struct {
 	leased   uint32
 	paused   bool
 	seen     Millis // last time a worker is known to have asked, kept for domains
+	// pausedWithAll means that PauseDispatch has paused the queue, and will resume it.
+	pausedWithAll bool
 }
 
 func (q *queue) Key() queueID { return q.id }
@@ -390,6 +394,7 @@ func (q *queue) Fields(f *store.Codec) {
 	f.Flag(9, &q.shared)
 	store.List(f, 10, &q.lanes, (*lane).fields)
 	store.Num(f, 11, &q.nextLane)
+	f.Flag(30, &q.pausedWithAll)
 }
 
 // detach gives a copy of a queue its own lanes.

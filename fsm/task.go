@@ -37,6 +37,8 @@ type task struct {
 	suspended bool
 	// local is set if the task's last lease went to its function's worker without an offer.
 	local bool
+	// derivesKey is set for a first attempt whose idempotency key is computed by stepWork instead of being stored.
+	derivesKey bool
 
 	// An open record is in exactly one place, a terminal one in none. A ready one has a row
 	// in ready under queue, lane and rank; a leased one has a row in leases under holder, and
@@ -45,7 +47,6 @@ type task struct {
 	returned bool    // its lease came back unused: it keeps its rank
 	job      jobKind // what the server itself has to do before the record goes on
 	grants   uint8   // leases to workers of the server, for its job or for this attempt
-	lost     bool    // the attempt timed out because its short lease expired
 	queue    queueID // where it waits when ready or delayed, and came from when leased
 	lane     uint32  // of the queue, when ready
 	polls    uint32
@@ -183,6 +184,7 @@ func (t *task) Fields(f *store.Codec) {
 	if t.rare != nil {
 		store.Num(f, 96, &t.rare.compensation)
 	}
+	t.workFields(f)
 }
 
 // head is the fields that say which attempt at which step it is, and how it stands.
@@ -255,6 +257,7 @@ type rareState struct {
 	assigned   *assignment // HUMAN: as the last verb left it, nil before one
 	superseded []string    // workers that had the task before a rerun and never reported on it
 	key        keyOrigin
+	lost       bool       // the attempt timed out because its short lease expired
 	items      *loopItems // DO_WHILE: nil unless it iterates over a list
 	// compensation is the number of the compensation that this attempt or an earlier one has recorded.
 	compensation uint32
@@ -263,7 +266,7 @@ type rareState struct {
 }
 
 func (r *rareState) empty() bool {
-	return r.assigned == nil && r.superseded == nil && r.key == keyOrigin{} && r.items == nil && r.limits == "" && r.spared == sparing{} &&
+	return !r.lost && r.assigned == nil && r.superseded == nil && r.key == keyOrigin{} && r.items == nil && r.limits == "" && r.spared == sparing{} &&
 		r.compensation == 0
 }
 

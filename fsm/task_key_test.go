@@ -35,8 +35,9 @@ func TestAttemptsShareAKeyUntilARerunOrRestart(t *testing.T) {
 	w, keys := newTwin(t), newKeyLog(t)
 	id := startPayment(w, `,"retryCount":1,"retryDelaySeconds":0`)
 	first := keys.want("first run", w.mustPoll("pay"))
-	if stored, _ := w.a.tasks.Get(first.Task); first.Key.String() != first.Task.String() || stored.rare != nil {
-		t.Errorf("got the key %s and the stored state %v, want the task id and nothing stored", first.Key, stored.rare)
+	const want = "55a8bb75-c555-8f77-b796-ca1115940589" // the derivation must never change
+	if stored, _ := w.a.tasks.Get(first.Task); first.Key.String() != want || stored.rare != nil {
+		t.Errorf("got the key %s and the stored state %v, want %s and nothing stored", first.Key, stored.rare, want)
 	}
 	w.failTask(first)
 	w.failTask(keys.want("first run", w.mustPoll("pay")))
@@ -81,36 +82,21 @@ func TestRerunKeepsTheKeyOfAnInterruptedBranch(t *testing.T) {
 	keys.want("ship again", w.mustPoll("ship"))
 }
 
-func TestRestoresKeepOldKeysAndIssueDifferentNewOnes(t *testing.T) {
+func TestRestoresOfVersion12KeepOldKeysAndIssueDifferentNewOnes(t *testing.T) {
 	original, keys := newTwin(t), newKeyLog(t)
+	original.a.version, original.b.version = Version12, Version12
 	original.must(&BeginTerm{Node: testNode, Seed: 1})
 	original.taskType(`{"name":"pay","retryDelaySeconds":0}`)
 	original.define(`{"name":"twice","tasks":[{"name":"pay","taskReferenceName":"a"},{"name":"pay","taskReferenceName":"b"}]}`)
 	original.start("twice", `{}`)
 	running := keys.want("a", original.mustPoll("pay"))
 
-	clusters := map[string]*twin{"original": original}
-	for name, seed := range map[string]uint64{"first restore": 1 << 20, "second restore": 1 << 30} {
-		load := func() *State {
-			v := original.a.View()
-			s, err := Load(copyTables(v), v.Digest(), Loading{Spill: aside})
-			if err != nil {
-				t.Fatal(err)
-			}
-			return s
-		}
-		w := newTwin(t)
-		w.begin(load(), load())
-		w.index, w.now = original.index, original.now
-		w.must(&RaiseIncarnation{To: original.a.incarnation + 1})
-		w.must(&BeginTerm{Node: testNode, Seed: seed})
-		clusters[name] = w
-	}
-	for name, w := range clusters {
+	for i, w := range original.withRestores() {
+		name := "cluster " + itoa(int64(i))
 		w.failTask(running)
 		w.complete(keys.want("a", w.mustPoll("pay")), `{}`)
-		w.failTask(keys.want("b in the "+name, w.mustPoll("pay")))
-		keys.want("b in the "+name, w.mustPoll("pay"))
+		w.failTask(keys.want("b in "+name, w.mustPoll("pay")))
+		keys.want("b in "+name, w.mustPoll("pay"))
 	}
 }
 

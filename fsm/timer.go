@@ -308,7 +308,10 @@ func (s *State) timeOut(e *execution, t *task, n *def.Node, what deadlineKind) {
 	reason := s.timeOutReason(t, n, tt, what)
 	s.noteFailure(t, what != dueAttempt && what != dueResponse, 0)
 	t = s.endTask(r, t, TaskStatusTimedOut, reason)
-	t.lost = what == dueShortLease
+	if rare := t.rareState(); what == dueShortLease {
+		rare.lost = true
+		t.rare = &rare
+	}
 	s.emitTask(TaskTimedOut, t)
 	ends := what != dueResponse && what != dueShortLease && what != dueLease && what != dueAnswer && tt.TimeoutPolicy == def.TimeOutWorkflow
 	ends = ends && (n.Called == 0 || tt.EndsFunction()) && !r.e.compensating()

@@ -26,7 +26,8 @@ type twin struct {
 	blind  bool               // a record is wrong on purpose: no Verify
 	// restoreEvery restores the second machine from a snapshot after so many entries.
 	restoreEvery uint64
-	ledger       *spanLedger // checks the spans, unless it is nil
+	keyOwners    map[WorkID]TaskID // see checkKeys
+	ledger       *spanLedger       // checks the spans, unless it is nil
 }
 
 func newTwin(t testing.TB) *twin {
@@ -109,6 +110,7 @@ func (w *twin) apply(e *Entry) *Applied {
 	if w.blind {
 		return out
 	}
+	w.checkKeys(out)
 	if w.ledger != nil {
 		w.ledger.check(w.t, w.a, out, other)
 	}

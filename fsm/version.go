@@ -1,6 +1,10 @@
 package fsm
 
-import "github.com/pawlhq/pawl/fsm/store"
+import (
+	"encoding/hex"
+
+	"github.com/pawlhq/pawl/fsm/store"
+)
 
 // Version counts what entries mean. Nodes of different programs apply the same log while
 // a cluster is upgraded, and an old log is applied anew by every later program, so an
@@ -42,11 +46,14 @@ func (v View) Version() Version { return v.s().version }
 type RaiseVersion struct {
 	To   Version
 	Seed uint64 // as in BeginTerm, for a cluster that is upgraded within a term
+	// ValueSecret has ValueSecretSize random bytes if To is at least KeysSurviveRestores. State keeps the first one.
+	ValueSecret []byte
 }
 
 func (c *RaiseVersion) fields(f *store.Codec) {
 	version(f, 1, &c.To)
 	store.Num(f, 2, &c.Seed)
+	f.Bytes(3, &c.ValueSecret)
 }
 
 func (c *RaiseVersion) validate() *Rejection {
@@ -73,6 +80,9 @@ func (c *RaiseVersion) do(s *State) (Result, *Rejection) {
 		s.wakeLimits("")
 	}
 	s.version = c.To
+	if s.valueSecret == "" && s.since(KeysSurviveRestores) {
+		s.valueSecret = hex.EncodeToString(c.ValueSecret)
+	}
 	if s.since(IDsAreSeeded) {
 		s.seedIDs(c.Seed)
 	}

@@ -221,10 +221,7 @@ func leased(m *apiv1.LeasedTask, l *fsm.Leased) {
 	m.ResponseMillis = int64(l.ResponseMillis)
 	m.Replay, m.Step = l.Replay, l.Step
 	m.Traceparent, m.Tracestate = l.Context.Traceparent(), l.Context.State
-	m.IdempotencyKey = m.TaskId
-	if l.Key != (fsm.TaskKey{First: l.Task}) { // most keys equal the task id, which is already formatted
-		m.IdempotencyKey = l.Key.String()
-	}
+	m.IdempotencyKey, m.CompensatedKey, m.ValueSeed = l.Key.String(), l.CompensatedKey, l.ValueSeed.Bytes()
 	m.RuntimeMetadata = nil
 	if len(l.Told) > 0 {
 		m.RuntimeMetadata = make(map[string]string, len(l.Told))

@@ -41,12 +41,23 @@ func (q *queues) Get(ctx context.Context, req *apiv1.GetQueueRequest) (*apiv1.Ge
 
 // Pause stops the hand-out of a queue's tasks.
 func (q *queues) Pause(ctx context.Context, req *apiv1.PauseQueueRequest) (*apiv1.PauseQueueResponse, error) {
-	at, err := q.s.changed(ctx, req.RequestId, &fsm.PauseQueue{Queue: fsm.Queue(req.Name)})
+	at, err := q.s.changed(ctx, req.RequestId, switchQueue(fsm.Queue(req.Name), false))
 	return &apiv1.PauseQueueResponse{Position: at}, err
 }
 
 // Resume undoes Pause.
 func (q *queues) Resume(ctx context.Context, req *apiv1.ResumeQueueRequest) (*apiv1.ResumeQueueResponse, error) {
-	at, err := q.s.changed(ctx, req.RequestId, &fsm.ResumeQueue{Queue: fsm.Queue(req.Name)})
+	at, err := q.s.changed(ctx, req.RequestId, switchQueue(fsm.Queue(req.Name), true))
 	return &apiv1.ResumeQueueResponse{Position: at}, err
+}
+
+// switchQueue returns the command that pauses or resumes one queue, or all of them.
+func switchQueue(name fsm.Queue, resume bool) fsm.Body {
+	switch {
+	case name == fsm.AllQueues:
+		return &fsm.PauseDispatch{Resume: resume}
+	case resume:
+		return &fsm.ResumeQueue{Queue: name}
+	}
+	return &fsm.PauseQueue{Queue: name}
 }

@@ -63,6 +63,9 @@ const KeyedLeases Kind = 58
 // TracedLeases replaces KeyedLeases for a node that supports State version 12. Each lease also has its trace context.
 const TracedLeases Kind = 63
 
+// IdentifiedLeases replaces TracedLeases for a node that supports State version 13. Each lease also has the identity of its work.
+const IdentifiedLeases Kind = 62
+
 // What nodes say before they are members of one cluster.
 const (
 	Promise Kind = 64 + iota // asks for, or withdraws, the promise to one initiator

@@ -21,6 +21,7 @@ type restoreFlags struct {
 	check           bool
 	allowIncomplete bool
 	revokeTokens    bool
+	paused          bool
 	time            string
 	target          store.Target
 	keys            backup.Keys
@@ -52,6 +53,7 @@ secret again after the restore.`,
 	c.Flags().BoolVar(&r.check, "check", false, "restore into a temporary directory, and exit with 1 if anything is damaged or missing")
 	c.Flags().BoolVar(&r.allowIncomplete, "allow-incomplete-history", false, "restore even if archived executions are missing; the new cluster reports the gap")
 	c.Flags().BoolVar(&r.revokeTokens, "revoke-tokens", false, "delete the tokens of all accounts, so that none that was revoked after the backup is valid again")
+	c.Flags().BoolVar(&r.paused, "paused", false, "dispatch no task until you run: pawl queue resume '*'")
 	c.Flags().Uint64Var(&r.target.Index, "index", 0, "restore up to this log index")
 	c.Flags().StringVar(&r.time, "time", "", "restore up to this time, such as 2026-12-01T11:59:00Z")
 	c.Flags().StringVar(&r.target.Cluster, "cluster", "", "id of the cluster, if the store has several; by default the most recently restored one")
@@ -80,7 +82,7 @@ func (r *restoreFlags) run(cmd *cobra.Command, g *globals, name string) error {
 	if err := r.checkHistory(cmd, g, b, summary); err != nil {
 		return err
 	}
-	b.RevokeTokens = r.revokeTokens
+	b.RevokeTokens, b.Paused = r.revokeTokens, r.paused
 	if n := b.AccountTokens(); n > 0 && !r.revokeTokens && !r.check {
 		fmt.Fprintf(cmd.ErrOrStderr(), "pawl: warning: the backup has %s, and any that were revoked later are valid again; "+
 			"revoke them after the start, or restore with --revoke-tokens\n", count(n, "account token"))

@@ -137,11 +137,14 @@ func wouldPoll(ctx context.Context, c *pawl.Client, r *apiv1.PollTasksRequest) (
 }
 
 func wouldSwitchQueue(ctx context.Context, c *pawl.Client, name string, pause bool) (string, error) {
-	res, err := c.Queues().Get(ctx, &apiv1.GetQueueRequest{Name: name})
 	verb, state := "resume", "not paused"
 	if pause {
 		verb, state = "pause", "paused"
 	}
+	if fsm.Queue(name) == fsm.AllQueues {
+		return verb + " all queues, except those that are paused by name", nil
+	}
+	res, err := c.Queues().Get(ctx, &apiv1.GetQueueRequest{Name: name})
 	if res.GetQueue().GetPaused() == pause {
 		return "change nothing: queue " + name + " is " + state, err
 	}

@@ -78,7 +78,7 @@ func limited(is bool, text string) string {
 
 func newQueuePause(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "pause QUEUE", Short: "Pause task dispatch from a queue", Example: "  pawl queue pause charge_card", Args: wantArgs(1, 1),
+		Use: "pause QUEUE", Short: "Pause task dispatch from a queue, or from all queues", Example: "  pawl queue pause charge_card\n  pawl queue pause '*'", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.PauseQueueRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
@@ -94,7 +94,7 @@ func newQueuePause(g *globals) *cobra.Command {
 
 func newQueueResume(g *globals) *cobra.Command {
 	return withDryRun(&cobra.Command{
-		Use: "resume QUEUE", Short: "Resume task dispatch from a queue", Example: "  pawl queue resume charge_card", Args: wantArgs(1, 1),
+		Use: "resume QUEUE", Short: "Resume task dispatch from a queue, or from all queues", Example: "  pawl queue resume charge_card\n  pawl queue resume '*'", Args: wantArgs(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			req := &apiv1.ResumeQueueRequest{Name: args[0]}
 			return g.change(cmd, req, func(ctx context.Context, c *pawl.Client) error {
