@@ -311,6 +311,7 @@ const (
 	bitItems
 	bitAdvance // only in response to a command that older nodes do not send
 	bitTraced  // each receipt has a trace context, which exists only once all nodes support tracing
+	bitNotices // lease notices exist only once all nodes can read them
 )
 
 func writeResult(w *wire.Writer, o fsm.Outcome) {
@@ -334,6 +335,9 @@ func writeResult(w *wire.Writer, o fsm.Outcome) {
 			bits |= bitTraced
 		}
 	}
+	if len(res.Notices) > 0 {
+		bits |= bitNotices
+	}
 	w.Byte(bits)
 	w.Byte(o.Position.Incarnation)
 	w.Uint(uint64(o.Position.Group))
@@ -354,6 +358,13 @@ func writeResult(w *wire.Writer, o fsm.Outcome) {
 	}
 	if res.Advance != nil {
 		writeAdvance(w, res.Advance, bits&bitTraced != 0)
+	}
+	if len(res.Notices) > 0 {
+		w.Uint(uint64(len(res.Notices)))
+		for _, n := range res.Notices {
+			w.Bool(n.CancelRequested)
+			w.Bool(n.Dropped)
+		}
 	}
 }
 
@@ -415,6 +426,11 @@ func readResult(r *wire.Reader) fsm.Outcome {
 	}
 	if bits&bitAdvance != 0 {
 		o.Result.Advance = readAdvance(r, bits&bitTraced != 0)
+	}
+	if bits&bitNotices != 0 {
+		for range r.Count() {
+			o.Result.Notices = append(o.Result.Notices, fsm.LeaseNotice{CancelRequested: r.Byte() != 0, Dropped: r.Byte() != 0})
+		}
 	}
 	return o
 }

@@ -200,6 +200,8 @@ func (s *State) doItem(i item) (again bool) {
 		s.startFailure(e)
 	case itemCancel:
 		return s.cancelMore(e, i)
+	case itemForce:
+		return s.forceMore(e, i)
 	case itemAdmit:
 		s.admit(e)
 	case itemJoined:

@@ -237,8 +237,18 @@ type Result struct {
 	Items []BulkItem
 	// Advance is the response to an AdvanceFunction.
 	Advance *Advanced
+	// Notices answers the items of an ExtendLeases, up to the last one that has a notice.
+	Notices []LeaseNotice
 	// Rejection says why the command was refused; nil when it was done.
 	Rejection *Rejection
+}
+
+// Notice returns the notice for an item of an ExtendLeases.
+func (r *Result) Notice(item int) LeaseNotice {
+	if item < len(r.Notices) {
+		return r.Notices[item]
+	}
+	return LeaseNotice{}
 }
 
 // BulkItem is the answer to one execution of a Bulk.

@@ -174,6 +174,10 @@ func (s *State) startCompensation(r *run) bool {
 	if !r.e.compensated() {
 		r.e.saga.first = r.e.nextSerial
 	}
+	if c.call.name != "" {
+		s.startFunctionCompensation(r, c)
+		return true
+	}
 	f := s.compensationFragment(r.e, c.step)
 	n := &f.compiled.Nodes[0]
 	t := s.newTask(r, nodeRef{fragment: f.id.Serial}, n, 0, 0)
@@ -278,12 +282,16 @@ func (s *State) closeSaga(e *execution) {
 			list = append(expr.AppendString(append(list, `,"reason":`...), t.reason), '}')
 		}
 	}
-	list = append(list, ']')
+	s.addToOutput(e, failedCompensationsKey, append(list, ']'))
+}
+
+// addToOutput adds a list to the output of an execution that has ended.
+func (s *State) addToOutput(e *execution, key string, list []byte) {
 	out, err := s.renderWithin(e, e.output)
-	if err != nil || len(out)+len(list)+len(failedCompensationsKey)+len(`,"":`) > MaxPayload {
+	if err != nil || len(out)+len(list)+len(key)+len(`,"":`) > MaxPayload {
 		out = []byte(emptyObject) // the tasks still have their outputs
 	}
-	e.output = raw(expr.SetKey(out, failedCompensationsKey, list))
+	e.output = raw(expr.SetKey(out, key, list))
 }
 
 // cancelOrphan lets a function, or a child with compensations, compensate after its parent has stopped waiting for it,

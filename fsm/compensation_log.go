@@ -27,6 +27,7 @@ type recordedCompensation struct {
 	step    Data   // def.Compensation.Step
 	input   Data
 	failure string // the reason why the input could not be evaluated
+	call    compensationCall
 }
 
 func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensation) {
@@ -35,6 +36,9 @@ func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensat
 	data(f, 3, &c.step)
 	data(f, 4, &c.input)
 	store.Str(f, 5, &c.failure)
+	if f.Has(6) || !f.Reading() && c.call.name != "" {
+		f.Message(6, c.call.fields)
+	}
 }
 
 func (c *recordedCompensation) size() uint64 { return uint64(c.step.size() + c.input.size()) }
@@ -89,6 +93,10 @@ func (s *State) recordEnded(r *run) {
 // recordCompensation records the compensation of an attempt that has ended. It replaces the row of an earlier
 // attempt, so a step is undone once. The caller must be allowed to change e.
 func (s *State) recordCompensation(e *execution, t *task) {
+	if e.isCall(t) {
+		s.recordDeclared(e, t)
+		return
+	}
 	if !s.hasCompensations(e) || e.isCompensation(t) {
 		return
 	}
@@ -96,18 +104,24 @@ func (s *State) recordCompensation(e *execution, t *task) {
 	if c == nil || !s.mayHaveEffect(e, t) || c.OnlyIfCompleted && t.status != TaskStatusCompleted {
 		return
 	}
-	x, rare := e.mutSaga(), t.rareState()
+	rare := t.rareState()
 	if old, ok := s.compensations.Get(compensationKey{Exec: e.id, Serial: rare.compensation}); ok {
 		s.dropCompensation(e, compensationKey{Exec: e.id, Serial: rare.compensation}, old)
 	}
 	row := recordedCompensation{ref: visibleRef(s, t), step: raw(c.Step)}
 	row.input, row.failure = s.compensationInput(e, t, c, name)
+	rare.compensation = s.addCompensation(e, row)
+	s.tasks.Mut(t).rare = &rare
+}
+
+// addCompensation adds the newest row of an execution, and returns its number.
+func (s *State) addCompensation(e *execution, row recordedCompensation) uint32 {
+	x := e.mutSaga()
 	x.last, x.bytes = x.last+1, x.bytes+row.size()
 	e.bulky = e.bulky || row.size() > largePayload
 	s.compensations.Put(compensationKey{Exec: e.id, Serial: x.last}, row)
 	s.spend(1 + int(row.size())/payloadUnit)
-	rare.compensation = x.last
-	s.tasks.Mut(t).rare = &rare
+	return x.last
 }
 
 // inheritCompensation lets a new attempt replace the compensation that an earlier attempt of its step has recorded.

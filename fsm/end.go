@@ -60,12 +60,13 @@ type ending struct {
 	// immediate skips the compensations, also those of children. compensated means that they have run.
 	immediate, compensated bool
 	canceled               bool
+	stopped                bool // the function has finished stopping
 }
 
 // end ends the execution at once for every reader. Records that are still open are
 // swept behind it.
 func (s *State) end(r *run, status Status, reason string, how ending) {
-	if s.deferEnd(r, status, reason, how) {
+	if s.deferFunctionEnd(r, status, reason, how) || s.deferEnd(r, status, reason, how) {
 		return
 	}
 	e := r.e
@@ -87,6 +88,7 @@ func (s *State) end(r *run, status Status, reason string, how ending) {
 		e.reason = cut(failure)
 	}
 	e.output = output
+	s.listUnconfirmed(e)
 	s.closeSaga(e)
 	r.stop = true
 	r.batch, r.fin, r.joins, r.loops = r.batch[:0], r.fin[:0], r.joins[:0], r.loops[:0]

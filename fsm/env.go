@@ -357,7 +357,7 @@ func typeName(n *def.Node) *string {
 		return &forkType
 	case n.Called == def.CallSignal:
 		return &waitType
-	case n.Called == def.CallValue:
+	case n.Called != 0 && n.Kind == def.Noop:
 		return &noopType
 	}
 	return &n.Type

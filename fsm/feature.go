@@ -10,6 +10,8 @@ var (
 	featureBase     = &Feature{Since: Version1}
 	featureByFields = &Feature{} // the command's feature method decides
 
+	featureFunctionSagas = &Feature{FunctionSagas, "function protocol 2 and forced cancellation are unavailable until all nodes are upgraded"}
+
 	featureScheduleHold = &Feature{Version2, "schedules cannot be paused all at once until all nodes are upgraded"}
 	featureMembers      = &Feature{Version2, "members cannot be changed until all nodes are upgraded"}
 	featureArchive      = &Feature{finishedAreArchived, "archiving is unavailable until all nodes are upgraded"}

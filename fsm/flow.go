@@ -43,7 +43,10 @@ func (s *State) leave(r *run) {
 	if s.mayRun(r.e) && !r.e.compensating() {
 		s.advance(r)
 	}
-	if s.recordEnded(r); r.e.compensating() {
+	if s.recordEnded(r); r.e.stopping() {
+		s.continueStop(r)
+	}
+	if r.e.compensating() {
 		s.compensate(r)
 	}
 	if !r.idle() && !r.e.status.Terminal() {
@@ -159,7 +162,7 @@ func (s *State) heldRows(e *execution, first, last heldList, limit int) []heldKe
 
 // complete ends the execution when nothing can happen any more. A function does not wait for its open calls.
 func (s *State) complete(r *run) {
-	if r.stop || r.e.status != Running || !r.e.ended || r.e.open > 0 && r.e.function == nil || !r.idle() || s.holds(r.e) {
+	if r.stop || r.e.status != Running || !r.e.ended || r.e.stopping() || r.e.open > 0 && r.e.function == nil || !r.idle() || s.holds(r.e) {
 		return
 	}
 	if r.e.permBad > 0 {
@@ -243,7 +246,11 @@ func (s *State) continueFrom(r *run, t *task) {
 		s.finishCall(r, t)
 		return
 	}
-	if len(r.ended) > 0 || r.e.saga != nil {
+	if r.e.stopping() {
+		s.finishStoppedAttempt(r, t)
+		return
+	}
+	if r.e.function == nil && (len(r.ended) > 0 || r.e.saga != nil) {
 		if s.failIfTooManyCompensations(r) {
 			return
 		}

@@ -24,9 +24,26 @@ type functionState struct {
 	cause uint32
 	// cancelBelow is 0 unless the execution is canceled. Calls with a lower id were made before the cancellation.
 	cancelBelow uint32
-	// interrupted means that the cancellation has interrupted a call, so later calls run normally.
+	// interrupted means that the cancellation has interrupted a call or has a record, so later calls run normally.
 	interrupted  bool
 	cancelReason string
+	// cancelEntry is the journal number of the newest cancellation record. repeats counts the requests after the first.
+	cancelEntry, repeats uint32
+
+	// protocol2 means that the most recent report used protocol 2, and pinned that all further reports must.
+	protocol2, pinned bool
+	// workerSaga is the id of the first compensation that a protocol 1 worker called before a protocol 2 worker took over.
+	workerSaga uint32
+	// lastEffect is the journal number of the newest result of an effect. The code has acted on the results up to acted.
+	lastEffect, acted uint32
+	// dropped counts the attempts that stayed open after their drop and that the flow has not finished.
+	dropped uint32
+	// stop is set while the function is stopping. stopped stays set afterwards, and stopAnnounced means that it has a record.
+	stop                   *functionStop
+	stopped, stopAnnounced bool
+	// These lists are never changed in place.
+	unconfirmed      []uint32 // ascending ids of calls
+	changedArguments []string // reference names
 }
 
 func (x *functionState) fields(f *store.Codec) {
@@ -36,6 +53,19 @@ func (x *functionState) fields(f *store.Codec) {
 	store.Num(f, 4, &x.cancelBelow)
 	f.Flag(5, &x.interrupted)
 	store.Str(f, 6, &x.cancelReason)
+	store.Num(f, 7, &x.cancelEntry)
+	store.Num(f, 8, &x.repeats)
+	f.Flag(9, &x.protocol2)
+	f.Flag(10, &x.pinned)
+	store.Num(f, 11, &x.workerSaga)
+	store.Num(f, 12, &x.lastEffect)
+	store.Num(f, 13, &x.acted)
+	store.Num(f, 14, &x.dropped)
+	store.Optional(f, 15, &x.stop, (*functionStop).fields)
+	f.Flag(16, &x.stopped)
+	f.Flag(17, &x.stopAnnounced)
+	store.Each(f, 18, &x.unconfirmed, store.Num)
+	store.Each(f, 19, &x.changedArguments, store.Str)
 }
 
 // newFunctionState returns the initial state for an execution of a plan, or nil if the plan is no function.
@@ -105,6 +135,15 @@ func (s *State) wakeFunction(r *run, t *task) {
 	s.emitTask(TaskReady, t)
 }
 
+// wakeUnlessPaused wakes a suspended function now, or when its execution is resumed.
+func (s *State) wakeUnlessPaused(r *run, fn *task) {
+	if r.e.status == Paused {
+		r.batch = addSorted(r.batch, fn.id.Serial)
+		return
+	}
+	s.wakeFunction(r, fn)
+}
+
 // failFunction ends an execution whose function has failed, was canceled, or has no attempt left.
 func (s *State) failFunction(r *run, t *task) {
 	status, reason := Failed, t.reason
@@ -131,8 +170,9 @@ func refusedForFunction(e *execution, operation string) *Rejection {
 // RegisterFunction registers the definition of a function, unless that version exists. It changes no definition,
 // and it never puts a function in front of a JSON workflow with the same name.
 type RegisterFunction struct {
-	Name    string
-	Version int32
+	Name     string
+	Version  int32
+	Protocol uint32 // of the worker
 }
 
 // maxFunctionName leaves space for the version in the name of the function's queue.
@@ -141,6 +181,7 @@ const maxFunctionName = MaxName - len(".v2147483647")
 func (c *RegisterFunction) fields(f *store.Codec) {
 	store.Str(f, 1, &c.Name)
 	store.Signed(f, 2, &c.Version)
+	store.Num(f, 3, &c.Protocol)
 }
 
 func (c *RegisterFunction) validate() *Rejection {
@@ -150,12 +191,12 @@ func (c *RegisterFunction) validate() *Rejection {
 	case len(c.Name) > maxFunctionName:
 		return badField("name", "has ", itoa(int64(len(c.Name))), " bytes; at most ", itoa(int64(maxFunctionName)), " are allowed")
 	}
-	return checkName("name", c.Name, true)
+	return first(checkName("name", c.Name, true), checkProtocol(c.Protocol))
 }
 
 func (c *RegisterFunction) do(s *State) (Result, *Rejection) {
-	if !s.since(DurableFunctions) {
-		return Result{}, featureFunctions.Unavailable()
+	if !s.since(c.feature().Since) {
+		return Result{}, c.feature().Unavailable()
 	}
 	d, exists := s.lookup(c.Name, c.Version)
 	if !exists {

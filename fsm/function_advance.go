@@ -13,9 +13,9 @@ const MaxAdvanceCalls = 256
 // alwaysAdmittedCalls is the number of calls that a command may make although its entry has no budget left.
 const alwaysAdmittedCalls = 8
 
-// AdvanceFunction records the progress of a leased function. It applies Done, Calls, Drops and Then in that order,
-// and is safe to repeat. While the execution is paused, it applies only Done and suspends the function.
-// Result.Advance has the response.
+// AdvanceFunction records the progress of a leased function. It applies Done, Calls, Drops, Interrupts, Notes and
+// Then in that order, and is safe to repeat. While the execution is paused, it applies only Done and suspends the
+// function. Result.Advance has the response.
 type AdvanceFunction struct {
 	Task  TaskID
 	Lease Lease
@@ -32,6 +32,14 @@ type AdvanceFunction struct {
 	Cause   string // ThenFail: the reference name of the call that caused the failure, if any
 	// StepLease requests short leases for the steps that are leased locally.
 	StepLease LeaseRequest
+
+	// Protocol is the version of the function protocol. The remaining fields require version 2.
+	Protocol   uint32
+	Interrupts []string // reference names of calls to interrupt as a cancellation does
+	Notes      []CallNote
+	// Partial means that the function may have made calls that the report does not contain.
+	Partial    bool
+	OnContinue OnContinue
 }
 
 // StepResult is the successful result of a step, with the step's own lease.
@@ -112,6 +120,11 @@ func (c *AdvanceFunction) fields(f *store.Codec) {
 	store.Str(f, 10, &c.Cause)
 	store.Num(f, 11, &c.StepLease.Millis)
 	f.Flag(12, &c.StepLease.Overrides)
+	store.Num(f, 13, &c.Protocol)
+	store.Each(f, 14, &c.Interrupts, store.Str)
+	store.List(f, 15, &c.Notes, (*CallNote).fields)
+	f.Flag(16, &c.Partial)
+	store.Num(f, 17, &c.OnContinue)
 }
 
 func (x *StepResult) fields(f *store.Codec) {
@@ -148,7 +161,7 @@ func (c *AdvanceFunction) validate() *Rejection {
 		}
 	}
 	return first(checkTask("task", c.Task), checkLease(c.Lease), checkObject("output", c.Payload),
-		checkText("reason", c.Reason), checkName("cause", c.Cause, false))
+		checkText("reason", c.Reason), checkName("cause", c.Cause, false), c.validateProtocol())
 }
 
 // clone returns a copy whose payloads can be replaced.
@@ -163,6 +176,9 @@ func (c *AdvanceFunction) clone() *AdvanceFunction {
 }
 
 func (c *AdvanceFunction) do(s *State) (Result, *Rejection) {
+	if c.Protocol != 0 && !s.since(FunctionSagas) {
+		return Result{}, featureFunctionSagas.Unavailable()
+	}
 	fn, finished, rej := s.fenced(c.Task, c.Lease)
 	if rej != nil {
 		return Result{}, rej
@@ -177,8 +193,11 @@ func (c *AdvanceFunction) do(s *State) (Result, *Rejection) {
 		return res, nil
 	case e.sweep != sweepNone:
 		return Result{}, busy(e)
-	case len(c.Calls)+len(c.Drops) > max(alwaysAdmittedCalls, s.scratch.steps):
+	case len(c.Calls)+len(c.Drops)+len(c.Interrupts)+len(c.Notes) > max(alwaysAdmittedCalls, s.scratch.steps):
 		return Result{}, reject(Busy, "the server is recording too many calls at once; try again shortly")
+	}
+	if rej := refuseOldProtocol(e, c.Protocol); rej != nil {
+		return Result{}, rej
 	}
 	r := s.enter(e)
 	e = r.e
@@ -193,20 +212,42 @@ func (c *AdvanceFunction) do(s *State) (Result, *Rejection) {
 		return res, nil
 	}
 	s.rearmCancellation(e, c.Drops)
+	s.adoptProtocol(r, c)
 	if res.Advance.Receipts, rej = s.recordCalls(r, fn, c); rej != nil {
 		return Result{}, rej
 	}
-	for _, ref := range c.Drops {
-		if rej := s.dropCall(r, ref); rej != nil {
-			return Result{}, rej
-		}
+	if rej := s.changeCalls(r, c); rej != nil {
+		return Result{}, rej
 	}
 	s.leave(r)
 	res.Advance.Entries = e.function.entries
-	if c.Then != ThenRun {
+	if after := s.taskAt(e, c.Task.Serial); !after.open() { // a stop was waiting only for this report
+		after = s.tasks.Mut(after)
+		after.doneLease, after.doneIndex, res.Advance.Released = c.Lease, s.index, true
+	} else if c.Then != ThenRun {
 		res.Advance.Released, rej = s.afterAdvance(e, c)
 	}
 	return res, rej
+}
+
+// changeCalls applies Drops, Interrupts and Notes.
+func (s *State) changeCalls(r *run, c *AdvanceFunction) *Rejection {
+	for _, ref := range c.Drops {
+		if rej := s.dropCall(r, ref); rej != nil {
+			return rej
+		}
+	}
+	for _, ref := range c.Interrupts {
+		if rej := s.requestInterrupt(r, ref); rej != nil {
+			return rej
+		}
+	}
+	for i := range c.Notes {
+		if rej := s.applyNote(r, &c.Notes[i], c.Known); rej != nil {
+			return rej
+		}
+	}
+	return nil
 }
 
 // completeLocal applies Done.
@@ -223,7 +264,7 @@ func (s *State) completeLocal(r *run, c *AdvanceFunction) *Rejection {
 		return reject(Conflict, rej.Message)
 	case finished && t.status == TaskStatusCompleted && t.entry == c.Known+1:
 		return nil
-	case finished || r.e.function.entries != c.Known:
+	case finished || r.e.function.entries != c.Known || t.local && s.callOf(t).call.dropped:
 		return reject(Conflict, "the result of task ", t.id.String(), " cannot become journal entry ", itoa(int64(c.Known)+1), "; report it separately")
 	case !t.local || s.typeOf(s.nodeOf(r.e, t.node)).OutputSchema != nil:
 		return reject(Conflict, "task ", t.id.String(), " is not a local step, or its output has a schema; report it separately")
@@ -233,21 +274,25 @@ func (s *State) completeLocal(r *run, c *AdvanceFunction) *Rejection {
 	t = s.closeCall(r, t, TaskStatusCompleted, "")
 	r.e.function.entries++
 	t.entry = r.e.function.entries
+	s.noteResult(r.e, t)
+	s.recordEnded(r) // its declared compensation precedes the registrations of this report
 	return nil
 }
 
 // afterAdvance applies Then, and reports whether the function's lease has ended. The caller may change e.
 func (s *State) afterAdvance(e *execution, c *AdvanceFunction) (released bool, rej *Rejection) {
 	fn := s.taskAt(e, c.Task.Serial)
-	waits := e.open > 1 || s.holds(e)
+	if c.Then == ThenReturn || c.Then == ThenContinue {
+		if end, refused := s.refusedSuccess(e, c.Then); refused {
+			_, rej = s.report(fn, end)
+			return true, rej
+		}
+	}
+	waits := e.open > 1+e.function.dropped || s.holds(e)
 	end := report{status: TaskStatusCompleted, output: c.Payload}
 	switch c.Then {
 	case ThenSuspend:
-		known := c.Known
-		if c.Done != nil {
-			known++
-		}
-		if e.function.entries != known {
+		if e.function.entries != c.delivered() {
 			return false, nil
 		}
 		if !waits {
@@ -259,7 +304,7 @@ func (s *State) afterAdvance(e *execution, c *AdvanceFunction) (released bool, r
 		if waits {
 			return false, reject(Conflict, "cannot continue the function with new input while it has open calls; drop them first")
 		}
-		s.continueWith(e, fn, c.Payload)
+		s.continueWith(e, fn, c)
 		return true, nil
 	case ThenFail:
 		end.status, end.reason = TaskStatusFailedTerminal, c.Reason
@@ -271,22 +316,4 @@ func (s *State) afterAdvance(e *execution, c *AdvanceFunction) (released bool, r
 	}
 	_, rej = s.report(fn, end)
 	return true, rej
-}
-
-// continueWith deletes all tasks of a function and starts it again. Its variables, unread signals and a
-// cancellation that has not interrupted a call remain.
-func (s *State) continueWith(e *execution, fn *task, input []byte) {
-	r := s.enter(e)
-	fn = s.tasks.Mut(fn)
-	fn.doneLease, fn.doneIndex = fn.lease, s.index
-	s.closeCall(r, fn, TaskStatusCompleted, "")
-	s.leave(r)
-	before, lastRetried := *e.function, e.lastRetried
-	e = s.beginAgain(e, reviveRestart)
-	e.input, e.lastRetried = raw(input), lastRetried
-	s.armExecution(e)
-	if !before.interrupted {
-		e.function.cancelBelow, e.function.cancelReason = before.cancelBelow, before.cancelReason
-	}
-	s.emit(Event{Kind: ExecutionRestarted, Exec: e.id, Status: Running, Ref: def.FunctionRef})
 }

@@ -35,6 +35,12 @@ type Call struct {
 	Version      int32 // of a child or a detached execution; 0 is the highest
 	// Millis is the duration of a sleep or the timeout of a signal, and Until is the same as a deadline.
 	Millis, Until Millis
+	// Shielded exempts the call from an ordinary cancellation. Interrupted records it as canceled without starting it.
+	Shielded, Interrupted bool
+	// CompensatedBy names the step that undoes this step, with the same input.
+	CompensatedBy string
+	// Replaces is set in a registration. It is the reference name of a call whose CompensatedBy no longer applies.
+	Replaces string
 }
 
 // StartsExecution reports whether the call starts a child or a detached execution.
@@ -51,24 +57,42 @@ func (c *Call) fields(f *store.Codec) {
 	store.Signed(f, 8, &c.Version)
 	store.Signed(f, 9, &c.Millis)
 	store.Signed(f, 10, &c.Until)
+	f.Flag(11, &c.Shielded)
+	f.Flag(12, &c.Interrupted)
+	store.Str(f, 13, &c.CompensatedBy)
+	store.Str(f, 14, &c.Replaces)
 }
 
 func (c *Call) validate() *Rejection {
 	switch {
-	case c.Kind < def.CallStep || c.Kind > def.CallState:
-		return badField("calls.kind", "must be STEP, TASK, CHILD, START, SLEEP, SIGNAL, VALUE or STATE")
+	case c.Kind < def.CallStep || c.Kind > def.CallCompensation:
+		return badField("calls.kind", "must be STEP, TASK, CHILD, START, SLEEP, SIGNAL, VALUE, STATE or COMPENSATION")
 	case c.Ref == def.FunctionRef:
 		return badField("calls.ref", "must not be ", def.FunctionRef)
 	case c.Kind == def.CallTask && !def.Callable(c.Name):
 		return badField("calls.name", "a function cannot call a task of type ", quote(cut(c.Name)), "; allowed are task types of workers, ", def.CallableTypes)
-	case c.Kind == def.CallStep && (strings.HasPrefix(c.Name, "$") || def.IsBuiltIn(c.Name)):
+	case (c.Kind == def.CallStep || c.Kind == def.CallCompensation) && reservedStep(c.Name):
 		return badField("calls.name", "the step name ", quote(cut(c.Name)), " is reserved for the server")
+	case c.CompensatedBy != "" && (c.Kind != def.CallStep || c.Compensation):
+		return badField("calls.compensated_by", "is allowed only for a STEP that is not a compensation")
+	case c.CompensatedBy != "" && reservedStep(c.CompensatedBy):
+		return badField("calls.compensated_by", "the step name ", quote(cut(c.CompensatedBy)), " is reserved for the server")
+	case c.Replaces != "" && c.Kind != def.CallCompensation:
+		return badField("calls.replaces", "is allowed only for the kind COMPENSATION")
 	case c.Version < 0:
 		return badField("calls.version", "must be 0 for the latest, or above")
 	case c.Millis < 0 || c.Millis > maxCallWait || c.Until < 0 || c.Until > maxCallWait:
 		return badField("calls.millis", "the duration and the deadline must be from 0 to ", itoa(int64(maxCallWait)), " ms")
 	}
-	return first(checkName("calls.ref", c.Ref, true), checkName("calls.name", c.Name, true), checkObject("calls.input", c.Input))
+	return first(checkName("calls.ref", c.Ref, true), checkName("calls.name", c.Name, true), checkObject("calls.input", c.Input),
+		checkName("calls.compensated_by", c.CompensatedBy, false), checkName("calls.replaces", c.Replaces, false))
+}
+
+func reservedStep(name string) bool { return strings.HasPrefix(name, "$") || def.IsBuiltIn(name) }
+
+// recordsCompensation reports whether the call registers or declares a compensation.
+func (c *Call) recordsCompensation() bool {
+	return c.Kind == def.CallCompensation || c.CompensatedBy != ""
 }
 
 // callInfo holds the fields that all attempts of a call share. It is stored in the fragment of the first attempt,
@@ -86,6 +110,22 @@ type callInfo struct {
 	signal       uint32
 	kind         def.CallKind // 0 in other fragments
 	compensation bool
+	shielded     bool
+	// interrupted means that the call gets no further attempt, and unstarted that it was canceled when it was made.
+	interrupted, unstarted bool
+	// dropped means that the function dropped the call while it was running, and the attempt stayed open.
+	dropped                   bool
+	changedArguments, cleanup bool // the call has these notes
+	// replaced means that a registration has replaced compensatedBy.
+	replaced bool
+	// paired means that this compensation of a protocol 1 worker has replaced a registration.
+	paired bool
+	// row is the number of the compensation that the call has recorded, or 0.
+	row uint32
+	// undoes and compensatedKey are set for a compensation that the server runs; see compensationCall.source and key.
+	undoes         uint32
+	compensatedKey string
+	compensatedBy  string
 }
 
 func (c *callInfo) fields(f *store.Codec) {
@@ -96,6 +136,18 @@ func (c *callInfo) fields(f *store.Codec) {
 	store.Signed(f, 5, &c.version)
 	store.Num(f, 6, &c.signal)
 	f.Flag(7, &c.compensation)
+	f.Flag(8, &c.shielded)
+	f.Flag(9, &c.interrupted)
+	f.Flag(10, &c.unstarted)
+	f.Flag(11, &c.dropped)
+	f.Flag(12, &c.changedArguments)
+	f.Flag(13, &c.cleanup)
+	f.Flag(14, &c.replaced)
+	f.Flag(15, &c.paired)
+	store.Num(f, 16, &c.row)
+	store.Num(f, 17, &c.undoes)
+	store.Str(f, 18, &c.compensatedKey)
+	store.Str(f, 19, &c.compensatedBy)
 	store.Num(f, 30, &c.signature)
 	store.Num(f, 31, &c.occurrence)
 }
@@ -107,6 +159,16 @@ func (s *State) callOf(t *task) *fragment {
 		panic("fsm: call without its fragment")
 	}
 	return f
+}
+
+// callNamed returns the newest attempt of the call that a field of a report refers to.
+func (s *State) callNamed(e *execution, field, ref string) (*task, *Rejection) {
+	t, ok := s.latestOf(e, ref)
+	if !ok || !e.isCall(t) {
+		return nil, badField(field, "execution ", e.id.String(), " has no call ", quote(ref))
+	}
+	s.spend(1)
+	return t, nil
 }
 
 type callPlanKey struct {
@@ -168,6 +230,8 @@ func (s *State) admitCall(e *execution, c *Call) *Rejection {
 		return reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxFunctionTasks), " tasks; a long loop must continue with new input")
 	case c.Kind == def.CallSignal && s.signalWaits(e.id) >= MaxMessages:
 		return reject(Exhausted, "execution ", e.id.String(), " has reached the limit of ", itoa(MaxMessages), " open waits for signals")
+	case c.recordsCompensation():
+		return s.admitCompensation(e, c)
 	case c.Kind == def.CallState:
 		if size := len(expr.Merge(e.variables.bytes(), raw(c.Input).bytes())); size > MaxVariables {
 			return tooManyVariables(e, size)
@@ -178,30 +242,44 @@ func (s *State) admitCall(e *execution, c *Call) *Rejection {
 
 // makeCall makes the first attempt of a call. fn is the leased function, which only a local call needs.
 func (s *State) makeCall(r *run, c *Call, after uint32, fn *task, report *AdvanceFunction) *task {
-	f := &fragment{call: callInfo{kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation}}
-	f.id, f.compiled = TaskID{Exec: r.e.id, Serial: r.e.nextSerial}, s.callPlan(&f.call)
-	s.identifyCall(r.e, f, c.Input, report.Drops)
-	s.fragments.Insert(f)
-	n := &f.compiled.Nodes[0]
-	t := s.newTask(r, nodeRef{fragment: f.id.Serial}, n, 0, 0)
-	if c.Ref != t.ref {
-		t.ref = c.Ref
+	t, n := s.newCall(r, callInfo{
+		kind: c.Kind, name: c.Name, digest: c.Digest, after: after, version: c.Version, compensation: c.Compensation,
+		shielded: c.Shielded, compensatedBy: c.CompensatedBy,
+	}, c.Ref, c.Input, report.Drops)
+	if c.recordsCompensation() {
+		r.e.mutSaga()
+		r.e.function.pinned = true
 	}
 	s.spend(len(c.Input) / payloadUnit)
 	s.setCallInput(t, c)
-	switch x := r.e.function; {
+	if c.Kind == def.CallCompensation {
+		s.registerCompensation(r.e, t, c)
+	}
+	switch {
 	case c.Kind.Immediate():
 		return s.completeImmediate(r, t, c.Kind)
-	case x.cancelBelow != 0 && !x.interrupted && !c.Compensation && !slices.Contains(report.Drops, c.Ref):
-		x.interrupted = true
-		t = s.store(r, t)
-		s.scope(r, t, 1)
-		return s.interrupt(r, t)
+	case s.interruptsNewCall(r.e, c, report):
+		return s.interruptNewCall(r, t)
 	case c.Local && c.Kind == def.CallStep && s.leaseLocally(r, t, n, fn, report.StepLease):
 		return t
 	}
 	s.addCall(r, t, n)
 	return t
+}
+
+// newCall inserts the fragment of a call, and returns its first attempt, which is in no table yet. identity and drops
+// determine the idempotency key; see identifyCall.
+func (s *State) newCall(r *run, c callInfo, ref string, identity []byte, drops []string) (*task, *def.Node) {
+	f := &fragment{call: c}
+	f.id, f.compiled = TaskID{Exec: r.e.id, Serial: r.e.nextSerial}, s.callPlan(&f.call)
+	s.identifyCall(r.e, f, identity, drops)
+	s.fragments.Insert(f)
+	n := &f.compiled.Nodes[0]
+	t := s.newTask(r, nodeRef{fragment: f.id.Serial}, n, 0, 0)
+	if ref != t.ref {
+		t.ref = ref
+	}
+	return t, n
 }
 
 // setCallInput gives the first attempt of a call its input, and the deadline of a wait.
@@ -239,7 +317,7 @@ func (s *State) addCall(r *run, t *task, n *def.Node) {
 	}
 }
 
-// completeImmediate records a value or a state change.
+// completeImmediate records a call that ends when it is made.
 func (s *State) completeImmediate(r *run, t *task, kind def.CallKind) *task {
 	if kind == def.CallState {
 		r.e.variables = raw(expr.Merge(r.e.variables.bytes(), t.input.bytes()))
@@ -299,11 +377,10 @@ const droppedReason = "the function no longer waits for this call"
 
 // dropCall cancels a call whose result the function will not use.
 func (s *State) dropCall(r *run, ref string) *Rejection {
-	t, ok := s.latestOf(r.e, ref)
-	if !ok || !r.e.isCall(t) {
-		return badField("drops", "execution ", r.e.id.String(), " has no call ", quote(ref))
+	t, rej := s.callNamed(r.e, "drops", ref)
+	if rej != nil || s.dropEffect(r, t) {
+		return rej
 	}
-	s.spend(1)
 	if t.open() {
 		s.cancelChild(t, droppedReason)
 		s.closeCall(r, t, TaskStatusCanceled, droppedReason)
@@ -327,11 +404,20 @@ func (s *State) dropCall(r *run, ref string) *Rejection {
 
 // finishCall handles an attempt that has ended: it schedules a retry, or gives the call its journal entry.
 func (s *State) finishCall(r *run, t *task) {
+	switch x := r.e.function; {
+	case x.dropped > 0 && s.callOf(t).call.dropped:
+		s.finishDropped(r, t)
+		return
+	case x.stop != nil && x.stop.failedTask == t.id.Serial: // its timeout has stopped the function
+		x.cause = t.id.Serial
+		s.journal(r, t)
+		return
+	}
 	if !s.retryIfAllowed(r, t) {
 		s.journal(r, t)
 		return
 	}
-	if next := s.taskAt(r.e, r.e.nextSerial-1); next.open() && s.interruptible(r.e, next) {
+	if next := s.taskAt(r.e, r.e.nextSerial-1); s.mustInterrupt(r.e, next) {
 		s.interrupt(r, next)
 	}
 }

@@ -11,12 +11,23 @@ import (
 // schedule abandons it. Earlier versions terminate it.
 const orphanedFunctionsAreCanceled = Version12
 
+// maxCancellations limits the cancellation records of a function.
+const maxCancellations = 100
+
+// The values of item.done for itemCancel, other than 0.
+const (
+	cancelCalls = 1 // interrupt the calls or steps from item.serial on
+	cancelAgain = 2 // cancel the execution, even if it has been canceled before
+)
+
 // CancelExecution asks a function, or a JSON execution with compensations, to stop. It interrupts the open calls or
 // steps, except for attempts that a worker is running, and the execution then runs its compensations. Any other
 // execution is terminated, and its failure workflow starts.
 type CancelExecution struct {
 	Exec   ExecID
 	Reason string
+	// Force stops the execution's functions even if they are stalled or ignore the request.
+	Force bool
 }
 
 func (c *CancelExecution) describe(*State) operation {
@@ -26,6 +37,7 @@ func (c *CancelExecution) describe(*State) operation {
 func (c *CancelExecution) fields(f *store.Codec) {
 	execID(f, 1, &c.Exec)
 	store.Str(f, 2, &c.Reason)
+	f.Flag(3, &c.Force)
 }
 
 func (c *CancelExecution) validate() *Rejection {
@@ -35,16 +47,21 @@ func (c *CancelExecution) validate() *Rejection {
 func (c *CancelExecution) do(s *State) (Result, *Rejection) {
 	e, ok := s.find(c.Exec)
 	switch {
-	case !s.since(DurableFunctions):
-		return Result{}, featureFunctions.Unavailable()
+	case !s.since(c.feature().Since):
+		return Result{}, c.feature().Unavailable()
 	case !ok:
 		return Result{}, noExecution(c.Exec)
-	case e.status == Terminated, !e.status.Terminal() && e.canceling():
+	case e.status == Terminated, !e.status.Terminal() && e.canceling() && !c.Force && !e.acceptsRepeatedCancel():
 		return Result{Exec: e.id, Repeated: true}, nil
 	case e.status.Terminal():
 		return Result{}, reject(Conflict, "cannot cancel execution ", e.id.String(), ": it is ", e.status.String())
 	case e.sweep != sweepNone:
 		return Result{}, busy(e)
+	case c.Force:
+		s.forceCancel(e, c.Reason, ending{})
+		return Result{Exec: e.id}, nil
+	case e.canceling() && e.function.repeats+1 >= maxCancellations:
+		return Result{}, reject(Exhausted, "execution ", e.id.String(), " has ignored ", itoa(maxCancellations), " cancellations; use `pawl execution cancel --force`")
 	}
 	s.beginCancel(e, c.Reason, ending{})
 	return Result{Exec: e.id}, nil
@@ -52,12 +69,17 @@ func (c *CancelExecution) do(s *State) (Result, *Rejection) {
 
 // canceling reports whether e is a function that was asked to stop, or a JSON execution that is compensating.
 func (e *execution) canceling() bool {
-	return e.function != nil && e.function.cancelBelow != 0 || e.compensating()
+	return e.function != nil && e.function.cancelBelow != 0 || e.stopping() || e.compensating()
+}
+
+// acceptsRepeatedCancel reports whether a further cancellation of e interrupts its calls again.
+func (e *execution) acceptsRepeatedCancel() bool {
+	return e.function != nil && e.function.protocol2 && !e.stopping() && !e.compensating()
 }
 
 // canceled reports whether e is still running although it was asked to stop.
 func (e *execution) canceled() bool {
-	return e.canceling() && !e.status.Terminal() && (e.function != nil || e.saga.canceled)
+	return !e.status.Terminal() && (e.function != nil && e.function.cancelBelow != 0 || e.compensating() && e.saga.canceled)
 }
 
 // unclaimedRun reports whether e is a function without a parent that no worker has ever run. Its schedule terminates
@@ -74,10 +96,14 @@ func (s *State) mustBeReplaced(child *execution) bool {
 
 // cancelReason returns the reason that a canceling execution gives to its tasks and children.
 func (e *execution) cancelReason() string {
-	if e.function != nil {
-		return cancelText(e.function.cancelReason)
-	}
-	if e.saga.canceled {
+	switch x := e.function; {
+	case e.stopping():
+		return cancelText(x.stop.reason)
+	case x != nil && x.cancelBelow == 0 && x.protocol2:
+		return "the function is ending and has interrupted the call"
+	case x != nil:
+		return cancelText(x.cancelReason)
+	case e.saga.canceled:
 		return e.saga.reason
 	}
 	return cut(join("execution ", e.id.String(), " is compensating: ", e.saga.reason))
@@ -96,16 +122,20 @@ func (s *State) beginCancel(e *execution, reason string, how ending) {
 	}
 	e = s.executions.Mut(e)
 	e.updated = s.now
+	if e.canceling() {
+		e.function.repeats++
+		e.function.interrupted = false
+	}
 	e.function.cancelBelow, e.function.cancelReason = e.nextSerial, cut(reason)
-	s.scratch.soon = append(s.scratch.soon, item{kind: itemCancel, exec: e.id, done: 1})
+	s.interruptCallsSoon(e)
 }
 
 // cancelMore does one quantum of itemCancel.
 func (s *State) cancelMore(e *execution, i item) (again bool) {
 	switch {
-	case e.status.Terminal(), i.done == 1 && !e.canceling():
+	case e.status.Terminal(), i.done == cancelCalls && !e.canceling():
 		return false
-	case !e.canceling():
+	case !e.canceling(), i.done == cancelAgain && e.acceptsRepeatedCancel() && e.function.repeats+1 < maxCancellations:
 		s.beginCancel(e, i.reason, ending{asked: true})
 		return false
 	case e.sweep != sweepNone: // the counters are not valid yet
@@ -115,27 +145,25 @@ func (s *State) cancelMore(e *execution, i item) (again bool) {
 		return !e.faulted
 	}
 	r := s.enter(e)
+	if !r.e.compensating() && s.announceCancellation(r) {
+		i.serial = 0
+	}
+	repeated := i.done == cancelCalls && r.e.acceptsRepeatedCancel() && r.e.function.repeats > 0
 	next, done := s.walkRecords(r.e, i.serial, func(t *task) {
-		running := t.place == placeLeased && t.job == jobNone
 		if r.e.compensating() {
 			s.stopStep(r, t)
-		} else if t.open() && !running && s.interruptible(r.e, t) && !s.cancelChild(t, r.e.cancelReason()) {
-			s.interrupt(r, t)
+		} else {
+			s.interruptCall(r, t, repeated)
 		}
 	})
 	s.leave(r)
 	if !done {
 		i.serial = next
 		s.push(i)
-	} else if e, _ = s.executions.Get(e.id); e.compensating() && s.mayRun(e) {
+	} else if e, _ = s.executions.Get(e.id); (e.compensating() || e.stopping()) && s.mayRun(e) {
 		s.goOn(e) // takes back the tasks that the flow was holding
 	}
 	return !done
-}
-
-// interruptible reports whether t belongs to a call that the cancellation of its execution applies to.
-func (s *State) interruptible(e *execution, t *task) bool {
-	return e.isCall(t) && t.node.fragment < e.function.cancelBelow && !s.callOf(t).call.compensation
 }
 
 // interrupt ends an open attempt because its execution is canceled.
@@ -148,7 +176,7 @@ func (s *State) interrupt(r *run, t *task) *task {
 // interruptReleased interrupts an attempt that a cancellation has spared because it was running, once its worker
 // returns it to the queue. Otherwise a step that polls would delay the cancellation indefinitely.
 func (s *State) interruptReleased(t *task) {
-	if e := s.execOf(t); s.interruptible(e, t) || e.stopped(t) && !e.uncounted() {
+	if e := s.execOf(t); s.mustInterrupt(e, t) || e.stopped(t) && !e.uncounted() {
 		r := s.enter(e)
 		s.interrupt(r, t)
 		s.leave(r)
@@ -159,7 +187,7 @@ func (s *State) interruptReleased(t *task) {
 // interrupted so far. The function would otherwise never learn of the cancellation, for example if a race was
 // already decided when its loser was interrupted.
 func (s *State) rearmCancellation(e *execution, drops []string) {
-	if !e.function.interrupted || len(drops) == 0 {
+	if !e.function.interrupted || len(drops) == 0 || e.function.protocol2 || e.stopping() {
 		return
 	}
 	left := maxRetryScan

@@ -32,6 +32,9 @@ type RecordedCall struct {
 	Digest       uint64
 	Output       []byte // read only
 	Reason       string
+	// CompensatedBy is as in Call. The flags mean that the call has these notes.
+	CompensatedBy             string
+	ChangedArguments, Cleanup bool
 }
 
 // CallResult is a new journal entry of a function that is leased to a worker.
@@ -57,6 +60,8 @@ type CallQuery struct {
 	From       uint32 // the lowest id
 	AboveEntry uint32 // if not 0, only calls with a higher journal number
 	Masked     bool   // hide the definition's maskedFields
+	// Protocol is that of the worker which will replay the calls, or 0 for any other reader.
+	Protocol uint32
 }
 
 const (
@@ -72,12 +77,12 @@ const (
 func (s *State) journal(r *run, t *task) {
 	x := r.e.function
 	x.entries++
-	x.interrupted = x.interrupted || x.cancelBelow != 0 && t.status == TaskStatusCanceled
 	t = s.tasks.Mut(t)
 	t.entry, t.passedOn, t.settled = x.entries, true, true
+	s.noteResult(r.e, t)
 	fn, _ := s.functionTask(r.e)
 	if fn.place != placeLeased {
-		s.wakeFunction(r, fn)
+		s.wakeUnlessPaused(r, fn)
 		return
 	}
 	q, _ := s.queues.Get(fn.queue)
@@ -93,7 +98,8 @@ func (s *State) journal(r *run, t *task) {
 func (s *State) recordedCall(e *execution, f *fragment, t *task) RecordedCall {
 	c := RecordedCall{
 		ID: f.id.Serial, Ref: t.ref, Name: f.call.name, Kind: f.call.kind, Digest: f.call.digest,
-		Compensation: f.call.compensation, Entry: t.entry, Outcome: outcomeOf(e, f.call.kind, t),
+		Compensation: f.call.compensation, Entry: t.entry, Outcome: outcomeOf(e, &f.call, t),
+		CompensatedBy: f.call.compensatedBy, ChangedArguments: f.call.changedArguments, Cleanup: f.call.cleanup,
 	}
 	if c.Outcome != CallOpen {
 		c.Output, c.Reason = expr.Normal(t.output.bytes()), t.reason
@@ -101,11 +107,13 @@ func (s *State) recordedCall(e *execution, f *fragment, t *task) RecordedCall {
 	return c
 }
 
-func outcomeOf(e *execution, kind def.CallKind, t *task) CallOutcome {
+func outcomeOf(e *execution, c *callInfo, t *task) CallOutcome {
 	switch {
+	case c.dropped:
+		return CallDropped
 	case !t.passedOn && !e.status.Terminal():
 		return CallOpen
-	case t.entry == 0 && !kind.Immediate():
+	case t.entry == 0 && !c.kind.Immediate() && (c.undoes == 0 || !t.passedOn):
 		return CallDropped
 	case t.status.Successful():
 		return CallCompleted
@@ -148,6 +156,9 @@ func (v View) Calls(q CallQuery) (CallPage, *Rejection) {
 		return CallPage{}, reject(Conflict, "execution ", e.id.String(), " is not a function")
 	case e.sweep == sweepReviving: // the journal is complete only after the sweep
 		return CallPage{}, busy(e)
+	}
+	if rej := refuseOldProtocol(e, q.Protocol); rej != nil && q.Protocol != 0 {
+		return CallPage{}, rej
 	}
 	page, size, scanned := CallPage{Entries: e.function.entries}, 0, 0
 	attempt := store.Peek(s.tasks, (*task).result)

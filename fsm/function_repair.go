@@ -29,6 +29,7 @@ func (s *State) refuseFunctionRetry(e *execution) *Rejection {
 		switch {
 		case f.call.compensation:
 			return refuse("it called the compensation ", quote(f.call.name))
+		case f.call.unstarted:
 		case caused && f.call.kind.HasEffect() && f.call.after >= cause.entry:
 			return refuse("it called ", quote(f.call.name), " after ", quote(cause.ref), " had failed")
 		}
@@ -45,6 +46,8 @@ type callRerun struct {
 	again *Call
 	// signal is the inbox number of the signal that again replaces, or 0.
 	signal uint32
+	// keptEntries is the journal number up to which interruptions stay in effect.
+	keptEntries uint32
 }
 
 func (x *callRerun) fields(f *store.Codec) {
@@ -52,6 +55,7 @@ func (x *callRerun) fields(f *store.Codec) {
 	store.Num(f, 2, &x.entry)
 	store.Optional(f, 3, &x.again, (*Call).fields)
 	store.Num(f, 4, &x.signal)
+	store.Num(f, 20, &x.keptEntries)
 }
 
 // refuseFunctionRerun rejects a task that a function cannot be rerun from.
@@ -61,6 +65,8 @@ func (s *State) refuseFunctionRerun(t *task, input []byte) *Rejection {
 		return nil
 	}
 	switch kind := s.nodeOf(e, t.node).Called; {
+	case kind == def.CallCompensation, kind == def.CallCancellation:
+		return reject(Conflict, "cannot rerun from task ", t.id.String(), ": it only records a compensation or a cancellation; choose a step, a child or a wait")
 	case kind.Immediate():
 		return reject(Conflict, "cannot rerun from task ", t.id.String(), ": it is a recorded value or a state change; choose a step, a child or a wait")
 	case len(input) > 0 && (kind == 0 || kind == def.CallSleep):
@@ -76,12 +82,13 @@ func (s *State) rerunFunctionAt(e *execution, t *task, input []byte) *execution 
 		return s.beginAgain(e, reviveRestart)
 	}
 	f := s.callOf(t)
-	x := &callRerun{id: f.id.Serial, entry: s.newestAttempt(e, f).entry}
+	x := &callRerun{id: f.id.Serial, entry: s.newestAttempt(e, f).entry, keptEntries: s.entriesKeptByRerun(&f.call)}
 	if x.entry == 0 { // the function never saw a result, so every later call may depend on its absence
 		x.entry = f.call.after + 1
 	}
 	if c := f.call; len(input) > 0 {
 		x.again = &Call{Ref: t.ref, Kind: c.kind, Name: c.name, Digest: c.digest, Compensation: c.compensation, Version: c.version}
+		x.again.Shielded, x.again.CompensatedBy = c.shielded, c.compensatedBy
 		x.signal = c.signal
 	}
 	e = s.revive(e, reviveRerun, phaseDelete)
@@ -111,6 +118,7 @@ func (s *State) reopenInFunction(r *run, t *task) {
 	case t.retried:
 	case t.open():
 		s.arm(t)
+	case s.reopenInterrupted(r, t):
 	case r.e.isFunctionTask(t):
 		r.e.ended = false
 		s.attemptAgain(r, t)

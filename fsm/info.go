@@ -52,6 +52,8 @@ type ExecutionInfo struct {
 	Domains []Domain
 	Event   string
 	Revived Millis
+	// ChangedArguments lists the first calls whose result a replay has used for other arguments. It is read only.
+	ChangedArguments []string
 	// Function is set for a durable function, and Canceling while a canceled execution is still running.
 	Function, Canceling bool
 	// Compensating is set while a JSON execution that has failed, timed out or was canceled undoes its steps.
@@ -98,7 +100,9 @@ type TaskInfo struct {
 	// After is the highest journal number at the time of a function's call, and Entry is the call's own.
 	After, Entry uint32
 	Compensation bool // it undoes an earlier call or step
-	Suspended    bool // a function that waits for its calls without a worker
+	// ChangedArguments means that a replay has used the call's result for other arguments.
+	ChangedArguments bool
+	Suspended        bool // a function that waits for its calls without a worker
 }
 
 // QueueWait is for how many milliseconds the task has waited for its worker, or waits again

@@ -45,8 +45,12 @@ func (c *ExtendLeases) do(s *State) (Result, *Rejection) {
 	var res Result
 	var refused *Rejection
 	itemized, renewed := len(c.Items) > 1 && s.since(ShortLeases), false
-	for _, x := range c.Items {
-		rej := s.extend(x, c.SkipUntil)
+	for i, x := range c.Items {
+		notice, rej := s.extend(x, c.SkipUntil)
+		if notice != (LeaseNotice{}) {
+			res.Notices = append(res.Notices, make([]LeaseNotice, i+1-len(res.Notices))...)
+			res.Notices[i] = notice
+		}
 		if itemized {
 			res.Items = append(res.Items, BulkItem{Exec: x.Task.Exec, Rejection: rej})
 		}
@@ -59,13 +63,14 @@ func (c *ExtendLeases) do(s *State) (Result, *Rejection) {
 }
 
 // extend renews one lease. A renewal moves no timer.
-func (s *State) extend(x Extension, skipUntil Millis) *Rejection {
+func (s *State) extend(x Extension, skipUntil Millis) (LeaseNotice, *Rejection) {
 	t, ok := s.findTask(x.Task)
 	if !ok {
-		return noTask(x.Task)
+		return LeaseNotice{}, noTask(x.Task)
 	}
-	if e := s.execOf(t); t.lease != x.Lease || e.over(t) {
-		return stale(e, t, x.Lease)
+	e := s.execOf(t)
+	if t.lease != x.Lease || e.over(t) {
+		return LeaseNotice{}, stale(e, t, x.Lease)
 	}
 	switch {
 	case skipUntil != 0:
@@ -76,7 +81,7 @@ func (s *State) extend(x Extension, skipUntil Millis) *Rejection {
 	default:
 		s.tasks.Mut(t).updated = s.now
 	}
-	return nil
+	return s.leaseNotice(e, t), nil
 }
 
 // ReturnLease gives back a lease that never reached its worker: the task is ready

@@ -85,7 +85,7 @@ func (s *State) revive(e *execution, mode revivalMode, phase revivalPhase) *exec
 	e.reason, e.failedTask, e.output, e.ended, e.before = "", 0, Data{}, false, 0
 	e.begun, e.turn, e.terminatesChildren = 0, 0, false
 	if x := e.function; x != nil && mode != reviveRestart {
-		x.cancelBelow, x.interrupted, x.cancelReason = 0, false, ""
+		x.withdrawCancellation()
 	}
 	s.link(e, func(l *links) { l.failureError = "" })
 	s.trackRun(e.linked().schedule, e.id)

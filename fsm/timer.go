@@ -135,6 +135,10 @@ func (s *State) disarm(t *task) {
 
 // armExecution sets the timer of an execution's own time limit.
 func (s *State) armExecution(e *execution) {
+	if e.stopping() { // continueStop starts a new grace period
+		s.disarmExecution(e)
+		return
+	}
 	p := s.planOf(e)
 	if p.TimeoutSeconds <= 0 || p.TimeoutPolicy == def.AlertOnly || e.compensating() {
 		return
@@ -315,7 +319,7 @@ func (s *State) timeOut(e *execution, t *task, n *def.Node, what deadlineKind) {
 	s.emitTask(TaskTimedOut, t)
 	ends := what != dueResponse && what != dueShortLease && what != dueLease && what != dueAnswer && tt.TimeoutPolicy == def.TimeOutWorkflow
 	ends = ends && (n.Called == 0 || tt.EndsFunction()) && !r.e.compensating()
-	s.timeOutBelow(r.e, t, reason, ends && !s.hasCompensations(r.e))
+	s.timeOutBelow(r.e, t, reason, ends && !s.hasCompensations(r.e) && !s.stopsBeforeEnd(r.e))
 	if ends {
 		r.e.failedTask = t.id.Serial
 		s.end(r, TimedOut, reason, ending{output: &t.output})
@@ -337,6 +341,9 @@ func (s *State) timeOutBelow(e *execution, t *task, reason string, ends bool) {
 	}
 }
 
+// responseTimeoutPrefix starts the reason of an attempt whose worker stopped responding.
+const responseTimeoutPrefix = "responseTimeout: "
+
 func (s *State) timeOutReason(t *task, n *def.Node, tt *def.TaskType, what deadlineKind) string {
 	policy := policyName(tt.TimeoutPolicy)
 	switch what {
@@ -357,7 +364,7 @@ func (s *State) timeOutReason(t *task, n *def.Node, tt *def.TaskType, what deadl
 	case dueLease:
 		return join("the nodes that worked on it were lost, ", itoa(maxTries), " times in a row")
 	}
-	return join("responseTimeout: ", itoa(t.responseTimeout(tt)), " exceeded for the taskId: ", t.id.String(),
+	return join(responseTimeoutPrefix, itoa(t.responseTimeout(tt)), " exceeded for the taskId: ", t.id.String(),
 		" with Task Definition: ", n.Name)
 }
 
@@ -374,6 +381,10 @@ func policyName(p def.TimeoutPolicy) string {
 // fireExecution ends an execution whose time is up, paused or not.
 func (s *State) fireExecution(e *execution) {
 	e.due = dueKey{}
+	if e.stopping() {
+		s.endGrace(e)
+		return
+	}
 	p := s.planOf(e)
 	if e.status.Terminal() || p.TimeoutSeconds <= 0 {
 		return

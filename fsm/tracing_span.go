@@ -133,7 +133,7 @@ func hasSpan(n *def.Node) bool {
 	case def.Fork, def.DynamicFork, def.Join, def.ExclusiveJoin:
 		return false
 	}
-	return n.Type != def.FunctionType && n.Called != def.CallValue
+	return n.Type != def.FunctionType && n.Called != def.CallValue && n.Called != def.CallCompensation
 }
 
 // linkSender links the span of a task that has just ended to the sender of the signal that ended it.

@@ -307,7 +307,7 @@ func (s *State) verifyLife(e *execution) error {
 		return broken("runs and nothing will move it")
 	case e.faulted && e.status == Running || s.heldFault(e) && !e.faulted:
 		return broken("is at fault, and nobody can resume it")
-	case e.status == Running && e.sweep == sweepNone && s.holds(e) && !e.advancing && !s.asked(e) && !(e.compensating() && s.hasItem(e, itemCancel)):
+	case e.status == Running && e.sweep == sweepNone && s.holds(e) && !e.advancing && !s.asked(e) && !((e.compensating() || e.stopping()) && s.hasItem(e, itemCancel)):
 		return broken("holds records back without an item to take them up")
 	case e.status.Terminal() && e.openAll > 0 && !closing && e.sweep != sweepReviving && !e.faulted:
 		return broken("has ended with open records and no sweep")

@@ -10,7 +10,7 @@ func (s *State) verifySaga(e *execution) error {
 	for t := range (View{s}).recordsOf(e, 1) {
 		f, _ := s.fragments.Get(TaskID{Exec: e.id, Serial: t.node.fragment})
 		switch {
-		case e.isCompensation(t) != (f != nil && f.compensation.size() > 0):
+		case e.function == nil && e.isCompensation(t) != (f != nil && f.compensation.size() > 0):
 			return broken(t.id.String(), ": is a step after the first compensation, or a compensation before it")
 		case !e.isCompensation(t) && t.open() && e.compensated():
 			return broken(t.id.String(), ": is open although a compensation has started")

@@ -106,13 +106,16 @@ func (v View) summary(e *execution) ExecutionInfo {
 		Created: e.created, Updated: e.updated, Ended: e.endTime, Correlation: e.corr, Priority: e.priority,
 		CreatedBy: e.createdBy, Key: e.idempotencyKey, Parent: e.parent, Tasks: v.records(e), Jobs: int(e.jobs),
 		Source: p.Source, Domains: e.domains, Event: e.event, Revived: e.lastRetried, StartedBy: e.startedBy,
-		Function: e.function != nil, Canceling: e.canceled(), Compensating: e.compensating(), Compensated: e.compensated(),
+		Function: e.function != nil, Canceling: e.canceled(), Compensating: e.compensating() || e.stopping(), Compensated: e.compensated(),
 	}
 	if e.quota != "" {
 		i.Quota, i.Parked = v.s().quotaKey(e), e.quotaState == quotaWaits
 	}
 	if e.quota.ofPolicy() {
 		i.Policy, _ = e.quota.split()
+	}
+	if e.function != nil {
+		i.ChangedArguments = e.function.changedArguments
 	}
 	i.Messages = v.s().unread(e)
 	l := e.linked()
@@ -236,6 +239,7 @@ func (v View) brief(e *execution, t *task) TaskInfo {
 	if n.Called != 0 {
 		c := &v.s().callOf(t).call
 		i.After, i.Entry, i.Compensation = c.after, t.entry, c.compensation
+		i.ChangedArguments = c.changedArguments
 	}
 	i.Compensation = i.Compensation || e.isCompensation(t)
 	if evaluates(n.Kind) { // leases of internal jobs are hidden from clients

@@ -132,6 +132,7 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		UnreadMessageCount:   int32(x.Messages),
 		Function:             x.Function,
 		Canceling:            x.Canceling,
+		ChangedArguments:     x.ChangedArguments,
 		Compensating:         x.Compensating,
 		Compensated:          x.Compensated,
 		FailureWorkflowId:    taskIDText(fsm.TaskID{Exec: x.FailureWorkflow}),
@@ -196,6 +197,7 @@ func task(t *fsm.TaskInfo) *apiv1.Task {
 		Entry:             t.Entry,
 		Suspended:         t.Suspended,
 		Compensation:      t.Compensation,
+		ChangedArguments:  t.ChangedArguments,
 	}
 }
 

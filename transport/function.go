@@ -16,11 +16,27 @@ func (f *functions) Register(ctx context.Context, req *apiv1.RegisterFunctionReq
 	if problems := def.NameProblems(req.Name); len(problems) > 0 {
 		return nil, changeError(fsm.Invalid(problems))
 	}
-	out, err := f.s.change(ctx, "", &fsm.RegisterFunction{Name: req.Name, Version: req.Version})
+	out, err := f.s.change(ctx, "", &fsm.RegisterFunction{Name: req.Name, Version: req.Version, Protocol: commandProtocol(req.Protocol)})
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.RegisterFunctionResponse{Existing: out.Result.Repeated, Position: out.Position.String()}, nil
+	res := &apiv1.RegisterFunctionResponse{Existing: out.Result.Repeated, Position: out.Position.String(), Protocol: 1}
+	supported, err := f.s.gate.hasVersion(ctx, fsm.FunctionSagas)
+	if err != nil {
+		return nil, changeError(err)
+	}
+	if supported {
+		res.Protocol = fsm.FunctionProtocol
+	}
+	return res, nil
+}
+
+// commandProtocol returns a protocol version as commands store it. They omit version 1, so that older nodes can read them.
+func commandProtocol(protocol uint32) uint32 {
+	if protocol == 1 {
+		return 0
+	}
+	return protocol
 }
 
 // Calls returns a page of the calls of an execution.
@@ -53,7 +69,16 @@ func jobDefinition(req *apiv1.StartExecutionRequest) ([]byte, error) {
 
 // advanceBody returns the command for an AdvanceReport.
 func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepLease fsm.LeaseRequest) (fsm.Body, error) {
-	c := &fsm.AdvanceFunction{Task: task, Lease: lease, Known: r.GetKnown(), Drops: r.GetDrops(), StepLease: stepLease}
+	c := &fsm.AdvanceFunction{
+		Task: task, Lease: lease, Known: r.GetKnown(), Drops: r.GetDrops(), StepLease: stepLease,
+		Protocol: commandProtocol(r.GetProtocol()), Interrupts: r.GetInterrupts(), Partial: r.GetPartial(),
+	}
+	for _, n := range r.GetNotes() {
+		if n.Kind < apiv1.CallNote_CHANGED_ARGUMENTS || n.Kind > apiv1.CallNote_REJECTED_SIGNAL {
+			return nil, unknownValue("notes.kind", n.Kind.Descriptor())
+		}
+		c.Notes = append(c.Notes, fsm.CallNote{Ref: n.Ref, Kind: fsm.NoteKind(n.Kind), Reason: n.Reason})
+	}
 	if d := r.GetDone(); d != nil {
 		id, err := taskID("done.taskId", d.TaskId)
 		if err != nil {
@@ -65,12 +90,13 @@ func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepL
 		c.Calls = make([]fsm.Call, n)
 	}
 	for i, x := range r.GetCalls() {
-		if x.Kind < apiv1.CallKind_CALL_KIND_STEP || x.Kind > apiv1.CallKind_CALL_KIND_STATE {
+		if x.Kind < apiv1.CallKind_CALL_KIND_STEP || x.Kind > apiv1.CallKind_CALL_KIND_CANCELLATION {
 			return nil, unknownValue("calls.kind", x.Kind.Descriptor())
 		}
 		c.Calls[i] = fsm.Call{
 			Ref: x.Ref, Kind: def.CallKind(x.Kind), Name: x.Name, Digest: x.Digest, Input: payload(x.Input),
 			Local: x.Local, Compensation: x.Compensation, Version: x.Version, Millis: fsm.Millis(x.Millis),
+			Shielded: x.Shielded, Interrupted: x.Interrupted, CompensatedBy: x.CompensatedBy, Replaces: x.Replaces,
 		}
 		if x.Until != nil { // a deadline before the epoch has passed too
 			c.Calls[i].Until = fsm.Millis(max(1, x.Until.AsTime().UnixMilli()))
@@ -87,7 +113,11 @@ func advanceBody(task fsm.TaskID, lease fsm.Lease, r *apiv1.AdvanceReport, stepL
 	case *apiv1.AdvanceReport_Canceled:
 		c.Then = fsm.ThenCanceled
 	case *apiv1.AdvanceReport_Continue:
-		c.Then, c.Payload = fsm.ThenContinue, payload(then.Continue.GetInput())
+		choice := then.Continue.GetCompensations()
+		if choice < apiv1.ContinueFunction_HOLD || choice > apiv1.ContinueFunction_DISCARD {
+			return nil, badField("continue.compensations", "must be HOLD, KEEP or DISCARD")
+		}
+		c.Then, c.Payload, c.OnContinue = fsm.ThenContinue, payload(then.Continue.GetInput()), fsm.OnContinue(choice)
 	}
 	return c, nil
 }
@@ -118,6 +148,7 @@ func wireCall(c *fsm.RecordedCall) *apiv1.RecordedCall {
 	m := &apiv1.RecordedCall{
 		Id: c.ID, Ref: c.Ref, Kind: apiv1.CallKind(c.Kind), Name: c.Name, Digest: c.Digest, Entry: c.Entry,
 		Outcome: apiv1.RecordedCall_Outcome(c.Outcome), Reason: validText(c.Reason), Compensation: c.Compensation,
+		CompensatedBy: c.CompensatedBy, ChangedArguments: c.ChangedArguments, Cleanup: c.Cleanup,
 	}
 	if c.Output != nil {
 		m.Output = text(c.Output)

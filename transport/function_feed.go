@@ -199,7 +199,8 @@ func (ws *workStream) readCalls(ctx context.Context, r *apiv1.Report) (*apiv1.Jo
 	if rej := v.CheckFunctionLease(id, lease, ws.feed.queues); rej != nil {
 		return nil, fsm.Position{}, rej
 	}
-	page, rej := v.Calls(fsm.CallQuery{Exec: id.Exec, From: r.GetRead().GetFrom(), AboveEntry: r.GetRead().GetAboveEntry()})
+	read := r.GetRead()
+	page, rej := v.Calls(fsm.CallQuery{Exec: id.Exec, From: read.GetFrom(), AboveEntry: read.GetAboveEntry(), Protocol: max(1, read.GetProtocol())})
 	if rej != nil {
 		return nil, fsm.Position{}, rej
 	}

@@ -14,13 +14,17 @@ var registerFunction = needs(access.TaskWork, access.DefinitionWrite)
 
 // checkCalls refuses the calls of a function that its worker could not cause in another way. The worker may call the
 // tasks and functions that it may work on, and everything that it may start. A built-in task acts with the server's
-// rights, so it needs execution.start for the name of its type.
+// rights, so it needs execution.start for the name of its type. A compensation counts as a call of its step.
 func (g *gate) checkCalls(req *request, rs *access.Rules, calls []fsm.Call) error {
 	for i := range calls {
 		c := &calls[i]
 		queue := c.Name
 		switch {
-		case !c.Kind.HasEffect():
+		case c.CompensatedBy != "":
+			if err := g.checkCalls(req, rs, []fsm.Call{{Kind: def.CallStep, Name: c.CompensatedBy}}); err != nil {
+				return err
+			}
+		case !c.Kind.HasEffect() && c.Kind != def.CallCompensation:
 			continue
 		case c.StartsExecution():
 			queue = def.FunctionQueue(c.Name, max(1, c.Version))

@@ -203,7 +203,8 @@ func (t *tasks) Extend(ctx context.Context, req *apiv1.ExtendTaskRequest) (*apiv
 	if err != nil {
 		return nil, err
 	}
-	return &apiv1.ExtendTaskResponse{Position: out.Position.String()}, nil
+	notice := out.Result.Notice(0)
+	return &apiv1.ExtendTaskResponse{Position: out.Position.String(), CancelRequested: notice.CancelRequested, Dropped: notice.Dropped}, nil
 }
 
 // Poll leases tasks to a worker.

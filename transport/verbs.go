@@ -71,7 +71,7 @@ func (x *executions) Cancel(ctx context.Context, req *apiv1.CancelExecutionReque
 	if err != nil {
 		return nil, changeError(err)
 	}
-	out, err := x.s.change(ctx, req.RequestId, &fsm.CancelExecution{Exec: id, Reason: req.Reason})
+	out, err := x.s.change(ctx, req.RequestId, &fsm.CancelExecution{Exec: id, Reason: req.Reason, Force: req.Force})
 	if err != nil {
 		return nil, err
 	}

@@ -58,9 +58,10 @@ type workStream struct {
 
 // reportAnswer is the answer to one report.
 type reportAnswer struct {
-	call uint64
-	at   fsm.Position
-	err  error
+	call   uint64
+	at     fsm.Position
+	err    error
+	notice fsm.LeaseNotice // of a renewal
 	// The responses to the reports of a function.
 	advance *apiv1.AdvanceResult
 	journal *apiv1.Journal
@@ -366,6 +367,7 @@ func (ws *workStream) fill(ctx context.Context, goElsewhere *apiv1.GoElsewhere) 
 	for i := range ws.answers {
 		a, m := &ws.answers[i], ws.msg.Results[i]
 		m.Call, m.Position, m.Error, m.Advance, m.Journal = a.call, "", nil, a.advance, a.journal
+		m.CancelRequested, m.Dropped = a.notice.CancelRequested, a.notice.Dropped
 		if a.err != nil {
 			m.Error = ws.s.refused(a.err)
 		} else {

@@ -46,7 +46,7 @@ func (ws *workStream) renew(ctx context.Context, r renewals) {
 	}
 	answerAll := func(out fsm.Outcome, err error) {
 		for i, call := range r.calls {
-			a := reportAnswer{call: call, at: out.Position, err: err}
+			a := reportAnswer{call: call, at: out.Position, err: err, notice: out.Result.Notice(i)}
 			if items := out.Result.Items; i < len(items) && items[i].Rejection != nil {
 				a.err = items[i].Rejection
 			}
@@ -67,7 +67,7 @@ func (ws *workStream) renew(ctx context.Context, r renewals) {
 func (ws *workStream) renewEach(ctx context.Context, r renewals) {
 	for i, call := range r.calls {
 		ws.s.async(ctx, proposal{body: &fsm.ExtendLeases{Items: r.items[i : i+1]}}, func(out fsm.Outcome, err error) {
-			ws.box.put(reportAnswer{call: call, at: out.Position, err: err}, true)
+			ws.box.put(reportAnswer{call: call, at: out.Position, err: err, notice: out.Result.Notice(0)}, true)
 		})
 	}
 }

@@ -13,31 +13,39 @@ const (
 	StepType     = "$step"
 	SignalType   = "$signal"
 	ValueType    = "$value"
+
+	CompensationType = "$compensation"
+	CancellationType = "$cancellation"
 )
 
 // FunctionRef is the reference name of a function's own step.
 const FunctionRef = "$function"
+
+// CancellationRef is the reference name of a function's first cancellation record.
+const CancellationRef = "$cancel"
 
 // CallKind is the kind of a call that a function makes. The numbers are stored.
 type CallKind uint8
 
 // The kinds of calls.
 const (
-	CallStep   CallKind = 1 + iota // a step that is declared in an SDK
-	CallTask                       // a task for any worker, or a built-in task
-	CallChild                      // a child execution
-	CallStart                      // a detached execution
-	CallSleep                      // a timer
-	CallSignal                     // a wait for a signal
-	CallValue                      // a recorded value
-	CallState                      // a change of the execution's variables
+	CallStep         CallKind = 1 + iota // a step that is declared in an SDK
+	CallTask                             // a task for any worker, or a built-in task
+	CallChild                            // a child execution
+	CallStart                            // a detached execution
+	CallSleep                            // a timer
+	CallSignal                           // a wait for a signal
+	CallValue                            // a recorded value
+	CallState                            // a change of the execution's variables
+	CallCompensation                     // the registration of a compensation
+	CallCancellation                     // a request to stop, which only the server records
 )
 
 // HasEffect reports whether a call of this kind can change something outside its execution.
 func (k CallKind) HasEffect() bool { return k <= CallStart }
 
 // Immediate reports whether a call of this kind ends in the command that makes it, without a journal entry.
-func (k CallKind) Immediate() bool { return k >= CallValue }
+func (k CallKind) Immediate() bool { return k >= CallValue && k <= CallCompensation }
 
 // FunctionQueue returns the task type of one version of a function.
 func FunctionQueue(name string, version int32) string {
@@ -104,11 +112,15 @@ func CallPlan(kind CallKind, name string) *Plan {
 		n.Type, n.Kind = ValueType, Noop
 	case CallState:
 		n.Type, n.Kind = "SET_VARIABLE", SetVariable
+	case CallCompensation: // it must not be mistaken for a run of the step
+		n.Type, n.Kind, n.Name = CompensationType, Noop, "compensate."+name
+	case CallCancellation:
+		n.Type, n.Kind, n.Name = CancellationType, Noop, "$"+name
 	}
 	if !kind.HasEffect() { // a task type that has the name of a signal must not limit the wait
 		n.Embedded = &TaskType{Listened: true, TimeoutPolicy: Retry}
 	}
-	n.Written = stepSource(name, name, n.Type)
+	n.Written = stepSource(n.Name, name, n.Type)
 	return &Plan{Name: name, Nodes: []Node{n}, First: EndBranch}
 }
 

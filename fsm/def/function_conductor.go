@@ -59,7 +59,7 @@ func ConductorCall(n *Node, ref string, version int32) []byte {
 		typ = "SIMPLE"
 	case CallSignal:
 		typ = "WAIT"
-	case CallValue:
+	case CallValue, CallCompensation, CallCancellation:
 		typ = "NOOP"
 	}
 	step := stepSource(n.Name, ref, typ)

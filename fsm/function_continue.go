@@ -1,0 +1,70 @@
+package fsm
+
+import (
+	"math"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+// OnContinue says what happens to the recorded compensations when a function continues with new input. The numbers
+// are stored.
+type OnContinue uint8
+
+// The values of OnContinue.
+const (
+	HoldCompensations    OnContinue = iota // they do not run, and are listed if the execution ends without success
+	KeepCompensations                      // they stay registered
+	DiscardCompensations                   // they are deleted
+)
+
+// continueWith deletes all tasks of a function and starts it again. Its variables, unread signals and a
+// cancellation that it has not received remain. Only dropped calls may be open.
+func (s *State) continueWith(e *execution, fn *task, c *AdvanceFunction) {
+	if n := e.function.dropped; n > 0 && c.OnContinue == KeepCompensations || n > MaxAdvanceCalls {
+		s.suspend(fn) // a kept compensation must not overtake them, so the function is replayed when they have ended
+		return
+	}
+	r := s.enter(e)
+	s.closeDropped(r)
+	fn = s.tasks.Mut(fn)
+	fn.doneLease, fn.doneIndex = fn.lease, s.index
+	s.closeCall(r, fn, TaskStatusCompleted, "")
+	s.leave(r)
+	before, lastRetried := *e.function, e.lastRetried
+	e = s.beginNextRound(e, c.OnContinue)
+	e.input, e.lastRetried = raw(c.Payload), lastRetried
+	s.armExecution(e)
+	x := e.function
+	x.protocol2, x.pinned = before.protocol2, s.pendingCompensations(e) > 0
+	if !before.interrupted || c.delivered() < before.cancelEntry {
+		x.cancelBelow, x.cancelReason = before.cancelBelow, before.cancelReason
+	}
+	s.emit(Event{Kind: ExecutionRestarted, Exec: e.id, Status: Running, Ref: def.FunctionRef})
+}
+
+// beginNextRound restarts a function, and applies its choice to the recorded compensations.
+func (s *State) beginNextRound(e *execution, choice OnContinue) *execution {
+	if e.saga == nil || choice != KeepCompensations {
+		return s.beginAgain(e, reviveRestart)
+	}
+	kept := *e.saga
+	e = s.beginAgain(e, reviveRestart)
+	*e.saga = kept
+	return e
+}
+
+// closeDropped cancels the attempts that stayed open after their drop.
+func (s *State) closeDropped(r *run) {
+	var open []*task
+	for id, f := range s.fragments.Before(TaskID{Exec: r.e.id, Serial: math.MaxUint32}) {
+		if id.Exec != r.e.id || len(open) == int(r.e.function.dropped) {
+			break
+		}
+		if f.call.dropped && s.newestAttempt(r.e, f).open() {
+			open = append(open, s.newestAttempt(r.e, f))
+		}
+	}
+	for _, t := range open {
+		s.closeCall(r, t, TaskStatusCanceled, droppedReason)
+	}
+}

@@ -1,0 +1,80 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/store"
+)
+
+// CallNote is a fact about a recorded call that a replay has found.
+type CallNote struct {
+	Ref    string
+	Kind   NoteKind
+	Reason string // NoteRejectedSignal: the field and the problem
+}
+
+// NoteKind is the kind of a CallNote. The numbers are stored.
+type NoteKind uint8
+
+// The kinds of notes.
+const (
+	NoteChangedArguments NoteKind = 1 + iota // a call with other arguments has used the record
+	NoteCleanup                              // the call may have run only because of a bug
+	NoteRejectedSignal                       // the signal does not fit its type, so the call waits again
+)
+
+func (n *CallNote) fields(f *store.Codec) {
+	store.Str(f, 1, &n.Ref)
+	store.Num(f, 2, &n.Kind)
+	store.Str(f, 3, &n.Reason)
+}
+
+func (n *CallNote) validate() *Rejection {
+	if n.Kind < NoteChangedArguments || n.Kind > NoteRejectedSignal {
+		return badField("notes.kind", "must be CHANGED_ARGUMENTS, CLEANUP or REJECTED_SIGNAL")
+	}
+	return first(checkName("notes.ref", n.Ref, true), checkText("notes.reason", n.Reason))
+}
+
+// applyNote applies a note of a report whose worker has the results up to the journal number known.
+func (s *State) applyNote(r *run, n *CallNote, known uint32) *Rejection {
+	t, rej := s.callNamed(r.e, "notes.ref", n.Ref)
+	if rej != nil {
+		return rej
+	}
+	switch x, f := r.e.function, s.callOf(t); {
+	case n.Kind == NoteRejectedSignal:
+		return s.rejectSignal(r, t, n.Reason, known)
+	case n.Kind == NoteCleanup:
+		s.fragments.Mut(f).call.cleanup = true
+	case !f.call.changedArguments:
+		s.fragments.Mut(f).call.changedArguments = true
+		if len(x.changedArguments) < maxListedCalls && !slices.Contains(x.changedArguments, t.ref) {
+			x.changedArguments = append(slices.Clip(x.changedArguments), t.ref)
+		}
+	}
+	return nil
+}
+
+// rejectSignal fails the attempt that has received a malformed signal, and waits again until the same deadline.
+func (s *State) rejectSignal(r *run, t *task, reason string, known uint32) *Rejection {
+	f := s.callOf(t)
+	switch {
+	case f.call.kind != def.CallSignal:
+		return badField("notes.ref", "must name a wait for a signal if the kind is REJECTED_SIGNAL; ", quote(t.ref), " is another call")
+	case t.status != TaskStatusCompleted || t.entry == 0 || t.entry > known: // a repeated report must not reject the next signal
+		return nil
+	}
+	if rej := s.admitCall(r.e, &Call{Kind: def.CallSignal}); rej != nil {
+		return rej
+	}
+	s.fragments.Mut(f).call.signal = 0
+	t = s.tasks.Mut(t)
+	t.status, t.reason, t.updated = TaskStatusFailed, cut(join("the function rejected the signal: ", reason)), s.now
+	s.bad.Put(t.id, none{})
+	s.emitTask(TaskFailed, t)
+	s.attemptAgain(r, t)
+	s.interruptCall(r, s.taskAt(r.e, r.e.nextSerial-1), false)
+	return nil
+}

@@ -1,0 +1,122 @@
+package fsm
+
+import (
+	"math"
+	"slices"
+
+	"github.com/pawlhq/pawl/fsm/def"
+	"github.com/pawlhq/pawl/fsm/expr"
+)
+
+// A call is unconfirmed if it may have had an effect, but the function never acted on its outcome. The function then
+// had no chance to register a compensation, so an execution that ends without success lists the call for an operator.
+
+// unconfirmedStepsKey is the output member that lists the unconfirmed calls.
+const unconfirmedStepsKey = "pawl.unconfirmed_steps"
+
+// maxListedCalls bounds the lists of calls that are stored in an execution.
+const maxListedCalls = 100
+
+// noteResult updates the state of a function for a call that has just received its journal entry.
+func (s *State) noteResult(e *execution, t *task) {
+	x := e.function
+	if !x.protocol2 && x.stop == nil {
+		x.interrupted = x.interrupted || x.cancelBelow != 0 && t.status == TaskStatusCanceled
+		return
+	}
+	if f := s.callOf(t); t.status == TaskStatusCanceled {
+		s.fragments.Mut(f).call.interrupted = true
+	} else if f.call.kind.HasEffect() {
+		x.lastEffect = t.entry
+	}
+	if t.status == TaskStatusCanceled || t.status == TaskStatusTimedOut {
+		s.noteUnconfirmed(e, t)
+	}
+}
+
+// noteUnconfirmed remembers a call whose outcome the function will not learn. It keeps the newest calls.
+func (s *State) noteUnconfirmed(e *execution, t *task) {
+	if x := e.function; s.mayLeaveEffect(e, t) {
+		ids := addSorted(slices.Clone(x.unconfirmed), t.node.fragment)
+		x.unconfirmed = ids[max(0, len(ids)-maxListedCalls):]
+	}
+}
+
+// mayLeaveEffect reports whether t or an earlier attempt was dispatched, and no declared compensation covers it.
+func (s *State) mayLeaveEffect(e *execution, t *task) bool {
+	c := &s.callOf(t).call
+	// A termination lists the compensations before the attempts that it cancels have recorded theirs.
+	covered := c.compensatedBy != "" && (c.row != 0 || !e.status.Terminal())
+	if !c.kind.HasEffect() || c.kind == def.CallStart || c.compensation || covered || evaluates(s.nodeOf(e, t.node).Kind) {
+		return false
+	}
+	for ok := true; ok; t, ok = s.tasks.Get(TaskID{Exec: e.id, Serial: t.retriedOf}) {
+		if s.mayHaveEffect(e, t) {
+			return true
+		}
+	}
+	return false
+}
+
+// unconfirmedCalls returns the ids of the unconfirmed calls of a function that has ended, in ascending order.
+func (s *State) unconfirmedCalls(e *execution) []uint32 {
+	x := e.function
+	ids := slices.Clone(x.unconfirmed)
+	if x.protocol2 && x.stopped && x.acted >= x.lastEffect && e.openAll == 0 {
+		return ids
+	}
+	scanned := 0
+	for id, f := range s.fragments.Before(TaskID{Exec: e.id, Serial: math.MaxUint32}) {
+		if scanned++; id.Exec != e.id || scanned > maxRetryScan || len(ids) == len(x.unconfirmed)+maxListedCalls {
+			break
+		}
+		if t := s.newestAttempt(e, f); (t.entry == 0 || t.entry > x.acted) && s.mayLeaveEffect(e, t) {
+			ids = addSorted(ids, id.Serial)
+		}
+	}
+	s.spend(scanned / 16)
+	return ids[max(0, len(ids)-maxListedCalls):]
+}
+
+// listUnconfirmed adds the unconfirmed calls to the output of a function that has ended without success.
+func (s *State) listUnconfirmed(e *execution) {
+	if x := e.function; x == nil || e.status == Completed || !x.protocol2 && !x.stopped || e.uncounted() {
+		return
+	}
+	var list []byte
+	for _, id := range s.unconfirmedCalls(e) {
+		f, ok := s.fragments.Get(TaskID{Exec: e.id, Serial: id})
+		if !ok || s.wasRepeated(e, f) {
+			continue
+		}
+		t := s.newestAttempt(e, f)
+		list = expr.AppendString(append(list, `,{"taskReferenceName":`...), t.ref)
+		list = expr.AppendString(append(list, `,"taskId":`...), t.id.String())
+		list = expr.AppendString(append(list, `,"name":`...), f.call.name)
+		list = expr.AppendString(append(list, `,"idempotencyKey":`...), s.idempotencyKey(t).String())
+		list = append(expr.AppendString(append(list, `,"reason":`...), unconfirmedReason(e, t)), '}')
+	}
+	if len(list) > 0 {
+		list[0] = '['
+		s.addToOutput(e, unconfirmedStepsKey, append(list, ']'))
+	}
+}
+
+// wasRepeated reports whether a later call with the same idempotency key has completed, which settles the outcome of f.
+func (s *State) wasRepeated(e *execution, f *fragment) bool {
+	calls := s.callsSharingKey(f)
+	last := calls[len(calls)-1]
+	return last.id != f.id && s.newestAttempt(e, last).status == TaskStatusCompleted
+}
+
+func unconfirmedReason(e *execution, t *task) string {
+	switch {
+	case t.open():
+		return "the execution ended before the call did"
+	case t.status == TaskStatusCanceled, t.status == TaskStatusTimedOut:
+		return join("the call was dispatched and is ", t.status.String(), ": ", t.reason)
+	case !e.function.protocol2:
+		return join("the call is ", t.status.String(), ", and the function's worker did not finish compensating")
+	}
+	return join("the call is ", t.status.String(), ", but the function did not act on its result")
+}
