@@ -125,6 +125,9 @@ func (q PastQuery) narrowTo(c *search.Condition) PastQuery {
 		if names, listed := textsOf(&part); listed && part.Field == search.WorkflowType {
 			q.Definitions = names
 		}
+		if part.RequiresProblem(search.Stalled) { // only open executions stall
+			q.Statuses = []Status{}
+		}
 		for status := Completed; part.Field == search.Status && status <= Terminated; status++ {
 			if q.Statuses == nil {
 				q.Statuses = []Status{Completed, Failed, TimedOut, Terminated}

@@ -150,7 +150,7 @@ func (s *State) awaitsPerson(e *execution, t *task) bool {
 
 func (s *State) assign(t *task, a assignment) Result {
 	t = s.tasks.Mut(t)
-	t.rare, t.updated = &rareState{assigned: &a, key: t.rareState().key}, s.now
+	t.rare, t.updated = &rareState{assigned: &a, key: t.rareState().key, exactTimeout: t.rareState().exactTimeout}, s.now
 	s.armHuman(t)
 	return Result{Exec: t.id.Exec, Task: t.id}
 }

@@ -68,7 +68,7 @@ func (s *State) moreCallbacks(e *execution, i item) (again bool) {
 			if t.queue != 0 && t.callback != 0 {
 				s.endDelay(t)
 			}
-		case t.inRetryDelay() && (i.cursor == "" || i.cursor == s.nodeOf(e, t.node).Name):
+		case (t.inRetryDelay() || s.stalled.Has(t.id)) && (i.cursor == "" || i.cursor == s.nodeOf(e, t.node).Name):
 			s.endDelay(t)
 		}
 	})

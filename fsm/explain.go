@@ -60,14 +60,13 @@ func (x *explainer) task(e *execution, t *task) {
 		return
 	}
 	switch {
+	case x.stalled(e, t):
 	case t.job != jobNone:
 		x.job(t)
 	case t.place == placeReady:
 		x.ready(t)
 	case t.place == placeDelayed:
-		if !x.stalled(e, t) {
-			x.delayed(t)
-		}
+		x.delayed(t)
 	case t.place == placeLeased:
 		x.leased(e, t)
 	case t.place == placeParked:
@@ -112,7 +111,7 @@ func (x *explainer) delayed(t *task) {
 	switch {
 	case t.callback > 0 && t.updated != 0:
 		r.Kind, r.Text = WhyCallback, join("The worker asked for a callback after ", itoa(t.callback), " s. The task becomes ready")
-	case t.polls == 0 && t.retry > 0:
+	case t.polls == 0 && t.retry > 0, x.s.stalled.Has(t.id):
 		r.Kind, r.Text = WhyBackoff, join("The task is waiting to be retried. Attempt ", itoa(int64(t.retry)+1), " becomes ready")
 	case t.polls > 0 || t.startDelay == 0:
 		r.Text = "The queue holds too many task types with limits. The task is checked again"

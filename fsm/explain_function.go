@@ -1,5 +1,7 @@
 package fsm
 
+import "slices"
+
 // suspended explains a function that waits for its calls without a worker.
 func (x *explainer) suspended(e *execution) {
 	r := Reason{Kind: WhyCalls, Count: int(e.open) - 1}
@@ -46,31 +48,16 @@ func (x *explainer) functionTasks(e *execution, most int) (open int, more bool) 
 		open++
 	}
 	if int(e.openAll) > open || e.uncounted() {
-		for _, t := range x.openCalls(e, most) {
+		calls := x.openCalls(e, most)
+		if stalled, ok := x.s.stalledTask(e); ok && e.isCall(stalled) { // first, so that many open calls cannot hide it
+			calls = slices.Insert(slices.DeleteFunc(calls, func(t *task) bool { return t.id == stalled.id }), 0, stalled)
+		}
+		for _, t := range calls {
 			x.task(e, t)
 			open++
 		}
 	}
 	return open, open < int(e.openAll) && !e.uncounted()
-}
-
-// stalled explains a function whose previous attempt failed, and reports whether t is one.
-func (x *explainer) stalled(e *execution, t *task) bool {
-	if !e.isFunctionTask(t) || t.polls > 0 || t.retriedOf == 0 {
-		return false
-	}
-	old := x.s.taskAt(e, t.retriedOf)
-	if old.status != TaskStatusFailed {
-		return false
-	}
-	r := Reason{Kind: WhyStalled, Until: t.ready, Count: int(t.retry - e.retryBase(t))}
-	r.Text = join("The function is stalled, and is tried again", x.in(t.ready), ". Deploy code that fixes this: ", old.reason)
-	if q, ok := x.s.queues.Get(t.queue); ok {
-		r.Queue = q.name
-	}
-	x.add(r)
-	x.due(t.ready)
-	return true
 }
 
 // calledWait explains a sleep, or a wait for a signal, of a function.

@@ -41,7 +41,7 @@ func (x *explainer) ready(t *task) {
 	if t.limits().hasKey() {
 		blocked = x.limited(q, t, 0) || blocked
 		if !x.behindKeyed(q, t, blocked) && !blocked && !q.paused {
-			x.add(Reason{Kind: WhyNoWorker, Queue: q.name, Text: x.noWorker(q)})
+			x.add(Reason{Kind: WhyNoWorker, Queue: q.name, Text: x.noWorker(q, t)})
 		}
 		return
 	}
@@ -55,11 +55,11 @@ func (x *explainer) ready(t *task) {
 	if ahead > 0 || blocked || q.paused {
 		return
 	}
-	x.add(Reason{Kind: WhyNoWorker, Queue: q.name, Text: x.noWorker(q)})
+	x.add(Reason{Kind: WhyNoWorker, Queue: q.name, Text: x.noWorker(q, t)})
 }
 
 // noWorker explains why the first task of a queue has not been dispatched.
-func (x *explainer) noWorker(q *queue) string {
+func (x *explainer) noWorker(q *queue, t *task) string {
 	name := string(q.name)
 	integration := def.IntegrationOf(name)
 	text := join("No worker is polling ", quote(name), ".")
@@ -70,6 +70,8 @@ func (x *explainer) noWorker(q *queue) string {
 		text = join(text, " The server runs the task itself once an integration of type ", integration, " is enabled.")
 	case integration != "" || strings.HasPrefix(name, "$"):
 		text = join("The task is next in queue ", quote(name), ". The server runs it as soon as it has a free slot.")
+	case x.s.nodeOf(x.s.execOf(t), t.node).InCode():
+		text = join(text, " Start ", serveAdvice, ".")
 	default:
 		text = join(text, startHint(name))
 	}

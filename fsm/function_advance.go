@@ -201,6 +201,7 @@ func (c *AdvanceFunction) do(s *State) (Result, *Rejection) {
 	}
 	r := s.enter(e)
 	e = r.e
+	fn = s.noteProgress(e, fn, c)
 	if rej := s.completeLocal(r, c); rej != nil {
 		return Result{}, rej
 	}

@@ -76,6 +76,7 @@ func (s *State) removeTask(e *execution, t *task) {
 func (s *State) discard(t *task) {
 	s.releaseChild(t)
 	s.dropLogs(t.id)
+	s.unlistStall(t)
 	if f, ok := s.fragments.Get(t.id); ok {
 		s.unindexCall(f)
 		s.fragments.Remove(f)

@@ -45,6 +45,9 @@ type ExecutionInfo struct {
 	FailureWorkflowError string
 	// FailedExecution is set on a failure workflow: the execution that it was started for.
 	FailedExecution ExecID
+	// Stalled is set while the code of a function, or of one of its calls, cannot continue.
+	Stalled     bool
+	StallReason string
 	// Source is the definition that it runs, as it was given.
 	Source []byte
 	// Domains are as given at start, Event is what started it, Revived is when a verb last

@@ -79,6 +79,7 @@ func (s *State) extend(x Extension, skipUntil Millis) (LeaseNotice, *Rejection) 
 	case ownWorker(t.worker): // its answer is what the type's limit waits for
 		s.tasks.Mut(t).granted = s.now
 	default:
+		s.noteRunning(t)
 		s.tasks.Mut(t).updated = s.now
 	}
 	return s.leaseNotice(e, t), nil

@@ -160,10 +160,10 @@ func (s *State) addTask(r *run, t *task, n *def.Node) {
 	}
 	switch {
 	case byWorker(t, n):
-		t.startDelay, t.callback = n.StartDelay, int64(n.StartDelay)
+		s.setDelay(t, n.StartDelay)
 		s.placeWorker(r, t, n, tt, t.callback, 0)
 	case begins(n.Kind), n.Kind.Leased():
-		t.startDelay, t.callback = n.StartDelay, int64(n.StartDelay)
+		s.setDelay(t, n.StartDelay)
 		s.delayOther(t, n, t.callback, 0)
 	default:
 		t.start, t.updated = s.now, s.now
@@ -370,7 +370,8 @@ func (s *State) retryTask(r *run, old *task, n *def.Node, tt *def.TaskType) {
 	if failure == "" && s.completeFromCache(r, t, n) {
 		return
 	}
-	t.startDelay, t.callback = int32(delay), delay //nolint:gosec // RetryDelay fits
+	s.inheritStall(r.e, t, old)
+	s.setDelay(t, int32(delay)) //nolint:gosec // RetryDelay fits
 	if byWorker(t, n) {
 		s.placeWorker(r, t, n, tt, delay, jitter)
 	} else {

@@ -57,6 +57,7 @@ func (s *State) retire(t *task) {
 	s.leavePlace(t)
 	s.disarm(t)
 	s.questions.Drop(t.id)
+	s.unlistStall(t)
 }
 
 // unfile takes an open record out of where it is, for another place.

@@ -149,6 +149,9 @@ func (c *chaos) advance() Body {
 		return &AdvanceFunction{Task: t, Lease: l}
 	}
 	fn := leased[c.r.IntN(len(leased))]
+	if c.r.IntN(12) == 0 {
+		return &FailTask{Task: fn.id, Lease: fn.lease, Reason: "stalled", CodeMismatch: c.r.IntN(3) > 0}
+	}
 	e := c.a.execOf(fn)
 	b := &AdvanceFunction{Task: fn.id, Lease: fn.lease, Known: e.function.entries - uint32(c.r.IntN(10)/9)}
 	b.Then = [...]Then{ThenSuspend, ThenSuspend, ThenSuspend, ThenReturn, ThenFail, ThenCanceled, ThenContinue, 15: ThenRun}[c.r.IntN(16)]
@@ -156,7 +159,7 @@ func (c *chaos) advance() Body {
 		switch {
 		case !e.isCall(t):
 		case t.local && t.lease != 0 && c.r.IntN(3) == 0:
-			return [...]Body{&CompleteTask{Task: t.id, Lease: t.lease}, &FailTask{Task: t.id, Lease: t.lease, Terminal: c.r.IntN(2) == 0}}[c.r.IntN(2)]
+			return [...]Body{&CompleteTask{Task: t.id, Lease: t.lease}, &FailTask{Task: t.id, Lease: t.lease, Terminal: c.r.IntN(2) == 0, CodeMismatch: c.r.IntN(3) == 0}}[c.r.IntN(2)]
 		case t.local && t.lease != 0:
 			b.Done = &StepResult{Task: t.id, Lease: t.lease, Output: c.output()}
 		case c.r.IntN(15) == 0, b.Then == ThenContinue && t.open():

@@ -57,7 +57,7 @@ const (
 	WhyMessage     = "message"      // a message to its execution
 	WhyWebhook     = "webhook"      // what a webhook brings, or an update from outside
 	WhyCalls       = "calls"        // one of a suspended function's calls to end
-	WhyStalled     = "stalled"      // the next attempt of a function whose code has failed
+	WhyStalled     = "stalled"      // a function or a call whose code cannot continue
 	WhyBreaker     = "breaker"      // the circuit breaker of its key to close, or to allow a probe
 	WhyRetryAfter  = "retry_after"  // the end of the pause that a Retry-After caused for its key
 	WhyDebounce    = "debounce"     // a time without further starts of its key

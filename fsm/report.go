@@ -94,6 +94,9 @@ func (c *CompleteTask) do(s *State) (Result, *Rejection) {
 	if done {
 		return again(t), nil
 	}
+	if rej := s.refuseOrdinaryResult(t); rej != nil {
+		return Result{}, rej
+	}
 	p := report{status: TaskStatusCompleted, output: c.Output, worker: c.Worker}
 	if rej := s.judge(t, &p); rej != nil {
 		return Result{}, rej
@@ -117,6 +120,8 @@ type FailTask struct {
 	RetryAfter Millis
 	// Neutral keeps the failure out of circuit breakers, because it says nothing about the health of the provider.
 	Neutral bool
+	// CodeMismatch stalls a function or its call without using a retry. For any other task, it means Terminal.
+	CodeMismatch bool
 }
 
 func (c *FailTask) tasks() taskRefs       { return taskRefs{id: c.Task} }
@@ -135,6 +140,7 @@ func (c *FailTask) fields(f *store.Codec) {
 	store.Str(f, 6, &c.Worker)
 	store.Signed(f, 7, &c.RetryAfter)
 	f.Flag(8, &c.Neutral)
+	f.Flag(9, &c.CodeMismatch)
 }
 
 func (c *FailTask) validate() *Rejection {
@@ -157,7 +163,8 @@ func (c *FailTask) do(s *State) (Result, *Rejection) {
 	if c.Terminal {
 		status = TaskStatusFailedTerminal
 	}
-	return s.report(t, report{status: status, output: c.Output, reason: c.Reason, worker: c.Worker, retryAfter: c.RetryAfter, neutral: c.Neutral})
+	p := report{status: status, output: c.Output, reason: c.Reason, worker: c.Worker, retryAfter: c.RetryAfter, neutral: c.Neutral}
+	return s.failAttempt(t, p, c.CodeMismatch)
 }
 
 // report is what somebody says of a task.
@@ -269,6 +276,10 @@ func (c *ProgressTask) do(s *State) (Result, *Rejection) {
 	if done {
 		return again(t), nil
 	}
+	if rej := s.refuseOrdinaryResult(t); rej != nil && expr.Count(c.Output) > 0 { // it would become part of the function's result
+		return Result{}, rej
+	}
+	s.noteRunning(t)
 	s.pauseKeys(t, c.RetryAfter)
 	return s.callBack(t, report{output: c.Output, worker: c.Worker}, int64(c.CallbackSeconds))
 }

@@ -56,6 +56,9 @@ func askFor(r *rand.Rand, fields []search.Named, subjects []search.Subject) *ask
 }
 
 func (a *asked) value(f search.Named) string {
+	if f.Field == search.Stalled {
+		return []string{"true", "false"}[a.r.IntN(2)]
+	}
 	all := a.values[f.Field]
 	text := all[a.r.IntN(len(all))]
 	if f.Kind == search.OfNumber && (text == "" || text == "nothing") {

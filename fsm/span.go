@@ -26,6 +26,7 @@ const (
 	spanStatus                      // byStatus of a status and name
 	spanCorrelation                 // byCorrelation, sorted by time when opened
 	spanChildren                    // byParent, sorted by time when opened
+	spanStalled                     // stalled, sorted by time when opened
 	spanOne                         // one execution
 )
 
@@ -204,6 +205,9 @@ func (p *planner) times(c *search.Condition) (lo, hi Millis, exact, ok bool) {
 
 // leaf gives the ranges of a condition that an index answers.
 func (p *planner) leaf(c *search.Condition, lo, hi Millis) (spans []span, ok bool) {
+	if c.RequiresProblem(search.Stalled) {
+		return []span{{kind: spanStalled, lo: lo, hi: hi}}, true
+	}
 	if c.Field == search.WorkflowType {
 		names, ok := p.names(c)
 		for _, name := range names {
@@ -362,6 +366,8 @@ func (v View) spanRows(s *span) (rows int, exact bool) {
 	case spanCorrelation:
 		t := v.s().byCorrelation
 		return t.Rank(correlationKey{corr: s.text}) - t.Rank(correlationKey{corr: s.text, exec: newestExec}), false
+	case spanStalled:
+		return v.s().stalled.Len(), false
 	case spanChildren:
 		t := v.s().byParent
 		return t.Rank(parentKey{parent: s.exec, exec: newestExec}) - t.Rank(parentKey{parent: s.exec}), false

@@ -26,6 +26,8 @@ type State struct {
 	touched []ExecID // by the last entry, for Verify
 	scratch scratch
 	terms   *search.Terms // room for signatures
+	// functionMocks is set by AllowFunctionMocks.
+	functionMocks bool
 	// fault, when a test sets it, sees panics that are about to be rolled back.
 	fault func(any)
 }

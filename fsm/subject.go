@@ -37,6 +37,9 @@ func (x executionSubject) Value(f search.Field) search.Value {
 		return search.Span(e.created, e.endTime)
 	case search.Priority:
 		return search.Value{Num: int64(e.priority)}
+	case search.Stalled:
+		_, stalled := x.v.s().stalledTask(e)
+		return search.Bool(stalled)
 	}
 	return x.fact(f)
 }

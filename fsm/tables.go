@@ -190,6 +190,7 @@ type tables struct {
 	failFast        *store.Rows[failFastKey, none]
 
 	compensations *store.Rows[compensationKey, recordedCompensation]
+	stalled       *store.Rows[TaskID, string] // open attempts that have stalled, with the name of their function
 	equalCalls    *store.Rows[equalCallKey, none]
 }
 
@@ -300,6 +301,7 @@ func (t *tables) enterFlowControl(set *store.Set) {
 	store.AddRows(set, 72, &t.movedSubqueues, compareSubqueue, subqueuePlaceFields)
 	store.AddRows(set, 73, &t.failFast, compareFailFast, failFastFields)
 	store.AddRows(set, 76, &t.compensations, TaskID.Compare, compensationFields)
+	store.AddRows(set, 85, &t.stalled, TaskID.Compare, stalledFields)
 	store.AddRows(set, 90, &t.equalCalls, compareEqualCalls, equalCallFields)
 }
 

@@ -178,11 +178,13 @@ func (t *task) Fields(f *store.Codec) {
 	t.leaseFields(f)
 	t.policyFields(f)
 	store.Num(f, 93, &t.response)
-	if t.rare == nil && f.Has(96) {
+	if t.rare == nil && (f.Has(96) || f.Has(100) || f.Has(101)) {
 		t.rare = &rareState{}
 	}
 	if t.rare != nil {
 		store.Num(f, 96, &t.rare.compensation)
+		store.Num(f, 100, &t.rare.stalls)
+		f.Flag(101, &t.rare.exactTimeout)
 	}
 	t.workFields(f)
 }
@@ -263,11 +265,14 @@ type rareState struct {
 	compensation uint32
 	limits       taskLimits // set only while the task is ready, leased or awaited
 	spared       sparing
+	stalls       uint32 // see task.stalls
+	// exactTimeout means that the attempt's delay does not extend its timeout.
+	exactTimeout bool
 }
 
 func (r *rareState) empty() bool {
 	return !r.lost && r.assigned == nil && r.superseded == nil && r.key == keyOrigin{} && r.items == nil && r.limits == "" && r.spared == sparing{} &&
-		r.compensation == 0
+		r.compensation == 0 && r.stalls == 0 && !r.exactTimeout
 }
 
 // policyFields continues the fields of a task with its limits and its spared attempts.
@@ -287,6 +292,15 @@ func (t *task) rareState() rareState {
 		return rareState{}
 	}
 	return *t.rare
+}
+
+// changeRare replaces the rare state of a task that the caller may change.
+func (t *task) changeRare(change func(*rareState)) {
+	rare := t.rareState()
+	change(&rare)
+	if t.rare = &rare; rare.empty() {
+		t.rare = nil
+	}
 }
 
 // addSorted puts a serial into an ascending list without repeats.

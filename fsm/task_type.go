@@ -5,6 +5,10 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
+// defaultsDependOnTheTask is the State version from which the validation and the comparison of task types do not
+// assume the defaults of JSON workflows.
+const defaultsDependOnTheTask = Version13
+
 // PutTaskType registers or replaces a task type. From DocumentsHaveRevisions on, Result.Version is its revision.
 type PutTaskType struct {
 	Source []byte
@@ -23,6 +27,9 @@ func (c *PutTaskType) validate() *Rejection { return first(checkSource(c.Source)
 
 func (c *PutTaskType) do(s *State) (Result, *Rejection) {
 	parsed, problems := def.ParseTaskType(c.Source)
+	if parsed != nil && !s.since(defaultsDependOnTheTask) && len(parsed.DefaultConflicts) > 0 {
+		parsed, problems = nil, parsed.DefaultConflicts
+	}
 	if parsed != nil && !s.since(Version2) && len(parsed.Newer) > 0 {
 		parsed, problems = nil, parsed.Newer
 	}
@@ -35,6 +42,9 @@ func (c *PutTaskType) do(s *State) (Result, *Rejection) {
 	}
 	old, exists := s.taskTypes.Get(parsed.Name)
 	same := exists && s.since(Version2) && s.same(def.ShapeTaskType, old.parsed.Source, parsed.Source) // version 1 registered it again
+	if same && s.since(defaultsDependOnTheTask) {
+		same = len(def.ShapeTaskType.Changes(old.parsed.Source, parsed.Source)) == 0
+	}
 	if same || ignored {
 		return s.unchangedResult(DocumentTaskType, parsed.Name, same), nil
 	}

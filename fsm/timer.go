@@ -51,7 +51,7 @@ func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [4]deadl
 		add(addSeconds(t.firstScheduled, tt.TotalTimeout), dueTotal)
 	}
 	if tt.Timeout > 0 && enforced && t.start != 0 { // also while it waits to be called back
-		add(addSeconds(t.start, tt.Timeout+int64(t.startDelay)), dueAttempt)
+		add(addSeconds(t.start, tt.Timeout+t.timeoutExtension()), dueAttempt)
 	}
 	if t.job != jobNone {
 		if t.place == placeLeased {
@@ -81,6 +81,25 @@ func (s *State) deadlines(t *task, n *def.Node, tt *def.TaskType) (list [4]deadl
 		}
 	}
 	return list, count
+}
+
+// attemptTimeoutsAreExact is the State version from which the delay of a new attempt does not extend its timeout.
+const attemptTimeoutsAreExact = Version13
+
+// setDelay records the start delay or the retry delay of a new attempt.
+func (s *State) setDelay(t *task, seconds int32) {
+	t.startDelay, t.callback = seconds, int64(seconds)
+	if seconds > 0 && s.since(attemptTimeoutsAreExact) {
+		t.changeRare(func(r *rareState) { r.exactTimeout = true })
+	}
+}
+
+// timeoutExtension returns the seconds that an attempt from before attemptTimeoutsAreExact may exceed its timeout.
+func (t *task) timeoutExtension() int64 {
+	if t.rare != nil && t.rare.exactTimeout {
+		return 0
+	}
+	return int64(t.startDelay)
 }
 
 // waitingSince returns the time from which the poll timeout of a task counts. A suspension does not count.
@@ -308,8 +327,12 @@ func (s *State) fireReady(e *execution, t *task, n *def.Node) {
 // timeOut ends a record whose limit has passed, and with some policies the execution.
 func (s *State) timeOut(e *execution, t *task, n *def.Node, what deadlineKind) {
 	tt := s.typeOf(n)
-	r := s.enter(e)
 	reason := s.timeOutReason(t, n, tt, what)
+	if (what == dueResponse || what == dueShortLease) && s.outlastsRetries(e, t) {
+		s.requeueStalled(e, t, reason, false)
+		return
+	}
+	r := s.enter(e)
 	s.noteFailure(t, what != dueAttempt && what != dueResponse, 0)
 	t = s.endTask(r, t, TaskStatusTimedOut, reason)
 	if rare := t.rareState(); what == dueShortLease {
@@ -352,7 +375,7 @@ func (s *State) timeOutReason(t *task, n *def.Node, tt *def.TaskType, what deadl
 			" seconds (elapsed ", itoa(int64(s.now-t.firstScheduled)/1000),
 			" seconds across all attempts including retry delays). Timeout policy: ", policy)
 	case dueAttempt:
-		return join("Task timed out after ", itoa(int64(s.now-t.start)/1000-int64(t.startDelay)), " seconds. Timeout configured as ",
+		return join("Task timed out after ", itoa(int64(s.now-t.start)/1000-t.timeoutExtension()), " seconds. Timeout configured as ",
 			itoa(tt.Timeout), " seconds. Timeout policy configured to ", policy)
 	case duePoll:
 		return join("Task poll timed out after ", itoa(int64(s.now-t.waitingSince())/1000-int64(t.startDelay)), " seconds. Poll timeout configured as ",

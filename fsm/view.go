@@ -121,6 +121,9 @@ func (v View) summary(e *execution) ExecutionInfo {
 	l := e.linked()
 	i.FailureWorkflow, i.FailureWorkflowError, i.FailedExecution = l.failureWorkflow, l.failureError, l.failed
 	i.SupersededBy = l.supersededBy
+	if t, ok := v.s().stalledTask(e); ok {
+		i.Stalled, i.StallReason = true, t.reason
+	}
 	if e.sampled != nil {
 		i.Trace = e.sampled.trace
 	}

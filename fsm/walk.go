@@ -168,6 +168,10 @@ func (r *spanReader) sorted() []timeKey {
 			}
 			keep(k.exec)
 		}
+	case spanStalled:
+		for id := range r.v.Stalled() {
+			keep(id)
+		}
 	case spanChildren:
 		for k := range r.v.s().byParent.From(parentKey{parent: r.exec}) {
 			if k.parent != r.exec {

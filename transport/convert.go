@@ -131,6 +131,8 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 
 		UnreadMessageCount:   int32(x.Messages),
 		Function:             x.Function,
+		Stalled:              x.Stalled,
+		StallReason:          validText(x.StallReason),
 		Canceling:            x.Canceling,
 		ChangedArguments:     x.ChangedArguments,
 		Compensating:         x.Compensating,

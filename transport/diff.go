@@ -33,7 +33,7 @@ func diffDocuments(kind fsm.DocumentKind, before, after []byte) (changes []*apiv
 	eachMember(before, after, func(name string, a, b []byte) {
 		switch {
 		case kind == fsm.DocumentPolicy && name == "policy":
-		case kind == fsm.DocumentTaskType && (name == "name" || def.ShapeTaskType.Same(objectOf(name, a), objectOf(name, b))):
+		case kind == fsm.DocumentTaskType && (name == "name" || len(def.ShapeTaskType.Changes(objectOf(name, a), objectOf(name, b))) == 0):
 			// Conductor's clients spell out defaults and timestamps, which change nothing.
 		default:
 			d.compare(memberPath("", name), a, b)

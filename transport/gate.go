@@ -184,6 +184,9 @@ func (g *gate) Park(ctx context.Context, spec fsm.SlotSpec) (fsm.StreamID, <-cha
 			spec.Owner = string(req.caller.Subject)
 		}
 	}
+	if err := g.checkPoll(spec); err != nil {
+		return 0, nil, err
+	}
 	return g.parking.Park(ctx, spec)
 }
 

@@ -220,7 +220,7 @@ func (s *Server) preview(ctx context.Context, e *edit, body fsm.Body) (edited, e
 	}}
 	out.preview.Diff, out.preview.DiffTruncated = diffDocuments(e.kind, current.Source, e.source)
 	if current.Source != nil && e.source != nil {
-		out.unchanged = shapeOf(e.kind).Same(current.Source, e.source)
+		out.unchanged = len(shapeOf(e.kind).Changes(current.Source, e.source)) == 0
 		out.skipped = !out.unchanged && (e.ifAbsent || e.asDefault && !current.Default && e.ifRevision == 0)
 	}
 	if s.gate.allows(ctx, access.ExecutionRead, "") { // keys are parts of payloads

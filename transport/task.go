@@ -112,6 +112,9 @@ func (t *tasks) report(ctx context.Context, requestID string, body fsm.Body) (fs
 // will never be taken: it is too large or nested too deeply. Workers would only send it again,
 // lose it in the end and leave the task to its time-out. They are told with the refusal.
 func unkept(report fsm.Body, refused error) (*fsm.FailTask, error) {
+	if fail := releaseFunction(report, refused); fail != nil {
+		return fail, refused
+	}
 	var r *fsm.Rejection
 	if !errors.As(refused, &r) || r.Code != fsm.TooLarge && !strings.Contains(r.Message, "nested deeper") {
 		return nil, nil
@@ -141,6 +144,7 @@ func (t *tasks) Fail(ctx context.Context, req *apiv1.FailTaskRequest) (*apiv1.Fa
 	out, err := t.report(ctx, req.RequestId, &fsm.FailTask{
 		Task: id, Lease: fsm.Lease(req.Lease), Reason: req.Reason, Terminal: req.Terminal,
 		Output: payload(req.Output), Worker: req.Worker, RetryAfter: t.s.retryAfter(req.RetryAfterMillis),
+		CodeMismatch: t.s.codeMismatch(req.CodeMismatch),
 	})
 	if err != nil {
 		return nil, err

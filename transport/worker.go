@@ -248,7 +248,7 @@ func (ws *workStream) body(r *apiv1.Report) (fsm.Body, error) {
 		return &fsm.CompleteTask{Task: id, Lease: lease, Output: payload(what.Complete.GetOutput()), Worker: ws.worker}, nil
 	case *apiv1.Report_Fail:
 		f := what.Fail
-		return &fsm.FailTask{Task: id, Lease: lease, Reason: f.GetReason(), Terminal: f.GetTerminal(),
+		return &fsm.FailTask{Task: id, Lease: lease, Reason: f.GetReason(), Terminal: f.GetTerminal(), CodeMismatch: ws.s.codeMismatch(f.GetCodeMismatch()),
 			Output: payload(f.GetOutput()), Worker: ws.worker, RetryAfter: ws.s.retryAfter(f.GetRetryAfterMillis())}, nil
 	case *apiv1.Report_Progress:
 		p := what.Progress

@@ -293,7 +293,7 @@ func takenBy(ctx context.Context, c *pawl.Client, d doc) ([]finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	differ := d.shape.Differences([]byte(source), d.source)
+	differ := d.shape.Changes([]byte(source), d.source)
 	if len(differ) == 0 {
 		return nil, nil
 	}

@@ -70,7 +70,10 @@ func TestCorpusInvalidDefinitionsAreRefused(t *testing.T) {
 	for name, src := range corpus.Files(t, "invalid") {
 		var problems []Problem
 		if strings.HasPrefix(name, "taskdef") {
-			_, problems = ParseTaskType(src)
+			var parsed *TaskType
+			if parsed, problems = ParseTaskType(src); parsed != nil {
+				problems = parsed.DefaultConflicts
+			}
 		} else {
 			var plan *Plan
 			if plan, problems = Compile(src); accepted[name] != nil {

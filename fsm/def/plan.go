@@ -256,6 +256,10 @@ type TaskType struct {
 	Listened                  bool // listeners hear of its tasks
 	// SetsResponseTimeout is false if ResponseTimeout is a default.
 	SetsResponseTimeout bool
+	// SetsRetryCount is false if RetryCount is a default.
+	SetsRetryCount bool
+	// DefaultConflicts lists the settings that conflict only with Conductor's defaults. Conductor's API rejects them.
+	DefaultConflicts []Problem
 
 	// The variants for declared steps and functions, which have other defaults; see For.
 	asStep, asFunction *TaskType

@@ -60,6 +60,7 @@ func (r *report) taskType(at *place, raw []byte, name string) *TaskType {
 		Listened:        rec.flag("taskStatusListenerEnabled", true),
 	}
 	t.SetsResponseTimeout = rec.any("responseTimeoutSeconds") != nil
+	t.SetsRetryCount = rec.raw("retryCount") != nil
 	if t.Name == "" {
 		t.Name = name
 	}
@@ -135,9 +136,15 @@ func (r *report) taskTypeRules(t *TaskType, raw []byte) {
 		r.addReworded(rootField(rule.field), "is "+strconv.FormatInt(n, 10)+"; it must be at least "+strconv.FormatInt(rule.least, 10), message)
 	}
 	if t.Timeout > 0 && t.ResponseTimeout > t.Timeout {
-		r.addReworded(rootField("responseTimeoutSeconds"), "is "+strconv.FormatInt(t.ResponseTimeout, 10)+"; it must not exceed timeoutSeconds ("+strconv.FormatInt(t.Timeout, 10)+")",
+		var defaults report
+		to := r
+		if !t.SetsResponseTimeout { // the default depends on the kind of task, and the shorter timeout applies first
+			to = &defaults
+		}
+		to.addReworded(rootField("responseTimeoutSeconds"), "is "+strconv.FormatInt(t.ResponseTimeout, 10)+"; it must not exceed timeoutSeconds ("+strconv.FormatInt(t.Timeout, 10)+")",
 			"TaskDef: "+clip(t.Name)+" responseTimeoutSeconds: "+strconv.FormatInt(t.ResponseTimeout, 10)+
 				" must be less than timeoutSeconds: "+strconv.FormatInt(t.Timeout, 10))
+		t.DefaultConflicts = defaults.problems
 	}
 	if t.TotalTimeout > 0 && t.Timeout > t.TotalTimeout {
 		r.addReworded(rootField("timeoutSeconds"), "is "+strconv.FormatInt(t.Timeout, 10)+"; it must not exceed totalTimeoutSeconds ("+strconv.FormatInt(t.TotalTimeout, 10)+")",

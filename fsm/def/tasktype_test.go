@@ -57,7 +57,7 @@ func TestParseTaskTypeRefuses(t *testing.T) {
 		"cap":                {`{"name":"t","maxRetryDelaySeconds":-1}`, Problem{Path: "maxRetryDelaySeconds", Message: "TaskDef maxRetryDelaySeconds: 0 must be >= 0"}},
 		"jitter":             {`{"name":"t","backoffJitterMs":-1}`, Problem{Path: "backoffJitterMs", Message: "TaskDef backoffJitterMs: 0 must be >= 0"}},
 		"total":              {`{"name":"t","totalTimeoutSeconds":-1}`, Problem{Path: "totalTimeoutSeconds", Message: "TaskDef totalTimeoutSeconds: 0 must be >= 0"}},
-		"response > timeout": {`{"name":"t","timeoutSeconds":60}`, Problem{Path: "responseTimeoutSeconds", Message: "TaskDef: t responseTimeoutSeconds: 3600 must be less than timeoutSeconds: 60"}},
+		"response > timeout": {`{"name":"t","timeoutSeconds":60,"responseTimeoutSeconds":3600}`, Problem{Path: "responseTimeoutSeconds", Message: "TaskDef: t responseTimeoutSeconds: 3600 must be less than timeoutSeconds: 60"}},
 		"timeout > total":    {`{"name":"t","timeoutSeconds":60,"responseTimeoutSeconds":9,"totalTimeoutSeconds":59}`, Problem{Path: "timeoutSeconds", Message: "must be less than or equal to totalTimeoutSeconds: 59"}},
 		"logic":              {`{"name":"t","retryLogic":"fixed"}`, Problem{Path: "retryLogic", Message: "allowed are FIXED, EXPONENTIAL_BACKOFF and LINEAR_BACKOFF"}},
 		"policy":             {`{"name":"t","timeoutPolicy":"x"}`, Problem{Path: "timeoutPolicy", Message: "allowed are RETRY, TIME_OUT_WF and ALERT_ONLY"}},

@@ -59,6 +59,8 @@ const (
 	StartKey     // a definition and an idempotency key; not for queries
 	Variables    // only with a path; it has no terms
 	Abbreviation // WorkflowID, compared with a ShortID
+	Stalled
+	FailedCompensations
 )
 
 // isTime reports whether the values of a field are times.
@@ -83,6 +85,7 @@ var Executions = []Named{
 	{"failedTaskNames", FailedNames, OfList}, {"priority", Priority, OfNumber},
 	{"createdBy", CreatedBy, OfText}, {"idempotencyKey", Key, OfText},
 	{"parentWorkflowId", Parent, OfText}, {"classifier", Classifier, OfText}, {"key", Key, OfText},
+	{"stalled", Stalled, OfText}, {"failedCompensations", FailedCompensations, OfNumber},
 	{"def", WorkflowType, OfText}, {"started", Start, OfNumber}, {"ended", End, OfNumber},
 }
 

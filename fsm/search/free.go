@@ -69,7 +69,7 @@ func (l *legible) has(p query.Phrase) bool {
 		l.texts = make([]string, 0, len(l.f.fields))
 		for _, known := range l.f.fields {
 			switch v := l.x.Value(known.Field); {
-			case v.Null:
+			case v.Null, known.Field.isProblem():
 			case known.Kind == OfList:
 				l.texts = append(l.texts, v.List...)
 			case known.Kind == OfNumber:

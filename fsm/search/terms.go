@@ -35,6 +35,10 @@ func (t *Terms) Add(x Subject, fields []Named) {
 			continue
 		}
 		seen |= 1 << f.Field
+		if f.Field.isProblem() {
+			t.addProblem(x, f.Field)
+			continue
+		}
 		v := x.Value(f.Field)
 		switch {
 		case v.Null:
@@ -116,6 +120,10 @@ func (c *Condition) needs(all *[][]uint64) {
 		c.pathNeeds(all)
 		return
 	}
+	if group := c.problemTerms(); group != nil {
+		*all = append(*all, group)
+		return
+	}
 	switch c.Op {
 	case query.And:
 		for i := range c.Kids {
@@ -145,6 +153,9 @@ func (c *Condition) oneOf() (group []uint64) {
 			group = append(group, kid...)
 		}
 		return group
+	}
+	if c.Field.isProblem() {
+		return c.problemTerms()
 	}
 	if c.Kind == OfShortID && c.Op != query.NotEqual {
 		for i := range c.Values {

@@ -271,7 +271,10 @@ func (a *API) deleteDefinition(c *call) (any, error) {
 // createTaskTypes registers task types. All are looked at before the first is registered.
 func (a *API) createTaskTypes(c *call, sources OneOrMany) (any, error) {
 	for i, source := range sources {
-		_, found := def.ParseTaskType(source)
+		parsed, found := def.ParseTaskType(source)
+		if parsed != nil {
+			found = parsed.DefaultConflicts
+		}
 		faults, err := a.deps.Changes.Faults(c.ctx, def.ShapeTaskType.Programs(source))
 		if err != nil {
 			return nil, err

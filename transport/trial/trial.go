@@ -85,6 +85,7 @@ type bench struct {
 func (t *Trial) Run(ctx context.Context) (Outcome, error) {
 	b := &bench{Trial: t, state: fsm.New(0), now: t.Known.Time(), used: map[*Mock]bool{}}
 	b.now = max(b.now, 1)
+	b.state.AllowFunctionMocks()
 	if err := b.register(); err != nil {
 		return Outcome{}, err
 	}

@@ -18,6 +18,9 @@ import (
 const (
 	// blockedAfter is the real time for which Finish waits for a signal or another outside event.
 	blockedAfter = time.Second
+	// stallHorizon is the cluster time for which one skip retries stalled functions, whose retries never end. It is
+	// longer than 30 retries with the default backoff.
+	stallHorizon = fsm.Millis(4 * time.Hour / time.Millisecond)
 	// MaxSkip bounds one skip, so that the clock cannot overflow.
 	MaxSkip = 100 * 365 * 24 * time.Hour
 )
@@ -85,7 +88,7 @@ func reached(v fsm.View, target fsm.Millis) bool { return v.Time() >= target && 
 // SkipUntilIdle skips time until no open execution has a timer.
 func (s Skipper) SkipUntilIdle(ctx context.Context) error {
 	v, err := s.settle(ctx, nil)
-	for err == nil && s.hasTimer(v) {
+	for start := v.Time(); err == nil && s.hasTimer(v, start); {
 		s.jump(v, v.NextDue())
 		v, err = s.settle(ctx, nil)
 	}
@@ -105,13 +108,15 @@ func (s Skipper) Finish(ctx context.Context, execution string) (fsm.Status, erro
 		why, failure = s.explain(ctx, v, id)
 		return failure != nil || why.Status.Terminal()
 	}
+	var start fsm.Millis
 	blockedSince := time.Now()
 	for {
 		v, err := s.settle(ctx, done)
+		start = cmp.Or(start, v.Time())
 		switch {
 		case err != nil || failure != nil || why.Status.Terminal():
 			return why.Status, errors.Join(err, failure)
-		case s.hasTimer(v):
+		case s.hasTimer(v, start):
 			s.jump(v, v.NextDue())
 			blockedSince = time.Time{}
 		case blockedSince.IsZero():
@@ -136,7 +141,7 @@ func (s Skipper) explain(ctx context.Context, v fsm.View, id fsm.ExecID) (fsm.Ex
 		return why, fmt.Errorf("%w: %s", ErrNotFound, id)
 	}
 	for _, r := range why.Reasons {
-		if r.Kind == fsm.WhyStalled {
+		if r.Kind == fsm.WhyStalled && r.Until != 0 { // Otherwise a worker with other code may be about to continue it.
 			return why, fmt.Errorf("%w: %s", ErrStalled, r.Text)
 		}
 	}
@@ -226,19 +231,21 @@ func (s Skipper) abandoned(v fsm.View) map[fsm.Queue]int {
 }
 
 // hasTimer reports whether an open execution waits for a time. Schedules and archiving also have timers,
-// but they are no reason to skip time.
-func (s Skipper) hasTimer(v fsm.View) bool {
+// but they are no reason to skip time. start is the time at which the skip began.
+func (s Skipper) hasTimer(v fsm.View, start fsm.Millis) bool {
 	if v.NextDue() == 0 {
 		return false
 	}
+	retryStalls := v.Time() < start+stallHorizon
+	waits := func(r fsm.Reason) bool { return r.Until != 0 && (retryStalls || r.Kind != fsm.WhyStalled) }
 	for q := range v.Queues() {
-		if q.Leased > 0 || q.Delayed > 0 {
+		if q.Leased > 0 || q.Delayed > 0 && retryStalls {
 			return true
 		}
 	}
 	for id := range openExecutions(v) {
 		why, _ := v.ExplainExecution(id)
-		if why.More || slices.ContainsFunc(why.Reasons, func(r fsm.Reason) bool { return r.Until != 0 }) {
+		if why.More || slices.ContainsFunc(why.Reasons, waits) {
 			return true
 		}
 	}

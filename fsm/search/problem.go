@@ -1,0 +1,53 @@
+package search
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/pawlhq/pawl/fsm/query"
+)
+
+// The fields Stalled and FailedCompensations select the few executions that need an operator. Free text ignores
+// them, and their usual values have no terms, because history that was archived by older versions has none either.
+
+func (f Field) isProblem() bool { return f == Stalled || f == FailedCompensations }
+
+// Bool returns the value of a field that is true or false.
+func Bool(b bool) Value { return Text(strconv.FormatBool(b)) }
+
+// RequiresProblem reports whether c tests Stalled or FailedCompensations, and rejects every execution without that problem.
+func (c *Condition) RequiresProblem(f Field) bool { return c.Field == f && !c.holds(healthy{}) }
+
+// healthy is an execution without problems.
+type healthy struct{}
+
+func (healthy) Size() int { return 0 }
+
+func (healthy) Value(f Field) Value {
+	if f == Stalled {
+		return Bool(false)
+	}
+	return Value{}
+}
+
+// addProblem adds the term of a problem field. Stalled has none, because it changes independently of the execution's record.
+func (t *Terms) addProblem(x Subject, f Field) {
+	if f == FailedCompensations && x.Value(f).Num > 0 {
+		t.AddValue(f, "")
+	}
+}
+
+// problemTerms is oneOf for a condition on a problem field.
+func (c *Condition) problemTerms() []uint64 {
+	if c.RequiresProblem(FailedCompensations) {
+		return []uint64{ValueTerm(FailedCompensations, "")}
+	}
+	return nil
+}
+
+// boolean converts the literal to lower case, and reports whether it is true or false.
+func (l *Literal) boolean() bool {
+	text := strings.ToLower(l.Text)
+	l.Value = query.Value{At: l.At, Text: text, Parts: []string{text}}
+	return text == "true" || text == "false"
+}

@@ -1,0 +1,183 @@
+package fsm
+
+import (
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+// longestStallDelay is the default maximum backoff with its jitter.
+const longestStallDelay = 600_000 + quickRetryDelay
+
+func (f *functionRun) reportStall(l Leased, reason string, mismatch bool) {
+	f.t.Helper()
+	f.must(&FailTask{Task: l.Task, Lease: l.Lease, Reason: reason, CodeMismatch: mismatch})
+}
+
+// wantStall checks every place that shows a stall. An empty reason means that the execution is not stalled.
+func (f *functionRun) wantStall(reason string) {
+	f.t.Helper()
+	v, want := f.a.View(), reason != ""
+	if x := f.execution(f.id); x.Stalled != want || !strings.Contains(x.StallReason, reason) {
+		f.t.Fatalf("got %s, stalled %v with %q; want the stall %q", x.Status, x.Stalled, x.StallReason, reason)
+	}
+	for where, selects := range map[string]bool{"stalled = TRUE": want, "stalled != false AND def = f": want, "stalled = false": !want} {
+		if page, err := v.Search(Query{Where: where}); err != nil || (len(page.Items) == 1) != selects {
+			f.t.Fatalf("%s: got %d executions and %v, want a match: %v", where, len(page.Items), err, selects)
+		}
+	}
+	if got := maps.Collect(v.Stalled()); (got[f.id] == "f") != want {
+		f.t.Fatalf("got the stalled executions %v, want this one: %v", got, want)
+	}
+	if got := f.explanation(); strings.Contains(got, "is stalled") != want {
+		f.t.Fatalf("got the explanation %q, want a stall: %v", got, want)
+	}
+}
+
+func (f *functionRun) explanation() (text string) {
+	why, _ := f.a.View().ExplainExecution(f.id)
+	for _, r := range why.Reasons {
+		text += r.Text
+	}
+	return text
+}
+
+func TestStallIsVisibleUntilTheFunctionMakesProgress(t *testing.T) {
+	f := newFunctionRun(t)
+	f.wantStall("")
+	f.reportStall(f.lease, "division by zero", false)
+	f.wantStall("division by zero")
+	f.tick(1000)
+	f.wantStall("division by zero")
+	if got := f.explanation(); !strings.Contains(got, "serve()") || strings.Contains(got, "worker run") {
+		t.Errorf("got %q, want the advice to call serve()", got)
+	}
+	f.resume()
+	f.must(&ExtendLeases{Items: []Extension{{Task: f.lease.Task, Lease: f.lease.Lease}}})
+	f.wantStall("division by zero")
+	f.call(localStep("a"))
+	f.wantStall("")
+	f.reportStall(f.lease, "another bug", false)
+	f.must(&TerminateExecution{Exec: f.id})
+	f.wantStall("")
+}
+
+func TestStallNeitherEndsNorGrowsByDefault(t *testing.T) {
+	f := newFunctionRun(t)
+	for range 50 {
+		f.reportStall(f.lease, "bug", false)
+		f.tick(longestStallDelay)
+		f.resume()
+	}
+	f.tick(10_000) // the worker is lost
+	f.wantStall("responseTimeout")
+	if got := f.execution(f.id).Tasks; got != 31 {
+		t.Errorf("got %d attempts, want 31", got)
+	}
+	f.must(&ResetCallbacks{Exec: f.id, RetriesOnly: true})
+	f.resume()
+	f.advance(AdvanceFunction{Then: ThenReturn})
+	f.wantEnd(Completed, "")
+}
+
+func TestCodeMismatchIsRetriedQuicklyAndUsesNoRetry(t *testing.T) {
+	f := newFunctionRun(t)
+	f.taskType(`{"name":"f.v1","retryCount":1}`)
+	for range quickFunctionRetries {
+		f.reportStall(f.lease, "unknown guard", true)
+		f.wantStall("unknown guard")
+		f.tick(2 * quickRetryDelay)
+		f.resume()
+	}
+	f.reportStall(f.lease, "unknown guard", true)
+	f.tick(900)
+	if _, leased := f.poll("f.v1"); leased {
+		t.Fatal("the function was dispatched without a backoff")
+	}
+	f.tick(200)
+	f.resume()
+	f.call(callNamed(def.CallValue, "now"))
+	f.reportStall(f.lease, "bug", false)
+	f.tick(1000)
+	f.resume()
+	f.reportStall(f.lease, "bug", false)
+	f.wantEnd(Failed, "no attempt left: bug")
+}
+
+func TestStepWaitsForAWorkerThatFits(t *testing.T) {
+	f := newFunctionRun(t)
+	f.taskType(`{"name":"wire","retryCount":0,"timeoutSeconds":5}`)
+	first := f.call(localStep("wire"))[0]
+	f.suspend()
+	l := Leased{Task: TaskID{Exec: f.id, Serial: first.ID}, Lease: first.Lease}
+	for range 20 {
+		f.must(&FailTask{Task: l.Task, Lease: l.Lease, Reason: "unknown argument", Terminal: true, CodeMismatch: true})
+		f.wantStall("unknown argument")
+		f.tick(longestStallDelay)
+		l = f.mustPoll("wire")
+	}
+	if tasks := f.execution(f.id).Tasks; tasks != 3 || l.Key.String() != first.Key {
+		t.Errorf("got %d tasks and the key %s, want 3 and %s", tasks, l.Key, first.Key)
+	}
+	f.must(&ExtendLeases{Items: []Extension{{Task: l.Task, Lease: l.Lease}}})
+	f.wantStall("")
+	f.must(&FailTask{Task: l.Task, Lease: l.Lease, Reason: "declined"})
+	f.wantCalls("wire failed 1")
+}
+
+func TestCodeMismatchFailsAJob(t *testing.T) {
+	w := newTwin(t)
+	id := w.must(&StartExecution{Definition: def.JobDefinition("wire")}).Exec
+	l := w.mustPoll("wire")
+	w.must(&FailTask{Task: l.Task, Lease: l.Lease, CodeMismatch: true})
+	if got := w.execution(id).Status; got != Failed {
+		t.Errorf("got %s, want FAILED", got)
+	}
+}
+
+func TestOrdinaryReportsCannotFinishAFunction(t *testing.T) {
+	f := newFunctionRun(t)
+	for _, c := range []Body{
+		&CompleteTask{Task: f.lease.Task, Lease: f.lease.Lease},
+		&ProgressTask{Task: f.lease.Task, Lease: f.lease.Lease, Output: []byte(`{"paid":true}`)},
+		&UpdateTask{Task: f.lease.Task, Status: TaskStatusCompleted},
+		&UpdateTask{Exec: f.id, Ref: def.FunctionRef, Status: TaskStatusFailedTerminal},
+	} {
+		wantRejected(t, f.do(c), Conflict, "serve()")
+	}
+	f.must(&FailTask{Task: f.lease.Task, Lease: f.lease.Lease, Terminal: true})
+	f.wantStall("serve()")
+	for q, want := range map[Queue]bool{"f.v1": true, "eu:f.v1": true, "f.v2": false, "g.v1": false, "f.video": false} {
+		if rej := f.a.View().CheckOrdinaryQueue(q); (rej != nil) != want {
+			t.Errorf("queue %s: got %v, want a refusal: %v", q, rej, want)
+		}
+	}
+}
+
+func TestEveryAttemptHasTheSameTimeout(t *testing.T) {
+	f := newFunctionRun(t)
+	f.taskType(`{"name":"ship","timeoutSeconds":2}`)
+	f.call(Call{Kind: def.CallStep, Ref: "ship", Name: "ship"})
+	f.suspend()
+	for attempt := range 4 {
+		l := f.mustPoll("ship")
+		for _, want := range []TaskStatus{TaskStatusInProgress, TaskStatusTimedOut} {
+			f.tick(1000)
+			if got, _ := f.a.View().Task(l.Task); got.Status != want {
+				t.Fatalf("attempt %d: got %s, want %s", attempt+1, got.Status, want)
+			}
+		}
+		f.tick(60_000)
+	}
+}
+
+func TestConductorDefaultIsAChangeForAStep(t *testing.T) {
+	f := newFunctionRun(t)
+	f.taskType(`{"name":"ship"}`)
+	f.taskType(`{"name":"ship","responseTimeoutSeconds":3600}`)
+	if got := f.call(localStep("ship"))[0].ResponseMillis; got != 3_600_000 {
+		t.Errorf("got a response timeout of %d ms, want an hour", got)
+	}
+}
