@@ -31,6 +31,8 @@ func (t *eventCounters) count(index uint64, a *fsm.Applied) {
 		switch {
 		case e.Kind == fsm.TaskLeased:
 			t.dispatch.Observe(time.Duration(e.Waited) * time.Millisecond)
+		case e.Kind == fsm.CompensationsLeft:
+			t.events[fsm.CompensationFailed].Add(int64(e.Retry))
 		case e.Kind == fsm.TaskTimedOut && e.Lost:
 			t.lost.Add(1)
 		case e.Kind >= fsm.ExecutionCompleted && e.Kind <= fsm.ExecutionTerminated:

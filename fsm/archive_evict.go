@@ -183,7 +183,7 @@ func (s *State) archiveExecution(e *execution) {
 		s.unload(e)
 		return
 	}
-	if e.sweep != sweepNone || e.faulted || e.failing || !e.status.Terminal() || s.parentHolds(e) {
+	if e.sweep != sweepNone || e.faulted || e.failing || !e.status.Terminal() || e.liveChildren > 0 || s.parentHolds(e) {
 		return // a new stay starts when the condition ends
 	}
 	if s.archivesEarly(e) && s.now < e.endTime+min(s.stayTime(), longStay) { // it only appears oldest

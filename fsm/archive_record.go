@@ -40,7 +40,7 @@ type remains struct {
 	messages  []inboxRow   // unread messages
 	pages     []*streamPage
 
-	compensations []compensationRow // recorded and not started
+	compensations []compensationRow // those that have not succeeded
 }
 
 type loggedLine struct {

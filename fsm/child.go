@@ -45,6 +45,9 @@ func (s *State) startChild(r *run, t *task, n *def.Node) {
 	c := s.addExecution(p, x, r.e.origin(t.id.Serial))
 	s.askInput(c)
 	s.indexKey(c)
+	c.undoes = s.isUndoWork(r.e, t)
+	s.countChild(c)
+	s.copySignalsDown(r.e, t, c)
 	t.child = c.id
 	t.status, t.start = TaskStatusInProgress, s.now
 	if n.Called == 0 { // a function gets exactly the child's output
@@ -248,6 +251,7 @@ func (s *State) reportParent(c *execution) {
 func (s *State) hear(t *task, c *execution) {
 	e := s.execOf(t)
 	if e.over(t) {
+		s.resolveByChild(e, t, c)
 		return
 	}
 	r := s.enter(e)

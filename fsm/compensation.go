@@ -6,19 +6,16 @@ import (
 	"github.com/pawlhq/pawl/fsm/store"
 )
 
-// A JSON execution with compensations does not end when it fails, times out or is canceled. It stores that outcome
-// and stops its flow. Once its leased attempts and its children have ended, it runs the recorded compensations one
-// at a time, newest first, and then ends with the stored outcome. compensation_log.go records them.
+// An execution with compensations does not end when it fails, times out or is canceled. It stores that outcome and
+// stops its flow. Once the work in its tree has ended (compensation_barrier.go), it runs the recorded compensations
+// one at a time, newest first, and then ends with the stored outcome. compensation_log.go records them.
 
-// failedCompensationsKey is the output member that lists the compensations which have failed permanently.
-const failedCompensationsKey = "pawl.failed_compensations"
-
-// maxListedFailures bounds that list.
-const maxListedFailures = 100
+// compensationSuffix follows the reference name of a JSON step in that of its compensation.
+const compensationSuffix = "_compensation"
 
 // saga is the part of an execution that only one with compensations has.
 type saga struct {
-	// last is the highest number of a recorded compensation, and bytes is the size of those that have not started.
+	// last is the highest number of a recorded compensation, and bytes is the size of all rows.
 	last  uint32
 	bytes uint64
 	// obsolete means that a restart is deleting the recorded compensations.
@@ -32,6 +29,18 @@ type saga struct {
 	reason                 string
 	output                 Data
 	fixed, asked, canceled bool
+
+	skipped, held uint32 // see compensation_rows.go
+	failedRows    uint32 // the number of rows that failed compensations have received so far
+	unresolved    uint32 // the number of rows that CompensateExecution would run
+	// repairing means that CompensateExecution has started the sequence. repeats counts the failed rows that it has yet to run.
+	repairing bool
+	repeats   uint32
+	// firstOrphan is the lowest number of a row that matchOrphan may need, or 0.
+	firstOrphan uint32
+
+	barrierOnly bool           // the execution has recorded no compensation, and needs only its barrier
+	revoked     []revokedLease // never changed in place
 }
 
 func (x *saga) fields(f *store.Codec) {
@@ -46,13 +55,20 @@ func (x *saga) fields(f *store.Codec) {
 	f.Flag(9, &x.fixed)
 	f.Flag(10, &x.asked)
 	f.Flag(11, &x.canceled)
+	store.Num(f, 20, &x.skipped)
+	store.Num(f, 21, &x.held)
+	store.Num(f, 22, &x.failedRows)
+	store.Num(f, 23, &x.unresolved)
+	f.Flag(24, &x.repairing)
+	store.Num(f, 25, &x.repeats)
+	f.Flag(26, &x.barrierOnly)
+	store.List(f, 27, &x.revoked, (*revokedLease).fields)
+	store.Num(f, 28, &x.firstOrphan)
 }
 
 // mutSaga returns the saga state of an execution that the caller may change, and creates it if necessary.
 func (e *execution) mutSaga() *saga {
-	if e.saga == nil {
-		e.saga = &saga{}
-	}
+	e.mutBarrier().barrierOnly = false
 	return e.saga
 }
 
@@ -75,13 +91,13 @@ func (e *execution) stopped(t *task) bool {
 
 // hasCompensations reports whether e must compensate before it ends without success.
 func (s *State) hasCompensations(e *execution) bool {
-	return e.saga != nil || s.planOf(e).Compensates && s.since(StepOptions)
+	return e.saga != nil && !e.saga.barrierOnly || s.planOf(e).Compensates && s.since(StepOptions)
 }
 
 // deferEnd reports whether the execution must compensate before it ends, and starts that.
 func (s *State) deferEnd(r *run, status Status, reason string, how ending) bool {
 	e := r.e
-	if e.saga == nil && !r.p.Compensates || !s.since(StepOptions) {
+	if !s.hasCompensations(e) && !e.compensating() && (status == Completed || !s.drains(e) && !s.keepsPermit(e)) {
 		return false
 	}
 	s.recordEnded(r)
@@ -90,7 +106,7 @@ func (s *State) deferEnd(r *run, status Status, reason string, how ending) bool 
 		return false
 	case e.compensating(): // the first outcome counts
 		return true
-	case e.parkedTask != 0, e.openAll == 0 && e.sweep == sweepNone && s.pendingCompensations(e) == 0:
+	case e.parkedTask != 0, e.openAll == 0 && e.sweep == sweepNone && s.pendingCompensations(e) == 0 && !s.atBarrier(e):
 		return false
 	}
 	if status == Completed {
@@ -99,7 +115,10 @@ func (s *State) deferEnd(r *run, status Status, reason string, how ending) bool 
 		}
 		status, how = Failed, ending{output: &Data{}, fixed: true}
 	}
-	x := e.mutSaga()
+	if s.hasCompensations(e) {
+		e.mutSaga()
+	}
+	x := e.mutBarrier()
 	x.status, x.reason, x.fixed, x.asked, x.canceled = status, cut(reason), how.fixed, how.asked, how.canceled
 	if how.output != nil {
 		x.output = *how.output
@@ -123,7 +142,9 @@ func (s *State) stopStep(r *run, t *task) {
 		s.scratch.soon = append(s.scratch.soon, item{kind: itemReport, exec: c.id})
 		return
 	}
-	s.interrupt(r, t)
+	if !s.awaitsJoined(r.e, t) {
+		s.interrupt(r, t)
+	}
 }
 
 // compensate replaces the flow in a run of a compensating execution.
@@ -131,7 +152,7 @@ func (s *State) compensate(r *run) {
 	r.joins, r.loops = r.joins[:0], r.loops[:0]
 	r.batch, r.fin = r.e.onlyCompensations(r.batch), r.e.onlyCompensations(r.fin)
 	r.as, r.given, r.stop = nil, 0, false
-	if e := r.e; e.status == Paused && e.sweep == sweepNone && !e.faulted && e.openAll == 0 && !e.compensated() && s.pendingCompensations(e) == 0 {
+	if e := r.e; e.status == Paused && e.sweep == sweepNone && !e.faulted && e.openAll == 0 && !e.compensated() && s.pendingCompensations(e) == 0 && !s.atBarrier(e) {
 		s.endCompensated(r) // it has nothing to schedule, so it need not wait for a resume
 	}
 	for s.mayRun(r.e) {
@@ -145,6 +166,8 @@ func (s *State) compensate(r *run) {
 			s.executeBatch(r)
 		case len(r.fin) > 0:
 			s.each(r, &r.fin, s.finishCompensation)
+		case s.waitAtBarrier(r.e):
+			return
 		case !s.startCompensation(r):
 			s.endCompensated(r)
 		}
@@ -171,8 +194,17 @@ func (s *State) startCompensation(r *run) bool {
 	if !ok {
 		return false
 	}
+	if s.skipDuplicate(r.e, c) {
+		return true
+	}
 	if !r.e.compensated() {
 		r.e.saga.first = r.e.nextSerial
+	}
+	if c.attempt != nil {
+		r.as = &attempt{key: c.attempt.key}
+	}
+	if c.cached != (cacheKey{}) { // a later step must not use the result of undone work
+		s.forgetOutput(c.cached)
 	}
 	if c.call.name != "" {
 		s.startFunctionCompensation(r, c)
@@ -222,7 +254,7 @@ func (s *State) compensationFragment(e *execution, step Data) *fragment {
 
 // compensationRef returns an unused reference name for the compensation of a step.
 func (s *State) compensationRef(r *run, step string) string {
-	for ref := join(step, "_compensation"); ; ref = join(ref, "_", itoa(int64(r.e.nextSeq-1))) {
+	for ref := join(step, compensationSuffix); ; ref = join(ref, "_", itoa(int64(r.e.nextSeq-1))) {
 		if _, defined := r.p.ByRef[ref]; !defined && !s.latest.Has(latestKey{exec: r.e.id, ref: ref}) {
 			return ref
 		}
@@ -256,33 +288,23 @@ func (s *State) finishCompensation(r *run, t *task) {
 		r.e.saga.failed++
 		s.emit(s.taskEvent(CompensationFailed, t))
 	}
+	s.finishRunningRow(r.e, t)
+	s.countUnresolved(r.e)
 }
 
 // closeSaga finishes the saga state of an execution that ends, and adds the failed compensations to its output.
 func (s *State) closeSaga(e *execution) {
-	if !e.compensating() {
-		return
-	}
-	x := e.saga
-	*x = saga{last: x.last, bytes: x.bytes, obsolete: x.obsolete, first: x.first, failed: x.failed}
-	if x.failed == 0 {
-		return
-	}
-	list, listed := []byte{'['}, 0
-	for id := range s.bad.From(TaskID{Exec: e.id, Serial: x.first}) {
-		if id.Exec != e.id || listed == maxListedFailures {
-			break
+	if x := e.saga; e.compensating() {
+		x.status, x.reason, x.output, x.repeats = 0, "", Data{}, 0
+		x.fixed, x.asked, x.canceled, x.repairing = false, false, false, false
+		if x.failed > 0 && !s.since(failedCompensationsAreKept) {
+			s.listFailedTasks(e)
 		}
-		if t := s.taskAt(e, id.Serial); t.passedOn {
-			if listed++; listed > 1 {
-				list = append(list, ',')
-			}
-			list = expr.AppendString(append(list, `{"taskReferenceName":`...), t.ref)
-			list = expr.AppendString(append(list, `,"taskId":`...), id.String())
-			list = append(expr.AppendString(append(list, `,"reason":`...), t.reason), '}')
+		if t, ok := s.lastTask(e); ok {
+			s.finishRunningRow(e, t)
 		}
 	}
-	s.addToOutput(e, failedCompensationsKey, append(list, ']'))
+	s.reportFailures(e)
 }
 
 // addToOutput adds a list to the output of an execution that has ended.
@@ -297,7 +319,8 @@ func (s *State) addToOutput(e *execution, key string, list []byte) {
 // cancelOrphan lets a function, or a child with compensations, compensate after its parent has stopped waiting for it,
 // and reports whether it does. The parent's cleanup does not wait for that. Only the termination of an ancestor skips it.
 func (s *State) cancelOrphan(e *execution, reason string) bool {
-	compensates := s.hasCompensations(e) || e.function != nil && s.since(orphanedFunctionsAreCanceled) && !e.unclaimedRun()
+	compensates := s.hasCompensations(e) || e.compensating() || s.drains(e) ||
+		e.function != nil && s.since(orphanedFunctionsAreCanceled) && !e.unclaimedRun()
 	if !compensates || s.parentWasTerminated(e) {
 		return false
 	}
@@ -311,16 +334,4 @@ func (s *State) cancelOrphan(e *execution, reason string) bool {
 func (s *State) parentWasTerminated(e *execution) bool {
 	p, ok := s.executions.Get(e.parent.Exec)
 	return ok && p.terminatesChildren
-}
-
-// refusedByCompensation rejects an operation that would continue the flow of an execution whose steps are undone.
-func refusedByCompensation(e *execution, operation string) *Rejection {
-	switch {
-	case e.compensating():
-		return reject(Conflict, "cannot ", operation, ": execution ", e.id.String(), " is compensating; wait until it ends, or terminate it")
-	case e.compensated():
-		return reject(Conflict, "cannot ", operation, ": the compensations of execution ", e.id.String(),
-			" have undone its steps; restart it to run it again from the beginning")
-	}
-	return nil
 }

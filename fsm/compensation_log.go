@@ -21,13 +21,16 @@ const (
 // compensationKey orders the compensations of an execution by the time at which they were recorded.
 type compensationKey = TaskID
 
-// recordedCompensation is a compensation that has not started.
+// recordedCompensation is a compensation that has not succeeded.
 type recordedCompensation struct {
 	ref     string // of the step that it undoes, with the suffix of the iteration
 	step    Data   // def.Compensation.Step
 	input   Data
 	failure string // the reason why the input could not be evaluated
 	call    compensationCall
+	attempt *failedAttempt // nil unless it has failed
+	cached  cacheKey       // the cache entry of the step that it undoes, if any
+	orphan  orphanState
 }
 
 func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensation) {
@@ -39,6 +42,10 @@ func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensat
 	if f.Has(6) || !f.Reading() && c.call.name != "" {
 		f.Message(6, c.call.fields)
 	}
+	store.Optional(f, 21, &c.attempt, (*failedAttempt).fields)
+	store.Str(f, 22, &c.cached.name)
+	store.Str(f, 23, &c.cached.key)
+	store.Num(f, 24, &c.orphan)
 }
 
 func (c *recordedCompensation) size() uint64 { return uint64(c.step.size() + c.input.size()) }
@@ -64,14 +71,6 @@ func (s *State) compensationRows(e *execution) (rows []compensationRow) {
 		rows = append(rows, compensationRow{k, c})
 	}
 	return rows
-}
-
-// pendingCompensations counts the recorded compensations of an execution.
-func (s *State) pendingCompensations(e *execution) int {
-	if e.saga == nil || e.saga.obsolete {
-		return 0
-	}
-	return s.compensations.Rank(compensationKey{Exec: e.id, Serial: 1<<32 - 1}) - s.compensations.Rank(compensationKey{Exec: e.id})
 }
 
 // noteEnded remembers an attempt that has ended until its output is set, and recordEnded records its compensation.
@@ -110,6 +109,11 @@ func (s *State) recordCompensation(e *execution, t *task) {
 	}
 	row := recordedCompensation{ref: visibleRef(s, t), step: raw(c.Step)}
 	row.input, row.failure = s.compensationInput(e, t, c, name)
+	if t.status == TaskStatusCompleted && s.since(undoneWorkIsGuarded) {
+		if k, ok := s.cacheKeyOf(t, s.nodeOf(e, t.node)); ok {
+			row.cached = k
+		}
+	}
 	rare.compensation = s.addCompensation(e, row)
 	s.tasks.Mut(t).rare = &rare
 }
@@ -149,7 +153,9 @@ func (s *State) compensationOf(e *execution, t *task) (*def.Compensation, string
 // completed without the cache.
 func (s *State) mayHaveEffect(e *execution, t *task) bool {
 	switch n := s.nodeOf(e, t.node); {
-	case t.last != 0 || !t.child.IsZero():
+	case t.polls > 0 || !t.child.IsZero():
+		return true
+	case t.last != 0 && (!n.Kind.Leased() || !s.since(undoneWorkIsGuarded)): // a rerun keeps last from the task that it replaces
 		return true
 	case n.Cache != nil && !t.unfenced:
 		return false
@@ -198,43 +204,7 @@ func (s *State) failIfTooManyCompensations(r *run) (failed bool) {
 	return true
 }
 
-// takeCompensation removes the newest recorded compensation of an execution and returns it.
-func (s *State) takeCompensation(e *execution) (recordedCompensation, bool) {
-	for k, c := range s.compensations.Before(compensationKey{Exec: e.id, Serial: 1<<32 - 1}) {
-		if k.Exec != e.id {
-			break
-		}
-		s.dropCompensation(e, k, c)
-		return c, true
-	}
-	return recordedCompensation{}, false
-}
-
 func (s *State) dropCompensation(e *execution, k compensationKey, c recordedCompensation) {
 	s.compensations.Drop(k)
 	e.saga.bytes -= c.size()
-}
-
-// deleteCompensations deletes up to a quantum of an execution's recorded compensations, and reports whether more
-// may be left.
-func (s *State) deleteCompensations(e *execution) (more bool) {
-	if e.saga == nil {
-		return false
-	}
-	e = s.executions.Mut(e)
-	for range min(quantum, max(1, s.scratch.steps)) {
-		if _, ok := s.takeCompensation(e); !ok {
-			e.saga.obsolete = false
-			return false
-		}
-		s.spend(1)
-	}
-	return true
-}
-
-// restartSaga marks the recorded compensations of an execution for deletion, because it starts from the beginning.
-func (e *execution) restartSaga() {
-	if x := e.saga; x != nil {
-		*x = saga{last: x.last, bytes: x.bytes, obsolete: true}
-	}
 }

@@ -167,7 +167,8 @@ func TestFailedCompensationStopsNoOtherAndIsListedInTheOutput(t *testing.T) {
 	g.failLease(second, false)
 	g.wantWhy(WhyCompensating, "1 compensation has failed")
 	g.wantUndone("a")
-	g.wantStatus(Failed, `{"status":"FAILED","pawl.failed_compensations":[{"taskReferenceName":"b_compensation","taskId":"`+second.Task.String()+`","reason":"down"}]}`)
+	g.wantStatus(Failed, `{"status":"FAILED","pawl.failed_compensations":[{"taskReferenceName":"b_compensation","taskId":"`+second.Task.String()+`","reason":"down",`+
+		`"idempotencyKey":"`+first.Key.String()+`","name":"undo"}]}`)
 	if n := len(slices.DeleteFunc(g.events, func(e Event) bool { return e.Kind != CompensationFailed })); n != 1 {
 		t.Errorf("got %d events of failed compensations, want 1", n)
 	}
@@ -479,9 +480,11 @@ func TestCompensationMayBeASubWorkflowOrACall(t *testing.T) {
 		g.failLease(l, true)
 		g.tick(60_000)
 	}
-	g.wantStatus(Failed, `task type \"missing\" is not registered"},{"taskReferenceName":"a_compensation"`)
+	g.wantStatus(Failed, `task type \"missing\" is not registered"`)
+	g.wantStatus(Failed, `"name":"missing"},{"taskReferenceName":"a_compensation"`)
 	g.must(&RetryExecution{Exec: g.child("a_compensation").id}) // runs alone
 	g.wantUndone("a")
+	g.wantNotUndone(1)
 	g.wantStatus(Failed, "")
 }
 

@@ -208,7 +208,11 @@ func (s *State) lastTask(e *execution) (*task, bool) {
 
 // swept tells the parent's sweep, if it waits, that nothing of this execution is left to do.
 func (s *State) swept(e *execution) {
-	e.sweep = sweepNone
+	cleanedUp := e.sweep != sweepNone
+	if e.sweep = sweepNone; cleanedUp {
+		s.reportFailures(e)
+	}
+	s.uncountChild(e)
 	s.startAge(e)
 	switch {
 	case e.gone:
@@ -286,6 +290,7 @@ func (s *State) closeRecords(e *execution, from uint32) (next uint32, done bool)
 // cancel stores what readers have seen since the execution ended.
 func (s *State) cancel(e *execution, t *task) {
 	t = s.tasks.Mut(t)
+	s.revokeLease(e, t)
 	s.retire(t)
 	t.status, t.end, t.updated = TaskStatusCanceled, e.endTime, e.endTime
 	s.bad.Put(t.id, none{})

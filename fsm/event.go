@@ -117,6 +117,9 @@ const (
 const (
 	ExecutionCompensating EventKind = 140 + iota // Reason is the cause
 	CompensationFailed                           // it has no attempt left; follows the event of its last attempt
+	// CompensationsLeft reports failed or skipped compensations that have no CompensationFailed event.
+	// Retry is their number.
+	CompensationsLeft EventKind = 145
 )
 
 // Event tells one thing that an entry did. Events order by (index, position in the

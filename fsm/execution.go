@@ -26,6 +26,8 @@ type execution struct {
 	quotaState quotaState
 	// terminatesChildren means that it was terminated, so its children end without their compensations.
 	terminatesChildren bool
+	live               bool // its parent counts it in liveChildren
+	undoes             bool // it is a compensation of its parent, or a descendant of one
 
 	// Counters of records, equal to a recount but while uncounted says otherwise.
 	open    uint32 // open records in the root scope
@@ -68,8 +70,10 @@ type execution struct {
 	begun, turn Millis
 	// parts is how many it has of the parts in which it comes back, while it does.
 	parts uint32
-	trace *trace
-	links *links // nil for most; never changed in place
+	// liveChildren counts the children that have not ended, or that have live children themselves.
+	liveChildren uint32
+	trace        *trace
+	links        *links // nil for most; never changed in place
 	// retainFrom is the time from which its age counts, once it has finished; see startAge.
 	retainFrom Micros
 	// copyIndex is Kept.Left of the archived copy that it was loaded from, and 0 unless it is loaded.
@@ -187,4 +191,7 @@ func (e *execution) Fields(f *store.Codec) {
 	store.Optional(f, 66, &e.saga, (*saga).fields)
 	f.Flag(67, &e.terminatesChildren)
 	store.Optional(f, 68, &e.sampled, (*sampling).fields)
+	f.Flag(80, &e.live)
+	f.Flag(81, &e.undoes)
+	store.Num(f, 82, &e.liveChildren)
 }

@@ -6,16 +6,50 @@ import "slices"
 func (x *explainer) compensating(e *execution) {
 	left := x.s.pendingCompensations(e)
 	text := join("The execution is compensating and will end as ", e.saga.status.String(), ". ")
-	if !e.compensated() && e.openAll > 0 {
+	switch {
+	case e.openAll == 0 && x.s.atBarrier(e):
+		text = join(text, x.s.barrierText(e))
+	case !x.s.hasCompensations(e):
+		text = join(text, "It has no compensations, but an ancestor or a policy waits for its running steps and children. ")
+	case !e.compensated() && e.openAll > 0:
 		text = join(text, "The compensations start when its running steps and children have ended. ")
 	}
 	if left > 0 {
 		text = join(text, plural(left, "compensation is", "compensations are"), " pending. ")
 	}
-	if n := int(e.saga.failed); n > 0 {
+	if n := e.failedCompensations() - int(e.saga.repeats); n > 0 {
 		text = join(text, plural(n, "compensation has", "compensations have"), " failed. ")
 	}
 	x.add(Reason{Kind: WhyCompensating, Count: left, Text: join(text, "Cause: ", e.saga.reason)})
+}
+
+// barrierText names the work that an execution without open tasks waits for.
+func (s *State) barrierText(e *execution) string {
+	lease := e.lastRevoked()
+	switch wait := spanText(max(0, lease.expires-s.now)); {
+	case e.liveChildren > 0:
+		return join("It waits for the end of execution ", s.liveDescendant(e).String(), ", which a step has started. ")
+	case lease.task.IsZero():
+		return join("It waits up to ", wait, " for the leases of tasks that their workers may still be running. ")
+	default:
+		return join("It waits up to ", wait, " for the lease of task ", lease.task.String(), ", which its worker may still be running. ")
+	}
+}
+
+// liveDescendant returns a descendant of e that has not ended.
+func (s *State) liveDescendant(e *execution) ExecID {
+	for k := range s.byParent.From(parentKey{parent: e.id}) {
+		switch c, ok := s.find(k.exec); {
+		case k.parent != e.id:
+			return e.id
+		case !ok || !c.live:
+		case c.status.Terminal():
+			return s.liveDescendant(c)
+		default:
+			return c.id
+		}
+	}
+	return e.id
 }
 
 // keptSignals adds the signals that an execution keeps for its WAIT steps.

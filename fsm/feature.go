@@ -26,6 +26,7 @@ var (
 	featurePolicies     = &Feature{Policies, "policies and revisions are unavailable until all nodes are upgraded"}
 	featureStepOptions  = &Feature{StepOptions, `the member "pawl" of a step is unavailable until all nodes are upgraded`}
 	featureRetryNow     = &Feature{RetryNow, "retry-now is unavailable until all nodes are upgraded; reset-callbacks ends all delays of an execution"}
+	featureCompensate   = &Feature{failedCompensationsAreKept, "compensate is unavailable until all nodes are upgraded"}
 	featureResize       = &Feature{ClusterSizeIsStored, "a cluster can be resized only after all of its nodes are upgraded"}
 	featureTracing      = &Feature{Tracing, "tracing is unavailable until all nodes are upgraded"}
 )

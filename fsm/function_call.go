@@ -425,7 +425,7 @@ func (s *State) finishCall(r *run, t *task) {
 // retryIfAllowed schedules another attempt of a call or a compensation that has ended, and reports whether it did.
 func (s *State) retryIfAllowed(r *run, t *task) bool {
 	n := s.nodeOf(r.e, t.node)
-	tt := s.typeOf(n)
+	tt := s.retrySettings(r.e, t, n)
 	if !t.status.Retriable() || s.totalUsedUp(t, tt) || !s.hasAttemptLeft(r.e, t, n, tt) {
 		return false
 	}

@@ -55,6 +55,7 @@ func (s *State) registerCompensation(e *execution, t *task, c *Call) {
 		}
 		call.key = s.idempotencyKey(declaring).String()
 	}
+	s.matchOrphan(e, call)
 	s.addRowOf(e, t, call)
 }
 

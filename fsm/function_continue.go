@@ -44,12 +44,14 @@ func (s *State) continueWith(e *execution, fn *task, c *AdvanceFunction) {
 
 // beginNextRound restarts a function, and applies its choice to the recorded compensations.
 func (s *State) beginNextRound(e *execution, choice OnContinue) *execution {
-	if e.saga == nil || choice != KeepCompensations {
+	if e.saga == nil || choice == DiscardCompensations {
 		return s.beginAgain(e, reviveRestart)
 	}
 	kept := *e.saga
 	e = s.beginAgain(e, reviveRestart)
-	*e.saga = kept
+	if *e.saga = kept; choice == HoldCompensations {
+		e.saga.held, e.saga.obsolete, e.saga.firstOrphan = kept.last, true, 0 // the cleanup keeps only the newest
+	}
 	return e
 }
 

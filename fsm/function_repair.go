@@ -13,6 +13,9 @@ func (s *State) refuseFunctionRetry(e *execution) *Rejection {
 	if e.function == nil {
 		return nil
 	}
+	if e.failedCompensations() > 0 && len(s.undoTasks(e)) > 0 {
+		return undoneRejection(e, "retry")
+	}
 	refuse := func(why ...string) *Rejection {
 		return reject(Conflict, "cannot retry execution ", e.id.String(), ": ", join(why...),
 			", so earlier steps may have been undone; rerun it from the first call that must run again, or restart it")
@@ -48,6 +51,9 @@ type callRerun struct {
 	signal uint32
 	// keptEntries is the journal number up to which interruptions stay in effect.
 	keptEntries uint32
+	// keepsUnregistered and firstEffect are from rerunEffects.
+	keepsUnregistered bool
+	firstEffect       uint32
 }
 
 func (x *callRerun) fields(f *store.Codec) {
@@ -56,6 +62,8 @@ func (x *callRerun) fields(f *store.Codec) {
 	store.Optional(f, 3, &x.again, (*Call).fields)
 	store.Num(f, 4, &x.signal)
 	store.Num(f, 20, &x.keptEntries)
+	f.Flag(21, &x.keepsUnregistered)
+	store.Num(f, 22, &x.firstEffect)
 }
 
 // refuseFunctionRerun rejects a task that a function cannot be rerun from.
@@ -81,10 +89,10 @@ func (s *State) rerunFunctionAt(e *execution, t *task, input []byte) *execution 
 	if e.isFunctionTask(t) {
 		return s.beginAgain(e, reviveRestart)
 	}
-	f := s.callOf(t)
-	x := &callRerun{id: f.id.Serial, entry: s.newestAttempt(e, f).entry, keptEntries: s.entriesKeptByRerun(&f.call)}
-	if x.entry == 0 { // the function never saw a result, so every later call may depend on its absence
-		x.entry = f.call.after + 1
+	f, x := s.callOf(t), s.newCallRerun(e, t)
+	if s.pendingCompensations(e) > 0 {
+		effects := s.effectsOfRerun(e, x)
+		x.keepsUnregistered, x.firstEffect = effects.keepsUnregistered, effects.firstDeleted
 	}
 	if c := f.call; len(input) > 0 {
 		x.again = &Call{Ref: t.ref, Kind: c.kind, Name: c.name, Digest: c.digest, Compensation: c.compensation, Version: c.version}
@@ -97,15 +105,26 @@ func (s *State) rerunFunctionAt(e *execution, t *task, input []byte) *execution 
 	return e
 }
 
+// newCallRerun returns the rerun from the call of t.
+func (s *State) newCallRerun(e *execution, t *task) *callRerun {
+	f := s.callOf(t)
+	x := &callRerun{id: f.id.Serial, entry: s.newestAttempt(e, f).entry, keptEntries: s.entriesKeptByRerun(&f.call)}
+	if x.entry == 0 { // the function never saw a result, so every later call may depend on its absence
+		x.entry = f.call.after + 1
+	}
+	return x
+}
+
 // rerunDeletes reports whether the rerun of a function deletes a task.
 func (s *State) rerunDeletes(e *execution, t *task) bool {
 	x := e.revival.call
-	return e.isCall(t) && (t.node.fragment == x.id || s.callOf(t).call.after >= x.entry)
+	return e.isCall(t) && (t.node.fragment == x.id || s.callOf(t).call.after >= x.entry || s.since(undoneWorkIsGuarded) && s.callOf(t).call.compensation)
 }
 
 // undoCall prepares the deletion of a task by a rerun: the signal that it has received returns to the inbox, unless
 // the rerun replaces that signal.
 func (s *State) undoCall(e *execution, t *task) {
+	s.orphanRegistration(e, t)
 	if x := e.revival.call; x.again == nil || t.node.fragment != x.id {
 		s.returnSignal(e, t)
 	}

@@ -64,7 +64,7 @@ func (s *State) deferFunctionEnd(r *run, status Status, reason string, how endin
 	}
 	fn, begun := s.functionTask(e)
 	forced := !begun || fn.open() || fn.status.Retriable()
-	if !forced && !x.protocol2 && e.saga == nil { // the worker has run the compensations
+	if !forced && !x.protocol2 && !s.hasCompensations(e) && !s.keepsPermit(e) { // the worker has run the compensations
 		return false
 	}
 	x.stop = &functionStop{status: status, reason: cut(reason), failedTask: e.failedTask, fixed: how.fixed, asked: how.asked, forced: forced}

@@ -59,9 +59,11 @@ type ExecutionInfo struct {
 	ChangedArguments []string
 	// Function is set for a durable function, and Canceling while a canceled execution is still running.
 	Function, Canceling bool
-	// Compensating is set while a JSON execution that has failed, timed out or was canceled undoes its steps.
+	// Compensating is set while an execution that has failed, timed out or was canceled undoes its steps.
 	// Compensated is set once one of its compensations has started.
 	Compensating, Compensated bool
+	// FailedCompensations counts the compensations that have failed permanently or did not run.
+	FailedCompensations int
 	// Trace is the trace of its most recent start span, and zero unless it is sampled.
 	Trace TraceID
 }

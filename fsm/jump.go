@@ -167,6 +167,7 @@ func (s *State) leaveBehind(r *run, t *task) {
 		return
 	}
 	t = s.tasks.Mut(t)
+	s.revokeLease(r.e, t)
 	s.retire(t)
 	t.status, t.end, t.updated, t.retried = TaskStatusCanceled, s.now, s.now, true
 	s.bad.Put(t.id, none{})

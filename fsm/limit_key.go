@@ -192,7 +192,7 @@ func (s *State) limitsFor(e *execution, t *task, sc scope) taskLimits {
 		if p.Fair {
 			flags |= flagFair
 		}
-		if p.FailsFast() {
+		if p.FailsFast() && !s.isUndoWork(e, t) {
 			flags |= flagFailsFast
 		}
 		k := policyLimit(p, s.policyKey(p, e, input))

@@ -98,6 +98,7 @@ func (s *State) conceal(e *execution) {
 
 func (s *State) beginPurge(e *execution) {
 	e.sweep = sweepPurging
+	s.uncountChild(e)
 	s.scratch.soon = append(s.scratch.soon, item{kind: itemPurge, exec: e.id})
 }
 

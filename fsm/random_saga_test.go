@@ -120,6 +120,9 @@ func (c *chaos) workOnSagas() {
 	if c.r.IntN(8) == 0 {
 		e.Commands = append(e.Commands, &Command{Body: &CancelExecution{Exec: id}})
 	}
+	if c.r.IntN(8) == 0 {
+		e.Commands = append(e.Commands, &Command{Body: c.compensateCommand()})
+	}
 	if x, ok := c.a.find(id); ok {
 		for _, n := range c.a.planOf(x).Nodes {
 			if n.KeepSignals && c.r.IntN(4) == 0 {
@@ -136,6 +139,10 @@ func (c *chaos) workOnSagas() {
 	c.note(e, c.apply(e))
 }
 
+func (c *chaos) compensateCommand() Body {
+	return &CompensateExecution{Exec: c.pick(func(e *execution) bool { return e.status.Terminal() && e.failedCompensations() > 0 })}
+}
+
 // checkSagas compares the compensations of each failed execution with the tasks that readers see.
 func (c *chaos) checkSagas(seen map[string]int) {
 	for id, e := range c.a.executions.All() {
@@ -143,6 +150,7 @@ func (c *chaos) checkSagas(seen map[string]int) {
 			continue
 		}
 		owed, ended := map[string]bool{}, int64(1<<62)
+		repaired := slices.ContainsFunc(e.trace.list(), func(i Intervention) bool { return i.Verb == "compensate" }) // it has a second sequence
 		for t := range c.a.View().Tasks(id, 0) {
 			if !t.Compensation {
 				x, _ := c.a.compensationOf(e, c.a.taskAt(e, t.ID.Serial))
@@ -154,7 +162,7 @@ func (c *chaos) checkSagas(seen map[string]int) {
 			seen["undone"]++
 			delete(owed, strings.TrimSuffix(t.Ref, "_compensation"))
 			value, _ := expr.Get(t.Input, "ended")
-			if at, ok := atoi(value); ok && at > ended {
+			if at, ok := atoi(value); ok && at > ended && !repaired {
 				c.t.Fatalf("index %d: %s of %s is out of order: %q", c.index, t.Ref, id, c.table(id))
 			} else if ok {
 				ended = at

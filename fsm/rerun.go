@@ -64,11 +64,14 @@ func (c *RerunExecution) do(s *State) (Result, *Rejection) {
 		if _, rej = s.again(c.Task.Exec, "rerun"); rej != nil {
 			return Result{}, rej
 		}
-		if rej = first(s.refuseFunctionRerun(t, c.TaskInput), refusedByCompensation(s.execOf(t), "rerun from a task")); rej != nil {
-			return Result{}, rej
+		if s.since(failedCompensationsAreKept) && s.isUndoTask(s.execOf(t), t) {
+			return s.rerunCompensation(c, t)
 		}
 	}
 	e = s.executions.Mut(e)
+	if rej := s.prepareRerun(c, e, t); rej != nil {
+		return Result{}, rej
+	}
 	at := e
 	if t != nil {
 		at = s.execOf(t)
@@ -90,6 +93,25 @@ func (c *RerunExecution) do(s *State) (Result, *Rejection) {
 	}
 	s.emit(Event{Kind: ExecutionReran, Exec: at.id, Status: Running})
 	return Result{Exec: c.Exec}, s.reviveAbove(at, true)
+}
+
+// prepareRerun applies the rules for compensations and kept signals. t is nil for a rerun from the beginning.
+func (s *State) prepareRerun(c *RerunExecution, e *execution, t *task) *Rejection {
+	s.discardSignals(e, "", e.input.bytes(), c.WorkflowInput)
+	if t == nil {
+		return s.prepareRestart(e)
+	}
+	at := s.execOf(t)
+	if at.function != nil {
+		if rej := s.refuseFunctionRerun(t, c.TaskInput); rej != nil {
+			return rej
+		}
+		return s.prepareFunctionRerun(at, t)
+	}
+	if !t.child.IsZero() {
+		s.discardSignals(at, s.signalPrefix(t), childInput(t.input).bytes(), c.TaskInput)
+	}
+	return refusedByCompensation(at, "rerun from a task")
 }
 
 // taskBelow finds a record in an execution or in one that it reports to.

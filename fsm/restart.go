@@ -47,6 +47,9 @@ func (c *RestartExecution) do(s *State) (Result, *Rejection) {
 			inConductor("Workflow: ", s.named(e), ".", e.status.String(), " is non-restartable")
 	}
 	e = s.executions.Mut(e)
+	if rej := s.prepareRestart(e); rej != nil {
+		return Result{}, rej
+	}
 	if c.Latest {
 		if rej := s.takeLatest(e); rej != nil {
 			return Result{}, rej

@@ -78,6 +78,8 @@ func (s *State) revive(e *execution, mode revivalMode, phase revivalPhase) *exec
 	e = s.executions.Mut(s.settleFailure(e))
 	s.takeFaults(e)
 	s.moveStatus(e, Running)
+	s.countChild(e)
+	s.countUnresolved(e)
 	if e.retainFrom = 0; s.since(oneKeyRule) && s.keyConflict(e) == nil {
 		s.indexKey(e)
 	}
@@ -333,6 +335,9 @@ func (s *State) openAgain(e *execution, t *task, retry uint32) {
 	if !t.child.IsZero() {
 		s.waits.Put(t.id, none{})
 	}
+	if c, runs := s.runsBelow(t); runs {
+		s.countChild(c)
+	}
 	s.emitTask(TaskReopened, t)
 	s.unsettle(e, t)
 }
@@ -458,6 +463,9 @@ func (s *State) retryChild(e *execution, i item) (again bool) {
 // for ever. What else there is to do on each level follows in its sweep.
 // It refuses if the idempotency key of any of them is in use; the caller must roll back then.
 func (s *State) reviveAbove(e *execution, completedToo bool) *Rejection {
+	if rej := s.refusedByAncestor(e); rej != nil {
+		return rej
+	}
 	for range MaxDepth {
 		if rej := s.keyConflict(e); rej != nil {
 			return rej

@@ -22,7 +22,11 @@ func (s *State) keepEarlySignal(c *Signal, refusal *Rejection) (Result, *Rejecti
 	if i < 0 {
 		return Result{}, refusal
 	}
-	return s.keepForStep(family[i], message{name: c.Ref, body: raw(c.Output), status: c.ends(), reason: c.Reason}, refusal)
+	res, rej := s.keepForStep(family[i], message{name: c.Ref, body: raw(c.Output), status: c.ends(), reason: c.Reason}, refusal)
+	if rej != nil {
+		return Result{}, rej
+	}
+	return res, s.copySignalUp(family[i], e)
 }
 
 // keepsUpdate reports whether an update that has found no open task is an early signal.
@@ -108,6 +112,7 @@ func (s *State) takeKeptSignal(r *run, t *task) bool {
 	if !ok {
 		return false
 	}
+	s.dropSignalCopies(r.e, m)
 	s.spend(m.body.size() / payloadUnit)
 	s.emit(Event{Kind: SignalReceived, Exec: r.e.id, Serial: t.id.Serial, Ref: visibleRef(s, t)})
 	t = s.tasks.Mut(t)

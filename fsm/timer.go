@@ -342,7 +342,7 @@ func (s *State) timeOut(e *execution, t *task, n *def.Node, what deadlineKind) {
 	s.emitTask(TaskTimedOut, t)
 	ends := what != dueResponse && what != dueShortLease && what != dueLease && what != dueAnswer && tt.TimeoutPolicy == def.TimeOutWorkflow
 	ends = ends && (n.Called == 0 || tt.EndsFunction()) && !r.e.compensating()
-	s.timeOutBelow(r.e, t, reason, ends && !s.hasCompensations(r.e) && !s.stopsBeforeEnd(r.e))
+	s.timeOutBelow(r.e, t, reason, ends && !s.hasCompensations(r.e) && !s.stopsBeforeEnd(r.e) && !s.drains(r.e))
 	if ends {
 		r.e.failedTask = t.id.Serial
 		s.end(r, TimedOut, reason, ending{output: &t.output})
@@ -406,6 +406,10 @@ func (s *State) fireExecution(e *execution) {
 	e.due = dueKey{}
 	if e.stopping() {
 		s.endGrace(e)
+		return
+	}
+	if e.compensating() {
+		s.recheckBarrier(e)
 		return
 	}
 	p := s.planOf(e)

@@ -107,6 +107,9 @@ func (s *State) updateTask(c *UpdateTask, own bool) (Result, *Rejection) {
 	}
 	e := s.execOf(t)
 	if e.over(t) || t.supersedes(c.Worker) {
+		if c.Status.Terminal() && !c.ExtendLease {
+			s.releaseRevokedLease(e, t.id)
+		}
 		return Result{Exec: e.id, Task: t.id, Ignored: true}, nil
 	}
 	if t.place == placeParked {

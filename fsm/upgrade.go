@@ -74,6 +74,7 @@ func (c *UpgradeExecution) do(s *State) (Result, *Rejection) {
 		s.release(e.plan)
 		e.plan = p.id
 	}
+	s.discardSignals(e, "", e.input.bytes(), c.Input)
 	if len(c.Input) > 0 {
 		e.input = raw(c.Input)
 	}

@@ -303,7 +303,7 @@ func (s *State) verifyLife(e *execution) error {
 		}
 	}
 	switch {
-	case e.status == Running && e.sweep == sweepNone && e.open == 0 && (e.openAll == 0 || !e.compensating()) && items == 0 && !s.asked(e):
+	case e.status == Running && e.sweep == sweepNone && e.open == 0 && (e.openAll == 0 && e.liveChildren == 0 && e.due.at == 0 || !e.compensating()) && items == 0 && !s.asked(e):
 		return broken("runs and nothing will move it")
 	case e.faulted && e.status == Running || s.heldFault(e) && !e.faulted:
 		return broken("is at fault, and nobody can resume it")

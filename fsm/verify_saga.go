@@ -27,10 +27,14 @@ func (s *State) verifySaga(e *execution) error {
 		return broken("runs several compensations at once")
 	case failed != x.failed:
 		return broken("has ", itoa(int64(x.failed)), " failed compensations, recounted ", itoa(int64(failed)))
-	case e.compensating() && (e.status.Terminal() || e.due.at != 0):
+	case e.compensating() && (e.status.Terminal() || e.due.at != 0 && e.openAll > 0):
 		return broken("is compensating, and has ended or has a time limit")
 	case e.compensated() && !e.compensating() && !e.status.Terminal():
 		return broken("continues after a compensation")
+	case x.skipped > x.held || x.held > x.last || int(x.repeats) > s.countRows(e, failedRange()):
+		return broken("has invalid ranges of compensations")
+	case !e.compensating() && s.compensations.Has(e.rowKey(runningRow)):
+		return broken("has a running compensation, and is not compensating")
 	case x.obsolete:
 		return broken("has compensations from before a restart")
 	case stopped > 0 && !e.faulted && !s.hasItem(e, itemCancel):
@@ -52,7 +56,7 @@ func (s *State) hasItem(e *execution, kind itemKind) bool {
 func (s *State) verifyCompensations() error {
 	bytes := map[ExecID]uint64{}
 	for k, c := range s.compensations.All() {
-		if e, ok := s.executions.Get(k.Exec); !ok || e.saga == nil || k.Serial > e.saga.last {
+		if e, ok := s.executions.Get(k.Exec); !ok || e.saga == nil || k.Serial > e.saga.last && k.Serial < runningRow {
 			return broken("recorded compensation ", k.String(), " has no execution")
 		}
 		bytes[k.Exec] += c.size()
@@ -60,6 +64,25 @@ func (s *State) verifyCompensations() error {
 	for id, e := range s.executions.All() {
 		if e.saga != nil && !e.gone && e.saga.bytes != bytes[id] {
 			return broken("compensations of ", id.String(), ": bytes are ", itoa(int64(e.saga.bytes)), ", recounted ", itoa(int64(bytes[id])))
+		}
+	}
+	return s.verifyLiveChildren()
+}
+
+// verifyLiveChildren recounts the children that a barrier waits for.
+func (s *State) verifyLiveChildren() error {
+	live := map[ExecID]uint32{}
+	for id, e := range s.executions.All() {
+		if !e.live {
+			continue
+		}
+		if live[e.parent.Exec]++; e.status.Terminal() && e.sweep == sweepNone && e.liveChildren == 0 {
+			return broken("execution ", id.String(), ": counts as live although its tree has ended")
+		}
+	}
+	for id, e := range s.executions.All() {
+		if e.liveChildren != live[id] {
+			return broken("execution ", id.String(), ": has ", itoa(int64(e.liveChildren)), " live children, recounted ", itoa(int64(live[id])))
 		}
 	}
 	return nil

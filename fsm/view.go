@@ -107,6 +107,7 @@ func (v View) summary(e *execution) ExecutionInfo {
 		CreatedBy: e.createdBy, Key: e.idempotencyKey, Parent: e.parent, Tasks: v.records(e), Jobs: int(e.jobs),
 		Source: p.Source, Domains: e.domains, Event: e.event, Revived: e.lastRetried, StartedBy: e.startedBy,
 		Function: e.function != nil, Canceling: e.canceled(), Compensating: e.compensating() || e.stopping(), Compensated: e.compensated(),
+		FailedCompensations: e.failedCompensations(),
 	}
 	if e.quota != "" {
 		i.Quota, i.Parked = v.s().quotaKey(e), e.quotaState == quotaWaits

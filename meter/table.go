@@ -43,7 +43,7 @@ var (
 	Expired   = figure(Counter, "pawl_leases_expired_total", "Task leases that expired because the worker did not respond.")
 	Lost      = figure(Counter, "pawl_workers_lost_total", "Task attempts that timed out because their worker was lost and did not renew its short lease.")
 
-	CompensationsFailed = figure(Counter, "pawl_compensations_failed_total", "Compensations of JSON steps that failed permanently. Each left an effect that was not undone.")
+	CompensationsFailed = figure(Counter, "pawl_compensations_failed_total", "Compensations that failed permanently or did not run. Each left an effect that was not undone.")
 	Late                = figure(Counter, "pawl_late_task_updates_total", "Task reports that this node rejected because they arrived too late.")
 )
 

@@ -137,6 +137,7 @@ func execution(x *fsm.ExecutionInfo) *apiv1.Execution {
 		ChangedArguments:     x.ChangedArguments,
 		Compensating:         x.Compensating,
 		Compensated:          x.Compensated,
+		FailedCompensations:  int32(x.FailedCompensations),
 		FailureWorkflowId:    taskIDText(fsm.TaskID{Exec: x.FailureWorkflow}),
 		FailureWorkflowError: validText(x.FailureWorkflowError),
 		FailedExecutionId:    taskIDText(fsm.TaskID{Exec: x.FailedExecution}),

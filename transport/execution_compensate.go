@@ -2,13 +2,20 @@ package transport
 
 import (
 	"context"
-	"errors"
 
-	"connectrpc.com/connect"
-
+	"github.com/pawlhq/pawl/fsm"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
+// Compensate runs the failed and remaining compensations of a finished execution.
 func (x *executions) Compensate(ctx context.Context, req *apiv1.CompensateExecutionRequest) (*apiv1.CompensateExecutionResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.ErrUnsupported)
+	id, err := execID("executionId", req.ExecutionId)
+	if err != nil {
+		return nil, changeError(err)
+	}
+	out, err := x.s.intervene(ctx, req, &fsm.CompensateExecution{Exec: id})
+	if err != nil {
+		return nil, err
+	}
+	return &apiv1.CompensateExecutionResponse{Position: out.Position.String(), Compensations: out.Result.Version}, nil
 }

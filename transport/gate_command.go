@@ -280,7 +280,7 @@ func commandRequirement(body fsm.Body) (q *requirement, name string) {
 	case *fsm.PauseExecution, *fsm.ResumeExecution, *fsm.RestartExecution, *fsm.RetryExecution, *fsm.RerunExecution, *fsm.SkipTask,
 		*fsm.JumpTo, *fsm.UpgradeExecution, *fsm.SetVariables, *fsm.ResetCallbacks, *fsm.Decide, *fsm.AssignTask, *fsm.EscalateTask,
 		*fsm.PauseQueue, *fsm.ResumeQueue, *fsm.PauseDispatch, *fsm.PauseSchedule, *fsm.ResumeSchedule, *fsm.RunSchedule, *fsm.HoldSchedules,
-		*fsm.CancelExecution, *fsm.HoldKey:
+		*fsm.CancelExecution, *fsm.CompensateExecution, *fsm.HoldKey:
 		return &operateExecution, ""
 	case *fsm.TerminateExecution:
 		return &stopExecution, ""

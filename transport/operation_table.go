@@ -204,7 +204,7 @@ func repairOperations() []operation {
 			rpc.ExecutionServiceSetVariablesProcedure, rpc.ExecutionServiceResetCallbacksProcedure, rpc.ExecutionServiceDecideProcedure,
 			rpc.HumanServiceAssignProcedure, rpc.HumanServiceEscalateProcedure, rpc.QueueServicePauseProcedure,
 			rpc.QueueServiceResumeProcedure, rpc.ScheduleServicePauseProcedure, rpc.ScheduleServiceResumeProcedure,
-			rpc.ScheduleServiceRunProcedure, rpc.ExecutionServiceCancelProcedure, rpc.PolicyServiceOpenProcedure,
+			rpc.ScheduleServiceRunProcedure, rpc.ExecutionServiceCancelProcedure, rpc.ExecutionServiceCompensateProcedure, rpc.PolicyServiceOpenProcedure,
 			rpc.PolicyServiceCloseProcedure),
 		rows(needs(access.ExecutionOperate), restCall,
 			"PUT /api/workflow/{workflowId}/pause", "PUT /api/workflow/{workflowId}/resume", "POST /api/workflow/{workflowId}/restart",

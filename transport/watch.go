@@ -188,6 +188,7 @@ var words = [...]string{
 	fsm.ExecutionParked:         "execution_parked",
 	fsm.ExecutionCompensating:   "execution_compensating",
 	fsm.CompensationFailed:      "compensation_failed",
+	fsm.CompensationsLeft:       "compensations_left",
 }
 
 // word is empty for an event that is of no execution.

@@ -204,6 +204,7 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 	printFields(out, [][2]string{
 		{"reason", reason}, {"created", when(e.Created)}, {"ended", when(e.Ended)}, {"key", e.Key}, {"correlation", e.Correlation},
 		{"started by", e.StartedBy}, {"parent", e.ParentTaskId}, {"failed", failed}, {"on failure", compensationText(e)}, {"compensates", e.FailedExecutionId},
+		{"not undone", notUndoneText(e)},
 		{"policy", limitedBy(e)}, {"replaced by", e.SupersededBy}, {"trace", cmp.Or(e.TraceUrl, e.TraceId)},
 		{inbox, unread}, {"input", shownPayload(cmd, e.Input)}, {"state", shownPayload(cmd, state)}, {"output", shownPayload(cmd, e.Output)},
 	})

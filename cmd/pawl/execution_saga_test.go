@@ -53,4 +53,17 @@ func TestCommandsAndRoutesForSagas(t *testing.T) {
 	d.want(0, "execution history --waterfall "+id, "pay_compensation")
 	d.want(exitRefused, "execution retry "+id, "restart it")
 	route("GET", "/metrics", "\npawl_compensations_failed_total 1\n")
+
+	d.want(0, "execution get "+id, "not undone  1 compensation")
+	d.want(0, "execution compensate --dry-run "+id, "would run 1 compensation")
+	d.want(0, "execution compensate "+id+" --reason 'the account is open again'", "running 1 compensation")
+	d.want(exitRefused, "execution compensate "+id, "still RUNNING")
+	d.want(0, "execution terminate "+id)
+	route("GET", "/metrics", "\npawl_compensations_failed_total 2\n")
+	d.want(0, "execution compensate --query 'failedCompensations > 0'", id, "compensating")
+	d.want(0, "task update --execution "+id+" --ref pay_compensation_8 --status COMPLETED")
+	d.want(exitRefused, "execution compensate "+id, "no failed or remaining compensation")
+	d.want(exitRefused, "execution compensate --dry-run "+id, "no failed or remaining compensation")
+	d.want(0, "execution restart "+id)
+	d.want(0, "execution trace "+id, "the account is open again", "refund ended as COMPLETED")
 }

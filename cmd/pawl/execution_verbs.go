@@ -309,7 +309,7 @@ func newVerbs(g *globals) []*cobra.Command {
 	for _, v := range slices.Concat(verbsOfFlow(), []verb{cancelOperation(), retryNowOperation()}, verbsOfSteps(), verbsOfEnded()) {
 		out = append(out, v.command(g))
 	}
-	return out
+	return append(out, newCompensate(g))
 }
 
 // verbsOfFlow hold executions, let them go on or end them.

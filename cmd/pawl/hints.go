@@ -101,6 +101,9 @@ func (h *hints) forReal() {
 func (h *hints) ofAnswer(answer any) {
 	switch a := answer.(type) {
 	case *apiv1.Execution:
+		if a.GetFailedCompensations() > 0 && a.GetStatus() >= apiv1.Execution_COMPLETED {
+			h.add("execution compensate", a.Id)
+		}
 		if a.GetCompensated() && hasFailed(a) { // a retry would be refused
 			h.add("execution get --tasks", a.Id)
 			h.add("execution restart", a.Id)

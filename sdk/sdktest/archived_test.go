@@ -58,6 +58,7 @@ ExecutionService/Terminate {"executionId":"CHILD"}
 ExecutionService/Restart {"executionId":"ID"}
 ExecutionService/Restart {"executionId":"CHILD"}
 ExecutionService/Cancel {"executionId":"ID"}
+ExecutionService/Compensate {"executionId":"ID"}
 FunctionService/Calls {"executionId":"ID"}
 ExecutionService/Retry {"executionId":"ID"}
 ExecutionService/Rerun {"executionId":"ID"}

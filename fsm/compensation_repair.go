@@ -1,0 +1,101 @@
+package fsm
+
+import "github.com/pawlhq/pawl/fsm/store"
+
+// CompensateExecution runs the compensations of a finished execution that have failed or did not run. A failed one
+// keeps its idempotency key. The execution then ends with its earlier status, and starts no failure workflow.
+// Result.Version is the number of these compensations.
+type CompensateExecution struct{ Exec ExecID }
+
+func (c *CompensateExecution) describe(*State) operation {
+	return operation{verb: "compensate", exec: c.Exec}
+}
+
+func (c *CompensateExecution) reopens() (ids, load []ExecID) {
+	return []ExecID{c.Exec}, []ExecID{c.Exec}
+}
+
+func (c *CompensateExecution) fields(f *store.Codec) { execID(f, 1, &c.Exec) }
+
+func (c *CompensateExecution) validate() *Rejection { return checkExec("execution", c.Exec) }
+
+func (c *CompensateExecution) do(s *State) (Result, *Rejection) {
+	if !s.since(failedCompensationsAreKept) {
+		return Result{}, featureCompensate.Unavailable()
+	}
+	e, rej := s.again(c.Exec, "compensate")
+	if rej != nil {
+		return Result{}, rej
+	}
+	e = s.executions.Mut(e)
+	s.adoptFailures(e)
+	s.countUnresolved(e)
+	n := e.failedCompensations()
+	if n == 0 {
+		return Result{}, reject(Conflict, "cannot compensate execution ", e.id.String(), ": it is ", e.status.String(),
+			" and has no failed or remaining compensation")
+	}
+	s.beginRepair(e)
+	return Result{Exec: e.id, Version: int32(n)}, nil
+}
+
+// beginRepair returns a finished execution to its sequence of compensations.
+func (s *State) beginRepair(e *execution) {
+	x, before := e.saga, *e
+	before.detach()
+	x.status, x.reason, x.output, x.fixed, x.asked = e.status, e.reason, withoutFailureList(e.output), true, true
+	x.repairing, x.repeats = true, uint32(s.countRows(e, failedRange()))
+	e = s.revive(e, reviveBelow, phaseOpen)
+	e.failedTask, e.function, e.links = before.failedTask, before.function, before.links // the outcome does not change
+	s.emit(Event{Kind: ExecutionCompensating, Exec: e.id, Status: Running, Reason: x.reason})
+}
+
+// rerunCompensation turns a rerun from a failed compensation into a CompensateExecution, so that the compensations
+// that have succeeded do not run twice. With other input, the compensation is new work and gets a new key.
+func (s *State) rerunCompensation(c *RerunExecution, t *task) (Result, *Rejection) {
+	if len(c.WorkflowInput) > 0 || c.Correlation != "" {
+		return Result{}, badField("task", "is a compensation, so the rerun can change only task_input")
+	}
+	e := s.executions.Mut(s.execOf(t))
+	s.adoptFailures(e)
+	t, _ = s.latestOf(e, t.ref)
+	number, failed := s.failedRowOf(e, t)
+	if !failed {
+		return Result{}, reject(Conflict, "cannot rerun from task ", c.Task.String(), ": this compensation has succeeded, or a later task has repeated it")
+	}
+	if len(c.TaskInput) > 0 {
+		row, _ := s.takeRow(e, oneRow(number))
+		changed := *row.attempt
+		if string(row.input.bytes()) != string(c.TaskInput) {
+			changed.key = s.rerunKey(e, t, raw(c.TaskInput))
+		}
+		row.input, row.failure, row.attempt = raw(c.TaskInput), "", &changed
+		e.bulky = e.bulky || row.size() > largePayload
+		s.putRow(e, number, row)
+	}
+	s.beginRepair(e)
+	return Result{Exec: c.Exec}, nil
+}
+
+// failedRowOf returns the number of the failed compensation whose last attempt is t, if it has not run again.
+func (s *State) failedRowOf(e *execution, t *task) (number uint32, ok bool) {
+	number = t.rareState().compensation
+	return number, number > runningRow && s.compensations.Has(e.rowKey(number))
+}
+
+// resolveByChild deletes a failed compensation whose sub-workflow an operator has retried successfully.
+func (s *State) resolveByChild(e *execution, t *task, child *execution) {
+	number, failed := s.failedRowOf(e, t)
+	if !failed || child.status != Completed {
+		return
+	}
+	e = s.executions.Mut(s.changing(e))
+	if s.countRows(e, rowRange{number, highestRow}) < int(e.saga.repeats) {
+		e.saga.repeats--
+	}
+	s.takeRow(e, oneRow(number))
+	if s.countUnresolved(e); e.status.Terminal() {
+		e.output = withoutFailureList(e.output)
+		s.reportFailures(e)
+	}
+}
