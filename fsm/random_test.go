@@ -298,7 +298,11 @@ func (c *chaos) fence(b Body, r Result) {
 				return // finished from outside
 			}
 		}
-	case *FailTask, *Signal:
+	case *FailTask:
+		if t, ok := c.a.tasks.Get(b.Task); b.CodeMismatch && (!ok || t.doneLease != b.Lease) {
+			return // the same attempt was requeued
+		}
+	case *Signal:
 	case *UpdateTask:
 		if b.Status == TaskStatusInProgress {
 			return

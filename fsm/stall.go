@@ -53,8 +53,7 @@ func (s *State) failAttempt(t *task, p report, mismatch bool) (Result, *Rejectio
 	case p.status == TaskStatusFailed:
 		return s.stall(e, t, p, false)
 	case !s.mayRejectInput(e, t):
-		p.reason = needsFunctionWorker(s.planOf(e).Name).Message
-		return s.stall(e, t, p, true)
+		return Result{}, needsFunctionWorker(s.planOf(e).Name)
 	}
 	return s.report(s.taskAt(e, t.id.Serial), p)
 }

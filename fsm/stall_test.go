@@ -141,14 +141,13 @@ func TestOrdinaryReportsCannotFinishAFunction(t *testing.T) {
 	f := newFunctionRun(t)
 	for _, c := range []Body{
 		&CompleteTask{Task: f.lease.Task, Lease: f.lease.Lease},
+		&FailTask{Task: f.lease.Task, Lease: f.lease.Lease, Terminal: true},
 		&ProgressTask{Task: f.lease.Task, Lease: f.lease.Lease, Output: []byte(`{"paid":true}`)},
 		&UpdateTask{Task: f.lease.Task, Status: TaskStatusCompleted},
 		&UpdateTask{Exec: f.id, Ref: def.FunctionRef, Status: TaskStatusFailedTerminal},
 	} {
 		wantRejected(t, f.do(c), Conflict, "serve()")
 	}
-	f.must(&FailTask{Task: f.lease.Task, Lease: f.lease.Lease, Terminal: true})
-	f.wantStall("serve()")
 	for q, want := range map[Queue]bool{"f.v1": true, "eu:f.v1": true, "f.v2": false, "g.v1": false, "f.video": false} {
 		if rej := f.a.View().CheckOrdinaryQueue(q); (rej != nil) != want {
 			t.Errorf("queue %s: got %v, want a refusal: %v", q, rej, want)
@@ -180,4 +179,45 @@ func TestConductorDefaultIsAChangeForAStep(t *testing.T) {
 	if got := f.call(localStep("ship"))[0].ResponseMillis; got != 3_600_000 {
 		t.Errorf("got a response timeout of %d ms, want an hour", got)
 	}
+}
+
+func TestSearchFindsFailedCompensationsInStateAndInTheArchive(t *testing.T) {
+	w, archive := leavers(t)
+	g := w.startSaga(workflow("order", undoable("a"), plainStep("b")))
+	w.succeed("a")
+	w.failNext("b")
+	w.failUndo()
+	healthy := w.start("order", `{}`)
+	w.succeed("a", "b")
+	for _, archived := range []int{0, 2} {
+		if len(archive.kept) != archived {
+			t.Fatalf("got %d archived executions, want %d", len(archive.kept), archived)
+		}
+		for where, want := range map[string]ExecID{
+			"failedCompensations > 0":                     g.id,
+			"failedCompensations != 0 OR stalled = true":  g.id,
+			"failedCompensations = 0 AND stalled = false": healthy,
+		} {
+			page, err := w.a.View().Search(Query{Where: where, Past: archive})
+			if err != nil || len(page.Items) != 1 || page.Items[0].ID != want {
+				t.Errorf("%s, with %d archived: got %d executions and %v, want only %s", where, archived, len(page.Items), err, want)
+			}
+		}
+		w.tick(3_600_000)
+	}
+}
+
+func TestCompensationWaitsForAWorkerThatFits(t *testing.T) {
+	f := newFunctionRun(t)
+	f.taskType(`{"name":"f.v1","retryCount":0}`)
+	f.taskType(`{"name":"refund","retryCount":0}`)
+	scriptedSaga{functionRun: f}.report(AdvanceFunction{Calls: []Call{{Kind: def.CallCompensation, Ref: "compensate.refund", Name: "refund"}}})
+	f.reportStall(f.lease, "bug", false)
+	for range 5 {
+		f.reportStall(f.mustPoll("refund"), "renamed parameter", true)
+		f.wantStall("renamed parameter")
+		f.tick(longestStallDelay)
+	}
+	f.succeed("refund")
+	f.wantEnd(Failed, "no attempt left: bug")
 }

@@ -37,6 +37,8 @@ func (x executionSubject) Value(f search.Field) search.Value {
 		return search.Span(e.created, e.endTime)
 	case search.Priority:
 		return search.Value{Num: int64(e.priority)}
+	case search.FailedCompensations:
+		return search.Value{Num: int64(e.failedCompensations())}
 	case search.Stalled:
 		_, stalled := x.v.s().stalledTask(e)
 		return search.Bool(stalled)

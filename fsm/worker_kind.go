@@ -1,8 +1,9 @@
 package fsm
 
 import (
-	"strconv"
 	"strings"
+
+	"github.com/pawlhq/pawl/fsm/def"
 )
 
 // An ordinary worker that completed a function's task would skip the rest of the function's code and its
@@ -24,17 +25,13 @@ func (r *Rejection) NeedsFunctionWorker() bool {
 
 // CheckOrdinaryQueue rejects the queue of a registered function, which an ordinary worker must not poll.
 func (v View) CheckOrdinaryQueue(q Queue) *Rejection {
-	at := strings.LastIndex(string(q), ".v")
-	if at < 0 {
+	whole, version, ok := def.ParseFunctionQueue(string(q))
+	if !ok {
 		return nil
 	}
-	version, err := strconv.ParseInt(string(q[at+2:]), 10, 32)
-	if err != nil {
-		return nil
-	}
-	_, withoutDomain, _ := strings.Cut(string(q[:at]), ":")
-	for _, name := range [...]string{string(q[:at]), withoutDomain} {
-		if d, ok := v.s().definitions.Get(definitionKey{name: name, version: int32(version)}); ok {
+	_, withoutDomain, _ := strings.Cut(whole, ":")
+	for _, name := range [...]string{whole, withoutDomain} {
+		if d, ok := v.s().definitions.Get(definitionKey{name: name, version: version}); ok {
 			if p, _ := v.s().plans.Get(d.plan); p.compiled.Function {
 				return needsFunctionWorker(name)
 			}

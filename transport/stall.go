@@ -33,13 +33,28 @@ func (g *gate) checkPoll(spec fsm.SlotSpec) error {
 // releaseFunction returns the command that takes a function from an ordinary worker whose result was refused. It
 // returns nil for any other report. The Hello of such a worker looks like that of a protocol 1 function worker.
 func releaseFunction(report fsm.Body, refused error) *fsm.FailTask {
-	c, completes := report.(*fsm.CompleteTask)
-	if !completes || refused == nil {
+	r, ok := errors.AsType[*fsm.Rejection](refused)
+	if !ok || !r.NeedsFunctionWorker() {
 		return nil
 	}
-	var r *fsm.Rejection
-	if !errors.As(refused, &r) || !r.NeedsFunctionWorker() {
+	fail := &fsm.FailTask{Reason: r.Message, CodeMismatch: true}
+	if !copyLease(fail, report) {
 		return nil
 	}
-	return &fsm.FailTask{Task: c.Task, Lease: c.Lease, Worker: c.Worker, Reason: r.Message, CodeMismatch: true}
+	return fail
+}
+
+// copyLease gives fail the task, the lease and the worker of a report. It returns false for any other command.
+func copyLease(fail *fsm.FailTask, report fsm.Body) bool {
+	switch c := report.(type) {
+	case *fsm.CompleteTask:
+		fail.Task, fail.Lease, fail.Worker = c.Task, c.Lease, c.Worker
+	case *fsm.FailTask:
+		fail.Task, fail.Lease, fail.Worker = c.Task, c.Lease, c.Worker
+	case *fsm.ProgressTask:
+		fail.Task, fail.Lease, fail.Worker = c.Task, c.Lease, c.Worker
+	default:
+		return false
+	}
+	return true
 }

@@ -120,14 +120,7 @@ func unkept(report fsm.Body, refused error) (*fsm.FailTask, error) {
 		return nil, nil
 	}
 	fail := &fsm.FailTask{Reason: "The output cannot be stored: " + r.Message, Terminal: true}
-	switch c := report.(type) {
-	case *fsm.CompleteTask:
-		fail.Task, fail.Lease, fail.Worker = c.Task, c.Lease, c.Worker
-	case *fsm.FailTask:
-		fail.Task, fail.Lease, fail.Worker = c.Task, c.Lease, c.Worker
-	case *fsm.ProgressTask:
-		fail.Task, fail.Lease, fail.Worker = c.Task, c.Lease, c.Worker
-	default:
+	if !copyLease(fail, report) {
 		return nil, nil
 	}
 	told := *r

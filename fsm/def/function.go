@@ -3,6 +3,7 @@ package def
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/pawlhq/pawl/fsm/expr"
 )
@@ -50,6 +51,17 @@ func (k CallKind) Immediate() bool { return k >= CallValue && k <= CallCompensat
 // FunctionQueue returns the task type of one version of a function.
 func FunctionQueue(name string, version int32) string {
 	return name + ".v" + strconv.Itoa(int(version))
+}
+
+// ParseFunctionQueue is the inverse of FunctionQueue. It does not check that the function exists.
+func ParseFunctionQueue(queue string) (name string, version int32, ok bool) {
+	at := strings.LastIndex(queue, ".v")
+	if at < 0 {
+		return "", 0, false
+	}
+	n, err := strconv.ParseInt(queue[at+2:], 10, 32)
+	name, version = queue[:at], int32(n)
+	return name, version, err == nil && version > 0 && FunctionQueue(name, version) == queue
 }
 
 // FunctionDefinition returns the definition that a worker registers for a function.

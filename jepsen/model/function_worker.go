@@ -1,6 +1,7 @@
 package model
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 )
@@ -74,6 +75,9 @@ func (l *Lease) Renew() error {
 func (l *Lease) Report(result, output string) error {
 	if !l.Valid() {
 		return errStale
+	}
+	if l.Attempt.Call == nil && result != "FAILED" {
+		return errors.New("only its code can end a function")
 	}
 	l.reported = true
 	l.Attempt.end(result, output)
