@@ -1,7 +1,6 @@
 package model
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 )
@@ -77,7 +76,7 @@ func (l *Lease) Report(result, output string) error {
 		return errStale
 	}
 	if l.Attempt.Call == nil && result != "FAILED" {
-		return errors.New("only its code can end a function")
+		return fmt.Errorf("only its code can end a function: %w", ErrRefused)
 	}
 	l.reported = true
 	l.Attempt.end(result, output)
