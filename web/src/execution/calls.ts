@@ -14,7 +14,9 @@ function endOf(task: Task): number {
 
 /** Returns the calls of a function as a sequence. Calls that were open at the same time are parallel branches. */
 export function callSteps({ tasks, folds = [] }: Pick<Inspected, 'tasks' | 'folds'>): Step[] {
-  const newest = attemptsOf(tasks).map((attempts) => attempts.at(-1)!)
+  const newest = attemptsOf(tasks)
+    .map((attempts) => attempts.at(-1)!)
+    .filter(({ kind }) => kind !== '$compensation' && kind !== '$cancellation')
   const nameOf = (task: Task) => `${task.kind} ${task.name}`
   // One node stands for all calls of a name that the server has folded.
   const folded = new Map(

@@ -1,10 +1,11 @@
-// The compensations of a JSON execution. They are tasks, but not steps of its definition.
+// The compensations of an execution. They are tasks, but not steps of its definition.
 import { here } from '../address'
 import type { Task } from '../api/types'
+import { plural } from '../format'
 import { flatten, type Step } from '../graph/steps'
-import { asObject } from '../json'
+import { asObject, asText, fieldsOf } from '../json'
 import { Notice, StatusIcon } from '../ui/status'
-import { attemptsOf, hasFailed, type Inspected } from './rows'
+import { attemptsOf, type Inspected } from './rows'
 
 export const hasCompensations = (steps: Step[]): boolean =>
   flatten(steps).some(({ own }) => asObject(own.pawl).compensation)
@@ -44,22 +45,65 @@ export function Compensations({ run }: { run: Inspected }) {
   )
 }
 
-/** Reports the outcome of the compensations of a JSON execution that has ended. */
-export function CompensationOutcome({ run: { execution, tasks } }: { run: Inspected }) {
-  if (!execution?.ended || !execution.compensated) return null
-  const failed = compensationsOf(tasks).filter(hasFailed)
-  if (!failed.length)
-    return <Notice tone="quiet">Compensations have run, so a retry is not possible. Use Restart.</Notice>
+/** Returns a list that the server has added to the output of an execution. */
+function listIn(output: string | undefined, key: string): unknown[] {
+  const list = output?.includes(key) && fieldsOf(output)[key]
+  return Array.isArray(list) ? list : []
+}
+
+function StepList({ of }: { of: unknown[] }) {
   return (
-    <Notice tone="bad">
-      <strong>These compensations failed. Undo their steps manually.</strong>
-      <ul>
-        {failed.slice(0, shown).map((task) => (
+    <ul>
+      {of
+        .slice(0, shown)
+        .map(asObject)
+        .map(({ taskId, taskReferenceName, reason, idempotencyKey }) => (
           <li>
-            <TaskLink task={task} />: {task.reason}
+            {taskId ? (
+              <TaskLink task={{ id: asText(taskId), ref: asText(taskReferenceName) }} />
+            ) : (
+              asText(taskReferenceName)
+            )}
+            : {asText(reason)}
+            {!!idempotencyKey && (
+              <div>
+                Idempotency key: <span class="mono">{asText(idempotencyKey)}</span>
+              </div>
+            )}
           </li>
         ))}
-      </ul>
-    </Notice>
+      {of.length > shown && <li>The output lists {of.length - shown} more.</li>}
+    </ul>
+  )
+}
+
+/** Reports the outcome of the compensations, and the effects that an execution may have left behind. */
+export function CompensationOutcome({ run: { execution = {} } }: { run: Inspected }) {
+  const { ended, compensated, failedCompensations, output } = execution
+  const unconfirmed = listIn(output, 'pawl.unconfirmed_steps')
+  return (
+    <>
+      {failedCompensations ? (
+        <Notice tone="bad">
+          <strong>
+            {plural(failedCompensations, 'compensation')} failed or did not run. Fix the cause, and use Compensate
+            {!ended && ' when the execution has ended'}.
+          </strong>
+          <StepList of={listIn(output, 'pawl.failed_compensations')} />
+        </Notice>
+      ) : (
+        ended &&
+        compensated && <Notice tone="quiet">Compensations have run, so a retry is not possible. Use Restart.</Notice>
+      )}
+      {unconfirmed.length > 0 && (
+        <Notice tone="warn">
+          <strong>
+            These steps may have taken effect, but the function never used their results. Check whether they must be
+            undone.
+          </strong>
+          <StepList of={unconfirmed} />
+        </Notice>
+      )}
+    </>
   )
 }

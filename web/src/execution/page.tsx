@@ -141,13 +141,14 @@ function StateBadge({ run: { execution, reasons, tasks } }: { run: Inspected }) 
         Superseded
       </Badge>
     )
+  if (execution?.stalled || reasons?.some(({ kind, depth }) => kind === 'stalled' && !depth))
+    return <Badge tone="warn">Stalled</Badge>
   if (execution?.compensating)
     return (
       <Badge tone="warn" icon="loop">
         Compensating
       </Badge>
     )
-  if (reasons?.some(({ kind, depth }) => kind === 'stalled' && !depth)) return <Badge tone="warn">Stalled</Badge>
   if (execution?.canceling)
     return (
       <Badge tone="warn" icon="stopped">
@@ -244,6 +245,12 @@ function Summary({ run }: { run: Inspected }) {
         </Notice>
       )}
       <CompensationOutcome run={run} />
+      {execution.changedArguments && (
+        <Notice tone="warn">
+          The code now makes these calls with other arguments, and received their recorded results:{' '}
+          {execution.changedArguments.join(', ')}.
+        </Notice>
+      )}
       <FailureWorkflowLinks execution={execution} />
       {!ended && (
         <Why reasons={run.reasons?.filter(({ kind }) => kind !== 'failure_workflow' || execution.failedExecutionId)} />

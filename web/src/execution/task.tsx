@@ -43,6 +43,11 @@ export function TaskDetail({ id, run, onAttempt }: { id: string; run: Inspected;
         {({ task, lines, reasons }) => (
           <>
             {task.reason && <Notice tone={hasFailed(task) ? 'bad' : 'quiet'}>{task.reason}</Notice>}
+            {task.changedArguments && (
+              <Notice tone="warn">
+                A replay made this call with other arguments. The input below is the recorded one.
+              </Notice>
+            )}
             <Why reasons={reasons} />
             <TaskFacts
               task={task}
@@ -86,6 +91,9 @@ function TaskFacts({ task, now, fold, isCall }: { task: Task; now: number; fold?
         Status: <Status of={task.status} />,
         Type: kindName(task.kind) + (task.compensation ? ' (compensation)' : ''),
         Queue: task.queue && <a href={href(['queues', task.queue])}>{task.queue}</a>,
+        Settings: ['$step', '$function'].includes(task.kind ?? '') && (
+          <a href={href(['task-types', task.name])}>Retries and timeouts</a>
+        ),
         Worker: task.worker,
         Scheduled: <Time of={task.scheduled} />,
         [task.retry ? 'Retry delay' : 'Start delay']: ready > made && duration(ready - made),

@@ -57,7 +57,9 @@ export function executionActions(
   if (!execution.ended) {
     const wait = tasks.find(takesSignal)
     const awaited = tasks.find((task) => isOpen(task) && task.kind === '$signal')
-    const delayed = reasons.filter(({ kind, taskId }) => taskId && (kind === 'backoff' || kind === 'stalled'))
+    const delayed = reasons.filter(
+      ({ kind, taskId, until }) => taskId && (kind === 'backoff' || (kind === 'stalled' && until)),
+    )
     const undoes = execution.function || compensates || execution.compensating
     return [
       ...(delayed.length ? [retryNow(delayed, subject)] : []),
@@ -66,7 +68,7 @@ export function executionActions(
         : [...(wait ? [signal(wait)] : []), sendMessage(id, subject)]),
       status === 'PAUSED' ? plain('Resume', 'primary') : plain('Pause'),
       ...(execution.compensating ? [] : [upgrade(execution, subject)]),
-      ...(undoes && !execution.canceling && !execution.compensating ? [cancel(id, subject)] : []),
+      ...(undoes && !execution.compensating ? cancelActions(execution, subject) : []),
       plain(
         'Terminate',
         'danger',
@@ -85,6 +87,7 @@ export function executionActions(
     run: (_, requestId) => call('Execution.Delete', { executionId: id, requestId }).then(() => go('/executions')),
   }
   return [
+    ...(execution.failedCompensations ? [compensate(id, subject)] : []),
     ...(status === 'COMPLETED' || execution.compensated
       ? []
       : [plain('Retry', 'primary', named('Failed or canceled', unfinished))]),
@@ -101,13 +104,15 @@ function named(what: string, tasks: Task[]): string {
 export function taskActions(execution: Execution, task: Task): Action[] {
   if (execution.function) {
     if (isOpen(task) && task.kind === '$signal') return [signalFunction(execution.id!, task.name)]
-    // The code ends a function, and a rerun cannot start at a recorded value or a state change.
-    if (['$function', '$value', 'SET_VARIABLE'].includes(task.kind ?? '')) return []
+    // The code ends a function, and a rerun cannot start at a record that did no work.
+    if (['$function', '$value', '$compensation', '$cancellation', 'SET_VARIABLE'].includes(task.kind ?? '')) return []
     if (isOpen(task) && task.kind === 'WAIT') return [finish(task)]
   }
   if (isOpen(task))
     return takesSignal(task) ? [signal(task)] : task.queue || task.kind === 'HUMAN' ? [finish(task)] : []
-  return execution.ended && !execution.compensated ? [rerun(execution, task)] : []
+  // A function can be rerun from a call that precedes all compensated work. The dry run refuses any other call.
+  const repeatable = execution.function ? !task.compensation : !execution.compensated
+  return execution.ended && repeatable ? [rerun(execution, task)] : []
 }
 
 const takesSignal = (task: Task): boolean => isOpen(task) && (task.kind === 'WAIT' || task.kind === 'YIELD')
@@ -177,17 +182,45 @@ function retryNow(delayed: WaitReason[], subject: string): Action {
   }
 }
 
-function cancel(executionId: string, subject: string): Action {
-  return {
-    label: 'Cancel',
+function cancelActions({ id: executionId = '', canceling, stalled }: Execution, subject: string): Action[] {
+  const cancel = (label: string, says: string, force = false): Action => ({
+    label,
     subject,
     look: 'danger',
     operation: 'Execution.Cancel',
-    says: 'The execution stops waiting, and its queued steps are canceled. Running steps can finish. Its compensations then run, and it ends as terminated.',
+    says,
     fields: { reason: reasonField },
     preview: () => dryRun(executionId, { verb: 'CANCEL' }),
-    command: ({ reason }) => command('execution cancel', [executionId], { reason }),
-    run: ({ reason }, requestId) => call('Execution.Cancel', { executionId, reason, requestId }),
+    command: ({ reason }) => command('execution cancel', [executionId], { force, reason }),
+    run: ({ reason }, requestId) => call('Execution.Cancel', { executionId, force, reason, requestId }),
+  })
+  const request = canceling
+    ? cancel(
+        'Cancel again',
+        'The function has not ended since the last request. Its calls are interrupted again, unless they are running or shielded.',
+      )
+    : cancel(
+        'Cancel',
+        'The execution stops waiting, and its queued steps are canceled. Running steps can finish. Its compensations then run, and it ends as terminated.',
+      )
+  const forced = cancel(
+    'Force cancel',
+    'The function can make no further calls, not even to clean up. Running steps can finish. The server then runs the registered compensations, and the execution ends as terminated.',
+    true,
+  )
+  return canceling || stalled ? [request, forced] : [request]
+}
+
+function compensate(executionId: string, subject: string): Action {
+  return {
+    label: 'Compensate',
+    subject,
+    look: 'primary',
+    operation: 'Execution.Compensate',
+    says: 'The compensations that failed or did not run are run now. A failed one keeps its idempotency key. The execution then ends with its current status.',
+    fields: { reason: reasonField },
+    command: ({ reason }) => command('execution compensate', [executionId], { reason }),
+    run: ({ reason }, requestId) => call('Execution.Compensate', { executionId, reason, requestId }),
   }
 }
 

@@ -142,7 +142,9 @@ function Label({ row, onToggle }: { row: Row; onToggle: (row: Row) => void }) {
       ? 'Compensation'
       : task.suspended
         ? 'Suspended'
-        : !['SIMPLE', '$step'].includes(task.kind ?? '') && kindName(task.kind)
+        : task.kind === '$compensation'
+          ? 'Registered'
+          : !['SIMPLE', '$step'].includes(task.kind ?? '') && kindName(task.kind)
   return (
     <span class="label" style={{ paddingLeft: `${Math.min(row.depth, 6) * 14 + (row.expandable ? 0 : 24)}px` }}>
       {row.expandable && (

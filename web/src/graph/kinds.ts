@@ -8,8 +8,8 @@ const typesByIcon: Partial<Record<IconName, string[]>> = {
   decision: ['SWITCH', 'DECISION'],
   fork: ['FORK_JOIN', 'FORK_JOIN_DYNAMIC'],
   join: ['JOIN', 'EXCLUSIVE_JOIN'],
-  loop: ['DO_WHILE'],
-  stopped: ['TERMINATE', 'TERMINATE_WORKFLOW'],
+  loop: ['DO_WHILE', '$compensation'],
+  stopped: ['TERMINATE', 'TERMINATE_WORKFLOW', '$cancellation'],
   clock: ['WAIT', 'YIELD'],
   person: ['HUMAN'],
   globe: ['HTTP', 'HTTP_POLL', 'GRPC'],
@@ -23,13 +23,18 @@ const typesByIcon: Partial<Record<IconName, string[]>> = {
 export const kindIcon = (type: string): IconName =>
   (Object.keys(typesByIcon) as IconName[]).find((icon) => typesByIcon[icon]!.includes(type)) ?? 'plug'
 
+const kindNames: Partial<Record<string, string>> = {
+  SIMPLE: 'Worker task',
+  $compensation: 'Registered compensation',
+  $cancellation: 'Cancellation request',
+}
+
 /** The name of a step type for display, such as "Worker task" or "HTTP poll". */
 export const kindName = (type = ''): string =>
-  type === 'SIMPLE'
-    ? 'Worker task'
-    : words(type.replace('$', '')).replace(/\b(http|grpc|json|llm|mcp|jdbc|jwt|api|pdf)\b/gi, (acronym) =>
-        acronym.toUpperCase(),
-      )
+  kindNames[type] ??
+  words(type.replace('$', '')).replace(/\b(http|grpc|json|llm|mcp|jdbc|jwt|api|pdf)\b/gi, (acronym) =>
+    acronym.toUpperCase(),
+  )
 
 /** The name of a step for display. A function's own step shows its queue, NAME.vVERSION. */
 export const title = ({ ref, name, repeated }: { ref?: string; name?: string; repeated?: boolean }): string =>
@@ -48,3 +53,6 @@ export function outline(type: string, width: number, height: number): string {
   const arc = (x: number, y: number) => `A${r} ${r} 0 0 1 ${x} ${y}`
   return `M${r} 0H${width - r}${arc(width, r)}V${height - r}${arc(width - r, height)}H${r}${arc(0, height - r)}V${r}${arc(r, 0)}Z`
 }
+
+/** Reports whether a task type has the form of a function's queue, NAME.vVERSION. */
+export const isFunctionType = (name = ''): boolean => /\.v\d+$/.test(name)

@@ -14,6 +14,7 @@ import { Table } from '../ui/table'
 import { Time } from '../ui/text'
 import { Health } from './cluster'
 import { type Cluster, DevPanel, useCluster } from './dev'
+import { FailedCompensationsNotice, StalledTile } from './problems'
 import { Oldest, QueueState, queueTasks, useQueues } from './queues'
 
 /** Shows the panels that the user's roles allow. */
@@ -63,7 +64,9 @@ export function HomePage() {
               </strong>
             </a>
           ))}
+        {readsExecutions && <StalledTile />}
       </div>
+      {readsExecutions && <FailedCompensationsNotice />}
       {live.data && !sum(Object.values(statuses)) && (
         <Card>
           <Empty>

@@ -3,6 +3,7 @@ import { call } from '../api/call'
 import { useLive } from '../api/live'
 import type { Queue, TaskStatus, Worker } from '../api/types'
 import { count, duration, millis } from '../format'
+import { isFunctionType } from '../graph/kinds'
 import { query, taskHref, tasksWhere } from '../search/links'
 import { type Action, ActionButton } from '../ui/action'
 import { Card, Empty, Loaded, Page, Tabs } from '../ui/page'
@@ -119,14 +120,20 @@ export function QueuesPage({ name }: { name?: string }) {
                 filterBy={name ? undefined : (w) => `${w.name} ${w.queues?.join(' ')}`}
                 id={(w) => `${w.name} ${w.node} ${w.polls}`}
                 empty={
-                  <Empty
-                    command={command('worker run', [], {
-                      type: queues?.length === 1 ? queues[0].type : 'TYPE',
-                      exec: 'COMMAND',
-                    })}
-                  >
-                    No workers are polling for tasks.
-                  </Empty>
+                  isFunctionType(name) ? (
+                    <Empty>
+                      No workers are connected. For a durable function, start the program that calls serve().
+                    </Empty>
+                  ) : (
+                    <Empty
+                      command={command('worker run', [], {
+                        type: queues?.length === 1 ? queues[0].type : 'TYPE',
+                        exec: 'COMMAND',
+                      })}
+                    >
+                      No workers are polling for tasks.
+                    </Empty>
+                  )
                 }
                 columns={[
                   ['Worker', (w) => w.name || <span class="muted">(unnamed)</span>],

@@ -11,7 +11,7 @@ import { Failure } from '../ui/status'
 import { Time } from '../ui/text'
 import { Diff, type Revised, rollbackAction } from './change'
 
-const isMissing = (error?: Error): boolean => error instanceof CallError && error.status === 404
+export const isMissing = (error?: Error): boolean => error instanceof CallError && error.status === 404
 
 /**
  * Lists the revisions of a document. live is the read of the document itself. A deleted document has revisions too, so

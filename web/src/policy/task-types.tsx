@@ -1,17 +1,17 @@
 import { href } from '../address'
 import { once, useCall } from '../api/live'
 import { DefinitionTabs } from '../definition/list'
-import { duration, plural } from '../format'
-import { asText, fieldsOf } from '../json'
 import { tasksWhere } from '../search/links'
 import { ActionButton } from '../ui/action'
 import { WhenVisible } from '../ui/lazy'
-import { Card, Empty, Facts, Page } from '../ui/page'
+import { Card, Empty, Page } from '../ui/page'
 import { Json } from '../ui/payload'
+import { Notice } from '../ui/status'
 import { Table } from '../ui/table'
 import { Time } from '../ui/text'
 import { createAction, editAction, removeAction, type Revised } from './change'
-import { Revisions } from './revisions'
+import { isMissing, Revisions } from './revisions'
+import { RetryPolicies, Settings } from './settings'
 
 const create = createAction('TASK_TYPE', {
   name: 'greet',
@@ -57,76 +57,23 @@ export function TaskTypesPage() {
   )
 }
 
-const backoffs: Partial<Record<string, string>> = {
-  EXPONENTIAL_BACKOFF: 'exponential backoff from',
-  LINEAR_BACKOFF: 'linear backoff from',
-}
-
-function RetryPolicy({ name }: { name?: string }) {
+function RetryPolicy({ name = '' }: { name?: string }) {
   const source = useCall('Definition.GetTaskType', { name }, once).data?.taskType?.source
-  return <>{source && retryPolicy(source)}</>
-}
-
-// The fallbacks in this function and in Settings are the server's defaults.
-function retryPolicy(source: string): string {
-  const { retryCount, retryDelaySeconds, retryLogic } = fieldsOf(source)
-  const [retries, delay] = [Number(retryCount ?? 3), Number(retryDelaySeconds ?? 60)]
-  if (!retries) return 'No retries'
-  const timing = delay ? `${backoffs[asText(retryLogic)] ?? 'fixed delay of'} ${duration(delay * 1000)}` : 'no delay'
-  return `${retries} ${retries === 1 ? 'retry' : 'retries'}, ${timing}`
-}
-
-const timeoutPolicies: Partial<Record<string, string>> = {
-  RETRY: 'The task is retried',
-  ALERT_ONLY: 'The task continues',
-}
-
-/** Shows the settings that are in effect, including the defaults that the document omits. */
-function Settings({ source }: { source: string }) {
-  const fields = fieldsOf(source)
-  const number = (name: string, fallback = 0) => Number(fields[name] ?? fallback)
-  const seconds = (name: string, fallback?: number) => number(name, fallback) && duration(number(name, fallback) * 1000)
-  const [attempt, poll, total] = ['timeoutSeconds', 'pollTimeoutSeconds', 'totalTimeoutSeconds'].map((name) =>
-    seconds(name),
-  )
-  const [concurrency, rate] = [number('concurrentExecLimit'), number('rateLimitPerFrequency')]
-  return (
-    <Card title="Effective settings">
-      <div class="stack wide-labels">
-        <Facts
-          of={{
-            Description: asText(fields.description),
-            Owner: asText(fields.ownerEmail),
-            'Retry policy': retryPolicy(source),
-            'Response timeout': seconds('responseTimeoutSeconds', 3600) || 'None',
-            'Attempt timeout': attempt || 'None',
-            'Poll timeout': poll || 'None',
-            'Total timeout': total || 'None',
-            'Timeout policy':
-              (attempt || poll || total) &&
-              (timeoutPolicies[asText(fields.timeoutPolicy)] ?? 'The execution times out'),
-            'Concurrency limit': concurrency ? plural(concurrency, 'task') : 'None',
-            'Rate limit': rate
-              ? `${plural(rate, 'task')} per ${seconds('rateLimitFrequencyInSeconds') || '1 s'}`
-              : 'None',
-          }}
-        />
-      </div>
-    </Card>
-  )
+  return <>{source && <RetryPolicies name={name} source={source} />}</>
 }
 
 export function TaskTypePage({ name }: { name: string }) {
   const live = useCall('Definition.GetTaskType', { name }, 3000)
-  const source = live.data?.taskType?.source
+  const missing = isMissing(live.error)
+  const source = missing ? undefined : live.data?.taskType?.source
   const current: Revised = { kind: 'TASK_TYPE', name, revision: live.data?.taskType?.revision }
   return (
     <Page
       title={name}
       parent={['Task types', '/task-types']}
-      live={live}
+      live={missing ? undefined : live}
       actions={
-        source && (
+        (source || missing) && (
           <>
             <a class="button" href={href(['queues', name])}>
               Queue
@@ -134,15 +81,21 @@ export function TaskTypePage({ name }: { name: string }) {
             <a class="button" href={tasksWhere({ taskDefName: name })}>
               Tasks
             </a>
-            <ActionButton action={editAction(current, source)} />
-            <ActionButton action={removeAction(current)} />
+            <ActionButton action={source ? editAction(current, source) : createAction('TASK_TYPE', { name })} />
+            {source && <ActionButton action={removeAction(current)} />}
           </>
         )
       }
     >
+      {missing && (
+        <>
+          <Notice tone="quiet">No task type with this name is registered, so the defaults apply.</Notice>
+          <Settings name={name} source="{}" />
+        </>
+      )}
       {source && (
         <div class="halves">
-          <Settings source={source} />
+          <Settings name={name} source={source} />
           <Card>
             <div class="stack tall">
               <Json title="Task type" text={source} />

@@ -32,6 +32,8 @@ export const executionFields = (definitions: string[]): Vocabulary => ({
   priority: [],
   createdBy: [],
   event: [],
+  stalled: ['true', 'false'],
+  failedCompensations: [],
 })
 
 export const taskFields = (definitions: string[]): Vocabulary => ({

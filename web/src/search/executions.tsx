@@ -5,12 +5,13 @@ import { isDenied } from '../api/request'
 import type { ExecutionStatus, ListExecutionsResponse } from '../api/types'
 import { cause, count, duration, millis, shortId, sum, words } from '../format'
 import { Card, Empty, Page, Tabs } from '../ui/page'
-import { Status, StatusIcon } from '../ui/status'
+import { Badge, Status, StatusIcon } from '../ui/status'
 import { Pager, Table } from '../ui/table'
 import { Time } from '../ui/text'
 import { SearchBox, useSelectors } from './box'
 import { BulkButtons } from './bulk'
 import { executionFields, executionStatuses } from './complete'
+import { stalledQuery } from './links'
 import { sampleExecutions } from './samples'
 import { SavedQueries } from './saved'
 import { useSteady } from './steady'
@@ -33,7 +34,18 @@ export function ExecutionsPage() {
   const ids = all ? (live.data?.executions ?? []).map(({ id }) => id!) : selected
   const toggle = (id: string) => setSelected(ids.includes(id) ? ids.filter((other) => other !== id) : [...ids, id])
   return (
-    <Page title="Executions" live={live} actions={<SavedQueries />}>
+    <Page
+      title="Executions"
+      live={live}
+      actions={
+        <>
+          <a class="button" href={href(['executions'], { query: stalledQuery })}>
+            Stalled functions
+          </a>
+          <SavedQueries />
+        </>
+      }
+    >
       <SearchTabs current="Executions" />
       {!isDenied(live.error) && (
         <SearchBox
@@ -82,7 +94,15 @@ export function ExecutionsPage() {
                     ),
                     'controls',
                   ],
-                  ['Status', (e) => <Status of={e.status} />],
+                  [
+                    'Status',
+                    (e) => (
+                      <>
+                        <Status of={e.status} /> {e.stalled && <Badge tone="warn">Stalled</Badge>}
+                        {e.failedCompensations && <Badge tone="bad">Not undone</Badge>}
+                      </>
+                    ),
+                  ],
                   [
                     'Execution',
                     (e) => (
@@ -94,7 +114,7 @@ export function ExecutionsPage() {
                   ['Key or correlation ID', (e) => e.key ?? e.correlation],
                   ['Started', (e) => <Time of={e.created} />, 'number'],
                   ['Duration', (e) => e.ended && duration(millis(e.ended) - millis(e.created)), 'number'],
-                  ['Reason', (e) => cause(e.reason).slice(0, 200), 'prose'],
+                  ['Reason', (e) => (e.stallReason?.split('\n')[0] ?? cause(e.reason)).slice(0, 200), 'prose'],
                 ]}
               />
             </div>

@@ -9,6 +9,8 @@ export const query = (conditions: Conditions): string =>
     .flatMap(([field, value]) => (value === undefined ? [] : [`${field} = ${literal(String(value))}`]))
     .join(' AND ')
 
+export const stalledQuery = 'stalled = true'
+
 export const executionsWhere = (conditions: Conditions): string => href(['executions'], { query: query(conditions) })
 
 export const tasksWhere = (conditions: Conditions): string => href(['tasks'], { query: query(conditions) })
