@@ -192,6 +192,9 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 	} else if e.Compensating {
 		status += ", compensating"
 	}
+	if e.Stalled {
+		status += ", stalled"
+	}
 	fmt.Fprintf(out, "id          %s\n%-12s%s %d\nstatus      %s\n", e.Id, kind, e.Definition, e.Version, status)
 	failed := ""
 	if hasFailed(e) { // otherwise the failed attempts were retried or optional
@@ -207,6 +210,7 @@ func printExecution(g *globals, cmd *cobra.Command, e *apiv1.Execution, reason s
 		{"not undone", notUndoneText(e)},
 		{"policy", limitedBy(e)}, {"replaced by", e.SupersededBy}, {"trace", cmp.Or(e.TraceUrl, e.TraceId)},
 		{inbox, unread}, {"input", shownPayload(cmd, e.Input)}, {"state", shownPayload(cmd, state)}, {"output", shownPayload(cmd, e.Output)},
+		{"warning", changedArgumentsText(e.ChangedArguments...)},
 	})
 	return nil
 }
@@ -337,7 +341,7 @@ func newExecutionGet(g *globals) *cobra.Command {
 func newExecutionList(g *globals) *cobra.Command {
 	req := &apiv1.ListExecutionsRequest{}
 	var status string
-	var quiet bool
+	var quiet, stalled bool
 	c := &cobra.Command{
 		Use: "list [SEARCH]", Short: "List and search executions, newest first", Aliases: []string{"ls"},
 		Long: `List executions, newest first. The argument is an idempotency key, a correlation
@@ -366,6 +370,9 @@ and a date covers its whole day.`,
 					req.Query, req.Search = args[0], ""
 				}
 			}
+			if stalled {
+				req.Query = onlyStalled(req.Query)
+			}
 			if status != "" {
 				v, ok := apiv1.Execution_Status_value[strings.ToUpper(status)]
 				if !ok || v == 0 {
@@ -391,6 +398,7 @@ and a date covers its whole day.`,
 	c.Flags().StringVar(&req.Definition, "definition", "", "filter by definition name")
 	c.Flags().StringVar(&status, "status", "", "filter by status")
 	c.Flags().StringVar(&req.Correlation, "correlation", "", "filter by correlation id")
+	c.Flags().BoolVar(&stalled, "stalled", false, "list only stalled functions")
 	c.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the execution ids")
 	searchFlags(c.Flags(), &req.Query, &req.Text, &req.Sort, &req.Cursor, &req.Limit, &req.Count)
 	return c
@@ -418,7 +426,7 @@ func printExecutions(g *globals, cmd *cobra.Command, res *apiv1.ListExecutionsRe
 			id = search.Shorten(id)
 		}
 		rows = append(rows, []string{id, e.Definition, strconv.Itoa(int(e.Version)), e.Status.String(), when(e.Created), when(e.Ended),
-			strconv.Itoa(int(e.TaskCount)), e.Key, e.Correlation, cutLine(rootCause(e.Reason), maxCause)})
+			strconv.Itoa(int(e.TaskCount)), e.Key, e.Correlation, cutLine(listedReason(e), maxCause)})
 	}
 	if err := printFitted(cmd.OutOrStdout(), rows, "TASKS", "VERSION", "ENDED", "CREATED", "CORRELATION", "KEY", "REASON"); err != nil {
 		return err

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 
@@ -69,18 +68,12 @@ func (o compensateOptions) compensateMany(ctx context.Context, g *globals, cmd *
 			fmt.Fprintln(cmd.ErrOrStderr(), "no execution matches the query")
 		}
 	}
-	res := &apiv1.BulkExecutionsResponse{}
-	var stopped error
-	for _, id := range ids {
-		result := &apiv1.BulkResult{ExecutionId: id}
-		var refusal *pawl.Error
-		if _, err := o.send(ctx, cmd, c, id); errors.As(err, &refusal) && refusal.Definite && ctx.Err() == nil {
-			result.Error = &apiv1.ErrorDetail{Code: refusal.Code, Message: refusal.Message}
-		} else if err != nil {
-			stopped = fmt.Errorf("stopped after %d of %d executions: %w", len(res.Results), len(ids), err)
-			break
-		}
-		res.Results = append(res.Results, result)
+	res, stopped := oneAtATime(ctx, ids, func(id string) error {
+		_, err := o.send(ctx, cmd, c, id)
+		return err
+	})
+	if stopped != nil {
+		stopped = fmt.Errorf("stopped after %d of %d executions: %w", len(res.Results), len(ids), stopped)
 	}
 	table := verb{done: "compensating"}
 	if isDryRun(cmd) {
@@ -96,10 +89,7 @@ func (o compensateOptions) compensateMany(ctx context.Context, g *globals, cmd *
 // send compensates one execution. A dry run only reads it.
 func (o compensateOptions) send(ctx context.Context, cmd *cobra.Command, c *pawl.Client, id string) (*apiv1.CompensateExecutionResponse, error) {
 	if !isDryRun(cmd) {
-		req := &apiv1.CompensateExecutionRequest{ExecutionId: id, Reason: o.reason}
-		if o.requestID != "" {
-			req.RequestId = fmt.Sprintf("%x", sha256.Sum256([]byte(o.requestID+id)))
-		}
+		req := &apiv1.CompensateExecutionRequest{ExecutionId: id, Reason: o.reason, RequestId: requestIDFor(o.requestID, id)}
 		return c.Executions().Compensate(ctx, req)
 	}
 	res, err := c.Executions().Get(ctx, &apiv1.GetExecutionRequest{ExecutionId: id})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/pflag"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -21,12 +22,16 @@ func cancelOperation() verb {
 	return verb{
 		name: "cancel", short: "Cancel executions and run their compensations",
 		long: "Waits and queued steps end, and running steps may finish. The execution then runs its compensations and ends as " +
-			"TERMINATED. A function needs a running worker for this. A JSON workflow without compensations " +
+			"TERMINATED. A function needs a running worker for this, and may catch the request; a repeated request interrupts it again. " +
+			"With --force, the server compensates and ends a function even if it is stalled or ignores the request. A JSON workflow without compensations " +
 			"is terminated at once. The failure workflow starts when the execution has ended.",
 		example: "  pawl execution cancel 3f-05c2-a71 --reason 'the customer withdrew'\n  pawl execution cancel --query 'def = order AND status = RUNNING' --dry-run",
 		done:    "canceled", kind: apiv1.BulkExecutionsRequest_CANCEL, oldest: true,
+		flags: func(f *pflag.FlagSet, s *steering) {
+			f.BoolVar(&s.force, "force", false, "compensate and end a function without letting it make further calls")
+		},
 		one: func(ctx context.Context, x apiv1connect.ExecutionServiceClient, id string, s *steering) (proto.Message, error) {
-			return x.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId})
+			return x.Cancel(ctx, &apiv1.CancelExecutionRequest{ExecutionId: id, Reason: s.Reason, RequestId: s.RequestId, Force: s.force})
 		},
 	}
 }
@@ -64,6 +69,9 @@ func wouldSignalFunction(r *apiv1.SignalExecutionRequest, reasons []*apiv1.WaitR
 
 // functionActivity describes the state of a running function that its status does not show, or returns "".
 func functionActivity(ctx context.Context, c *pawl.Client, e *apiv1.Execution) string {
+	if e.Stalled {
+		return "The function is " + listedReason(e)
+	}
 	if !e.Function || e.Status != apiv1.Execution_RUNNING {
 		return ""
 	}
@@ -92,10 +100,13 @@ func callOffers(ctx context.Context, c *pawl.Client, q *completing, id string) (
 	return distinct(out, func(name string) string { return name })
 }
 
-// taskStatusText returns the status of a task, and shows a suspended function as such.
+// taskStatusText returns the status of a task, and shows a suspended function and a registered compensation as such.
 func taskStatusText(k *apiv1.Task) string {
 	if k.Suspended {
 		return "SUSPENDED"
+	}
+	if k.Kind == def.CompensationType { // COMPLETED would suggest that the compensation has run
+		return "REGISTERED"
 	}
 	return k.Status.String()
 }

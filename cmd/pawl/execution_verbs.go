@@ -33,6 +33,7 @@ type steering struct {
 	task, taskInput string // rerun of one
 	query           string
 	tree            bool // delete descendants too
+	force           bool // cancel a function without its consent
 	yes             bool // run again without confirmation
 	warned          bool // the confirmation has printed the warnings
 }
@@ -92,6 +93,11 @@ func (v verb) command(g *globals) *cobra.Command {
 				return err
 			}
 			return g.call(cmd, func(ctx context.Context, c *pawl.Client) error {
+				if s.force {
+					if err := checkForceIsSupported(ctx, c); err != nil {
+						return err
+					}
+				}
 				if s.tree {
 					return deleteTrees(ctx, g, cmd, c, args, s)
 				}
@@ -203,6 +209,9 @@ func (v verb) steerMany(ctx context.Context, g *globals, cmd *cobra.Command, c *
 // bulk asks for the verb in as many calls as it takes, and gives what it was told before
 // one of them failed.
 func bulk(ctx context.Context, c *pawl.Client, ids []string, s *steering) (*apiv1.BulkExecutionsResponse, error) {
+	if s.force && !s.DryRun {
+		return forceCancelEach(ctx, c, ids, s)
+	}
 	res, first := &apiv1.BulkExecutionsResponse{}, s.RequestId
 	for part := range slices.Chunk(ids, maxIDs) {
 		if s.ExecutionIds = part; first != "" && len(res.Results) > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
 	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 )
 
@@ -183,6 +184,8 @@ func (h *hints) ofWaiting(res *apiv1.ExplainExecutionResponse) {
 		switch {
 		case r.Policy != "":
 			h.add("policy keys", r.Policy)
+		case r.Ref == def.FunctionRef && (r.Kind == fsm.WhyNoWorker || r.Kind == fsm.WhyBehind):
+			h.add("worker list")
 		case r.Kind == fsm.WhyNoWorker, r.Kind == fsm.WhyBehind:
 			h.add("queue list")
 			h.add("worker run --help")

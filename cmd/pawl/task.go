@@ -43,6 +43,9 @@ func newTaskGet(g *globals) *cobra.Command {
 					{"execution", k.ExecutionId}, {"child", k.ChildId}, {"scheduled", when(k.Scheduled)}, {"started", when(k.Started)}, {"ended", when(k.Ended)},
 					{"reason", ownReason(k)}, {"input", shownPayload(cmd, k.Input)}, {"output", shownPayload(cmd, k.Output)},
 				})
+				if k.ChangedArguments {
+					printFields(cmd.OutOrStdout(), [][2]string{{"warning", changedArgumentsText(k.Ref)}})
+				}
 				return nil
 			})
 		},

@@ -9,10 +9,14 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/pawlhq/pawl/fsm"
+	"github.com/pawlhq/pawl/fsm/def"
 	"github.com/pawlhq/pawl/internal/charset"
+	apiv1 "github.com/pawlhq/pawl/proto/gen/pawl/api/v1"
 	pawl "github.com/pawlhq/pawl/sdk"
 	"github.com/pawlhq/pawl/transport/document"
 )
@@ -74,6 +78,9 @@ func runWorker(cmd *cobra.Command, g *globals, f workerFlags) error {
 		return err
 	}
 	defer c.Close()
+	if err := refuseFunctions(cmd.Context(), c, f.types); err != nil {
+		return err
+	}
 	var opts []pawl.WorkerOption
 	if f.name != "" {
 		opts = append(opts, pawl.WithName(f.name))
@@ -94,6 +101,30 @@ func runWorker(cmd *cobra.Command, g *globals, f workerFlags) error {
 		return err
 	}
 	return w.Run(cmd.Context())
+}
+
+// functionLookupTime limits the check for functions, because a worker must also start while there is no leader.
+const functionLookupTime = 3 * time.Second
+
+// refuseFunctions rejects the task types of durable functions. It accepts a type whose definition it cannot read,
+// because the server also keeps an ordinary worker from finishing a function.
+func refuseFunctions(ctx context.Context, c *pawl.Client, types []string) error {
+	ctx, cancel := context.WithTimeout(ctx, functionLookupTime)
+	defer cancel()
+	for _, taskType := range types {
+		name, version, ok := def.ParseFunctionQueue(taskType)
+		if !ok {
+			continue
+		}
+		res, err := c.Definitions().Get(ctx, &apiv1.GetDefinitionRequest{Name: name, Version: version})
+		if err != nil {
+			continue
+		}
+		if plan, _ := def.Recompile([]byte(res.Definition.Source)); plan != nil && plan.Function {
+			return refusalf(string(fsm.Conflict), "type: %s is a durable function, which a command cannot run; start the program that declares it and calls serve() (Serve in Go)", taskType)
+		}
+	}
+	return nil
 }
 
 func runCommand(ctx context.Context, line string, environment []string, t *pawl.Task[json.RawMessage]) (json.RawMessage, error) {

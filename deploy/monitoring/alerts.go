@@ -272,12 +272,20 @@ var workAlerts = []alert{{
 	check:   "`pawl policy keys NAME` shows the keys whose breaker is open.",
 	fix:     "Repair the dependency. The [breaker](policies.md#circuit-breaker) closes when tasks succeed again, or with `pawl policy close`.",
 }, {
+	name: "PawlFunctionsStalled", wait: "15m",
+	query:   "max by (job, definition) (pawl_functions_stalled) > 0",
+	summary: "Executions of function {{ $labels.definition }} are stalled.",
+	meaning: "The code of the function or of a step has a bug, or does not fit the recorded calls. By default, the executions wait indefinitely, and nothing is compensated.",
+	check:   "`pawl execution list --stalled` lists the executions with their reasons. `pawl execution why ID` shows the stack trace.",
+	fix: "Deploy a fix or roll back, and run `pawl execution retry-now --query 'stalled = true'`. " +
+		"To [undo the work](stalls.md#ending-a-stall) instead, run `pawl execution cancel --force ID`.",
+}, {
 	name:    "PawlCompensationFailed",
 	query:   "sum by (job) (increase(pawl_compensations_failed_total[1h])) > 0",
 	summary: "A compensation failed permanently in the last hour.",
 	meaning: "The effect of a step, such as a payment, was not undone. The alert resolves after an hour even if nobody has acted.",
-	check:   "The output of the execution lists the [failures](compensation.md#failed-compensations) under `pawl.failed_compensations`.",
-	fix:     "Undo the effect manually. Raise the `retryCount` of the compensation's task type.",
+	check:   "Run `pawl execution list 'failedCompensations > 0'`. The output of each execution lists the [failures](compensation.md#failed-compensations) under `pawl.failed_compensations`.",
+	fix:     "Fix the cause, and run `pawl execution compensate ID`. The compensations keep their idempotency keys.",
 }}
 
 var securityAlerts = []alert{{

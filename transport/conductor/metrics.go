@@ -25,6 +25,7 @@ func (a *API) metrics(c *call) (any, error) {
 	past := a.deps.Views.Past(c.ctx, v)
 	all := append(queueFigures(v), meter.Late.Is(float64(a.late.Load())))
 	all = append(all, policyMetrics(v)...)
+	all = append(all, stallMetrics(v)...)
 	for s := fsm.Running; s.String() != ""; s++ {
 		n := v.Count(s, "")
 		if past != nil && s.Terminal() {

@@ -57,6 +57,7 @@ func check(ctx context.Context, nodes []*node, discovery bool) *Report {
 		r.clusterKeys(best, nodes)
 		r.waiting(ctx, best)
 		r.policies(ctx, best)
+		r.executions(ctx, best)
 		r.definitions(ctx, best)
 		r.access(best)
 	}

@@ -122,6 +122,7 @@ var alertCases = map[string]alertCase{
 	},
 	"PawlLeasesExpiring":     sustained("pawl_leases_expired_total", 1),
 	"PawlCircuitBreakerOpen": lastingValue(15, allNodes, `pawl_policy_open_breakers{policy="sms"}`, 1),
+	"PawlFunctionsStalled":   lastingValue(15, allNodes, `pawl_functions_stalled{definition="order"}`, 1),
 	"PawlCompensationFailed": {
 		fires: func(s *simulation) { s.count(1, "pawl_compensations_failed_total", onset, onset+1, 1) },
 		quiet: func(s *simulation) {

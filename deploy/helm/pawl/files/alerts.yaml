@@ -299,6 +299,15 @@ groups:
           description: A dependency keeps failing, so Pawl holds its tasks.
           runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlcircuitbreakeropen
           summary: A circuit breaker of policy {{ $labels.policy }} is open.
+      - alert: PawlFunctionsStalled
+        expr: max by (job, definition) (pawl_functions_stalled{job="pawl"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          description: The code of the function or of a step has a bug, or does not fit the recorded calls. By default, the executions wait indefinitely, and nothing is compensated.
+          runbook_url: https://github.com/pawlhq/pawl/blob/main/docs/alerts.md#pawlfunctionsstalled
+          summary: Executions of function {{ $labels.definition }} are stalled.
       - alert: PawlCompensationFailed
         expr: sum by (job) (increase(pawl_compensations_failed_total{job="pawl"}[1h])) > 0
         labels:
