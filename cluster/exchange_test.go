@@ -47,6 +47,7 @@ func TestOutcomeCrossesNodesWhole(t *testing.T) {
 		Result: fsm.Result{
 			Exec: fsm.ExecID{Hi: 1, Lo: 2}, Task: fsm.TaskID{Exec: fsm.ExecID{Hi: 3, Lo: 4}, Serial: 5},
 			Version: -6, Repeated: true, Ignored: true, Index: 7,
+			Notices: []fsm.LeaseNotice{{CancelRequested: true}, {Dropped: true}},
 			Advance: &fsm.Advanced{Entries: 12, Released: true, Receipts: []fsm.CallReceipt{{ID: 13}, {ID: 14, Lease: 15, ResponseMillis: 16, Key: "k"}}},
 			Items:   []fsm.BulkItem{{Exec: fsm.ExecID{Hi: 8, Lo: 9}}, {Exec: fsm.ExecID{Hi: 10, Lo: 11}, Rejection: stale}},
 			Rejection: &fsm.Rejection{Code: fsm.InvalidDefinition, Field: "tasks[0]",

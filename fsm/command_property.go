@@ -104,6 +104,7 @@ type MaskedFields struct {
 	Lines  []LogLine
 	// StateCalls contains calls of the kind def.CallState, whose inputs are masked. Its other calls must not change.
 	StateCalls []Call
+	Notes      []CallNote // their reasons are masked
 }
 
 // FieldsToMask returns false if a command has nothing to mask.
@@ -113,7 +114,7 @@ func FieldsToMask(b Body) (MaskedFields, bool) {
 	}
 	m, refs := b.(secretCarrier).masks(), b.(taskReferrer).tasks()
 	m.Task, m.Ref = refs.id, refs.ref
-	return m, m.Output != nil || m.Reason != nil || len(m.Chunks)+len(m.Lines)+len(m.StateCalls) > 0
+	return m, m.Output != nil || m.Reason != nil || len(m.Chunks)+len(m.Lines)+len(m.StateCalls)+len(m.Notes) > 0
 }
 
 // Reopens returns the executions that a command runs again, and those whose families must first be restored from the archive.

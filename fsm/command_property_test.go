@@ -30,6 +30,11 @@ var unmaskedFields = map[string]string{
 	"AdvanceFunction.Payload":     "with ThenContinue, the function receives it as its input; an output is masked",
 	"FinishJob.Result":            scriptData,
 	"FinishJob.Message":           scriptData,
+
+	"AdvanceFunction.Calls.CompensatedBy": callName,
+	"AdvanceFunction.Calls.Replaces":      callName,
+	"AdvanceFunction.Interrupts":          callName,
+	"AdvanceFunction.Notes.Ref":           callName,
 }
 
 // opaqueFields gives the reason for each byte field that neither payloads nor document returns.
@@ -174,7 +179,8 @@ func TestEveryTaskIDOfACommandIsDeclared(t *testing.T) {
 func TestEveryTextOfAReportIsMaskedOrExempt(t *testing.T) {
 	isMasked := func(b Body, field any) bool {
 		m, ok := FieldsToMask(b)
-		return ok && (field == m.Output || field == m.Reason || len(m.Chunks) > 0 && field == &m.Chunks[0] || len(m.Lines) > 0 && field == &m.Lines[0].Text)
+		return ok && (field == m.Output || field == m.Reason || len(m.Chunks) > 0 && field == &m.Chunks[0] || len(m.Lines) > 0 && field == &m.Lines[0].Text ||
+			len(m.Notes) > 0 && field == &m.Notes[0].Reason)
 	}
 	checkFields(t, unmaskedFields, func(b Body, field any) bool {
 		_, hasLease := reflect.TypeOf(b).Elem().FieldByName("Lease")

@@ -96,6 +96,7 @@ func (c *AdvanceFunction) masks() (m MaskedFields) {
 	if slices.ContainsFunc(c.Calls, func(x Call) bool { return x.Kind == def.CallState }) {
 		m.StateCalls = c.Calls
 	}
+	m.Notes = c.Notes
 	return m
 }
 

@@ -209,6 +209,9 @@ func (s *State) reopenInterrupted(r *run, t *task) bool {
 		t = s.tasks.Mut(t)
 		t.passedOn, t.settled = true, true
 	case rerun != nil && t.entry != 0 && t.entry <= rerun.keptEntries:
+		if x := r.e.function; c.kind == def.CallCancellation {
+			x.cancelBelow, x.cancelReason, x.interrupted = f.id.Serial, t.reason, true
+		}
 		return false
 	case c.kind == def.CallCancellation, c.unstarted:
 		s.removeTask(r.e, t)

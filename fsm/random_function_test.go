@@ -87,7 +87,7 @@ func (c *chaos) checkJournals(results map[TaskID]RecordedCall, outcomes map[Call
 			key := TaskID{Exec: id, Serial: call.ID}
 			old, seen := results[key]
 			changed := old.Entry != call.Entry || old.Outcome != call.Outcome || string(old.Output) != string(call.Output)
-			if seen && changed && e.trace == nil && e.parent.IsZero() && (call.Kind != def.CallSignal || call.Outcome != CallDropped) {
+			if seen && changed && e.trace == nil && e.parent.IsZero() && !c.signalTakenBack(key, call) {
 				c.t.Fatalf("index %d: call %s changed from %+v to %+v", c.index, key, old, call)
 			}
 			if delete(results, key); call.Entry != 0 {
@@ -95,6 +95,12 @@ func (c *chaos) checkJournals(results map[TaskID]RecordedCall, outcomes map[Call
 			}
 		}
 	}
+}
+
+// signalTakenBack reports whether a wait was dropped or has rejected a signal.
+func (c *chaos) signalTakenBack(id TaskID, call RecordedCall) bool {
+	first, _ := c.a.tasks.Get(id)
+	return call.Kind == def.CallSignal && (call.Outcome == CallDropped || first.status == TaskStatusFailed && first.retried)
 }
 
 func (c *chaos) functionExec() ExecID {
@@ -113,7 +119,7 @@ func (c *chaos) functionBody() Body {
 	case x < 22:
 		return &Signal{Exec: c.functionExec(), Ref: []string{"a", "b"}[c.r.IntN(2)], Output: c.output()}
 	case x < 25:
-		return &CancelExecution{Exec: c.functionExec(), Reason: "stop"}
+		return &CancelExecution{Exec: c.functionExec(), Reason: "stop", Force: c.a.since(FunctionSagas) && c.r.IntN(3) == 0}
 	case x < 26:
 		return &Bulk{Verb: BulkCancel, IDs: []ExecID{c.exec(), c.functionExec()}}
 	case x < 28:
@@ -168,13 +174,47 @@ func (c *chaos) advance() Body {
 			b.Cause = t.ref
 		}
 	}
-	if b.Payload = c.output(); b.Then == ThenContinue {
-		return b
+	if b.Payload = c.output(); b.Then != ThenContinue {
+		for range c.r.IntN(4) {
+			b.Calls = append(b.Calls, c.call(b.Then == ThenRun))
+		}
 	}
-	for range c.r.IntN(4) {
-		b.Calls = append(b.Calls, c.call(b.Then == ThenRun))
+	// Two thirds of the executions prefer protocol 2, and each sometimes gets a worker of the other protocol.
+	if c.a.since(FunctionSagas) && (e.function.pinned || splitmix64(e.id.Hi^e.id.Lo)%3 > 0) == (c.r.IntN(12) > 0) {
+		c.useProtocol2(e, b)
 	}
 	return b
+}
+
+// useProtocol2 adds the fields of protocol 2 to a report.
+func (c *chaos) useProtocol2(e *execution, b *AdvanceFunction) {
+	b.Protocol, b.Partial, b.OnContinue = 2, c.r.IntN(10) == 0, OnContinue(c.r.IntN(3))
+	for i := range b.Calls {
+		x := &b.Calls[i]
+		x.Compensation, x.Shielded, x.Interrupted = false, c.r.IntN(8) == 0, c.r.IntN(15) == 0
+		if x.Kind == def.CallStep && c.r.IntN(3) == 0 {
+			x.CompensatedBy = "s1"
+		}
+	}
+	undo := Call{Kind: def.CallCompensation, Name: "s1", Ref: fmt.Sprint("compensate.s1__", c.r.IntN(30)), Input: c.output()}
+	for t := range c.a.View().recordsOf(e, 1) {
+		switch {
+		case !e.isCall(t) || c.r.IntN(4) > 0:
+		case t.open() && c.r.IntN(2) == 0:
+			b.Interrupts = append(b.Interrupts, t.ref)
+		case t.open():
+			b.Drops = append(b.Drops, t.ref)
+		case c.a.callOf(t).call.kind == def.CallSignal:
+			b.Notes = append(b.Notes, CallNote{Ref: t.ref, Kind: NoteRejectedSignal, Reason: "malformed"})
+		case c.a.callOf(t).call.compensatedBy != "":
+			undo.Replaces = t.ref
+		default:
+			b.Notes = append(b.Notes, CallNote{Ref: t.ref, Kind: NoteKind(1 + c.r.IntN(2))})
+		}
+	}
+	if c.r.IntN(5) == 0 {
+		b.Calls = append(b.Calls, undo)
+	}
 }
 
 func (c *chaos) call(mayBeLocal bool) Call {

@@ -10,7 +10,7 @@ func (s *State) verifyFunction(e *execution) error {
 	if e.function == nil {
 		return nil
 	}
-	entries := map[uint32]bool{}
+	entries, dropped := map[uint32]bool{}, uint32(0)
 	for t := range (View{s}).recordsOf(e, 1) {
 		if t.entry != 0 && (entries[t.entry] || t.entry > e.function.entries || !e.isCall(t) || !t.passedOn) {
 			return broken(t.id.String(), ": has journal entry ", itoa(int64(t.entry)), ", which it cannot have")
@@ -20,11 +20,33 @@ func (s *State) verifyFunction(e *execution) error {
 			if err := s.verifyCall(e, t); err != nil {
 				return err
 			}
+			if s.callOf(t).call.dropped && !t.passedOn && !t.retried {
+				dropped++
+			}
 		}
 	}
 	fn, ok := s.functionTask(e)
 	if ok && fn.suspended && fn.place == placeWaiting && s.mayRun(e) && e.open < 2 {
 		return broken("is suspended, and no call will wake it")
+	}
+	if dropped != e.function.dropped && !e.status.Terminal() && e.sweep == sweepNone && !e.compensating() {
+		return broken("has ", itoa(int64(e.function.dropped)), " dropped attempts, recounted ", itoa(int64(dropped)))
+	}
+	return s.verifyStop(e, ok && fn.open())
+}
+
+// verifyStop checks that a stop precedes the compensations, and that something will end it.
+func (s *State) verifyStop(e *execution, taskIsOpen bool) error {
+	switch x := e.function; {
+	case x.acted > x.entries || x.lastEffect > x.entries || x.cancelEntry > x.entries:
+		return broken("refers to a journal entry that does not exist")
+	case e.compensating() && taskIsOpen && e.parkedTask == 0 && s.since(FunctionSagas):
+		return broken("is compensating while its function runs")
+	case x.stop == nil:
+	case e.status.Terminal() || e.compensating():
+		return broken("is stopping, and has ended or is compensating")
+	case s.mayRun(e) && taskIsOpen && e.openAll == 1 && e.due.at == 0 && !s.hasItem(e, itemCancel):
+		return broken("is stopping, and waits for its code without a grace period")
 	}
 	return nil
 }
@@ -43,7 +65,11 @@ func (s *State) verifyCall(e *execution, t *task) error {
 		return broken(id, ": waits for a signal without a row in the inbox")
 	case c.kind == def.CallSignal && !e.over(t) && kept:
 		return broken(id, ": waits for a signal that the inbox has")
-	case !t.open() && !t.passedOn && !t.retried && s.mayRun(e):
+	case c.unstarted && (t.open() || t.last != 0), c.dropped && !t.retried && t.entry != 0:
+		return broken(id, ": has run although it was interrupted, or has a result although it was dropped")
+	case e.stopping() && s.mayRun(e) && s.mustInterrupt(e, t) && t.child.IsZero() && !s.hasItem(e, itemCancel):
+		return broken(id, ": is open, and nothing will interrupt it for the stop")
+	case !t.open() && !t.passedOn && !t.retried && s.mayRun(e) && !e.compensating():
 		return broken(id, ": has ended without a journal entry")
 	}
 	return nil

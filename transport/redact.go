@@ -35,6 +35,9 @@ func (s *Server) redactReport(ctx context.Context, body fsm.Body) error {
 	if f.Reason != nil {
 		*f.Reason = redact.Shorten(strict.Text(*f.Reason), fsm.MaxReason)
 	}
+	for i := range f.Notes {
+		f.Notes[i].Reason = redact.Shorten(strict.Text(f.Notes[i].Reason), fsm.MaxReason)
+	}
 	for i := range f.Chunks {
 		f.Chunks[i] = strict.JSON(f.Chunks[i])
 	}

@@ -1,0 +1,186 @@
+package fsm
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+func TestServerRunsTheCompensationsOfAFunctionNewestFirst(t *testing.T) {
+	f := newProtocol2Run(t)
+	r := f.record(undoOf("a"), declaresUndo("b"))
+	if task, _ := f.a.View().Task(TaskID{Exec: f.id, Serial: r[0].ID}); task.Name == "undo" || task.Type == "undo" || task.Kind != def.CompensationType {
+		t.Errorf("the registration looks like a run of its step: %+v", task)
+	}
+	f.report(AdvanceFunction{Done: f.done(r[1], `{}`), Calls: []Call{undoOf("c")}, Then: ThenFail, Reason: "declined"})
+	f.wantUndone("c", "b", "a")
+	f.wantCalls("undo.a completed", "b completed 1", "undo.c completed", "undo completed", "undo__2 completed", "undo__3 completed")
+	f.wantEnd(Failed, "declined")
+	f.wantUnconfirmed()
+}
+
+func TestDeclaredCompensationCoversEveryDispatchedAttemptOnce(t *testing.T) {
+	f := newProtocol2Run(t)
+	pay := f.record(declaresUndo("pay"), throughQueue(declaresUndo("undispatched")))[0]
+	f.failStep(pay, false)
+	f.tick(1000)
+	f.mustPoll("pay")
+	f.then(ThenFail)
+	f.wantUndone()
+	f.tick(10_000) // the worker is lost
+	l := f.mustPoll("undo")
+	if l.CompensatedKey != pay.Key || l.Key.String() == pay.Key || !l.Step || string(l.Input) != `{"id":"pay"}` {
+		t.Errorf("got %+v, want a step with the input and the compensated key %s", l, pay.Key)
+	}
+	f.complete(l, `{}`)
+	f.wantUnconfirmed()
+}
+
+func TestRegistrationReplacesADeclaredCompensation(t *testing.T) {
+	f := newProtocol2Run(t)
+	undo := undoOf("explicit")
+	undo.Replaces = "pay"
+	f.report(AdvanceFunction{Done: f.done(f.record(declaresUndo("pay"))[0], `{}`), Calls: []Call{undo}, Then: ThenFail})
+	f.wantUndone("explicit")
+}
+
+func TestRepeatOfADroppedStepIsUndoneOnce(t *testing.T) {
+	f := newProtocol2Run(t)
+	first := f.record(declaresUndo("pay"))[0]
+	f.finish(f.report(AdvanceFunction{Drops: []string{"pay"}, Calls: []Call{declaresUndo("pay__2")}}).Receipts[0], `{}`)
+	f.finish(first, `{}`)
+	f.then(ThenFail)
+	f.wantUndone("pay")
+}
+
+func TestCompensationWaitsForADroppedAttempt(t *testing.T) {
+	f := newProtocol2Run(t)
+	r := f.record(undoOf("pay"), localStep("pay"), localStep("flaky"))
+	for range 2 {
+		f.report(AdvanceFunction{Drops: []string{"pay", "flaky"}})
+	}
+	f.wantCalls("undo.pay completed", "pay dropped", "flaky dropped")
+	f.wantNotice(r[1], LeaseNotice{Dropped: true})
+	wantRejected(t, f.tryReport(AdvanceFunction{Then: ThenSuspend}), Conflict, "no open call")
+	f.failStep(r[2], false)
+	f.then(ThenFail)
+	f.wantUndone()
+	f.finish(r[1], `{}`)
+	f.wantUndone("pay")
+	f.wantUnconfirmed("pay", "flaky")
+}
+
+func TestReturnNeitherCompensatesNorWaitsForADroppedAttempt(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.record(undoOf("a"), declaresUndo("pay"))
+	f.report(AdvanceFunction{Drops: []string{"pay"}, Then: ThenReturn})
+	f.wantEnd(Completed, "")
+	f.wantUndone()
+}
+
+func TestChildThatReturnsCompensatesOnlyIfItWasAbandoned(t *testing.T) {
+	for name, c := range map[string]AdvanceFunction{"dropped": {Drops: []string{"f"}}, "parent failed": {Then: ThenFail}, "interrupted": {Interrupts: []string{"f"}}} {
+		t.Run(name, func(t *testing.T) {
+			parent := newProtocol2Run(t)
+			parent.record(undoOf("parent"), callNamed(def.CallChild, "f"))
+			child := parent.leaseChild()
+			pay := child.record(localStep("pay"))[0]
+			parent.report(c)
+			parent.wantUndone()
+			child.finish(pay, `{}`)
+			child.then(ThenReturn, undoOf("child"))
+			switch name {
+			case "interrupted":
+				parent.wantCalls("undo.parent completed", "f completed 1")
+				parent.wantUndone()
+				return
+			case "dropped":
+				parent.then(ThenFail)
+			}
+			parent.wantUndone("child", "parent")
+			child.wantEnd(Terminated, "")
+		})
+	}
+}
+
+func TestContinueRunsEarlierCompensationsOnlyIfItKeepsThem(t *testing.T) {
+	for choice, want := range map[OnContinue][]string{HoldCompensations: {"new"}, KeepCompensations: {"new", "old"}, DiscardCompensations: {"new"}} {
+		f := newProtocol2Run(t)
+		f.report(AdvanceFunction{Calls: []Call{undoOf("old")}, Then: ThenContinue, OnContinue: choice})
+		f.resume()
+		f.then(ThenFail, undoOf("new"))
+		f.wantUndone(want...)
+		if output := string(f.execution(f.id).Output); strings.Contains(output, "undo.old") != (choice == HoldCompensations) {
+			t.Errorf("choice %d: got the output %s, want only a held compensation listed", choice, output)
+		}
+	}
+}
+
+func TestContinueWaitsForADroppedAttemptOnlyIfItKeepsCompensations(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.record(localStep("slow"))
+	f.report(AdvanceFunction{Drops: []string{"slow"}, Then: ThenContinue})
+	f.wantCalls()
+	f.resume()
+	pay := f.record(declaresUndo("pay"))[0]
+	next := AdvanceFunction{Drops: []string{"pay"}, Then: ThenContinue, OnContinue: KeepCompensations}
+	f.report(next)
+	f.wantCalls("pay dropped")
+	f.finish(pay, `{}`)
+	f.resume()
+	f.report(next)
+	f.wantCalls()
+	f.tick(10_000)
+	f.force()
+	f.wantUndone("pay")
+}
+
+func TestServerFinishesTheCompensationsOfAProtocol1Worker(t *testing.T) {
+	for _, then := range []Then{ThenFail, ThenReturn, ThenContinue} {
+		f := startFunctionInVersion12(t)
+		undo := func(ref, id string) CallReceipt {
+			return f.call(Call{Kind: def.CallStep, Ref: ref, Name: "undo", Digest: 7, Input: undoOf(id).Input, Local: true, Compensation: true})[0]
+		}
+		f.finish(undo("undo", "c"), `{}`)
+		open := undo("undo__2", "b")
+		f.must(&RaiseVersion{To: Newest})
+		if r := f.record(undoOf("a"), undoOf("b"), undoOf("c"), localStep("ship")); r[3].Lease != 0 {
+			t.Fatal("a new step runs after a compensation")
+		}
+		f.then(then)
+		f.wantUndone()
+		f.failStep(open, false)
+		f.tick(1000)
+		f.wantUndone("b", "a")
+		f.wantEnd(Failed, "")
+	}
+}
+
+func TestRegistrationsSurviveTheArchive(t *testing.T) {
+	w, past := leavers(t)
+	w.must(&RegisterFunction{Name: "f", Version: 1})
+	f := protocol2Run{w.startFunction("f")}
+	large := undoOf(strings.Repeat("x", 200<<10))
+	large.Ref = "large"
+	f.record(large, declaresUndo("pay"), localStep("mail"))
+	f.report(AdvanceFunction{Drops: []string{"pay"}})
+	f.must(&TerminateExecution{Exec: f.id})
+	f.wantEnd(Terminated, `"taskReferenceName":"mail"`)
+	f.archiveAll()
+	f.recall(past.kept[f.id])
+	f.must(&RetryExecution{Exec: f.id})
+	f.wantCalls("large completed", "pay dropped", "mail open")
+	f.resume()
+	f.then(ThenFail)
+	f.wantUndone("pay", strings.Repeat("x", 200<<10))
+}
+
+func TestRegistrationsAreLimitedInSize(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.record(undoOf("a"))
+	e, _ := f.a.find(f.id)
+	c := undoOf("b")
+	c.Input = make([]byte, MaxCompensationBytes)
+	wantRejected(t, Result{Rejection: f.a.admitCall(e, &c)}, Exhausted, "recorded compensations")
+}

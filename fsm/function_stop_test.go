@@ -1,0 +1,143 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/pawlhq/pawl/fsm/def"
+)
+
+// newLimitedRun starts a function with a time limit of 4 seconds.
+func newLimitedRun(t *testing.T) protocol2Run {
+	w := newTwin(t)
+	w.restoreEvery = 1
+	w.define(`{"name":"f","timeoutSeconds":4,"timeoutPolicy":"TIME_OUT_WF","tasks":[{"name":"f.v1","taskReferenceName":"$function","type":"$function"}]}`)
+	return protocol2Run{w.startFunction("f")}
+}
+
+func TestTimeLimitCompensatesWithoutTheFunctionsCode(t *testing.T) {
+	f := newLimitedRun(t)
+	f.finish(f.record(localStep("pay"))[0], `{}`)
+	f.then(ThenSuspend, undoOf("pay"), withShield(signalWait("go")))
+	f.tick(4000)
+	f.wantUndone("pay")
+	f.wantEnd(TimedOut, "timed out after 4 seconds")
+	f.wantUnconfirmed()
+}
+
+func TestStoppedFunctionRegistersTheCompensationOfItsRunningStep(t *testing.T) {
+	for _, then := range []Then{ThenRun, ThenSuspend, ThenCanceled, ThenReturn, ThenContinue} {
+		f := newLimitedRun(t)
+		pay := f.record(undoOf("first"), localStep("pay"))[1]
+		f.tick(4000)
+		f.finish(pay, `{}`)
+		f.wantUndone()
+		for range 2 {
+			f.then(then, undoOf("pay"), withShield(throughQueue(localStep("ship"))))
+		}
+		f.wantCalls("undo.first completed", "pay completed 2", "$cancel completed 1", "undo.pay completed", "ship canceled 3", "undo open")
+		f.wantUndone("pay", "first")
+		f.wantEnd(TimedOut, "timed out")
+		f.wantUnconfirmed()
+	}
+}
+
+func TestStopContinuesWithoutAWorkerAfterTheGracePeriod(t *testing.T) {
+	f := newProtocol2Run(t)
+	pay := f.record(undoOf("first"), localStep("pay"))[1]
+	f.then(ThenSuspend)
+	f.force()
+	f.finish(pay, `{}`)
+	f.must(&PauseExecution{Exec: f.id})
+	f.tick(stopGrace)
+	f.must(&ResumeExecution{Exec: f.id})
+	f.tick(stopGrace - 1)
+	f.wantUndone()
+	f.tick(1)
+	f.wantUndone("first")
+	f.wantEnd(Terminated, "unwanted")
+	f.wantUnconfirmed("pay")
+}
+
+func TestForceEndsAStalledFunction(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.finish(f.record(localStep("pay"))[0], `{}`)
+	f.report(AdvanceFunction{Calls: []Call{undoOf("pay")}, Partial: true})
+	f.failLease(f.lease, false)
+	f.force()
+	f.resume()
+	f.failLease(f.lease, false)
+	f.wantUndone("pay")
+	f.wantEnd(Terminated, "unwanted")
+}
+
+func TestFunctionWithoutRetriesLeftCompensates(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.taskType(`{"name":"f.v1","retryCount":0}`)
+	f.record(undoOf("pay"), signalWait("go"))
+	f.failLease(f.lease, false)
+	f.wantUndone("pay")
+	f.wantEnd(Failed, "no attempt left")
+}
+
+func TestForceReachesAFunctionBelowAJSONChild(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.define(workflow("middle", undoable("a"), childStep("c", "f")))
+	f.record(undoOf("parent"), callNamed(def.CallChild, "middle"))
+	f.complete(f.mustPoll("a"), `{"id":"middle"}`)
+	f.leaseChild().then(ThenSuspend, undoOf("child"), withShield(signalWait("go")))
+	f.then(ThenFail)
+	f.wantUndone()
+	f.force()
+	f.wantUndone("child", "middle", "parent")
+	f.wantEnd(Failed, "declined")
+}
+
+func TestProtocol1WorkerCompensatesAfterATimeLimit(t *testing.T) {
+	f := newLimitedRun(t)
+	f.call(signalWait("go"))
+	f.tick(4000)
+	f.compensate()
+	f.wantEnd(TimedOut, "timed out")
+}
+
+func TestStopListsTheStepsThatAProtocol1WorkerDidNotUndo(t *testing.T) {
+	f := newLimitedRun(t)
+	f.finish(f.call(localStep("pay"))[0], `{}`)
+	f.tick(4000)
+	f.tick(5000)
+	f.call(localStep("a"), localStep("b"))
+	f.wantCalls("pay completed 1", "a canceled 2", "b canceled 3")
+	f.tick(stopGrace - 5000)
+	f.wantUnconfirmed("pay")
+}
+
+func TestTimedOutFunctionWithoutCompensationsCanBeRetried(t *testing.T) {
+	f := newLimitedRun(t)
+	f.then(ThenSuspend, signalWait("go"))
+	f.must(&PauseExecution{Exec: f.id})
+	f.tick(4000)
+	f.wantEnd(TimedOut, "")
+	f.must(&RetryExecution{Exec: f.id})
+	f.resume()
+	f.record(localStep("ship"))
+	f.wantCalls("go open", "ship open")
+}
+
+func TestStopOfAWideFunctionSpansSeveralEntries(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.restoreEvery = 10
+	for batch := range 2*quantum/MaxAdvanceCalls + 1 {
+		var calls []Call
+		for i := range MaxAdvanceCalls {
+			calls = append(calls, throughQueue(localStep(fmt.Sprint("a__", batch*MaxAdvanceCalls+i))))
+		}
+		f.record(calls...)
+	}
+	f.record(undoOf("a"))
+	f.force()
+	f.settle()
+	f.wantUndone("a")
+	f.settle()
+	f.wantUnconfirmed()
+}
