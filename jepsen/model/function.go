@@ -42,6 +42,7 @@ type Function struct {
 	canceled     bool
 	interrupted  bool // the cancellation has interrupted a call
 	wakeOnResume bool
+	stop         *functionStop // nil unless it is stopping
 }
 
 // Signal is a signal that a function has received.
@@ -57,6 +58,8 @@ type Call struct {
 
 	after         int  // the journal's length when the call was made
 	interruptible bool // it was made before the cancellation, and is no compensation
+	stopped       bool // a stop has canceled it
+	unstarted     bool // it was made during a stop
 	signal        *Signal
 	children      []*Function // of all attempts
 }
@@ -195,7 +198,7 @@ func (f *Function) step() bool {
 		return true
 	}
 	if f.Status == "PAUSED" {
-		return false
+		return f.continueStop()
 	}
 	for _, a := range attempts {
 		if a.Result == "" && a.Call != nil && a.Call.Kind == "CHILD" && a.Child == nil {
@@ -214,7 +217,7 @@ func (f *Function) step() bool {
 			return true
 		}
 	}
-	return false
+	return f.continueStop()
 }
 
 // followChild ends an attempt whose child has ended.
@@ -239,7 +242,7 @@ func (f *Function) finish(a *Attempt) {
 	if a.Call == nil {
 		failures -= f.retryBase
 	}
-	if (a.Result == "FAILED" || a.Result == "TIMED_OUT") && failures < policy.Retries {
+	if (a.Result == "FAILED" && (a.Call != nil || f.stop == nil) || a.Result == "TIMED_OUT") && failures < policy.Retries {
 		next := f.newAttempt(a.Call, a.Retry+1)
 		if next.lostBefore = a.lost; !a.lost || a.lostBefore {
 			next.readyAt += policy.Delay
@@ -249,18 +252,27 @@ func (f *Function) finish(a *Attempt) {
 		}
 		return
 	}
+	if a.Call == nil && (f.stop != nil || a.Result == "FAILED" || a.Result == "TIMED_OUT") {
+		if a.final = true; f.stop == nil {
+			f.beginStop("FAILED")
+		}
+		return
+	}
 	if a.Call == nil {
 		f.end(cmp.Or(map[string]string{"COMPLETED": "COMPLETED", "CANCELED": "TERMINATED"}[a.Result], "FAILED"))
 		return
 	}
 	f.Entries++
 	a.Entry, a.final = f.Entries, true
-	f.interrupted = f.interrupted || f.canceled && a.Result == "CANCELED"
+	f.interrupted = f.interrupted || f.canceled && f.stop == nil && a.Result == "CANCELED"
+	a.Call.stopped = f.stop != nil && a.Result == "CANCELED"
 	f.wake()
 }
 
 func (f *Function) wake() {
-	if f.Own.Suspended {
+	if f.Status == "PAUSED" {
+		f.wakeOnResume = f.wakeOnResume || f.Own.Lease == nil
+	} else if f.Own.Suspended {
 		f.Own.Suspended, f.Own.readyAt = false, f.world.Now
 	}
 }
@@ -272,7 +284,7 @@ func (f *Function) end(status string) { f.endWith(status, (*Function).cancel) }
 func (f *Function) terminate() { f.endWith("TERMINATED", (*Function).terminate) }
 
 func (f *Function) endWith(status string, stopChild func(*Function)) {
-	f.Status = status
+	f.Status, f.stop = status, nil
 	for _, a := range f.Attempts() {
 		if a.Result != "" {
 			continue
@@ -299,6 +311,9 @@ func (a *Attempt) due() int64 {
 func (w *Functions) NextDue() (int64, bool) {
 	next := never
 	for _, f := range w.All {
+		if f.stop != nil && f.stop.graceEnds > w.Now {
+			next = min(next, f.stop.graceEnds)
+		}
 		for _, a := range f.Attempts() {
 			if next = min(next, a.due()); a.Result == "" && a.readyAt > w.Now {
 				next = min(next, a.readyAt)

@@ -28,7 +28,7 @@ func (f *Function) Signal(name, payload string) error {
 func (f *Function) Cancel() error { return f.operate(!f.Ended() || f.Status == "TERMINATED", f.cancel) }
 
 func (f *Function) cancel() {
-	if f.Ended() || f.canceled {
+	if f.Ended() || f.canceled || f.stop != nil {
 		return
 	}
 	f.canceled = true
@@ -71,9 +71,12 @@ func (f *Function) Restart() error {
 // Retry continues an unsuccessful execution, unless it may have undone earlier steps.
 func (f *Function) Retry() error {
 	undone := f.interrupted || slices.ContainsFunc(f.Calls, func(c *Call) bool {
-		return c.Compensation || f.cause != nil && (c.Kind == "STEP" || c.Kind == "CHILD") && c.after >= f.cause.Newest.Entry
+		return c.Compensation || f.cause != nil && !c.unstarted && (c.Kind == "STEP" || c.Kind == "CHILD") && c.after >= f.cause.Newest.Entry
 	})
-	return f.operate(f.Ended() && f.Status != "COMPLETED" && !undone, func() { f.revive(nil) })
+	return f.operate(f.Ended() && f.Status != "COMPLETED" && !undone, func() {
+		f.revertStop(0)
+		f.revive(nil)
+	})
 }
 
 // Rerun deletes a call and the calls that may depend on its result, and continues the execution. With an input,
@@ -98,6 +101,11 @@ func (f *Function) Rerun(from *Call, input string) error {
 			}
 		}
 		f.Calls, f.cause = kept, nil
+		if from.unstarted {
+			f.revertStop(0)
+		} else {
+			f.revertStop(from.after)
+		}
 		f.revive(again)
 	})
 }

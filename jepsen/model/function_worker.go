@@ -133,7 +133,7 @@ func (l *Lease) Advance(p Progress) (local []*Lease, err error) {
 		f.Own.Lease, f.Own.Suspended, f.wakeOnResume = nil, true, true
 		return nil, nil
 	}
-	if len(p.Drops) > 0 && !slices.ContainsFunc(f.Calls, func(c *Call) bool { return c.Outcome() == "CANCELED" && !slices.Contains(p.Drops, c.Ref) }) {
+	if len(p.Drops) > 0 && f.stop == nil && !slices.ContainsFunc(f.Calls, func(c *Call) bool { return c.Outcome() == "CANCELED" && !slices.Contains(p.Drops, c.Ref) }) {
 		f.interrupted = false // the function has not seen the cancellation
 	}
 	for _, x := range p.Calls {
@@ -193,7 +193,7 @@ func (f *Function) refusal(p Progress) string {
 	switch {
 	case p.Then == "SUSPEND" && upToDate && !waits:
 		return "no call would wake the function"
-	case p.Then == "CONTINUE" && waits:
+	case p.Then == "CONTINUE" && waits && f.stop == nil:
 		return "a call is open"
 	}
 	return ""
@@ -212,6 +212,8 @@ func (f *Function) call(x NewCall, dropped bool) *Call {
 		a.Result, a.Output, a.final = "COMPLETED", x.Input, true
 	case x.Kind == "STATE":
 		a.Result, f.State, a.final = "COMPLETED", x.Input, true
+	case f.stop != nil && !x.Compensation:
+		a.Result, c.unstarted = "CANCELED", true
 	case f.canceled && !f.interrupted && !x.Compensation && !dropped:
 		a.Result, f.interrupted = "CANCELED", true
 	}
@@ -242,6 +244,9 @@ func (f *Function) drop(c *Call) {
 }
 
 func (f *Function) then(p Progress) {
+	if f.stop != nil && (p.Then == "RETURN" || p.Then == "CONTINUE") {
+		p.Then = "CANCELED"
+	}
 	switch p.Then {
 	case "SUSPEND":
 		if p.Known == f.Entries {
