@@ -219,7 +219,6 @@ func (s *State) reopenInterrupted(r *run, t *task) bool {
 		if s.fragments.Mut(f).call.interrupted = false; t.status != TaskStatusCanceled || t.entry == 0 {
 			return false
 		}
-		r.e.function.unconfirmed = withoutSerial(slices.Clone(r.e.function.unconfirmed), f.id.Serial)
 		s.attemptAgain(r, t)
 	default:
 		return false

@@ -147,7 +147,7 @@ func TestMalformedProtocol2ReportsAreRejected(t *testing.T) {
 		"only for a STEP":         {Calls: []Call{{Kind: def.CallChild, Ref: "b", Name: "b", CompensatedBy: "x"}}},
 		"declares a compensation": {Calls: []Call{{Kind: def.CallCompensation, Ref: "b", Name: "b", Replaces: "a"}}},
 		`has no call "b"`:         {Interrupts: []string{"b"}},
-		"at most 256":             {Interrupts: make([]string, 257)},
+		"at most 256":             {Interrupts: slices.Repeat([]string{"a"}, 257)},
 		"CLEANUP":                 {Notes: []CallNote{{Ref: "a"}}},
 		"wait for a signal":       {Notes: []CallNote{{Ref: "a", Kind: NoteRejectedSignal}}},
 	} {

@@ -173,6 +173,7 @@ func (s *State) callAgain(r *run) {
 func (s *State) attemptAgain(r *run, old *task) {
 	old = s.tasks.Mut(old)
 	old.retried = true
+	r.e.function.clearUnconfirmed(old.node.fragment)
 	n := s.nodeOf(r.e, old.node)
 	r.as = &attempt{retry: old.retry + 1, retriedOf: old.id.Serial, key: s.idempotencyKey(old), keep: true, input: old.input}
 	t := s.newTask(r, old.node, n, 0, 0)

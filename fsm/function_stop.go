@@ -130,9 +130,10 @@ func (s *State) closeFunctionTask(r *run, fn *task) {
 	r.fin = withoutSerial(r.fin, fn.id.Serial)
 }
 
-// finishStoppedAttempt handles an attempt of a stopping function that has ended. Only a lost lease is retried.
+// finishStoppedAttempt handles an attempt of a stopping function that has ended. It is retried only if another worker
+// may succeed, after a lost lease or a code mismatch.
 func (s *State) finishStoppedAttempt(r *run, fn *task) {
-	if fn.status == TaskStatusTimedOut {
+	if fn.status == TaskStatusTimedOut || fn.rareState().spared.role == isSpared {
 		s.retryIfAllowed(r, fn)
 	}
 }

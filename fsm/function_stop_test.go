@@ -141,3 +141,30 @@ func TestStopOfAWideFunctionSpansSeveralEntries(t *testing.T) {
 	f.settle()
 	f.wantUnconfirmed()
 }
+
+func TestStopTriesOtherWorkersAfterACodeMismatch(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.finish(f.record(localStep("pay"))[0], `{}`)
+	f.force()
+	for range quickFunctionRetries {
+		f.must(&FailTask{Task: f.lease.Task, Lease: f.lease.Lease, CodeMismatch: true})
+		f.tick(2 * quickRetryDelay)
+		f.resume()
+	}
+	f.must(&FailTask{Task: f.lease.Task, Lease: f.lease.Lease, CodeMismatch: true})
+	f.wantUnconfirmed("pay")
+}
+
+func TestRetryConfirmsAStepThatHadTimedOut(t *testing.T) {
+	f := newProtocol2Run(t)
+	f.taskType(`{"name":"pay","retryCount":0,"responseTimeoutSeconds":1}`)
+	f.record(localStep("pay"))
+	f.tick(1000)
+	f.report(AdvanceFunction{Then: ThenFail, Cause: "pay"})
+	f.wantUnconfirmed("pay")
+	f.must(&RetryExecution{Exec: f.id})
+	f.succeed("pay")
+	f.resume()
+	f.then(ThenFail)
+	f.wantUnconfirmed()
+}

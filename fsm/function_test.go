@@ -239,6 +239,7 @@ func TestOnlyAnExplicitPolicyLetsATimedOutCallEndItsFunction(t *testing.T) {
 		f.taskType(`{"name":"a","retryCount":0,"pollTimeoutSeconds":1` + policy + `}`)
 		f.call(callNamed(def.CallTask, "a"))
 		f.tick(1000)
+		f.tick(stopGrace) // the worker does not compensate
 		f.wantEnd(want, "")
 	}
 }

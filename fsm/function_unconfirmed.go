@@ -42,6 +42,11 @@ func (s *State) noteUnconfirmed(e *execution, t *task) {
 	}
 }
 
+// clearUnconfirmed removes a call from the list, because it gets a new attempt.
+func (x *functionState) clearUnconfirmed(id uint32) {
+	x.unconfirmed = withoutSerial(slices.Clone(x.unconfirmed), id)
+}
+
 // mayLeaveEffect reports whether t or an earlier attempt was dispatched, and no declared compensation covers it.
 func (s *State) mayLeaveEffect(e *execution, t *task) bool {
 	c := &s.callOf(t).call
@@ -62,9 +67,6 @@ func (s *State) mayLeaveEffect(e *execution, t *task) bool {
 func (s *State) unconfirmedCalls(e *execution) []uint32 {
 	x := e.function
 	ids := slices.Clone(x.unconfirmed)
-	if x.protocol2 && x.stopped && x.acted >= x.lastEffect && e.openAll == 0 {
-		return ids
-	}
 	scanned := 0
 	for id, f := range s.fragments.Before(TaskID{Exec: e.id, Serial: math.MaxUint32}) {
 		if scanned++; id.Exec != e.id || scanned > maxRetryScan || len(ids) == len(x.unconfirmed)+maxListedCalls {
@@ -74,7 +76,7 @@ func (s *State) unconfirmedCalls(e *execution) []uint32 {
 			ids = addSorted(ids, id.Serial)
 		}
 	}
-	s.spend(scanned / 16)
+	s.spend(scanned / tasksReadPerUnit)
 	return ids[max(0, len(ids)-maxListedCalls):]
 }
 

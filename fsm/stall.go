@@ -60,6 +60,9 @@ func (s *State) failAttempt(t *task, p report, mismatch bool) (Result, *Rejectio
 
 // stall ends or requeues a leased attempt whose code cannot continue.
 func (s *State) stall(e *execution, t *task, p report, mismatch bool) (Result, *Rejection) {
+	if e.stopping() && e.isFunctionTask(t) && t.stalls() >= quickFunctionRetries {
+		mismatch = false // no worker fits, so the stop continues without the code
+	}
 	requeue := s.outlastsRetries(e, t)
 	if mismatch {
 		requeue = t.stalls() > 0 || t.rareState().spared.earlier >= maxSpared
