@@ -173,6 +173,7 @@ func TestRegistrationsSurviveTheArchive(t *testing.T) {
 	f.wantCalls("large completed", "pay dropped", "mail open")
 	f.resume()
 	f.then(ThenFail)
+	f.tick(10_000) // the leases of the terminated attempts expire
 	f.wantUndone("pay", strings.Repeat("x", 200<<10))
 }
 
