@@ -26,7 +26,7 @@ from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__
 from pawl.api.v1 import common_pb2 as pawl_dot_api_dot_v1_dot_common__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1apawl/api/v1/function.proto\x12\x0bpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"8\n\x17RegisterFunctionRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x05\">\n\x18RegisterFunctionResponse\x12\x10\n\x08\x65xisting\x18\x01 \x01(\x08\x12\x10\n\x08position\x18\x02 \x01(\t\"W\n\x10ListCallsRequest\x12\x14\n\x0c\x65xecution_id\x18\x01 \x01(\t\x12\x0c\n\x04\x66rom\x18\x02 \x01(\r\x12\x1f\n\x04read\x18\x03 \x01(\x0b\x32\x11.pawl.api.v1.Read\"L\n\x11ListCallsResponse\x12%\n\x07journal\x18\x01 \x01(\x0b\x32\x14.pawl.api.v1.Journal\x12\x10\n\x08position\x18\x02 \x01(\t\"\xd9\x01\n\x07NewCall\x12\x0b\n\x03ref\x18\x01 \x01(\t\x12#\n\x04kind\x18\x02 \x01(\x0e\x32\x15.pawl.api.v1.CallKind\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x0e\n\x06\x64igest\x18\x04 \x01(\x06\x12\r\n\x05input\x18\x05 \x01(\t\x12\r\n\x05local\x18\x06 \x01(\x08\x12\x14\n\x0c\x63ompensation\x18\x07 \x01(\x08\x12\x0f\n\x07version\x18\x08 \x01(\x05\x12\x0e\n\x06millis\x18\t \x01(\x03\x12)\n\x05until\x18\n \x01(\x0b\x32\x1a.google.protobuf.Timestamp\"\xbd\x02\n\x0cRecordedCall\x12\n\n\x02id\x18\x01 \x01(\r\x12\x0b\n\x03ref\x18\x02 \x01(\t\x12#\n\x04kind\x18\x03 \x01(\x0e\x32\x15.pawl.api.v1.CallKind\x12\x0c\n\x04name\x18\x04 \x01(\t\x12\x0e\n\x06\x64igest\x18\x05 \x01(\x06\x12\x32\n\x07outcome\x18\x06 \x01(\x0e\x32!.pawl.api.v1.RecordedCall.Outcome\x12\r\n\x05\x65ntry\x18\x07 \x01(\r\x12\x0e\n\x06output\x18\x08 \x01(\t\x12\x0e\n\x06reason\x18\t \x01(\t\x12\x14\n\x0c\x63ompensation\x18\n \x01(\x08\"X\n\x07Outcome\x12\x08\n\x04OPEN\x10\x00\x12\r\n\tCOMPLETED\x10\x01\x12\n\n\x06\x46\x41ILED\x10\x02\x12\r\n\tTIMED_OUT\x10\x03\x12\x0c\n\x08\x43\x41NCELED\x10\x04\x12\x0b\n\x07\x44ROPPED\x10\x05\"c\n\x07Journal\x12\x0f\n\x07task_id\x18\x01 \x01(\t\x12\x0f\n\x07\x65ntries\x18\x02 \x01(\r\x12(\n\x05\x63\x61lls\x18\x03 \x03(\x0b\x32\x19.pawl.api.v1.RecordedCall\x12\x0c\n\x04next\x18\x04 \x01(\r\"\xf0\x02\n\rAdvanceReport\x12\r\n\x05known\x18\x01 \x01(\r\x12%\n\x04\x64one\x18\x02 \x01(\x0b\x32\x17.pawl.api.v1.StepResult\x12#\n\x05\x63\x61lls\x18\x03 \x03(\x0b\x32\x14.pawl.api.v1.NewCall\x12\r\n\x05\x64rops\x18\x04 \x03(\t\x12/\n\x07suspend\x18\x05 \x01(\x0b\x32\x1c.pawl.api.v1.SuspendFunctionH\x00\x12-\n\x06return\x18\x06 \x01(\x0b\x32\x1b.pawl.api.v1.ReturnFunctionH\x00\x12)\n\x04\x66\x61il\x18\x07 \x01(\x0b\x32\x19.pawl.api.v1.FailFunctionH\x00\x12/\n\x08\x63\x61nceled\x18\x08 \x01(\x0b\x32\x1b.pawl.api.v1.CancelFunctionH\x00\x12\x31\n\x08\x63ontinue\x18\t \x01(\x0b\x32\x1d.pawl.api.v1.ContinueFunctionH\x00\x42\x06\n\x04then\"<\n\nStepResult\x12\x0f\n\x07task_id\x18\x01 \x01(\t\x12\r\n\x05lease\x18\x02 \x01(\x04\x12\x0e\n\x06output\x18\x03 \x01(\t\"\x11\n\x0fSuspendFunction\" \n\x0eReturnFunction\x12\x0e\n\x06output\x18\x01 \x01(\t\"=\n\x0c\x46\x61ilFunction\x12\x0e\n\x06reason\x18\x01 \x01(\t\x12\x0e\n\x06output\x18\x02 \x01(\t\x12\r\n\x05\x63\x61use\x18\x03 \x01(\t\"\x10\n\x0e\x43\x61ncelFunction\"!\n\x10\x43ontinueFunction\x12\r\n\x05input\x18\x01 \x01(\t\"[\n\rAdvanceResult\x12\x0f\n\x07\x65ntries\x18\x01 \x01(\r\x12\x10\n\x08released\x18\x02 \x01(\x08\x12\'\n\x05\x63\x61lls\x18\x03 \x03(\x0b\x32\x18.pawl.api.v1.CallReceipt\"\x80\x01\n\x0b\x43\x61llReceipt\x12\n\n\x02id\x18\x01 \x01(\r\x12\x0f\n\x07task_id\x18\x02 \x01(\t\x12\r\n\x05lease\x18\x03 \x01(\x04\x12\x17\n\x0fresponse_millis\x18\x04 \x01(\x03\x12\x17\n\x0fidempotency_key\x18\x05 \x01(\t\x12\x13\n\x0btraceparent\x18\x06 \x01(\t\"/\n\nReadReport\x12\x0c\n\x04\x66rom\x18\x01 \x01(\r\x12\x13\n\x0b\x61\x62ove_entry\x18\x02 \x01(\r*\xcc\x01\n\x08\x43\x61llKind\x12\x19\n\x15\x43\x41LL_KIND_UNSPECIFIED\x10\x00\x12\x12\n\x0e\x43\x41LL_KIND_STEP\x10\x01\x12\x12\n\x0e\x43\x41LL_KIND_TASK\x10\x02\x12\x13\n\x0f\x43\x41LL_KIND_CHILD\x10\x03\x12\x13\n\x0f\x43\x41LL_KIND_START\x10\x04\x12\x13\n\x0f\x43\x41LL_KIND_SLEEP\x10\x05\x12\x14\n\x10\x43\x41LL_KIND_SIGNAL\x10\x06\x12\x13\n\x0f\x43\x41LL_KIND_VALUE\x10\x07\x12\x13\n\x0f\x43\x41LL_KIND_STATE\x10\x08\x32\xbc\x01\n\x0f\x46unctionService\x12\\\n\x08Register\x12$.pawl.api.v1.RegisterFunctionRequest\x1a%.pawl.api.v1.RegisterFunctionResponse\"\x03\x90\x02\x02\x12K\n\x05\x43\x61lls\x12\x1d.pawl.api.v1.ListCallsRequest\x1a\x1e.pawl.api.v1.ListCallsResponse\"\x03\x90\x02\x01\x42\x34Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1apawl/api/v1/function.proto\x12\x0bpawl.api.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18pawl/api/v1/common.proto\"J\n\x17RegisterFunctionRequest\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x05\x12\x10\n\x08protocol\x18\x03 \x01(\r\"P\n\x18RegisterFunctionResponse\x12\x10\n\x08\x65xisting\x18\x01 \x01(\x08\x12\x10\n\x08position\x18\x02 \x01(\t\x12\x10\n\x08protocol\x18\x03 \x01(\r\"W\n\x10ListCallsRequest\x12\x14\n\x0c\x65xecution_id\x18\x01 \x01(\t\x12\x0c\n\x04\x66rom\x18\x02 \x01(\r\x12\x1f\n\x04read\x18\x03 \x01(\x0b\x32\x11.pawl.api.v1.Read\"L\n\x11ListCallsResponse\x12%\n\x07journal\x18\x01 \x01(\x0b\x32\x14.pawl.api.v1.Journal\x12\x10\n\x08position\x18\x02 \x01(\t\"\xaa\x02\n\x07NewCall\x12\x0b\n\x03ref\x18\x01 \x01(\t\x12#\n\x04kind\x18\x02 \x01(\x0e\x32\x15.pawl.api.v1.CallKind\x12\x0c\n\x04name\x18\x03 \x01(\t\x12\x0e\n\x06\x64igest\x18\x04 \x01(\x06\x12\r\n\x05input\x18\x05 \x01(\t\x12\r\n\x05local\x18\x06 \x01(\x08\x12\x14\n\x0c\x63ompensation\x18\x07 \x01(\x08\x12\x0f\n\x07version\x18\x08 \x01(\x05\x12\x0e\n\x06millis\x18\t \x01(\x03\x12)\n\x05until\x18\n \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x10\n\x08shielded\x18\x0b \x01(\x08\x12\x16\n\x0e\x63ompensated_by\x18\x0c \x01(\t\x12\x13\n\x0binterrupted\x18\r \x01(\x08\x12\x10\n\x08replaces\x18\x0e \x01(\t\"\x81\x03\n\x0cRecordedCall\x12\n\n\x02id\x18\x01 \x01(\r\x12\x0b\n\x03ref\x18\x02 \x01(\t\x12#\n\x04kind\x18\x03 \x01(\x0e\x32\x15.pawl.api.v1.CallKind\x12\x0c\n\x04name\x18\x04 \x01(\t\x12\x0e\n\x06\x64igest\x18\x05 \x01(\x06\x12\x32\n\x07outcome\x18\x06 \x01(\x0e\x32!.pawl.api.v1.RecordedCall.Outcome\x12\r\n\x05\x65ntry\x18\x07 \x01(\r\x12\x0e\n\x06output\x18\x08 \x01(\t\x12\x0e\n\x06reason\x18\t \x01(\t\x12\x14\n\x0c\x63ompensation\x18\n \x01(\x08\x12\x16\n\x0e\x63ompensated_by\x18\x0b \x01(\t\x12\x19\n\x11\x63hanged_arguments\x18\x0c \x01(\x08\x12\x0f\n\x07\x63leanup\x18\r \x01(\x08\"X\n\x07Outcome\x12\x08\n\x04OPEN\x10\x00\x12\r\n\tCOMPLETED\x10\x01\x12\n\n\x06\x46\x41ILED\x10\x02\x12\r\n\tTIMED_OUT\x10\x03\x12\x0c\n\x08\x43\x41NCELED\x10\x04\x12\x0b\n\x07\x44ROPPED\x10\x05\"c\n\x07Journal\x12\x0f\n\x07task_id\x18\x01 \x01(\t\x12\x0f\n\x07\x65ntries\x18\x02 \x01(\r\x12(\n\x05\x63\x61lls\x18\x03 \x03(\x0b\x32\x19.pawl.api.v1.RecordedCall\x12\x0c\n\x04next\x18\x04 \x01(\r\"\xcd\x03\n\rAdvanceReport\x12\r\n\x05known\x18\x01 \x01(\r\x12%\n\x04\x64one\x18\x02 \x01(\x0b\x32\x17.pawl.api.v1.StepResult\x12#\n\x05\x63\x61lls\x18\x03 \x03(\x0b\x32\x14.pawl.api.v1.NewCall\x12\r\n\x05\x64rops\x18\x04 \x03(\t\x12/\n\x07suspend\x18\x05 \x01(\x0b\x32\x1c.pawl.api.v1.SuspendFunctionH\x00\x12-\n\x06return\x18\x06 \x01(\x0b\x32\x1b.pawl.api.v1.ReturnFunctionH\x00\x12)\n\x04\x66\x61il\x18\x07 \x01(\x0b\x32\x19.pawl.api.v1.FailFunctionH\x00\x12/\n\x08\x63\x61nceled\x18\x08 \x01(\x0b\x32\x1b.pawl.api.v1.CancelFunctionH\x00\x12\x31\n\x08\x63ontinue\x18\t \x01(\x0b\x32\x1d.pawl.api.v1.ContinueFunctionH\x00\x12\x10\n\x08protocol\x18\n \x01(\r\x12\x12\n\ninterrupts\x18\x0b \x03(\t\x12$\n\x05notes\x18\x0c \x03(\x0b\x32\x15.pawl.api.v1.CallNote\x12\x0f\n\x07partial\x18\r \x01(\x08\x42\x06\n\x04then\"\xa8\x01\n\x08\x43\x61llNote\x12\x0b\n\x03ref\x18\x01 \x01(\t\x12(\n\x04kind\x18\x02 \x01(\x0e\x32\x1a.pawl.api.v1.CallNote.Kind\x12\x0e\n\x06reason\x18\x03 \x01(\t\"U\n\x04Kind\x12\x14\n\x10KIND_UNSPECIFIED\x10\x00\x12\x15\n\x11\x43HANGED_ARGUMENTS\x10\x01\x12\x0b\n\x07\x43LEANUP\x10\x02\x12\x13\n\x0fREJECTED_SIGNAL\x10\x03\"<\n\nStepResult\x12\x0f\n\x07task_id\x18\x01 \x01(\t\x12\r\n\x05lease\x18\x02 \x01(\x04\x12\x0e\n\x06output\x18\x03 \x01(\t\"\x11\n\x0fSuspendFunction\" \n\x0eReturnFunction\x12\x0e\n\x06output\x18\x01 \x01(\t\"=\n\x0c\x46\x61ilFunction\x12\x0e\n\x06reason\x18\x01 \x01(\t\x12\x0e\n\x06output\x18\x02 \x01(\t\x12\r\n\x05\x63\x61use\x18\x03 \x01(\t\"\x10\n\x0e\x43\x61ncelFunction\"\x97\x01\n\x10\x43ontinueFunction\x12\r\n\x05input\x18\x01 \x01(\t\x12\x42\n\rcompensations\x18\x02 \x01(\x0e\x32+.pawl.api.v1.ContinueFunction.Compensations\"0\n\rCompensations\x12\x08\n\x04HOLD\x10\x00\x12\x08\n\x04KEEP\x10\x01\x12\x0b\n\x07\x44ISCARD\x10\x02\"[\n\rAdvanceResult\x12\x0f\n\x07\x65ntries\x18\x01 \x01(\r\x12\x10\n\x08released\x18\x02 \x01(\x08\x12\'\n\x05\x63\x61lls\x18\x03 \x03(\x0b\x32\x18.pawl.api.v1.CallReceipt\"\x80\x01\n\x0b\x43\x61llReceipt\x12\n\n\x02id\x18\x01 \x01(\r\x12\x0f\n\x07task_id\x18\x02 \x01(\t\x12\r\n\x05lease\x18\x03 \x01(\x04\x12\x17\n\x0fresponse_millis\x18\x04 \x01(\x03\x12\x17\n\x0fidempotency_key\x18\x05 \x01(\t\x12\x13\n\x0btraceparent\x18\x06 \x01(\t\"A\n\nReadReport\x12\x0c\n\x04\x66rom\x18\x01 \x01(\r\x12\x13\n\x0b\x61\x62ove_entry\x18\x02 \x01(\r\x12\x10\n\x08protocol\x18\x03 \x01(\r*\x84\x02\n\x08\x43\x61llKind\x12\x19\n\x15\x43\x41LL_KIND_UNSPECIFIED\x10\x00\x12\x12\n\x0e\x43\x41LL_KIND_STEP\x10\x01\x12\x12\n\x0e\x43\x41LL_KIND_TASK\x10\x02\x12\x13\n\x0f\x43\x41LL_KIND_CHILD\x10\x03\x12\x13\n\x0f\x43\x41LL_KIND_START\x10\x04\x12\x13\n\x0f\x43\x41LL_KIND_SLEEP\x10\x05\x12\x14\n\x10\x43\x41LL_KIND_SIGNAL\x10\x06\x12\x13\n\x0f\x43\x41LL_KIND_VALUE\x10\x07\x12\x13\n\x0f\x43\x41LL_KIND_STATE\x10\x08\x12\x1a\n\x16\x43\x41LL_KIND_COMPENSATION\x10\t\x12\x1a\n\x16\x43\x41LL_KIND_CANCELLATION\x10\n2\xbc\x01\n\x0f\x46unctionService\x12\\\n\x08Register\x12$.pawl.api.v1.RegisterFunctionRequest\x1a%.pawl.api.v1.RegisterFunctionResponse\"\x03\x90\x02\x02\x12K\n\x05\x43\x61lls\x12\x1d.pawl.api.v1.ListCallsRequest\x1a\x1e.pawl.api.v1.ListCallsResponse\"\x03\x90\x02\x01\x42\x34Z2github.com/pawlhq/pawl/proto/gen/pawl/api/v1;apiv1b\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -38,44 +38,50 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_FUNCTIONSERVICE'].methods_by_name['Register']._serialized_options = b'\220\002\002'
   _globals['_FUNCTIONSERVICE'].methods_by_name['Calls']._loaded_options = None
   _globals['_FUNCTIONSERVICE'].methods_by_name['Calls']._serialized_options = b'\220\002\001'
-  _globals['_CALLKIND']._serialized_start=1908
-  _globals['_CALLKIND']._serialized_end=2112
+  _globals['_CALLKIND']._serialized_start=2494
+  _globals['_CALLKIND']._serialized_end=2754
   _globals['_REGISTERFUNCTIONREQUEST']._serialized_start=102
-  _globals['_REGISTERFUNCTIONREQUEST']._serialized_end=158
-  _globals['_REGISTERFUNCTIONRESPONSE']._serialized_start=160
-  _globals['_REGISTERFUNCTIONRESPONSE']._serialized_end=222
-  _globals['_LISTCALLSREQUEST']._serialized_start=224
-  _globals['_LISTCALLSREQUEST']._serialized_end=311
-  _globals['_LISTCALLSRESPONSE']._serialized_start=313
-  _globals['_LISTCALLSRESPONSE']._serialized_end=389
-  _globals['_NEWCALL']._serialized_start=392
-  _globals['_NEWCALL']._serialized_end=609
-  _globals['_RECORDEDCALL']._serialized_start=612
-  _globals['_RECORDEDCALL']._serialized_end=929
-  _globals['_RECORDEDCALL_OUTCOME']._serialized_start=841
-  _globals['_RECORDEDCALL_OUTCOME']._serialized_end=929
-  _globals['_JOURNAL']._serialized_start=931
-  _globals['_JOURNAL']._serialized_end=1030
-  _globals['_ADVANCEREPORT']._serialized_start=1033
-  _globals['_ADVANCEREPORT']._serialized_end=1401
-  _globals['_STEPRESULT']._serialized_start=1403
-  _globals['_STEPRESULT']._serialized_end=1463
-  _globals['_SUSPENDFUNCTION']._serialized_start=1465
-  _globals['_SUSPENDFUNCTION']._serialized_end=1482
-  _globals['_RETURNFUNCTION']._serialized_start=1484
-  _globals['_RETURNFUNCTION']._serialized_end=1516
-  _globals['_FAILFUNCTION']._serialized_start=1518
-  _globals['_FAILFUNCTION']._serialized_end=1579
-  _globals['_CANCELFUNCTION']._serialized_start=1581
-  _globals['_CANCELFUNCTION']._serialized_end=1597
-  _globals['_CONTINUEFUNCTION']._serialized_start=1599
-  _globals['_CONTINUEFUNCTION']._serialized_end=1632
-  _globals['_ADVANCERESULT']._serialized_start=1634
-  _globals['_ADVANCERESULT']._serialized_end=1725
-  _globals['_CALLRECEIPT']._serialized_start=1728
-  _globals['_CALLRECEIPT']._serialized_end=1856
-  _globals['_READREPORT']._serialized_start=1858
-  _globals['_READREPORT']._serialized_end=1905
-  _globals['_FUNCTIONSERVICE']._serialized_start=2115
-  _globals['_FUNCTIONSERVICE']._serialized_end=2303
+  _globals['_REGISTERFUNCTIONREQUEST']._serialized_end=176
+  _globals['_REGISTERFUNCTIONRESPONSE']._serialized_start=178
+  _globals['_REGISTERFUNCTIONRESPONSE']._serialized_end=258
+  _globals['_LISTCALLSREQUEST']._serialized_start=260
+  _globals['_LISTCALLSREQUEST']._serialized_end=347
+  _globals['_LISTCALLSRESPONSE']._serialized_start=349
+  _globals['_LISTCALLSRESPONSE']._serialized_end=425
+  _globals['_NEWCALL']._serialized_start=428
+  _globals['_NEWCALL']._serialized_end=726
+  _globals['_RECORDEDCALL']._serialized_start=729
+  _globals['_RECORDEDCALL']._serialized_end=1114
+  _globals['_RECORDEDCALL_OUTCOME']._serialized_start=1026
+  _globals['_RECORDEDCALL_OUTCOME']._serialized_end=1114
+  _globals['_JOURNAL']._serialized_start=1116
+  _globals['_JOURNAL']._serialized_end=1215
+  _globals['_ADVANCEREPORT']._serialized_start=1218
+  _globals['_ADVANCEREPORT']._serialized_end=1679
+  _globals['_CALLNOTE']._serialized_start=1682
+  _globals['_CALLNOTE']._serialized_end=1850
+  _globals['_CALLNOTE_KIND']._serialized_start=1765
+  _globals['_CALLNOTE_KIND']._serialized_end=1850
+  _globals['_STEPRESULT']._serialized_start=1852
+  _globals['_STEPRESULT']._serialized_end=1912
+  _globals['_SUSPENDFUNCTION']._serialized_start=1914
+  _globals['_SUSPENDFUNCTION']._serialized_end=1931
+  _globals['_RETURNFUNCTION']._serialized_start=1933
+  _globals['_RETURNFUNCTION']._serialized_end=1965
+  _globals['_FAILFUNCTION']._serialized_start=1967
+  _globals['_FAILFUNCTION']._serialized_end=2028
+  _globals['_CANCELFUNCTION']._serialized_start=2030
+  _globals['_CANCELFUNCTION']._serialized_end=2046
+  _globals['_CONTINUEFUNCTION']._serialized_start=2049
+  _globals['_CONTINUEFUNCTION']._serialized_end=2200
+  _globals['_CONTINUEFUNCTION_COMPENSATIONS']._serialized_start=2152
+  _globals['_CONTINUEFUNCTION_COMPENSATIONS']._serialized_end=2200
+  _globals['_ADVANCERESULT']._serialized_start=2202
+  _globals['_ADVANCERESULT']._serialized_end=2293
+  _globals['_CALLRECEIPT']._serialized_start=2296
+  _globals['_CALLRECEIPT']._serialized_end=2424
+  _globals['_READREPORT']._serialized_start=2426
+  _globals['_READREPORT']._serialized_end=2491
+  _globals['_FUNCTIONSERVICE']._serialized_start=2757
+  _globals['_FUNCTIONSERVICE']._serialized_end=2945
 # @@protoc_insertion_point(module_scope)

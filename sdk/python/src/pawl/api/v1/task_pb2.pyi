@@ -10,7 +10,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class Task(_message.Message):
-    __slots__ = ("id", "execution_id", "serial", "ref", "name", "type", "kind", "status", "seq", "retry", "iteration", "retried_of", "retried", "executed", "scheduled", "started", "ended", "updated", "input", "output", "reason", "worker", "lease", "done_lease", "unfenced", "queue", "child_id", "polls", "start_delay_seconds", "callback_seconds", "due", "within", "step", "after", "entry", "suspended", "compensation")
+    __slots__ = ("id", "execution_id", "serial", "ref", "name", "type", "kind", "status", "seq", "retry", "iteration", "retried_of", "retried", "executed", "scheduled", "started", "ended", "updated", "input", "output", "reason", "worker", "lease", "done_lease", "unfenced", "queue", "child_id", "polls", "start_delay_seconds", "callback_seconds", "due", "within", "step", "after", "entry", "suspended", "compensation", "changed_arguments")
     class Status(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
         __slots__ = ()
         STATUS_UNSPECIFIED: _ClassVar[Task.Status]
@@ -70,6 +70,7 @@ class Task(_message.Message):
     ENTRY_FIELD_NUMBER: _ClassVar[int]
     SUSPENDED_FIELD_NUMBER: _ClassVar[int]
     COMPENSATION_FIELD_NUMBER: _ClassVar[int]
+    CHANGED_ARGUMENTS_FIELD_NUMBER: _ClassVar[int]
     id: str
     execution_id: str
     serial: int
@@ -107,10 +108,11 @@ class Task(_message.Message):
     entry: int
     suspended: bool
     compensation: bool
-    def __init__(self, id: _Optional[str] = ..., execution_id: _Optional[str] = ..., serial: _Optional[int] = ..., ref: _Optional[str] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., kind: _Optional[str] = ..., status: _Optional[_Union[Task.Status, str]] = ..., seq: _Optional[int] = ..., retry: _Optional[int] = ..., iteration: _Optional[int] = ..., retried_of: _Optional[str] = ..., retried: bool = ..., executed: bool = ..., scheduled: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., started: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., worker: _Optional[str] = ..., lease: _Optional[int] = ..., done_lease: _Optional[int] = ..., unfenced: bool = ..., queue: _Optional[str] = ..., child_id: _Optional[str] = ..., polls: _Optional[int] = ..., start_delay_seconds: _Optional[int] = ..., callback_seconds: _Optional[int] = ..., due: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., within: _Optional[int] = ..., step: _Optional[str] = ..., after: _Optional[int] = ..., entry: _Optional[int] = ..., suspended: bool = ..., compensation: bool = ...) -> None: ...
+    changed_arguments: bool
+    def __init__(self, id: _Optional[str] = ..., execution_id: _Optional[str] = ..., serial: _Optional[int] = ..., ref: _Optional[str] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., kind: _Optional[str] = ..., status: _Optional[_Union[Task.Status, str]] = ..., seq: _Optional[int] = ..., retry: _Optional[int] = ..., iteration: _Optional[int] = ..., retried_of: _Optional[str] = ..., retried: bool = ..., executed: bool = ..., scheduled: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., started: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., ended: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., updated: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., input: _Optional[str] = ..., output: _Optional[str] = ..., reason: _Optional[str] = ..., worker: _Optional[str] = ..., lease: _Optional[int] = ..., done_lease: _Optional[int] = ..., unfenced: bool = ..., queue: _Optional[str] = ..., child_id: _Optional[str] = ..., polls: _Optional[int] = ..., start_delay_seconds: _Optional[int] = ..., callback_seconds: _Optional[int] = ..., due: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., within: _Optional[int] = ..., step: _Optional[str] = ..., after: _Optional[int] = ..., entry: _Optional[int] = ..., suspended: bool = ..., compensation: bool = ..., changed_arguments: bool = ...) -> None: ...
 
 class LeasedTask(_message.Message):
-    __slots__ = ("task_id", "execution_id", "lease", "queue", "type", "ref", "definition", "retry", "iteration", "priority", "correlation", "input", "scheduled", "response_millis", "runtime_metadata", "idempotency_key", "replay", "step", "traceparent", "tracestate")
+    __slots__ = ("task_id", "execution_id", "lease", "queue", "type", "ref", "definition", "retry", "iteration", "priority", "correlation", "input", "scheduled", "response_millis", "runtime_metadata", "idempotency_key", "replay", "step", "traceparent", "tracestate", "value_seed", "compensated_key")
     class RuntimeMetadataEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -138,6 +140,8 @@ class LeasedTask(_message.Message):
     STEP_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
     TRACESTATE_FIELD_NUMBER: _ClassVar[int]
+    VALUE_SEED_FIELD_NUMBER: _ClassVar[int]
+    COMPENSATED_KEY_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     execution_id: str
     lease: int
@@ -158,7 +162,9 @@ class LeasedTask(_message.Message):
     step: bool
     traceparent: str
     tracestate: str
-    def __init__(self, task_id: _Optional[str] = ..., execution_id: _Optional[str] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., type: _Optional[str] = ..., ref: _Optional[str] = ..., definition: _Optional[str] = ..., retry: _Optional[int] = ..., iteration: _Optional[int] = ..., priority: _Optional[int] = ..., correlation: _Optional[str] = ..., input: _Optional[str] = ..., scheduled: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., response_millis: _Optional[int] = ..., runtime_metadata: _Optional[_Mapping[str, str]] = ..., idempotency_key: _Optional[str] = ..., replay: bool = ..., step: bool = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ...) -> None: ...
+    value_seed: bytes
+    compensated_key: str
+    def __init__(self, task_id: _Optional[str] = ..., execution_id: _Optional[str] = ..., lease: _Optional[int] = ..., queue: _Optional[str] = ..., type: _Optional[str] = ..., ref: _Optional[str] = ..., definition: _Optional[str] = ..., retry: _Optional[int] = ..., iteration: _Optional[int] = ..., priority: _Optional[int] = ..., correlation: _Optional[str] = ..., input: _Optional[str] = ..., scheduled: _Optional[_Union[_timestamp_pb2.Timestamp, _Mapping]] = ..., response_millis: _Optional[int] = ..., runtime_metadata: _Optional[_Mapping[str, str]] = ..., idempotency_key: _Optional[str] = ..., replay: bool = ..., step: bool = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., value_seed: _Optional[bytes] = ..., compensated_key: _Optional[str] = ...) -> None: ...
 
 class GetTaskRequest(_message.Message):
     __slots__ = ("task_id", "read")
@@ -271,7 +277,7 @@ class CompleteTaskResponse(_message.Message):
     def __init__(self, position: _Optional[str] = ...) -> None: ...
 
 class FailTaskRequest(_message.Message):
-    __slots__ = ("task_id", "lease", "reason", "terminal", "output", "worker", "request_id", "retry_after_millis")
+    __slots__ = ("task_id", "lease", "reason", "terminal", "output", "worker", "request_id", "retry_after_millis", "code_mismatch")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
@@ -280,6 +286,7 @@ class FailTaskRequest(_message.Message):
     WORKER_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_MILLIS_FIELD_NUMBER: _ClassVar[int]
+    CODE_MISMATCH_FIELD_NUMBER: _ClassVar[int]
     task_id: str
     lease: int
     reason: str
@@ -288,7 +295,8 @@ class FailTaskRequest(_message.Message):
     worker: str
     request_id: str
     retry_after_millis: int
-    def __init__(self, task_id: _Optional[str] = ..., lease: _Optional[int] = ..., reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., worker: _Optional[str] = ..., request_id: _Optional[str] = ..., retry_after_millis: _Optional[int] = ...) -> None: ...
+    code_mismatch: bool
+    def __init__(self, task_id: _Optional[str] = ..., lease: _Optional[int] = ..., reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., worker: _Optional[str] = ..., request_id: _Optional[str] = ..., retry_after_millis: _Optional[int] = ..., code_mismatch: bool = ...) -> None: ...
 
 class FailTaskResponse(_message.Message):
     __slots__ = ("position",)
@@ -345,10 +353,14 @@ class ExtendTaskRequest(_message.Message):
     def __init__(self, task_id: _Optional[str] = ..., lease: _Optional[int] = ..., request_id: _Optional[str] = ...) -> None: ...
 
 class ExtendTaskResponse(_message.Message):
-    __slots__ = ("position",)
+    __slots__ = ("position", "cancel_requested", "dropped")
     POSITION_FIELD_NUMBER: _ClassVar[int]
+    CANCEL_REQUESTED_FIELD_NUMBER: _ClassVar[int]
+    DROPPED_FIELD_NUMBER: _ClassVar[int]
     position: str
-    def __init__(self, position: _Optional[str] = ...) -> None: ...
+    cancel_requested: bool
+    dropped: bool
+    def __init__(self, position: _Optional[str] = ..., cancel_requested: bool = ..., dropped: bool = ...) -> None: ...
 
 class PollTasksRequest(_message.Message):
     __slots__ = ("worker", "types", "domain", "count", "timeout_millis")

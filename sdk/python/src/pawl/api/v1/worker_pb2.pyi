@@ -52,7 +52,7 @@ class WorkRequest(_message.Message):
     def __init__(self, hello: _Optional[_Union[Hello, _Mapping]] = ..., credit: _Optional[int] = ..., reports: _Optional[_Iterable[_Union[Report, _Mapping]]] = ...) -> None: ...
 
 class Hello(_message.Message):
-    __slots__ = ("worker", "queues", "held", "return_others", "stream", "lease_millis", "lease_overrides")
+    __slots__ = ("worker", "queues", "held", "return_others", "stream", "lease_millis", "lease_overrides", "function_protocol")
     WORKER_FIELD_NUMBER: _ClassVar[int]
     QUEUES_FIELD_NUMBER: _ClassVar[int]
     HELD_FIELD_NUMBER: _ClassVar[int]
@@ -60,6 +60,7 @@ class Hello(_message.Message):
     STREAM_FIELD_NUMBER: _ClassVar[int]
     LEASE_MILLIS_FIELD_NUMBER: _ClassVar[int]
     LEASE_OVERRIDES_FIELD_NUMBER: _ClassVar[int]
+    FUNCTION_PROTOCOL_FIELD_NUMBER: _ClassVar[int]
     worker: str
     queues: _containers.RepeatedScalarFieldContainer[str]
     held: _containers.RepeatedCompositeFieldContainer[HeldLease]
@@ -67,7 +68,8 @@ class Hello(_message.Message):
     stream: int
     lease_millis: int
     lease_overrides: bool
-    def __init__(self, worker: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., held: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ..., return_others: bool = ..., stream: _Optional[int] = ..., lease_millis: _Optional[int] = ..., lease_overrides: bool = ...) -> None: ...
+    function_protocol: int
+    def __init__(self, worker: _Optional[str] = ..., queues: _Optional[_Iterable[str]] = ..., held: _Optional[_Iterable[_Union[HeldLease, _Mapping]]] = ..., return_others: bool = ..., stream: _Optional[int] = ..., lease_millis: _Optional[int] = ..., lease_overrides: bool = ..., function_protocol: _Optional[int] = ...) -> None: ...
 
 class HeldLease(_message.Message):
     __slots__ = ("call", "task_id", "lease")
@@ -109,16 +111,18 @@ class CompleteReport(_message.Message):
     def __init__(self, output: _Optional[str] = ...) -> None: ...
 
 class FailReport(_message.Message):
-    __slots__ = ("reason", "terminal", "output", "retry_after_millis")
+    __slots__ = ("reason", "terminal", "output", "retry_after_millis", "code_mismatch")
     REASON_FIELD_NUMBER: _ClassVar[int]
     TERMINAL_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
     RETRY_AFTER_MILLIS_FIELD_NUMBER: _ClassVar[int]
+    CODE_MISMATCH_FIELD_NUMBER: _ClassVar[int]
     reason: str
     terminal: bool
     output: str
     retry_after_millis: int
-    def __init__(self, reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., retry_after_millis: _Optional[int] = ...) -> None: ...
+    code_mismatch: bool
+    def __init__(self, reason: _Optional[str] = ..., terminal: bool = ..., output: _Optional[str] = ..., retry_after_millis: _Optional[int] = ..., code_mismatch: bool = ...) -> None: ...
 
 class ProgressReport(_message.Message):
     __slots__ = ("output", "callback_seconds")
@@ -151,15 +155,19 @@ class WorkResponse(_message.Message):
     def __init__(self, tasks: _Optional[_Iterable[_Union[_task_pb2.LeasedTask, _Mapping]]] = ..., results: _Optional[_Iterable[_Union[ReportResult, _Mapping]]] = ..., go_elsewhere: _Optional[_Union[_common_pb2.GoElsewhere, _Mapping]] = ..., journals: _Optional[_Iterable[_Union[_function_pb2.Journal, _Mapping]]] = ..., journals_dropped: bool = ...) -> None: ...
 
 class ReportResult(_message.Message):
-    __slots__ = ("call", "position", "error", "advance", "journal")
+    __slots__ = ("call", "position", "error", "advance", "journal", "cancel_requested", "dropped")
     CALL_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     ADVANCE_FIELD_NUMBER: _ClassVar[int]
     JOURNAL_FIELD_NUMBER: _ClassVar[int]
+    CANCEL_REQUESTED_FIELD_NUMBER: _ClassVar[int]
+    DROPPED_FIELD_NUMBER: _ClassVar[int]
     call: int
     position: str
     error: _common_pb2.ErrorDetail
     advance: _function_pb2.AdvanceResult
     journal: _function_pb2.Journal
-    def __init__(self, call: _Optional[int] = ..., position: _Optional[str] = ..., error: _Optional[_Union[_common_pb2.ErrorDetail, _Mapping]] = ..., advance: _Optional[_Union[_function_pb2.AdvanceResult, _Mapping]] = ..., journal: _Optional[_Union[_function_pb2.Journal, _Mapping]] = ...) -> None: ...
+    cancel_requested: bool
+    dropped: bool
+    def __init__(self, call: _Optional[int] = ..., position: _Optional[str] = ..., error: _Optional[_Union[_common_pb2.ErrorDetail, _Mapping]] = ..., advance: _Optional[_Union[_function_pb2.AdvanceResult, _Mapping]] = ..., journal: _Optional[_Union[_function_pb2.Journal, _Mapping]] = ..., cancel_requested: bool = ..., dropped: bool = ...) -> None: ...
