@@ -11,11 +11,12 @@ PACKAGE = Path(__file__).parent.parent / "src/pawl"
 
 # From the lowest layer to the highest. Each module or subpackage may import only itself and lower layers.
 LAYERS = [
-    "api _duration _otel _threads _version",
+    "api _duration _origin _otel _threads _version",
     "_errors _tracing",
+    "_values",
     "_payload",
     "_replay _sealed _transport",
-    "_client",
+    "_client _set_order",
     "_targets",
     "_calls _worker",
     "_parallel",

@@ -16,6 +16,7 @@ from pawl._replay.invocation import Continue, Invocation, current_invocation
 from pawl._replay.records import SIGNAL, SLEEP, STATE, STEP, VALUE, Call
 from pawl._replay.results import sleep_call
 from pawl._targets import Target
+from pawl._values.defects import ambiguous_union
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -36,11 +37,14 @@ def _unix_millis(when: datetime) -> int:
     return max((when - _EPOCH) // timedelta(milliseconds=1), 1)
 
 
-def _signal_call(name: str, timeout: Duration | None, deadline: datetime | None) -> Call:
+def _signal_call(name: str, type: Any, timeout: Duration | None, deadline: datetime | None) -> Call:
     if timeout is not None and deadline is not None:
         raise ValueError(f"the wait for {name} has both a timeout and a deadline; set only one")
     millis = 0 if timeout is None else max(to_millis(timeout), 1)
-    return Call(SIGNAL, name, millis=millis, until=0 if deadline is None else _unix_millis(deadline))
+    call = Call(SIGNAL, name, millis=millis, until=0 if deadline is None else _unix_millis(deadline))
+    if ambiguity := ambiguous_union(decoder_of(type).shape):  # The sender does not know the type, so it adds no tag.
+        call.refusal = f"the type of the signal {name}: {ambiguity}"
+    return call
 
 
 def wait_in(operation: str, call: Call, returns: Any = None) -> Any:
@@ -75,7 +79,7 @@ def wait_for(name: str, type: Any = Any, *, timeout: Duration | None = None, dea
 
     Raises `TimedOut` after the timeout or at the deadline, and `BadSignal` if the payload does not fit the type.
     """
-    return wait_in("pawl.wait_for", _signal_call(name, timeout, deadline), type)
+    return wait_in("pawl.wait_for", _signal_call(name, type, timeout, deadline), type)
 
 
 @overload
@@ -91,7 +95,7 @@ def receive(
 ) -> Future[Any]:
     """Like `wait_for`, but does not wait for the signal."""
     branch = enter("pawl.receive")
-    return Future(branch, branch.machine.call(branch, _signal_call(name, timeout, deadline)), decoder_of(type))
+    return Future(branch, branch.machine.call(branch, _signal_call(name, type, timeout, deadline)), decoder_of(type))
 
 
 def _recorded(name: str, value: T) -> T:
@@ -150,7 +154,8 @@ def continue_with(*args: Any, **kwargs: Any) -> NoReturn:
     """Starts the function again with these arguments and no records. The id, the state and unread signals remain."""
     branch, invocation = invocation_of("pawl.continue_with")
     try:
-        text = encode(invocation.code.signature.bind(args, kwargs))
+        signature = invocation.code.signature
+        text = signature.input.encode(signature.bind(args, kwargs))
     except PayloadError as error:
         branch.machine.abort(branch, f"arguments of pawl.continue_with: {error}")
     raise Continue(text)

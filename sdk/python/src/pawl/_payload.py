@@ -1,26 +1,41 @@
 """Converts between Python values and the JSON objects that the server stores. See docs/protocol.md."""
 
+import contextlib
 import dataclasses
+import functools
 import hashlib
 import inspect
 import json
+import operator
 import re
 import traceback
 import typing
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from datetime import date, datetime
+from decimal import Decimal
 from pathlib import Path
-from typing import Any, NotRequired
+from typing import Annotated, Any, NotRequired
+from uuid import UUID
 
-from pydantic import BaseModel, ConfigDict, PydanticUserError, TypeAdapter, ValidationError, with_config
+from pydantic import BaseModel, ConfigDict, Field, PydanticUserError, TypeAdapter, ValidationError, with_config
 from pydantic_core import to_jsonable_python
-from typing_extensions import TypedDict, is_typeddict
+from typing_extensions import TypedDict
 
 from pawl._errors import CallError, Failure, PayloadError
+from pawl._values.comparison import MISSING, Comparison
+from pawl._values.shape import is_record, shape_of
+from pawl._values.tags import TAGS_KEY, Number, locate, restore
 
 MAX_PAYLOAD = 10 << 20
 _MAX_ERROR_DATA = 64 << 10  # Every failed attempt stores the data.
 _MAX_MESSAGE = 4096
 _RESULT_KEY = re.compile(r'\s*\{\s*"result"\s*:')
+_LONG_NUMBER = re.compile(r"[:,\[]\s*-?[\d.]{17}|\d[eE][-+]?\d{3}\s*[,}\]]")  # A float may not hold it.
+# These validation errors do not depend on the process, the time or the file system.
+_STRUCTURAL_ERRORS = ("_type", "_parsing", "missing", "literal_error", "enum", "int_from_float", "extra_forbidden")
+_MAX_TAG_ROUNDS = 32  # Each round resolves one level of nested ambiguous types.
+_MAX_CAUSES = 8
+_MAX_SEARCH_DEPTH = 32
 _PACKAGE = str(Path(__file__).parent)
 
 
@@ -62,7 +77,33 @@ def to_json(value: Any) -> str:
         except TypeError:  # The json module rejects keys such as dates and UUIDs.
             return _dumps(_jsonable(value))
     except (TypeError, ValueError, RecursionError) as error:
-        raise PayloadError(f"the value is not JSON: {error}") from None
+        raise PayloadError(f"the value is not JSON: {_culprit(value)}{error}") from None
+
+
+def _culprit(value: Any) -> str:
+    """Returns the field and the type of the first part of a value that is not JSON."""
+    path: list[Any] = []
+    owner = ""
+    for _ in range(_MAX_SEARCH_DEPTH):
+        items: Any = enumerate(value) if isinstance(value, list | tuple) else ()
+        if isinstance(value, dict):
+            items = value.items()
+        elif is_record(type(value)):
+            owner = f"type {type(value).__name__}, "
+            items = [(f.name, getattr(value, f.name, None)) for f in shape_of(type(value)).members[0].fields]
+        if (found := next((item for item in items if not _is_json(item[1])), None)) is None:
+            break
+        path.append(found[0])
+        value = found[1]
+    return f"{owner}{locate(tuple(path))}{type(value).__name__}: "
+
+
+def _is_json(value: Any) -> bool:
+    try:
+        _dumps(_jsonable(value))
+    except (TypeError, ValueError, RecursionError):
+        return False
+    return True
 
 
 def size_of(text: str) -> int:
@@ -89,6 +130,8 @@ def _sole_result(text: str) -> str | None:
 def encode(value: Any, wrap_all: bool = True) -> str:
     """Returns the payload for a value. Without wrap_all, only values that are not objects are wrapped."""
     text = to_json(value)
+    if wrap_all and isinstance(value, dict) and TAGS_KEY in value:
+        raise PayloadError(f"the key {TAGS_KEY} of the dict is reserved")
     if text[0] != "{" or (wrap_all and _sole_result(text) is not None):
         text = '{"result":' + text + "}"
     return _bounded(text)
@@ -119,48 +162,173 @@ def _unwrapped(text: str) -> str | None:
     return None if inner is None or (inner[0] == "{" and _sole_result(inner) is None) else inner
 
 
-def _mismatch(error: ValidationError) -> PayloadError:
+def _split_tags(text: str) -> tuple[str, dict[str, Any]]:
+    """Returns a payload without its type tags, and the tags."""
+    if TAGS_KEY not in text or not isinstance((data := json.loads(text)).get(TAGS_KEY), dict):
+        return text, {}
+    tags = data.pop(TAGS_KEY)
+    return _dumps(data), tags
+
+
+class LossyValue(PayloadError):
+    """A value would not arrive as it was sent. text is its plain JSON, which a call may already have recorded."""
+
+    text = ""
+
+
+class _WrongStructure(PayloadError):
+    """A payload does not fit its type in any process."""
+
+
+def _mismatch(error: ValidationError, name: str) -> PayloadError:
     """Names the fields, but not their values, which may be secret."""
     problems = [
         f"field {'.'.join(map(str, item['loc']))}: {item['msg']}" if item["loc"] else item["msg"]
         for item in error.errors(include_url=False, include_input=False)[:5]
     ]
-    return PayloadError("; ".join(problems))
-
-
-def _validator(annotation: Any) -> Callable[[str], Any]:
-    if annotation is Any or annotation is object:
-        return json.loads
-    if annotation is None or annotation is type(None):
-        return lambda _: None
-    return TypeAdapter(annotation).validator.validate_json
+    structural = all(item["type"].endswith(_STRUCTURAL_ERRORS) for item in error.errors())
+    return (_WrongStructure if structural else PayloadError)(f"{'; '.join(problems)} (in {name})")
 
 
 class Decoder:
-    """Decodes payloads into one type."""
+    """Decodes payloads into one type, and encodes values so that they are decoded unchanged."""
 
-    __slots__ = ("_validate",)
+    __slots__ = ("_adapter", "_has_decimals", "_validate", "shape")
 
     def __init__(self, annotation: Any) -> None:
-        self._validate = _validator(annotation)
+        self._adapter: TypeAdapter[Any] | None = None
+        self._validate: Callable[[str], Any] = json.loads
+        if annotation is None or annotation is type(None):
+            self._validate = lambda _: None
+        elif annotation is not Any and annotation is not object:
+            self._adapter = TypeAdapter(annotation)
+            self._validate = self._adapter.validator.validate_json
+        self.shape = shape_of(annotation)
+        self._has_decimals = any(m.cls is Decimal for shape in self.shape.reachable for m in shape.members)
 
     def exact(self, text: str) -> Any:
-        try:
-            return self._validate(text or "{}")
-        except ValidationError as error:
-            raise _mismatch(error) from None
+        """Decodes JSON that is neither wrapped nor tagged."""
+        return self._convert(text or "{}", {})
 
     def decode(self, text: str) -> Any:
+        text, tags = _split_tags(text)
         inner = _unwrapped(text)
         if inner is None:
-            return self.exact(text)
+            return self._convert(text or "{}", tags)
         try:
-            return self._validate(inner)
-        except ValidationError as error:
+            return self._convert(inner, tags)
+        except PayloadError:
+            if not tags:
+                with contextlib.suppress(PayloadError):
+                    return self.exact(text)  # A JSON workflow or another worker does not wrap its objects.
+            raise
+
+    def parse(self, text: str) -> Any:
+        """Returns the plain JSON data from which decode builds the value."""
+        data = decoder_of(Any).decode(text)
+        wrapped = not isinstance(data, dict) and any(f.name == "result" for m in self.shape.members for f in m.fields)
+        return {"result": data} if wrapped else data
+
+    def encode(self, value: Any, *, must_fit: bool = False, raw: bool = False) -> str:
+        """Returns a payload that decodes to the value, or raises a PayloadError.
+
+        A value that cannot be decoded at all is left for the reader to report, unless must_fit is set. With raw,
+        the validators in Annotated may convert the value in any way, because it comes from outside.
+        """
+        text = encode(value)
+        if self.shape.is_plain and not must_fit:
+            return text
+        tagged, received, problem, conversion = self._round_trip(value, text, must_fit)
+        if conversion and not problem and not raw:  # A normalization is harmless if a second one changes nothing.
+            problem = self._round_trip(received, encode(received), False)[3]
+        if problem:
+            error = LossyValue(problem)
+            error.text = text
+            raise error
+        return tagged
+
+    def _round_trip(self, value: Any, plain: str, must_fit: bool) -> tuple[str, Any, str, str]:
+        """Adds tags while they help. Returns the payload, its decoded value, and the problem and conversion if any."""
+        text, problem = plain, ""
+        tags: dict[str, str] = {}
+        data = MISSING
+        for _ in range(_MAX_TAG_ROUNDS):
             try:
-                return self._validate(text)  # A JSON workflow or another worker does not wrap its objects.
-            except ValidationError:
-                raise _mismatch(error) from None
+                received = self.decode(text)
+                if self.shape.is_plain:
+                    return text, received, "", ""
+            except Exception as error:  # A validator may raise anything.
+                received = MISSING
+                problem = problem or (str(error) if must_fit and isinstance(error, _WrongStructure) else "")
+            found = Comparison(value, received, self.shape)
+            if received is not MISSING:
+                problem = found.problem
+            if found.tags.items() <= tags.items():
+                break
+            tags |= found.tags
+            data = json.loads(to_json(value)) if data is MISSING else data
+            _add_subclass_fields(data, found)
+            body = encode(data)[:-1]
+            text = _bounded(f'{body}{"" if body == "{" else ","}"{TAGS_KEY}":{_dumps(tags)}}}')
+        return (plain, received, problem, "") if received is MISSING else (text, received, problem, found.conversion)
+
+    def _convert(self, text: str, tags: dict[str, Any]) -> Any:
+        try:
+            if tags and self._adapter is not None:
+                return self._adapter.validate_python(restore(json.loads(text), self.shape, tags), strict=False)
+            if self._has_decimals and _LONG_NUMBER.search(f"[{text}]"):
+                text = json.dumps(restore(json.loads(text, parse_float=Number), self.shape, {}))
+            return self._validate(text)
+        except ValidationError as error:
+            raise _mismatch(error, self.shape.name) from None
+
+
+def _add_subclass_fields(data: Any, found: Comparison) -> None:
+    """Completes the JSON of subclass instances, of which pydantic writes only the fields of the declared class."""
+    for path, instance in found.subclassed.items():
+        with contextlib.suppress(LookupError, TypeError, AttributeError):  # A serializer has changed the structure.
+            functools.reduce(operator.getitem, path, data).update(json.loads(to_json(instance)))
+
+
+class _Arguments(Decoder):
+    """Decodes an input into arguments by name. Go and TypeScript pass one value, which a sole parameter receives."""
+
+    __slots__ = ("_optional", "_record_keys", "_sole")
+
+    def __init__(self, annotation: Any, optional: bool) -> None:
+        super().__init__(annotation)
+        fields = self.shape.members[0].fields
+        self._sole, self._optional = fields[0].name if len(fields) == 1 else "", optional
+        records = [member for member in fields[0].shape.members if member.has_fields] if self._sole else []
+        self._record_keys = {key for m in records for f in m.fields for key in f.input_keys} if records else None
+
+    def decode(self, text: str) -> Any:
+        text, tags = _split_tags(text)
+        return self._convert(self._by_name(text, False), tags)
+
+    def parse(self, text: str, strict: bool = False) -> Any:
+        return json.loads(self._by_name(_split_tags(text)[0], strict))
+
+    def _by_name(self, text: str, strict: bool) -> str:
+        text = text or "{}"
+        if (inner := _unwrapped(text)) is not None:
+            if inner[0] != "{":
+                return f'{{"{self._sole}":{inner}}}' if self._sole else text
+            text = inner
+        return f'{{"{self._sole}":{text}}}' if self._is_whole(text, strict) else text
+
+    def _is_whole(self, text: str, strict: bool) -> bool:
+        """Reports whether the object is the value of the sole parameter, and not a mapping of names to arguments."""
+        fields = self._record_keys
+        if fields is None or (self._sole not in fields and text.startswith(f'{{"{self._sole}":')):
+            return False
+        data = json.loads(text)
+        if self._sole in data:  # The parameter may have the name of one of its own fields.
+            return self._sole in fields and not isinstance(data[self._sole], dict | list | None)
+        if not fields.isdisjoint(data):
+            return True
+        renamed = strict and len(data) == 1 and all(isinstance(v, dict) and fields & v.keys() for v in data.values())
+        return not self._optional and not renamed
 
 
 _decoders: dict[Any, Decoder] = {}
@@ -168,15 +336,25 @@ _MAX_DECODERS = 1024
 
 
 def decoder_of(annotation: Any) -> Decoder:
+    # Unions with the same members are equal, but their order decides between ambiguous members.
+    key = annotation if annotation is None or isinstance(annotation, type) else (annotation, repr(annotation))
     try:
-        return _decoders[annotation]
+        return _decoders[key]
     except TypeError:  # The annotation is not hashable.
         return Decoder(annotation)
     except KeyError:
         if len(_decoders) >= _MAX_DECODERS:
             _decoders.clear()
-        decoder = _decoders[annotation] = Decoder(annotation)
+        decoder = _decoders[key] = Decoder(annotation)
         return decoder
+
+
+def encode_signal(value: Any) -> str:
+    """Encodes a signal for a receiver that declares the value's own class."""
+    if is_record(type(value)) or type(value) is datetime:
+        with contextlib.suppress(PydanticUserError):
+            return decoder_of(type(value)).encode(value)
+    return encode(value)
 
 
 class Signature:
@@ -187,27 +365,28 @@ class Signature:
         self._signature = inspect.signature(body)
         self._names: list[str] = []
         self._positional = 0
+        self._variadic = False
         try:
             hints = typing.get_type_hints(body, include_extras=True)
             self.result = decoder_of(hints.get("return", Any))
-            self._arguments = Decoder(self._describe(hints))
+            optional = any(p.default is not p.empty for p in self._signature.parameters.values())
+            self.input = _Arguments(self._describe(hints), optional)
         except (NameError, PydanticUserError) as error:
             problem = str(error).split(". ")[0]
             raise TypeError(f"{name}: its annotations must be JSON types that its module defines: {problem}") from None
-        sole = hints.get(self._names[0]) if len(self._names) == 1 else None
-        is_model = isinstance(sole, type) and issubclass(sole, BaseModel)
-        self._takes_record = is_model or dataclasses.is_dataclass(sole) or is_typeddict(sole)
 
     def _describe(self, hints: dict[str, Any]) -> Any:
         """Returns a TypedDict with one key for each parameter."""
         fields, config = {}, ConfigDict(extra="ignore")
         for name, parameter in self._signature.parameters.items():
             if parameter.kind is parameter.VAR_KEYWORD:
-                config = ConfigDict(extra="allow")
+                config, self._variadic = ConfigDict(extra="allow"), True
                 continue
             if parameter.kind in (parameter.VAR_POSITIONAL, parameter.POSITIONAL_ONLY):
                 raise TypeError(f"{self._name}: arguments are stored by name, so {parameter} cannot be positional-only")
             hint = hints.get(name, Any)
+            if isinstance(parameter.default, UUID | date):  # It may differ between processes, so it is recorded.
+                hint = Annotated[hint, Field(default_factory=functools.partial(getattr, parameter, "default"))]
             fields[name] = hint if parameter.default is parameter.empty else NotRequired[hint]
             self._names.append(name)
             self._positional += parameter.kind is parameter.POSITIONAL_OR_KEYWORD
@@ -223,19 +402,14 @@ class Signature:
         return dict(zip(self._names, args, strict=False), **kwargs)
 
     def arguments(self, text: str) -> dict[str, Any]:
-        """Decodes an input. Go and TypeScript pass one value, which a sole parameter receives."""
-        inner = _unwrapped(text)
-        if inner is not None and inner[0] == "{":
-            text, inner = inner, None
-        if inner is not None and len(self._names) == 1:
-            text = f'{{"{self._names[0]}":{inner}}}'
-        try:
-            arguments: dict[str, Any] = self._arguments.exact(text)
-        except PayloadError:
-            if not self._takes_record or self._names[0] in json.loads(text or "{}"):
-                raise
-            arguments = self._arguments.exact(f'{{"{self._names[0]}":{text or "{}"}}}')
+        """Decodes an input, and ignores unknown keys."""
+        arguments: dict[str, Any] = self.input.decode(text)
         return arguments
+
+    def unknown_keys(self, text: str) -> list[str]:
+        """Returns the keys of an input that no parameter receives."""
+        data = {} if self._variadic else self.input.parse(text, strict=True)
+        return [] if data == {"result": None} else [key for key in data if key not in self._names]
 
 
 def shorten(text: str) -> str:
@@ -255,7 +429,23 @@ def explain(error: BaseException) -> str:
     frames = [(frame.f_code, line) for frame, line in traceback.walk_tb(error.__traceback__)]
     own = [(code, line) for code, line in frames if not code.co_filename.startswith(_PACKAGE)]
     places = "".join(f"\n  {code.co_filename}:{line} in {code.co_name}" for code, line in own[:-6:-1])
-    return shorten(f"{type(error).__name__}: {message_of(error)}{places}")
+    return shorten(f"{type(error).__name__}: {message_of(error)}{places}{describe_causes(error)}")
+
+
+def _causes(error: BaseException) -> Iterator[BaseException]:
+    """Yields the exceptions that a traceback shows with this one, nearest first."""
+    chain = [error]
+    for item in chain:
+        cause = item.__cause__ if item.__suppress_context__ else item.__context__
+        for inner in (*(item.exceptions if isinstance(item, BaseExceptionGroup) else ()), cause):
+            if inner is not None and len(chain) <= _MAX_CAUSES and not any(inner is seen for seen in chain):
+                chain.append(inner)
+                yield inner
+
+
+def describe_causes(error: BaseException) -> str:
+    """Returns one line for each cause of an exception. Each starts with a line break."""
+    return "".join(f"\ncaused by {type(cause).__name__}: {message_of(cause)}" for cause in _causes(error))
 
 
 def describe_error(error: BaseException) -> str:

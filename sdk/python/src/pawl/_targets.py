@@ -5,7 +5,6 @@ from __future__ import annotations
 import copy
 import functools
 import inspect
-import os
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from typing import Any, Generic, Literal, ParamSpec, Self, TypeVar, cast, overload
 
@@ -13,11 +12,13 @@ from pawl._client.client import default_async_client, default_client
 from pawl._client.execution import AsyncExecution, Execution
 from pawl._client.startable import Startable
 from pawl._errors import PayloadError
-from pawl._payload import Decoder, Signature, decoder_of, digest_value, encode
+from pawl._origin import Origin, reject_method
+from pawl._payload import Decoder, LossyValue, Signature, decoder_of, digest_value
 from pawl._replay.branches import Branch, current_branch
 from pawl._replay.future import enter, invoke, perform
 from pawl._replay.invocation import Code
 from pawl._replay.records import CHILD, START, STEP, TASK, Call
+from pawl._values.defects import lost_field
 from pawl.api.v1.execution_pb2 import StartExecutionRequest
 from pawl.api.v1.function_pb2 import CallKind
 
@@ -109,11 +110,18 @@ class Target(Startable[P, T]):
         if self._options is not None:
             raise TypeError(f"{self.name}.options applies to start and run, and not to a call in a function")
         value = self._input(args, kwargs)
+        refusal = self._refusal()
         try:
-            text = encode(value, self._wraps)
+            text = self._encode(value, in_function=True)
+        except LossyValue as error:
+            text, refusal = error.text, f"arguments of {self.name}: {error}"
         except PayloadError as error:
             branch.machine.abort(branch, f"arguments of {self.name}: {error}")
-        return Call(self._kind, self.name, text, digest_value(value, text), self.was, self.version)
+        return Call(self._kind, self.name, text, digest_value(value, text), self.was, self.version, refusal=refusal)
+
+    def _refusal(self) -> str:
+        """Returns the reason why a function must not make a new call, or the empty string."""
+        return ""
 
     def _call(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         if current_branch.get() is None:
@@ -133,9 +141,11 @@ class _Declaration(Target[P, T]):
             raise TypeError(f"the decorator needs a function, but got {body!r}; to set the name, write name={body!r}")
         if inspect.isgeneratorfunction(body) or inspect.isasyncgenfunction(body):
             raise TypeError(f"{body.__name__} is a generator; return a value, and stream with pawl.emit in a step")
+        reject_method(body)
         functools.update_wrapper(cast(Any, self), body, updated=())
         self.name = name or body.__name__
         self._body = body
+        self._origin = Origin(body)
         self._asynchronous = inspect.iscoroutinefunction(body)
         self._signatures: list[Signature] = []  # shared with the copies that options makes
 
@@ -151,6 +161,15 @@ class _Declaration(Target[P, T]):
 
     def _input(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
         return self._signature.bind(args, kwargs)
+
+    def _encode(self, value: Any, in_function: bool) -> str:
+        if not in_function and (conflict := self._origin.conflict(self.queue)):
+            raise ValueError(conflict)
+        return self._signature.input.encode(value, must_fit=in_function and self._kind == STEP, raw=not in_function)
+
+    def _refusal(self) -> str:
+        lost = lost_field(self._result.shape)
+        return f"result of {self.name}: {lost}" if lost else self._origin.conflict(self.queue)
 
 
 class Step(_Declaration[P, T], Generic[P, R, T]):
@@ -212,9 +231,8 @@ class Remote(Target[..., T]):
 
 
 def _declare(declaration: Any) -> Any:
-    code = getattr(inspect.unwrap(declaration._body), "__code__", None)
-    place = (os.path.abspath(code.co_filename), code.co_qualname) if code else (repr(declaration._body), "")
-    _declared[declaration.queue, *place] = declaration
+    declaration._origin.activate(declaration.queue, served=False)
+    _declared[declaration.queue, *declaration._origin.place] = declaration
     return declaration
 
 

@@ -19,6 +19,7 @@ from pawl._client.execution import Execution
 from pawl._duration import Duration, to_millis, to_seconds
 from pawl._payload import Signature
 from pawl._replay.invocation import Code
+from pawl._set_order import SetOrder
 from pawl._targets import Step, Target, declared
 from pawl._threads import run_in_thread, run_to_end
 from pawl._worker.attempt import Attempt
@@ -125,6 +126,7 @@ class Sandbox:
         self._stalls: list[str] = []  # not reported yet
         self._worker: _TestWorker | None = None
         self._numbers = itertools.count(1)
+        self._set_order = SetOrder()
         self._closed = False
 
     def __enter__(self) -> Self:
@@ -147,6 +149,7 @@ class Sandbox:
         with self._lock:
             self._closed = True
             self._kill_worker()
+        self._set_order.restore()
         self.client.close()
         self._async_client.close()
         _forget_default_clients()
@@ -214,6 +217,8 @@ class Sandbox:
             steps, functions = collect(self._served())
             if not steps and not functions and not self._mocks:
                 return
+            if self._replay:
+                self._set_order.instrument(code.body for code in functions.values())
             name = f"test-worker-{next(self._numbers)}"
             worker = _TestWorker(client=self.client, name=name, keep_time=0, eager_replay=self._replay)
             worker.steps, worker.functions = steps | self._mocks, functions
@@ -244,6 +249,8 @@ class Sandbox:
             raise SandboxError(stalls[0]) from None
 
     def _on_stall(self, execution_id: str, reason: str) -> None:
+        if "not deterministic" in reason:
+            reason += self._set_order.advice(execution_id)
         self._stalls.append(f"execution {execution_id} has stalled: {reason}")
         self._in_background(lambda: self.client.execution(execution_id).terminate(reason[:1000]))
 

@@ -24,7 +24,7 @@ from pawl._client.records import (
 )
 from pawl._duration import Duration, to_seconds
 from pawl._errors import ClusterError, ExecutionFailed, PayloadError, cluster_error
-from pawl._payload import Decoder, encode, encode_object, error_details
+from pawl._payload import Decoder, encode, encode_object, encode_signal, error_details
 from pawl._threads import run_to_end
 from pawl._transport.nodes import Backoff
 from pawl.api.v1 import execution_pb2 as pb
@@ -66,9 +66,11 @@ class AsyncExecution(Generic[T]):
         response = await self._wait(refs, timeout)
         return TaskInfo._of(response.reached) if response.HasField("reached") else None
 
-    async def signal(self, name: str, payload: Any = None) -> None:
+    async def signal(self, name: str, payload: Any = ...) -> None:
         """Sends a signal to a function, which keeps it until it waits. In a JSON workflow, it ends that WAIT task."""
-        output = "{}" if payload is None else encode(payload, self._wraps)
+        if payload is ... or (payload is None and not self._wraps):
+            payload = {}
+        output = encode_signal(payload) if self._wraps else encode(payload, wrap_all=False)
         await self._link.call(pb.SignalExecutionRequest(execution_id=self.id, ref=name, output=output))
 
     async def info(self) -> ExecutionInfo:

@@ -35,11 +35,14 @@ class Startable(Generic[P, T]):
             raise TypeError(f"{self.name}() takes keyword arguments or one positional value, because it is remote")
         return args[0] if args and (args[0] is not None or self._wraps) else kwargs
 
+    def _encode(self, value: Any, in_function: bool) -> str:
+        return encode(value, self._wraps)
+
     def _start_request(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> StartExecutionRequest:
         if self._kind == TASK:
             raise TypeError(f"the task type {self.name} can only be called in a function")
         try:
-            text = encode(self._input(args, kwargs), self._wraps)
+            text = self._encode(self._input(args, kwargs), in_function=False)
         except PayloadError as error:
             raise PayloadError(f"input of {self.name}: {error}") from None
         request = StartExecutionRequest(name=self.name, version=self.version, input=text, job=self._kind == STEP)

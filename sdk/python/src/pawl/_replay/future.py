@@ -8,6 +8,7 @@ from typing import Any, Generic, TypeVar
 from pawl._errors import BadSignal, Dropped, PayloadError
 from pawl._payload import Decoder, decoder_of
 from pawl._replay.branches import Branch, current_branch
+from pawl._replay.defaults import decode_result
 from pawl._replay.invocation import current_invocation
 from pawl._replay.records import COMPLETED, SIGNAL, Call, Promise
 from pawl._replay.results import call_error
@@ -84,7 +85,7 @@ def outcome(branch: Branch, promise: Promise, decoder: Decoder | None) -> Any:
     if record.outcome != COMPLETED:
         raise branch.machine.observe(call_error(record))
     try:
-        return decoder.decode(record.output)
+        return decode_result(branch, record, decoder)
     except PayloadError as error:
         if record.kind == SIGNAL:
             raise BadSignal(record.name, decoder_of(Any).decode(record.output), str(error)) from None

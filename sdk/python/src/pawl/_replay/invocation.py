@@ -8,8 +8,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from pawl._errors import CallError, Canceled, PayloadError, Terminal
-from pawl._payload import Signature, describe_error, encode, explain, message_of
+from pawl._payload import Signature, describe_error, explain, message_of
 from pawl._replay.branches import Branch, Stop
+from pawl._replay.defaults import decode_input
 from pawl._replay.machine import Machine
 from pawl._replay.matcher import Matcher
 from pawl._replay.outbox import Ending
@@ -81,7 +82,7 @@ class Invocation:
     async def _run(self, branch: Branch) -> Ending:
         code, machine = self.code, self.machine
         try:
-            arguments = code.signature.arguments(self._input)
+            arguments = decode_input(branch, code.signature, self._input)
         except PayloadError as error:
             if self._fresh:
                 return _failure(PayloadError(f"input: {error}"))
@@ -96,7 +97,7 @@ class Invocation:
             machine.enter(branch)
             return await self._conclude(branch, error)
         try:
-            return Ending("return", encode(value))
+            return Ending("return", code.signature.result.encode(value))
         except PayloadError as error:
             return _failure(PayloadError(f"output: {error}"))
 

@@ -53,6 +53,7 @@ class Machine:
         self.turns = 0  # counts waits, so that the driver can detect a blocked branch
         self.thread = 0  # the only thread that may make calls
         self.trace: dict[str, int] | None = None  # the digest of each call, for differs
+        self.defaults: dict[str, list[str]] = {}  # the recorded defaults of the input and of each result
         self.on_idle: Callable[[], object] = _ignore
         self.runnable: deque[Runnable] = deque()
         self._loop = EventLoop(self) if asynchronous else None
@@ -144,6 +145,8 @@ class Machine:
         except Stall as stall:
             self.abort(branch, str(stall))
         if record is None:
+            if call.refusal:
+                self.abort(branch, call.refusal)
             self.matcher.name_new_call(call)
             record = self._add(call)
         promise = record.future = Promise(call, record)

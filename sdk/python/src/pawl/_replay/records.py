@@ -41,6 +41,7 @@ class Call:
     until: int = 0  # Unix milliseconds
     compensation: bool = False
     ref: str = ""
+    refusal: str = ""  # If it is set, the call may use a record, but a new call stalls with this reason.
 
 
 @dataclass(slots=True, eq=False)

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from pawl._errors import ClusterError, Failure, LeaseLost, PayloadError, RetryAfter, Snooze, Terminal, cluster_error
-from pawl._payload import Signature, describe_error, encode, explain, message_of
+from pawl._payload import Signature, describe_causes, describe_error, encode, explain, message_of, shorten
 from pawl._replay.invocation import Code
 from pawl._threads import run_in_thread
 from pawl._tracing import NO_TRACE, TraceContext, attach_trace
@@ -24,6 +24,10 @@ if TYPE_CHECKING:
 
 # The outcome of a task, as the worker reports it.
 Verdict = CompleteReport | FailReport | ProgressReport
+
+
+class _CodeMismatch(Terminal):
+    """The step's code does not fit its input or its result. A function waits for a deployment; other callers fail."""
 
 
 @dataclass(frozen=True)
@@ -46,6 +50,7 @@ class Job:
     wraps: bool = True  # The caller knows how the SDKs wrap payloads.
     replay: bool = False
     trace: TraceContext = NO_TRACE
+    queued_call: bool = False  # A function called the step through its queue, possibly from other code.
     caller: Driver | None = None  # set for a local step
     driver: Driver | None = None  # set when a function has started
     renew_at: float = math.inf
@@ -84,7 +89,7 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
             value = code.body(**_arguments(job, code))
             if inspect.iscoroutine(value):  # A decorator hides an async def body.
                 value = asyncio.run_coroutine_threadsafe(value, work_stream.step_loop().loop).result()
-            verdict = _success(job, value)
+            verdict = _success(job, code, value)
         except BaseException as error:
             verdict = _failure(work_stream, job, error)
         _conclude(work_stream, job, verdict)
@@ -96,7 +101,7 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
             if job.attempt.stopping:
                 raise asyncio.CancelledError
             attach_trace(job.trace)
-            verdict = _success(job, await code.body(**_arguments(job, code)))
+            verdict = _success(job, code, await code.body(**_arguments(job, code)))
         except BaseException as error:
             verdict = _failure(work_stream, job, error)
         job.task = None
@@ -113,17 +118,23 @@ def start_step(work_stream: WorkStream, job: Job, code: StepCode) -> None:
 
 
 def _arguments(job: Job, code: StepCode) -> dict[str, Any]:
+    name = job.attempt.step
+    if job.attempt.ref == "$function":
+        raise _CodeMismatch(f"{name} is a durable function; declare it with @pawl.function", type="Error")
     try:
+        if job.queued_call and (unknown := code.signature.unknown_keys(job.input)):
+            raise PayloadError(f"{name} has no parameter {', '.join(unknown)}; add it, or add **kwargs to ignore it")
         return code.signature.arguments(job.input)
     except PayloadError as error:
-        raise Terminal(f"input: {error}") from None
+        raise _CodeMismatch(f"input: {error}", type="Error") from None
 
 
-def _success(job: Job, value: Any) -> Verdict:
+def _success(job: Job, code: StepCode, value: Any) -> Verdict:
     try:
-        return CompleteReport(output=encode(value, job.wraps))
-    except PayloadError as error:
-        raise Terminal(f"output: {error}") from None
+        return CompleteReport(output=code.signature.result.encode(value) if job.wraps else encode(value, False))
+    except Exception as error:  # A serializer or a computed field may raise anything.
+        problem = str(error) if isinstance(error, PayloadError) else explain(error)
+        raise _CodeMismatch(f"output: {problem}", type="Error") from None
 
 
 def _failure(work_stream: WorkStream, job: Job, error: BaseException) -> Verdict:
@@ -137,7 +148,10 @@ def _failure(work_stream: WorkStream, job: Job, error: BaseException) -> Verdict
     text = "step %s failed in execution %s, attempt %d: %s"
     work_stream.step_log.warn(attempt.step, text, *details, error=None if expected else error)
     reason = (message_of(error) or type(error).__name__) if expected else explain(error)
+    if expected and error.__cause__ is not None:
+        reason = shorten(reason + describe_causes(error))
     report = FailReport(reason=reason, terminal=isinstance(error, Terminal), output=describe_error(error))
+    report.code_mismatch = isinstance(error, _CodeMismatch)
     if isinstance(error, RetryAfter) and error.seconds > 0:
         report.retry_after_millis = math.ceil(min(error.seconds, 2**31) * 1000)
     return report

@@ -277,6 +277,7 @@ class WorkStream:
             log.error("the cluster dispatched a task of type %s, which this worker does not serve", name)
             return
         job = Job(code, attempt, task.input, task.response_millis / 1000, task.step, task.replay)
+        job.queued_call = task.step and not task.definition == task.ref == task.type  # A job has the name of its step.
         job.trace = task.traceparent, task.tracestate
         if self.leaving:
             self._return(job)

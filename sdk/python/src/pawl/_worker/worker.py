@@ -46,12 +46,18 @@ def collect(declarations: Iterable[Declaration]) -> tuple[dict[str, StepCode], d
     """Returns the steps and the functions by their queues, and checks their annotations."""
     steps: dict[str, StepCode] = {}
     functions: dict[str, Code] = {}
+    owners: dict[str, Declaration] = {}
     for item in dict.fromkeys(declarations):
         if not isinstance(item, Step | Function):
             raise TypeError(f"{item!r} is not a @pawl.step or a @pawl.function")
         for queue in (item.queue, *item.was):
-            if queue in steps or queue in functions:
-                raise ValueError(f"{queue} is declared twice; rename one with name=, or list the declarations to serve")
+            if queue in owners:
+                raise ValueError(
+                    f"{queue} is declared twice, by {owners[queue]._origin} and by {item._origin}; "
+                    "rename one with name=, or list the declarations to serve"
+                )
+            owners[queue] = item
+            item._origin.activate(queue, served=True)
             if isinstance(item, Function):
                 functions[queue] = item._code()
             else:

@@ -1,0 +1,65 @@
+"""Distinguishes declarations that have the same name and source location, such as the products of a factory."""
+
+from __future__ import annotations
+
+import inspect
+import os
+from collections.abc import Callable
+from typing import Any
+
+# For each queue and source location, the declaration that was created or served last.
+_current: dict[tuple[str, ...], Origin] = {}
+
+
+class Origin:
+    """The source of a step or a function.
+
+    Declaring it again is allowed, because tests and repeated imports do that. Calling the replaced declaration is
+    an error, because the worker would run the other body.
+    """
+
+    def __init__(self, body: Callable[..., Any]) -> None:
+        self._body, self._inner = body, inspect.unwrap(body)
+        self._code = code = getattr(self._inner, "__code__", None)
+        self._served = False
+        self.place = (os.path.abspath(code.co_filename), code.co_qualname) if code else (repr(body), "")
+
+    def __str__(self) -> str:
+        if self._code is None:
+            return self.place[0]
+        return f"{self._inner.__module__}.{self.place[1]} ({self.place[0]}:{self._code.co_firstlineno})"
+
+    def activate(self, queue: str, served: bool) -> None:
+        """Makes this the declaration that runs the tasks of the queue."""
+        self._served |= served
+        _current[queue, *self.place] = self
+
+    def conflict(self, queue: str) -> str:
+        """Returns an error message if a call would run a different body, and otherwise the empty string."""
+        if self._served or (other := _current.get((queue, *self.place), self)) is self or self._matches(other):
+            return ""
+        return f"{queue} is declared twice, by {self} and by {other}; give each declaration its own name with name="
+
+    def _matches(self, other: Origin) -> bool:
+        if self._code is not None and other._code is not None and self._code is not other._code:
+            same_module = self._inner.__globals__ is other._inner.__globals__
+            return not same_module or self._code.co_firstlineno == other._code.co_firstlineno
+        try:
+            return _captured(self._body) == _captured(other._body)
+        except (TypeError, ValueError):  # A variable is unassigned, or its value cannot be compared.
+            return False
+
+
+def _captured(body: Callable[..., Any]) -> list[Any]:
+    bound = [getattr(body, name, None) for name in ("__self__", "__defaults__", "__kwdefaults__")]
+    return bound + [cell.cell_contents for cell in getattr(body, "__closure__", None) or ()]
+
+
+def reject_method(body: Callable[..., Any]) -> None:
+    """Raises a TypeError for an unbound method, because a worker has no instance to call it on."""
+    if not inspect.isfunction(body) or body.__qualname__.split(".")[-2:-1] in ([], ["<locals>"]):
+        return
+    first = next(iter(inspect.signature(body).parameters.values()), None)
+    if first is not None and first.name in ("self", "cls") and first.annotation is first.empty:
+        advice = f"declare a module-level function, or a bound method as in pawl.step(instance.{body.__name__})"
+        raise TypeError(f"{body.__qualname__} is a method, and a worker has no value for {first.name}; {advice}")
