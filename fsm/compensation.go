@@ -39,7 +39,7 @@ type saga struct {
 	// firstOrphan is the lowest number of a row that matchOrphan may need, or 0.
 	firstOrphan uint32
 
-	barrierOnly bool           // the execution has recorded no compensation, and needs only its barrier
+	barrierOnly bool           // the execution has no compensation to run when it ends
 	revoked     []revokedLease // never changed in place
 }
 
@@ -203,8 +203,8 @@ func (s *State) startCompensation(r *run) bool {
 	if c.attempt != nil {
 		r.as = &attempt{key: c.attempt.key}
 	}
-	if c.cached != (cacheKey{}) { // a later step must not use the result of undone work
-		s.forgetOutput(c.cached)
+	if c.cacheName != "" { // a later step must not use the result of undone work
+		s.forgetOutput(cacheKey{name: c.cacheName, key: c.cacheKey})
 	}
 	if c.call.name != "" {
 		s.startFunctionCompensation(r, c)
@@ -287,6 +287,9 @@ func (s *State) finishCompensation(r *run, t *task) {
 	if !t.status.Successful() {
 		r.e.saga.failed++
 		s.emit(s.taskEvent(CompensationFailed, t))
+	}
+	if s.since(failedCompensationsAreKept) && !s.compensations.Has(r.e.rowKey(runningRow)) { // it started before the upgrade
+		s.adoptFailures(r.e)
 	}
 	s.finishRunningRow(r.e, t)
 	s.countUnresolved(r.e)

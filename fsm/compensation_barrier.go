@@ -145,6 +145,21 @@ func (s *State) uncountChild(e *execution) {
 	}
 }
 
+// updateBarriers runs before an attempt ends with a status.
+func (s *State) updateBarriers(e *execution, t *task, status TaskStatus) {
+	overruled := t.unfenced && t.shortLease != 0 // a worker with a short lease always reports with that lease
+	if status == TaskStatusTimedOut || status == TaskStatusCanceled || overruled {
+		s.revokeLease(e, t)
+	}
+	if status != TaskStatusCompleted || t.retriedOf == 0 {
+		return
+	}
+	// An operator has stopped the earlier attempt, and its work has now completed under the same idempotency key.
+	if earlier, ok := s.tasks.Get(TaskID{Exec: e.id, Serial: t.retriedOf}); ok && earlier.status == TaskStatusCanceled {
+		s.releaseRevokedLease(e, earlier.id)
+	}
+}
+
 // revokeLease runs before an attempt ends without its worker's report. It adds the lease to the barriers of the
 // attempt's execution and of its ancestors.
 func (s *State) revokeLease(e *execution, t *task) {

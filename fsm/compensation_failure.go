@@ -72,7 +72,7 @@ func (s *State) keepFailure(e *execution, t *task, c recordedCompensation) {
 }
 
 func (s *State) addFailedRow(e *execution, c recordedCompensation) (number uint32) {
-	x := e.mutSaga()
+	x := e.mutBarrier()
 	number = highestRow - x.failedRows
 	x.failedRows++
 	s.putRow(e, number, c)
@@ -80,7 +80,7 @@ func (s *State) addFailedRow(e *execution, c recordedCompensation) (number uint3
 }
 
 // adoptFailures creates the rows of failed compensations that have none: those that a protocol 1 worker has called, and
-// those that started before failedCompensationsAreKept. The execution has ended, and the caller may change it.
+// those that started before failedCompensationsAreKept. The caller must be allowed to change e.
 func (s *State) adoptFailures(e *execution) {
 	if e.function == nil && !e.compensated() || e.status == Completed || e.uncounted() {
 		return

@@ -25,7 +25,7 @@ func undoneRejection(e *execution, operation string) *Rejection {
 	if e.saga != nil && e.saga.unresolved > 0 {
 		return reject(Conflict, "cannot ", operation, ": execution ", e.id.String(), " has started to undo its steps, and ",
 			plural(int(e.saga.unresolved), "compensation", "compensations"),
-			" failed or did not run; finish that with `pawl execution compensate` before you restart it")
+			" failed or did not run; finish that with `pawl execution compensate` before you rerun or restart it")
 	}
 	return reject(Conflict, "cannot ", operation, ": the compensations of execution ", e.id.String(),
 		" have undone its steps; restart it to run it again from the beginning")

@@ -29,8 +29,9 @@ type recordedCompensation struct {
 	failure string // the reason why the input could not be evaluated
 	call    compensationCall
 	attempt *failedAttempt // nil unless it has failed
-	cached  cacheKey       // the cache entry of the step that it undoes, if any
-	orphan  orphanState
+	// cacheName and cacheKey identify the cached output of the step that it undoes, if any.
+	cacheName, cacheKey string
+	orphan              orphanState
 }
 
 func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensation) {
@@ -43,8 +44,8 @@ func compensationFields(f *store.Codec, k *compensationKey, c *recordedCompensat
 		f.Message(6, c.call.fields)
 	}
 	store.Optional(f, 21, &c.attempt, (*failedAttempt).fields)
-	store.Str(f, 22, &c.cached.name)
-	store.Str(f, 23, &c.cached.key)
+	store.Str(f, 22, &c.cacheName)
+	store.Str(f, 23, &c.cacheKey)
 	store.Num(f, 24, &c.orphan)
 }
 
@@ -111,7 +112,7 @@ func (s *State) recordCompensation(e *execution, t *task) {
 	row.input, row.failure = s.compensationInput(e, t, c, name)
 	if t.status == TaskStatusCompleted && s.since(undoneWorkIsGuarded) {
 		if k, ok := s.cacheKeyOf(t, s.nodeOf(e, t.node)); ok {
-			row.cached = k
+			row.cacheName, row.cacheKey = k.name, k.key
 		}
 	}
 	rare.compensation = s.addCompensation(e, row)

@@ -45,8 +45,9 @@ func (s *State) beginRepair(e *execution) {
 	before.detach()
 	x.status, x.reason, x.output, x.fixed, x.asked = e.status, e.reason, withoutFailureList(e.output), true, true
 	x.repairing, x.repeats = true, uint32(s.countRows(e, failedRange()))
-	e = s.revive(e, reviveBelow, phaseOpen)
-	e.failedTask, e.function, e.links = before.failedTask, before.function, before.links // the outcome does not change
+	e = s.revive(e, reviveRetry, phaseOpen)
+	e.failedTask, e.function = before.failedTask, before.function // the outcome does not change
+	s.link(e, func(l *links) { l.failureError = before.linked().failureError })
 	s.emit(Event{Kind: ExecutionCompensating, Exec: e.id, Status: Running, Reason: x.reason})
 }
 

@@ -66,7 +66,7 @@ func (s *State) highestRows(e *execution, rows rowRange, limit int) (list []comp
 
 // putRow stores a compensation under an unused number. The caller must be allowed to change e.
 func (s *State) putRow(e *execution, number uint32, c recordedCompensation) {
-	e.mutSaga().bytes += c.size()
+	e.saga.bytes += c.size()
 	s.compensations.Put(e.rowKey(number), c)
 }
 

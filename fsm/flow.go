@@ -207,9 +207,7 @@ func (s *State) endTask(r *run, t *task, status TaskStatus, reason string) *task
 	if status == TaskStatusCompleted && t.limits() != "" && t.place != placeReady {
 		s.recordResult(t, false)
 	}
-	if status == TaskStatusTimedOut || status == TaskStatusCanceled || t.unfenced && t.shortLease != 0 {
-		s.revokeLease(r.e, t)
-	}
+	s.updateBarriers(r.e, t, status)
 	s.retire(t)
 	t.status = status
 	t.end, t.updated = s.now, s.now

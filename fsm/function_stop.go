@@ -39,7 +39,7 @@ func (e *execution) stopping() bool { return e.function != nil && e.function.sto
 
 // stopsBeforeEnd reports whether e is a function that may have work to wait for or to undo.
 func (s *State) stopsBeforeEnd(e *execution) bool {
-	return e.function != nil && s.since(FunctionSagas) && e.parkedTask == 0 && !e.compensating() && (e.saga != nil || s.needsReplay(e))
+	return e.function != nil && s.since(FunctionSagas) && e.parkedTask == 0 && !e.compensating() && (s.hasCompensations(e) || s.needsReplay(e))
 }
 
 // deferFunctionEnd reports whether a function must stop before it ends, and starts that.

@@ -53,6 +53,9 @@ func (p *pair) compareExec(v fsm.View, e *model.Exec) error {
 	if have != want || !p.sameReason(got.Reason, e.Reason) {
 		return fmt.Errorf("execution %q\nmachine %s %q\n  %s\nmodel   %s %q\n%s", e.Key(), have, p.keyed(got.Reason), p.lines(v, e), want, e.Reason, e)
 	}
+	if got.FailedCompensations != e.FailedCompensations() {
+		return fmt.Errorf("execution %q: got %d failed compensations, want %d\n%s", e.Key(), got.FailedCompensations, e.FailedCompensations(), e)
+	}
 	records := e.Records()
 	i := 0
 	for got := range v.Tasks(p.execs[e.Key()], 0) {
@@ -230,6 +233,9 @@ func strip(v any) {
 	switch v := v.(type) {
 	case map[string]any:
 		delete(v, "failedWorkflow")
+		if v["taskId"] != nil { // a failed compensation; the model has no keys
+			delete(v, "idempotencyKey")
+		}
 		if v["error"] != nil {
 			v["error"] = "told"
 		}

@@ -84,6 +84,9 @@ func (p *functionPair) revive(f *model.Function) (what string, err error) {
 		_, err = p.agree(f.Retry(), &fsm.RetryExecution{Exec: id})
 	case x < 9 && len(f.Calls) > 0:
 		c, input := oneOf(p.r, f.Calls...), oneOf(p.r, "", p.payload())
+		if c.Compensation && c.Newest.Result != "COMPLETED" { // the model has no compensations that the server runs
+			return "no rerun", nil
+		}
 		what = "rerun " + c.Ref + input
 		_, err = p.agree(f.Rerun(c, input), &fsm.RerunExecution{Exec: id, Task: p.tasks[c.Newest], TaskInput: []byte(input)})
 	default:

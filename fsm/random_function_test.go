@@ -116,6 +116,8 @@ func (c *chaos) functionBody() Body {
 		return &StartExecution{Name: []string{"fn", "fn", "caller", "lonely"}[c.r.IntN(4)], Version: 1, Input: c.output()}
 	case x < 11:
 		return &StartExecution{Definition: def.JobDefinition("s1"), Input: c.output()}
+	case x < 13:
+		return c.compensateCommand()
 	case x < 22:
 		return &Signal{Exec: c.functionExec(), Ref: []string{"a", "b"}[c.r.IntN(2)], Output: c.output()}
 	case x < 25:

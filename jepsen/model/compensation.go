@@ -15,10 +15,13 @@ type options struct {
 	} `json:"compensation"`
 }
 
-// owed is a compensation that has not started.
+// owed is a compensation that has not succeeded.
 type owed struct {
-	step  step
-	input map[string]any
+	step    step
+	input   map[string]any
+	ref     string // the reference name of its first task
+	cached  string // the cache key of the step that it undoes, if any
+	attempt *Task  // its last attempt, if it has failed
 }
 
 // outcome is the end that a compensating execution has deferred.
@@ -26,11 +29,11 @@ type outcome struct {
 	status, reason string
 	// blamed is the task that has failed the execution, if any. because is the task whose output it takes.
 	blamed, because *Task
-	rescue          bool // the failure workflow starts afterwards
-	childrenStopped bool // the running children have been asked to stop
+	rescue          bool    // the failure workflow starts afterwards
+	childrenStopped bool    // the running children have been asked to stop
+	awaitsLeases    bool    // the barrier waits for Exec.revokedUntil
+	repair          *repair // nil unless an operator has started the sequence
 }
-
-const failedCompensations = "pawl.failed_compensations"
 
 // flowing reports whether the execution schedules its next steps.
 func (e *Exec) flowing() bool { return e.Status == "RUNNING" && e.outcome == nil }
@@ -48,21 +51,10 @@ func (e *Exec) compensated() bool {
 // halted reports whether the flow of the execution can only continue by a restart.
 func (e *Exec) halted() bool { return e.outcome != nil || e.compensated() }
 
-// haltedAbove reports whether reopening the execution would reach an ancestor that is halted. anew is as for revive.
-func (e *Exec) haltedAbove(anew bool) bool {
-	for t := e.parent; t != nil; t = e.parent {
-		p := t.exec
-		switch {
-		case !p.has(t) || !t.present() || t.step.Optional || t.retried || t.Child != e || t.Seq < p.jumped:
-			return false
-		case p.halted():
-			return true
-		case !p.Ended() || p.Status == "COMPLETED" && !anew:
-			return false
-		}
-		e = p
-	}
-	return false
+// haltedAbove reports whether an ancestor is halted.
+func (e *Exec) haltedAbove() bool {
+	p := e.above()
+	return p != nil && p.has(e.parent) && (p.halted() || p.haltedAbove())
 }
 
 // owe records the compensation of an attempt that has just ended, instead of that of an earlier attempt.
@@ -75,6 +67,10 @@ func (t *Task) owe() {
 	e.owed = slices.DeleteFunc(e.owed, func(x *owed) bool { return x == t.owed })
 	t.owed = &owed{step: c.step, input: map[string]any{}}
 	t.owed.step.Type, t.owed.step.Ref = "SIMPLE", t.Name()+"_compensation"
+	t.owed.ref, t.owed.step.patient = t.owed.step.Ref, c.Retries == nil
+	if completed && t.step.Cache != nil {
+		t.owed.cached = t.cacheKey()
+	}
 	for key, value := range c.Input {
 		t.owed.input[key] = expand(text(value), func(path string) any {
 			if rest, own := strings.CutPrefix(path, t.step.Ref+"."); own {
@@ -89,7 +85,7 @@ func (t *Task) owe() {
 // deferEnd starts to compensate, and reports whether the execution has compensations.
 func (e *Exec) deferEnd(o outcome) bool {
 	nothingLeft := e.outcome == nil && len(e.owed) == 0 && !slices.ContainsFunc(e.tasks, (*Task).Open)
-	if o.status == "COMPLETED" || !e.hasCompensations() || nothingLeft {
+	if o.status == "COMPLETED" || e.outcome == nil && !e.drains() || nothingLeft {
 		return false
 	}
 	if e.outcome == nil {
@@ -127,10 +123,11 @@ func (e *Exec) cancelChild(reason string) {
 // compensate replaces decide while the execution is compensating.
 func (e *Exec) compensate() {
 	e.stopSteps()
-	if slices.ContainsFunc(e.tasks, (*Task).Open) || e.Status == "PAUSED" && (len(e.owed) > 0 || e.compensated()) {
+	if slices.ContainsFunc(e.tasks, (*Task).Open) || e.Status == "PAUSED" && (e.hasNextCompensation() || e.compensated()) {
 		return
 	}
-	if t := e.tasks[len(e.tasks)-1]; t.undoes && !t.executed {
+	if e.running != nil {
+		t := e.tasks[len(e.tasks)-1]
 		total := e.world.settings(t.step).TotalTimeout
 		retriable := (t.Status == "FAILED" || t.Status == "TIMED_OUT") && (total == 0 || e.world.Now < t.first+1000*total)
 		if retriable && t.Retry < e.world.allowed(t.step) {
@@ -140,16 +137,23 @@ func (e *Exec) compensate() {
 			return
 		}
 		t.executed = true
+		e.finishRunning()
 	}
-	if len(e.owed) == 0 {
+	if e.atBarrier() {
+		e.outcome.awaitsLeases = e.revokedUntil() > e.world.Now
+		return
+	}
+	c := e.takeCompensation()
+	if c == nil {
 		o := e.outcome
 		if e.stop(o.status, o.reason, o.because); o.rescue && e.def.FailureWorkflow != "" {
 			e.startFailure(o.blamed)
 		}
 		return
 	}
-	c := e.owed[len(e.owed)-1]
-	e.owed = e.owed[:len(e.owed)-1]
+	delete(e.world.cached, c.cached)
+	c = &owed{step: c.step, input: c.input, ref: c.ref, cached: c.cached}
+	c.step.Ref, e.running = c.ref, c
 	for e.latest(c.step.Ref) != nil { // a rerun has repeated the step
 		c.step.Ref += "_" + text(number(e.seq+1))
 	}
@@ -172,17 +176,4 @@ func (e *Exec) stopSteps() {
 		}
 	}
 	e.outcome.childrenStopped = true
-}
-
-// listFailedCompensations adds the compensations that have failed permanently to the output.
-func (e *Exec) listFailedCompensations() {
-	var failed []any
-	for _, t := range e.tasks {
-		if t.undoes && t.executed && !successful(t.Status) {
-			failed = append(failed, map[string]any{"taskReferenceName": t.Name(), "taskId": t.Key(), "reason": t.Reason})
-		}
-	}
-	if failed != nil {
-		e.Output[failedCompensations] = failed
-	}
 }

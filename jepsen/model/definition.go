@@ -59,6 +59,8 @@ type step struct {
 	owner *step   // whose list this step stands in, nil for the root list
 	list  []*step // that list
 	at    int     // where in it
+
+	patient bool // it is a compensation without its own retryCount
 }
 
 type childParam struct {
@@ -187,6 +189,9 @@ func (e *Exec) MainLine() []string {
 // the step, else the registered one, else the defaults of its kind.
 func (w *World) settings(s *step) taskType {
 	t, registered := w.registered(s)
+	if s.patient {
+		t.retryPatiently()
+	}
 	worker := registered || s.Type == "SIMPLE"
 	fill(&t.Retries, 3, worker)
 	fill(&t.DelaySeconds, 60, true)

@@ -54,6 +54,8 @@ func (e *Exec) end(status, reason string, because *Task) {
 // or that of the record that is to blame, or that of the last one.
 func (e *Exec) stop(status, reason string, because *Task) {
 	e.Status, e.Reason, e.Output = status, reason, map[string]any{}
+	e.finishRunning()
+	notUndone := e.notUndone() // the parent gets the list before the canceled attempts are added
 	for _, t := range e.tasks {
 		if t.Open() {
 			e.cancel(t)
@@ -63,6 +65,8 @@ func (e *Exec) stop(status, reason string, because *Task) {
 		because = e.tasks[len(e.tasks)-1]
 	}
 	switch {
+	case e.outcome != nil && e.outcome.repair != nil && !e.terminated:
+		e.Output = e.outcome.repair.output
 	case because == nil:
 	case because.step.Type == "TERMINATE" && because.Status == "COMPLETED":
 		e.Output = copyOf(because.own).(map[string]any)
@@ -71,13 +75,13 @@ func (e *Exec) stop(status, reason string, because *Task) {
 	default:
 		e.Output = copyOf(because.output()).(map[string]any)
 	}
-	if e.outcome != nil {
-		e.outcome = nil
-		e.listFailedCompensations()
-	}
+	e.outcome = nil
+	e.listFailedCompensations(notUndone)
 	if e.parent != nil {
 		e.tell()
 	}
+	e.listFailedCompensations(e.notUndone())
+	e.recheckAncestors()
 }
 
 // tell has the parent hear of the end, without what a failure workflow adds to the
@@ -89,6 +93,7 @@ func (e *Exec) tell() {
 
 // cancel ends a record with what it started.
 func (e *Exec) cancel(t *Task) {
+	t.revokeLease()
 	t.Status, t.waits = "CANCELED", false
 	t.owe()
 	reason := "Parent workflow has been terminated with reason: " + e.Reason

@@ -54,6 +54,11 @@ type Exec struct {
 	owed       []*owed  // oldest first
 	outcome    *outcome // nil unless it is compensating
 	terminated bool     // its children end without their compensations
+
+	running           *owed          // the compensation that has a task
+	failures, skipped []*owed        // the failed compensations, and those that runs before a restart have left
+	revoked           []revokedLease // in its whole tree
+	independent       bool           // it was reopened without its parent
 }
 
 // Task is one record, that is one attempt.

@@ -111,7 +111,7 @@ func (t *Task) fresh() {
 	now := t.exec.world.Now
 	t.Status, t.Type, t.Reason, t.own, t.Child, t.Started = "IN_PROGRESS", t.step.Type, "", map[string]any{}, nil, nil
 	t.retried, t.executed, t.begun, t.waits, t.called, t.timed = false, false, false, false, false, false
-	t.decided, t.lost = false, false
+	t.decided, t.lost, t.polled = false, false, false
 	t.kept, t.round, t.verdict, t.taken, t.on, t.listed, t.items = 0, 0, nil, nil, nil, false, nil
 	t.scheduled, t.first, t.start, t.updated, t.ready, t.delay, t.callback = now, now, 0, 0, now, 0, 0
 	switch t.step.Type {

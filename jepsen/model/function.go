@@ -88,8 +88,9 @@ type Attempt struct {
 	queue            string // empty unless a worker runs it
 	created, readyAt int64
 	deadline         int64 // of a wait; 0 means none
-	final            bool  // the result has taken effect
-	lost, lostBefore bool  // this attempt, or the previous one, lost its worker
+	dispatched       bool
+	final            bool // the result has taken effect
+	lost, lostBefore bool // this attempt, or the previous one, lost its worker
 }
 
 // Lease is one grant of an attempt to a worker.

@@ -62,7 +62,7 @@ func (f *Function) Terminate() error { return f.operate(!f.Ended(), f.terminate)
 
 // Restart deletes all calls of an execution that has ended, and runs it again.
 func (f *Function) Restart() error {
-	return f.operate(f.Ended(), func() {
+	return f.operate(f.Ended() && !f.undoneAbove(), func() {
 		f.State, f.canceled, f.interrupted = "", false, false
 		f.begin()
 	})
@@ -73,7 +73,7 @@ func (f *Function) Retry() error {
 	undone := f.interrupted || slices.ContainsFunc(f.Calls, func(c *Call) bool {
 		return c.Compensation || f.cause != nil && !c.unstarted && (c.Kind == "STEP" || c.Kind == "CHILD") && c.after >= f.cause.Newest.Entry
 	})
-	return f.operate(f.Ended() && f.Status != "COMPLETED" && !undone, func() {
+	return f.operate(f.Ended() && f.Status != "COMPLETED" && !undone && !f.undoneAbove(), func() {
 		f.revertStop(0)
 		f.revive(nil)
 	})
@@ -82,18 +82,15 @@ func (f *Function) Retry() error {
 // Rerun deletes a call and the calls that may depend on its result, and continues the execution. With an input,
 // it makes the call again; the input of a wait replaces its signal.
 func (f *Function) Rerun(from *Call, input string) error {
-	return f.operate(f.Ended() && !from.immediate() && (input == "" || from.Kind != "SLEEP"), func() {
+	return f.operate(f.Ended() && !from.immediate() && (input == "" || from.Kind != "SLEEP") && !f.keepsUndoneWork(from) && !f.undoneAbove(), func() {
 		var again func()
 		if input != "" {
 			again = f.callAgain(from, input)
 		}
-		entry, at := from.Newest.Entry, slices.Index(f.Calls, from)
-		if entry == 0 {
-			entry = from.after + 1
-		}
+		at := slices.Index(f.Calls, from)
 		kept := slices.Clone(f.Calls[:at])
 		for _, c := range f.Calls[at:] {
-			if c != from && c.after < entry {
+			if f.survivesRerun(c, from) && !c.Compensation {
 				kept = append(kept, c)
 			} else {
 				f.returnSignal(c)

@@ -53,6 +53,7 @@ func (w *Functions) grant(a *Attempt, r LeaseRequest) *Lease {
 		l.Millis = r.Millis
 	}
 	a.Lease = l
+	a.dispatched = true
 	return l
 }
 

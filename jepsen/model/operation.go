@@ -66,6 +66,7 @@ func (w *World) closeTask(key, status, reason string, output []byte) error {
 	if status == "COMPLETED" {
 		t.exec.keep(t)
 	}
+	t.releaseEarlierLease()
 	t.owe()
 	t.exec.decide()
 	w.settle()

@@ -226,6 +226,7 @@ func (e *Exec) recall(t *Task) {
 	}
 	if c, ok := e.world.cached[t.cacheKey()]; ok && e.world.Now < c.until {
 		t.Status, t.own = "COMPLETED", copyOf(c.output).(map[string]any)
+		t.releaseEarlierLease()
 	}
 }
 

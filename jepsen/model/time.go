@@ -46,6 +46,9 @@ func (w *World) next() (at int64, do func()) {
 			continue
 		}
 		consider(e.deadline(), e.order, e.timeOut)
+		if e.outcome != nil && e.outcome.awaitsLeases {
+			consider(e.revokedUntil(), e.order, e.leasesExpired)
+		}
 		for _, t := range e.tasks {
 			if !t.Open() {
 				continue
@@ -145,6 +148,7 @@ func (t *Task) judge() {
 		if l.at > now {
 			continue
 		}
+		t.revokeLease()
 		t.Status, t.Reason, t.lost = "TIMED_OUT", l.reason(now), l.short
 		if t.owe(); l.policy == "TIME_OUT_WF" && t.exec.outcome == nil {
 			t.exec.end("TIMED_OUT", t.Reason, t)

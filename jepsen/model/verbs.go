@@ -14,6 +14,7 @@ func refuse(form string, args ...any) error {
 func (e *Exec) live() {
 	e.Status, e.Reason, e.Output = "RUNNING", "", map[string]any{}
 	e.retried, e.terminated = e.world.Now, false
+	e.independent = e.above() != nil && e.above().Ended()
 }
 
 // later has the execution looked at once everything has been set.
@@ -33,7 +34,7 @@ func (w *World) Restart(e *Exec, latest bool) error {
 		}
 		e.def = d
 	}
-	if e.haltedAbove(true) {
+	if e.haltedAbove() {
 		return refuse("an ancestor of %s has compensated", e.Key())
 	}
 	e.clear(nil)
@@ -66,6 +67,9 @@ func (e *Exec) clear(t *Task) {
 	if t != nil {
 		e.seq, t.owed = e.tasks[len(e.tasks)-1].Seq, nil
 	} else {
+		if e.unsuccessful() {
+			e.skipped = append(e.skipped, e.owed...)
+		}
 		e.seq, e.owed = 0, nil
 	}
 	if t == nil || t.Seq < e.jumped {
@@ -114,7 +118,7 @@ func (w *World) Retry(e *Exec, resume bool) error {
 	if len(e.failed()) == 0 && e.Status != "TIMED_OUT" {
 		return refuse("nothing to retry in %s", e.Key())
 	}
-	if e.haltedAbove(false) {
+	if e.haltedAbove() {
 		return refuse("an ancestor of %s has compensated", e.Key())
 	}
 	e.retry()
@@ -205,6 +209,7 @@ func (w *World) revive(e *Exec, anew bool) {
 			return
 		}
 		t.Status, t.Reason, t.executed = "IN_PROGRESS", "", false
+		e.independent = false
 		if !p.Ended() {
 			return
 		}
@@ -250,6 +255,7 @@ func (t *Task) goOnBelow() bool {
 		return false
 	}
 	t.Status, t.Reason, t.executed = "IN_PROGRESS", "", false
+	c.independent = false
 	c.world.cleanup = append(c.world.cleanup, func() {
 		switch {
 		case c.gone || !c.awaited():
@@ -269,7 +275,7 @@ func (w *World) Rerun(e *Exec, key string, input []byte) error {
 		return refuse("execution %s is %s", e.Key(), e.Status)
 	}
 	if key == "" {
-		if e.haltedAbove(true) {
+		if e.haltedAbove() {
 			return refuse("an ancestor of %s has compensated", e.Key())
 		}
 		e.clear(nil)
@@ -286,7 +292,10 @@ func (w *World) Rerun(e *Exec, key string, input []byte) error {
 	if t == nil || !slices.Contains(e.All(), t.exec) || !t.exec.Ended() || t.Status == "SKIPPED" && t.step.Type == "JOIN" {
 		return refuse("no record %s to run again in %s", key, e.Key())
 	}
-	if t.exec.halted() || t.exec.haltedAbove(true) {
+	if t.undoes {
+		return t.exec.rerunCompensation(t, input)
+	}
+	if t.exec.halted() || t.exec.haltedAbove() {
 		return refuse("%s or an ancestor has compensated", t.exec.Key())
 	}
 	t.exec.rerunFrom(t, input)
@@ -451,5 +460,7 @@ func (w *World) Delete(e *Exec) error {
 	w.settle()
 	e.gone = true
 	w.execs = slices.DeleteFunc(slices.Clone(w.execs), func(x *Exec) bool { return x == e })
+	e.recheckAncestors()
+	w.settle()
 	return nil
 }
