@@ -92,6 +92,9 @@ func (s *State) undoneWorkKept(e *execution, x *callRerun, compensations []*task
 		return join("the compensations of the execution have undone its steps; ", advice)
 	}
 	for _, t := range compensations {
+		if t.node.fragment < x.id {
+			return join("it follows the compensation ", quote(t.ref), "; rerun the execution from an earlier call, or ", advice)
+		}
 		c, kept := s.callOf(t).call, effects.firstKept
 		source, exists := s.fragments.Get(TaskID{Exec: e.id, Serial: c.undoes})
 		if exists && source.call.kind.HasEffect() {

@@ -498,7 +498,7 @@ func TestSagaWaitsForTheCompensationsOfItsFunction(t *testing.T) {
 	g.must(&CancelExecution{Exec: g.id})
 	f.wantCalls("go canceled 1")
 	g.wantUndone()
-	f.failLease(f.lease, true)
+	f.advance(AdvanceFunction{Known: 1, Then: ThenFail, Reason: "down"})
 	g.wantUndone("a")
 	g.wantStatus(Terminated, "canceled")
 }

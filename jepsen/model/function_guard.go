@@ -16,7 +16,8 @@ func (f *Function) compensated() bool {
 
 // keepsUndoneWork reports whether a rerun would keep an effect that a compensation may have undone.
 func (f *Function) keepsUndoneWork(from *Call) bool {
-	return from.Compensation || f.compensated() && slices.ContainsFunc(f.Calls, func(c *Call) bool {
+	upTo := f.Calls[:slices.Index(f.Calls, from)+1]
+	return slices.ContainsFunc(upTo, func(c *Call) bool { return c.Compensation }) || f.compensated() && slices.ContainsFunc(f.Calls, func(c *Call) bool {
 		a := c.Newest
 		effect := (c.Kind == "STEP" || c.Kind == "CHILD") && (a.Retry > 0 || a.dispatched || a.Child != nil || a.Result == "COMPLETED")
 		return effect && !c.Compensation && f.survivesRerun(c, from)
