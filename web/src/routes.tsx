@@ -7,7 +7,6 @@ import { session } from './api/session'
 import { EditorPage } from './definition/editor'
 import { DefinitionsPage } from './definition/list'
 import { DefinitionPage } from './definition/page'
-import { SchemaPage, SchemasPage } from './definition/schemas'
 import { ExecutionPage } from './execution/page'
 import { ClusterPage } from './pages/cluster'
 import { EventsPage, HandlerPage } from './pages/events'
@@ -66,7 +65,7 @@ export function pageAt(path: string[]): ComponentChildren {
     case 'policies':
       return <PolicyScript>{(s) => (name ? <s.PolicyPage name={name} /> : <s.PoliciesPage />)}</PolicyScript>
     case 'schemas':
-      return name ? <SchemaPage name={name} /> : <SchemasPage />
+      return <PolicyScript>{(s) => (name ? <s.SchemaPage name={name} /> : <s.SchemasPage />)}</PolicyScript>
     case 'editor':
       return <EditorPage />
     case 'queues':

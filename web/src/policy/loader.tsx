@@ -1,4 +1,4 @@
-// The pages of policies and task types are a separate script, so that the first page stays small.
+// The pages of policies, task types and schemas are a separate script, so that the first page stays small.
 import type { ComponentChildren } from 'preact'
 import { once, useLive } from '../api/live'
 import { Loaded } from '../ui/page'

@@ -1,4 +1,5 @@
-// The entry point of the script with the pages of policies and task types, which both have revisions.
+// The entry point of the script with the pages of policies, task types and schemas.
+export { SchemaPage, SchemasPage } from '../definition/schemas'
 export { CarrierPanel } from './carrier'
 export { PoliciesPage } from './list'
 export { PolicyPage } from './page'
