@@ -39,7 +39,7 @@ func TestOperatorsSeeAndEndStalledFunctions(t *testing.T) {
 		d.until("execution get $executionId", "RUNNING, stalled")
 	}
 	d.want(0, "execution list --stalled 'def = ratio OR def = other'", "$executionId", "stalled: ", "division by zero")
-	d.want(exitFailed, "doctor", "stalled functions: 2 executions of ratio")
+	d.want(exitWarnings, "doctor", "stalled functions: 2 executions of ratio")
 	testwait.Until(t, "the gauge counts both", func() bool {
 		return strings.Contains(d.httpGet("/metrics"), `pawl_functions_stalled{definition="ratio"} 2`)
 	})
@@ -68,7 +68,7 @@ func TestDoctorReportsFailedCompensations(t *testing.T) {
 	d.cluster.Work(w)
 	d.document("execution start trip")
 	d.until("execution list 'failedCompensations > 0'", "FAILED")
-	d.want(exitFailed, "doctor", "failed compensations in the last 7 days: 1 execution of trip")
+	d.want(exitWarnings, "doctor", "failed compensations in the last 7 days: 1 execution of trip")
 }
 
 func TestOrdinaryWorkersCannotRunAFunction(t *testing.T) {

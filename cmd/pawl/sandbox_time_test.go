@@ -122,6 +122,8 @@ func TestSandboxSkipsTimeForAFixture(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.post("/skip?execution="+run.ID, http.StatusConflict, "no plan")
+	s.post("/skip?until=idle", http.StatusOK, "time") // although the retries of the stall never end
+	s.post("/skip?execution="+run.ID, http.StatusConflict, `"stalled"`)
 	for path, text := range map[string]string{
 		"/skip": "exactly one", "/skip?by=3d": "not a duration", "/skip?by=-1s": "not a duration", "/skip?until=noon": "use idle",
 		"/skip?by=1s&execution=x": "exactly one", "/skip?for=1s": "unknown parameter", "/skip?until=idle&force=true": "needs by",

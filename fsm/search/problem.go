@@ -2,7 +2,6 @@ package search
 
 import (
 	"strconv"
-	"strings"
 
 	"github.com/pawlhq/pawl/fsm/query"
 )
@@ -47,7 +46,8 @@ func (c *Condition) problemTerms() []uint64 {
 
 // boolean converts the literal to lower case, and reports whether it is true or false.
 func (l *Literal) boolean() bool {
-	text := strings.ToLower(l.Text)
+	upper := query.Fold(l.Text)
+	text := strconv.FormatBool(upper == "TRUE")
 	l.Value = query.Value{At: l.At, Text: text, Parts: []string{text}}
-	return text == "true" || text == "false"
+	return upper == "TRUE" || upper == "FALSE"
 }

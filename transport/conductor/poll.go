@@ -1,6 +1,7 @@
 package conductor
 
 import (
+	"errors"
 	"time"
 
 	"github.com/pawlhq/pawl/fsm"
@@ -66,7 +67,7 @@ func (a *API) lease(c *call, spec fsm.SlotSpec, wait time.Duration) ([]Task, err
 	a.polled.note(spec.Queues[0], spec.Worker, time.Now())
 	begun := time.Now()
 	leased, err := a.deps.Polls.Poll(c.ctx, spec, wait)
-	if a.isAccessRefusal(err) {
+	if r, ok := errors.AsType[*fsm.Rejection](err); ok && r.NeedsFunctionWorker() || a.isAccessRefusal(err) {
 		return nil, err
 	}
 	if err != nil {

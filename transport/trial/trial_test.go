@@ -149,3 +149,14 @@ func TestWhatIsWrongIsARejection(t *testing.T) {
 		}
 	}
 }
+
+func TestAMockFinishesAFunction(t *testing.T) {
+	trial := &Trial{
+		Documents: documents(`{"name":"f","version":1,"tasks":[{"name":"f.v1","taskReferenceName":"$function","type":"$function"}]}`),
+		Start:     fsm.StartExecution{Name: "f"},
+		Mocks:     &Mocks{Tasks: map[string][]Mock{"$function": {{}}}},
+	}
+	if got, _ := tried(t, trial); got != "COMPLETED $function/0=COMPLETED" {
+		t.Errorf("got %s, want a completed function", got)
+	}
+}
