@@ -118,7 +118,8 @@ func (s *State) newCallRerun(e *execution, t *task) *callRerun {
 // rerunDeletes reports whether the rerun of a function deletes a task.
 func (s *State) rerunDeletes(e *execution, t *task) bool {
 	x := e.revival.call
-	return e.isCall(t) && (t.node.fragment == x.id || s.callOf(t).call.after >= x.entry || s.since(undoneWorkIsGuarded) && s.callOf(t).call.compensation)
+	return e.isCall(t) && (t.node.fragment == x.id || s.callOf(t).call.after >= x.entry ||
+		s.since(undoneWorkIsGuarded) && t.node.fragment > x.id && s.callOf(t).call.compensation)
 }
 
 // undoCall prepares the deletion of a task by a rerun: the signal that it has received returns to the inbox, unless

@@ -78,6 +78,10 @@ func (c *chaos) checkQuotas(e *Entry, events []Event) {
 		switch ev.Kind {
 		case ExecutionRetried, ExecutionRestarted, ExecutionReran, ExecutionRevived:
 			revived[ev.Exec] = true
+		case ExecutionCompensating: // a repeat of failed compensations takes a permit, as a retry does
+			if x, ok := c.a.find(ev.Exec); ok && x.saga.repairing {
+				revived[ev.Exec] = true
+			}
 		}
 	}
 	for name, ids := range held {
