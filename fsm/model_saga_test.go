@@ -38,6 +38,7 @@ func TestRegressionSeedsAgreeWithModel(t *testing.T) {
 		"retry delay after the rerun of a lost task": randomSaga(920850),
 		"callback reset for a task that is ready":    randomSaga(52000156),
 		"rerun with a cached result":                 randomSaga(31000243),
+		"terminate during a compensation":            randomSaga(5091),
 	} {
 		t.Run(name, func(t *testing.T) {
 			counts := map[string]int{}

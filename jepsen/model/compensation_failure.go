@@ -20,7 +20,7 @@ func (e *Exec) notUndone() []*owed {
 // finishRunning keeps the running compensation if its last attempt has not succeeded.
 func (e *Exec) finishRunning() {
 	if c := e.running; c != nil {
-		if c.attempt = e.tasks[len(e.tasks)-1]; !successful(c.attempt.Status) {
+		if c.attempt = e.tasks[len(e.tasks)-1]; c.attempt.Status != "COMPLETED" {
 			e.failures = append(e.failures, c)
 		}
 		e.running = nil
