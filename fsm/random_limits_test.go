@@ -79,7 +79,7 @@ func (c *chaos) checkQuotas(e *Entry, events []Event) {
 		case ExecutionRetried, ExecutionRestarted, ExecutionReran, ExecutionRevived:
 			revived[ev.Exec] = true
 		case ExecutionCompensating: // a repeat of failed compensations takes a permit, as a retry does
-			if x, ok := c.a.find(ev.Exec); ok && x.saga.repairing {
+			if x, ok := c.a.find(ev.Exec); ok && x.compensating() && x.saga.repairing {
 				revived[ev.Exec] = true
 			}
 		}

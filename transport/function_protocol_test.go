@@ -21,7 +21,7 @@ func TestWorkerStreamSupportsProtocol2(t *testing.T) {
 	s := serve(t)
 	c := s.clients(s.h2)
 	_, _, registered := s.post(t, apiv1connect.FunctionServiceRegisterProcedure, `{"name":"f","version":1,"protocol":2}`)
-	if !strings.Contains(strings.ReplaceAll(fmt.Sprint(registered), " ", ""), `"protocol":2`) {
+	if fmt.Sprint(registered["protocol"]) != "2" {
 		t.Fatalf("got %v, want protocol 2", registered)
 	}
 	id := s.start(t, c, "f")
