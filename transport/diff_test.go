@@ -35,7 +35,7 @@ func TestDiffListsChangedFields(t *testing.T) {
 		{fsm.DocumentPolicy, `{"circuitBreaker":{},"retryAfter":{}}`, `{"circuitBreaker":{"of":30},"retryAfter":{}}`, `circuitBreaker.of >30`},
 		{fsm.DocumentPolicy, `{"overrides":{"a.example":{"weight":2}}}`, `{"overrides":{"a.example":{"weight":3},"":{"weight":1}}}`,
 			`overrides[""].weight >1; overrides["a.example"].weight 2>3`},
-		{fsm.DocumentTaskType, `{"name":"t"}`, `{"name":"t","retryCount":3,"createTime":17,"description":null,"retryDelaySeconds":5}`, `retryDelaySeconds >5`},
+		{fsm.DocumentTaskType, `{"name":"t"}`, `{"name":"t","retryCount":3,"backoffScaleFactor":1,"createTime":17,"description":null,"retryDelaySeconds":5}`, `retryCount >3; retryDelaySeconds >5`},
 		{fsm.DocumentTaskType, `{"name":"t","inputTemplate":{"n":12345678901234567890}}`, `{"name":"t","inputTemplate":{"n":12345678901234567891}}`,
 			`inputTemplate.n 12345678901234567890>12345678901234567891`},
 	} {
