@@ -139,6 +139,14 @@ func (c *chaos) workOnSagas() {
 	c.note(e, c.apply(e))
 }
 
+// startFailingSaga starts an execution that ends with a failed compensation, which random commands rarely produce.
+func (c *chaos) startFailingSaga() {
+	source := workflow("failing_saga", `{"name":"n","taskReferenceName":"n","type":"NOOP","pawl":{"compensation":{"name":"unregistered","type":"OWN"}}}`,
+		`{"name":"t","taskReferenceName":"t","type":"TERMINATE","inputParameters":{"terminationStatus":"FAILED"}}`)
+	e := &Entry{Work: MaxWork, Commands: []*Command{{Body: &StartExecution{Definition: []byte(source)}}}}
+	c.note(e, c.apply(e))
+}
+
 func (c *chaos) compensateCommand() Body {
 	return &CompensateExecution{Exec: c.pick(func(e *execution) bool { return e.status.Terminal() && e.failedCompensations() > 0 })}
 }

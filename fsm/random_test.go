@@ -105,6 +105,7 @@ func history(t *testing.T, seed uint64, met *coverage) {
 		}
 	}()
 	c.setUp()
+	c.startFailingSaga()
 	for range 60 + c.r.IntN(120) {
 		c.step()
 	}
