@@ -33,7 +33,7 @@ test('a function shows its calls and its stream, receives a signal, and is cance
   await expect(badges).toHaveText(['Running', 'Suspended'])
   await act(page, 'Cancel', { Reason: 'kept the teapot' })
   await expect(badges).toHaveText(['Terminated'])
-  await expect(row(page, 'example_cancel_pickup')).toContainText('Compensation')
+  await expect(row(page, 'example_cancel_pickup').last()).toContainText('Compensation')
 
   await link(page, 'version 1').click()
   await expect(page.locator('.notice')).toContainText('defined by code')

@@ -2,51 +2,51 @@ import { runFunction, startFunction } from './function-worker'
 import { accessibilityProblems, act, badge, button, expect, link, row, test } from './rig'
 
 test('an operator finds a stalled function, forces its end, and repeats its failed refund', async ({ page, pawl }) => {
-  const id = await startFunction(pawl, 'invoice')
-  await runFunction(pawl, 'invoice', {
+  const id = await startFunction(pawl, 'billing')
+  await runFunction(pawl, 'billing', {
     advance: {
       protocol: 2,
       calls: [
         { kind: 'CALL_KIND_COMPENSATION', ref: 'compensate.refund', name: 'refund', input: '{"cents":100}' },
-        { kind: 'CALL_KIND_STEP', ref: 'charge', name: 'charge' },
+        { kind: 'CALL_KIND_STEP', ref: 'debit', name: 'debit' },
       ],
       suspend: {},
     },
   })
-  await pawl.work('charge')
+  await pawl.work('debit')
   const stall = { fail: { reason: 'division by zero' } }
   await runFunction(
     pawl,
-    'invoice',
-    { advance: { protocol: 2, partial: true, notes: [{ ref: 'charge', kind: 'CHANGED_ARGUMENTS' }] } },
+    'billing',
+    { advance: { protocol: 2, partial: true, notes: [{ ref: 'debit', kind: 'CHANGED_ARGUMENTS' }] } },
     stall,
   )
 
   await page.goto('/')
   await link(page, 'Stalled 1').click()
-  await expect(page.locator('[data-row]')).toHaveText([/Stalled.*invoice.*division by zero/])
-  await row(page, 'invoice').getByRole('link').click()
+  await expect(page.locator('[data-row]')).toHaveText([/Stalled.*billing.*division by zero/])
+  await row(page, 'billing').getByRole('link').click()
   const notice = (text: string) => page.locator('.notice').filter({ hasText: text })
   await expect(notice('No worker is polling')).toContainText('serve()')
   await expect(badge(page)).toHaveText(['Running', 'Stalled'])
-  await expect(notice('other arguments')).toContainText('charge')
+  await expect(notice('other arguments')).toContainText('debit')
   await expect(row(page, 'compensate.refund')).toContainText('Registered')
 
   await act(page, 'Cancel')
   await act(page, 'Cancel again')
   await expect(row(page, '$cancel')).toHaveCount(2)
   await act(page, 'Force cancel')
-  await runFunction(pawl, 'invoice', stall)
+  await runFunction(pawl, 'billing', stall)
   await pawl.call('Task.Fail', { ...(await pawl.lease('refund')), reason: 'account closed', terminal: true })
   await expect(badge(page)).toHaveText(['Terminated'])
   await expect(notice('1 compensation failed')).toContainText(/refund: account closed.*Idempotency key/)
-  await expect(notice('may have taken effect')).toContainText('charge')
+  await expect(notice('may have taken effect')).toContainText('debit')
   expect(await accessibilityProblems(page)).toEqual([])
 
   await page.goto('/')
   await expect(link(page, 'Stalled 0')).toBeVisible()
-  await link(page, '1 execution').click()
-  await expect(page.locator('[data-row]')).toHaveText([/Not undone.*invoice/])
+  await notice('Compensations failed').getByRole('link').click()
+  await expect(row(page, 'billing')).toContainText('Not undone')
   await page.goto(`/executions/${id}`)
   await act(page, 'Compensate')
   await pawl.work('refund')
@@ -56,21 +56,21 @@ test('an operator finds a stalled function, forces its end, and repeats its fail
 
 test('a step without a document has a page with the defaults of steps', async ({ page, pawl, expected }) => {
   expected.push(/status of 404/)
-  const id = await startFunction(pawl, 'parcel')
-  await runFunction(pawl, 'parcel', {
-    advance: { protocol: 2, calls: [{ kind: 'CALL_KIND_STEP', ref: 'pack', name: 'pack' }], suspend: {} },
+  const id = await startFunction(pawl, 'crate')
+  await runFunction(pawl, 'crate', {
+    advance: { protocol: 2, calls: [{ kind: 'CALL_KIND_STEP', ref: 'wrap', name: 'wrap' }], suspend: {} },
   })
   await page.goto(`/executions/${id}?task=${id.slice(0, -1)}2`)
   await link(page, 'Retries and timeouts').click()
   const asStep = page.getByRole('group', { name: 'As a step in code' })
   await expect(asStep).toContainText(/5 retries, exponential backoff from 1 s to 1 min.*Response timeout10 s/)
   await expect(page.getByRole('alert')).toHaveCount(0)
-  await act(page, 'New task type', { Document: '{"name": "pack", "retryCount": 2, "timeoutSeconds": 30}' })
+  await act(page, 'New task type', { Document: '{"name": "wrap", "retryCount": 2, "timeoutSeconds": 30}' })
   await expect(asStep).toContainText(/2 retries, exponential backoff from 1 s.*The task is retried/)
 
-  await page.goto('/task-types/parcel.v1')
+  await page.goto('/task-types/crate.v1')
   await expect(page.getByRole('group', { name: 'As a function' })).toContainText('Unlimited retries')
-  await page.goto('/queues/parcel.v1')
+  await page.goto('/queues/crate.v1')
   await expect(page.locator('main')).toContainText('serve()')
   await expect(page.locator('main')).not.toContainText('worker run')
 })

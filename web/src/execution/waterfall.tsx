@@ -157,7 +157,7 @@ function Label({ row, onToggle }: { row: Row; onToggle: (row: Row) => void }) {
           <Icon name={row.expanded ? 'down' : 'right'} />
         </button>
       )}
-      <StatusIcon of={task.status} />
+      <StatusIcon of={task.kind === '$compensation' ? 'REGISTERED' : task.status} />
       <a href={here({ task: task.id, step: '' })} title={task.ref} data-replace>
         {title(task)}
       </a>

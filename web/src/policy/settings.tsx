@@ -83,6 +83,9 @@ export function Settings({ name, source }: { name: string; source: string }) {
             />
           </div>
         ))}
+        {fields.retryCount == null && !isFunctionType(name) && (
+          <p class="muted">Without a retryCount, a compensation is retried for about a day.</p>
+        )}
         <div>
           <strong>For all tasks</strong>
           <Facts

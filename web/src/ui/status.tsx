@@ -18,6 +18,7 @@ const looks: Record<string, [Tone, IconName]> = {
   FAILED: ['bad', 'failed'],
   FAILED_WITH_TERMINAL_ERROR: ['bad', 'failed'],
   TIMED_OUT: ['bad', 'clock'],
+  REGISTERED: ['quiet', 'loop'],
   SKIPPED: ['quiet', 'skipped'],
 }
 
