@@ -26,7 +26,7 @@ const (
 func (r *Report) executions(ctx context.Context, n *node) {
 	for _, check := range []struct{ query, problem, fix string }{
 		{"stalled = true", "stalled functions", "pawl execution list --stalled"},
-		{failedCompensationsQuery, "failed compensations in the last 7 days", "pawl execution compensate --query 'failedCompensations > 0' --dry-run"},
+		{failedCompensationsQuery, "failed compensations in the last 7 days", "pawl execution list 'failedCompensations > 0'"},
 	} {
 		definitions, more, err := definitionsMatching(ctx, n, check.query)
 		switch {
